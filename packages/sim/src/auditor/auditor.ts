@@ -25,6 +25,7 @@ import { LeaseRules } from "./lease-rules.ts";
 import { LocalQueues } from "./local-queues.ts";
 import type { Grant, Moment, Queue, Task } from "./model.ts";
 import { MoveTasks } from "./move-tasks.ts";
+import { deleteManagedQueue, reserveNames } from "./name-rules.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 import { RemoteQueues, rejectionOfChange } from "./remote-queues.ts";
 import { callerKeyOf, hasUnclaimedKey, RequestTable } from "./request-table.ts";
@@ -103,6 +104,8 @@ export class Auditor {
   readonly executions: Map<string, Execution[]> = new Map();
   /** Descriptions of entries that could not be decoded. Such an entry must never be in the log. */
   readonly decodeErrors: string[] = [];
+  /** The number of executed tombstones that listed their receipts as ranges. */
+  rangeTombstones = 0;
   readonly #indexes: AuditedIndex[] = [];
   readonly #requests = new RequestTable();
   /** A manual run counts as executed when its queue's result is in the log. */
@@ -238,11 +241,13 @@ export class Auditor {
 
   #dispatch(command: AuditedCommand, at: Moment): AuditedOutcome {
     if (command.kind === "send" && command.isBatch === true) this.#raiseLevel(UNIFORM_LEVEL);
+    if (command.kind === "tombstone" && command.hasRanges === true) this.rangeTombstones += 1;
+    deleteManagedQueue(this.catalogue, this.#remote, command, at);
     const ofRemote = this.#remote.execute(command, at);
     if (ofRemote !== undefined) return ofRemote;
     switch (command.kind) {
       case "reserveQueue":
-        return this.#reserve(command);
+        return reserveNames(this.catalogue, this.#remote, command);
       case "partitionQueue":
         return this.#remote.partition(command, this.rules.queues.get(command.queueId));
       case "retirePartition":
@@ -303,15 +308,6 @@ export class Auditor {
           : this.#onQueue(queue, command, at);
       }
     }
-  }
-
-  #reserve(command: Extract<AuditedCommand, { readonly kind: "reserveQueue" }>): AuditedOutcome {
-    if (command.partitions > 0 && command.isWide) return rejected("wrong-kind");
-    if (!this.catalogue.isTaken(command.name) && this.#remote.awaitsDeletion(command.name))
-      return rejected("wrong-state");
-    const id = this.catalogue.reserve(command.name);
-    if (id !== undefined && command.isRemote) this.#remote.reserve(id, command);
-    return done(id !== undefined);
   }
 
   /** Returns false if the group had the level already. */

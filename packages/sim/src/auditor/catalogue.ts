@@ -3,6 +3,7 @@
  * the states reserved, active and deleting, and is then free again.
  */
 import { must } from "@kqueuey/base";
+import { managedNameOf } from "../workload/managed-queues.ts";
 import type { TextsByName } from "./attribute-reader.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 
@@ -28,6 +29,8 @@ export class AuditedCatalogue {
   #nextId = 1;
   /** For each name, the indexes at which it started or stopped resolving to a usable queue, in ascending order. */
   readonly changes: Map<string, NameChange[]> = new Map();
+  /** The name of each managed dead-letter queue that a command has tried to reserve, and that of its owner. */
+  readonly managedNames: Map<string, string> = new Map();
 
   /** Returns the id of the new entry, or undefined if the name is taken. */
   reserve(name: string): number | undefined {
@@ -66,6 +69,16 @@ export class AuditedCatalogue {
     return updates
       ?.findLast((each) => each.index <= index && each.texts.has(name))
       ?.texts.get(name);
+  }
+
+  stateOf(name: string): CatalogueEntry["state"] | undefined {
+    return this.#byName.get(name)?.state;
+  }
+
+  /** Returns the id of the managed dead-letter queue of a queue, if it has one. */
+  managedQueueOf(id: number): number | undefined {
+    const owner = this.#byId.get(id);
+    return owner && this.#byName.get(managedNameOf(owner.name))?.id;
   }
 
   isTaken(name: string): boolean {

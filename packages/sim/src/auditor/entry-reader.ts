@@ -3,7 +3,7 @@
  * with the state machine's decoder, so that a bug in that decoder shows up as a difference.
  */
 
-import { ByteReader, decodeUtf8, toHex } from "@kqueuey/base";
+import { ByteReader, toHex } from "@kqueuey/base";
 import { requestKeyOf } from "../workload/request-ids.ts";
 import {
   type AttributeChanges,
@@ -12,10 +12,10 @@ import {
   readTexts,
   type TextsByName,
 } from "./attribute-reader.ts";
+import { type AuditedRecord, readRecord } from "./body-record.ts";
 import { type GroupCommand, readGroupCommand } from "./group-commands.ts";
 import { type JobCommand, readJobCommand } from "./jobs/job-commands.ts";
 import { readScheduleCommand, type ScheduleCommand } from "./jobs/schedule-commands.ts";
-import type { LocatedBody } from "./located-body.ts";
 import { readStoredBatch } from "./stored-batch.ts";
 import { readTopicCommand, type TopicFields } from "./topics/topic-commands.ts";
 
@@ -115,7 +115,11 @@ export type AuditedCommand =
           }
         | { readonly kind: "sendFifo"; readonly messages: readonly AuditedFifoSend[] }
         | AuditedReceive
-        | { readonly kind: SettleKind; readonly leases: readonly AuditedLease[] }
+        | {
+            readonly kind: SettleKind;
+            readonly leases: readonly AuditedLease[];
+            readonly hasRanges?: true;
+          }
         | {
             readonly kind: "createQueue";
             readonly name: string;
@@ -154,16 +158,10 @@ const QUEUE_DEFAULT = 0xffff_ffff;
 const REVIVES = 0x8000_0000;
 const ENTRY_VERSION_MAX = 7;
 const DEAD_LETTER_DELAY = 0xffff_ffff;
-const BODY_FIXED_BYTES = 8;
 const TASK_ID_BYTES = 16;
 /** Length of the hash that represents a message group, a deduplication id or an attempt id. */
 const KEY_BYTES = 16;
 const NO_GROUP = "00".repeat(KEY_BYTES);
-const HAS_TRACE = 1;
-const HAS_GROUP = 2;
-const HAS_DEDUPLICATION_ID = 4;
-const HAS_TOPIC = 8;
-const PADDING = ".";
 
 /** Decodes an entry, or returns a description of why it cannot be decoded. */
 export function readEntry(data: Uint8Array): AuditedEntry | string {
@@ -210,7 +208,7 @@ function readFields(
   switch (kind) {
     case 1:
     case 22: {
-      const messages = readMessages(data, reader, kind === 22);
+      const messages = readMessages(reader, kind === 22);
       const name = kind === 22 ? "sendGrouped" : "send";
       return { requestKey, queueId, kind: name, messages };
     }
@@ -237,7 +235,7 @@ function readFields(
     case 16:
       return { requestKey, queueId, kind: "initCluster" };
     case 21:
-      return { requestKey, queueId, kind: "sendFifo", messages: readGrouped(data, reader) };
+      return { requestKey, queueId, kind: "sendFifo", messages: readGrouped(reader) };
     case 19:
     case 20:
       return readMove(kind, common, reader);
@@ -254,7 +252,8 @@ function readOther(
   data: Uint8Array,
   reader: ByteReader,
 ): AuditedCommand | string {
-  if (kind === 120) return { kind: "tombstone", leases: readLeaseRanges(reader), ...common };
+  if (kind === 120)
+    return { kind: "tombstone", hasRanges: true, leases: readLeaseRanges(reader), ...common };
   if (kind === 121) {
     const messages = readStoredBatch(data, reader).map((each) => ({
       delayMs: undefined,
@@ -263,7 +262,7 @@ function readOther(
     }));
     return { kind: "send", isBatch: true, messages, ...common };
   }
-  const readBody = (): LocatedBody => readRecord(data, reader);
+  const readBody = (): AuditedRecord => readRecord(reader);
   const ofJobs = readJobCommand(kind, reader, readBody);
   if (ofJobs !== undefined) return { kind: "job", ...common, ...ofJobs };
   const ofSchedules = readScheduleCommand(kind, { reader, data }, readBody);
@@ -354,58 +353,27 @@ function readDuration(reader: ByteReader): number | undefined {
   return word === QUEUE_DEFAULT ? undefined : longMs(word);
 }
 
-function readMessages(data: Uint8Array, reader: ByteReader, hasGroups: boolean): AuditedSend[] {
+function readMessages(reader: ByteReader, hasGroups: boolean): AuditedSend[] {
   const count = reader.u16();
   const messages: AuditedSend[] = [];
   for (let i = 0; i < count && reader.ok; i++) {
     const delayMs = readDuration(reader);
     const key = hasGroups ? toHex(reader.raw(KEY_BYTES)) : NO_GROUP;
     const group = key === NO_GROUP ? "" : key;
-    messages.push({ delayMs, group, ...readRecord(data, reader) });
+    messages.push({ delayMs, group, ...readRecord(reader) });
   }
   return messages;
 }
 
-function readGrouped(data: Uint8Array, reader: ByteReader): AuditedFifoSend[] {
+function readGrouped(reader: ByteReader): AuditedFifoSend[] {
   const count = reader.u16();
   const messages: AuditedFifoSend[] = [];
   for (let i = 0; i < count && reader.ok; i++) {
     const group = toHex(reader.raw(KEY_BYTES));
     const deduplicationId = toHex(reader.raw(KEY_BYTES));
-    messages.push({ group, deduplicationId, ...readRecord(data, reader) });
+    messages.push({ group, deduplicationId, ...readRecord(reader) });
   }
   return messages;
-}
-
-function readRecord(
-  data: Uint8Array,
-  reader: ByteReader,
-): { readonly body: string; readonly bytes: number; readonly offset: number } {
-  const offset = reader.position;
-  const rest = reader.u32();
-  const bytes = BODY_FIXED_BYTES + rest;
-  reader.skip(4 + rest);
-  return { body: textOfRecord(data.subarray(offset, offset + bytes)), bytes, offset };
-}
-
-/** Returns the body text without its padding. The checksum is verified on the client side, not here. */
-export function textOfRecord(record: Uint8Array): string {
-  const reader = new ByteReader(record, BODY_FIXED_BYTES + 6 + 16);
-  const flags = reader.u8();
-  reader.text();
-  if ((flags & HAS_TOPIC) !== 0) reader.skip(reader.u16());
-  for (const flag of [HAS_TRACE, HAS_GROUP, HAS_DEDUPLICATION_ID]) {
-    if ((flags & flag) !== 0) reader.text();
-  }
-  const attributes = reader.varint();
-  for (let i = 0; i < attributes && reader.ok; i++) {
-    reader.text();
-    reader.text();
-    reader.blob();
-  }
-  const text = decodeUtf8(reader.raw(reader.remaining)) ?? "";
-  const end = text.indexOf(PADDING);
-  return end < 0 ? text : text.slice(0, end);
 }
 
 function readFailures(reader: ByteReader): AuditedLease[] {

@@ -3,6 +3,7 @@
 import { type ByteReader, must, toHex } from "@kqueuey/base";
 import type { AttributeChanges, TextsByName } from "./attribute-reader.ts";
 import { readAttributes, readTexts } from "./attribute-reader.ts";
+import type { AuditedRecord } from "./body-record.ts";
 import { choose, readShippedJob, type ShippedJob } from "./jobs/job-commands.ts";
 import type { LocatedBody } from "./located-body.ts";
 import {
@@ -142,7 +143,7 @@ const DEAD_LETTERS = 128;
 export function readGroupCommand(
   kind: number,
   reader: ByteReader,
-  readBody: () => LocatedBody,
+  readBody: () => AuditedRecord,
 ): GroupCommand | undefined {
   switch (kind) {
     case 25:

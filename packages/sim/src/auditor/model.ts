@@ -286,6 +286,21 @@ export class Queue {
     return this.attributes.numbers.get(attribute) ?? 0;
   }
 
+  /** Whether this is a managed dead-letter queue. */
+  get isManaged(): boolean {
+    return this.name.includes(".dead");
+  }
+
+  /** Whether the retention period of a dead letter starts again when it arrives here. */
+  get restartsRetention(): boolean {
+    return this.fifo !== undefined || this.isManaged;
+  }
+
+  /** Whether the queue has had a maximum length at any time. */
+  get wasBounded(): boolean {
+    return this.states.some(({ attributes }) => Number.isFinite(attributes.jobs.maxMessages));
+  }
+
   get isSealed(): boolean {
     return this.sealedAt > 0;
   }

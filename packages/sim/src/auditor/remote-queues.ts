@@ -37,6 +37,7 @@ export class RemoteQueues {
   readonly #catalogue: AuditedCatalogue;
   readonly #created: (id: number, name: string) => void;
   readonly #queues = new Map<number, RemoteQueue>();
+  readonly #forgotten = new Set<number>();
   /** The queue of each partition. */
   readonly #parents = new Map<number, number>();
 
@@ -44,6 +45,10 @@ export class RemoteQueues {
     this.#catalogue = catalogue;
     this.#created = created;
     this.subscriptions = new Subscriptions(catalogue);
+  }
+
+  has(id: number): boolean {
+    return this.#queues.has(id);
   }
 
   /** Whether a deleted topic of this name may still accept publishes, so that the name cannot be reused yet. */
@@ -126,6 +131,7 @@ export class RemoteQueues {
     const namesPartition = kind === "confirmSync" || kind === "removePartition";
     const id = (namesPartition ? this.#parents.get(queueId) : undefined) ?? queueId;
     const queue = this.#queues.get(id);
+    if (kind === "createQueue" && this.#forgotten.has(id)) return rejected("queue-deleted");
     if (queue === undefined) return undefined;
     if (kind === "removePartition")
       return done(!queue.isDeleting && queue.generations?.remove(queueId) === true);
@@ -193,6 +199,7 @@ export class RemoteQueues {
   #forget(id: number): void {
     this.#catalogue.forget(id);
     this.#queues.delete(id);
+    this.#forgotten.add(id);
   }
 }
 

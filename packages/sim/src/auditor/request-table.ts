@@ -49,11 +49,20 @@ export function callerKeyOf(storedKey: string, distance: number): string {
   return byte.toString(16).padStart(2, "0") + rest;
 }
 
-/** Whether a command sends jobs under a deduplication key, whose hash ends with "key!", without having claimed it. */
+/** Whether a request id is that of a deduplication key, whose hash ends with "key!". */
+export function isDeduplicationKey(requestKey: string): boolean {
+  return requestKey.endsWith("6b657921");
+}
+
+/** Whether a request id is that of a batch key, whose hash ends with "bat!". */
+export function isBatchKey(requestKey: string): boolean {
+  return requestKey.endsWith("62617421");
+}
+
+/** Whether a command sends jobs under a deduplication key without having claimed it. */
 export function hasUnclaimedKey(
   command: JobCommand & { readonly requestKey: string | undefined },
 ): boolean {
-  if (command.step !== "sendJobs" || command.requestKey?.endsWith("6b657921") !== true)
-    return false;
+  if (command.step !== "sendJobs" || !isDeduplicationKey(command.requestKey ?? "")) return false;
   return command.messages.every(({ deduplicationId }) => deduplicationId === "");
 }

@@ -318,8 +318,7 @@ export class Rules {
       source: message.queue.publicId,
       job: suspendedJob(this, message),
     };
-    // In a FIFO queue, retention restarts on arrival.
-    const keepsAge = target.fifo === undefined && message.enqueuedSecond * 1_000 <= at.now;
+    const keepsAge = !target.restartsRetention && message.enqueuedSecond * 1_000 <= at.now;
     const now = keepsAge ? {} : { enqueuedSecond: Math.floor(at.now / 1_000) };
     setState(this.append(target, { ...deadLetter, ...now }, at), "ready");
   }

@@ -125,8 +125,7 @@ export class Transfers {
     const arrival = {
       id,
       entry: at.index,
-      // In a FIFO queue, retention restarts on arrival.
-      enqueuedSecond: Math.floor((at.now - (envelope.isFifo ? 0 : envelope.ageMs)) / 1_000),
+      enqueuedSecond: Math.floor((at.now - (queue.restartsRetention ? 0 : envelope.ageMs)) / 1_000),
       delayedUntil: 0,
       ...envelope,
       job: carriedJob(job && !this.#rules.isUniform ? { ...job, ttlMs: 0 } : job),

@@ -19,11 +19,15 @@ export const delays: HistoryCheck = {
       if (first === undefined || requested.length === 0) continue;
       const delayMs = Math.min(...requested);
       const sentAt = Math.min(...message.sends.map((send) => send.invokedAt));
-      const earliest = sentAt + delayMs * (1 - EARLY_RATIO) - EARLY_MS;
-      if (first.completedAt >= earliest) continue;
+      if (first.completedAt >= earliestDelivery(sentAt, delayMs)) continue;
       report(
         `${message.body}: sent at ${sentAt} with a delay of ${delayMs} ms, but delivered at ${first.completedAt}`,
       );
     }
   },
 };
+
+/** Returns the earliest true time at which a client may get a message whose send began at `sentAt`. */
+export function earliestDelivery(sentAt: number, delayMs: number): number {
+  return sentAt + delayMs * (1 - EARLY_RATIO) - EARLY_MS;
+}

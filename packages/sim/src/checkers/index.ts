@@ -18,6 +18,7 @@ import { LinearizableReads } from "./linearizable-reads.ts";
 import { liveLease } from "./live-lease.ts";
 import { LogMatching } from "./log-matching.ts";
 import { LongPolls } from "./long-polls.ts";
+import { ManagedQueues } from "./managed-queues.ts";
 import { Membership } from "./membership.ts";
 import { MessageFate } from "./message-fate.ts";
 import { NeededReplicas } from "./needed-replicas.ts";
@@ -66,6 +67,7 @@ export function checkersOfGroup(auditor: Auditor, options: CheckerOptions): Chec
     new LeaseExpiry(auditor),
     new AuditedDelays(auditor),
     new AuditedDeadLetters(auditor),
+    new ManagedQueues(auditor),
     new AuditedMoves(auditor),
     new FifoOrder(auditor),
     new GroupLock(auditor),

@@ -41,6 +41,8 @@ function queuesThatLoseMessages(history: History): Set<string> {
   for (const { invoked } of history.calls()) {
     const { operation } = invoked;
     if (operation.kind === "purge" || operation.kind === "delete") queues.add(operation.queue);
+    if (operation.kind === "delete" && operation.managedQueue !== undefined)
+      queues.add(operation.managedQueue);
     if (operation.kind !== "create" && operation.kind !== "set") continue;
     const kept = operation.attributes["retentionMs"];
     if (kept !== undefined && kept <= span) queues.add(operation.queue);

@@ -15,11 +15,16 @@ export interface NewMessage {
   readonly body: string;
   /** If absent, the queue's default delay applies. */
   readonly delayMs?: number;
+  /** The options for the copies of a published message. */
+  readonly priority?: "high" | "low";
+  readonly ttlMs?: number;
+  /** The access key of the caller, which owns the message. It is absent for an anonymous caller. */
+  readonly sender?: string | undefined;
   /** The message group. */
   readonly group?: string;
   /**
    * FIFO queues store only the first of several messages with the same value. If the deduplication scope is the message
-   * group, the value includes the group.
+   * group, the value includes the group. In a standard topic, it is the deduplication key.
    */
   readonly deduplicationId?: string;
 }
@@ -71,7 +76,9 @@ export type Operation =
       /** Pauses or resumes a queue in a data group. */
       readonly isPaused?: boolean;
     }
-  | { readonly kind: "purge" | "delete" | "describe" | "find"; readonly queue: string }
+  | { readonly kind: "purge" | "describe" | "find"; readonly queue: string }
+  /** `managedQueue` is the managed dead-letter queue, which is deleted with its owner. */
+  | { readonly kind: "delete"; readonly queue: string; readonly managedQueue?: string | undefined }
   | {
       readonly kind: "start-move";
       readonly queue: string;
@@ -83,7 +90,13 @@ export type Operation =
   /** Changes the number of partitions. It may also narrow the deduplication scope to the message group. */
   | { readonly kind: "partition"; readonly queue: string; readonly count: number }
   /** A command of job control other than a send. `action` describes it for the reader of a history. */
-  | { readonly kind: "job"; readonly action: string; readonly queue: string }
+  | {
+      readonly kind: "job";
+      readonly action: string;
+      readonly queue: string;
+      /** The follow-up messages that an acknowledgement publishes. */
+      readonly published?: readonly NewMessage[];
+    }
   /** Looks up the status of a message, and waits up to `waitMs` for its end. */
   | {
       readonly kind: "result";
@@ -99,6 +112,8 @@ export interface GrantedMessage {
   readonly messageId: MessageId;
   readonly token: number;
   readonly receiveCount: number;
+  /** The sender in the message's body record. */
+  readonly sender?: string | undefined;
   /** The error that the previous consumer reported, if any. */
   readonly failure?: string;
   /** The remaining lease time in the response, for clients that cannot observe cluster time. */
@@ -141,7 +156,7 @@ export type ClientResponse =
   | { readonly kind: "done"; readonly changed: boolean }
   /** The result of a command of job control, and the ids of the messages that it has sent. */
   | { readonly kind: "job"; readonly result: string; readonly messageIds: readonly MessageId[] }
-  | ({ readonly kind: "result" } & MessageStatus)
+  | ({ readonly kind: "result"; readonly owner?: string | undefined } & MessageStatus)
   /** The progress of a move task. */
   | { readonly kind: "task"; readonly moved: number }
   | {

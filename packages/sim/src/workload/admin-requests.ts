@@ -242,12 +242,16 @@ export function confirmStep(
   };
 }
 
-/** Builds the steps that delete a queue, in order. */
-export function deleteSteps(queue: KnownQueue, ids: () => NamedRequestId): Request[] {
+/** Builds the steps that delete a queue, in order. `managedQueue` is the label of its managed dead-letter queue. */
+export function deleteSteps(
+  queue: KnownQueue,
+  ids: () => NamedRequestId,
+  managedQueue?: string,
+): Request[] {
   return [encodeMarkDeleting, encodeDeleteQueue, encodeForgetQueue].map((encode) => {
     const id = ids();
     return {
-      operation: { kind: "delete", queue: queue.name },
+      operation: { kind: "delete", queue: queue.name, managedQueue },
       request: commandOf((writer) => encode(writer, { requestId: id.id, queueId: queue.id })),
       requestKey: id.key,
     };

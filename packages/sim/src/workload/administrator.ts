@@ -1,20 +1,11 @@
 /** A simulated client that changes attributes, purges queues, and creates and deletes temporary queues. */
 import type { QueueAttributeChanges } from "@kqueuey/queue";
-import { DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
-import {
-  deleteSteps,
-  describeRequest,
-  purgeRequest,
-  replaceTextRequest,
-  setRequest,
-} from "./admin-requests.ts";
-import type { CataloguedName, KnownQueue } from "./commands.ts";
-import { type Client, labelOf, type WorkloadContext } from "./context.ts";
-import { createQueue, kindOf } from "./create-queue.ts";
-import { drawFair, drawFairness } from "./fair-plan.ts";
-import { drawFifo } from "./fifo-plan.ts";
+import { describeRequest, purgeRequest, replaceTextRequest, setRequest } from "./admin-requests.ts";
+import type { KnownQueue } from "./commands.ts";
+import type { Client, WorkloadContext } from "./context.ts";
+import { drawFairness } from "./fair-plan.ts";
+import { TemporaryQueues } from "./temporary-queues.ts";
 
-const TEMPORARY_QUEUES_MAX = 3;
 /**
  * Marker values are written to `maximumMessageBytes`, where they have no effect on the workload. Each value is written
  * once, so a read identifies the write that it saw.
@@ -30,12 +21,13 @@ const DELAYS_MS = [0, 30, 300, 1_500];
 export class Administrator {
   readonly #context: WorkloadContext;
   readonly #client: Client;
+  readonly #temporary: TemporaryQueues;
   #marks = 0;
-  #created = 0;
 
   constructor(context: WorkloadContext, client: Client) {
     this.#context = context;
     this.#client = client;
+    this.#temporary = new TemporaryQueues(context, client);
   }
 
   run(): void {
@@ -53,8 +45,8 @@ export class Administrator {
       context.submit(this.#client, purgeRequest(queue, this.#client.ids.next(), intervalMs), done);
     } else if (isConditional) {
       this.#replaceOwner(queue, done);
-    } else if (random.chance(1, this.#createsOtherKinds ? 3 : 10)) {
-      this.#createOrDelete(done);
+    } else if (random.chance(1, this.#temporary.areShortLived ? 3 : 10)) {
+      this.#temporary.createOrDelete(done);
     } else {
       const set = setRequest(queue, this.#changes(queue), this.#client.ids.next());
       context.submit(this.#client, set, () =>
@@ -97,97 +89,5 @@ export class Administrator {
       return { ...changes, delayMs: random.pick(DELAYS_MS) };
     }
     return { ...changes, visibilityTimeoutMs: random.pick(TIMEOUTS_MS) };
-  }
-
-  #createOrDelete(done: () => void): void {
-    const context = this.#context;
-    const most = this.#createsOtherKinds ? 1 : TEMPORARY_QUEUES_MAX;
-    if (context.temporary.length >= most) this.#remove(done);
-    else this.#create(done);
-  }
-
-  get #createsOtherKinds(): boolean {
-    return (this.#context.plan.rare?.otherKinds ?? 0) > 0;
-  }
-
-  #create(done: () => void): void {
-    const context = this.#context;
-    const catalogued = this.#takeName();
-    const { name } = catalogued;
-    const label = labelOf(catalogued);
-    const kind = this.#drawKind();
-    const dead = this.#deadLetterQueueFor(kind);
-    const deadLetter = dead && { queueId: dead.id, group: dead.group, maximumReceives: 1 };
-    const attributes = { ...DEFAULT_ATTRIBUTES, ...kindOf(kind), deadLetter };
-    const countMax = context.plan.partitions?.countMax;
-    const placement = context.drawPlacement(
-      countMax && this.#client.random.between(1, countMax),
-      kind.fifo,
-    );
-    const queue = { name, label, attributes, deadLetterQueue: dead?.name, ...placement };
-    createQueue(context, this.#client, queue, (created) => {
-      if (created !== undefined)
-        context.temporary.push({
-          name: label,
-          ...created,
-          catalogued,
-          ...kind,
-          ...context.routing,
-        });
-      done();
-    });
-  }
-
-  /**
-   * With data groups, a temporary standard queue uses a dead-letter queue of the plan, so that it can be deleted while
-   * its dead letters are in transit.
-   */
-  #deadLetterQueueFor({ fifo }: Pick<KnownQueue, "fifo">): KnownQueue | undefined {
-    const { plan, queues, cluster } = this.#context;
-    if (fifo !== undefined || cluster.activeGroups.length === 1) return undefined;
-    const source = plan.queues.find((each) => each.maximumReceives > 0 && each.fifo === undefined);
-    return queues[source?.deadLetterQueue ?? -1];
-  }
-
-  /** Returns a new name, or the name of a queue that has certainly been deleted. */
-  #takeName(): CataloguedName {
-    const { freed } = this.#context;
-    const mayTake = this.#createsOtherKinds && freed.length > 0 && this.#client.random.chance(2, 3);
-    const taken = mayTake ? freed.shift() : undefined;
-    if (taken !== undefined) return { ...taken, generation: taken.generation + 1 };
-    this.#created += 1;
-    return { name: `passing-${this.#client.number}-${this.#created}`, generation: 1 };
-  }
-
-  /** Draws the queue type, which is usually a standard queue without message groups. */
-  #drawKind(): Pick<KnownQueue, "fifo" | "fair"> {
-    const { random } = this.#client;
-    const { rare } = this.#context.plan;
-    if (rare === undefined || !random.chance(rare.otherKinds, 10_000)) return {};
-    return random.chance(1, 2) ? { fifo: drawFifo(random) } : { fair: drawFair(random) };
-  }
-
-  #remove(done: () => void): void {
-    const context = this.#context;
-    const queue = context.temporary.shift();
-    if (queue === undefined) {
-      done();
-      return;
-    }
-    const steps = deleteSteps(queue, () => this.#client.ids.next());
-    let isCertain = true;
-    const next = (): void => {
-      const step = steps.shift();
-      if (step !== undefined) {
-        context.submit(this.#client, step, ({ response }) => {
-          isCertain &&= response.kind === "done";
-          next();
-        });
-        return;
-      }
-      if (isCertain && queue.catalogued !== undefined) context.freed.push(queue.catalogued);
-      done();
-    };
-    next();
   }
 }

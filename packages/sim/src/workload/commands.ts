@@ -133,12 +133,14 @@ export function sendRequest(
 }
 
 /** Builds the body record of a message, padded to at least `bytes`. */
-export function recordOf(message: { readonly body: string; readonly bytes: number }): BodyRecord {
+export function recordOf(
+  message: Pick<NewMessage, "body" | "sender"> & { readonly bytes: number },
+): BodyRecord {
   const body = encodeUtf8(message.body.padEnd(message.bytes, PADDING));
   return {
     sentAtMs: wallTime(1),
     bodyMd5: digest16(body),
-    sender: "sim",
+    sender: message.sender ?? "sim",
     traceHeader: undefined,
     attributes: [],
     body,
@@ -149,6 +151,7 @@ export function recordOf(message: { readonly body: string; readonly bytes: numbe
 export interface GroupedMessage {
   readonly body: string;
   readonly bytes: number;
+  readonly sender?: string | undefined;
   readonly group: string;
   /** The id as the sender provides it, without its scope. */
   readonly deduplicationId: string;
@@ -171,8 +174,9 @@ export function sendFifoRequest(
     encodeSendFifo(writer, { requestId: id.id, queueId: queue.id, messages: records }, crc32);
   });
   const inGroup = queue.fifo?.deduplicationScope === "messageGroup";
-  const recorded = messages.map(({ body, group, deduplicationId }) => ({
+  const recorded = messages.map(({ body, sender, group, deduplicationId }) => ({
     body,
+    sender,
     group,
     deduplicationId: inGroup ? `${group} ${deduplicationId}` : deduplicationId,
   }));

@@ -3,7 +3,7 @@
  * of the run.
  */
 import type { GroupId, Prng } from "@kqueuey/base";
-import { LEVEL_MAX, UNIFORM_LEVEL } from "@kqueuey/queue";
+import { LEVEL_MAX, PARTITIONS_LEVEL, type QueueId, UNIFORM_LEVEL } from "@kqueuey/queue";
 import type { SimCluster } from "../cluster/cluster.ts";
 import type { NewQueue } from "./admin-requests.ts";
 import type { CallResult, CallSpec, ClientDriver } from "./client-driver.ts";
@@ -45,6 +45,12 @@ export class WorkloadContext {
   readonly temporary: KnownQueue[] = [];
   /** The names of deleted queues, available for reuse. */
   readonly freed: CataloguedName[] = [];
+  /** The managed dead-letter queue of each temporary queue that has one. Both are in `temporary`, the owner first. */
+  readonly managedQueues: Map<KnownQueue, KnownQueue> = new Map();
+  /** How many managed dead-letter queues have had each name. */
+  readonly managedGenerations: Map<string, number> = new Map();
+  /** The FIFO queues and topics that were sent a batch key, and whose sealed partitions may therefore stay for a day. */
+  readonly keptForBatchKeys: Set<QueueId> = new Set();
   /** The "owner" attribute of each queue, as last written successfully. */
   readonly owners: Map<string, string> = new Map();
   /** Receipts that were already settled or abandoned. */
@@ -176,7 +182,10 @@ export class WorkloadContext {
     partitions: number | undefined,
     fifo: FifoPlan | undefined,
   ): Pick<NewQueue, "candidates" | "partitions"> {
-    const isPossible = this.cluster.activeGroups.length > 1 && fifo?.deduplicationScope !== "queue";
+    const isPossible =
+      this.level >= PARTITIONS_LEVEL &&
+      this.cluster.activeGroups.length > 1 &&
+      fifo?.deduplicationScope !== "queue";
     if (partitions === undefined || partitions < 2 || !isPossible)
       return { candidates: this.drawCandidates() };
     return { candidates: this.drawPartitionCandidates(), partitions };
@@ -217,4 +226,9 @@ export interface Client {
   readonly number: number;
   readonly ids: RequestIds;
   readonly random: Prng;
+}
+
+/** Decides an optional behaviour. It draws nothing if the rate is 0, so that a plan without it keeps its run. */
+export function happens({ random }: Client, rate = 0): boolean {
+  return rate > 0 && random.chance(rate, 10_000);
 }

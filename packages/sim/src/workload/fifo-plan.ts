@@ -17,7 +17,7 @@ export function drawFifoQueues(random: Prng, before: number): QueuePlan[] {
   if (random.chance(1, 2)) {
     const maximumReceives = random.between(1, 3);
     const fifo = drawFifo(random);
-    const fragile = { ...plainQueue("in-order-fragile", timeoutMs), maximumReceives, fifo };
+    const fragile = { ...plainQueue("in-order-fragile.fifo", timeoutMs), maximumReceives, fifo };
     queues.push({ ...fragile, deadLetterQueue: before + 2 });
     queues.push({ ...plainQueue("in-order-dead", timeoutMs), fifo });
   }

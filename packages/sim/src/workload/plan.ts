@@ -79,6 +79,13 @@ export interface RarePlan {
   readonly conditions: number;
 }
 
+/** The probability, out of 10,000, that a send or a publish has a batch key and is repeated much later. */
+export interface BatchKeyRates {
+  readonly standard: number;
+  /** A FIFO partition that has stored such a batch stays for a day, so the run does not wait for its retirement. */
+  readonly fifo: number;
+}
+
 /** The probability of each client behaviour at each opportunity, out of 10,000. */
 export interface WorkloadRates {
   /** A message has its own delay. */
@@ -126,6 +133,10 @@ export interface WorkloadPlan {
   readonly rates: WorkloadRates;
   /** The number of clients that start and cancel move tasks. */
   readonly movers: number;
+  /** The probability, out of 10,000, that a dead-letter queue is a managed one. The default is 0. */
+  readonly managedQueues?: number;
+  /** If absent, no send has a batch key. */
+  readonly batchKeys?: BatchKeyRates | undefined;
   /** If absent, no client uses the rare features. */
   readonly rare?: RarePlan;
   /** If set, a client pauses queues of data groups, each time for at most this many ms. */
@@ -197,7 +208,14 @@ export function drawWorkload(random: Prng): WorkloadPlan {
       ownLease: rate(2, 3_000),
     },
     movers: random.chance(1, 3) ? random.between(1, 2) : 0,
+    managedQueues: random.pick([0, 5_000, 10_000]),
+    batchKeys: drawBatchKeys(random),
   };
+}
+
+/** Draws how often a workload uses batch keys. */
+export function drawBatchKeys(random: Prng): BatchKeyRates {
+  return { standard: random.pick([0, 0, 1_000, 4_000]), fifo: random.pick([0, 0, 0, 3_000]) };
 }
 
 function drawQueues(random: Prng): QueuePlan[] {

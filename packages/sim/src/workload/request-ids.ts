@@ -3,7 +3,7 @@
  * from a log entry to match the entry with a call in the history.
  */
 import { toHex } from "@kqueuey/base";
-import { asKeyHash, type RequestId } from "@kqueuey/queue";
+import { asBatchHash, asKeyHash, type RequestId } from "@kqueuey/queue";
 
 /** A request id and the key by which the history and the auditor refer to it. */
 export interface NamedRequestId {
@@ -16,11 +16,19 @@ export function requestKeyOf(hash: Uint8Array): string {
   return toHex(hash);
 }
 
+/** Returns the request id with this hash. */
+export function requestIdOf(hash: Uint8Array): NamedRequestId {
+  return { id: { kind: "hash", hash }, key: requestKeyOf(hash) };
+}
+
 /** Turns a request id into that of a send with a deduplication key. */
 export function asKeyId(named: NamedRequestId): NamedRequestId {
-  if (named.id.kind !== "hash") return named;
-  const hash = asKeyHash(named.id.hash);
-  return { id: { kind: "hash", hash }, key: requestKeyOf(hash) };
+  return named.id.kind === "hash" ? requestIdOf(asKeyHash(named.id.hash)) : named;
+}
+
+/** Turns a request id into that of a send or a publish with a batch key. */
+export function asBatchId(named: NamedRequestId): NamedRequestId {
+  return named.id.kind === "hash" ? requestIdOf(asBatchHash(named.id.hash)) : named;
 }
 
 /** Generates the request ids of one client. */
@@ -40,6 +48,6 @@ export class RequestIds {
     view.setUint32(0, Math.imul(this.#made, 0x9e3779b1) >>> 0, true);
     view.setUint32(4, this.#seed, true);
     view.setUint32(8, this.#made, true);
-    return { id: { kind: "hash", hash }, key: requestKeyOf(hash) };
+    return requestIdOf(hash);
   }
 }

@@ -1,6 +1,6 @@
 /** Converts the engine's replies into the responses that the client history records. */
 import { decodeUtf8 } from "@kqueuey/base";
-import type { GrantedOutcome, Outcome, QueueView } from "@kqueuey/queue";
+import type { BodyRecord, GrantedOutcome, Outcome, QueueView } from "@kqueuey/queue";
 import { decodeBodyRecord, expandRecords, isIntactBodyRecord } from "@kqueuey/queue";
 import type { EngineReply, Granted } from "@kqueuey/replica";
 import { crc32 } from "../digests.ts";
@@ -52,8 +52,8 @@ export function responseOf(reply: EngineReply, triedBefore: boolean): ClientResp
     }
     case "result": {
       if (reply.result === undefined) return { kind: "rejected", reason: "queue-not-found" };
-      const { status, value, progress, failure } = reply.result;
-      return { kind: "result", status, value: decodeUtf8(value) ?? "", progress, failure };
+      const { status, value, progress, failure, owner } = reply.result;
+      return { kind: "result", status, value: decodeUtf8(value) ?? "", progress, failure, owner };
     }
     case "tasks":
     case "watched":
@@ -114,8 +114,11 @@ function messagesOf(grant: GrantedOutcome, records: readonly Uint8Array[]): Gran
   return Array.from({ length: grant.count }, (_, i) => {
     const originQueue = grant.originQueues?.[i] ?? 0;
     const sequence = grant.sequences[i] ?? 0;
+    const bytes = records[i];
+    const record = bytes && decodeBodyRecord(bytes, crc32);
     return {
-      body: bodyOf(records[i]),
+      body: textOf(record),
+      sender: record?.sender,
       messageId:
         originQueue === 0
           ? messageIdOf(grant.queueId, sequence)
@@ -132,7 +135,10 @@ function messagesOf(grant: GrantedOutcome, records: readonly Uint8Array[]): Gran
 
 /** Returns the text of an intact body record, without its padding. A trace header must repeat that text. */
 export function bodyOf(bytes: Uint8Array | undefined): string {
-  const record = bytes === undefined ? undefined : decodeBodyRecord(bytes, crc32);
+  return textOf(bytes && decodeBodyRecord(bytes, crc32));
+}
+
+function textOf(record: BodyRecord | undefined): string {
   const text = record === undefined ? undefined : decodeUtf8(record.body);
   if (text === undefined) return CORRUPT_BODY;
   const end = text.indexOf(PADDING);

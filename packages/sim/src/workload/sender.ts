@@ -2,9 +2,10 @@
 import type { NewMessage } from "../history/event.ts";
 import type { CallResult } from "./client-driver.ts";
 import { type GroupedMessage, type KnownQueue, type Request, sendFifoRequest } from "./commands.ts";
-import type { Client, Repetition, WorkloadContext } from "./context.ts";
+import type { Client, Repetition, UsedId, WorkloadContext } from "./context.ts";
 import type { FairPlan, FifoPlan } from "./plan.ts";
-import { asKeyId } from "./request-ids.ts";
+import { drawBatchKey, drawLateRepetition, retryDeadline } from "./repetition.ts";
+import { asKeyId, type NamedRequestId } from "./request-ids.ts";
 import { standardSendRequest } from "./stored-batch.ts";
 
 const SMALLEST_BODY_BYTES = 16;
@@ -13,10 +14,6 @@ const USED_IDS_MAX = 64;
 /** The high-volume ("loud") message group alternates between active and inactive periods of this length. */
 const LOUD_MS = 1_500;
 const DELAYS_MS = [0, 1, 50, 300, 1_000, 2_500];
-/** A send is not repeated in this last part of a drain window, which allows for the drift of clocks. */
-export const WINDOW_MARGIN_MS = 50;
-/** Stands in for the window of deduplication keys in a run that does not shorten it. */
-const LONG_WINDOW_MS = 4_000;
 
 /** Sends random batches until the workload stops sending. */
 export class Sender {
@@ -51,32 +48,26 @@ export class Sender {
     context.submit(this.#client, request, done, repetition);
   }
 
-  /** A sealed partition is retired when it need not recognise a send any longer, so the sender stops before that. */
   #sendFor(queue: KnownQueue, count: number): { request: Request; repetition: Repetition } {
+    const context = this.#context;
     const { random, ids } = this.#client;
-    const { partitions } = this.#context.plan;
-    const { nowMs } = this.#context.cluster.world;
-    const { retryMs = Number.POSITIVE_INFINITY, keyMs = Number.POSITIVE_INFINITY } =
-      partitions?.drainWindows ?? {};
+    const { partitions } = context.plan;
     if (
       partitions !== undefined &&
       queue.fifo === undefined &&
       random.chance(partitions.keyed, 10_000)
     ) {
       const messages = Array.from({ length: count }, () => this.#makeMessage());
-      const afterMs = random.between(
-        1,
-        Math.floor(0.95 * (Number.isFinite(keyMs) ? keyMs : LONG_WINDOW_MS)),
-      );
-      const repetition = { afterMs, untilMs: nowMs + keyMs - WINDOW_MARGIN_MS };
-      return {
-        request: standardSendRequest(this.#context, queue, messages, asKeyId(ids.next())),
-        repetition,
-      };
+      const request = standardSendRequest(context, queue, messages, asKeyId(ids.next()));
+      return { request, repetition: drawLateRepetition(context, this.#client) };
     }
-    this.#firstUseMs = nowMs;
-    const request = this.#requestFor(queue, count);
-    return { request, repetition: { untilMs: this.#firstUseMs + retryMs - WINDOW_MARGIN_MS } };
+    this.#firstUseMs = context.cluster.world.nowMs;
+    const batch = drawBatchKey(context, this.#client, queue);
+    const request = this.#requestFor(queue, count, batch?.id);
+    return {
+      request,
+      repetition: batch?.repetition ?? { untilMs: retryDeadline(context, this.#firstUseMs) },
+    };
   }
 
   /** Picks any queue except a dead-letter queue, and occasionally a temporary queue. */
@@ -87,20 +78,23 @@ export class Sender {
     return random.pick(workQueues);
   }
 
-  #requestFor(queue: KnownQueue, count: number): Request {
+  #requestFor(queue: KnownQueue, count: number, batchId: NamedRequestId | undefined): Request {
+    const id = batchId ?? this.#client.ids.next();
     const { fifo, fair } = queue;
     const length = { length: count };
     if (fair !== undefined) {
       const isLoud = this.#isLoud(fair);
       const messages = Array.from(length, () => this.#makeForTenant(fair, isLoud));
-      return standardSendRequest(this.#context, queue, messages, this.#client.ids.next());
+      return standardSendRequest(this.#context, queue, messages, id);
     }
     if (fifo === undefined) {
       const messages = Array.from(length, () => this.#makeMessage());
-      return standardSendRequest(this.#context, queue, messages, this.#client.ids.next());
+      return standardSendRequest(this.#context, queue, messages, id);
     }
-    const messages = Array.from(length, () => this.#makeGrouped(queue, fifo));
-    return sendFifoRequest(queue, messages, this.#client.ids.next());
+    // A batch key outlasts the window of deduplication ids, so its batch shares no id with another send.
+    const used = batchId === undefined ? this.#context.deduplicationIdsOf(queue) : [];
+    const messages = Array.from(length, () => this.#makeGrouped(used, fifo));
+    return sendFifoRequest(queue, messages, id);
   }
 
   #makeMessage(): { body: string; bytes: number; delayMs?: number } {
@@ -134,11 +128,10 @@ export class Sender {
   }
 
   /** Creates a FIFO message with a new deduplication id, or with a reused one in the same or another group. */
-  #makeGrouped(queue: KnownQueue, fifo: FifoPlan): GroupedMessage {
+  #makeGrouped(used: UsedId[], fifo: FifoPlan): GroupedMessage {
     const { random } = this.#client;
     const message = this.#makeBody();
     const group = `g${random.between(1, fifo.groups)}`;
-    const used = this.#context.deduplicationIdsOf(queue);
     const { nowMs } = this.#context.cluster.world;
     const windowMs =
       this.#context.plan.partitions?.drainWindows?.retryMs ?? Number.POSITIVE_INFINITY;

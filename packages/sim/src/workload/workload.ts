@@ -1,28 +1,26 @@
 /**
  * Creates all clients of a run from its plan. The clients call the cluster and record what they observe in the history.
  */
-import { assert, type GroupId, must, type Prng } from "@kqueuey/base";
-import type { Partition, QueueAttributes, QueueId, QueueMachine, QueueView } from "@kqueuey/queue";
-import { DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
+import { type GroupId, must, type Prng } from "@kqueuey/base";
+import type { Partition, QueueId, QueueMachine, QueueView } from "@kqueuey/queue";
+import { type CatalogueEntry, isManagedQueue } from "@kqueuey/queue";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
 import { History } from "../history/history.ts";
 import { Administrator } from "./administrator.ts";
 import { ClientDriver } from "./client-driver.ts";
 import { type Client, WorkloadContext } from "./context.ts";
-import { type CreatedQueue, createQueue, kindOf } from "./create-queue.ts";
 import { startJobClients } from "./jobs/job-clients.ts";
-import { attributesOf } from "./jobs/job-requests.ts";
 import { Mover } from "./mover.ts";
 import { Partitioner } from "./partitioner.ts";
 import { Pauser } from "./pauser.ts";
-import type { QueuePlan, WorkloadPlan } from "./plan.ts";
+import type { WorkloadPlan } from "./plan.ts";
+import { createPlannedQueues } from "./planned-queues.ts";
 import { Reader } from "./reader.ts";
 import { RequestIds } from "./request-ids.ts";
 import { Sender } from "./sender.ts";
 import { Worker } from "./worker.ts";
 
 const DRAINERS_PER_QUEUE = 3;
-const CREATION_LIMIT_MS = 120_000;
 
 /** Controls the clients through the phases of a run: queue creation, load and drain. */
 export class Workload {
@@ -47,49 +45,9 @@ export class Workload {
     });
   }
 
-  /** Creates the plan's queues in reverse order, so that dead-letter queues exist first. Requires a leader. */
+  /** Creates the plan's queues. Requires a leader. */
   createQueues(): void {
-    const { plan, queues, cluster } = this.#context;
-    const client = this.#newClient();
-    for (const index of [...plan.queues.keys()].reverse()) {
-      const planned = must(plan.queues[index], "a queue of the plan");
-      const { fifo, fair, jobs } = planned;
-      const attributes = this.#attributesOf(planned);
-      let created: CreatedQueue | undefined;
-      let isDone = false;
-      const deadLetterQueue =
-        attributes.deadLetter === undefined ? undefined : queues[planned.deadLetterQueue]?.name;
-      const placement =
-        jobs?.isInGroup0 === true ? {} : this.#context.drawPlacement(planned.partitions, fifo);
-      const newQueue = { name: planned.name, attributes, deadLetterQueue, ...placement };
-      createQueue(this.#context, client, newQueue, (result) => {
-        created = result;
-        isDone = true;
-      });
-      cluster.world.runUntil(() => isDone, CREATION_LIMIT_MS);
-      assert(created !== undefined, "the queue was not created within the time limit");
-      const kind = fifo === undefined ? {} : { fifo };
-      queues[index] = {
-        name: planned.name,
-        ...created,
-        ...kind,
-        ...this.#context.routing,
-        ...(fair === undefined ? {} : { fair }),
-        ...(jobs === undefined ? {} : { jobs }),
-      };
-    }
-  }
-
-  #attributesOf(planned: QueuePlan): QueueAttributes {
-    const { visibilityTimeoutMs, delayMs, retentionMs, maximumReceives } = planned;
-    const target = this.#context.queues[planned.deadLetterQueue];
-    const deadLetter =
-      maximumReceives > 0 && target !== undefined
-        ? { queueId: target.id, group: target.group, maximumReceives }
-        : undefined;
-    const times = { visibilityTimeoutMs, delayMs, retentionMs };
-    const jobs = planned.jobs && { jobs: attributesOf(planned.jobs.settings) };
-    return { ...DEFAULT_ATTRIBUTES, ...times, ...kindOf(planned), ...jobs, deadLetter };
+    createPlannedQueues(this.#context, this.#newClient());
   }
 
   /** The id of the plan's first queue. */
@@ -153,6 +111,7 @@ export class Workload {
     const isEmpty =
       !hasRemnants &&
       !hasRuns &&
+      unfinishedManagedQueues(machine).length === 0 &&
       [...queues, ...temporary].every((queue) => {
         if (queue.jobs !== undefined && (machine.jobs.counts(queue.id)?.schedules ?? 0) > 0)
           return false;
@@ -165,9 +124,10 @@ export class Workload {
 
   /** Returns the sealed partitions of the queues in use that the short drain windows must eventually retire. */
   unretired({ remoteQueues }: QueueMachine): Partition[] {
-    const { queues, temporary, plan } = this.#context;
+    const { queues, temporary, plan, keptForBatchKeys } = this.#context;
     if (plan.partitions?.drainWindows === undefined) return [];
     const inUse = new Set<QueueId | undefined>([...queues, ...temporary].map(({ id }) => id));
+    for (const id of keptForBatchKeys) inUse.delete(id);
     return [...remoteQueues.draining.values()].filter(({ queueId }) =>
       inUse.has(remoteQueues.parentOf(queueId)),
     );
@@ -189,6 +149,9 @@ export class Workload {
     const metadata = cluster.leadingReplica()?.machine;
     for (const { queueId, stage } of metadata === undefined ? [] : this.unretired(metadata)) {
       rest.push(`partition ${queueId} is still ${stage}`);
+    }
+    for (const { name, state } of metadata === undefined ? [] : unfinishedManagedQueues(metadata)) {
+      rest.push(`${name} is still ${state}`);
     }
     return `clients idle: ${this.quiet}, available/in flight/delayed/outbox ${rest.join(", ")}`;
   }
@@ -224,4 +187,9 @@ function viewsOf(queue: QueueId, machine: QueueMachine): QueueView[] {
 
 function hasNoMessages(view: QueueView | undefined): boolean {
   return view !== undefined && view.available + view.inFlight + view.delayed + view.outbox === 0;
+}
+
+/** Returns the managed dead-letter queues whose creation or deletion the leader has yet to complete. */
+function unfinishedManagedQueues(machine: QueueMachine): CatalogueEntry[] {
+  return machine.unfinished(Number.POSITIVE_INFINITY).filter(({ name }) => isManagedQueue(name));
 }

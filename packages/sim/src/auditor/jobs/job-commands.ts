@@ -21,6 +21,8 @@ export interface SendOptions {
   readonly slot: string;
   readonly maxDelayMs: number | undefined;
   readonly keepResultMs: number;
+  /** The access key that owns the result. */
+  readonly owner?: string | undefined;
 }
 
 /** A message with job options. */
@@ -38,6 +40,8 @@ export interface ShippedJob {
   readonly movedSlot?: { readonly name: string; readonly leftAtMs: number };
   readonly priority: Priority;
   readonly keepResultMs: number;
+  /** The access key that owns the result. */
+  readonly owner?: string | undefined;
   readonly attempts: readonly FailedAttempt[];
   /** Set for a follow-up message. */
   readonly followUp: SendOptions | undefined;
@@ -118,6 +122,8 @@ const DEAD_LETTER_DELAY = 0xffff_ffff;
 /** Added to the priority of a job record that has further fields. */
 const HAS_FIELDS = 4;
 const MOVED_SLOT = 2;
+/** Added to the time for which a result is kept if its owner follows. */
+const HAS_OWNER = 0x8000_0000;
 
 /** Returns undefined if the kind does not belong to job control. `readBody` reads a body record from `reader`. */
 export function readJobCommand(
@@ -199,7 +205,7 @@ export function readShippedJob(reader: ByteReader): ShippedJob {
   // The expiry, the place in the slot and the progress report stay in the source queue, so their fields are skipped.
   const ttlMs = reader.u32();
   reader.skip(6);
-  const keepResultMs = reader.u32();
+  const { keepResultMs, owner } = readResultOptions(reader);
   reader.text();
   reader.skip(12);
   reader.text();
@@ -208,7 +214,7 @@ export function readShippedJob(reader: ByteReader): ShippedJob {
     reader.skip(6);
     return { number, failure: reader.text() };
   });
-  const job = { priority, ttlMs, keepResultMs, attempts, followUp: undefined };
+  const job = { priority, ttlMs, keepResultMs, owner, attempts, followUp: undefined };
   const tag = reader.u8();
   if (tag === 0) return job;
   if (tag === MOVED_SLOT)
@@ -233,8 +239,15 @@ export function readOptions(reader: ByteReader): SendOptions {
     ttlMs: has(4) ? reader.u32() : 0,
     slot: has(5) ? reader.text() : "",
     maxDelayMs: has(6) ? reader.u32() : undefined,
-    keepResultMs: has(7) ? reader.u32() : 0,
+    ...(has(7) ? readResultOptions(reader) : { keepResultMs: 0 }),
   };
+}
+
+function readResultOptions(reader: ByteReader): Pick<SendOptions, "keepResultMs" | "owner"> {
+  const word = reader.u32();
+  return word < HAS_OWNER
+    ? { keepResultMs: word }
+    : { keepResultMs: word - HAS_OWNER, owner: reader.text() };
 }
 
 function readLeases(reader: ByteReader, isRelease: boolean): JobLease[] {

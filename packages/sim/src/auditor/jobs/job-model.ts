@@ -9,6 +9,8 @@ export interface Job {
   readonly priority: Priority;
   readonly ttlMs: number;
   readonly keepResultMs: number;
+  /** The access key that owns the result. */
+  readonly owner?: string | undefined;
   readonly slot: string;
   /** The slot that the message has left, and the wall-clock time at which it first did. */
   readonly movedSlot?: { readonly name: string; readonly leftAtMs: number } | undefined;
@@ -105,7 +107,7 @@ export function jobFor(options: Partial<Job>): Job | undefined {
   const { priority = "normal", ttlMs = 0, keepResultMs = 0, slot = "", attempts = [] } = options;
   const isPlain = priority === "normal" && ttlMs + keepResultMs + attempts.length === 0;
   if (isPlain && slot === "") return undefined;
-  return { ...PLAIN_JOB, priority, ttlMs, keepResultMs, slot, attempts };
+  return { ...PLAIN_JOB, priority, ttlMs, keepResultMs, owner: options.owner, slot, attempts };
 }
 
 /** Returns what a message keeps when it moves to another queue. */

@@ -30,7 +30,11 @@ export class JobStore {
     const [id] = this.#fifoRules.send(queue, fifo, [send], at);
     const message = queue.live.get(nextSequence);
     if (message !== undefined) {
-      message.job = jobFor({ ttlMs: send.ttlMs, keepResultMs: send.keepResultMs });
+      message.job = jobFor({
+        ttlMs: send.ttlMs,
+        keepResultMs: send.keepResultMs,
+        owner: send.owner,
+      });
       queue.jobs.isUsed ||= message.job !== undefined;
       this.#rules.jobs.startTimeToLive(message, message.delayedUntil, at);
     }

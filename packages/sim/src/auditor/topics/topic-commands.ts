@@ -1,7 +1,7 @@
 /** Decodes the commands of topics (feature level 6), independently of the state machine's decoders. */
 import { type ByteReader, must, toHex } from "@kqueuey/base";
+import type { AuditedRecord } from "../body-record.ts";
 import { readOptions } from "../jobs/job-commands.ts";
-import type { LocatedBody } from "../located-body.ts";
 
 /** The settings of a subscription on which a rule depends. */
 export interface SubscriptionSettings {
@@ -34,6 +34,8 @@ export interface Matches {
 export interface PublishedMessage extends Matches {
   readonly group: string;
   readonly deduplicationId: string;
+  /** The request id of the message's deduplication key, if it has one and its topic is a standard topic. */
+  readonly key?: string | undefined;
   /** The log has no body for a message without matches. */
   readonly body: string | undefined;
 }
@@ -44,7 +46,7 @@ export type TopicCommand =
   | { readonly step: "discard"; readonly subscription: number };
 
 /** A copy in a shipment. `topic` and `sequence` form its id. */
-export interface ShippedCopy extends LocatedBody {
+export interface ShippedCopy extends AuditedRecord {
   readonly topic: number;
   readonly sequence: number;
   readonly target: number;
@@ -73,7 +75,7 @@ export function namesTopic(name: string): boolean {
 export function readTopicCommand(
   kind: number,
   reader: ByteReader,
-  readBody: () => LocatedBody,
+  readBody: () => AuditedRecord,
 ): TopicFields | undefined {
   switch (kind) {
     case 100: {
@@ -120,7 +122,7 @@ export function readMatches(reader: ByteReader): Matches {
 }
 
 /** Decodes the table of copies that may end a `deliver`. */
-export function readCopies(reader: ByteReader, readBody: () => LocatedBody): ShippedCopy[] {
+export function readCopies(reader: ByteReader, readBody: () => AuditedRecord): ShippedCopy[] {
   if (reader.remaining === 0) return [];
   const messages = Array.from({ length: reader.u16() }, () => {
     const [flags, topic, sequence, ageMs] = [reader.u8(), reader.u48(), reader.u48(), reader.u48()];

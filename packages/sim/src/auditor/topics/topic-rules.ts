@@ -6,10 +6,11 @@ import { LIMITS_ATTRIBUTE } from "../../workload/topics/topic-plan.ts";
 import type { TextsByName } from "../attribute-reader.ts";
 import { MOVED } from "../fifo-rules.ts";
 import type { Envelope, LaneRun } from "../group-commands.ts";
-import { NO_OPTIONS } from "../jobs/job-commands.ts";
+import { NO_OPTIONS, type SendOptions } from "../jobs/job-commands.ts";
 import { JobStore } from "../jobs/job-store.ts";
 import type { Message, Moment, Queue } from "../model.ts";
 import { type AuditedOutcome, done, rejected } from "../outcome.ts";
+import { callerKeyOf, isDeduplicationKey } from "../request-table.ts";
 import type { Rules } from "../rules.ts";
 import { addCopy, divert } from "./lane-rules.ts";
 import type { PublishedMessage, ShippedCopy, TopicCommand } from "./topic-commands.ts";
@@ -21,6 +22,7 @@ export interface Offer {
   readonly index: number;
   readonly result: Result;
   readonly isDeadLetter: boolean;
+  readonly options: SendOptions;
   /** The record in the queue, if the copy was stored. */
   readonly message: Message | undefined;
 }
@@ -71,7 +73,10 @@ export class TopicRules {
     return shipped < 0 ? head : head.slice(0, shipped);
   }
 
-  execute(command: TopicCommand & { readonly queueId: number }, at: Moment): AuditedOutcome {
+  execute(
+    command: TopicCommand & { readonly queueId: number; readonly requestKey: string | undefined },
+    at: Moment,
+  ): AuditedOutcome {
     const topic = this.all.get(command.queueId);
     if (topic === undefined || topic.queue.isDeleted) return rejected("queue-not-found");
     if (command.step === "discard") {
@@ -81,7 +86,11 @@ export class TopicRules {
       divert(copies, "discarded", false, at.index);
       return done(copies.length > 0);
     }
-    const { messages } = command;
+    const { requestKey = "", queueId } = command;
+    const key = isDeduplicationKey(requestKey)
+      ? callerKeyOf(requestKey, queueId - topic.queue.publicId)
+      : undefined;
+    const messages = command.messages.map((message) => ({ key, ...message }));
     if (topic.queue.isSealed && topic.queue.fifo === undefined) return rejected("moved");
     if (messages.some(({ version }) => version < topic.version)) return rejected("not-as-expected");
     const isThrottled = (message: PublishedMessage): boolean =>
@@ -103,15 +112,16 @@ export class TopicRules {
 
   /** Stores a copy from a new shipment, unless its queue refuses it. */
   offer(copy: ShippedCopy, at: Moment): void {
-    const { body, bytes, offset, group, ageMs, isDeadLetter } = copy;
+    const { body, bytes, offset, group, isDeadLetter } = copy;
+    const options = optionsOf(copy);
     const id = messageIdOf(copy.topic, copy.sequence);
     const queue = this.#rules.queues.get(copy.target);
     const result = queue === undefined ? "no-queue" : this.#resultIn(queue, copy, at);
     const position = this.#rules.messages.length;
     if (queue !== undefined && result === "stored")
-      this.#store.store(queue, { ...NO_OPTIONS, id, body, bytes, offset, group, ageMs }, at);
+      this.#store.store(queue, { ...options, id, body, bytes, offset, group }, at);
     const message = this.#rules.messages[position];
-    this.offers.push({ id, index: at.index, result, isDeadLetter, message });
+    this.offers.push({ id, index: at.index, result, isDeadLetter, options, message });
   }
 
   #resultIn(queue: Queue, copy: ShippedCopy, at: Moment): Result {
@@ -141,6 +151,17 @@ export class TopicRules {
     this.#rules.touched.add(queue);
     return ids;
   }
+}
+
+/** A delay and a time to live count from the publish. A dead letter has neither, so that an operator can see it. */
+function optionsOf({
+  copyOptions,
+  ageMs,
+  isDeadLetter,
+}: ShippedCopy): SendOptions & { readonly ageMs: number } {
+  if (copyOptions === undefined) return { ...NO_OPTIONS, ageMs };
+  if (isDeadLetter) return { ...NO_OPTIONS, priority: copyOptions.priority, ageMs };
+  return { ...copyOptions, ageMs: ageMs + copyOptions.ageMs };
 }
 
 function originalOf(topic: Topic, message: PublishedMessage, at: Moment): MessageId | undefined {

@@ -20,6 +20,7 @@ import { type JobCheck, jobQueuesOf } from "./job-facts.ts";
 import { JobState } from "./job-state.ts";
 import { limitStalls } from "./limit-stalls.ts";
 import { maximumLength } from "./maximum-length.ts";
+import { ownership } from "./ownership.ts";
 import { partitionedJobs } from "./partitioned-jobs.ts";
 import { priorityOrder } from "./priority-order.ts";
 import { results } from "./results.ts";
@@ -42,6 +43,7 @@ export const JOB_CHECKS: readonly JobCheck[] = [
   scheduleTicks,
   followUps,
   results,
+  ownership,
   partitionedJobs,
 ];
 

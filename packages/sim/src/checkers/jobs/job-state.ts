@@ -3,11 +3,11 @@
  * deadlines, job options, progress and failed attempts. It looks at the first replica that applies the entry, and
  * `state-equality` compares the others with that one. The other job checkers read the snapshots that it keeps.
  */
-import type { NodeId } from "@kqueuey/base";
+import { ByteReader, type NodeId } from "@kqueuey/base";
 import { type MessageView, type QueueMachine, queueId } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type { Auditor } from "../../auditor/auditor.ts";
-import { textOfRecord } from "../../auditor/entry-reader.ts";
+import { readRecord } from "../../auditor/body-record.ts";
 import { PLAIN_JOB } from "../../auditor/jobs/job-model.ts";
 import { isSuccessor } from "../../auditor/jobs/job-rules.ts";
 import { isWaitingFollowUp } from "../../auditor/jobs/job-store.ts";
@@ -43,9 +43,12 @@ export class JobState implements Checker {
   readonly snapshots: Map<number, Snapshot[]> = new Map();
   readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
+  readonly #prefix: string;
   #index = 0;
 
-  constructor(auditor: Auditor) {
+  /** The names of the queues to check start with `prefix`. The topic workload uses that for its subscribed queues. */
+  constructor(auditor: Auditor, prefix: string = JOB_QUEUE_PREFIX) {
+    this.#prefix = prefix;
     this.#auditor = auditor;
   }
 
@@ -58,7 +61,7 @@ export class JobState implements Checker {
     this.#index = index;
     for (const { id } of this.#auditor.at(index)?.queues ?? []) {
       const queue = this.#auditor.allQueues.get(id);
-      if (queue?.name.startsWith(JOB_QUEUE_PREFIX) !== true) continue;
+      if (queue?.name.startsWith(this.#prefix) !== true) continue;
       const messages = machine.peek(queueId(id), EVERYTHING)?.messages ?? [];
       const snapshots = this.snapshots.get(id) ?? [];
       this.snapshots.set(id, snapshots);
@@ -83,8 +86,7 @@ export function bodyIn(
 ): string {
   const data = auditor.at(entry)?.entry.data ?? new Uint8Array(0);
   if (isRow(data, offset)) return messageOfRow(data, offset).body;
-  const length = 8 + new DataView(data.buffer, data.byteOffset).getUint32(offset, true);
-  return textOfRecord(data.subarray(offset, offset + length));
+  return readRecord(new ByteReader(data, offset)).body;
 }
 
 function findDifference(

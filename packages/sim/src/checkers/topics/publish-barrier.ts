@@ -49,8 +49,7 @@ function* lateCopies(
   for (const copy of publication?.copies ?? []) {
     const [arrival] = facts.arrivalsOf(copy);
     if (arrival === undefined || arrival.atMs <= confirmedMs) continue;
-    // A queue with a maximum length is the only kind in this workload that has job attributes.
-    if (arrival.message.queue.jobs.isUsed || arrival.isDeadLetter) continue;
+    if (arrival.message.queue.wasBounded || arrival.isDeadLetter) continue;
     yield `${describeCopy(copy)} was confirmed at ${confirmedMs}, but arrived at ${arrival.atMs}`;
   }
 }

@@ -1,6 +1,7 @@
 /**
  * Checks that a topic accepts a message at most once, however often and in whichever partitions it is tried, and that a
- * confirmed publish or a completed acknowledgement has published its message.
+ * confirmed publish or a completed acknowledgement has published its message. Messages with the same
+ * deduplication key or deduplication id count as one.
  */
 import { toHex } from "@kqueuey/base";
 import type { Publication } from "../../auditor/topics/topic-model.ts";
@@ -17,7 +18,7 @@ export const publishedOnce: TopicCheck = {
     for (const call of facts.publishes) {
       const confirmed = facts.confirmedBy(call);
       for (const [at, message] of confirmed.length > 0 ? call.messages.entries() : []) {
-        if (isPublishedAs(message, confirmed[at])) continue;
+        if (isPublishedAs(message, confirmed[at], call.invoked.requestKey)) continue;
         yield `${message.body} was confirmed as ${confirmed[at]?.body ?? "a message that is in no log"}`;
       }
     }
@@ -33,8 +34,13 @@ export function hasKeysOf({ group, deduplicationId }: NewMessage, other: Publica
   );
 }
 
-function isPublishedAs(message: NewMessage, publication: Publication | undefined): boolean {
+function isPublishedAs(
+  message: NewMessage,
+  publication: Publication | undefined,
+  requestKey: string | undefined,
+): boolean {
   if (publication === undefined) return false;
+  if (publication.key !== undefined) return publication.key === requestKey;
   if (message.deduplicationId !== undefined) return hasKeysOf(message, publication);
   return (publication.body ?? message.body) === message.body;
 }
@@ -45,7 +51,9 @@ function* checkRepeats(publications: readonly Publication[]): Iterable<string> {
   for (const publication of publications) {
     const { id, body, topic, group, deduplicationId } = publication;
     const key =
-      deduplicationId === "" ? body : `${topic.queue.publicId} ${group} ${deduplicationId}`;
+      deduplicationId === ""
+        ? (publication.key ?? body)
+        : `${topic.queue.publicId} ${group} ${deduplicationId}`;
     const first = key === undefined ? undefined : seen.get(key);
     if (first !== undefined) yield `${body} was published as ${first.id} and as ${id}`;
     if (key !== undefined) seen.set(key, publication);

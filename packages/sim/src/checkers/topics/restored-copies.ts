@@ -1,7 +1,7 @@
 /**
  * The part of the checker `restored-backup` that concerns topics. Once the restored cluster has emptied its lanes, each
  * copy that was in a queue or in a lane at the instant of the backup must be in a queue once, unless it could be
- * undeliverable. A copy that had been acknowledged, purged or dropped must not return.
+ * undeliverable or expire. A copy that had been acknowledged, purged or dropped must not return.
  */
 import { type GroupId, must } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
@@ -51,6 +51,10 @@ export class RestoredCopies {
       for (const { id, leftAt } of stored.filter(({ arrivedAt }) => arrivedAt <= index))
         this.#expected.set(id, leftAt === 0 || leftAt > index ? "present" : "absent");
     }
+    for (const { id, options } of models.flatMap(({ auditor }) => auditor.topics.offers)) {
+      if (options.ttlMs > 0 && this.#expected.get(id) === "present")
+        this.#expected.set(id, "either");
+    }
   }
 
   /** Compares the restored queues with the models. With `mayShrink`, a pending purge or deletion may remove copies. */
@@ -83,7 +87,7 @@ export function liftMaximumLengths(cluster: SimCluster, ids: RequestIds): void {
   }
 }
 
-/** Whether the queue has had a maximum length, which is its only job attribute, or has a low size limit. */
+/** Whether the queue has had a maximum length, or has a low size limit. */
 function mayRefuse(queue: Queue): boolean {
-  return queue.jobs.isUsed || queue.number("maximumMessageBytes") <= SMALL_MESSAGE_BYTES_MAX;
+  return queue.wasBounded || queue.number("maximumMessageBytes") <= SMALL_MESSAGE_BYTES_MAX;
 }

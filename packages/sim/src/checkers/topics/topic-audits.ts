@@ -2,13 +2,16 @@
 
 import type { GroupId } from "@kqueuey/base";
 import type { History } from "../../history/history.ts";
+import { SUBSCRIBER_PREFIX } from "../../workload/topics/topic-plan.ts";
 import type { CalmPeriods } from "../calm-periods.ts";
 import type { Checker, Violation } from "../checker.ts";
+import { JobState } from "../jobs/job-state.ts";
 import type { GroupAudit, ObservedGroups } from "../observed-groups.ts";
 import { Responses } from "../responses.ts";
 import { ViolationList } from "../violation-list.ts";
 import { atomicPublishes } from "./atomic-publishes.ts";
 import { copyFate } from "./copy-fate.ts";
+import { copyOptions } from "./copy-options.ts";
 import { copyOrder } from "./copy-order.ts";
 import { LaneState } from "./lane-state.ts";
 import { matchingSubscriptions } from "./matching-subscriptions.ts";
@@ -26,6 +29,7 @@ export const TOPIC_CHECKS: readonly TopicCheck[] = [
   atomicPublishes,
   copyFate,
   copyOrder,
+  copyOptions,
   publishBarrier,
 ];
 
@@ -48,7 +52,12 @@ export class TopicAudits {
       auditor,
       (node) => this.#groups.cluster.replica(node, group)?.storeStats.liveBodies,
     );
-    const checkers = [new LaneState(auditor), bodies, new Responses(auditor)];
+    const checkers = [
+      new LaneState(auditor),
+      bodies,
+      new JobState(auditor, SUBSCRIBER_PREFIX),
+      new Responses(auditor),
+    ];
     this.#checkers.set(group, checkers);
     return [...checkers, this.#probe.observerOf(group, auditor)];
   }

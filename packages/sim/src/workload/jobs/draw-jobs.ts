@@ -5,7 +5,13 @@
 import type { Prng } from "@kqueuey/base";
 import type { Plan } from "../../plan.ts";
 import { stream } from "../../random-streams.ts";
-import { plainQueue, plainWorkload, type QueuePlan, type WorkloadPlan } from "../plan.ts";
+import {
+  drawBatchKeys,
+  plainQueue,
+  plainWorkload,
+  type QueuePlan,
+  type WorkloadPlan,
+} from "../plan.ts";
 import { JOB_QUEUE_PREFIX, type JobSettings, type Limit } from "./job-plan.ts";
 
 /** Lower seeds have job control only on request, so that the fixed seeds of the test suite keep their plans. */
@@ -78,8 +84,11 @@ function drawJobWorkload(random: Prng, { partitions }: WorkloadPlan): WorkloadPl
         settings: rate(1_500),
         purge: rate(600),
         redrive: rate(2_000),
+        owned: random.pick([5_000, 10_000]),
       },
     },
+    managedQueues: 4_000,
+    batchKeys: drawBatchKeys(random),
     ...(partitions !== undefined && { partitions: { ...partitions, anonymous: 0 } }),
   };
 }

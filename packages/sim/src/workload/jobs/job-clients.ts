@@ -17,7 +17,7 @@ export function startJobClients(
   const { senders, workers, rates } = context.plan;
   const withMaker = (): [Client, JobMaker] => {
     const client = newClient();
-    return [client, new JobMaker(client, { delayed: rates.delayed, ...plan.rates })];
+    return [client, new JobMaker(context, client, { delayed: rates.delayed, ...plan.rates })];
   };
   const started = Array.from({ length: senders }, () => new JobSender(context, ...withMaker()));
   for (const sender of started) sender.run();

@@ -1,7 +1,7 @@
 /** Draws the messages of the job workload, for senders, acknowledgements and schedules. */
 import { PRIORITIES } from "@kqueuey/queue";
 import type { KnownQueue } from "../commands.ts";
-import type { Client } from "../context.ts";
+import type { Client, WorkloadContext } from "../context.ts";
 import type { JobRates } from "./job-plan.ts";
 import type { NewJob } from "./job-requests.ts";
 
@@ -18,11 +18,17 @@ const KEEP_RESULT_MS = [200, 2_000];
 
 /** Makes the messages of one client, each with a unique body. */
 export class JobMaker {
+  readonly #context: WorkloadContext;
   readonly #client: Client;
   readonly #rates: JobRates & { readonly delayed: number };
   #made = 0;
 
-  constructor(client: Client, rates: JobRates & { readonly delayed: number }) {
+  constructor(
+    context: WorkloadContext,
+    client: Client,
+    rates: JobRates & { readonly delayed: number },
+  ) {
+    this.#context = context;
     this.#client = client;
     this.#rates = rates;
   }
@@ -48,7 +54,8 @@ export class JobMaker {
       group,
       slot,
       delayMs: isStandard ? draw(rates.delayed, DELAYS_MS) : undefined,
-      retainsFromDue: (origin !== "tick" && this.#made % 2 === 0) || undefined,
+      retainsFromDue:
+        (origin !== "tick" && this.#made % 2 === 0 && !this.#context.writesOldData) || undefined,
       priority: isStandard ? draw(rates.priority, PRIORITIES) : undefined,
       ttlMs: draw(rates.ttl, TTLS_MS),
       maxDelayMs: slot === undefined ? undefined : draw(5_000, MAX_DELAYS_MS),

@@ -46,12 +46,12 @@ export class JobOperator {
 
   #nextRequest(): Request | undefined {
     const { random, ids } = this.#client;
-    const { queues, plan } = this.#context;
+    const { queues, plan, writesOldData } = this.#context;
     const queue = random.pick(queues);
     const isPartitionable = queue.jobs?.isPartitionable === true;
     if (random.chance(plan.jobs?.rates.settings ?? 0, 10_000)) {
       const settings = drawSettings(random, { isFifo: queue.fifo !== undefined, isPartitionable });
-      return setRequest(queue, { jobs: attributesOf(settings) }, ids.next());
+      return setRequest(queue, { jobs: attributesOf(settings, writesOldData) }, ids.next());
     }
     const { purge = 0, redrive = 0 } = plan.jobs?.rates ?? {};
     if (purge > 0 && random.chance(purge, 10_000))
@@ -61,7 +61,12 @@ export class JobOperator {
     const action = random.pick(["cancel", "cancel", "reschedule", "reschedule", "retry"] as const);
     if (queue.fifo === undefined && random.chance(1, 6)) {
       const slot = random.pick(SLOTS);
-      const request = changeRequest(queue, { action, delayMs, message: slot }, ids.next());
+      const request = changeRequest(
+        queue,
+        { action, delayMs, message: slot },
+        ids.next(),
+        writesOldData,
+      );
       const operation = {
         kind: "job",
         action: `${action} slot ${slot}`,
@@ -74,7 +79,7 @@ export class JobOperator {
     const { partition, sequence: message, isDeadLetter } = random.pick(messages);
     const retries = isDeadLetter && random.chance(3, 4);
     const change = { action: retries ? "retry" : action, delayMs, message } as const;
-    return changeRequest(partition, change, ids.next());
+    return changeRequest(partition, change, ids.next(), writesOldData);
   }
 
   /** Cancels the last redrive, or starts one in a partition of the queue that has a dead letter. */

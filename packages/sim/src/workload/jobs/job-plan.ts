@@ -37,6 +37,8 @@ export interface JobRates {
   readonly purge?: number;
   /** An operator's action starts or cancels a redrive of dead letters. The default is 0. */
   readonly redrive?: number;
+  /** A sender uses its access key, and so owns the messages and their results. The default is 0. */
+  readonly owned?: number;
 }
 
 /** The clients that use job control. Their senders and workers take the place of the ordinary ones. */

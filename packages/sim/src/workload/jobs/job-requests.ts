@@ -49,10 +49,14 @@ export interface Release {
   readonly failure: string;
 }
 
-/** Converts a plan's settings into attributes. */
-export function attributesOf({ firstGroupLimit: limit, ...settings }: JobSettings): JobAttributes {
+/** Converts a plan's settings into attributes. Feature level 5 has no history. */
+export function attributesOf(
+  { firstGroupLimit: limit, historyMs, ...settings }: JobSettings,
+  isOldData: boolean,
+): JobAttributes {
   const override = limit && { group: FIRST_GROUP, key: keyOf(FIRST_GROUP), limit };
-  return { ...settings, groupOverrides: override === undefined ? [] : [override] };
+  const history = !isOldData && historyMs !== undefined && { historyMs };
+  return { ...settings, ...history, groupOverrides: override === undefined ? [] : [override] };
 }
 
 /** Encodes the options and the body record of a message. Its body serves as the deduplication id. */
@@ -61,7 +65,7 @@ export function messageOf({ queue, body, group, ...options }: NewJob): JobMessag
     ...options,
     ...(group !== undefined && { groupId: group, groupKey: keyOf(group) }),
     ...(queue.fifo !== undefined && { deduplicationId: body, deduplicationKey: keyOf(body) }),
-    ...recordOf({ body, bytes: 0 }),
+    ...recordOf({ body, sender: options.owner, bytes: 0 }),
   };
 }
 
@@ -73,7 +77,11 @@ export function sendJobsRequest(
 ): Request {
   const fields = { isFifo: queue.fifo !== undefined, messages: jobs.map(messageOf) };
   return {
-    operation: { kind: "send", queue: queue.name, messages: jobs.map(({ body }) => ({ body })) },
+    operation: {
+      kind: "send",
+      queue: queue.name,
+      messages: jobs.map(({ body, owner }) => ({ body, sender: owner })),
+    },
     request: commandOf((writer) =>
       encodeSendJobs(writer, { requestId: id.id, queueId: queue.id, ...fields }, crc32),
     ),
@@ -150,13 +158,15 @@ export function changeRequest(
     readonly delayMs: number;
   },
   id: NamedRequestId,
+  isOldData: boolean,
 ): Request {
   // A change by slot keeps the form of feature level 5, so that the simulation covers both forms.
   const retainsFromDue =
     (change.action === "reschedule" && typeof change.message === "number") || undefined;
   // A cancellation has no use for its random delay, which therefore selects its form.
   const includesRunning = (change.action === "cancel" && change.delayMs > 0) || undefined;
+  const flags = !isOldData && { retainsFromDue, includesRunning };
   return jobRequest(change.action, queue, id, (writer, target) =>
-    encodeChangeMessage(writer, { retainsFromDue, includesRunning, ...target, ...change }),
+    encodeChangeMessage(writer, { ...flags, ...target, ...change }),
   );
 }

@@ -25,7 +25,7 @@ const TIMINGS = [
 ] as const;
 /** The maximum pause between two actions. It is long, so that most schedules tick between them. */
 const PAUSE_MS_MAX = 2_500;
-const CLEANUP_EVERY_MS = 100;
+const POLL_INTERVAL_MS = 100;
 
 /** Manages the schedules of one queue. */
 export class JobScheduler {
@@ -51,6 +51,11 @@ export class JobScheduler {
     const context = this.#context;
     const { random } = this.#client;
     if (!context.isSending) return;
+    // The model knows only the schedules that group 0 stores.
+    if (context.writesOldData) {
+      context.later(POLL_INTERVAL_MS, () => this.#act());
+      return;
+    }
     const name = `schedule-${random.between(1, context.plan.jobs?.schedules ?? 1)}`;
     const known = this.#schedules().find((schedule) => schedule.name === name);
     context.busy += 1;
@@ -63,7 +68,7 @@ export class JobScheduler {
   /** The client polls until the run ends, because a command that timed out may still create a schedule. */
   #cleanUp(): void {
     const context = this.#context;
-    const again = (): void => context.later(CLEANUP_EVERY_MS, () => this.#cleanUp());
+    const again = (): void => context.later(POLL_INTERVAL_MS, () => this.#cleanUp());
     const [schedule] = context.isSending ? [] : this.#schedules();
     if (schedule === undefined) again();
     else context.submit(this.#client, this.#changeState(schedule.name, "delete"), again);

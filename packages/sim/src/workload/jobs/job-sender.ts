@@ -2,9 +2,9 @@
 import { messageIdRun, PARTITIONED, queueId, sequence } from "@kqueuey/queue";
 import type { MessageId } from "../../history/event.ts";
 import { type KnownQueue, type Request, sendFifoRequest } from "../commands.ts";
-import type { Client, WorkloadContext } from "../context.ts";
-import { asKeyId } from "../request-ids.ts";
-import { WINDOW_MARGIN_MS } from "../sender.ts";
+import { type Client, happens, type WorkloadContext } from "../context.ts";
+import { drawBatchKey, retryDeadline } from "../repetition.ts";
+import { asKeyId, type NamedRequestId } from "../request-ids.ts";
 import { standardSendRequest } from "../stored-batch.ts";
 import type { JobMaker } from "./job-maker.ts";
 import { type NewJob, sendJobsRequest } from "./job-requests.ts";
@@ -34,16 +34,18 @@ export class JobSender {
     if (!context.isSending) return;
     const queue = random.pick(context.workQueues);
     const length = random.between(1, context.plan.sendMax);
-    const jobs = Array.from({ length }, () => this.#maker.make(queue, "send"));
-    const retryMs = context.plan.partitions?.drainWindows?.retryMs ?? Number.POSITIVE_INFINITY;
-    const untilMs = context.cluster.world.nowMs + retryMs - WINDOW_MARGIN_MS;
+    const isOwned = !context.writesOldData && happens(this.#client, context.plan.jobs?.rates.owned);
+    const owner = isOwned ? `key-${this.#client.number}` : undefined;
+    const jobs = Array.from({ length }, () => ({ owner, ...this.#maker.make(queue, "send") }));
+    const untilMs = retryDeadline(context);
+    const batch = drawBatchKey(context, this.#client, queue);
     const keyed = context.plan.partitions?.keyed ?? 0;
     if (keyed > 0 && queue.fifo === undefined && random.chance(keyed, 10_000))
       this.#sendKeyed(queue, untilMs);
     context.busy += 1;
     context.submit(
       this.#client,
-      this.#requestFor(queue, jobs),
+      this.#requestFor(queue, jobs, batch?.id ?? this.#client.ids.next()),
       ({ response }) => {
         context.busy -= 1;
         const ids = response.kind === "sent" ? response.messageIds : [];
@@ -52,7 +54,7 @@ export class JobSender {
         if (kept.length > 0) this.#awaitResult(queue, random.pick(kept), LOOKUP_PAUSES_MS);
         context.later(random.between(0, context.plan.pauseMs), () => this.run());
       },
-      { untilMs },
+      batch?.repetition ?? { untilMs },
     );
   }
 
@@ -75,19 +77,24 @@ export class JobSender {
   }
 
   /** Like the broker, the client uses the older commands if no message has a job option. */
-  #requestFor(queue: KnownQueue, jobs: readonly NewJob[]): Request {
-    const id = this.#client.ids.next();
+  #requestFor(queue: KnownQueue, jobs: readonly NewJob[], id: NamedRequestId): Request {
     if (jobs.some(hasJobOptions)) return sendJobsRequest(queue, jobs, id);
     if (queue.fifo !== undefined) {
-      const grouped = jobs.map(({ body, group = "" }) => ({ body, group, deduplicationId: body }));
+      const grouped = jobs.map(({ body, owner, group = "" }) => ({
+        body,
+        sender: owner,
+        group,
+        deduplicationId: body,
+      }));
       return sendFifoRequest(
         queue,
         grouped.map((message) => ({ bytes: 0, ...message })),
         id,
       );
     }
-    const messages = jobs.map(({ body, group, delayMs }) => ({
+    const messages = jobs.map(({ body, owner, group, delayMs }) => ({
       body,
+      sender: owner,
       bytes: 0,
       ...(group !== undefined && { group }),
       ...(delayMs !== undefined && { delayMs }),

@@ -11,7 +11,7 @@ import { FIRST_GROUP } from "./job-plan.ts";
 import { completeRequest, progressRequest, releaseJobRequest } from "./job-requests.ts";
 
 const WORK_MS = [0, 10, 40, 150];
-const EXTENSIONS_MS = [0, 100, 600, KEEP_DEADLINE];
+const EXTENSIONS_MS = [0, 100, 600];
 const HOLDS_MS = [50, 400, 1_200];
 const POSTPONE_EVERY = 5;
 const FAILURES = ["", "a time-out", "no such order"];
@@ -38,9 +38,10 @@ export class JobWorker {
     // Dead letters mostly stay in their queue, where operators find them.
     const queue = random.pick(random.chance(1, 12) ? context.queues : context.workQueues);
     const options = { limit: random.between(1, receiveMax), waitMs: random.pick([50, waitMsMax]) };
+    const name = !context.writesOldData && { worker: `worker ${this.#client.number}` };
     context.submit(
       this.#client,
-      receiveRequest(queue, { worker: `worker ${this.#client.number}`, ...options }, ids.next()),
+      receiveRequest(queue, { ...name, ...options }, ids.next()),
       (result) => {
         for (const receipt of receiptsOf(queue, result)) {
           const workMs = this.#happens(context.plan.rates.late) ? LATE_MS : random.pick(WORK_MS);
@@ -61,7 +62,10 @@ export class JobWorker {
       finish();
       return;
     }
-    const extension = { ms: random.pick(EXTENSIONS_MS), progress: `at ${receipt.token}` };
+    const ms = random.pick(
+      context.writesOldData ? EXTENSIONS_MS : [...EXTENSIONS_MS, KEEP_DEADLINE],
+    );
+    const extension = { ms, progress: `at ${receipt.token}` };
     context.submit(this.#client, progressRequest(receipt, extension, ids.next()), () =>
       context.later(random.pick(WORK_MS), finish),
     );
@@ -93,7 +97,10 @@ export class JobWorker {
       holdGroupMs: holds ? random.pick(HOLDS_MS) : 0,
       failure: random.pick(FAILURES),
     };
-    const isPostponed = release.ms !== undefined && receipt.token % POSTPONE_EVERY === 0;
+    const isPostponed =
+      release.ms !== undefined &&
+      receipt.token % POSTPONE_EVERY === 0 &&
+      !this.#context.writesOldData;
     return releaseJobRequest(receipt, { isPostponed, ...release }, ids.next());
   }
 

@@ -72,14 +72,26 @@ export class Consumer {
     const topic = catalogue.subscriptions.topic(random.pick(topics.topics).name);
     if (topic === undefined) return undefined;
     const message = this.#maker.make("follow-up-event");
-    const followUp = { target: topic.entry.queueId, isFifo: topics.isFifo };
+    const { delayMs, priority, ttlMs } = message;
+    const followUp = {
+      target: topic.entry.queueId,
+      isFifo: topics.isFifo,
+      delayMs,
+      priority,
+      ttlMs,
+    };
     const fields = {
       lease: { sequence: sequence(receipt.sequence), token: fencingToken(receipt.token) },
       result: new Uint8Array(0),
-      messages: [{ ...followUp, ...keysOf(message), ...topicRecordOf(message) }],
+      messages: [{ ...followUp, ...keysOf(message, topics.isFifo), ...topicRecordOf(message) }],
     };
-    return jobRequest("complete", receipt.queue, ids.next(), (writer, target) =>
+    const request = jobRequest("complete", receipt.queue, ids.next(), (writer, target) =>
       encodeComplete(writer, { ...target, ...fields }, crc32),
     );
+    const queue = receipt.queue.name;
+    return {
+      ...request,
+      operation: { kind: "job", action: "complete", queue, published: [message] },
+    };
   }
 }

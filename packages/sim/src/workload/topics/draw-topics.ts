@@ -6,6 +6,7 @@ import type { Prng } from "@kqueuey/base";
 import { FAN_OUT_STEPS, type Fault } from "../../faults/fault.ts";
 import type { Plan } from "../../plan.ts";
 import { stream } from "../../random-streams.ts";
+import { drawBatchKeys } from "../plan.ts";
 import {
   QUEUE_CHANGES,
   SUBSCRIBER_PREFIX,
@@ -57,7 +58,7 @@ function drawTopics(random: Prng, hasPartitions: boolean): TopicsPlan {
   const rate = (most: number): number => (random.chance(3, 4) ? random.between(1, most) : 0);
   const isEnabled = (change: string): boolean =>
     change.startsWith("partition") ? hasPartitions : random.chance(1, 2);
-  const isFifo = random.chance(1, 2);
+  const isFifo = random.chance(2, 5);
   const names = random.chance(2, 3) ? ["orders"] : ["orders", "refunds"];
   const length = random.between(2, 4);
   return {
@@ -80,7 +81,12 @@ function drawTopics(random: Prng, hasPartitions: boolean): TopicsPlan {
       followUp: rate(2_000),
       hangUp: rate(1_500),
       repeat: rate(3_000),
+      keyed: random.pick([1_500, 4_000]),
+      delayed: random.pick([1_000, 4_000]),
+      priority: random.pick([1_000, 6_000]),
+      ttl: rate(3_000),
     },
+    batchKeys: drawBatchKeys(random),
   };
 }
 

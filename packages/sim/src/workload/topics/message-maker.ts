@@ -1,6 +1,6 @@
 /** Makes the messages that one client publishes. The text of each is unique, and ends with its category. */
 import { CATEGORIES } from "../../cluster/topic-ports.ts";
-import type { Client } from "../context.ts";
+import { type Client, happens } from "../context.ts";
 import type { TopicMessage } from "./publish-request.ts";
 import type { TopicsPlan } from "./topic-plan.ts";
 
@@ -8,6 +8,8 @@ const GROUPS = ["a", "b", "c"];
 /** No size is near the limit of small queues, so the auditor need not know which bytes that limit counts. */
 const BYTES = [0, 40, 400];
 const LARGE_BYTES = 1_400;
+const DELAYS_MS = [0, 30, 400, 1_500];
+const TTLS_MS = [1, 100, 1_000];
 
 /** Numbers the messages of a client. */
 export class MessageMaker {
@@ -28,8 +30,19 @@ export class MessageMaker {
     const body = `${prefix}-${number}-${this.#made}:${random.pick(CATEGORIES)}`;
     const bytes = random.chance(rates.large, 10_000) ? LARGE_BYTES : random.pick(BYTES);
     const group = random.pick(GROUPS);
-    if (!isFifo) return { body, bytes, ...(random.chance(1, 8) && { group }) };
+    if (!isFifo)
+      return { body, bytes, ...(random.chance(1, 8) && { group }), ...this.#drawOptions() };
     const reused = random.chance(rates.reusedId, 10_000) ? previous?.deduplicationId : undefined;
     return { body, bytes, group, deduplicationId: reused ?? body };
+  }
+
+  #drawOptions(): Pick<TopicMessage, "delayMs" | "priority" | "ttlMs"> {
+    const client = this.#client;
+    const { delayed, priority, ttl } = this.#plan.rates;
+    return {
+      ...(happens(client, delayed) && { delayMs: client.random.pick(DELAYS_MS) }),
+      ...(happens(client, priority) && { priority: client.random.pick(["high", "low"] as const) }),
+      ...(happens(client, ttl) && { ttlMs: client.random.pick(TTLS_MS) }),
+    };
   }
 }

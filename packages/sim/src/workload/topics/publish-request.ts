@@ -2,7 +2,13 @@
  * Publishes as the broker of a real node does. An attempt is filtered with the subscriptions that its node knows. If
  * the topic's group rejects their version, the node catches up and filters again under the same request id.
  */
-import { type BodyRecord, encodePublish, type RequestId, type TopicEntry } from "@kqueuey/queue";
+import {
+  type BodyRecord,
+  encodePublish,
+  type RequestId,
+  type TopicEntry,
+  withCopyOptions,
+} from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "@kqueuey/replica";
 import { GROUP } from "../../cluster/cluster.ts";
 import { matchesFilter } from "../../cluster/topic-ports.ts";
@@ -86,15 +92,16 @@ export function publishCommand(
   messages: readonly TopicMessage[],
   requestId: RequestId,
 ): EngineRequest {
+  const isFifo = definition.attributes.fifo !== undefined;
   const command = {
     requestId,
     queueId: entry.queueId,
-    isFifo: definition.attributes.fifo !== undefined,
+    isFifo,
     version,
     messages: messages.map((message) => ({
-      record: topicRecordOf(message),
+      record: withCopyOptions(topicRecordOf(message), message),
       matches: subscriptions.filter(({ filter }) => matchesFilter(filter, message.body)),
-      ...keysOf(message),
+      ...keysOf(message, isFifo),
     })),
   };
   return commandOf((writer) => encodePublish(writer, command, crc32));
@@ -108,14 +115,17 @@ export function topicRecordOf(message: TopicMessage): BodyRecord {
   return { topic, groupId, deduplicationId, ...recordOf(message) };
 }
 
-/** Hashes the message group and the deduplication id of a message, if it has them. */
-export function keysOf({ group, deduplicationId }: TopicMessage): {
+/** Hashes the message group and the deduplication id of a message. A standard topic has its key in the request id. */
+export function keysOf(
+  { group, deduplicationId }: TopicMessage,
+  isFifo: boolean,
+): {
   readonly groupKey?: Uint8Array;
   readonly deduplicationKey?: Uint8Array;
 } {
   return {
     ...(group !== undefined && { groupKey: keyOf(group) }),
-    ...(deduplicationId !== undefined && { deduplicationKey: keyOf(deduplicationId) }),
+    ...(isFifo && deduplicationId !== undefined && { deduplicationKey: keyOf(deduplicationId) }),
   };
 }
 

@@ -15,6 +15,8 @@ export type Action = (done: () => void) => void;
 /** Adds the plan of the topics and lookups in the catalogue to the context of a workload. */
 export class TopicContext extends WorkloadContext {
   readonly topics: TopicsPlan;
+  /** The deduplication keys that publishers have used, each with the time until which it may be repeated. */
+  readonly usedKeys: { readonly key: string; readonly untilMs: number }[] = [];
   #catalogue: QueueMachine | undefined;
 
   constructor(topics: TopicsPlan, parts: ConstructorParameters<typeof WorkloadContext>[0]) {

@@ -1,4 +1,5 @@
 /** The plan of the topic workload, as plain data. Rates are probabilities in 10,000. */
+import type { BatchKeyRates } from "../plan.ts";
 
 /** The names of the topic workload's queues start with this, so that the checkers of other workloads skip them. */
 export const SUBSCRIBER_PREFIX = "sub-";
@@ -63,6 +64,8 @@ export interface TopicsPlan {
   /** The longest pause between two changes of each list. */
   readonly changePauseMs: number;
   readonly rates: TopicRates;
+  /** If absent, no publish has a batch key. */
+  readonly batchKeys?: BatchKeyRates;
 }
 
 /** The probabilities of the clients' optional behaviours. */
@@ -81,4 +84,10 @@ export interface TopicRates {
   readonly followUp: number;
   readonly hangUp: number;
   readonly repeat: number;
+  /** A publish to a standard topic has a deduplication key, which half of the time is not new. The default is 0. */
+  readonly keyed?: number;
+  /** A message for a standard topic has a delay, a priority or a time to live. Each default is 0. */
+  readonly delayed?: number;
+  readonly priority?: number;
+  readonly ttl?: number;
 }

@@ -36,6 +36,7 @@ export class TopicWorkload {
     const plain = plainWorkload(0);
     const plan = {
       ...plain,
+      batchKeys: topics.batchKeys,
       otherPauseMs: topics.changePauseMs,
       rates: { ...plain.rates, hangUp: topics.rates.hangUp, repeat: topics.rates.repeat },
       ...(partitions !== undefined && { partitions: { ...partitions, anonymous: 0 } }),
@@ -107,7 +108,9 @@ export class TopicWorkload {
     if (this.#context.plan.partitions?.drainWindows === undefined) return [];
     const { remoteQueues } = machine;
     return [...remoteQueues.draining.values()].filter(({ queueId }) => {
-      const name = machine.catalogueEntry(remoteQueues.parentOf(queueId) ?? queueId)?.name ?? "";
+      const parent = remoteQueues.parentOf(queueId) ?? queueId;
+      if (this.#context.keptForBatchKeys.has(parent)) return false;
+      const name = machine.catalogueEntry(parent)?.name ?? "";
       return isTopicName(name) || name.startsWith(SUBSCRIBER_PREFIX);
     });
   }

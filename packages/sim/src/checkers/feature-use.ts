@@ -1,0 +1,61 @@
+/**
+ * Tells which features took effect in the committed logs of a run. A campaign counts the runs with each feature,
+ * because a plan that merely allows a feature proves nothing about it.
+ */
+import type { GroupId } from "@kqueuey/base";
+import type { Auditor } from "../auditor/auditor.ts";
+import type { SendOptions } from "../auditor/jobs/job-commands.ts";
+import type { Message } from "../auditor/model.ts";
+import { isBatchKey } from "../auditor/request-table.ts";
+import { isRow } from "../auditor/stored-batch.ts";
+import { JOB_QUEUE_PREFIX } from "../workload/jobs/job-plan.ts";
+import type { GroupAudit } from "./observed-groups.ts";
+
+/** Whether the model of one group shows a feature. */
+type Evidence = (auditor: Auditor) => boolean;
+
+const FEATURES: Readonly<Record<string, Evidence>> = {
+  jobs: hasMessage(({ queue }) => queue.name.startsWith(JOB_QUEUE_PREFIX)),
+  topics: hasCopy(() => true),
+  partitions: hasMessage(({ queue }) => queue.id !== queue.publicId),
+  "FIFO queues": hasMessage(({ queue }) => queue.fifo !== undefined),
+  "fair queues": ({ fairRules }) => fairRules.choices.length > 0,
+  "dead letters": hasMessage(({ source }) => source !== 0),
+  "managed dead-letter queues": hasMessage(({ source, queue }) => source !== 0 && queue.isManaged),
+  "move tasks": ({ moves }) => moves.all.some(({ moved }) => moved > 0),
+  schedules: ({ schedules }) => schedules.runs.length > 0,
+  "stored batches": hasMessage(({ entry, offset }, auditor) =>
+    isRow(auditor.at(entry)?.entry.data ?? new Uint8Array(0), offset),
+  ),
+  "range tombstones": ({ rangeTombstones }) => rangeTombstones > 0,
+  "batch keys": ({ executions }) =>
+    [...executions].some(
+      ([key, all]) => isBatchKey(key) && all.some(({ outcome }) => outcome.kind === "sent"),
+    ),
+  "message ownership": hasMessage(({ job }) => job?.owner !== undefined),
+  "publishes with keys": ({ topics }) =>
+    [...topics.all.values()].some(({ publications }) =>
+      publications.some(({ key }) => key !== undefined),
+    ),
+  "publishes with delays": hasCopy(({ delayMs = 0 }) => delayMs > 0),
+  "publishes with priorities": hasCopy(({ priority }) => priority !== "normal"),
+};
+
+/** The names of all features. */
+export const USED_FEATURES: readonly string[] = Object.keys(FEATURES);
+
+/** Returns the names of the features that took effect in any group. */
+export function featuresUsed(audits: ReadonlyMap<GroupId, GroupAudit>): string[] {
+  return USED_FEATURES.filter((name) =>
+    [...audits.values()].some(({ auditor }) => FEATURES[name]?.(auditor)),
+  );
+}
+
+function hasMessage(test: (message: Message, auditor: Auditor) => boolean): Evidence {
+  return (auditor) => auditor.rules.messages.some((message) => test(message, auditor));
+}
+
+function hasCopy(test: (options: SendOptions) => boolean): Evidence {
+  return ({ topics }) =>
+    topics.offers.some(({ result, options }) => result === "stored" && test(options));
+}
