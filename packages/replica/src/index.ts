@@ -59,6 +59,7 @@ export {
   candidateGroups,
   isFirstGroupImminent,
 } from "./metadata/queue-routing.ts";
+export { describeOlderPeers, isOlderPeer } from "./migration/release-filter.ts";
 export { NodeEngine } from "./node.ts";
 export { DirectoryRestorer, type DirectoryRestorerOptions } from "./offline/restore.ts";
 export type { Salvage, VerifiedQueue } from "./offline/salvage.ts";

@@ -13,6 +13,7 @@ import type { StatusReporter } from "./health/status-reporter.ts";
 import { IDLE_AFTER_MS, type IdleDetector, SLEEP_MS_MAX, TICK_EVERY_MS } from "./idle-detector.ts";
 import type { AddressBook } from "./membership/address-book.ts";
 import type { LineageFilter } from "./membership/lineage-filter.ts";
+import type { Migration } from "./migration/migration.ts";
 import { METADATA_GROUP } from "./placement/layout.ts";
 import type { PlacementController } from "./placement/placement-controller.ts";
 import type { PeerRepair } from "./repair/peer-repair.ts";
@@ -39,6 +40,7 @@ export interface NodeTimersDeps {
   readonly health: ClusterHealth;
   readonly idle: IdleDetector;
   readonly lineage: LineageFilter;
+  readonly migration: Migration;
   readonly placement: PlacementController;
   readonly readiness: NodeReadiness;
   readonly repair: PeerRepair;
@@ -96,6 +98,7 @@ export class NodeTimers {
     deps.idle.recordTick();
     deps.repair.tick(nowMs);
     deps.backups.tick(nowMs);
+    deps.migration.tick(nowMs);
     const { storage } = deps.startup;
     storage?.requireFormat(deps.replicas.get(METADATA_GROUP)?.machine.level ?? 1);
     if (!isBrief) storage?.tick(nowMs);

@@ -12,7 +12,7 @@ import type {
   WallTimeMs,
 } from "@kqueuey/base";
 import { incarnation, monotonic, wallTime } from "@kqueuey/base";
-import { PARTITIONED } from "@kqueuey/queue";
+import { GROUPS_LEVEL, LEVEL_MIN, PARTITIONED } from "@kqueuey/queue";
 import type { StepDownReason } from "@kqueuey/raft";
 import type { MemberAddress } from "@kqueuey/storage";
 import type { EngineReply, Failure, RequestHandle, TracedRequest } from "./api/engine-request.ts";
@@ -30,6 +30,8 @@ import { IdleDetector } from "./idle-detector.ts";
 import type { AddressBook } from "./membership/address-book.ts";
 import { LineageFilter } from "./membership/lineage-filter.ts";
 import { createAddressBook } from "./membership/node-address-book.ts";
+import { Migration } from "./migration/migration.ts";
+import { ReleaseFilter } from "./migration/release-filter.ts";
 import { NodeTimers } from "./node-timers.ts";
 import { createPartitionRouter, type PartitionRouter } from "./partitions/partition-router.ts";
 import type { Layout } from "./placement/layout.ts";
@@ -49,7 +51,7 @@ import { GroupTable } from "./routing/group-table.ts";
 import { Router } from "./routing/router.ts";
 import { isAbandoned } from "./startup/hosting.ts";
 import { type Phase, Startup } from "./startup/startup.ts";
-import { FEATURES, PEER_REPAIR, PeerFeatures } from "./wire/features.ts";
+import { advertisedFeatures, highestLevel, PEER_REPAIR, PeerFeatures } from "./wire/features.ts";
 import { decodeFrame, newerFrameKind } from "./wire/frame.ts";
 
 /** One node of a cluster. See index.ts for the host's contract. */
@@ -75,6 +77,8 @@ export class NodeEngine {
   readonly #timers: NodeTimers;
   readonly #features: PeerFeatures;
   readonly #lineage: LineageFilter;
+  readonly #releases: ReleaseFilter;
+  readonly #migration: Migration;
   readonly #repair: PeerRepair;
   readonly #statusReporter: StatusReporter;
   readonly #groupReporter: GroupReporter;
@@ -94,12 +98,15 @@ export class NodeEngine {
   #nowMs: MonotonicMs = monotonic(0);
   #wallMs: WallTimeMs = wallTime(0);
 
-  constructor(config: NodeConfig, hostPorts: EnginePorts, events: NodeEvents) {
+  constructor(given: NodeConfig, hostPorts: EnginePorts, events: NodeEvents) {
+    const config = withLevelOfFeatures(given);
     this.#config = config;
     this.#events = events;
     this.#errors = new FatalErrors(events);
     this.#lineage = this.#createLineageFilter();
-    const ports = { ...hostPorts, net: this.#lineage.guard(hostPorts.net) };
+    this.#releases = new ReleaseFilter(this.#levelMin, events.log);
+    this.#migration = this.#createMigration();
+    const ports = { ...hostPorts, net: this.#lineage.guard(this.#releases.guard(hostPorts.net)) };
     this.#ports = ports;
     this.#replicas = this.#createReplicaSet();
     this.#features = new PeerFeatures((peer, what) =>
@@ -108,7 +115,7 @@ export class NodeEngine {
         what: `sends ${what}, which this version does not support and ignores: upgrade this node`,
       }),
     );
-    this.#features.record(config.id, config.features ?? FEATURES);
+    this.#features.record(config.id, config.features ?? advertisedFeatures(config.pinnedLevel));
     this.health = new ClusterHealth(config, {
       members: () => this.replica(METADATA_GROUP)?.raft.membership.membership.members ?? [],
       net: ports.net,
@@ -124,6 +131,7 @@ export class NodeEngine {
         replica: (group) => this.#replicas.get(group),
         isMetadataCurrent: () => this.isMetadataCurrent,
         isCutOffFrom: (group) => this.health.isolation.isCutOffFrom(this.leaderOf(group)),
+        mustWait: (request) => this.#migration.delays(request),
         reportedLeader: (group) => this.groups.leaderOf(group),
         send: (to, frame, urgency) => ports.net.send(to, "main", frame, urgency),
         understands: (peer, feature) => this.#peerSupports(peer, feature),
@@ -179,7 +187,7 @@ export class NodeEngine {
   /** Queues a frame from an authenticated peer. If the frame is pooled, the engine takes over its reference. */
   onFrame(from: NodeId, channel: Channel, bytes: Uint8Array): void {
     this.#enqueue(() => {
-      if (!this.#lineage.allows(from, bytes)) return;
+      if (!this.#releases.accepts(from, bytes) || !this.#lineage.allows(from, bytes)) return;
       const frame = decodeFrame(bytes);
       if (frame !== undefined) this.#idle.recordFrame(frame.kind);
       if (frame?.kind === "features") this.#lineage.record(from, frame);
@@ -205,6 +213,7 @@ export class NodeEngine {
     this.#later(() => {
       this.#features.forget(peer);
       this.#lineage.forget(peer);
+      this.#releases.peerDown(peer);
       this.#peers.onDown(peer);
       this.groups.forget(peer);
       this.health.forget(peer);
@@ -330,6 +339,16 @@ export class NodeEngine {
     return this.#replicas.layout;
   }
 
+  /** False only in tests that disable placement, whose clusters never get data groups. */
+  get hasPlacement(): boolean {
+    return this.#config.placement?.isDisabled !== true;
+  }
+
+  /** True once this node's copy of group 0 has a feature level that is served. Calls wait until then. */
+  get isMigrated(): boolean {
+    return this.#migration.isComplete;
+  }
+
   /** Returns the planner's steps as this node sees them. Undefined below feature level 3. */
   plan(): Plan | undefined {
     return this.#placement.plan();
@@ -440,11 +459,25 @@ export class NodeEngine {
     if (kind !== undefined) this.#features.reportUnknown(from, `${of} of kind ${kind}`);
   }
 
+  get #levelMin(): number {
+    return this.#config.pinnedLevel ?? LEVEL_MIN;
+  }
+
+  #createMigration(): Migration {
+    return new Migration({
+      levelMin: this.#levelMin,
+      metadata: () => this.#replicas.get(METADATA_GROUP),
+      call: (request, done) => this.call(METADATA_GROUP, request, done),
+      log: this.#events.log,
+    });
+  }
+
   #createReplicaSet(): ReplicaSet {
     return new ReplicaSet(this.#config, {
       ports: this.#ports,
       events: this.#events,
       paused: this.paused,
+      levelMin: this.#levelMin,
       responseBudget: this.#responseBudget,
       peers: this.#peers,
       groups: this.groups,
@@ -467,7 +500,10 @@ export class NodeEngine {
         this.#ports.wake();
       },
       removed: (group) => this.#repair.forget(group),
-      stateLoaded: () => this.#lineage.refresh(),
+      stateLoaded: () => {
+        this.#lineage.refresh();
+        this.#migration.loaded(this.#startup.storage);
+      },
       loadFailed: (what) => this.#errors.loadFailed(what),
       reject: (rejection) => this.#errors.rejectDirectory(rejection),
       fatal: (reason) => this.#errors.die(reason),
@@ -503,6 +539,7 @@ export class NodeEngine {
       health: this.health,
       idle: this.#idle,
       lineage: this.#lineage,
+      migration: this.#migration,
       peerReports: () => this.peerReports(this.#nowMs),
       placement: this.#placement,
       readiness: this.#readiness,
@@ -517,7 +554,10 @@ export class NodeEngine {
     return new NodeReadiness(this.#config.id, this, {
       phase: () => this.#startup.phase,
       whyRepairIsStuck: () => this.#repair.whyStuck(),
-      describeLineageConflicts: () => this.#lineage.describeConflicts(),
+      describePeerConflicts: () =>
+        this.#releases.describeConflicts() ?? this.#lineage.describeConflicts(),
+      whyMigrationIsIncomplete: () => this.#migration.whyIncomplete(),
+      hasGroups: this.hasPlacement,
       peerSupports: (peer, feature) => this.#peerSupports(peer, feature),
       report: (peer) => this.#peers.report(peer, this.#nowMs),
     });
@@ -600,4 +640,13 @@ export class NodeEngine {
     this.#inbox.push(task);
     this.#ports.wake();
   }
+}
+
+/** A test that overrides the advertised features keeps its cluster at their level. */
+function withLevelOfFeatures(config: NodeConfig): NodeConfig {
+  const { features } = config;
+  if (features === undefined) return config;
+  const pinnedLevel = highestLevel((name) => features.includes(name));
+  const placement = { isDisabled: pinnedLevel < GROUPS_LEVEL, ...config.placement };
+  return { pinnedLevel, ...config, placement };
 }

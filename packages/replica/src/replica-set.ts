@@ -50,6 +50,7 @@ export interface ReplicaSetDeps {
   /** Schedules a task for the engine's next run. */
   later(task: () => void): void;
   readonly call: ReplicaDeps["call"];
+  readonly levelMin: number;
   isStorageFull(): boolean;
   roleChanged(group: GroupId, state: SoftState): void;
   /** Reports that a replica was opened, or that a snapshot replaced its state. */
@@ -313,6 +314,7 @@ export class ReplicaSet {
       budgets: this.budgets,
       jobMemory: this.jobMemory,
       ticks: this.#ticks,
+      levelMin: node.levelMin,
       droppedIncarnation: this.#droppedIncarnations.get(group) ?? 0,
       released: (records) => responseBudget.release(records),
       ...createGroupSenders(group, net, {

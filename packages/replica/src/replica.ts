@@ -255,9 +255,9 @@ export class Replica {
     return this.#role.role === "leader";
   }
 
-  /** True once this replica, as the leader, has applied an entry of its own term and synchronized its clock. */
+  /** True once this replica, as the leader, serves requests instead of making them wait. */
   get isServing(): boolean {
-    return this.#clock.leaderSince < Number.POSITIVE_INFINITY;
+    return this.#leadership?.isReady === true;
   }
 
   /** The messages whose bodies are corrupt here and that no peer could supply at the last repair attempt. */

@@ -27,7 +27,6 @@ import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import type { NodeConfig } from "../src/api/node-config.ts";
 import type { Calendar, Channel, CopyPermission } from "../src/api/ports.ts";
 import { NodeEngine } from "../src/node.ts";
-import { FEATURES_WITHOUT_GROUPS } from "../src/wire/features.ts";
 
 export const GROUP = groupId(0);
 export const CLUSTER: Uint8Array = new Uint8Array(16).fill(7);
@@ -200,7 +199,7 @@ export class EngineCluster {
       callsMax: 100,
       clientUrl: () => `client://${node.id}`,
       // Most engine tests examine a single group.
-      features: FEATURES_WITHOUT_GROUPS,
+      ...(this.#config.features === undefined && { placement: { isDisabled: true } }),
       ...this.#config,
     };
     const ports = {

@@ -13,6 +13,7 @@ import {
   type WallTimeMs,
   wallTime,
 } from "@kqueuey/base";
+import { LEVEL_MIN } from "@kqueuey/queue";
 import { type Identity, type RaftConfig, type RaftMessage, raftConfig } from "@kqueuey/raft";
 import { type NodeStorage, openNodeStorage } from "@kqueuey/storage";
 import { MemoryDisk } from "@kqueuey/storage/testing";
@@ -267,6 +268,7 @@ export class ReplicaHarness {
       metadata: () => undefined,
       others: () => this.others,
       understands: () => true,
+      levelMin: LEVEL_MIN,
       sendRaft: (message, clusterTime, estimatedTime) =>
         this.sent.push({ message, times: { clusterTime, estimatedTime } }),
       sendSnapshot: (to, message) => this.snapshots.push({ to, message }),

@@ -19,6 +19,8 @@ export interface NodeConfig {
   readonly joins?: boolean;
   /** Overrides the features that this node advertises, for tests of mixed-version clusters. */
   readonly features?: readonly string[];
+  /** Keeps the cluster at this feature level, so that a test can write older data and then migrate it. */
+  readonly pinnedLevel?: number | undefined;
   /**
    * Allows this node to create a new cluster when its directory and those of a majority are empty, even though the
    * remaining nodes do not respond.
@@ -31,8 +33,10 @@ export interface NodeConfig {
   readonly electsEarly?: boolean;
   readonly raft: Partial<Omit<RaftConfig, "id">>;
   readonly limits: ReplicaLimits;
-  /** The waits of placement. */
+  /** The settings of placement. */
   readonly placement?: {
+    /** Founds no data groups and leaves the membership alone, for tests of a single Raft group. */
+    readonly isDisabled?: boolean;
     /** A node that is down for this long loses its replicas. The default is ten minutes. */
     readonly deadAfterMs?: number;
     /**

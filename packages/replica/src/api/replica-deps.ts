@@ -51,6 +51,8 @@ export interface ReplicaDeps extends DedupSyncDeps {
   readonly ticks: TickSource;
   /** The highest incarnation of any replica of this group that this process has dropped, or 0. */
   readonly droppedIncarnation: number;
+  /** The lowest feature level at which the group serves requests. */
+  readonly levelMin: number;
   /**
    * Releases the memory that these body records occupied in the response budget. Unlike `NodeEngine.released`, it must
    * not return them to the buffer pool, because inspections and replies without their lost messages still read them.

@@ -1,6 +1,5 @@
 /** Combines the checks that decide whether a node is ready: its startup, group 0 and its data groups. */
 import type { GroupId, NodeId } from "@kqueuey/base";
-import { GROUPS_LEVEL } from "@kqueuey/queue";
 import type { MemberAddress } from "@kqueuey/storage";
 import { type Layout, METADATA_GROUP } from "../placement/layout.ts";
 import type { Replica } from "../replica.ts";
@@ -26,7 +25,11 @@ export interface NodeReadinessDeps {
   phase(): Phase;
   /** Explains which data that the node needs cannot be repaired, if any. */
   whyRepairIsStuck(): string | undefined;
-  describeLineageConflicts(): string | undefined;
+  /** Describes the peers with which this node does not replicate, because of their release or their lineage. */
+  describePeerConflicts(): string | undefined;
+  whyMigrationIsIncomplete(): string | undefined;
+  /** False if placement is disabled. */
+  readonly hasGroups: boolean;
   /** Returns whether a peer supports a feature, or undefined if that is not known yet. */
   peerSupports(peer: NodeId, feature: string): boolean | undefined;
   report(peer: NodeId): NodeReport;
@@ -61,15 +64,15 @@ export class NodeReadiness {
     if (node.layout !== undefined && !node.isMetadataCurrent) {
       return "catching up: this node's copy of the cluster's metadata is out of date";
     }
-    const hasGroups = node.understands(this.#id, LEVEL_3);
-    return hasGroups ? this.#groups.whyUnready(phase.storage.boot) : undefined;
+    return this.#deps.hasGroups ? this.#groups.whyUnready(phase.storage.boot) : undefined;
   }
 
   /** Returns why the node is not a working member of group 0, or undefined if it is. */
   whyNotMember(): string | undefined {
     const deps = this.#deps;
     const phase = deps.phase();
-    if (phase.kind === "greeting") return phase.bootstrap.whyWaiting();
+    if (phase.kind === "greeting")
+      return deps.describePeerConflicts() ?? phase.bootstrap.whyWaiting();
     const stuck = deps.whyRepairIsStuck();
     if (stuck !== undefined) return stuck;
     const replica = this.#node.replica(METADATA_GROUP);
@@ -77,11 +80,15 @@ export class NodeReadiness {
     const why = whyUnready(replica, {
       boot: phase.storage.boot,
       isAlone: this.#node.members.every(({ id }) => id === this.#id),
-      hasGroups: replica.machine.level >= GROUPS_LEVEL,
+      hasGroups: deps.hasGroups,
       logsBoots: (leader) => deps.peerSupports(leader, LOGGED_BOOTS) !== false,
       report: (id) => deps.report(id),
     });
-    // Without a leader, peers of another lineage are the likely cause. They would be reported as unreachable.
-    return (replica.role.leader === 0 ? deps.describeLineageConflicts() : undefined) ?? why;
+    // Without a leader, conflicting peers are the likely cause. They would be reported as unreachable.
+    return (
+      (replica.role.leader === 0 ? deps.describePeerConflicts() : undefined) ??
+      why ??
+      deps.whyMigrationIsIncomplete()
+    );
   }
 }

@@ -5,7 +5,7 @@ import type { MemberAddress } from "@kqueuey/storage";
 import type { NodeConfig } from "../api/node-config.ts";
 import type { Net } from "../api/ports.ts";
 import { DISK_FULL } from "../placement/transfer-rules.ts";
-import { CONDITIONS, FEATURES, type PeerFeatures } from "../wire/features.ts";
+import { advertisedFeatures, CONDITIONS, type PeerFeatures } from "../wire/features.ts";
 import { controlFrame } from "../wire/frame.ts";
 import { type NodeReport, roleOf } from "./peer-status.ts";
 
@@ -25,7 +25,10 @@ export interface StatusReporterDeps {
   sent?(peers: readonly NodeId[]): void;
 }
 
-type ReportConfig = Pick<NodeConfig, "id" | "clientUrl" | "conditions" | "features" | "nodeInfo">;
+type ReportConfig = Pick<
+  NodeConfig,
+  "id" | "clientUrl" | "conditions" | "features" | "pinnedLevel" | "nodeInfo"
+>;
 
 /** Sends this node's features, status and conditions to its peers. */
 export class StatusReporter {
@@ -92,7 +95,7 @@ export class StatusReporter {
     const lineage = this.#deps.lineage?.() ?? "";
     const features = controlFrame({
       kind: "features",
-      names: this.#config.features ?? FEATURES,
+      names: this.#config.features ?? advertisedFeatures(this.#config.pinnedLevel),
       members: this.#deps.members(),
       nodeInfo,
       ...(lineage === "" ? {} : { lineage }),

@@ -31,6 +31,7 @@ class Leader {
   /** The kinds of the proposed commands. */
   readonly proposed: string[] = [];
   allSupportLevel = true;
+  mandatoryLevel = 0;
   readonly #waiting: {
     readonly command: Uint8Array;
     readonly pending: PendingCommand | undefined;
@@ -50,6 +51,7 @@ class Leader {
         this.#waiting.push({ command, pending });
       },
       randomBytes: (count) => new Uint8Array(count).fill(7),
+      mandatoryLevel: () => this.mandatoryLevel,
       supportedLevel: () => (this.allSupportLevel ? LEVEL_MAX : 1),
     };
     this.tasks = new LeaderTasks(this.#deps);

@@ -1,7 +1,7 @@
 /**
  * The leader's background tasks:
  *
- * - setting a new cluster's secret and feature level;
+ * - setting a new cluster's secret and feature level, and raising the level of older data;
  * - proposing a time entry (an entry without commands, which advances cluster time) when a lease or delay is due;
  * - scheduling match vectors, which record in the log how far each member has acknowledged;
  * - completing queue creations and deletions that their callers abandoned.
@@ -33,7 +33,7 @@ const UNFINISHED_AFTER_MS = 3_000;
 const UNFINISHED_AT_ONCE = 16;
 /**
  * The nodes of a new cluster report their features within this time. Later, only an operator can raise the feature
- * level.
+ * level above the lowest one that is served.
  */
 export const LEVEL_WITHIN_MS = 30_000;
 
@@ -44,7 +44,7 @@ export interface UnfinishedCheckTimer {
 
 /**
  * The deadline for raising a new cluster's feature level without an operator. The replica keeps it, so an election
- * just after the cluster was created does not leave the cluster at level 1.
+ * just after the cluster was created does not leave the cluster below the newest level.
  */
 export interface NewClusterPeriod {
   untilMs: number;
@@ -60,13 +60,15 @@ export interface LeaderTasksDeps {
   randomBytes(count: number): Uint8Array;
   /** Returns the highest feature level that all members support. */
   supportedLevel(): number;
+  /** Returns the level to which the group rises with only a quorum, because no node that lacks it can replicate. */
+  mandatoryLevel(): number;
 }
 
 /** The background tasks of one period of leadership. */
 export class LeaderTasks {
   readonly #deps: LeaderTasksDeps;
   #initProposed = false;
-  #levelProposed = false;
+  #proposedLevel = 0;
   #lastVectorMs = -Infinity;
   readonly #unfinishedSince = new Map<QueueId, MonotonicMs>();
 
@@ -74,10 +76,10 @@ export class LeaderTasks {
     this.#deps = deps;
   }
 
-  /** Proposes the commands that are due. Returns true if an entry is needed only to advance cluster time. */
-  run(nowMs: MonotonicMs, clusterNow: ClusterTimeMs, entriesInFlight: number): boolean {
+  /** Proposes the secret and the feature level if they are missing. No other task runs before the group has the level. */
+  initialize(nowMs: MonotonicMs): void {
     const machine = this.#deps.machine();
-    const { newCluster, unfinishedCheck } = this.#deps;
+    const { newCluster } = this.#deps;
     if (!this.#initProposed && this.#deps.group === 0 && machine.secret === undefined) {
       this.#initProposed = true;
       const writer = new ByteWriter();
@@ -88,7 +90,17 @@ export class LeaderTasks {
       });
       newCluster.untilMs = nowMs + LEVEL_WITHIN_MS;
     }
-    if (nowMs < newCluster.untilMs && machine.secret !== undefined) this.#raiseLevel(machine);
+    if (this.#deps.group === 0 && machine.secret === undefined) return;
+    const optionalLevel = nowMs < newCluster.untilMs ? this.#deps.supportedLevel() : 0;
+    const level = Math.max(optionalLevel, this.#deps.mandatoryLevel());
+    if (level > Math.max(machine.level, this.#proposedLevel)) this.#raiseLevel(level);
+  }
+
+  /** Proposes the commands that are due. Returns true if an entry is needed only to advance cluster time. */
+  run(nowMs: MonotonicMs, clusterNow: ClusterTimeMs, entriesInFlight: number): boolean {
+    const machine = this.#deps.machine();
+    const { unfinishedCheck } = this.#deps;
+    this.initialize(nowMs);
     if (nowMs >= unfinishedCheck.dueMs) {
       unfinishedCheck.dueMs = nowMs + UNFINISHED_CHECK_EVERY_MS;
       this.#resumeUnfinished(machine, nowMs);
@@ -100,16 +112,12 @@ export class LeaderTasks {
     return due <= clusterNow || clusterNow - machine.now >= TIME_ENTRY_EVERY_MS;
   }
 
-  /** Raises a new cluster to the highest feature level that all its members support. */
-  #raiseLevel(machine: QueueMachine): void {
-    if (this.#levelProposed) return;
-    const level = this.#deps.supportedLevel();
-    if (level <= machine.level) return;
-    this.#levelProposed = true;
+  #raiseLevel(level: number): void {
+    this.#proposedLevel = level;
     const writer = new ByteWriter();
     encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level });
     this.#proposeWithRetry(writer.take(), () => {
-      this.#levelProposed = false;
+      this.#proposedLevel = 0;
     });
   }
 

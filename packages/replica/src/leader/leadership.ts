@@ -45,6 +45,7 @@ export interface LeadershipDeps {
     | "budgets"
     | "jobMemory"
     | "ticks"
+    | "levelMin"
     | "readResponseBodies"
     | "paused"
     | "released"
@@ -147,6 +148,11 @@ export class Leadership {
    * True if the last tick found that a member has restarted and that its new boot number must be written to the log.
    */
   #hasUnloggedBoot = false;
+  /**
+   * True once this leader has applied the entries of all earlier terms and synchronized its clock, and the group has a
+   * feature level that is served. Requests wait until then.
+   */
+  #isReady = false;
 
   constructor(deps: LeadershipDeps) {
     this.#deps = deps;
@@ -213,11 +219,17 @@ export class Leadership {
       machine,
       propose,
       supportedLevel,
+      mandatoryLevel: () => this.#mandatoryLevel(),
       group: deps.group,
       unfinishedCheck: deps.unfinishedCheck,
       newCluster: deps.newCluster,
       randomBytes: (count) => node.randomBytes(count),
     });
+  }
+
+  /** True once this leader serves requests. */
+  get isReady(): boolean {
+    return this.#isReady;
   }
 
   /** The number of long polls that wait for messages or for results. */
@@ -240,11 +252,9 @@ export class Leadership {
 
   /** Wakes waiting receives, runs the background tasks, and proposes the batched commands if they are due. */
   run(): void {
-    const { applier, clock, writes } = this.#deps;
+    const { clock, writes } = this.#deps;
     const nowMs = this.#deps.nowMs();
-    if (!this.#isReady) {
-      if (applier.lastTerm < this.#deps.role().term || !this.#synchronize(nowMs)) return;
-    }
+    if (!this.#isReady && !this.#becomeReady(nowMs)) return;
     const clusterNow = clock.now(nowMs);
     this.#barrier.run();
     this.#publishes.run();
@@ -296,24 +306,36 @@ export class Leadership {
     this.results.loseAll(leader);
   }
 
-  /**
-   * True once this leader has applied the entries of all earlier terms and synchronized its clock. Requests wait until
-   * then.
-   */
-  get #isReady(): boolean {
-    return this.#deps.clock.leaderSince < Number.POSITIVE_INFINITY;
+  /** A data group follows group 0, whose level decides the format of every node's directory. */
+  #mandatoryLevel(): number {
+    const { group, node } = this.#deps;
+    return group === 0 || (node.metadata()?.level ?? 0) >= node.levelMin ? node.levelMin : 0;
   }
 
-  /** Synchronizes the clock if enough voters have responded, and then admits the waiting requests. */
+  /** Takes the next step towards serving. After the last one, it admits the waiting requests and returns true. */
+  #becomeReady(nowMs: MonotonicMs): boolean {
+    const { applier, clock, node } = this.#deps;
+    if (clock.leaderSince === Number.POSITIVE_INFINITY && !this.#synchronize(nowMs)) return false;
+    if (applier.machine.level < node.levelMin) {
+      this.#tasks.initialize(nowMs);
+      if (this.proposals.hasOpen) this.#flush();
+      return false;
+    }
+    this.#isReady = true;
+    this.#memory.run();
+    this.admission.admit(nowMs);
+    return true;
+  }
+
+  /** Synchronizes the clock if the entries of earlier terms are applied and enough voters have responded. */
   #synchronize(nowMs: MonotonicMs): boolean {
-    const { clock, raft } = this.#deps;
+    const { applier, clock, raft } = this.#deps;
+    if (applier.lastTerm < this.#deps.role().term) return false;
     const others = otherVoters(raft.status());
     if (!clock.canSynchronize(others, nowMs)) return false;
     clock.synchronize(others, nowMs);
     // This entry tells the followers that the clock is synchronized.
     this.#flush();
-    this.#memory.run();
-    this.admission.admit(nowMs);
     return true;
   }
 

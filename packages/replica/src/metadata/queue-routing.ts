@@ -1,6 +1,6 @@
 /** Decides which data groups may get a new queue. */
 import type { GroupId, NodeId } from "@kqueuey/base";
-import { GROUPS_LEVEL, type QueueMachine } from "@kqueuey/queue";
+import type { QueueMachine } from "@kqueuey/queue";
 import { type Layout, METADATA_GROUP } from "../placement/layout.ts";
 import { LEVEL_3 } from "../wire/features.ts";
 
@@ -21,6 +21,8 @@ export function candidateGroups(node: {
 /** What a node knows about the founding of its cluster's first data groups. */
 interface FoundingState {
   readonly layout: Layout | undefined;
+  readonly hasPlacement: boolean;
+  readonly isMigrated: boolean;
   readonly members: readonly { readonly id: NodeId }[];
   replica(
     group: GroupId,
@@ -30,14 +32,13 @@ interface FoundingState {
 
 /**
  * Returns true if the cluster is about to get its first data groups, so that a queue that is created now would be
- * placed badly. It is never true in a cluster that stays below feature level 3.
+ * placed badly.
  */
 export function areGroupsPending(node: FoundingState): boolean {
   const replica = node.replica(METADATA_GROUP);
-  if (replica === undefined) return false;
-  const { level, remoteQueues } = replica.machine;
-  if (level < GROUPS_LEVEL) return replica.isNewCluster && areAllConnected(node);
-  if (remoteQueues.counts.size > 0) return false;
+  if (!node.hasPlacement) return false;
+  if (replica === undefined || !node.isMigrated) return true;
+  if (replica.machine.remoteQueues.counts.size > 0) return false;
   const placements = node.layout?.groups ?? [];
   return placements.length === 0 || placements.some(({ state }) => state === "founding");
 }

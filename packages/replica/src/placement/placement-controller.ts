@@ -1,9 +1,9 @@
 /**
  * Runs a node's part in placement: the planner while the node leads group 0, and a leader's duties for each data group
- * that it leads. Below feature level 3, it only moves leadership to healthier nodes.
+ * that it leads. It also moves leadership to healthier nodes.
  */
 import type { GroupId, MonotonicMs, Term } from "@kqueuey/base";
-import { encodeSetLayout, GROUPS_LEVEL } from "@kqueuey/queue";
+import { encodeSetLayout } from "@kqueuey/queue";
 import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
 import { GroupRecovery } from "../recovery/group-recovery.ts";
 import type { Replica } from "../replica.ts";
@@ -38,6 +38,7 @@ export interface PlacementControllerDeps
   extends ClusterObserverDeps,
     PlannerSettingsDeps,
     LeaderHealthPolicyDeps {
+  readonly isMigrated: boolean;
   replica(group: GroupId): Replica | undefined;
 }
 
@@ -47,6 +48,7 @@ export class PlacementController {
   readonly recovery: GroupRecovery;
   readonly #deps: PlacementControllerDeps;
   readonly #events: Pick<NodeEvents, "log">;
+  readonly #isDisabled: boolean;
   readonly #handOverAfterMs: number;
   readonly #observer: ClusterObserver;
   readonly #healthPolicy: LeaderHealthPolicy;
@@ -65,6 +67,7 @@ export class PlacementController {
   ) {
     this.#events = events;
     this.#deps = deps;
+    this.#isDisabled = config.placement?.isDisabled === true;
     this.settings = new PlannerSettingsWriter(deps);
     this.recovery = new GroupRecovery(deps, () => this.#view, events.log);
     const { deadAfterMs = DEAD_AFTER_MS, handOverAfterMs } = config.placement ?? {};
@@ -81,7 +84,7 @@ export class PlacementController {
     this.#healthPolicy.tick(nowMs);
     if (nowMs < this.#nextRunMs) return;
     const metadata = this.#deps.replica(METADATA_GROUP);
-    if (metadata === undefined || metadata.machine.level < GROUPS_LEVEL) return;
+    if (metadata === undefined || this.#isDisabled || !this.#deps.isMigrated) return;
     const { appliedIndex } = metadata.machine;
     if (this.#isStable && appliedIndex === this.#observedIndex) {
       const fraction = STABLE_DELAY_FRACTIONS[isQuiescent ? "quiescent" : "awake"];

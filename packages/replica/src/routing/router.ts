@@ -73,6 +73,8 @@ export interface RouterDeps {
   isMetadataCurrent?(): boolean;
   /** Returns true if calls to the group should leave this node. See isolation.ts. */
   isCutOffFrom?(group: GroupId): boolean;
+  /** Returns true if the request must wait for the migration of older data. See migration.ts. */
+  mustWait?(request: TracedRequest): boolean;
   send(to: NodeId, frame: readonly Uint8Array[], urgency: Urgency): boolean;
   /** Returns whether a peer supports the named feature, or undefined if it has not reported its features yet. */
   understands(peer: NodeId, feature: string): boolean | undefined;
@@ -429,6 +431,10 @@ export class Router {
   }
 
   #attempt(call: Call): void {
+    if (this.#deps.mustWait?.(call.request) === true) {
+      this.#retryLater(call);
+      return;
+    }
     const replica = this.#deps.replica(call.group);
     const request = this.#withTimeLeft(call);
     if (replica?.isLeader === true) {

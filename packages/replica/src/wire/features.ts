@@ -84,6 +84,13 @@ export const FEATURES_WITHOUT_GROUPS: readonly string[] = FEATURES.filter(
   (name) => name === LEVEL_2 || !LEVELS.includes(name),
 );
 
+/** Returns the features that a node advertises, without the levels above `pinnedLevel` if that is set. */
+export function advertisedFeatures(pinnedLevel: number | undefined): readonly string[] {
+  if (pinnedLevel === undefined) return FEATURES;
+  const higher = LEVELS.slice(pinnedLevel - 1);
+  return FEATURES.filter((name) => !higher.includes(name));
+}
+
 /** Returns the highest feature level for which `supports` accepts the feature name. */
 export function highestLevel(supports: (feature: string) => boolean): number {
   const missing = LEVELS.findIndex((name) => !supports(name));

@@ -351,6 +351,11 @@ export function isFeaturesFrame(bytes: Uint8Array | undefined): boolean {
   return bytes?.[0] === FEATURES;
 }
 
+/** Returns true if the frame that starts with `bytes` is a status frame. */
+export function isStatusFrame(bytes: Uint8Array): boolean {
+  return bytes[0] === STATUS;
+}
+
 /** Returns true if the frame that starts with `bytes` replicates or compares the state of a group. */
 export function isReplicationFrame(bytes: Uint8Array | undefined): boolean {
   const kind = bytes?.[0];
