@@ -44,8 +44,8 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "test/fuzz/src/equivalence/regressions.test.ts",
   // These repeat their cases on many clusters.
   "packages/cli/src/commands/cluster/members.test.ts",
-  "packages/client/src/jobs/long-delays.test.ts",
-  "packages/client/src/jobs/text-ids.test.ts",
+  "packages/client/src/producer/long-delays.test.ts",
+  "packages/client/src/producer/text-ids.test.ts",
   "packages/client/src/producer/keyed-batch.test.ts",
   "packages/client/src/testing/idle-skipper.test.ts",
   "packages/server/src/api/sqs/cluster-conformance.test.ts",
