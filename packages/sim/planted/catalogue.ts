@@ -9,6 +9,7 @@ import { FAIR_BUGS } from "./catalogue/fair.ts";
 import { FIFO_BUGS } from "./catalogue/fifo.ts";
 import { JOB_BUGS } from "./catalogue/jobs.ts";
 import { LEADERSHIP_BUGS } from "./catalogue/leadership.ts";
+import { MIGRATION_BUGS } from "./catalogue/migration.ts";
 import { MOVE_BUGS } from "./catalogue/moves.ts";
 import { PARTITIONED_JOB_BUGS } from "./catalogue/partitioned-jobs.ts";
 import { PARTITION_BUGS } from "./catalogue/partitions.ts";
@@ -44,4 +45,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...TRANSIT_BUGS,
   ...PARTITIONED_JOB_BUGS,
   ...TOPIC_BUGS,
+  ...MIGRATION_BUGS,
 ];

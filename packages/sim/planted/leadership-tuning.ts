@@ -11,7 +11,6 @@ export function withQuickHandovers(plan: Plan, nodes = 3): Plan {
     zones: 0,
     deadAfterMs: 600_000,
     handOverAfterMs: HAND_OVER_AFTER_MS,
-    startsAtLevel2: false,
   };
   return withLoad(
     { ...faultFree(plan, nodes), groups },

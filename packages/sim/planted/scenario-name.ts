@@ -26,7 +26,6 @@ export type ScenarioName =
   | "diverged-leader"
   | "rolling-stale-disks"
   | "same-id"
-  | "older-nodes"
   | "restored-node"
   | "repeated-restores"
   | "outdated-metadata"

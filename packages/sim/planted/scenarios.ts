@@ -21,7 +21,6 @@ import {
   wipedMajority,
 } from "./scenarios/membership.ts";
 import { oldLayout } from "./scenarios/old-layout.ts";
-import { olderNodes } from "./scenarios/older-nodes.ts";
 import { oneOfThreeAlone } from "./scenarios/one-of-three-alone.ts";
 import { outdatedMetadata } from "./scenarios/outdated-metadata.ts";
 import { recoveredConfiguration } from "./scenarios/recovered-configuration.ts";
@@ -62,7 +61,6 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "diverged-leader": divergedLeader,
   "rolling-stale-disks": rollingStaleDisks,
   "same-id": sameId,
-  "older-nodes": olderNodes,
   "restored-node": restoredNode,
   "repeated-restores": repeatedRestores,
   "outdated-metadata": outdatedMetadata,

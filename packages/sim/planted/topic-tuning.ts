@@ -1,4 +1,5 @@
 /** Builds the small plans that reach the rare situations of topics, for planted bugs and for tests. */
+
 import { FAN_OUT_STEPS, type Fault } from "../src/faults/fault.ts";
 import type { Plan } from "../src/plan.ts";
 import {
@@ -8,7 +9,7 @@ import {
   type TopicRates,
   type TopicsPlan,
 } from "../src/workload/topics/topic-plan.ts";
-import { withDataGroups, withFaults, withLoad, withSmallFiles } from "./tuning.ts";
+import { withDataGroups, withFaults, withLoad, withOldData, withSmallFiles } from "./tuning.ts";
 
 /** What a plan turns on. Everything else is off. */
 export interface TopicTuning extends Partial<Omit<TopicsPlan, "subscribers" | "rates">> {
@@ -73,8 +74,8 @@ export function topicsPlanOf({ subscribers = [{}, {}], rates, ...rest }: TopicTu
 }
 
 /** Returns a fault-free plan in which only the topic workload has clients. */
-export function withTopicLoad(plan: Plan, tuning: TopicTuning, startsAtLevel2 = false): Plan {
-  const idle = withLoad(withDataGroups(plan, 3, startsAtLevel2), { senders: 0, workers: 0 });
+export function withTopicLoad(plan: Plan, tuning: TopicTuning): Plan {
+  const idle = withLoad(withDataGroups(plan), { senders: 0, workers: 0 });
   return { ...idle, faultyMs: 2_000, topics: topicsPlanOf(tuning) };
 }
 
@@ -220,11 +221,7 @@ export function withFullDisks(plan: Plan): Plan {
   return { ...withSmallFiles(filled), faultyMs: 3_000, faults: [fault] };
 }
 
-/** Upgrades a cluster from feature level 2, and subscribes its existing queues to a topic. */
+/** Migrates a cluster from feature level 2, and subscribes its existing queues to a topic. */
 function withUpgrade(plan: Plan): Plan {
-  return {
-    ...withTopicLoad(plan, {}, true),
-    faultyMs: 4_000,
-    faults: [{ kind: "upgrade", atMs: 1 }],
-  };
+  return { ...withOldData(withTopicLoad(plan, {}), 2), faultyMs: 4_000 };
 }

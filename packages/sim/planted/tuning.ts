@@ -37,9 +37,17 @@ export function faultFree(plan: Plan, nodes = 3): Plan {
 }
 
 /** Returns a fault-free plan with data groups. */
-export function withDataGroups(plan: Plan, nodes = 3, startsAtLevel2 = false): Plan {
-  const groups = { zones: 0, deadAfterMs: 600_000, handOverAfterMs: 30_000, startsAtLevel2 };
+export function withDataGroups(plan: Plan, nodes = 3): Plan {
+  const groups = { zones: 0, deadAfterMs: 600_000, handOverAfterMs: 30_000 };
   return { ...faultFree(plan, nodes), groups };
+}
+
+/** Starts from data of an earlier feature level, and restarts all nodes at once to migrate it. */
+export function withOldData(plan: Plan, level: number, deadMember?: number): Plan {
+  const downMs = plan.clocks.map(() => 20);
+  const oldData = { level, writingMs: 500, power: false, downMs };
+  if (deadMember === undefined) return { ...plan, oldData };
+  return { ...plan, oldData: { deadMember, ...oldData }, lastingMinority: [deadMember] };
 }
 
 /** A fault interval that leaves the cluster time to recover. */

@@ -7,6 +7,7 @@ import type { GroupId, NodeId } from "@kqueuey/base";
 import { Auditor } from "./auditor/auditor.ts";
 import { CalmPeriods } from "./checkers/calm-periods.ts";
 import type { Checker, Violation } from "./checkers/checker.ts";
+import { CrossGroupMessages } from "./checkers/cross-group-messages.ts";
 import {
   type CheckerOptions,
   checkersOfGroup,
@@ -62,7 +63,7 @@ export class GroupAudits implements ObservedGroups {
     const calm = new CalmPeriods(this, () => deps.isFaultFree());
     this.#global = [
       ...historyCheckers(),
-      ...(options.hasGroups ? crossGroupCheckers(this) : []),
+      ...(options.hasGroups ? crossGroupCheckers(this) : [new CrossGroupMessages(this)]),
       ...(options.hasPartitions || options.hasJobs || options.hasTopics ? [calm] : []),
       ...(options.hasPartitions ? partitionCheckers(this, calm) : []),
       ...(options.hasJobs ? [new OverdueSchedules(this, calm, options.hasFullDisks)] : []),

@@ -1,23 +1,21 @@
-/**
- * Entry point of `npm run sim`, which runs campaigns of simulations. Exit codes: 0 no violations, 1 the simulator
- * crashed, 2 invalid command line, 3 a checker found a violation. See `--help` for the options.
- */
+/** Entry point of `npm run sim`, which runs campaigns of simulations. `--help` lists the options and exit codes. */
 
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { Campaign, type CampaignResult, type Trial, trialsOfSeeds } from "./campaign/campaign.ts";
+import { Campaign, type Trial, trialsOfSeeds } from "./campaign/campaign.ts";
 import { type CampaignOptions, HELP, parseOptions, UsageError } from "./campaign/options.ts";
 import { planOfCode } from "./campaign/plan-code.ts";
 import { PlanError, readPlan } from "./campaign/plan-file.ts";
 import { ProgressPrinter } from "./campaign/progress-printer.ts";
 import { readRegressions } from "./campaign/regressions.ts";
+import { EXIT, verdictOf } from "./campaign/verdict.ts";
 import { SITUATION_NAMES } from "./checkers/topics/situations.ts";
+import { describeCounts, MIX_FEATURES } from "./report/mix.ts";
 import { describeTally } from "./report/progress.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
-const EXIT = { ok: 0, usage: 2, violation: 3 } as const;
 
 process.exitCode = await main();
 
@@ -52,13 +50,17 @@ async function runCampaign(options: CampaignOptions): Promise<number> {
     folder: join(ROOT, ".kqueuey", "sim"),
   });
   const result = await campaign.run(trials, total);
-  for (const line of describeTally(result.tally, result.elapsedMs, result.processorMs))
-    printer.print(line);
-  for (const name of options.topics === true ? SITUATION_NAMES : [])
-    printer.print(`${String(result.tally.situations[name] ?? 0).padStart(6)} plans: ${name}`);
-  printer.print(describeVerdict(result));
+  const { tally, elapsedMs, processorMs } = result;
+  const verdict = verdictOf(options, result);
+  const lines = [
+    ...describeCounts(tally.plans > 1 ? MIX_FEATURES : [], tally.features),
+    ...describeCounts(options.kind.topics === true ? SITUATION_NAMES : [], tally.situations),
+    ...describeTally(tally, elapsedMs, processorMs),
+    verdict.text,
+  ];
+  for (const line of lines) printer.print(line);
   if (options.json) console.log(JSON.stringify({ commit, ...result }, undefined, 2));
-  return result.failures.length > 0 ? EXIT.violation : EXIT.ok;
+  return verdict.exitCode;
 }
 
 interface Trials {
@@ -95,11 +97,6 @@ function trialsOf(options: CampaignOptions): Trials {
       return { trials: trials.values(), total: trials.length, title };
     }
   }
-}
-
-function describeVerdict({ failures }: CampaignResult): string {
-  if (failures.length === 0) return "no violations";
-  return `${failures.length} runs had violations: ${failures.map(({ name }) => name).join(", ")}`;
 }
 
 /** Describes the current commit, marked if the working tree is modified. It is "unknown" outside a git checkout. */

@@ -45,8 +45,19 @@ export interface GroupsPlan {
   readonly deadAfterMs: number;
   /** How long a more preferred node must have been caught up before a leader hands over to it, in ms. */
   readonly handOverAfterMs: number;
-  /** If true, the nodes start as a version without data groups, and the queues are created before any upgrade. */
-  readonly startsAtLevel2: boolean;
+}
+
+/** The start of a run from old data. Nodes that are pinned to an earlier feature level write it, and then all stop. */
+export interface OldDataPlan {
+  readonly level: number;
+  /** How long the clients use the old nodes, in ms. There are no faults during this time. */
+  readonly writingMs: number;
+  /** Whether the old nodes lose power when they stop. */
+  readonly power: boolean;
+  /** For each node, the time until it starts on the current release, in ms. */
+  readonly downMs: readonly number[];
+  /** A node that does not start during the fault phase. */
+  readonly deadMember?: number;
 }
 
 /** Everything that determines a run. */
@@ -69,7 +80,11 @@ export interface Plan {
   readonly lastingMinority: readonly number[];
   /** Whether every start of every node has the bootstrap flag, as if it had been left in a service definition. */
   readonly bootstrap?: boolean;
-  /** If absent, the cluster has only group 0. */
+  /** Whether idle nodes sleep, as servers do. The nodes of in-process test clusters do not. */
+  readonly sleeps: boolean;
+  /** If set, the fault phase begins with a migration. Otherwise the cluster is new and has the highest level. */
+  readonly oldData?: OldDataPlan;
+  /** If absent, the planner is disabled and the cluster has only group 0. */
   readonly groups?: GroupsPlan;
   /** A second workload, which uses job control. It requires data groups. */
   readonly jobs?: WorkloadPlan;
@@ -80,73 +95,43 @@ export interface Plan {
 /** The parameters that the caller chooses. Everything else is drawn from the seed. */
 export interface PlanSize {
   readonly faultyMs: number;
-  /** Restricts the queue types, to reproduce seeds recorded before the later types existed. */
-  readonly only?: "standard" | "fifo";
-  /** Omits compound and cluster-wide faults, to reproduce seeds recorded before they existed. */
-  readonly withoutCompoundFaults?: boolean;
 }
 
 const KIB = 1024;
 /** The clock rates of two machines differ by at most 0.1%. */
 const DRIFT_PPM_MAX = 500;
 
-/** Generates the plan of a seed. */
-export function planOf(seed: number, size: PlanSize): Plan {
+/** Generates a plan with one Raft group. Campaigns (plans/seed-plan.ts) and tests derive their plans from it. */
+export function planOf(seed: number, { faultyMs }: PlanSize): Plan {
   const random = stream(seed, "plan");
   const nodes = random.pick([3, 3, 3, 3, 4, 5, 5, 6, 7]);
-  const standard = drawWorkload(stream(seed, "workload plan"));
-  const plan: Plan = {
+  // The stream's name seeds the generator: renaming it would change the faults of every seed.
+  const faults = drawFaults(stream(seed, "strikes"), { nodes, faultyMs });
+  // Without the body cache, every receive reads from disk.
+  const lacksCache = stream(seed, "no cache").chance(1, 6);
+  return {
     seed,
     nodes,
-    faultyMs: size.faultyMs,
     clocks: Array.from({ length: nodes }, () => drawClock(random)),
     network: drawNetwork(random),
     disk: drawDisk(random),
-    sizes: withoutCache(seed, drawSizes(random), size.only),
-    workload: withOptionalWorkloads(seed, standard, size.only),
-    // The stream's name seeds the generator: renaming it would change the faults of every seed.
-    faults: drawFaults(stream(seed, "strikes"), { nodes, faultyMs: size.faultyMs }),
+    sizes: { ...drawSizes(random), ...(lacksCache && { cacheBytesMax: 0 }) },
+    workload: workloadOf(seed),
+    ...drawCompoundFaults(seed, { nodes, faultyMs }, faults),
     lastingMinority: drawMinority(random, nodes),
+    sleeps: seed % 2 === 0,
+    ...(stream(seed, "old flag").chance(1, 4) && { bootstrap: true }),
   };
-  return size.only === undefined && size.withoutCompoundFaults !== true
-    ? withCompoundFaults(plan)
-    : plan;
 }
 
-/** Makes the nodes reuse buffers in some seeds. The others keep Raft's default cache, which holds a whole run. */
-export function withPooling(plan: Plan): Plan {
-  const random = stream(plan.seed, "pooling");
-  if (!random.chance(1, 3)) return plan;
-  const pooling = { tailBytesMax: random.pick([0, 2, 32]) * KIB };
-  return { ...plan, sizes: { ...plan.sizes, pooling } };
-}
-
-/** Adds compound faults and, in some seeds, a leftover bootstrap flag. */
-function withCompoundFaults(plan: Plan): Plan {
-  const hasBootstrapFlag = stream(plan.seed, "old flag").chance(1, 4);
-  const more = drawCompoundFaults(plan.seed, plan, plan.faults);
-  return { ...plan, ...more, ...(hasBootstrapFlag ? { bootstrap: true } : {}) };
-}
-
-/** Adds FIFO queues, standard queues with message groups and rare requests, each from its own random stream. */
-function withOptionalWorkloads(
-  seed: number,
-  workload: WorkloadPlan,
-  only: PlanSize["only"],
-): WorkloadPlan {
+/** Draws standard queues, FIFO queues, fair queues and rare requests, each from its own random stream. */
+function workloadOf(seed: number): WorkloadPlan {
+  const workload = drawWorkload(stream(seed, "workload plan"));
   const queues = [...workload.queues];
-  if (only !== "standard")
-    queues.push(...drawFifoQueues(stream(seed, "fifo queues"), queues.length));
-  if (only === undefined)
-    queues.push(...drawFairQueues(stream(seed, "fair queues"), queues.length));
-  const rare = only === undefined ? drawRare(stream(seed, "rare requests")) : undefined;
-  return { ...workload, queues, ...(rare === undefined ? {} : { rare }) };
-}
-
-/** Disables the body cache in some seeds, so that every receive reads from disk. */
-function withoutCache(seed: number, sizes: SizePlan, only: PlanSize["only"]): SizePlan {
-  const isWithout = only === undefined && stream(seed, "no cache").chance(1, 6);
-  return isWithout ? { ...sizes, cacheBytesMax: 0 } : sizes;
+  queues.push(...drawFifoQueues(stream(seed, "fifo queues"), queues.length));
+  queues.push(...drawFairQueues(stream(seed, "fair queues"), queues.length));
+  const rare = drawRare(stream(seed, "rare requests"));
+  return { ...workload, queues, ...(rare !== undefined && { rare }) };
 }
 
 /** Draws the nodes that stay down after the fault phase. */

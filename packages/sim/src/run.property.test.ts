@@ -1,23 +1,16 @@
-/** Runs a few fixed seeds and all recorded regressions through the full simulator. */
+/** Runs tuned plans and all recorded regressions through the full simulator. Campaigns run the plans of seeds. */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { withJobLoad } from "../planted/job-tuning.ts";
-import { SITUATION_PLANS } from "../planted/topic-tuning.ts";
+import { SITUATION_PLANS, withTopicLoad } from "../planted/topic-tuning.ts";
+import { faultFree } from "../planted/tuning.ts";
 import type { Outcome } from "./campaign/job.ts";
 import { Pool } from "./campaign/pool.ts";
 import { readRegressions } from "./campaign/regressions.ts";
 import { makeWorkerFile, type WorkerFile } from "./campaign/worker-file.ts";
 import { SITUATION_NAMES } from "./checkers/topics/situations.ts";
 import { type Plan, planOf } from "./plan.ts";
-import { sizedJobPlanOf, sizedPlanOf } from "./plans/seed-plan.ts";
 
-/**
- * The seeds are fixed, so that a failure is caused by a code change and not by chance. `npm run sim` uses fresh seeds.
- */
-const SEEDS = [11, 12, 13, 14];
-const DATA_GROUP_SEEDS = [2, 4, 5];
-const PARTITION_SEED = 6;
-const JOB_SEEDS = [1, 2, 3];
 /** The plan of this situation runs twice, to check that the topic workload is deterministic. */
 const REPEATED_SITUATION = 7;
 /** A change of timing may move a situation out of the first seed of its plan. */
@@ -43,38 +36,25 @@ function run(plan: Plan, twice = false): Promise<Outcome> {
   return pool.run({ plan, twice, trace: false });
 }
 
-describe("simulation with random faults", () => {
-  test.each(SEEDS)("seed %i has no violations", async (seed) => {
-    const result = await run(planOf(seed, { faultyMs: FAULTY_MS }));
-    expect(result.violations).toEqual([]);
-    expect(result.acknowledged).toBeGreaterThan(0);
+describe("the features that a run reports", () => {
+  test("a run with one group uses the commands of the highest level", async () => {
+    const { violations, features } = await run(faultFree(planOf(1, { faultyMs: FAULTY_MS })));
+    expect(violations).toEqual([]);
+    expect(features).toEqual(
+      expect.arrayContaining([
+        "highest feature level from the start",
+        "one Raft group",
+        "stored batches",
+        "range tombstones",
+      ]),
+    );
   });
 
-  test("the same seed produces the same trace", async () => {
-    const { violations, runs } = await run(planOf(15, { faultyMs: FAULTY_MS }), true);
-    expect({ violations, runs }).toEqual({ violations: [], runs: 2 });
-  });
-});
-
-describe("simulation of clusters with data groups", () => {
-  test("a run with partitioned queues has no violations and is deterministic", async () => {
-    const result = await run(sizedPlanOf(PARTITION_SEED, true, true), true);
-    expect(result.violations).toEqual([]);
-    expect(result.acknowledged).toBeGreaterThan(0);
-  });
-
-  test.each(DATA_GROUP_SEEDS)("seed %i has no violations with data groups", async (seed) => {
-    const result = await run(sizedPlanOf(seed, true), seed === DATA_GROUP_SEEDS[0]);
-    expect(result.violations).toEqual([]);
-    expect(result.acknowledged).toBeGreaterThan(0);
-  });
-});
-
-describe("simulation of job control", () => {
-  test.each(JOB_SEEDS)("seed %i has no violations with job control", async (seed) => {
-    const result = await run(sizedJobPlanOf(seed), seed === JOB_SEEDS[0]);
-    expect(result.violations).toEqual([]);
-    expect(result.acknowledged).toBeGreaterThan(0);
+  test("a topic workload that never publishes does not count as topics", async () => {
+    const plan = withTopicLoad(planOf(1, { faultyMs: FAULTY_MS }), { publishers: 0 });
+    const { features } = await run(plan);
+    expect(features).toContain("data groups");
+    expect(features).not.toContain("topics");
   });
 });
 

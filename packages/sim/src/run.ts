@@ -1,19 +1,23 @@
 /**
  * Executes one plan, which describes a whole simulation run. A run has three phases. First the workload runs under
  * faults. Then the faults are healed and the cluster must finish all pending work. Finally the checkers report their
- * violations.
+ * violations. A run that starts from old data writes that data before the first phase.
  */
 
 import type { GroupId, NodeId } from "@kqueuey/base";
+import { GROUPS_LEVEL, LEVEL_MAX } from "@kqueuey/queue";
 import type { Violation } from "./checkers/checker.ts";
+import { featuresUsed } from "./checkers/feature-use.ts";
 import { GROUP, SimCluster } from "./cluster/cluster.ts";
 import { groupConfigOf } from "./cluster/node-config.ts";
 import { whyUnsettled } from "./cluster/settled-layout.ts";
 import type { Fault } from "./faults/fault.ts";
 import { GroupAudits } from "./group-audits.ts";
+import { MigrationAudit } from "./migration-audit.ts";
 import { Nemesis } from "./nemesis/nemesis.ts";
-import type { Plan } from "./plan.ts";
+import type { OldDataPlan, Plan } from "./plan.ts";
 import { stream } from "./random-streams.ts";
+import { featuresOfRun } from "./report/mix.ts";
 import { TopicWorkload } from "./workload/topics/topic-workload.ts";
 import { Workload } from "./workload/workload.ts";
 
@@ -21,6 +25,8 @@ import { Workload } from "./workload/workload.ts";
 export interface RunResult {
   readonly plan: Plan;
   readonly violations: readonly Violation[];
+  /** The features that took effect. See report/mix.ts. */
+  readonly features: readonly string[];
   /** The rare situations of topics that occurred. See checkers/topics/situations.ts. */
   readonly situations: readonly string[];
   /** The number of messages whose send the cluster acknowledged. */
@@ -62,8 +68,6 @@ export type Scenario = (cluster: SimCluster) => readonly Violation[];
 
 /** The settings of a run that are not part of its plan. */
 export interface RunOptions {
-  /** The nodes that start as an older version. */
-  readonly older?: readonly NodeId[];
   /** Called for violations that are detected before the end of the run. It may throw to abort the run. */
   readonly onViolation?: (violation: Violation) => void;
 }
@@ -84,7 +88,7 @@ class Run {
   readonly #audits: GroupAudits;
   #stable = { version: 0, sinceMs: 0 };
 
-  constructor(plan: Plan, { older = [], onViolation }: RunOptions) {
+  constructor(plan: Plan, { onViolation }: RunOptions) {
     this.#plan = plan;
     const { groups } = plan;
     const { partitions } = plan.workload;
@@ -115,8 +119,7 @@ class Run {
       ...plan.sizes,
       drainWindows: partitions?.drainWindows,
       bootstrap: plan.bootstrap === true,
-      // Servers sleep and in-process test clusters do not, so each kind of host gets half of the seeds.
-      sleeps: plan.seed % 2 === 0,
+      sleeps: plan.sleeps,
       observers: this.#audits.observersOf(GROUP),
       ...(groups !== undefined && {
         groups: {
@@ -125,10 +128,7 @@ class Run {
         },
       }),
     });
-    if (groups?.startsAtLevel2 === true) {
-      for (const id of this.#cluster.ids) this.#cluster.withoutGroups.add(id);
-    }
-    for (const id of older) this.#cluster.older.add(id);
+    this.#cluster.pinnedLevel = plan.oldData?.level;
     this.#nemesis = new Nemesis(this.#cluster, plan.network);
     this.#workload = new Workload(this.#cluster, plan.workload);
     this.#jobWorkload = plan.jobs && new Workload(this.#cluster, plan.jobs);
@@ -138,23 +138,22 @@ class Run {
 
   execute(scenario: Scenario | undefined): RunResult {
     const cluster = this.#cluster;
-    cluster.startAll();
-    cluster.awaitLeader(FIRST_LEADER_LIMIT_MS);
-    if (this.#plan.groups?.startsAtLevel2 === false) {
-      this.#runUntil(() => cluster.activeGroups.length > cluster.ids.length, FIRST_LEADER_LIMIT_MS);
-    }
+    const level = this.#startCluster();
     for (const workload of this.#workloads) workload.createQueues();
     for (const workload of this.#workloads) workload.start();
+    const migration = this.#plan.oldData && this.#beginMigration(this.#plan.oldData);
     this.#nemesis.begin(this.#plan.faults);
     const seen = scenario?.(cluster) ?? [];
     if (scenario === undefined) cluster.world.runFor(this.#plan.faultyMs);
     const drained = this.#heal();
-    const violations = [...seen, ...this.#check(drained)];
+    const violations = [...seen, ...this.#check(drained), ...(migration?.end() ?? [])];
+    const used = [...featuresUsed(this.#audits.audits), ...(migration?.features ?? [])];
     const ofTopics =
       this.#topicWorkload && this.#audits.topics?.end(drained, this.#topicWorkload.history);
     return {
       plan: this.#plan,
       violations: [...violations, ...(ofTopics?.violations ?? [])],
+      features: featuresOfRun(level, cluster.activeGroups.length, used),
       situations: ofTopics?.situations ?? [],
       acknowledged: this.#workloads.reduce((sum, { acknowledged }) => sum + acknowledged, 0),
       tombstones: this.#workloads.reduce((sum, { tombstones }) => sum + tombstones, 0),
@@ -163,6 +162,29 @@ class Run {
       steps: cluster.world.steps,
       trace: cluster.trace,
     };
+  }
+
+  /** Starts all nodes and waits for the cluster's feature level and data groups. Returns the level that it has. */
+  #startCluster(): number {
+    const cluster = this.#cluster;
+    const wanted = cluster.pinnedLevel ?? LEVEL_MAX;
+    const level = (): number => cluster.leadingReplica()?.machine.level ?? 0;
+    const dataGroups = cluster.hasGroups && wanted >= GROUPS_LEVEL ? cluster.ids.length : 0;
+    cluster.startAll();
+    cluster.awaitLeader(FIRST_LEADER_LIMIT_MS);
+    this.#runUntil(
+      () => level() >= wanted && cluster.activeGroups.length > dataGroups,
+      FIRST_LEADER_LIMIT_MS,
+    );
+    return level();
+  }
+
+  /** Lets the clients write old data, and stops all nodes. The clients keep their leases and retry their calls. */
+  #beginMigration(oldData: OldDataPlan): MigrationAudit {
+    this.#cluster.world.runFor(oldData.writingMs);
+    const audit = new MigrationAudit(this.#cluster);
+    this.#nemesis.beginMigration(oldData, this.#plan.faultyMs);
+    return audit;
   }
 
   /** Heals a majority, then all nodes. Returns whether all pending work finished within the time limit. */

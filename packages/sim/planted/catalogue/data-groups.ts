@@ -79,12 +79,12 @@ export const DATA_GROUP_BUGS: readonly PlantedBug[] = [
     promise: "a message that moves between groups arrives exactly once",
     patches: [
       {
-        file: "queue/src/transfer/target.ts",
+        file: "queue/src/apply/transfers/target.ts",
         find: "if (last === undefined || number > last.number) {",
         replace: "if (last === undefined || number >= last.number) {",
       },
       {
-        file: "queue/src/transfer/transfer-view.ts",
+        file: "queue/src/views/transfers/transfer-view.ts",
         find: "return last?.number === number ? last.results.slice() : undefined;",
         replace: "return undefined;",
       },
@@ -122,7 +122,7 @@ export const DATA_GROUP_BUGS: readonly PlantedBug[] = [
     promise: "a purge or a change of attributes takes effect once",
     patches: [
       {
-        file: "queue/src/operations/sync-queue.ts",
+        file: "queue/src/apply/queues/sync-queue.ts",
         find: "if (version <= (queue?.synced?.version ?? 0)) {",
         replace: "if (version === (queue?.synced?.version ?? 0)) {",
       },
@@ -209,7 +209,7 @@ export const DATA_GROUP_BUGS: readonly PlantedBug[] = [
     promise: "a backup holds the state of all groups at one instant",
     patches: [
       {
-        file: "queue/src/operations/hold.ts",
+        file: "queue/src/apply/cluster/freeze.ts",
         find: "const followsHold = call.index === holdIndex + 1 && call.isOnlyCommand;",
         replace: "const followsHold = true;",
       },

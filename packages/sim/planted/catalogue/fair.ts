@@ -32,7 +32,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "messages of quiet groups are delivered before those of noisy groups",
     patches: [
       {
-        file: "queue/src/operations/receive-fair.ts",
+        file: "queue/src/apply/receives/receive-fair.ts",
         find: "  fair.exclude(noisy);",
         replace: "  fair.exclude(noisy.slice(noisy.length));",
       },
@@ -47,7 +47,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "the noisy groups are determined when a receive begins",
     patches: [
       {
-        file: "queue/src/operations/receive-fair.ts",
+        file: "queue/src/apply/receives/receive-fair.ts",
         find: `  if (!fair.hasPriorities) return firstAllowed(core, order, "normal");`,
         replace: `  const noisy = noisyTenants(queue);
   fair.exclude(noisy);
@@ -63,7 +63,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "a queue's own threshold determines when a group is noisy",
     patches: [
       {
-        file: "queue/src/order/fair.ts",
+        file: "queue/src/apply/order/fair.ts",
         find: "  const least = attributes.fairness?.inFlightMin ?? FAIR_IN_FLIGHT_MIN;",
         replace: "  const least = FAIR_IN_FLIGHT_MIN;",
       },
@@ -77,7 +77,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "a group is noisy only if it holds more than its share of the in-flight messages",
     patches: [
       {
-        file: "queue/src/order/fair.ts",
+        file: "queue/src/apply/order/fair.ts",
         find: "count * 100 > percent * queue.inFlight);",
         replace: "count * 100 >= percent * queue.inFlight);",
       },
@@ -92,7 +92,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "a group's in-flight count equals its leased messages",
     patches: [
       {
-        file: "queue/src/pages/state-transitions.ts",
+        file: "queue/src/apply/messages/state-transitions.ts",
         find: "if (isOfTenant(page, slot)) queue.fair?.changeInFlight(page.group(slot), -1);",
         replace: `if (isOfTenant(page, slot) && page.visibleAt(slot) > core.now) {
         queue.fair?.changeInFlight(page.group(slot), -1);
@@ -108,7 +108,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "all replicas agree on the noisy groups, including after restarts",
     patches: [
       {
-        file: "queue/src/snapshot/snapshot.ts",
+        file: "queue/src/views/checkpoints/checkpoint-loader.ts",
         find: "  retainTenant(fair, page, slot);",
         // The last message keeps its group, because loading would detect a group without messages.
         replace: `  if (page.state(slot) === STATE.leased && fair.tenants.messageCount(group) > 0) {
@@ -128,7 +128,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "a restarted node recovers its previous state",
     patches: [
       {
-        file: "queue/src/snapshot/snapshot.ts",
+        file: "queue/src/views/checkpoints/checkpoint-loader.ts",
         find: "  if (page.state(slot) === STATE.leased) fair.changeInFlight(group, 1);",
         replace: "  if (page.state(slot) === STATE.outbox) fair.changeInFlight(group, 1);",
       },
@@ -143,7 +143,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "quiet and noisy messages are each delivered in normal queue order",
     patches: [
       {
-        file: "queue/src/order/fair-state.ts",
+        file: "queue/src/state/order/fair-state.ts",
         find: "    if (isRedeliveredA !== isRedeliveredB) return isRedeliveredA;",
         replace: "    if (isRedeliveredA !== isRedeliveredB) return isRedeliveredB;",
       },
@@ -157,7 +157,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "a dead letter keeps its message group",
     patches: [
       {
-        file: "queue/src/operations/dead-letter.ts",
+        file: "queue/src/apply/dead-letters/dead-letter.ts",
         find: "  const table = fifo?.groups ?? fair?.tenants;",
         replace: "  const table = fair === undefined ? fifo?.groups : undefined;",
       },
@@ -177,7 +177,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "a moved message keeps its message group",
     patches: [
       {
-        file: "queue/src/moves/move.ts",
+        file: "queue/src/apply/moves/move.ts",
         find: "const origin = { ...originFor(page, slot), source: 0, enqueuedSecond, countOnArrival: 0 };",
         replace: `const from = originFor(page, slot);
   const groupKey = page.queue.fifo === undefined ? undefined : from.groupKey;

@@ -39,13 +39,13 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "an in-flight message blocks the later messages of its group",
     patches: [
       {
-        file: "queue/src/operations/receive-fifo.ts",
+        file: "queue/src/apply/receives/receive-fifo.ts",
         find: "    if (state !== STATE.fresh && state !== STATE.redelivered) return true;\n    reference = page.next(slot);",
         replace:
           "    reference = page.next(slot);\n    if (state !== STATE.fresh && state !== STATE.redelivered) continue;",
       },
       {
-        file: "queue/src/operations/receive-fifo.ts",
+        file: "queue/src/apply/receives/receive-fifo.ts",
         find: "    if (allowance.messages === 0 || page.queue.inFlight >= FIFO_IN_FLIGHT_MAX) return false;",
         replace: `    if (allowance.messages === 0 || page.queue.inFlight >= FIFO_IN_FLIGHT_MAX) {
       if (fifo.groups.ticket(group) === 0) fifo.groups.joinRound(group, fifo.nextTicket++);
@@ -53,7 +53,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     }`,
       },
       {
-        file: "queue/src/operations/receive-fifo.ts",
+        file: "queue/src/apply/receives/receive-fifo.ts",
         find: "    call.leased.add(page, slot);\n  }\n  return true;",
         replace:
           "    call.leased.add(page, slot);\n  }\n  if (fifo.groups.ticket(group) > 0) fifo.groups.leaveRound(group);\n  return true;",
@@ -69,7 +69,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "an in-flight message blocks the later messages of its group",
     patches: [
       {
-        file: "queue/src/operations/receive-fifo.ts",
+        file: "queue/src/apply/receives/receive-fifo.ts",
         find: "    if (state !== STATE.fresh && state !== STATE.redelivered) return true;\n    reference = page.next(slot);",
         replace:
           "    reference = page.next(slot);\n    if (state !== STATE.fresh && state !== STATE.redelivered) continue;",
@@ -84,7 +84,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "a requeued message keeps its position in its group",
     patches: [
       {
-        file: "queue/src/order/fifo.ts",
+        file: "queue/src/apply/order/fifo.ts",
         find: "  if (fifo.groups.first(group) === referenceTo(page, slot))\n    joinRoundIfReady(core, page.queue, group);\n}",
         replace: `  const reference = referenceTo(page, slot);
   if (page.state(slot) === STATE.redelivered && fifo.groups.last(group) !== reference) {
@@ -105,7 +105,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "dead letters of a group arrive in order",
     patches: [
       {
-        file: "queue/src/operations/dead-letter.ts",
+        file: "queue/src/apply/dead-letters/dead-letter.ts",
         find: "  return page.queue.fifo === undefined;\n",
         replace: "  return true;\n",
       },
@@ -120,7 +120,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "a move task takes only the head message of a group",
     patches: [
       {
-        file: "queue/src/moves/move.ts",
+        file: "queue/src/apply/moves/move.ts",
         find: "  return fifo === undefined || fifo.groups.first(page.group(slot)) === referenceTo(page, slot);",
         replace:
           "  return fifo === undefined || page.group(slot) > 0 || referenceTo(page, slot) > 0;",
@@ -141,7 +141,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "a deduplication id stores at most one message in five minutes, across restarts",
     patches: [
       {
-        file: "queue/src/dedup/window-log.ts",
+        file: "queue/src/state/dedup/window-log.ts",
         find: "      readKey(records, offset, key);\n      this.#index.set(",
         replace:
           "      readKey(records, offset, key);\n      if (this.#content !== FIFO_UNIT.deduplications) this.#index.set(",
@@ -157,7 +157,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "a deduplication id stores at most one message in five minutes",
     patches: [
       {
-        file: "queue/src/dedup/window-log.ts",
+        file: "queue/src/state/dedup/window-log.ts",
         find: "    if (reader.u48() + FIFO_WINDOW_MS <= now) return undefined;",
         replace: "    if (reader.u48() + FIFO_WINDOW_MS / 300 <= now) return undefined;",
       },
@@ -171,7 +171,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "a deduplication id is remembered for five minutes from its first send",
     patches: [
       {
-        file: "queue/src/operations/send-fifo.ts",
+        file: "queue/src/apply/sends/send-fifo.ts",
         find: "  if (original !== undefined) return original;",
         replace: `  if (original !== undefined) {
     scratch.truncate(0);
@@ -190,7 +190,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "a deduplication id applies only within its scope",
     patches: [
       {
-        file: "queue/src/operations/send-fifo.ts",
+        file: "queue/src/apply/sends/send-fifo.ts",
         find: '  if (queue.attributes.fifo?.deduplicationScope !== "messageGroup") {',
         replace: "  if (queue.attributes.fifo !== undefined) {",
       },
@@ -205,7 +205,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "a receive retried with its attempt id returns the same messages",
     patches: [
       {
-        file: "queue/src/operations/receive-fifo.ts",
+        file: "queue/src/apply/receives/receive-fifo.ts",
         find: "  if (deadline <= core.now) return undefined;",
         replace: "  if (deadline >= 0) return undefined;",
       },
@@ -219,7 +219,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "a receive retried with its attempt id returns the same messages, across restarts",
     patches: [
       {
-        file: "queue/src/dedup/window-log.ts",
+        file: "queue/src/state/dedup/window-log.ts",
         find: "      readKey(records, offset, key);\n      this.#index.set(",
         replace:
           "      readKey(records, offset, key);\n      if (this.#content !== FIFO_UNIT.attempts) this.#index.set(",

@@ -23,7 +23,7 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     promise: "a cancelled message is never delivered afterwards",
     patches: [
       {
-        file: "queue/src/jobs/change-message.ts",
+        file: "queue/src/apply/changes/change-message.ts",
         find: "      removeWaiting(core, found);\n",
         replace: "",
       },
@@ -37,7 +37,7 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     promise: "a message that is cancelled in flight is never delivered again",
     patches: [
       {
-        file: "queue/src/operations/dead-letter.ts",
+        file: "queue/src/apply/dead-letters/dead-letter.ts",
         find: "  if (dropIfCancelled(core, page, slot)) return true;\n",
         replace: "",
       },
@@ -51,7 +51,7 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     promise: "a rescheduled message is not delivered early",
     patches: [
       {
-        file: "queue/src/jobs/change-message.ts",
+        file: "queue/src/apply/changes/change-message.ts",
         find: "  putDue(core, page, slot, dueAt);",
         replace: "  putDue(core, page, slot, core.now);",
       },
@@ -65,7 +65,7 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     promise: "a delayed job has its whole retention period after it is due",
     patches: [
       {
-        file: "queue/src/jobs/retention.ts",
+        file: "queue/src/apply/messages/retention.ts",
         find: "enqueuedSecond === page.enqueuedSecond(slot)",
         replace: "enqueuedSecond >= page.enqueuedSecond(slot)",
       },
@@ -79,7 +79,7 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     promise: "the retry policy delays a message whose lease has expired",
     patches: [
       {
-        file: "queue/src/jobs/retry.ts",
+        file: "queue/src/apply/leases/retry.ts",
         find: "retryAfter(core, page, slot, delayMs ?? 0);",
         replace: "retryAfter(core, page, slot, 0);",
       },
@@ -96,7 +96,7 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     promise: "a retried dead letter returns exactly once",
     patches: [
       {
-        file: "queue/src/transfer/target.ts",
+        file: "queue/src/apply/transfers/target.ts",
         find: "  core.touch(queue);\n",
         replace: "  core.touch(queue);\n  if (envelope.isRetry) return DELIVERY.stored;\n",
       },
@@ -110,13 +110,13 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     promise: "a slot has at most one message in flight",
     patches: [
       {
-        file: "queue/src/jobs/store-message.ts",
+        file: "queue/src/apply/sends/store-message.ts",
         find: "if (job !== undefined && isSuccessor(page, slot)) {",
         replace: "if (job !== undefined && isSuccessor(page, slot) && dueAt > core.now) {",
       },
       // Without this, the end of the first message would fail an assertion before the checker could report.
       {
-        file: "queue/src/jobs/job-index.ts",
+        file: "queue/src/apply/messages/job-index.ts",
         find: "  return successor;",
         replace: "  return undefined;",
       },
@@ -130,7 +130,7 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     promise: "a retried dead letter rejoins its slot, and never replaces a newer message",
     patches: [
       {
-        file: "queue/src/jobs/moved-jobs.ts",
+        file: "queue/src/apply/outbox/moved-jobs.ts",
         find: "if (moved === undefined) return true;",
         replace: "if (moved === undefined) return false;",
       },
@@ -149,7 +149,7 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     promise: "the newest payload of a slot is delivered",
     patches: [
       {
-        file: "queue/src/jobs/store-message.ts",
+        file: "queue/src/apply/sends/store-message.ts",
         find: "return replaceInPlace(core, waiting, message, job);",
         replace: "return waiting.page.firstSequence + waiting.slot;",
       },
@@ -163,14 +163,14 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     promise: "no lease starts after the time to live",
     patches: [
       {
-        file: "queue/src/operations/dead-letter.ts",
+        file: "queue/src/apply/dead-letters/dead-letter.ts",
         find: "  if (!hasExpired(core, page, slot)) return false;\n",
         replace: `  if (hasExpired(core, page, slot)) startTimeToLive(core, { page, slot }, core.now);
   if (!hasExpired(core, page, slot)) return false;
 `,
       },
       {
-        file: "queue/src/operations/dead-letter.ts",
+        file: "queue/src/apply/dead-letters/dead-letter.ts",
         find: "hasExpired, storeResult",
         replace: "hasExpired, startTimeToLive, storeResult",
       },
@@ -184,7 +184,7 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     promise: "sends never exceed the maximum length of a queue",
     patches: [
       {
-        file: "queue/src/jobs/store-message.ts",
+        file: "queue/src/apply/sends/store-message.ts",
         find: "  if (messages.length <= room) return false;",
         replace: "  if (room > 0) return false;",
       },
@@ -198,7 +198,7 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     promise: "a message keeps the last progress report of its worker",
     patches: [
       {
-        file: "queue/src/jobs/settle-jobs.ts",
+        file: "queue/src/apply/leases/settle-jobs.ts",
         find: "{ ...(page.job(slot) ?? PLAIN_JOB), progress }",
         replace: "page.job(slot) ?? PLAIN_JOB",
       },
@@ -216,7 +216,7 @@ const DELIVERY_BUGS: readonly PlantedBug[] = [
     promise: "a queue never exceeds its rate plus its burst",
     patches: [
       {
-        file: "queue/src/jobs/delivery-limits.ts",
+        file: "queue/src/apply/limits/delivery-limits.ts",
         find: "rate, core.now, leases);",
         replace: "rate, core.now, 1);",
       },
@@ -233,7 +233,7 @@ const DELIVERY_BUGS: readonly PlantedBug[] = [
     promise: "a message group never exceeds its rate plus its burst",
     patches: [
       {
-        file: "queue/src/jobs/delivery-limits.ts",
+        file: "queue/src/apply/limits/delivery-limits.ts",
         find: "core.now, 1);\n  jobs.bucketTimers.set(bucket, bucket.idleAt);",
         replace: "core.now, 1);\n  jobs.bucketTimers.set(bucket, core.now + 1);",
       },
@@ -247,7 +247,7 @@ const DELIVERY_BUGS: readonly PlantedBug[] = [
     promise: "a message group never exceeds its in-flight limit",
     patches: [
       {
-        file: "queue/src/jobs/delivery-limits.ts",
+        file: "queue/src/apply/limits/delivery-limits.ts",
         find: "(queue.fair?.inFlight(group) ?? 0) >= most",
         replace: "(queue.fair?.inFlight(group) ?? 0) > most",
       },
@@ -278,7 +278,7 @@ const DELIVERY_BUGS: readonly PlantedBug[] = [
     promise: "a waiting receive gets a message as soon as the rate allows it",
     patches: [
       {
-        file: "queue/src/jobs/delivery-limits.ts",
+        file: "queue/src/apply/limits/delivery-limits.ts",
         find: "  if (time > core.now) setWakeup(queue.jobs, WHOLE_QUEUE, time);",
         replace: "",
       },
@@ -292,7 +292,7 @@ const DELIVERY_BUGS: readonly PlantedBug[] = [
     promise: "messages are delivered by priority",
     patches: [
       {
-        file: "queue/src/operations/receive-fair.ts",
+        file: "queue/src/apply/receives/receive-fair.ts",
         find: "for (const priority of PRIORITIES) {",
         replace: "for (const priority of PRIORITIES.toReversed()) {",
       },
@@ -306,7 +306,7 @@ const DELIVERY_BUGS: readonly PlantedBug[] = [
     promise: "every tenth lease goes to the oldest message",
     patches: [
       {
-        file: "queue/src/operations/receive-fair.ts",
+        file: "queue/src/apply/receives/receive-fair.ts",
         find: "    if (!isTurnOfOldest) return first;",
         replace: '    if (!isTurnOfOldest || priority === "high") return first;',
       },
@@ -323,7 +323,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     promise: "each tick of a schedule sends exactly one message",
     patches: [
       {
-        file: "queue/src/jobs/schedules.ts",
+        file: "queue/src/apply/schedules/schedules.ts",
         find: "!isWaiting && tick.tickMs === progress.nextTickMs",
         replace: "!progress.isPaused",
       },
@@ -375,7 +375,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     promise: "an acknowledgement without effect sends no follow-up messages",
     patches: [
       {
-        file: "queue/src/jobs/complete.ts",
+        file: "queue/src/apply/follow-ups/complete.ts",
         find: '    finishJob(core, call, "gone");',
         replace: `    for (const message of completion.messages) storeLocally(core, message);
     finishJob(core, call, "gone");`,
@@ -390,7 +390,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     promise: "a follow-up message reaches a queue in another Raft group exactly once",
     patches: [
       {
-        file: "queue/src/transfer/target.ts",
+        file: "queue/src/apply/transfers/target.ts",
         find: "    storeMessage(core, queue, { options: followUp.options, offset, length, origin, ageMs });\n",
         replace: "",
       },
@@ -404,7 +404,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     promise: "every acknowledged message has a record in the history",
     patches: [
       {
-        file: "queue/src/operations/settle.ts",
+        file: "queue/src/apply/leases/settle.ts",
         find: 'recordFinished(core, page, slot, "done");',
         replace: "core.touch(queue);",
       },
@@ -432,7 +432,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     promise: "a lookup returns the result that the worker reported",
     patches: [
       {
-        file: "queue/src/jobs/complete.ts",
+        file: "queue/src/apply/follow-ups/complete.ts",
         find: 'storeResult(core, found, "done", completion.result);',
         replace: 'storeResult(core, found, "done");',
       },

@@ -37,18 +37,18 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     promise: "a moved message is in exactly one queue at any time",
     patches: [
       {
-        file: "queue/src/moves/move.ts",
+        file: "queue/src/apply/moves/move.ts",
         find: '  relocate(core, { page, slot }, target, { origin, firstReceived: 0, failure: "" });',
         replace:
           '  appendMovedMessage(core, target, { entry: page.entry(slot), offset: page.offset(slot), sizeClass: page.sizeClass(slot) }, { origin, firstReceived: 0, failure: "" });\n  putReady(core, page, slot);',
       },
       {
-        file: "queue/src/moves/move.ts",
+        file: "queue/src/apply/moves/move.ts",
         find: "import { originFor, relocate } from",
         replace: "import { appendMovedMessage, originFor, relocate } from",
       },
       {
-        file: "queue/src/moves/move.ts",
+        file: "queue/src/apply/moves/move.ts",
         find: "import { detach } from",
         replace: "import { putReady, detach } from",
       },
@@ -62,7 +62,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     promise: "a moved message is in exactly one queue at any time",
     patches: [
       {
-        file: "queue/src/operations/dead-letter.ts",
+        file: "queue/src/apply/dead-letters/dead-letter.ts",
         find: "  removeMessage(core, page, slot);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
         replace:
           "  removeMessage(core, page, slot);\n  if (arrival.origin.source !== 0) appendMovedMessage(core, target, body, { job, ...arrival });",
@@ -77,7 +77,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     promise: "a move task continues after a restart",
     patches: [
       {
-        file: "queue/src/moves/move-tasks.ts",
+        file: "queue/src/state/moves/move-tasks.ts",
         find: "    if (tasks.running !== undefined) this.#addRunning(tasks);",
         replace: '    if (tasks.running !== undefined) this.end(tasks, "completed", "none");',
       },
@@ -91,7 +91,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     promise: "a move task keeps its rate across restarts",
     patches: [
       {
-        file: "queue/src/moves/move-tasks.ts",
+        file: "queue/src/state/moves/move-tasks.ts",
         find: "  const credit = reader.u32();",
         replace: "  const credit = reader.u32() * 0;",
       },
@@ -105,7 +105,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     promise: "a move task moves only the messages that were present when it started",
     patches: [
       {
-        file: "queue/src/moves/move.ts",
+        file: "queue/src/apply/moves/move.ts",
         find: "nextMovable(source, cursor, task.horizon);",
         replace: "nextMovable(source, cursor, Number.POSITIVE_INFINITY);",
       },

@@ -25,7 +25,7 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
     promise: "a slot is in one partition at a time",
     patches: [
       {
-        file: "queue/src/partitions/key-routes.ts",
+        file: "queue/src/format/routing/key-routes.ts",
         find: "slot === undefined ? undefined : routeOfSlot(slot)",
         replace: "undefined",
       },
@@ -39,7 +39,7 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
     promise: "a slot is in one partition at a time",
     patches: [
       {
-        file: "queue/src/partitions/partition-view.ts",
+        file: "queue/src/views/queues/partition-view.ts",
         find: "if (!keepsAnyKey(this.#core, queue)) return true;",
         replace: "if (queue.available === 0) return true;",
       },
@@ -110,7 +110,7 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
     promise: "a group's rate holds across a change of partitions",
     patches: [
       {
-        file: "queue/src/partitions/partition-view.ts",
+        file: "queue/src/views/queues/partition-view.ts",
         find: "if (!keepsAnyKey(this.#core, queue)) return true;",
         replace: "if (queue.stored === 0) return true;",
       },

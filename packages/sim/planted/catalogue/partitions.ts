@@ -1,4 +1,5 @@
 /** Planted bugs in partitioned queues: sends, order, receives, reads, and the changes that reach partitions late. */
+
 import type { Plan } from "../../src/plan.ts";
 import type { PartitionsPlan } from "../../src/workload/plan.ts";
 import type { PlantedBug } from "../bug.ts";
@@ -9,6 +10,7 @@ import {
   withFaults,
   withFifoQueues,
   withLoad,
+  withOldData,
   withRates,
 } from "../tuning.ts";
 
@@ -47,15 +49,14 @@ function withLateCommands(plan: Plan): Plan {
   ]);
 }
 
-/** The queue begins in group 0, and leaves it soon after an upgrade. */
+/** The queue begins in group 0, and leaves it soon after a migration. */
 function leavingGroup0(plan: Plan): Plan {
   const load = { readers: 2, otherPauseMs: 30, waitMsMax: 100, senders: 1, sendMax: 3 };
   const changes = { drainWindows: { retryMs: 200, keyMs: 200 } };
-  const base = partitioned(withLoad(withDataGroups(plan, 3, true), load), changes);
+  const base = partitioned(withLoad(withOldData(withDataGroups(plan), 2), load), changes);
   return {
     ...withRates(base, { late: 0, release: 0 }),
     faultyMs: 5_000,
-    faults: [{ kind: "upgrade", atMs: 1 }],
   };
 }
 
@@ -80,7 +81,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     promise: "a deduplication key is recognised for its whole window",
     patches: [
       {
-        file: "queue/src/partitions/sealed.ts",
+        file: "queue/src/apply/partitions/sealed.ts",
         find: "keyedAtMs + (isFifo ? retryMs : keyMs)",
         replace: "keyedAtMs + retryMs",
       },
@@ -95,7 +96,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     promise: "a partition is retired only when it is empty",
     patches: [
       {
-        file: "queue/src/partitions/sealed.ts",
+        file: "queue/src/apply/partitions/sealed.ts",
         find: "const isBusy = queue.stored + records > 0 ||",
         replace: "const isBusy = queue.available + records > 0 ||",
       },
@@ -112,7 +113,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     promise: "a FIFO message does not overtake one in an older generation",
     patches: [
       {
-        file: "queue/src/partitions/partition-view.ts",
+        file: "queue/src/views/queues/partition-view.ts",
         find: "return original === undefined && turnsAway(queue, group);",
         replace:
           "return original === undefined && (turnsAway(queue, group) || queue.available === 0);",
@@ -227,7 +228,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     promise: "the depth of a queue includes all its partitions",
     patches: [
       {
-        file: "queue/src/operations/queue-view.ts",
+        file: "queue/src/views/queues/queue-view.ts",
         find: "return record.partitions === undefined ? view : { isSealed: true, ...view };",
         replace: "return view;",
       },
@@ -241,7 +242,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     promise: "a purge takes effect in every partition before its response",
     patches: [
       {
-        file: "queue/src/partitions/generations.ts",
+        file: "queue/src/apply/catalogue/generations.ts",
         find: "confirmed: Math.min(...needed",
         replace: "confirmed: Math.max(...needed",
       },
@@ -255,7 +256,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     promise: "a purge or a change of attributes takes effect once",
     patches: [
       {
-        file: "queue/src/operations/sync-queue.ts",
+        file: "queue/src/apply/queues/sync-queue.ts",
         find: "if (version <= (queue?.synced?.version ?? 0)) {",
         replace:
           "if (queue?.partition === undefined && version <= (queue?.synced?.version ?? 0)) {",
@@ -276,7 +277,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     promise: "a retired partition stays deleted",
     patches: [
       {
-        file: "queue/src/operations/sync-queue.ts",
+        file: "queue/src/apply/queues/sync-queue.ts",
         find: "return core.group === 0 || id < core.createdBelow ||",
         replace: "return core.group === 0 ||",
       },

@@ -19,12 +19,12 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "an acknowledged send is never lost",
     patches: [
       {
-        file: "queue/src/operations/send.ts",
+        file: "queue/src/apply/sends/send.ts",
         find: "for (let i = 0; i < count; i++) {",
         replace: "for (let i = 0; i < Math.min(count, 7); i++) {",
       },
       {
-        file: "queue/src/operations/send.ts",
+        file: "queue/src/apply/sends/send.ts",
         find: "const max = count - i - 1;",
         replace: "const max = Math.min(count, 7) - i - 1;",
       },
@@ -38,7 +38,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "a stale receipt changes nothing",
     patches: [
       {
-        file: "queue/src/operations/settle.ts",
+        file: "queue/src/apply/leases/settle.ts",
         find: "if (checked !== SETTLED.ok) return checked;",
         replace:
           'if (checked === SETTLED.gone || (checked !== SETTLED.ok && lease.kind !== "tombstone")) return checked;',
@@ -54,7 +54,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "a stale receipt within a range changes nothing",
     patches: [
       {
-        file: "queue/src/operations/tombstone.ts",
+        file: "queue/src/apply/leases/tombstone.ts",
         find: "token += 1 + run;",
         replace:
           "const next = hasRanges ? queue.find(sequence) : undefined;\ntoken = next?.token(sequence - next.firstSequence) ?? token + 1 + run;",
@@ -70,12 +70,12 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "a message has at most one active lease",
     patches: [
       {
-        file: "queue/src/operations/granting.ts",
+        file: "queue/src/apply/receives/granting.ts",
         find: "if (leaseMs > 0) putLeased(core, page, slot, core.now + leaseMs);",
         replace: "if (leaseMs > 0) putLeased(core, page, slot, core.now + Math.ceil(leaseMs / 2));",
       },
       {
-        file: "queue/src/operations/receive.ts",
+        file: "queue/src/apply/receives/receive.ts",
         find: "deadlines[i] = deadline;",
         replace: "deadlines[i] = grant.replayed ? page.visibleAt(slot) : core.now + grant.leaseMs;",
       },
@@ -90,7 +90,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "the receive count is the number of delivered grants",
     patches: [
       {
-        file: "queue/src/snapshot/snapshot.ts",
+        file: "queue/src/views/checkpoints/checkpoint-loader.ts",
         find: "page.oldestSecond = Math.min(page.oldestSecond, second);",
         replace: `page.oldestSecond = Math.min(page.oldestSecond, second);
     if (page.receivesHere(slot) > 1) {
@@ -115,7 +115,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "the receive count is the number of delivered grants",
     patches: [
       {
-        file: "queue/src/operations/settle.ts",
+        file: "queue/src/apply/leases/settle.ts",
         find: "const count = page.receiveCount(slot) - 1;",
         replace: "const count = page.receiveCount(slot);",
       },
@@ -129,7 +129,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "replicas at the same index have the same state",
     patches: [
       {
-        file: "queue/src/operations/housekeeping.ts",
+        file: "queue/src/apply/entries/housekeeping.ts",
         find: "  references.reverse();\n",
         replace: "  if (references.length > 0) return references;\n",
       },
@@ -146,7 +146,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "a send is stored once, however often it is retried",
     patches: [
       {
-        file: "queue/src/dedup/request-ledger.ts",
+        file: "queue/src/state/dedup/request-ledger.ts",
         find: "if (reader.ok) generation.index(",
         replace: "if (reader.ok && false) generation.index(",
       },
@@ -164,7 +164,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "a send is stored once, however often it is retried",
     patches: [
       {
-        file: "queue/src/operations/apply-commands.ts",
+        file: "queue/src/apply/entries/apply-commands.ts",
         find: "if (known !== undefined) {\n    replay(core, call, known);",
         replace:
           'if (known !== undefined && call.kind !== "send") {\n    replay(core, call, known);',
@@ -179,7 +179,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "a dead-lettered message is in the dead-letter queue and in no other",
     patches: [
       {
-        file: "queue/src/operations/dead-letter.ts",
+        file: "queue/src/apply/dead-letters/dead-letter.ts",
         find: "  removeMessage(core, page, slot);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
         replace:
           "  putReady(core, page, slot);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
@@ -194,7 +194,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "a message is dead-lettered when it reaches the maximum receive count",
     patches: [
       {
-        file: "queue/src/operations/dead-letter.ts",
+        file: "queue/src/apply/dead-letters/dead-letter.ts",
         find: "page.receivesHere(slot) >= policy.maximumReceives;",
         replace: "page.receivesHere(slot) > policy.maximumReceives;",
       },
@@ -208,7 +208,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "the counters match the state at every index",
     patches: [
       {
-        file: "queue/src/pages/state-transitions.ts",
+        file: "queue/src/apply/messages/state-transitions.ts",
         find: "      core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));\n      queue.inFlight -= 1;",
         replace:
           "      core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));\n      queue.inFlight -= page.receiveCount(slot) > 2 ? 0 : 1;",
@@ -224,7 +224,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "a message expires at the end of its retention period",
     patches: [
       {
-        file: "queue/src/operations/housekeeping.ts",
+        file: "queue/src/apply/entries/housekeeping.ts",
         find: "  if (core.retentionDue <= second) {",
         replace: "  if (core.retentionDue <= second && second < 0) {",
       },
@@ -238,7 +238,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "a delayed message is not delivered before its delay expires",
     patches: [
       {
-        file: "queue/src/operations/send.ts",
+        file: "queue/src/apply/sends/send.ts",
         find: "if (delayMs > 0) {",
         replace: "if (delayMs > 0 && i === 0) {",
       },
@@ -252,7 +252,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "a purged message is never delivered again",
     patches: [
       {
-        file: "queue/src/operations/queues.ts",
+        file: "queue/src/apply/queues/queues.ts",
         find: "  core.stored -= queue.stored;",
         replace: "  if (queue.inFlight > 0) return;\n  core.stored -= queue.stored;",
       },
@@ -266,12 +266,12 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "fencing tokens only increase",
     patches: [
       {
-        file: "queue/src/queue.ts",
+        file: "queue/src/state/queue.ts",
         find: "queue.nextToken = reader.u48();",
         replace: "queue.nextToken = Math.max(1, reader.u48() - 50);",
       },
       {
-        file: "queue/src/invariants.ts",
+        file: "queue/src/views/invariants/invariants.ts",
         find: "if (state !== STATE.outbox && page.token(slot) >= queue.nextToken)",
         replace: "if (state !== STATE.outbox && page.token(slot) >= queue.nextToken + 50)",
       },
@@ -288,7 +288,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "a message has at most one active lease",
     patches: [
       {
-        file: "queue/src/operations/settle.ts",
+        file: "queue/src/apply/leases/settle.ts",
         find: "  page.setLeaseMs(slot, leaseMs);\n  putLeased(core, page, slot, core.now + ms);",
         replace:
           "  page.setLeaseMs(slot, leaseMs);\n  putLeased(core, page, slot, Math.min(page.visibleAt(slot), core.now + ms));",

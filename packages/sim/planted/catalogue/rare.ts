@@ -9,7 +9,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     promise: "a receive never exceeds its in-flight limit",
     patches: [
       {
-        file: "queue/src/operations/receive.ts",
+        file: "queue/src/apply/receives/receive.ts",
         find: "  const messages = Math.min(limit & ~RECEIVE_BOUNDED, capacity, queueAllowance(core, queue));",
         replace:
           "  const messages = Math.min(limit & ~RECEIVE_BOUNDED, queueAllowance(core, queue));",
@@ -24,7 +24,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     promise: "a receive is rejected only when its in-flight limit is reached",
     patches: [
       {
-        file: "queue/src/operations/receive.ts",
+        file: "queue/src/apply/receives/receive.ts",
         find: "  if (capacity <= 0) {",
         replace: "  if (capacity <= 1) {",
       },
@@ -38,7 +38,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     promise: "a revived lease hides the message from other consumers",
     patches: [
       {
-        file: "queue/src/operations/settle.ts",
+        file: "queue/src/apply/leases/settle.ts",
         find: "      return ms === 0 && !isBackingOff(page, slot) ? SETTLED.ok : extend(core, page, { slot, ms });",
         replace:
           "      return ms < EXTEND_REVIVES ? SETTLED.ok : extend(core, page, { slot, ms });",
@@ -53,7 +53,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     promise: "a lease can be revived only while its message is ready",
     patches: [
       {
-        file: "queue/src/operations/settle.ts",
+        file: "queue/src/apply/leases/settle.ts",
         find: "STATE.delayed || isBackingOff",
         replace: "STATE.outbox || isBackingOff",
       },
@@ -68,7 +68,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     promise: "an expired lease in a FIFO queue cannot be revived",
     patches: [
       {
-        file: "queue/src/operations/settle.ts",
+        file: "queue/src/apply/leases/settle.ts",
         find: "    page.queue.fifo === undefined &&\n",
         replace: "",
       },
@@ -83,7 +83,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     promise: "a name can be reused once its queue is deleted",
     patches: [
       {
-        file: "queue/src/catalogue/catalogue.ts",
+        file: "queue/src/state/catalogue/catalogue.ts",
         find: "    this.#byName.delete(record.name);",
         replace: "    this.#byName.get(record.name);",
       },
@@ -102,7 +102,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     promise: "a purge is rejected within its minimum interval after the previous purge",
     patches: [
       {
-        file: "queue/src/operations/queues.ts",
+        file: "queue/src/apply/queues/queues.ts",
         find: "  if (intervalMs !== undefined) queue.purgedAtMs = core.now;",
         replace: "  if (intervalMs !== undefined && had) queue.purgedAtMs = core.now;",
       },
@@ -120,7 +120,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     promise: "a conditional update is rejected when its precondition fails",
     patches: [
       {
-        file: "queue/src/operations/queues.ts",
+        file: "queue/src/apply/queues/queues.ts",
         find: "if (queue.extra.get(name) !== text) return false;",
         replace: "if (text !== undefined && !queue.extra.has(name)) return false;",
       },

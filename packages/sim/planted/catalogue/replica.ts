@@ -169,21 +169,6 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     gate: true,
   },
   {
-    name: "raise-feature-level-with-an-older-member",
-    promise: "nothing is written that a member cannot read",
-    patches: [
-      {
-        file: "replica/src/leader/admission.ts",
-        find: 'if (spec.kind === "raiseLevel") return level <= this.#deps.supportedLevel();',
-        replace: 'if (spec.kind === "raiseLevel") return true;',
-      },
-    ],
-    caughtBy: ["scenario"],
-    plan: (plan) => ({ ...faultFree(plan), nodes: 3 }),
-    scenario: "older-nodes",
-    seedsMax: 3,
-  },
-  {
     name: "ignore-the-lineage-of-peers",
     promise: "restored data never joins a cluster with other data",
     patches: [
@@ -203,7 +188,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     promise: "a restored cluster never reuses a number",
     patches: [
       {
-        file: "queue/src/operations/after-restore.ts",
+        file: "queue/src/apply/cluster/after-restore.ts",
         find: "return Math.max(next, Math.min(wanted, COUNTER_MAX));",
         replace: "return next + gap;",
       },

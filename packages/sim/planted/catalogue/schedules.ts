@@ -39,7 +39,7 @@ export const SCHEDULE_BUGS: readonly PlantedBug[] = [
     promise: "each tick sends exactly one message, also while the partitions change",
     patches: [
       {
-        file: "queue/src/schedules/runs.ts",
+        file: "queue/src/apply/schedules/runs.ts",
         find: "({ partition }) => partition > run.partition",
         replace: "() => false",
       },
@@ -54,7 +54,7 @@ export const SCHEDULE_BUGS: readonly PlantedBug[] = [
     promise: "each tick of a schedule sends exactly one message",
     patches: [
       {
-        file: "queue/src/schedules/store-runs.ts",
+        file: "queue/src/apply/schedules/store-runs.ts",
         find: "decision.key < first",
         replace: "decision.key <= first",
       },
@@ -96,7 +96,7 @@ export const SCHEDULE_BUGS: readonly PlantedBug[] = [
     promise: "recovery keeps configuration, schedules included",
     patches: [
       {
-        file: "queue/src/schedules/store-runs.ts",
+        file: "queue/src/apply/schedules/store-runs.ts",
         find: "kept.length > 0 &&",
         replace: "first > 1 &&",
       },

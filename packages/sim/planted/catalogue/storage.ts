@@ -248,7 +248,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     promise: "an acknowledged send is never lost",
     patches: [
       {
-        file: "queue/src/pages/live-bodies.ts",
+        file: "queue/src/views/messages/live-bodies.ts",
         find: "if (entry < range.from || entry > range.upTo || page.state(slot) === STATE.dead) continue;",
         replace:
           "if (entry < range.from || entry > range.upTo || page.state(slot) === STATE.dead || slot % 5 === 4) continue;",

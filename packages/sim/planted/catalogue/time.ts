@@ -65,7 +65,7 @@ export const TIME_BUGS: readonly PlantedBug[] = [
     promise: "an acknowledged send is never lost",
     patches: [
       {
-        file: "queue/src/dedup/request-hash.ts",
+        file: "queue/src/format/dedup/request-hash.ts",
         find: "(hash[at] ?? 0) ^ (content >>> (8 * byte));",
         replace: "(hash[at] ?? 0) ^ (content & 0);",
       },

@@ -20,10 +20,10 @@ import {
 } from "../topic-tuning.ts";
 import { faultFree, withLoad } from "../tuning.ts";
 
-const PUBLISH = "queue/src/topics/publish.ts";
-const COPY_LANES = "queue/src/topics/copy-lanes.ts";
-const STORE_COPIES = "queue/src/topics/store-copies.ts";
-const LIMITS = "queue/src/topics/backlog-limits.ts";
+const PUBLISH = "queue/src/apply/topics/publish.ts";
+const COPY_LANES = "queue/src/apply/topics/copy-lanes.ts";
+const STORE_COPIES = "queue/src/apply/topics/store-copies.ts";
+const LIMITS = "queue/src/apply/topics/backlog-limits.ts";
 const COURIER = "replica/src/courier/courier.ts";
 const ONCE = "a confirmed publish is stored exactly once in every matching queue";
 const IN_ORDER = "the copies of a FIFO message group arrive in order";
@@ -56,7 +56,7 @@ export const TOPIC_BUGS: readonly PlantedBug[] = [
     promise: ONCE,
     patches: [
       {
-        file: "queue/src/transfer/target.ts",
+        file: "queue/src/apply/transfers/target.ts",
         find: "  if (last === undefined || number > last.number) {",
         replace:
           "if (copies && number < last?.number) storeCopies(core, call.data, copies, new Uint8Array(messages.length));\n  if (last === undefined || number > last.number) {",
@@ -71,7 +71,7 @@ export const TOPIC_BUGS: readonly PlantedBug[] = [
     promise: ONCE,
     patches: [
       {
-        file: "queue/src/operations/apply-commands.ts",
+        file: "queue/src/apply/entries/apply-commands.ts",
         find: "if (known !== undefined) {\n    replay(core, call, known);",
         replace:
           'if (known !== undefined && call.kind !== "publish") {\n    replay(core, call, known);',
@@ -370,7 +370,7 @@ export const TOPIC_BUGS: readonly PlantedBug[] = [
     promise: "a batch is published entirely or not at all, even without a confirmation",
     patches: [
       {
-        file: "queue/src/topics/publish-commands.ts",
+        file: "queue/src/format/topics/publish-commands.ts",
         find: "writer.u16(command.messages.length);",
         replace: "command = { ...command, messages: command.messages.slice(0, 1) }; writer.u16(1);",
       },

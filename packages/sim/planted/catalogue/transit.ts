@@ -29,7 +29,7 @@ export const TRANSIT_BUGS: readonly PlantedBug[] = [
     promise: "follow-up messages and dead letters survive a purge of the queue that they have left",
     patches: [
       {
-        file: "queue/src/transfer/purge-survivors.ts",
+        file: "queue/src/apply/queues/purge-survivors.ts",
         find: "core.level >= UNIFORM_LEVEL &&",
         replace: "false &&",
       },
@@ -50,7 +50,7 @@ export const TRANSIT_BUGS: readonly PlantedBug[] = [
     promise: "dead letters survive the deletion of the queue that they have left",
     patches: [
       {
-        file: "queue/src/operations/queues.ts",
+        file: "queue/src/apply/queues/queues.ts",
         find: "  removeAllMessages(core, queue);\n  queue.jobs?.drop();",
         replace:
           "  for (const lane of queue.lanes?.values() ?? []) lane.retain(() => false);\n  removeAllMessages(core, queue);\n  queue.jobs?.drop();",
@@ -65,7 +65,7 @@ export const TRANSIT_BUGS: readonly PlantedBug[] = [
     promise: "the messages of a move task count in their source until they have arrived",
     patches: [
       {
-        file: "queue/src/queue.ts",
+        file: "queue/src/state/queue.ts",
         find: "this.available + this.outboxMoves",
         replace: "this.available",
       },
@@ -79,7 +79,7 @@ export const TRANSIT_BUGS: readonly PlantedBug[] = [
     promise: "the messages that wait for a full destination can be received from their source",
     patches: [
       {
-        file: "queue/src/moves/destination-room.ts",
+        file: "queue/src/apply/moves/destination-room.ts",
         find: "return room > 0;",
         replace: "return true;",
       },
@@ -93,7 +93,7 @@ export const TRANSIT_BUGS: readonly PlantedBug[] = [
     promise: "a full target never makes finished work run again",
     patches: [
       {
-        file: "queue/src/jobs/complete.ts",
+        file: "queue/src/apply/follow-ups/complete.ts",
         find: "core.level < UNIFORM_LEVEL && exceedsLength(",
         replace: "exceedsLength(",
       },

@@ -4,7 +4,7 @@
  */
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
-import { CorruptibleCluster, WITH_BATCHES } from "../../test/harness/corruptible-cluster.ts";
+import { CorruptibleCluster } from "../../test/harness/corruptible-cluster.ts";
 import { followersOf, NO_VIOLATIONS, violationOf } from "./operations.ts";
 
 const NAMES = Array.from({ length: 20 }, (_, i) => `message-${i}`);
@@ -37,7 +37,7 @@ export function corruptEntryReplicated(): readonly Violation[] {
 
 /** The leader reads part of a batch record that is corrupt on its disk. The extracted part has a new checksum. */
 export function corruptBatchRead(): readonly Violation[] {
-  const fixture = new CorruptibleCluster({ cacheBytesMax: 0, ...WITH_BATCHES });
+  const fixture = new CorruptibleCluster({ cacheBytesMax: 0 });
   fixture.sendBatch(NAMES);
   fixture.cluster.world.runFor(300);
   fixture.corruptBody(fixture.cluster.awaitLeader(10_000), "message-12");

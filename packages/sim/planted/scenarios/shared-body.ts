@@ -2,10 +2,12 @@
  * Scenario: bodies that four queues and a lane share are compacted after one queue has acknowledged its copies and
  * another was purged. One of the bodies is then corrupted on two nodes, and another is lost on all three.
  */
+
 import { assert, type NodeId } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import { SimCluster } from "../../src/cluster/cluster.ts";
-import { purgeRequest, sendRequest } from "../../src/workload/commands.ts";
+import { purgeRequest } from "../../src/workload/admin-requests.ts";
+import { sendRequest } from "../../src/workload/commands.ts";
 import { NO_VIOLATIONS, violationOf } from "./operations.ts";
 import { ScriptedTopic } from "./scripted-topic.ts";
 

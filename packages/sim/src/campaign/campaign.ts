@@ -4,14 +4,9 @@
  */
 
 import type { Plan } from "../plan.ts";
-import { planOf, withPooling } from "../plan.ts";
-import { withDataGroups } from "../plans/group-plan.ts";
-import { withPartitions } from "../plans/partition-plan.ts";
-import { sizedPlanOf } from "../plans/seed-plan.ts";
+import { planOfSeed } from "../plans/seed-plan.ts";
 import { describeFailure, type Failure } from "../report/failure.ts";
 import { describeProgress, NO_TALLY, type Tally } from "../report/progress.ts";
-import { hasJobsByDefault, nodesWithJobs, withJobs } from "../workload/jobs/draw-jobs.ts";
-import { hasTopicsByDefault, nodesWithTopics, withTopics } from "../workload/topics/draw-topics.ts";
 import type { Outcome } from "./job.ts";
 import type { CampaignOptions } from "./options.ts";
 import { Pool } from "./pool.ts";
@@ -50,8 +45,6 @@ export interface CampaignResult {
 /** A run that uses this much CPU time is considered hung. A normal run takes about a second. */
 const JOB_LIMIT_MS = 120_000;
 const SHOW_EVERY_MS = 1_000;
-/** A run with data groups costs three to four times as much, so this ratio gives both kinds about half of the time. */
-const GROUPS_EVERY_SEEDS = 4;
 
 /** Runs trials on a worker pool and collects their results. */
 export class Campaign {
@@ -111,10 +104,9 @@ export class Campaign {
 
   #count(outcome: Outcome): void {
     const tally = this.#tally;
-    const situations = { ...tally.situations };
-    for (const name of outcome.situations) situations[name] = (situations[name] ?? 0) + 1;
     this.#tally = {
-      situations,
+      features: incremented(tally.features, outcome.features),
+      situations: incremented(tally.situations, outcome.situations),
       plans: tally.plans + 1,
       runs: tally.runs + outcome.runs,
       failures: tally.failures + (outcome.violations.length > 0 ? 1 : 0),
@@ -171,36 +163,19 @@ export function* trialsOfSeeds(
   return undefined;
 }
 
-type SeedOptions = Pick<
-  CampaignOptions,
-  "faultyMs" | "twice" | "groups" | "partitions" | "jobs" | "topics"
->;
+type SeedOptions = Pick<CampaignOptions, "faultyMs" | "twice" | "kind">;
 
-function planOfSeed(seed: number, options: SeedOptions): Plan {
-  const { faultyMs, partitions, groups = seed % GROUPS_EVERY_SEEDS === 0 } = options;
-  if (!groups) return faultyMs === undefined ? sizedPlanOf(seed) : planOf(seed, { faultyMs });
-  // A run has both job control and topics only if both are requested.
-  const hasJobs = options.jobs ?? (options.topics !== true && hasJobsByDefault(seed));
-  const hasTopics = options.topics ?? (!hasJobs && hasTopicsByDefault(seed));
-  const topicNodes = hasTopics ? nodesWithTopics(seed) : undefined;
-  const nodes = hasJobs ? nodesWithJobs(seed) : topicNodes;
-  const grouped =
-    faultyMs === undefined
-      ? sizedPlanOf(seed, true, partitions, nodes)
-      : withPartitions(withDataGroups(planOf(seed, { faultyMs }), faultyMs, nodes), partitions);
-  const plan = hasJobs ? withJobs(grouped) : grouped;
-  return hasTopics ? withTopics(plan) : plan;
-}
-
-function trialOfSeed(seed: number, options: SeedOptions): Trial {
-  const { faultyMs, twice, groups, partitions, jobs, topics } = options;
-  const plan = withPooling(planOfSeed(seed, options));
+function trialOfSeed(seed: number, { faultyMs, twice, kind }: SeedOptions): Trial {
   const words = ["npm run sim --", `--seed ${seed}`];
   if (faultyMs !== undefined) words.push(`--virtual ${faultyMs / 1_000}`);
-  if (groups !== undefined) words.push(groups ? "--groups" : "--no-groups");
-  if (partitions !== undefined) words.push(partitions ? "--partitions" : "--no-partitions");
-  if (jobs !== undefined) words.push(jobs ? "--jobs" : "--no-jobs");
-  if (topics !== undefined) words.push(topics ? "--topics" : "--no-topics");
+  for (const [part, isWanted] of Object.entries(kind)) {
+    if (isWanted !== undefined) words.push(isWanted ? `--${part}` : `--no-${part}`);
+  }
   if (twice) words.push("--twice");
-  return { name: `seed ${seed}`, plan, replay: words.join(" ") };
+  return { name: `seed ${seed}`, plan: planOfSeed(seed, kind, faultyMs), replay: words.join(" ") };
+}
+
+/** Returns the counts with one more for each of the names. */
+function incremented(counts: Tally["features"], names: readonly string[]): Tally["features"] {
+  return { ...counts, ...Object.fromEntries(names.map((name) => [name, (counts[name] ?? 0) + 1])) };
 }

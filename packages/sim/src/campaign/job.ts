@@ -14,6 +14,8 @@ export interface Job {
 /** The violations and statistics of a job. */
 export interface Outcome {
   readonly violations: readonly Violation[];
+  /** The features that took effect. */
+  readonly features: readonly string[];
   /** The rare situations of topics that occurred. */
   readonly situations: readonly string[];
   readonly acknowledged: number;
@@ -34,5 +36,5 @@ export interface Outcome {
 /** Builds the outcome of a job that threw, hung or crashed its thread. */
 export function failedOutcome(violation: Violation, ms: number): Outcome {
   const none = { acknowledged: 0, tombstones: 0, faults: 0, virtualMs: 0, steps: 0 };
-  return { ...none, violations: [violation], situations: [], ms, runs: 1, trace: [] };
+  return { ...none, violations: [violation], features: [], situations: [], ms, runs: 1, trace: [] };
 }

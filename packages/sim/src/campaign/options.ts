@@ -1,6 +1,9 @@
 /** Parses the command line of `npm run sim`. */
+
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
+import { type KindChoices, PARTS_WITH_GROUPS } from "../plans/run-kind.ts";
+import { COMPLETE_MIX_SEEDS_MIN } from "../report/mix.ts";
 
 /** The settings of a campaign. */
 export interface CampaignOptions {
@@ -8,14 +11,8 @@ export interface CampaignOptions {
   readonly source: Source;
   /** Length of the fault phase of generated plans, in virtual ms. If undefined, each seed draws its own. */
   readonly faultyMs: number | undefined;
-  /** Whether generated plans have data groups. If undefined, it depends on the seed. */
-  readonly groups: boolean | undefined;
-  /** Whether generated plans with data groups have partitioned queues. If undefined, it depends on the seed. */
-  readonly partitions: boolean | undefined;
-  /** Whether generated plans with data groups use job control. If undefined, it depends on the seed. */
-  readonly jobs: boolean | undefined;
-  /** Whether generated plans with data groups have topics. If undefined, it depends on the seed. */
-  readonly topics: boolean | undefined;
+  /** The parts that generated plans must have or lack. */
+  readonly kind: KindChoices;
   readonly workers: number;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -69,15 +66,16 @@ with fault injection and checkers.
   --plan PLAN        run only this plan: a printed plan code, or a file such as .kqueuey/sim/42.json
   --regressions      run the plans in packages/sim/seeds/regressions.json
   --virtual SECONDS  length of the fault phase, with unthrottled load (default: each seed draws its size)
-  --groups           simulate only clusters with data groups (default: every fourth seed has them)
-  --no-groups        simulate only clusters without data groups (feature level 2)
+  --groups           simulate only clusters with data groups (default: seven of ten seeds)
+  --no-groups        simulate only clusters with one Raft group
   --partitions       simulate only clusters with partitioned queues (default: half of those with data groups)
   --no-partitions    simulate no partitioned queues
-  --jobs             simulate only runs that use job control (default: a third of those with data groups)
+  --jobs             simulate only runs that use job control (default: three of ten seeds)
   --no-jobs          simulate no job control
-  --topics           simulate only runs with topics, and count their rare situations
-                     (default: a quarter of those with data groups have topics)
+  --topics           simulate only runs with topics, and count their rare situations (default: three of ten seeds)
   --no-topics        simulate no topics
+  --migration        simulate only runs that start from old data (default: one of ten seeds)
+  --no-migration     simulate only new clusters
   --workers K        number of threads (default: one per CPU)
   --twice            run each plan twice and compare the traces
   --trace            print the trace of each run
@@ -86,7 +84,8 @@ with fault injection and checkers.
   --failures N       stop after N failures (default: 20)
   -h, --help         show this help
 
-Exit codes: 0 no violations, 1 the simulator crashed, 2 invalid command line, 3 a checker found a violation.
+Exit codes: 0 no violations, 1 the simulator crashed, 2 invalid command line, 3 a checker found a violation,
+4 a campaign of ${COMPLETE_MIX_SEEDS_MIN} or more default seeds did not reach every feature.
 `;
 
 /** The inputs from which a fresh first seed is derived. */
@@ -106,10 +105,7 @@ export function parseOptions(
   return {
     source: sourceOf(flags, fresh),
     faultyMs: faultyMsOf(flags.virtual),
-    groups: groupsOf(flags),
-    partitions: choiceOf("partitions", flags),
-    jobs: choiceOf("jobs", flags),
-    topics: choiceOf("topics", flags),
+    kind: choicesOf(flags),
     workers: integer("--workers", flags.workers, 1),
     twice: flags.twice,
     trace: flags.trace,
@@ -135,6 +131,8 @@ interface Flags {
   readonly "no-jobs": boolean;
   readonly topics: boolean;
   readonly "no-topics": boolean;
+  readonly migration: boolean;
+  readonly "no-migration": boolean;
   readonly workers: string;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -164,6 +162,8 @@ function parseFlags(args: readonly string[]): Flags {
         "no-jobs": { type: "boolean", default: false },
         topics: { type: "boolean", default: false },
         "no-topics": { type: "boolean", default: false },
+        migration: { type: "boolean", default: false },
+        "no-migration": { type: "boolean", default: false },
         workers: { type: "string", default: String(availableParallelism()) },
         twice: { type: "boolean", default: false },
         trace: { type: "boolean", default: false },
@@ -178,18 +178,16 @@ function parseFlags(args: readonly string[]): Flags {
   }
 }
 
-function groupsOf(flags: Flags): boolean | undefined {
-  const dependent = (["partitions", "jobs", "topics"] as const).find((name) => flags[name]);
+function choicesOf(flags: Flags): KindChoices {
+  const dependent = PARTS_WITH_GROUPS.find((name) => flags[name]);
   if (dependent !== undefined && flags["no-groups"])
     throw new UsageError(`--${dependent} needs data groups: omit --no-groups`);
-  return dependent === undefined ? choiceOf("groups", flags) : true;
+  const parts = ["groups", ...PARTS_WITH_GROUPS] as const;
+  return Object.fromEntries(parts.map((part) => [part, choiceOf(part, flags)]));
 }
 
 /** Reads a pair of flags such as `--jobs` and `--no-jobs`. Returns undefined if neither is given. */
-function choiceOf(
-  name: "groups" | "partitions" | "jobs" | "topics",
-  flags: Flags,
-): boolean | undefined {
+function choiceOf(name: keyof KindChoices, flags: Flags): boolean | undefined {
   const [isWanted, isRefused] = [flags[name], flags[`no-${name}`]];
   if (isWanted && isRefused) throw new UsageError(`use only one of --${name} and --no-${name}`);
   return isWanted || isRefused ? isWanted : undefined;

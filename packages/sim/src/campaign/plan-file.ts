@@ -2,7 +2,9 @@
  * Reads and writes simulation plans as JSON. A plan that lacks fields of the current version is rejected, because it
  * would not reproduce the original run.
  */
+
 import { type Plan, planOf } from "../plan.ts";
+import { plainWorkload } from "../workload/plan.ts";
 
 /** A plan that is malformed or was written by an incompatible version of the simulator. */
 export class PlanError extends Error {
@@ -28,8 +30,7 @@ export function readPlan(text: string): Plan {
 /** Validates a parsed JSON value as a plan. Throws `PlanError`. */
 export function decodePlan(value: unknown): Plan {
   const { faults: _, ...sample } = planOf(1, { faultyMs: 1_000 });
-  const { movers: __, rare: ___, ...workload } = sample.workload;
-  checkShape(value, { ...sample, workload }, "plan");
+  checkShape(value, { ...sample, workload: plainWorkload(0) }, "plan");
   const faults = field(value, "faults");
   if (!Array.isArray(faults)) throw new PlanError("plan.faults must be a list");
   for (const fault of faults) {
@@ -38,9 +39,7 @@ export function decodePlan(value: unknown): Plan {
     }
   }
   // The cast is safe because the shape was validated against a sample plan above.
-  const plan = value as Plan;
-  // Plans recorded before move tasks existed have no `movers`.
-  return { ...plan, workload: { ...plan.workload, movers: plan.workload.movers ?? 0 } };
+  return value as Plan;
 }
 
 /** Requires every field of `sample` in `value`, with the same type. List items must match the sample's first item. */

@@ -10,12 +10,13 @@ export function runJob(job: Job): Outcome {
     const first = execute(job.plan);
     const violations = [...first.violations];
     if (job.twice) violations.push(...compare(first, execute(job.plan)));
-    const { situations, acknowledged, tombstones, faults, virtualMs, steps } = first;
+    const { features, situations, acknowledged, tombstones, faults, virtualMs, steps } = first;
     const trace = job.trace ? first.trace : [];
     const ms = performance.now() - began;
     const runs = job.twice ? 2 : 1;
     return {
       violations,
+      features,
       situations,
       acknowledged,
       tombstones,

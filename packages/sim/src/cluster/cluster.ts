@@ -7,7 +7,6 @@ import { assert, groupId, must, nodeId, Prng } from "@kqueuey/base";
 import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
 import type { Entry, Membership } from "@kqueuey/raft";
 import type { Layout, NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";
-import { FEATURES, FEATURES_WITHOUT_GROUPS, LEVEL_2, LINEAGE } from "@kqueuey/replica";
 import { type CrashKind, type DiskImage, SimulatedDisk } from "../disk/disk.ts";
 import type { DiskFaults } from "../disk/disk-faults.ts";
 import { World } from "../world.ts";
@@ -47,7 +46,7 @@ export interface ClusterOptions {
   readonly clocks?: readonly ClockPlan[];
   /** The checkers that are notified of the events of group 0. */
   readonly observers?: readonly Observer[];
-  /** If set, the nodes support data groups. */
+  /** If absent, the planner is disabled, so the cluster has no data groups. */
   readonly groups?: DataGroupOptions;
 }
 
@@ -115,10 +114,8 @@ export class SimCluster {
   readonly #nodes = new Map<NodeId, SimNode>();
   readonly #initialMembers: readonly NodeId[];
   readonly #retired = new Set<NodeId>();
-  /** Nodes that pose as an older version by advertising neither feature level 2 nor their lineage. */
-  readonly older: Set<NodeId> = new Set();
-  /** Nodes that pose as a version without data groups, in a cluster whose other nodes support them. */
-  readonly withoutGroups: Set<NodeId> = new Set();
+  /** If set, the processes that start from now on write data of this earlier feature level. */
+  pinnedLevel: number | undefined;
   readonly #dataGroups = new Map<GroupId, DataGroupObservers>();
   #layout: Layout | undefined;
 
@@ -281,7 +278,7 @@ export class SimCluster {
     return this.#node(id).process?.engine.replica(group);
   }
 
-  /** Whether the nodes support data groups. */
+  /** Whether the planner is enabled and founds data groups. */
   get hasGroups(): boolean {
     return this.#options.groups !== undefined;
   }
@@ -365,10 +362,8 @@ export class SimCluster {
       clusterId: new Uint8Array(16).fill(7),
       initialMembers: this.#initialMembers,
       joins: !this.#initialMembers.includes(id),
-      features: this.hasGroups && !this.withoutGroups.has(id) ? FEATURES : FEATURES_WITHOUT_GROUPS,
-      ...(this.older.has(id) && {
-        features: FEATURES_WITHOUT_GROUPS.filter((name) => name !== LEVEL_2 && name !== LINEAGE),
-      }),
+      ...(!this.hasGroups && { placement: { isDisabled: true } }),
+      ...(this.pinnedLevel !== undefined && { pinnedLevel: this.pinnedLevel }),
       ...(options.namesMembers === true && {
         addresses: this.#initialMembers.map((each) => ({ id: each, address: `sim://${each}` })),
       }),

@@ -7,7 +7,7 @@ import { GROUP, type SimCluster } from "./cluster.ts";
 export function whyUnsettled(cluster: SimCluster): string | undefined {
   const { layout, ids } = cluster;
   const why = whyGroupUnsettled(cluster, GROUP, ids);
-  if (why !== undefined || (cluster.leadingReplica()?.machine.level ?? 0) < 3) return why;
+  if (why !== undefined) return why;
   if (layout === undefined || layout.groups.length < ids.length) {
     return `there are ${layout?.groups.length ?? 0} data groups for ${ids.length} nodes`;
   }

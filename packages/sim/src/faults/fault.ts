@@ -365,10 +365,16 @@ export interface LateCommands {
   readonly durationMs: number;
 }
 
-/**
- * The nodes restart one after another, each as soon as all nodes report ready. They come back as the version with data
- * groups, and the operator then raises the feature level if it is lower.
- */
+/** If a group with old data gets a leader within `durationMs`, that leader crashes before its `effect`th request. */
+export interface MigrationCrash {
+  readonly kind: "migration-crash";
+  readonly atMs: number;
+  readonly effect: number;
+  readonly power: boolean;
+  readonly durationMs: number;
+}
+
+/** The nodes restart one after another, each as soon as all nodes report ready, as in a rolling upgrade. */
 export interface Upgrade {
   readonly kind: "upgrade";
   readonly atMs: number;
@@ -403,6 +409,7 @@ export type GroupFault =
   | AdmissionCrash
   | LateCommands
   | StepCrash
+  | MigrationCrash
   | Upgrade
   | Backup;
 

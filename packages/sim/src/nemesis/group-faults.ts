@@ -111,7 +111,11 @@ export function delayCommands(context: NemesisContext, fault: LateCommands): boo
 }
 
 /** Repeats `inject` until it returns true, for at most `durationMs` and only in the fault phase. */
-function keepTrying(context: NemesisContext, durationMs: number, inject: () => boolean): boolean {
+export function keepTrying(
+  context: NemesisContext,
+  durationMs: number,
+  inject: () => boolean,
+): boolean {
   const { world } = context.cluster;
   const untilMs = world.nowMs + durationMs;
   const poll = (): void => {

@@ -3,10 +3,8 @@
  * only group 0's membership and settings, and the planner moves the replicas. A procedure that has begun is completed
  * even after the fault phase.
  */
-import { ByteWriter, type NodeId } from "@kqueuey/base";
-import { encodeRaiseLevel, GROUPS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
+import type { NodeId } from "@kqueuey/base";
 import { LEAVING } from "@kqueuey/replica";
-import { GROUP } from "../cluster/cluster.ts";
 import type { Join, Leave, Upgrade } from "../faults/fault.ts";
 import { createSetting } from "../workload/create-setting.ts";
 import type { NemesisContext } from "./context.ts";
@@ -54,10 +52,7 @@ export class GroupOperator {
       case "leave":
         return this.#leave(fault);
       case "upgrade":
-        return [
-          ...this.#context.cluster.ids.map((id) => () => this.#restartWhenReady(id)),
-          () => this.#raiseLevel(),
-        ];
+        return this.#context.cluster.ids.map((id) => () => this.#restartWhenReady(id));
     }
   }
 
@@ -72,8 +67,10 @@ export class GroupOperator {
   #add(id: NodeId): boolean {
     const { cluster } = this.#context;
     if (this.#isMember(id) === true) return true;
-    const kind = this.#hasGroups ? "add-learner" : "add";
-    if (cluster.leadingReplica()?.raft.changeMembership([{ kind, id }]).ok === true) {
+    if (!this.#hasGroups) return false;
+    if (
+      cluster.leadingReplica()?.raft.changeMembership([{ kind: "add-learner", id }]).ok === true
+    ) {
       cluster.log(id, "the operator adds the node");
     }
     return false;
@@ -139,22 +136,11 @@ export class GroupOperator {
     if (context.victim({ victim: id, atMs: 0 }) === undefined) return false;
     if (!cluster.ids.every((each) => context.isReady(each))) return false;
     cluster.crash(id, "process");
-    cluster.withoutGroups.delete(id);
     context.fail(id, RESTART_MS, () => context.restart(id));
     return true;
   }
 
-  #raiseLevel(): boolean {
-    const { cluster } = this.#context;
-    const leader = cluster.leader();
-    if (this.#hasGroups || leader === undefined) return this.#hasGroups;
-    const writer = new ByteWriter(32);
-    encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: GROUPS_LEVEL });
-    const request = { kind: "command", command: writer.take() } as const;
-    cluster.engine(leader)?.call(GROUP, request, () => undefined);
-    return false;
-  }
-
+  /** False until a migrated cluster that had no data groups has its first layout. */
   get #hasGroups(): boolean {
     return this.#context.cluster.layout !== undefined;
   }

@@ -8,6 +8,7 @@ import type { Violation } from "../checkers/checker.ts";
 import type { SimCluster } from "../cluster/cluster.ts";
 import type { NetworkFaults } from "../cluster/network.ts";
 import type { CutGroup, Fault, GroupFault } from "../faults/fault.ts";
+import type { OldDataPlan } from "../plan.ts";
 import { describeFault, FAULT_PREFIX } from "../report/timeline.ts";
 import { takeBackup } from "./backups.ts";
 import { fullDisks, outage, slowDisks } from "./cluster-wide.ts";
@@ -36,6 +37,7 @@ import {
   split,
 } from "./links.ts";
 import { Operator, transfer } from "./membership.ts";
+import { crashMigratingLeader, restartUnpinned } from "./migration.ts";
 import { crash, pause, powerCut, rollingRestart, stall } from "./processes.ts";
 import { RecoveryTracker } from "./recovery-tracker.ts";
 import { StartupCrashInjector } from "./startup-crashes.ts";
@@ -70,6 +72,11 @@ export class Nemesis {
   /** The violations that the nemesis itself detected. */
   get violations(): readonly Violation[] {
     return this.#recoveries.violations;
+  }
+
+  /** Stops the nodes that have written old data, and schedules their start on the current release. */
+  beginMigration(plan: OldDataPlan, faultyMs: number): void {
+    restartUnpinned(this.#context, plan, faultyMs);
   }
 
   /** Schedules each fault `atMs` from now. */
@@ -152,6 +159,7 @@ export class Nemesis {
   /** Injects a fault. Returns false if the budget forbids it or it has no victim. */
   #apply(fault: Fault): boolean {
     if (fault.kind === "founder-crash") return crashFounder(this.#context, fault);
+    if (fault.kind === "migration-crash") return crashMigratingLeader(this.#context, fault);
     if (fault.kind === "admission-crash") return crashAfterAdmission(this.#context, fault);
     if (fault.kind === "late-commands") return delayCommands(this.#context, fault);
     if (fault.kind === "step-crash") return crashAfterStep(this.#context, fault);

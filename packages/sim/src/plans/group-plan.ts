@@ -26,7 +26,6 @@ export function withDataGroups(plan: Plan, faultyMs: number, nodeCount?: number)
     zones: random.pick([0, 2, 3, 3]),
     deadAfterMs: random.pick(DEAD_AFTER_MS),
     handOverAfterMs: random.pick([500, 3_000, 30_000]),
-    startsAtLevel2: random.chance(1, 6),
   };
   const size = { nodes, faultyMs };
   // The planner chooses the voters of every group, so the operator does not demote or promote nodes.
@@ -50,8 +49,6 @@ export function withDataGroups(plan: Plan, faultyMs: number, nodeCount?: number)
     ...compound,
     workload: {
       ...workload,
-      // A session belongs to one Raft group, whereas a client calls all of them. The server never opens one.
-      sessions: 0,
       administrators: Math.max(1, workload.administrators),
       ...(pauses.chance(1, 3) && { queuePauseMs: pauses.pick([50, 400, 1_500]) }),
     },
@@ -61,7 +58,7 @@ export function withDataGroups(plan: Plan, faultyMs: number, nodeCount?: number)
 function drawGroupFaults(
   random: Prng,
   { nodes, faultyMs }: Pick<Plan, "nodes" | "faultyMs">,
-  { startsAtLevel2, deadAfterMs }: GroupsPlan,
+  { deadAfterMs }: GroupsPlan,
 ): Fault[] {
   const faults: Fault[] = [];
   const drawTime = (): number => random.between(1, faultyMs - 1);
@@ -89,10 +86,9 @@ function drawGroupFaults(
     const durationMs = random.pick([100, 3_000, 3_000]);
     faults.push({ kind: "backup", atMs, victim: drawVictim(), durationMs });
   }
-  if (startsAtLevel2 || random.chance(1, 5)) {
+  if (random.chance(1, 5)) {
     const atMs = random.between(1, Math.ceil(faultyMs / 4));
     faults.push({ kind: "upgrade", atMs });
-    if (startsAtLevel2) faults.push(drawFounderCrash(random, atMs, faultyMs));
   }
   return faults;
 }
@@ -142,7 +138,8 @@ function withWorkFor(faults: readonly Fault[], workload: WorkloadPlan): Workload
   return { ...workload, otherPauseMs, queues, rates: { ...workload.rates, release: 5_000 } };
 }
 
-function drawFounderCrash(random: Prng, atMs: number, durationMs: number): Fault {
+/** Draws a crash of the next node that founds a data group. */
+export function drawFounderCrash(random: Prng, atMs: number, durationMs: number): Fault {
   const effect = random.between(0, random.pick([10, 60, 300]));
   return { kind: "founder-crash", atMs, effect, power: random.chance(1, 2), durationMs };
 }

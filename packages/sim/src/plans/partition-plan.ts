@@ -10,15 +10,9 @@ import { type PartitionsPlan, plainQueue, type QueuePlan } from "../workload/pla
 
 /** The windows for request ids. 0 keeps the product's five minutes. */
 const RETRY_WINDOWS_MS = [0, 800, 1_500, 1_500, 3_000];
-/** An upgrade from level 2 takes a few seconds, and the queues can leave group 0 only after it. */
-const UPGRADE_MS = 3_000;
 
-/** Returns the plan with partitions if they are wanted. By default, half of the seeds have them. */
-export function withPartitions(
-  plan: Plan,
-  isWanted: boolean = stream(plan.seed, "has partitions").chance(1, 2),
-): Plan {
-  if (!isWanted) return plan;
+/** Returns the plan with partitions. */
+export function withPartitions(plan: Plan): Plan {
   const { workload } = plan;
   const random = stream(plan.seed, "partitions");
   const partitions = drawPartitions(random);
@@ -33,7 +27,6 @@ export function withPartitions(
   };
   return {
     ...plan,
-    faultyMs: plan.faultyMs + (plan.groups?.startsAtLevel2 === true ? UPGRADE_MS : 0),
     workload: {
       ...workload,
       queues,

@@ -1,15 +1,19 @@
 /**
- * Chooses the size of each run in a campaign. Most violations need only a few faults close together, so most runs have
- * about four seconds of faults and a hundred messages, which costs half as much as a full-length run. Occasional long
- * or busy runs cover bugs that need time or volume.
+ * Generates the plan that a campaign runs for a seed: its kind, its size and its optional parts.
+ *
+ * Most violations need only a few faults close together, so most runs have about four seconds of faults and a hundred
+ * messages. Occasional long or busy runs cover bugs that need time or volume.
  */
 
 import { type Plan, planOf } from "../plan.ts";
 import { stream } from "../random-streams.ts";
 import { nodesWithJobs, withJobs } from "../workload/jobs/draw-jobs.ts";
 import type { WorkloadPlan } from "../workload/plan.ts";
+import { nodesWithTopics, withTopics } from "../workload/topics/draw-topics.ts";
 import { withDataGroups } from "./group-plan.ts";
+import { withMigration } from "./migration-plan.ts";
 import { withPartitions } from "./partition-plan.ts";
+import { type KindChoices, kindOfSeed, type RunKind } from "./run-kind.ts";
 
 const FAULTY_MS = [2_000, 4_000, 4_000, 4_000, 4_000, 8_000];
 /** The maximum send rate of a run that is not busy, in messages per second. */
@@ -20,26 +24,36 @@ const RATE_MAX = 40;
  */
 const RESPONSE_MS = 15;
 
-/** Generates the plan of a seed, with a size that is also drawn from the seed. */
-export function sizedPlanOf(
-  seed: number,
-  hasGroups = false,
-  hasPartitions?: boolean,
-  nodes?: number,
-): Plan {
+/** Generates the plan of a seed. With `fixedMs`, the fault phase has that length and the load is not throttled. */
+export function planOfSeed(seed: number, choices: KindChoices = {}, fixedMs?: number): Plan {
+  const kind = kindOfSeed(seed, choices);
   const random = stream(seed, "size");
-  const faultyMs = random.pick(FAULTY_MS);
-  const ordinary = planOf(seed, { faultyMs });
-  const plan = hasGroups
-    ? withPartitions(withDataGroups(ordinary, faultyMs, nodes), hasPartitions)
-    : ordinary;
-  const isBusy = random.chance(1, 6);
-  return isBusy ? plan : { ...plan, workload: throttle(plan.workload) };
+  const faultyMs = fixedMs ?? random.pick(FAULTY_MS);
+  const isBusy = fixedMs !== undefined || random.chance(1, 6);
+  let plan = planOf(seed, { faultyMs });
+  if (kind.groups) plan = withDataGroups(plan, faultyMs, nodesOf(seed, kind));
+  if (kind.partitions) plan = withPartitions(plan);
+  if (!isBusy) plan = { ...plan, workload: throttle(plan.workload) };
+  if (kind.jobs) plan = withJobs(plan);
+  if (kind.topics) plan = withTopics(plan);
+  if (kind.migration) plan = withMigration(plan);
+  // The seed's parity already decides the kind, and every kind needs both sleeping and waking nodes.
+  return { ...withPooling(plan), sleeps: stream(seed, "sleeps").chance(1, 2) };
 }
 
-/** Like `sizedPlanOf`, for a run with job control. */
-export function sizedJobPlanOf(seed: number, hasPartitions?: boolean): Plan {
-  return withJobs(sizedPlanOf(seed, true, hasPartitions, nodesWithJobs(seed)));
+/** Keeps the clusters of the expensive kinds small. Returns undefined if the cluster may have any size. */
+function nodesOf(seed: number, { jobs, topics, migration }: RunKind): number | undefined {
+  if (jobs) return nodesWithJobs(seed);
+  if (topics) return nodesWithTopics(seed);
+  return migration ? stream(seed, "migration nodes").pick([3, 3, 4, 5]) : undefined;
+}
+
+/** Makes the nodes reuse buffers in some seeds. The others keep Raft's default cache, which holds a whole run. */
+function withPooling(plan: Plan): Plan {
+  const random = stream(plan.seed, "pooling");
+  if (!random.chance(1, 3)) return plan;
+  const pooling = { tailBytesMax: random.pick([0, 2, 32]) * 1024 };
+  return { ...plan, sizes: { ...plan.sizes, pooling } };
 }
 
 /** Lengthens the senders' pauses so that they send at most `RATE_MAX` messages per second. */

@@ -13,6 +13,8 @@ export interface Tally {
   readonly virtualMs: number;
   /** The number of simulated events, counting only the first run of each plan. */
   readonly steps: number;
+  /** The number of plans in which each feature took effect. */
+  readonly features: Readonly<Record<string, number>>;
   /** The number of plans in which each rare situation of topics occurred. */
   readonly situations: Readonly<Record<string, number>>;
 }
@@ -27,6 +29,7 @@ export const NO_TALLY: Tally = {
   faults: 0,
   virtualMs: 0,
   steps: 0,
+  features: {},
   situations: {},
 };
 

@@ -16,6 +16,7 @@ export type Simplification = (plan: Plan) => readonly Plan[];
 /** The simplifications in the order in which they are tried. Those that make later runs cheaper come first. */
 export const SIMPLIFICATIONS: readonly Simplification[] = [
   shorterTimes,
+  simplerMigration,
   fewerNodes,
   fewerQueues,
   simplerFifo,
@@ -59,6 +60,17 @@ function shorterTimes(plan: Plan): Plan[] {
     faultyMs,
     faults: plan.faults.filter((fault) => fault.atMs < faultyMs),
   }));
+}
+
+/** Starts from a new cluster, or migrates without a dead member or with less data. */
+function simplerMigration({ oldData, ...plan }: Plan): Plan[] {
+  if (oldData === undefined) return [];
+  const { deadMember, ...allAlive } = oldData;
+  const simpler = [
+    ...(deadMember === undefined ? [] : [allAlive]),
+    ...smaller(oldData.writingMs, 0).map((writingMs) => ({ ...oldData, writingMs })),
+  ];
+  return [plan, ...simpler.map((each) => ({ ...plan, oldData: each }))];
 }
 
 function fewerNodes(plan: Plan): Plan[] {

@@ -33,7 +33,6 @@ const GROUPS: GroupsPlan = {
   zones: 0,
   deadAfterMs: 600_000,
   handOverAfterMs: 500,
-  startsAtLevel2: false,
 };
 const REPLICAS = 3;
 const MIB = 1024 * 1024;

@@ -2,16 +2,16 @@
  * The load under which traffic is counted. Each data group has one queue, whose client sends a batch of messages,
  * receives it and acknowledges it at a fixed rate. Like the official client, it calls the group's leader directly.
  */
+
 import { assert, must } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
 import type { EngineReply } from "@kqueuey/replica";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
+import { createStep, reserveStep } from "../workload/admin-requests.ts";
 import {
-  createStep,
   type KnownQueue,
   type Request,
   receiveRequest,
-  reserveStep,
   sendRequest,
   settleRequest,
 } from "../workload/commands.ts";

@@ -29,11 +29,6 @@ const BODY_BYTES = 300;
 /** The virtual time after which a call is considered to have failed. */
 const TIMEOUT_MS = 60_000;
 
-/** Gives a cluster the newest feature level, which stored batches need. Its two queues stay in group 0. */
-export const WITH_BATCHES: Partial<ClusterOptions> = {
-  groups: { configOf: () => ({}), observersOf: () => [] },
-};
-
 /** Makes checkpoints and compaction happen soon, and makes every read go to the disk. */
 export const SMALL_FILES: Partial<ClusterOptions> = {
   cacheBytesMax: 0,

@@ -4,14 +4,14 @@
  */
 import { expect, test } from "vitest";
 import { backupOfAllGroups, restartFromBackup } from "../harness/backups.ts";
-import { CorruptibleCluster, SMALL_FILES, WITH_BATCHES } from "../harness/corruptible-cluster.ts";
+import { CorruptibleCluster, SMALL_FILES } from "../harness/corruptible-cluster.ts";
 
 /** A batch record of 16 KiB holds this many of the harness's bodies. */
 const PER_RECORD = 54;
 const NAMES = Array.from({ length: 2 * PER_RECORD + 5 }, (_, i) => `message-${i}`);
 
 function withBatch(): CorruptibleCluster {
-  const fixture = new CorruptibleCluster({ ...WITH_BATCHES, ...SMALL_FILES });
+  const fixture = new CorruptibleCluster(SMALL_FILES);
   fixture.sendBatch(NAMES);
   fixture.cluster.world.runFor(300);
   return fixture;

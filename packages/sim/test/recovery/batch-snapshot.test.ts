@@ -1,7 +1,7 @@
 /** Tests that a follower that receives partly acknowledged stored batches in a snapshot can deliver the rest. */
 import { must, type NodeId } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
-import { CorruptibleCluster, SMALL_FILES, WITH_BATCHES } from "../harness/corruptible-cluster.ts";
+import { CorruptibleCluster, SMALL_FILES } from "../harness/corruptible-cluster.ts";
 
 /** Each batch has three batch records, of 54, 54 and 5 messages. */
 const BATCH_MESSAGES = 113;
@@ -47,7 +47,6 @@ test.each([
   "a follower that got partly acknowledged batches by snapshot delivers the rest as leader (%o)",
   ({ isCompacted, restarts }) => {
     const fixture = new CorruptibleCluster({
-      ...WITH_BATCHES,
       ...SMALL_FILES,
       pooling: { tailBytesMax: 0 },
       sleeps: true,

@@ -144,23 +144,12 @@ test.each(["late", "empty", "restored again"])(
   },
 );
 
-test("a restored node does not join a cluster of an older version", () => {
-  const { sim, backup } = backedUp();
-  const { cluster } = sim;
-  const node = must(sim.followers[0], "a follower");
-  for (const id of cluster.ids) if (id !== node) cluster.older.add(id);
-  sim.rollingRestart();
-  restartFromBackup(cluster, node, backup);
-  expect(unreadyReason(cluster, node)).toContain("runs an older version");
-});
-
-test("the nodes of a restored cluster can be rolled back one at a time", () => {
+test("the nodes of a restored cluster can be restarted one at a time", () => {
   const { backup } = backedUp();
   const { cluster } = clusterFromBackup(backup, backup.madeAtMs);
   for (const id of cluster.ids) {
     expect(unreadyReason(cluster, id)).toBeUndefined();
     cluster.crash(id, "process");
-    cluster.older.add(id);
     cluster.start(id);
     expect(unreadyReason(cluster, id)).toBeUndefined();
     // The node loaded a checkpoint from after the restore, so it did not have to complete the restore again.

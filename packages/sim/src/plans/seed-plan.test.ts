@@ -1,0 +1,45 @@
+/** Tests the mix of the plans that consecutive seeds generate. */
+import { describe, expect, test } from "vitest";
+import type { Plan } from "../plan.ts";
+import type { KindChoices } from "./run-kind.ts";
+import { planOfSeed } from "./seed-plan.ts";
+
+const FIRST_SEEDS = [1, 5, 37, 1_012_004_353_912_000];
+
+function plansFrom(first: number, length: number, choices: KindChoices = {}): Plan[] {
+  return Array.from({ length }, (_, at) => planOfSeed(first + at, choices));
+}
+
+describe("the plans of a campaign", () => {
+  test.each(FIRST_SEEDS)(
+    "nine of ten seeds from %i start a new cluster, five of them with jobs or topics",
+    (first) => {
+      const plans = plansFrom(first, 10).filter(({ oldData }) => oldData === undefined);
+      expect(plans).toHaveLength(9);
+      expect(plans.filter(({ jobs, topics }) => jobs ?? topics)).toHaveLength(5);
+      expect(plans.filter(({ jobs, topics }) => jobs && topics)).toHaveLength(1);
+    },
+  );
+
+  test.each(FIRST_SEEDS)(
+    "fifty seeds from %i migrate every old level, some with a dead member",
+    (first) => {
+      const old = plansFrom(first, 50).flatMap(({ oldData }) => oldData ?? []);
+      expect(new Set(old.map(({ level }) => level))).toEqual(new Set([1, 2, 3, 4, 5]));
+      expect(old.some(({ deadMember }) => deadMember !== undefined)).toBe(true);
+    },
+  );
+
+  test("a required part is in every plan, and an excluded part is in none", () => {
+    for (const plan of plansFrom(1, 10, { topics: true, jobs: false })) {
+      expect(plan.groups && plan.topics).toBeDefined();
+      expect(plan.jobs).toBeUndefined();
+    }
+  });
+
+  test("plans without data groups have none of the parts that need them", () => {
+    for (const { groups, jobs, topics, oldData, workload } of plansFrom(1, 10, { groups: false })) {
+      expect(groups ?? jobs ?? topics ?? oldData ?? workload.partitions).toBeUndefined();
+    }
+  });
+});
