@@ -13,6 +13,7 @@ import { MIGRATION_BUGS } from "./catalogue/migration.ts";
 import { MOVE_BUGS } from "./catalogue/moves.ts";
 import { PARTITIONED_JOB_BUGS } from "./catalogue/partitioned-jobs.ts";
 import { PARTITION_BUGS } from "./catalogue/partitions.ts";
+import { PRODUCER_BUGS } from "./catalogue/producers.ts";
 import { QUEUE_BUGS } from "./catalogue/queue.ts";
 import { RARE_BUGS } from "./catalogue/rare.ts";
 import { REPEATED_FAILURE_BUGS } from "./catalogue/repeated-failures.ts";
@@ -45,5 +46,6 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...TRANSIT_BUGS,
   ...PARTITIONED_JOB_BUGS,
   ...TOPIC_BUGS,
+  ...PRODUCER_BUGS,
   ...MIGRATION_BUGS,
 ];

@@ -210,8 +210,8 @@ export const DATA_GROUP_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/cluster/freeze.ts",
-        find: "const followsHold = call.index === holdIndex + 1 && call.isOnlyCommand;",
-        replace: "const followsHold = true;",
+        find: "const followsFreeze = call.index === freezeIndex + 1 && call.isOnlyCommand;",
+        replace: "const followsFreeze = true;",
       },
     ],
     caughtBy: ["backup-instant"],

@@ -108,7 +108,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "all replicas agree on the noisy groups, including after restarts",
     patches: [
       {
-        file: "queue/src/views/checkpoints/checkpoint-loader.ts",
+        file: "queue/src/views/checkpoints/page-linking.ts",
         find: "  retainTenant(fair, page, slot);",
         // The last message keeps its group, because loading would detect a group without messages.
         replace: `  if (page.state(slot) === STATE.leased && fair.tenants.messageCount(group) > 0) {
@@ -128,7 +128,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "a restarted node recovers its previous state",
     patches: [
       {
-        file: "queue/src/views/checkpoints/checkpoint-loader.ts",
+        file: "queue/src/views/checkpoints/page-linking.ts",
         find: "  if (page.state(slot) === STATE.leased) fair.changeInFlight(group, 1);",
         replace: "  if (page.state(slot) === STATE.outbox) fair.changeInFlight(group, 1);",
       },

@@ -174,9 +174,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
         file: "queue/src/apply/sends/send-fifo.ts",
         find: "  if (original !== undefined) return original;",
         replace: `  if (original !== undefined) {
-    scratch.truncate(0);
-    scratch.u48(original);
-    fifo.deduplications.record(deduplicationKey, core.now, scratch.view());
+    recordDeduplication(core, queue, keys, original);
     return original;
   }`,
       },
@@ -190,7 +188,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "a deduplication id applies only within its scope",
     patches: [
       {
-        file: "queue/src/apply/sends/send-fifo.ts",
+        file: "queue/src/apply/dedup/fifo-deduplication.ts",
         find: '  if (queue.attributes.fifo?.deduplicationScope !== "messageGroup") {',
         replace: "  if (queue.attributes.fifo !== undefined) {",
       },

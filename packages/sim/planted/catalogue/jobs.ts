@@ -171,8 +171,8 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "queue/src/apply/dead-letters/dead-letter.ts",
-        find: "hasExpired, storeResult",
-        replace: "hasExpired, startTimeToLive, storeResult",
+        find: "attachJob, hasExpired",
+        replace: "attachJob, hasExpired, startTimeToLive",
       },
     ],
     caughtBy: ["time-to-live"],
@@ -261,7 +261,7 @@ const DELIVERY_BUGS: readonly PlantedBug[] = [
     promise: "a limited message group does not stall the other groups",
     patches: [
       {
-        file: "queue/src/machine.ts",
+        file: "queue/src/views/machine-queries.ts",
         find: "queue.available - (queue.fair?.parkedReady ?? 0)",
         replace: "queue.fair?.parkedReady ? 0 : queue.available",
       },

@@ -119,9 +119,9 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     promise: "a move task makes progress while there is a leader",
     patches: [
       {
-        file: "queue/src/machine.ts",
-        find: "    const move = core.moves.nextStep() ?? Number.POSITIVE_INFINITY;",
-        replace: "    const move = Number.POSITIVE_INFINITY;",
+        file: "queue/src/apply/entries/housekeeping.ts",
+        find: "  const move = core.moves.nextStep() ?? Number.POSITIVE_INFINITY;",
+        replace: "  const move = Number.POSITIVE_INFINITY;",
       },
     ],
     caughtBy: ["audited-moves"],

@@ -55,9 +55,9 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/leases/tombstone.ts",
-        find: "token += 1 + run;",
+        find: "token += 1 + range;",
         replace:
-          "const next = hasRanges ? queue.find(sequence) : undefined;\ntoken = next?.token(sequence - next.firstSequence) ?? token + 1 + run;",
+          "const next = hasRanges ? queue.find(sequence) : undefined;\ntoken = next?.token(sequence - next.firstSequence) ?? token + 1 + range;",
       },
     ],
     caughtBy: ["stale-receipt", "responses"],
@@ -90,7 +90,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "the receive count is the number of delivered grants",
     patches: [
       {
-        file: "queue/src/views/checkpoints/checkpoint-loader.ts",
+        file: "queue/src/views/checkpoints/page-linking.ts",
         find: "page.oldestSecond = Math.min(page.oldestSecond, second);",
         replace: `page.oldestSecond = Math.min(page.oldestSecond, second);
     if (page.receivesHere(slot) > 1) {
@@ -147,8 +147,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/state/dedup/request-ledger.ts",
-        find: "if (reader.ok) generation.index(",
-        replace: "if (reader.ok && false) generation.index(",
+        find: "if (reader.ok) period.index(",
+        replace: "if (reader.ok && false) period.index(",
       },
     ],
     caughtBy: ["sent-at-most-once"],

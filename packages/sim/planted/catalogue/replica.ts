@@ -71,7 +71,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
         replace: "applied: logIndex(Math.max(recovered.base.index, (meta?.index ?? 0) - 1)),",
       },
       {
-        file: "queue/src/machine.ts",
+        file: "queue/src/apply/entries/apply-entry.ts",
         find: "index > core.appliedIndex && index < ENTRY_INDEX_END,",
         replace: "index >= core.appliedIndex && index < ENTRY_INDEX_END,",
       },
@@ -120,9 +120,9 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "queue/src/machine.ts",
-        find: 'import type { CheckpointPart } from "./snapshot/units.ts";',
+        find: 'import type { CheckpointPart } from "./state/units/units.ts";',
         replace:
-          'import type { CheckpointPart } from "./snapshot/units.ts";\nimport { STATE } from "./pages/page.ts";\nimport { detach, putReady } from "./pages/state-transitions.ts";',
+          'import type { CheckpointPart } from "./state/units/units.ts";\nimport { STATE } from "./state/pages/page-layout.ts";\nimport { detach, putReady } from "./apply/messages/state-transitions.ts";',
       },
     ],
     caughtBy: ["one-lease-at-a-time", "no-early-redelivery", "counters"],

@@ -289,7 +289,7 @@ export const TOPIC_BUGS: readonly PlantedBug[] = [
         file: STORE_COPIES,
         find: 'import { must } from "@kqueuey/base";',
         replace:
-          'import { must } from "@kqueuey/base"; import { readBodyRecord } from "../commands/body-record.ts";',
+          'import { must } from "@kqueuey/base"; import { readBodyRecord } from "../../format/messages/body-record.ts";',
       },
       {
         file: STORE_COPIES,

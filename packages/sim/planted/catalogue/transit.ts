@@ -30,7 +30,7 @@ export const TRANSIT_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/queues/purge-survivors.ts",
-        find: "core.level >= UNIFORM_LEVEL &&",
+        find: "core.rules.transitSurvivesPurge &&",
         replace: "false &&",
       },
     ],
@@ -94,8 +94,8 @@ export const TRANSIT_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/follow-ups/complete.ts",
-        find: "core.level < UNIFORM_LEVEL && exceedsLength(",
-        replace: "exceedsLength(",
+        find: "!core.rules.followUpsIgnoreLength &&",
+        replace: "",
       },
     ],
     caughtBy: ["follow-ups", "job-state"],

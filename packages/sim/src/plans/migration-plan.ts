@@ -3,28 +3,27 @@
  * begin when the old nodes stop, and further faults are aimed at the restart and at the entries that raise the level.
  */
 import type { Prng } from "@kqueuey/base";
-import { JOBS_LEVEL, LEVEL_MIN } from "@kqueuey/queue";
+import { JOBS_LEVEL } from "@kqueuey/queue";
 import type { Fault } from "../faults/fault.ts";
 import type { Plan } from "../plan.ts";
 import { stream } from "../random-streams.ts";
 import { drawFounderCrash } from "./group-plan.ts";
-import { roundOf } from "./run-kind.ts";
+import { oldLevelOf, roundOf } from "./run-kind.ts";
 
 /** The time that the restart and the elections take from the fault phase, in ms. */
 const MIGRATION_MS = 2_000;
 
-/** Adds old data to a plan with data groups. The levels rotate, and every third migration has a dead member. */
+/** Adds old data to a plan with data groups. Every third migration has a dead member. */
 export function withMigration(plan: Plan): Plan {
   const { seed, nodes } = plan;
   const random = stream(seed, "migration");
-  const round = roundOf(seed);
   const downMsMax = random.pick([20, 300, 1_500]);
-  const deadMember = round % 3 === 1 ? random.between(1, nodes) : undefined;
+  const deadMember = roundOf(seed) % 3 === 1 ? random.between(1, nodes) : undefined;
   const faultyMs = plan.faultyMs + MIGRATION_MS;
   return {
     ...plan,
     oldData: {
-      level: plan.jobs === undefined ? 1 + (round % (LEVEL_MIN - 1)) : JOBS_LEVEL,
+      level: plan.jobs === undefined ? oldLevelOf(seed) : JOBS_LEVEL,
       writingMs: random.between(300, 2_000),
       power: random.chance(1, 2),
       downMs: Array.from({ length: nodes }, () => random.between(1, downMsMax)),

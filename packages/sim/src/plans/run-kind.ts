@@ -2,7 +2,9 @@
  * Assigns a kind of run to each seed. The kind follows from the seed's last digit and is not drawn at random, so any
  * ten consecutive seeds have the same mix, and no campaign lacks a kind by chance.
  */
+
 import { must } from "@kqueuey/base";
+import { JOBS_LEVEL, LEVEL_MIN } from "@kqueuey/queue";
 
 /** The optional parts of a run. */
 export interface RunKind {
@@ -40,6 +42,11 @@ export function roundOf(seed: number): number {
   return Math.floor(seed / KINDS.length);
 }
 
+/** Returns the feature level of a seed's old data. Consecutive migrations rotate through all earlier levels. */
+export function oldLevelOf(seed: number): number {
+  return 1 + (roundOf(seed) % (LEVEL_MIN - 1));
+}
+
 /** Returns the kind of a seed's run. */
 export function kindOfSeed(seed: number, choices: KindChoices = {}): RunKind {
   const parts = must(KINDS[seed % KINDS.length], "a kind for every last digit");
@@ -48,10 +55,14 @@ export function kindOfSeed(seed: number, choices: KindChoices = {}): RunKind {
   const has = (part: keyof RunKind, byDefault = parts.includes(part)): boolean =>
     groups && (choices[part] ?? byDefault);
   const migration = has("migration");
+  const partitions = has("partitions", (seed + roundOf(seed)) % 2 === 0);
+  const hasOldJobs = migration && !partitions && oldLevelOf(seed) >= JOBS_LEVEL;
+  const jobs = has("jobs", parts.includes("jobs") || hasOldJobs);
   return {
     groups,
-    partitions: has("partitions", (seed + roundOf(seed)) % 2 === 0),
-    jobs: has("jobs"),
+    // The job workload uses features that partitioned queues lack in old data.
+    partitions: partitions && !(jobs && migration),
+    jobs,
     topics: has("topics", parts.includes("topics") || (migration && roundOf(seed) % 3 === 0)),
     migration,
   };

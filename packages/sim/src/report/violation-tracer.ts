@@ -1,5 +1,7 @@
 /** Reports each violation when it is detected, so that a reader of the trace sees the events that preceded it. */
-import type { Checker, NodeView, Violation } from "../checkers/checker.ts";
+
+import type { Checker, Violation } from "../checkers/checker.ts";
+import type { NodeView } from "../cluster/observer.ts";
 
 type Report = (node: NodeView["id"], violation: Violation) => void;
 

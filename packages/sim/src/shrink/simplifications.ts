@@ -224,7 +224,14 @@ function lowerRates(plan: Plan): Plan[] {
   const { rare: _, ...workload } = plan.workload;
   const plain = { ...plan, workload };
   const { queuePauseMs: __, ...unpaused } = plan.workload;
-  const common = [plain, { ...plan, workload: unpaused }].filter((each) => !isEqual(each, plan));
+  const { managedQueues: ___, ...unmanaged } = plan.workload;
+  const unkeyed = changed(plan, { batchKeys: undefined });
+  const common = [
+    plain,
+    { ...plan, workload: unpaused },
+    { ...plan, workload: unmanaged },
+    unkeyed,
+  ].filter((each) => !isEqual(each, plan));
   return [...common, ...changes(plan, [{ rates: NO_RATES, purge: 0 }, { purge: 0 }, ...single])];
 }
 
