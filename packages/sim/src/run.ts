@@ -5,7 +5,7 @@
  */
 
 import type { GroupId, NodeId } from "@kqueuey/base";
-import { GROUPS_LEVEL, LEVEL_MAX } from "@kqueuey/queue";
+import { LEVEL_MAX } from "@kqueuey/queue";
 import type { Violation } from "./checkers/checker.ts";
 import { featuresUsed } from "./checkers/feature-use.ts";
 import { GROUP, SimCluster } from "./cluster/cluster.ts";
@@ -169,7 +169,7 @@ class Run {
     const cluster = this.#cluster;
     const wanted = cluster.pinnedLevel ?? LEVEL_MAX;
     const level = (): number => cluster.leadingReplica()?.machine.level ?? 0;
-    const dataGroups = cluster.hasGroups && wanted >= GROUPS_LEVEL ? cluster.ids.length : 0;
+    const dataGroups = cluster.hasPlanner ? cluster.ids.length : 0;
     cluster.startAll();
     cluster.awaitLeader(FIRST_LEADER_LIMIT_MS);
     this.#runUntil(

@@ -4,7 +4,7 @@
  */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert, groupId, must, nodeId, Prng } from "@kqueuey/base";
-import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
+import { type DrainWindows, GROUPS_LEVEL, type QueueMachine } from "@kqueuey/queue";
 import type { Entry, Membership } from "@kqueuey/raft";
 import type { Layout, NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";
 import { type CrashKind, type DiskImage, SimulatedDisk } from "../disk/disk.ts";
@@ -278,9 +278,14 @@ export class SimCluster {
     return this.#node(id).process?.engine.replica(group);
   }
 
-  /** Whether the planner is enabled and founds data groups. */
+  /** Whether the cluster has data groups, or will have them after its migration. */
   get hasGroups(): boolean {
     return this.#options.groups !== undefined;
+  }
+
+  /** Whether the processes that start now found data groups. */
+  get hasPlanner(): boolean {
+    return this.hasGroups && (this.pinnedLevel ?? GROUPS_LEVEL) >= GROUPS_LEVEL;
   }
 
   /** The newest layout that any node has applied. Undefined while the cluster has no data groups. */
@@ -362,7 +367,6 @@ export class SimCluster {
       clusterId: new Uint8Array(16).fill(7),
       initialMembers: this.#initialMembers,
       joins: !this.#initialMembers.includes(id),
-      ...(!this.hasGroups && { placement: { isDisabled: true } }),
       ...(this.pinnedLevel !== undefined && { pinnedLevel: this.pinnedLevel }),
       ...(options.namesMembers === true && {
         addresses: this.#initialMembers.map((each) => ({ id: each, address: `sim://${each}` })),
@@ -389,6 +393,7 @@ export class SimCluster {
       callsMax: 10_000,
       clientUrl: () => `sim://${id}`,
       ...options.groups?.configOf(id),
+      ...(!this.hasPlanner && { placement: { isDisabled: true } }),
     };
   }
 
