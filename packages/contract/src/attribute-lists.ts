@@ -76,14 +76,13 @@ export function mapScalars<Row extends ScalarAttribute>(
   return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
 }
 
-/** Returns the attributes that a kind of queue cannot turn on. `level` is as in `excludedBy`. */
+/** Returns the attributes that a kind of queue cannot turn on. */
 export function excludedAttributes(
   kind: QueueKind,
-  level?: number,
 ): readonly (Attribute & { readonly feature: QueueFeature })[] {
   return ATTRIBUTES.filter(
     (row): row is Attribute & { readonly feature: QueueFeature } =>
-      row.feature !== undefined && excludedBy(row.feature, kind, level) !== undefined,
+      row.feature !== undefined && excludedBy(row.feature, kind) !== undefined,
   );
 }
 

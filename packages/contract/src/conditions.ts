@@ -105,8 +105,7 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
   "schedules.ahead": {
     severity: "warning",
     summary: "found schedules that were planned by a clock that was ahead",
-    advice:
-      "synchronise the clocks with NTP; the schedules resume by themselves from feature level 6 (kqueuey cluster upgrade)",
+    advice: "synchronise the clocks with NTP; the schedules resume by themselves",
   },
 };
 

@@ -37,10 +37,11 @@ test("a partitioned FIFO queue has only the features that both of its kinds have
   ]);
 });
 
-test("a feature is refused below its feature level", () => {
-  const kind = { isFifo: false, isPartitioned: false };
-  expect(whyUnsupported("slots", kind, 4)).toContain("do not support slots below feature level 5");
-  expect(whyUnsupported("slots", kind, 5)).toBeUndefined();
+test("the refusal of a feature gives the reason and the alternative", () => {
+  expect(whyUnsupported("priority", { isFifo: true, isPartitioned: false })).toBe(
+    "FIFO queues do not support priorities, because they deliver in the order of sending: use a standard queue",
+  );
+  expect(whyUnsupported("priority", { isFifo: false, isPartitioned: true })).toBeUndefined();
 });
 
 test("job attributes with the same effect do not differ", () => {

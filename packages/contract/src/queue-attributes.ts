@@ -201,7 +201,6 @@ export const QUEUE_ATTRIBUTES: { readonly [Name in AttributeName]: AttributeRow<
   groupLimit: {
     type: "compound",
     within: "jobs",
-    feature: "groupLimits",
     sqs: "KQueuey.GroupLimit",
     yaml: "groupLimit",
     flags: ["--group-rate", "--group-burst", "--group-in-flight"],
@@ -211,7 +210,6 @@ export const QUEUE_ATTRIBUTES: { readonly [Name in AttributeName]: AttributeRow<
   groupOverrides: {
     type: "compound",
     within: "jobs",
-    feature: "groupLimits",
     sqs: "KQueuey.GroupOverrides",
     yaml: "groupOverrides",
     flags: ["--for-group"],
@@ -274,7 +272,6 @@ export const QUEUE_ATTRIBUTES: { readonly [Name in AttributeName]: AttributeRow<
     range: { min: 1_000, max: 2_592_000_000 },
     off: 0,
     within: "jobs",
-    feature: "history",
     sqs: "KQueuey.HistoryMs",
     yaml: "history",
     flag: "--history",

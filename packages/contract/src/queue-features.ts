@@ -2,101 +2,53 @@
  * The features that only some kinds of queue have. The broker enforces this table. YAML files, `kqueuey apply` and the
  * console read it to report a conflict before they make a call.
  */
-import { JOBS_LEVEL, UNIFORM_LEVEL } from "./feature-levels.ts";
 
 /** What decides which features a queue has. */
 export interface QueueKind {
   readonly isFifo: boolean;
-  /** Whether it has more than one partition or, below `UNIFORM_LEVEL`, has ever been partitioned. */
+  /** Whether it has more than one partition. */
   readonly isPartitioned: boolean;
 }
 
 /** The name of a row of `QUEUE_FEATURES`. */
-export type QueueFeature =
-  | "fifo"
-  | "fairness"
-  | "priority"
-  | "slots"
-  | "limits"
-  | "groupLimits"
-  | "holds"
-  | "maxLength"
-  | "history"
-  | "schedules";
+export type QueueFeature = "fifo" | "fairness" | "priority" | "slots" | "limits" | "maxLength";
 
-/** The feature level from which a kind of queue has a feature, or the reason why it never has it. */
-type Support = number | { readonly never: string };
 /** A queue is either standard or FIFO. If it is also partitioned, it needs the support of both its columns. */
 type Column = "standard" | "fifo" | "partitioned";
 
-interface FeatureRow extends Readonly<Record<Column, Support>> {
+/** A column has the reason why that kind of queue lacks the feature, and is absent if it has the feature. */
+interface FeatureRow extends Readonly<Partial<Record<Column, string>>> {
   /** Names the feature in an error message. */
   readonly noun: string;
 }
 
-const COUNTS_SEPARATELY = { never: "each partition would count separately" };
+const COUNTS_SEPARATELY = "each partition would count separately";
 
 /** The support for each feature in each kind of queue. */
 export const QUEUE_FEATURES: Readonly<Record<QueueFeature, FeatureRow>> = {
   fifo: {
     noun: "FIFO settings",
-    standard: { never: "they deliver in any order" },
-    fifo: 1,
-    partitioned: 1,
+    standard: "they deliver in any order",
   },
   fairness: {
     noun: "fairness",
-    standard: 1,
-    fifo: { never: "they deliver in the order of sending" },
-    partitioned: 1,
+    fifo: "they deliver in the order of sending",
   },
   priority: {
     noun: "priorities",
-    standard: JOBS_LEVEL,
-    fifo: { never: "they deliver in the order of sending" },
-    partitioned: JOBS_LEVEL,
+    fifo: "they deliver in the order of sending",
   },
   slots: {
     noun: "slots",
-    standard: JOBS_LEVEL,
-    fifo: { never: "replacing a message would change the order of its group" },
-    partitioned: UNIFORM_LEVEL,
+    fifo: "replacing a message would change the order of its group",
   },
   limits: {
     noun: "a queue-wide rate or concurrency limit",
-    standard: JOBS_LEVEL,
-    fifo: JOBS_LEVEL,
     partitioned: COUNTS_SEPARATELY,
-  },
-  groupLimits: {
-    noun: "limits per message group",
-    standard: JOBS_LEVEL,
-    fifo: JOBS_LEVEL,
-    partitioned: UNIFORM_LEVEL,
-  },
-  holds: {
-    noun: "holding a message group",
-    standard: JOBS_LEVEL,
-    fifo: JOBS_LEVEL,
-    partitioned: UNIFORM_LEVEL,
   },
   maxLength: {
     noun: "a maximum number of messages",
-    standard: JOBS_LEVEL,
-    fifo: JOBS_LEVEL,
     partitioned: COUNTS_SEPARATELY,
-  },
-  history: {
-    noun: "history",
-    standard: UNIFORM_LEVEL,
-    fifo: UNIFORM_LEVEL,
-    partitioned: UNIFORM_LEVEL,
-  },
-  schedules: {
-    noun: "schedules",
-    standard: JOBS_LEVEL,
-    fifo: JOBS_LEVEL,
-    partitioned: UNIFORM_LEVEL,
   },
 };
 
@@ -106,37 +58,26 @@ const ADVICE: Readonly<Record<Column, string>> = {
   partitioned: "use a queue without partitions",
 };
 
-/**
- * Returns the property of a queue that rules a feature out, or undefined if the queue can have it. A caller that does
- * not know the cluster's feature level leaves it out, and learns only what no level allows.
- */
+/** Returns the property of a queue that rules a feature out, or undefined if the queue can have it. */
 export function excludedBy(
   feature: QueueFeature,
   { isFifo, isPartitioned }: QueueKind,
-  level: number = Number.POSITIVE_INFINITY,
 ): Column | undefined {
   const row = QUEUE_FEATURES[feature];
   const type = isFifo ? "fifo" : "standard";
-  if (!isReached(row[type], level)) return type;
-  return isPartitioned && !isReached(row.partitioned, level) ? "partitioned" : undefined;
+  if (row[type] !== undefined) return type;
+  return isPartitioned && row.partitioned !== undefined ? "partitioned" : undefined;
 }
 
 /** Like `excludedBy`, but returns an error message. `advice` replaces the advice to use another kind of queue. */
 export function whyUnsupported(
   feature: QueueFeature,
   kind: QueueKind,
-  level?: number,
   advice?: string,
 ): string | undefined {
-  const column = excludedBy(feature, kind, level);
+  const column = excludedBy(feature, kind);
   if (column === undefined) return undefined;
-  const { noun, [column]: support } = QUEUE_FEATURES[feature];
+  const { noun, [column]: reason } = QUEUE_FEATURES[feature];
   const refusal = `${column === "fifo" ? "FIFO" : column} queues do not support ${noun}`;
-  return typeof support === "number"
-    ? `${refusal} below feature level ${support}: upgrade all nodes, then run kqueuey cluster upgrade`
-    : `${refusal}, because ${support.never}: ${advice ?? ADVICE[column]}`;
-}
-
-function isReached(support: Support, level: number): boolean {
-  return typeof support === "number" && support <= level;
+  return `${refusal}, because ${reason}: ${advice ?? ADVICE[column]}`;
 }

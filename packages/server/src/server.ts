@@ -10,7 +10,7 @@ import { createHash } from "node:crypto";
 import { nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { NodeEvents, NodeReport } from "@kqueuey/replica";
-import { ADMIN_RELAY, METADATA_GROUP, NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP, NodeEngine } from "@kqueuey/replica";
 import type { DiskResult, OpenRejection, SyncMode } from "@kqueuey/storage";
 import { PeerRelay } from "./api/admin/peer-relay.ts";
 import { leaderOfQueue } from "./api/rpc/leader-hint.ts";
@@ -393,7 +393,7 @@ class ServerNode implements RunningServer {
 
   #makeRelay(): PeerRelay {
     return new PeerRelay({
-      isAvailable: (peer) => this.#peers.isUp(peer) && this.#engine.understands(peer, ADMIN_RELAY),
+      isAvailable: (peer) => this.#peers.isUp(peer),
       send: (to, frame) => this.#peers.send(to, "main", frame),
       onFault: (error, path) => this.#logger.error("http.fault", { path, error }),
     });

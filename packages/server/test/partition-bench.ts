@@ -1,13 +1,7 @@
 /** An in-memory cluster for the tests of partitioned queues, whose calls advance the time until they complete. */
-import { ByteWriter, decodeUtf8, encodeUtf8, type GroupId, must } from "@kqueuey/base";
-import { encodeRaiseLevel, NO_REQUEST_ID, PARTITIONS_LEVEL, type Partition } from "@kqueuey/queue";
-import {
-  candidateGroups,
-  type EngineReply,
-  FEATURES,
-  METADATA_GROUP,
-  type NodeEngine,
-} from "@kqueuey/replica";
+import { decodeUtf8, encodeUtf8, type GroupId, must } from "@kqueuey/base";
+import type { Partition } from "@kqueuey/queue";
+import { type EngineReply, METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 import { vi } from "vitest";
 import type {
   Broker,
@@ -20,7 +14,6 @@ import type {
   SendResult,
 } from "../src/broker/broker.ts";
 import { CallAborter } from "../src/broker/call-signal.ts";
-import { callEngine } from "../src/broker/engine-call.ts";
 import { MemoryCluster, type MemoryClusterOptions } from "../src/testing/memory-cluster.ts";
 import type { MemoryNode } from "../src/testing/memory-node.ts";
 
@@ -165,24 +158,6 @@ export class PartitionBench {
       all.push(...some);
       if (!keeps) await this.acknowledge(queue, some);
     }
-  }
-
-  /** Restarts each node with all features, and raises the feature level. */
-  async upgrade(): Promise<void> {
-    const { cluster } = this;
-    for (const node of cluster.nodes) {
-      cluster.crash(node);
-      cluster.restart(node, { features: FEATURES });
-      cluster.advanceUntil("the node is ready", () => node.engine.unreadyReason() === undefined);
-    }
-    cluster.advance(1_000);
-    const writer = new ByteWriter();
-    encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: PARTITIONS_LEVEL });
-    const request = { kind: "command", command: writer.take(), caller: undefined } as const;
-    await this.finish(callEngine(cluster.node.engine, METADATA_GROUP, request));
-    cluster.advanceUntil("every node has an active group", () =>
-      cluster.nodes.every(({ engine }) => candidateGroups(engine).length === cluster.nodes.length),
-    );
   }
 
   /** Returns a queue's partitions at the leader of group 0. */

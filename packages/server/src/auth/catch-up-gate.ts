@@ -60,7 +60,7 @@ export function notCaughtUpError(): KQueueyError {
  * Creates the check for whether a starting node has caught up. The check fixes a target Raft log index once, and passes
  * when the node has applied the log up to that index. A leader's target is the end of its own log. A follower waits
  * until it has a status report from the leader, and then takes the highest applied index that any healthy peer reports.
- * In a cluster with data groups, the engine's own check suffices, which does not need a leader of group 0.
+ * Once the node has a layout, the engine's own check suffices, which does not need a leader of group 0.
  */
 export function createCatchUpCheck(
   engine: Pick<NodeEngine, "replica" | "peerReports"> &

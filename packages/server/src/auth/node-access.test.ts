@@ -12,7 +12,7 @@ import { NodeAccess } from "./node-access.ts";
 test.each([true, false])(
   "a node is not ready until it has caught up with its cluster (data groups: %s)",
   (groups) => {
-    const { engine, settings } = new MemoryCluster({ groups }).leader;
+    const { engine, settings } = new MemoryCluster({ placement: { isDisabled: !groups } }).leader;
     const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
     const logger = createLogger({ level: "silent", format: "json", fields: {} });
     const conditions = new Conditions(logger, () => 0);

@@ -4,7 +4,6 @@ import type { NodeEngine, NodeReport } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { runningMoveSources } from "../broker/queues/queue-stats.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
-import { requireSettingsLevel } from "../broker/settings/feature-level.ts";
 import { formatAddress } from "../config/parse.ts";
 import { readSealingKeys } from "../config/sealing-keys.ts";
 import type { ServerConfig } from "../config/spec.ts";
@@ -65,9 +64,7 @@ export class NodeAccess {
         conditions.record("keys.sealed", { key, advice: UNDECRYPTABLE_ADVICE }),
     });
     const [fileKeys, keys] = [this.#fileKeys, this.#clusterKeys];
-    const requireLevel = (): Promise<void> =>
-      requireSettingsLevel(deps.engine, "securing the cluster");
-    this.keys = new KeyAdmin({ settings, keys, fileKeys, wallMs, requireLevel });
+    this.keys = new KeyAdmin({ settings, keys, fileKeys, wallMs });
     const isCaughtUp = createCatchUpCheck(deps.engine, () => nodeClock.monotonicMs());
     const audit = new AuditLog({ node: config.nodeId, logger, wallMs });
     const policies = new QueuePolicies(config);

@@ -5,7 +5,7 @@
  *     then, for each snapshot: the length u32 and the bytes of each chunk, and its deduplication keys
  *
  * Version 1 has one snapshot, of group 0. Its manifest is that of the snapshot, and the keys may be absent. Version 2,
- * which clusters write from feature level 3 on, has one snapshot per group, and this manifest:
+ * which running clusters write, has one snapshot per group, and this manifest:
  *
  *     replication factor u8 · count u16 · per group, ascending from 0: group u16 · length u32 · the snapshot's manifest
  *

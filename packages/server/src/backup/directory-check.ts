@@ -17,7 +17,10 @@ import { findLockHolder } from "../host/directory-lock.ts";
 import { OverlayDisk } from "../host/overlay-disk.ts";
 import { nodeRandom } from "../host/random.ts";
 import { encodeBackupHead, encodeGroupsHead } from "./backup-file.ts";
-import { encodeBackup, KEEP_ALIVE_INTERVAL_MS } from "./live-backup.ts";
+import { encodeBackup } from "./live-backup.ts";
+
+/** A snapshot is released after a minute without reads, so it is read at this interval to keep it alive. */
+const KEEP_ALIVE_INTERVAL_MS = 20_000;
 
 const TICK_MS = 5;
 

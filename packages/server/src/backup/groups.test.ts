@@ -2,7 +2,7 @@
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { decodeUtf8, type GroupId, must, wallTime } from "@kqueuey/base";
+import { decodeUtf8, type GroupId, must } from "@kqueuey/base";
 import { COMMAND, holdCommand, readHold } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { describe, expect, test, vi } from "vitest";
@@ -226,8 +226,7 @@ describe("the backup of several groups", () => {
       engine.layout?.groups.find(({ id }) => !engine.replica(id)),
       "a remote group",
     );
-    const options = { withKeys: true, nowMs: () => wallTime(0) };
-    const backup = await settle(cluster, openLiveBackup(engine, options));
+    const backup = await settle(cluster, openLiveBackup(engine));
     const supplier = cluster.leaderOf(remote.id);
     await expect(backUp(cluster, supplier)).rejects.toMatchObject({ code: "THROTTLED" });
     cluster.crash(supplier);
@@ -238,8 +237,7 @@ describe("the backup of several groups", () => {
 
   test("waits for its turn, and fails with the name of a group that has no quorum", async () => {
     const { cluster } = started(2);
-    const options = { withKeys: true, nowMs: () => wallTime(0) };
-    const first = await settle(cluster, openLiveBackup(cluster.node.engine, options));
+    const first = await settle(cluster, openLiveBackup(cluster.node.engine));
     await expect(backUp(cluster)).rejects.toMatchObject({ code: "THROTTLED" });
     first.release();
     const other = must(cluster.nodes[1], "a second node");

@@ -1,23 +1,13 @@
 /**
- * Takes a backup of the running cluster through this node's engine, and streams it in the backup file format. Below
- * feature level 3, the backup is a snapshot of this node's replica. From that level on, it captures all groups at one
- * instant.
+ * Takes a backup of the running cluster through this node's engine, and streams it in the backup file format. It
+ * captures all Raft groups at one instant.
  */
-import type { WallTimeMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { GROUPS_LEVEL } from "@kqueuey/queue";
-import {
-  type GroupSnapshot,
-  groupSnapshotOf,
-  METADATA_GROUP,
-  type NodeEngine,
-} from "@kqueuey/replica";
-import type { SnapshotSender, StoreDone, StoreResult } from "@kqueuey/storage";
-import { encodeBackupHead, encodeChunkLength, encodeGroupsHead } from "./backup-file.ts";
+import type { GroupSnapshot, NodeEngine } from "@kqueuey/replica";
+import type { StoreDone, StoreResult } from "@kqueuey/storage";
+import { encodeChunkLength, encodeGroupsHead } from "./backup-file.ts";
 import { encodeKeyFrame, KEYS_END, KEYS_HEAD_BYTES } from "./dedup-frames.ts";
 
-/** A snapshot is released after a minute without reads, so it is read at this interval to keep it alive. */
-export const KEEP_ALIVE_INTERVAL_MS = 20_000;
 const CHUNK_LENGTH_BYTES = 4;
 
 /** A backup whose snapshots have been taken. */
@@ -30,13 +20,6 @@ export interface LiveBackup {
   release(): void;
 }
 
-/** How to take a backup. */
-export interface LiveBackupOptions {
-  /** Whether a backup of a single group includes the deduplication keys, which older clients do not expect. */
-  readonly withKeys: boolean;
-  nowMs(): WallTimeMs;
-}
-
 /** The contents of a backup. */
 export interface BackupContents {
   readonly head: Uint8Array;
@@ -47,11 +30,8 @@ export interface BackupContents {
 type Taken = BackupContents & Pick<LiveBackup, "release">;
 
 /** Takes a backup that includes everything that this node has applied. Rejects with THROTTLED during another backup. */
-export async function openLiveBackup(
-  engine: NodeEngine,
-  options: LiveBackupOptions,
-): Promise<LiveBackup> {
-  const taken = (await takeSingleGroup(engine, options)) ?? (await takeAllGroups(engine));
+export async function openLiveBackup(engine: NodeEngine): Promise<LiveBackup> {
+  const taken = await takeAllGroups(engine);
   return { release: taken.release, ...encodeBackup((read) => runInEngine(engine, read), taken) };
 }
 
@@ -82,43 +62,6 @@ export function encodeBackup(
     }
   }
   return { length, stream };
-}
-
-/** Returns undefined if the cluster may have data groups. */
-async function takeSingleGroup(
-  engine: NodeEngine,
-  { withKeys, nowMs }: LiveBackupOptions,
-): Promise<Taken | undefined> {
-  const replica = engine.replica(METADATA_GROUP);
-  if (replica === undefined)
-    throw new Error("this node is still starting: retry later or use another node");
-  const mayHaveGroups = (): boolean => replica.machine.level >= GROUPS_LEVEL;
-  if (mayHaveGroups()) return undefined;
-  const madeAtMs = nowMs();
-  let time = replica.machine.now;
-  const sender = await runInEngine<SnapshotSender>(engine, (done) => {
-    time = replica.machine.now;
-    replica.snapshot(done);
-  });
-  // The level may have been raised before the snapshot was taken.
-  if (mayHaveGroups()) {
-    engine.schedule(() => sender.release());
-    return undefined;
-  }
-  const keepAlive = setInterval(
-    () => engine.schedule(() => sender.readChunk(0, () => undefined)),
-    KEEP_ALIVE_INTERVAL_MS,
-  );
-  const generations = replica.machine.archivedGenerations();
-  return {
-    head: encodeBackupHead(sender.manifest, madeAtMs),
-    snapshots: [groupSnapshotOf(METADATA_GROUP, { sender, time }, generations)],
-    withKeys,
-    release: () => {
-      clearInterval(keepAlive);
-      engine.schedule(() => sender.release());
-    },
-  };
 }
 
 function takeAllGroups(engine: NodeEngine): Promise<Taken> {

@@ -1,74 +1,87 @@
 /** Tests the offline recovery of a node that stopped while schedules were moving from a data group to group 0. */
-import { ByteWriter, type GroupId, must } from "@kqueuey/base";
-import { encodeRaiseLevel, JOBS_LEVEL, NO_REQUEST_ID, UNIFORM_LEVEL } from "@kqueuey/queue";
-import { METADATA_GROUP } from "@kqueuey/replica";
-import { expect, test, vi } from "vitest";
+import type { GroupId } from "@kqueuey/base";
+import { commandSpec } from "@kqueuey/queue";
+import { METADATA_GROUP, type Replica } from "@kqueuey/replica";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { JobBench } from "../../test/job-bench.ts";
+import { CURRENT_RELEASE, onOldSchedules, restartAll } from "../../test/old-data.ts";
 import { intercept } from "../../test/partition-bench.ts";
-import { callEngine } from "../broker/engine-call.ts";
+import type { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { MemoryNode } from "../testing/memory-node.ts";
 import { restoreCluster, salvagedFile, salvageOf } from "./testing/group-backups.ts";
 
-async function raise(bench: JobBench, level: number): Promise<void> {
-  const writer = new ByteWriter();
-  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level });
-  const request = { kind: "command", command: writer.take(), caller: undefined } as const;
-  await bench.finish(callEngine(bench.cluster.leader.engine, METADATA_GROUP, request));
-}
-
-/** Returns a cluster at feature level 5 with the queue `q`, and a node that leads neither its group nor group 0. */
-async function beforeUpgrade(...schedules: readonly string[]) {
-  const bench = new JobBench({ groups: false });
+/** Migrates a cluster of feature level 5 with the queue `q`, but leaves one of its nodes stopped. */
+async function beginMigration(...schedules: readonly string[]) {
+  const bench = new JobBench({ pinnedLevel: 5 });
   const { cluster } = bench;
-  await bench.upgrade();
-  await raise(bench, JOBS_LEVEL);
   await bench.create("q");
-  for (const name of schedules) await bench.put("q", name);
+  for (const name of schedules) await onOldSchedules(bench, "q", () => bench.put("q", name));
   cluster.advance(500);
   const group = bench.groupOf("q");
-  const follower = cluster.nodes.find((each) => each !== cluster.leaderOf(group) && !each.leads);
-  return { bench, cluster, group, node: must(follower, "a follower of both groups") };
+  const node = cluster.follower;
+  cluster.crash(node);
+  restartAll(cluster);
+  const blocked = cluster.nodes
+    .filter(({ isUp }) => isUp)
+    .map((each) =>
+      intercept(each, (_, request) =>
+        request.kind === "command" && commandSpec(request.command).kind === "adoptSchedules"
+          ? { kind: "failed", code: "UNAVAILABLE", message: "blocked by the test" }
+          : undefined,
+      ),
+    );
+  cluster.advanceUntil("every group has a leader", () => cluster.isServing);
+  const start = (): void => {
+    cluster.restart(node, CURRENT_RELEASE);
+    cluster.advance(1_000);
+  };
+  const handOver = (): void => {
+    for (const each of blocked) each.end();
+    cluster.advance(1_000);
+  };
+  return { cluster, group, node, start, handOver };
 }
 
-function cutOff({ engine }: MemoryNode, group: GroupId): void {
-  vi.spyOn(must(engine.replica(group), "a replica"), "onMessage").mockReturnValue(undefined);
+/** Drops the Raft messages for one replica of a node, which need not be running yet. */
+function cutOff(cluster: MemoryCluster, node: MemoryNode, group: GroupId): void {
+  const prototype: Replica = Object.getPrototypeOf(cluster.leader.engine.replica(METADATA_GROUP));
+  const onMessage = Reflect.get(prototype, "onMessage");
+  const spy = vi.spyOn(prototype, "onMessage").mockImplementation(function (
+    this: Replica,
+    ...args
+  ) {
+    if (!node.isUp || this !== node.engine.replica(group)) onMessage.apply(this, args);
+  });
+  onTestFinished(() => spy.mockRestore());
 }
 
-test.each(["upgrade", "adoption"])(
+test.each(["migration", "adoption"])(
   "recovery is refused if the data group has dropped its schedules and group 0 has missed the %s",
   async (missed) => {
-    const { bench, cluster, group, node } = await beforeUpgrade("s");
-    if (missed === "upgrade") cutOff(node, METADATA_GROUP);
-    const raised = raise(bench, UNIFORM_LEVEL);
-    const blocked = intercept(cluster.leaderOf(group), (to, { kind }) =>
-      to === METADATA_GROUP && kind === "command"
-        ? { kind: "failed", code: "UNAVAILABLE", message: "blocked by the test" }
-        : undefined,
-    );
-    await raised;
-    cluster.advance(300);
-    cutOff(node, METADATA_GROUP);
-    blocked.end();
-    cluster.advance(500);
+    const { cluster, node, start, handOver } = await beginMigration("s");
+    if (missed === "migration") cutOff(cluster, node, METADATA_GROUP);
+    start();
+    if (missed === "adoption") cutOff(cluster, node, METADATA_GROUP);
+    handOver();
     const salvage = await salvageOf(cluster, node);
     expect(salvage.whyUnusable()).toContain("disagree on the last change to queue q");
     expect(salvage.with(await salvageOf(cluster, cluster.leader)).whyUnusable()).toBeUndefined();
   },
 );
 
-test("a cluster without schedules can be recovered although group 0 has missed the upgrade", async () => {
-  const { bench, cluster, node } = await beforeUpgrade();
-  cutOff(node, METADATA_GROUP);
-  await raise(bench, UNIFORM_LEVEL);
-  cluster.advance(500);
+test("a cluster without schedules can be recovered although group 0 has missed the migration", async () => {
+  const { cluster, node, start, handOver } = await beginMigration();
+  cutOff(cluster, node, METADATA_GROUP);
+  start();
+  handOver();
   expect((await salvageOf(cluster, node)).whyUnusable()).toBeUndefined();
 });
 
 test("recovery keeps the schedules if the data group has missed the handover", async () => {
-  const { bench, cluster, group, node } = await beforeUpgrade("s");
-  cutOff(node, group);
-  await raise(bench, UNIFORM_LEVEL);
-  cluster.advance(500);
+  const { cluster, group, node, start, handOver } = await beginMigration("s");
+  cutOff(cluster, node, group);
+  start();
+  handOver();
   const salvage = await salvageOf(cluster, node);
   expect(salvage.whyUnusable()).toBeUndefined();
   const file = await salvagedFile(salvage, node);

@@ -9,17 +9,9 @@ import type { NodeEngine } from "@kqueuey/replica";
 /** The state of a replica that a call reads without asking the leader. It may be stale. */
 export interface LocalReplica {
   readonly isLeader: boolean;
-  /** True while a new cluster may still be raising its feature level. An edge process does not know this. */
-  readonly isNewCluster?: boolean;
   readonly machine: Pick<
     QueueMachine,
-    | "level"
-    | "secret"
-    | "findQueue"
-    | "catalogueEntry"
-    | "attributes"
-    | "nextSequence"
-    | "isKnownRequestHash"
+    "secret" | "findQueue" | "catalogueEntry" | "attributes" | "nextSequence" | "isKnownRequestHash"
   > & { readonly remoteQueues: Pick<QueueMachine["remoteQueues"], "parentOf"> };
 }
 

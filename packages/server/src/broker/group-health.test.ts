@@ -112,7 +112,7 @@ test.each([
 ])(
   "a cluster of %i nodes without data groups reports group 0 and tolerates %i failures",
   async (nodes, failures) => {
-    const cluster = new MemoryCluster({ nodes, groups: false });
+    const cluster = new MemoryCluster({ nodes, placement: { isDisabled: true } });
     const replicas = cluster.nodes.map(({ id }) => id);
     expect(await cluster.broker.clusterStatus(call)).toMatchObject({
       failuresTolerated: failures,

@@ -145,10 +145,10 @@ export interface QueueStats {
   readonly sentPerSecond: number;
   readonly receivedPerSecond: number;
   readonly deletedPerSecond: number;
-  /** Deliveries per second that a worker reported as failed or whose lease expired. It is 0 below feature level 5. */
+  /** Deliveries per second that a worker reported as failed or whose lease expired. */
   readonly failedPerSecond: number;
   readonly receivesWaiting: number;
-  /** The estimated number of workers in the last 30 to 60 seconds. It is 0 below feature level 5. */
+  /** The estimated number of workers in the last 30 to 60 seconds. */
   readonly workers: number;
   /** The messages in the queue's dead-letter queue. It is 0 in totals, because they already count those messages. */
   readonly deadLetters: number;

@@ -6,7 +6,7 @@
 import type { GroupId, MonotonicMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { JobView, PeekOrder } from "@kqueuey/queue";
-import { messageId, readBodyRecord, UNIFORM_LEVEL } from "@kqueuey/queue";
+import { messageId, readBodyRecord } from "@kqueuey/queue";
 import { type InspectedMessage, METADATA_GROUP, QUEUE_STATS_SORTS } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
 import { ignoreNotFound } from "./engine-call.ts";
@@ -23,7 +23,6 @@ import type {
 } from "./inspect-api.ts";
 import type { JobDetails } from "./job-types.ts";
 import { FinishedMessages, withStack } from "./jobs/finished-messages.ts";
-import { featureLevelOf } from "./jobs/job-level.ts";
 import type { QueueCall } from "./message-finder.ts";
 import { findMessage, inspect, parseMessageId, unexpectedResponse } from "./message-finder.ts";
 import { keyOf } from "./messages/fifo-messages.ts";
@@ -81,7 +80,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     const { state, search: _, groupId = "", ...rest } = query;
     // The leader can skip the messages of other groups without reading their bodies.
     const selection =
-      groupId !== "" && featureLevelOf(this.#calls.engine) >= UNIFORM_LEVEL
+      groupId !== ""
         ? ({ kind: "peekGroup", groupKey: keyOf(groupId) } as const)
         : ({ kind: "peek" } as const);
     const from = state === "dead_letters" ? await this.#deadLetterQueueOf(context, queue) : queue;
@@ -194,8 +193,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     const sort = checkStatsQuery(query);
     const search = query.search.slice(0, UNMATCHABLE_LENGTH);
     const names = query.queues.map((name) => name.slice(0, UNMATCHABLE_LENGTH));
-    const mayHaveManaged = query.omitManaged && featureLevelOf(this.#calls.engine) >= UNIFORM_LEVEL;
-    const kind = mayHaveManaged ? "ownerStats" : "stats";
+    const kind = query.omitManaged ? "ownerStats" : "stats";
     const statsQuery = { ...query, kind, sort, search, names } as const;
     const deps: QueueStatsDeps = {
       calls: this.#calls,

@@ -1,7 +1,4 @@
-/**
- * The job control part of `Broker`: changing single messages, results and schedules. It mirrors jobs.proto. Below
- * feature level 5 every call fails with UNSUPPORTED.
- */
+/** The job control part of `Broker`: changing single messages, results and schedules. It mirrors jobs.proto. */
 
 import type { CallContext } from "./call-context.ts";
 import type { NewMessage } from "./new-message.ts";

@@ -1,5 +1,4 @@
 /** Tests that the first attempt of a call is not executed again if it arrives after the call's retry. */
-import { FEATURES_WITHOUT_GROUPS } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { JobBench } from "../../test/job-bench.ts";
 import { context, message } from "../../test/partition-bench.ts";
@@ -15,7 +14,7 @@ function send(bench: JobBench, call: CallContext): Promise<unknown> {
 test.each([
   ["a queue in a data group", {}, {}],
   ["a partitioned queue", {}, { partitions: 3 }],
-  ["a queue in group 0", { nodes: 1, features: FEATURES_WITHOUT_GROUPS }, {}],
+  ["a queue in group 0", { nodes: 1, placement: { isDisabled: true } }, {}],
 ])("%s stores a send once if its first attempt arrives last", async (_, options, attributes) => {
   const bench = new JobBench(options);
   await bench.create("q", attributes);

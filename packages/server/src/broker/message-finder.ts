@@ -44,8 +44,7 @@ export async function findMessage(
   if (location.partitions !== undefined) await calls.confirmLocation(context, queue, location);
   const here = await search(calls, call, id);
   const { response } = here;
-  const isSettled = response.message !== undefined || hasExpired(here);
-  if (isSettled || calls.engine.layout === undefined) return here;
+  if (response.message !== undefined || hasExpired(here)) return here;
   const target = await locateDeadLetterQueue(calls, call);
   if (target === undefined) return here;
   if (target.group === location.group && target.partitions === undefined) return here;

@@ -19,7 +19,7 @@ export interface NewMessage {
   readonly delayMs?: number;
   /**
    * Whether the retention period starts when `delayMs` ends. The SQS API sets it to false. If it is absent, the broker
-   * sets it to true where the feature level allows that.
+   * sets it to true.
    */
   readonly retainsFromDue?: boolean;
   readonly attributes: readonly MessageAttribute[];

@@ -39,7 +39,7 @@ async function handleOf(delivery: Promise<Delivery>): Promise<string> {
 test.each([true, false])(
   "the broker does not ask the leader for data that the local replica has (data groups: %s)",
   async (groups) => {
-    const { broker, node } = new MemoryCluster({ groups });
+    const { broker, node } = new MemoryCluster({ placement: { isDisabled: !groups } });
     const spy = new EngineSpy(node.engine);
     const requestsOf = async (pending: Promise<unknown>): Promise<string> => {
       await pending;

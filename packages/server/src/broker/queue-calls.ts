@@ -63,8 +63,6 @@ export interface PreconditionFailed {
 interface ConditionalSend {
   readonly command: Uint8Array;
   readonly precondition: number;
-  /** Set if the command must be validated again when its queue turns out to have been partitioned. */
-  readonly excludesPartitions?: boolean;
 }
 
 /** A queue's Raft group, and its name for error messages. */
@@ -167,13 +165,11 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
 
   /** Confirms that a location lists every partition with messages, before a call that goes to each of them. */
   async confirmPartitions(
-    this: QueueCalls,
     context: CallContext,
     queue: string,
     location: QueueLocation,
   ): Promise<void> {
     if (location.partitions === undefined) {
-      if (this.engine.layout === undefined) return;
       const view = await this.directory.viewAtLeader(location, context.signal);
       if (view?.isSealed !== true) return;
     }
@@ -279,11 +275,7 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
       isRetry,
       caller,
     } as const;
-    const staysHere = conditional.excludesPartitions === true && group !== PARTITIONED;
-    const reply = await (staysHere
-      ? callEngine(this.engine, group, request)
-      : this.callMessages(context, group, request));
-    if (staysHere && wasTurnedAway(reply)) throw new OutdatedLocationError(queue);
+    const reply = await this.callMessages(context, group, request);
     if (reply.kind === "sentEach") return reply;
     if (reply.kind === "described") {
       if (reply.view === undefined) throw queueNotFound(queue);

@@ -7,7 +7,7 @@ import type {
   QueueId,
   QueueView,
 } from "@kqueuey/queue";
-import { isTopicName, PARTITIONED, PARTITIONS_LEVEL } from "@kqueuey/queue";
+import { isTopicName, PARTITIONED } from "@kqueuey/queue";
 import type { EngineReply, NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallEngine } from "./call-engine.ts";
@@ -62,23 +62,15 @@ export class QueueDirectory {
     return reply.entry;
   }
 
-  /** Looks up a queue by id: at the leader if it can have partitions, and otherwise in the local replica. */
+  /** Looks up a queue by id at the leader. */
   async locate(
     queueId: QueueId,
     signal: CallSignal | undefined,
   ): Promise<CatalogueEntry | undefined> {
-    const machine = this.#engine.replica(METADATA_GROUP)?.machine;
-    let entry = machine?.catalogueEntry(queueId);
-    if ((machine?.level ?? 1) >= PARTITIONS_LEVEL) {
-      const reply = await callEngine(this.#engine, METADATA_GROUP, {
-        kind: "locate",
-        queueId,
-        caller: signal,
-      });
-      if (reply.kind !== "found") throw unexpectedReply(reply);
-      entry = reply.entry;
-    }
-    return entry?.state === "active" ? entry : undefined;
+    const request = { kind: "locate", queueId, caller: signal } as const;
+    const reply = await callEngine(this.#engine, METADATA_GROUP, request);
+    if (reply.kind !== "found") throw unexpectedReply(reply);
+    return reply.entry?.state === "active" ? reply.entry : undefined;
   }
 
   /** Returns the queue's attributes from the local replica of group 0, which has those of every queue. */

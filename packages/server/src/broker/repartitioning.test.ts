@@ -4,6 +4,7 @@ import { must } from "@kqueuey/base";
 import { COMMAND, queueIdOf } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { describe, expect, test, vi } from "vitest";
+import { BEFORE_GROUPS, migrate, receiveOld } from "../../test/old-data.ts";
 import {
   bodiesOf,
   context,
@@ -246,16 +247,14 @@ describe("changing the partitions", () => {
     },
   );
 
-  test("moves a paused queue of an upgraded cluster out of group 0", async () => {
-    const bench = new PartitionBench({ groups: false });
+  test("moves a paused queue of a migrated cluster out of group 0", async () => {
+    const bench = new PartitionBench(BEFORE_GROUPS);
     const { cluster } = bench;
     await bench.create("q");
     const ids = await bench.sendEach("q", BODIES);
-    const held = await bench.receive("q", { maxMessages: 1 });
+    const held = [await receiveOld(bench, "q")];
     await bench.run((broker) => broker.pauseQueue(context(), "q", true));
-    cluster.advance(31_000);
-    await expect(bench.set("q", { partitions: 2 })).rejects.toMatchObject({ code: "UNSAFE" });
-    await bench.upgrade();
+    migrate(cluster);
     await bench.set("q", { partitions: 1 });
     expect(await bench.sendEach("q", BODIES)).toEqual(ids);
     await bench.sendEach("q", ["new"]);

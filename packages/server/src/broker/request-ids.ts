@@ -49,7 +49,7 @@ export class RequestIds {
     if (isFirstTry === true) {
       return { kind: "hash", hash: isCollision(hash, this.#isKnown) ? this.#draw() : hash };
     }
-    // The first attempt may have gone through an older version, whose ids do not cover the content.
+    // The first attempt may be in migrated data, whose oldest ids do not cover the content.
     return { kind: "hash", hash: this.#isKnown(plain) ? plain : hash };
   }
 

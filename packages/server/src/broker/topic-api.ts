@@ -183,7 +183,6 @@ export interface TopicApi {
     topic: string,
     options: TopicChanges & { readonly mustExist?: boolean },
   ): Promise<{ readonly created: boolean }>;
-  /** Like `createTopic`, it fails with UNSUPPORTED below feature level 6. */
   describeTopic(
     context: CallContext,
     topic: string,

@@ -3,7 +3,7 @@
  *
  * It never changes what exists, so a node with an old file cannot undo a change, and any number of nodes may run it at
  * once. It calls the broker without authorization, because the operator of the node supplied the file. It retries after
- * every error, since even a rejection can end, for example when the feature level is raised.
+ * every error, since even a rejection can end, for example when an operator creates a missing queue.
  *
  * One queue must not keep the node from serving all others. A step that is rejected, or that fails for too long, is
  * therefore put aside: the node becomes ready with a condition, and retries the step in the background.

@@ -263,7 +263,7 @@ test.each([
 ])(
   "an edge tells retries from two callers with one request id, for a queue in %s",
   async (_group, groups, partitions) => {
-    const { edge } = await Fixture.open({ groups }, partitions);
+    const { edge } = await Fixture.open({ placement: { isDisabled: !groups } }, partitions);
     const [first, retry] = [true, false].map((isFirstTry) =>
       context({ requestId: "a", isFirstTry }),
     );

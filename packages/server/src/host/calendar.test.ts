@@ -109,7 +109,6 @@ describe("the ticks of a cron expression", () => {
     ["@daily\n", "@daily"],
   ])("%j is an extended form of %j", (cron, plain) => {
     expect(ticks(cron, "UTC", "01-01T00:00", 20)).toEqual(ticks(plain, "UTC", "01-01T00:00", 20));
-    expect([cron, plain].map((each) => new CronCalendar().isExtended(each))).toEqual([true, false]);
   });
 
   test.each([

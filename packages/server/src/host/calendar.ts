@@ -71,11 +71,6 @@ export class CronCalendar {
     }
   }
 
-  /** Whether a valid expression has a form that needs feature level 6. */
-  isExtended(cron: string): boolean {
-    return this.#parse(cron).isExtended;
-  }
-
   #parse(cron: string): Expression {
     const expression = this.#parsed.get(cron) ?? expressionOf(parseCron(cron));
     this.#parsed.set(cron, expression);

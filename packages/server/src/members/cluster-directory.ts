@@ -1,6 +1,6 @@
 /**
  * What a node tells clients about its cluster: the cluster's identity and the members' client URLs. The leader creates
- * the identity once the cluster is at feature level 2, because older versions would list the setting as a queue.
+ * the identity.
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import type { NodeEngine } from "@kqueuey/replica";
@@ -8,7 +8,6 @@ import { METADATA_GROUP } from "@kqueuey/replica";
 import { clusterIdentity, renewIdentity } from "../broker/settings/cluster-identity.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 
-const IDENTITY_LEVEL = 2;
 const REFRESH_INTERVAL_MS = 100;
 
 /** The identity and the members of a cluster, as one node knows them. */
@@ -70,7 +69,6 @@ export class DirectoryTracker {
   #createIdentity(): void {
     const replica = this.#deps.engine.replica(METADATA_GROUP);
     if (this.#isCreatingIdentity || replica?.isLeader !== true) return;
-    if (replica.machine.level < IDENTITY_LEVEL) return;
     this.#isCreatingIdentity = true;
     // After a failure, the next poll tries again.
     const done = (): void => {

@@ -32,7 +32,7 @@ async function finishRemoval(cluster: MemoryCluster, id: number): Promise<void> 
   await expect
     .poll(() => {
       cluster.advance(500);
-      return membersOf(cluster).continueRemovals();
+      return membersOf(cluster).removals.advance();
     })
     .toBe(id);
   expect(cluster.leader.settings.get(REMOVED + id)).toBe("yes");
@@ -45,7 +45,7 @@ test.each(["follower", "leader"] as const)(
     const cluster = new MemoryCluster({ nodes: 4 });
     const { id } = cluster[role];
     const members = membersOf(cluster);
-    await expect(members.remove(id)).rejects.toMatchObject({
+    await expect(members.removals.remove(id)).rejects.toMatchObject({
       code: "UNAVAILABLE",
       // Released clients match the start of this message.
       message: expect.stringMatching(
@@ -53,8 +53,8 @@ test.each(["follower", "leader"] as const)(
       ),
       details: { reason: "removal-pending" },
     });
-    expect(await members.continueRemovals()).toBeUndefined();
-    expect(members.planRemoval(id)).toMatchObject({ votersAfter: 3, mayFailAfter: 1 });
+    expect(await members.removals.advance()).toBeUndefined();
+    expect(members.removals.plan(id)).toMatchObject({ votersAfter: 3, mayFailAfter: 1 });
     await finishRemoval(cluster, id);
     const sizes = cluster.leader.engine.layout?.groups.map(({ nodes }) => nodes.length);
     expect(sizes).toEqual([3, 3, 3, 3]);
@@ -74,7 +74,7 @@ test.each([100, 3_000])(
     const [one = 0, other = 0] = nodes.filter((id) => id !== cluster.leader.id);
     for (const node of cluster.nodes) if (node.id === one || node.id === other) cluster.crash(node);
     cluster.advance(downMs);
-    await expect(membersOf(cluster).remove(one)).rejects.toMatchObject({
+    await expect(membersOf(cluster).removals.remove(one)).rejects.toMatchObject({
       code: "UNSAFE",
       message: expect.stringMatching(/voters of group.*kqueuey recover --group/),
     });
@@ -98,7 +98,7 @@ test("a refused removal suggests recovery even before the group's surviving lead
   for (const node of cluster.nodes) if (followers.includes(node.id)) cluster.crash(node);
   cluster.advance(100);
   expect(engine.groups.leaderOf(group)).toBeDefined();
-  await expect(membersOf(cluster).remove(followers[0] ?? 0)).rejects.toThrow(
+  await expect(membersOf(cluster).removals.remove(followers[0] ?? 0)).rejects.toThrow(
     `kqueuey recover --group ${group}`,
   );
 });
@@ -116,7 +116,7 @@ test("a node joins as a learner, and only if it supports the cluster's level", a
   const cluster = new MemoryCluster({ nodes: 4 });
   const members = membersOf(cluster);
   const { id } = cluster.follower;
-  await members.remove(id).catch(() => undefined);
+  await members.removals.remove(id).catch(() => undefined);
   await finishRemoval(cluster, id);
   // The in-memory network has no further node, so the removed one joins again.
   const { settings } = cluster.leader;
@@ -128,11 +128,11 @@ test("a node joins as a learner, and only if it supports the cluster's level", a
   const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
   const token = await invitations.create({ node: id, replaces, endsMs: cluster.nowMs() + 60_000 });
   const request = { token, directory: "a", peerAddress: "127.0.0.4:9325" };
-  await expect(members.join(request)).rejects.toThrow(`feature level ${LEVEL_MAX}`);
-  await expect(members.join({ level: LEVEL_MAX - 1, ...request })).rejects.toThrow(
+  await expect(members.admissions.join(request)).rejects.toThrow(`feature level ${LEVEL_MAX}`);
+  await expect(members.admissions.join({ level: LEVEL_MAX - 1, ...request })).rejects.toThrow(
     `feature level ${LEVEL_MAX}`,
   );
-  await members.join({ level: LEVEL_MAX, ...request });
+  await members.admissions.join({ level: LEVEL_MAX, ...request });
   const { membership } = new MemberChanges(cluster.leader.engine).status();
   expect(membership.members.find((member) => member.id === id)?.role).toBe("learner");
   expect(members.list().find((member) => member.id === replaces)?.role).toBe("leaving");
@@ -148,7 +148,7 @@ test("the successor of a dead node is listed as a voter only when it votes in ev
   await invitations.redeem(token, "a");
   cluster.crash(dead);
   cluster.advance(3_000);
-  await members.remove(dead.id);
+  await members.removals.remove(dead.id);
   const added = cluster.addNode();
   const roles = new Set<string | undefined>();
   cluster.advanceUntil("the successor is a voter", () => {

@@ -6,12 +6,13 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { KQueueyError } from "@kqueuey/contract";
-import { FEATURES, highestLevel } from "@kqueuey/replica";
+import { LEVEL_MAX } from "@kqueuey/queue";
 import * as z from "zod";
 import { formatAddress, isWildcard, type PeerConfig, parseAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { configInvalid } from "../config/startup-errors.ts";
 import { readSmallFile, writeSmallFile } from "../host/small-files.ts";
+import type { JoinResponse } from "./admissions.ts";
 import { hasIdentity } from "./founding-check.ts";
 import {
   type HttpResponse,
@@ -21,7 +22,6 @@ import {
   postJson,
 } from "./join-http.ts";
 import { preflight } from "./join-preflight.ts";
-import type { JoinResponse } from "./members.ts";
 
 const FILE = "joined.json";
 /** How long to keep retrying, for example while the cluster elects a leader. */
@@ -100,14 +100,13 @@ export async function joinCluster(config: ServerConfig): Promise<ServerConfig | 
     peerListen: formatAddress(config.peerListen),
   };
   write(path, draft);
-  const level = highestLevel((feature) => FEATURES.includes(feature));
   const welcome = await requestJoin(config.join, {
     body: JSON.stringify({
       token,
       directory,
       peerAddress: formatAddress(address),
       security,
-      level,
+      level: LEVEL_MAX,
     }),
     authorities: ownAuthorities(config),
     timeoutMs: JOIN_TIMEOUT_MS,

@@ -1,8 +1,6 @@
 /**
- * Completes the replacement of a healthy node. The successor joins as an additional member, and the leader removes the
- * old node once the successor votes and is ready. The redeemed invitation is the only record of a pending replacement,
- * so a new leader continues where the previous one stopped. In a cluster with data groups, the leader instead removes
- * every leaving node, replaced or not, once its replicas have moved.
+ * Completes the replacement or removal of a healthy node: the leader removes every leaving node once its replicas have
+ * moved. The replicated settings record what is pending, so a new leader continues where the previous one stopped.
  */
 import { errorMessage } from "@kqueuey/contract";
 import type { Logger } from "../observe/log.ts";
@@ -26,7 +24,8 @@ export class Replacements {
     if (this.#isRunning) return;
     this.#isRunning = true;
     try {
-      await this.#step();
+      const replaced = await this.#members.removals.advance();
+      if (replaced !== undefined) this.#logger.info("replacement.finished", { replaced });
     } catch (error) {
       const why = errorMessage(error);
       if (why !== this.#lastFailure) this.#logger.warn("replacement.delayed", { why });
@@ -34,21 +33,5 @@ export class Replacements {
     } finally {
       this.#isRunning = false;
     }
-  }
-
-  async #step(): Promise<void> {
-    const members = this.#members;
-    const removed = await members.continueRemovals();
-    if (removed !== undefined) this.#logger.info("replacement.finished", { replaced: removed });
-    const due = members.dueReplacement();
-    if (due === undefined) return;
-    const { replaced, successor } = due;
-    // A leader that removed itself would stop before it had deleted its own settings.
-    if (members.list().some(({ id, role }) => id === replaced && role === "leader")) {
-      await members.transfer(successor);
-      return;
-    }
-    await members.remove(replaced);
-    this.#logger.info("replacement.finished", { replaced, successor });
   }
 }

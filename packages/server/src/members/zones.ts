@@ -1,15 +1,12 @@
 /**
  * Records each node's zone (its failure domain: a machine, rack or data centre) in the replicated settings, and warns
- * if one zone holds too many voters. Every node registers its own zone. Registration waits until the cluster has been
- * upgraded to feature level 2, because nodes of older versions would list the setting as a queue.
+ * if one zone holds too many voters. Every node registers its own zone.
  */
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { deleteZone, putZone, zoneOf } from "../broker/settings/zone-settings.ts";
 import type { Logger } from "../observe/log.ts";
-
-const LEVEL = 2;
 
 /** A node and its zone. */
 export interface NodeZone {
@@ -58,7 +55,7 @@ export class ZoneRegistrar {
     const replica = engine.replica(METADATA_GROUP);
     if (this.#isRegistering || engine.phase !== "running" || replica === undefined) return;
     const { leader, membership } = replica.raft.status();
-    if (leader === undefined || replica.machine.level < LEVEL) return;
+    if (leader === undefined) return;
     if (!membership.members.some(({ id }) => id === this.#own.id)) return;
     if (zoneOf(settings, this.#own.id) === this.#own.zone) return;
     this.#isRegistering = true;

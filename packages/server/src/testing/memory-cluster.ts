@@ -18,7 +18,7 @@ import {
   wallTime,
 } from "@kqueuey/base";
 import type { NodeConfig, NodeEngine, Replica, ServedCall } from "@kqueuey/replica";
-import { FEATURES_WITHOUT_GROUPS, METADATA_GROUP } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import type { Broker } from "../broker/broker.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { MemoryNode, testEngineConfig } from "./memory-node.ts";
@@ -28,9 +28,9 @@ import { MemoryTime } from "./memory-time.ts";
 export interface MemoryClusterOptions {
   /** The number of nodes. Defaults to 1. */
   readonly nodes?: number;
-  /** Set to false for a cluster at feature level 2, which keeps all its queues in group 0. */
-  readonly groups?: boolean;
-  /** Shortens the planner's waits. */
+  /** Founds the cluster at an earlier feature level, so that a test can write data for a migration. */
+  readonly pinnedLevel?: number;
+  /** Shortens the planner's waits, or disables it, which keeps all queues in group 0. */
   readonly placement?: NodeConfig["placement"];
   /** Shortens the times for which sealed partitions are kept. */
   readonly drainWindows?: NodeConfig["limits"]["drainWindows"];
@@ -97,7 +97,7 @@ export class MemoryCluster {
     this.#nodes = Array.from({ length: count }, (_, at) => this.#makeNode(at + 1, count, false));
     for (const { engine } of this.nodes) engine.open(this.#monotonicMs(), this.#wallMs());
     for (const node of this.nodes) this.#connect(node, this.nodes.slice(node.id));
-    const groups = options.groups === false ? 0 : count;
+    const groups = options.placement?.isDisabled === true ? 0 : count;
     const hasStarted = (): boolean =>
       this.isServing && this.nodes.every(({ engine }) => activeGroups(engine).length >= groups);
     this.advanceUntil("all groups are active and have a leader", hasStarted);
@@ -287,7 +287,7 @@ export class MemoryCluster {
     this.#nodes.push(node);
     node.engine.open(this.#monotonicMs(), this.#wallMs());
     this.#connect(node, others);
-    const kind = this.#options.groups !== false ? "add-learner" : "add";
+    const kind = "add-learner";
     this.advanceUntil(`node ${id} has joined`, () => {
       // The leader rejects the change while another one is in progress, and once the node is a member.
       const engine = this.nodes.find((each) => each.leads)?.engine;
@@ -353,7 +353,7 @@ export class MemoryCluster {
 
   #makeNode(number: number, count: number, joins: boolean): MemoryNode {
     const options = this.#options;
-    const { placement, requestTimeoutMs, clientUrl = () => "" } = options;
+    const { placement, pinnedLevel, requestTimeoutMs, clientUrl = () => "" } = options;
     const fail = (reason: unknown): never => {
       throw new Error(`node ${number} stopped with a fatal error: ${JSON.stringify(reason)}`);
     };
@@ -363,7 +363,7 @@ export class MemoryCluster {
         clientUrl: () => clientUrl(number),
         limits: { drainWindows: options.drainWindows, ...testEngineConfig(number, count).limits },
         ...(placement !== undefined && { placement }),
-        ...(options.groups === false && { features: FEATURES_WITHOUT_GROUPS }),
+        ...(pinnedLevel !== undefined && { pinnedLevel }),
         ...(requestTimeoutMs !== undefined && { requestTimeoutMs }),
       }),
       disk: options.disks?.[number - 1],

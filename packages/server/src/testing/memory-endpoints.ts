@@ -4,13 +4,13 @@
  */
 import { randomUUID } from "node:crypto";
 import { storedTopicName } from "@kqueuey/queue";
-import { METADATA_GROUP } from "@kqueuey/replica";
 import { createAwsApi } from "../api/aws-api.ts";
 import { leaderOfQueue, openPartitionsOf } from "../api/rpc/leader-hint.ts";
 import type { SqsSettings } from "../api/sqs/call.ts";
 import type { Broker } from "../broker/broker.ts";
 import { nodeDigests } from "../host/digests.ts";
 import type { PlainRequest, PlainResponse } from "../http/exchange.ts";
+import { servedLevel } from "../members/feature-level.ts";
 import type { MemoryCluster } from "./memory-cluster.ts";
 import { type FaultRates, MemoryFaults } from "./memory-faults.ts";
 import type { MemoryNode } from "./memory-node.ts";
@@ -142,7 +142,7 @@ export class MemoryEndpoints {
           return leader === 0 ? undefined : clientUrl(leader);
         },
         partitionsOf: (queue) => openPartitionsOf(node.engine, queue),
-        featureLevel: () => node.engine.replica(METADATA_GROUP)?.machine.level ?? 1,
+        featureLevel: () => servedLevel(node.engine),
       },
       monotonicMs: () => this.#cluster.time.nowMs,
       onFault,

@@ -120,11 +120,4 @@ describe("the planner on real engines", () => {
     settle(cluster);
     expect(voters(cluster)).toEqual(new Array(5).fill([1, 2, 3, 4]));
   });
-
-  it("has no plan and takes no settings below feature level 3", () => {
-    const { engine } = new MemoryCluster({ groups: false }).node;
-    const results: (string | undefined)[] = [];
-    engine.configurePlanner({ isStopped: true }, (failed) => results.push(failed?.code));
-    expect([engine.plan(), ...results]).toEqual([undefined, "INVALID_ARGUMENT"]);
-  });
 });

@@ -72,7 +72,7 @@ export async function startRpcServer(
     stream,
     faults,
     leaderUrl: undefined,
-    featureLevel: 1,
+    featureLevel: 6,
     async [Symbol.asyncDispose]() {
       await stream.stop(0);
       await listener.stop(0);

@@ -1,9 +1,8 @@
 /** Tests the HTTP endpoint that streams backups. */
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
-import { must } from "@kqueuey/base";
-import { METADATA_GROUP } from "@kqueuey/replica";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { context } from "../../../test/partition-bench.ts";
 import { nodeClock } from "../../host/clock.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { createBackupHandler } from "./backup-handler.ts";
@@ -40,14 +39,11 @@ test("a client that disconnects while waiting for a lagging node does not block 
   expect(status).toBe(200);
 });
 
-test("a node that has not seen the feature level rise records a backup only while the cluster is new", async () => {
+test("a completed backup is recorded in the cluster", async () => {
   const cluster = new MemoryCluster();
-  const replica = must(cluster.node.engine.replica(METADATA_GROUP), "the replica is open");
-  vi.spyOn(replica.machine, "level", "get").mockReturnValue(1);
-  const isNew = vi.spyOn(replica, "isNewCluster", "get").mockReturnValue(true);
   const { url } = await serve(cluster);
-  const record = () => fetch(`${url}?place=here&madeAtMs=1`, { method: "POST" });
-  expect((await record()).status).toBe(204);
-  isNew.mockReturnValue(false);
-  expect(await (await record()).text()).toContain("feature level is too low");
+  expect((await fetch(`${url}?place=here&madeAtMs=1`, { method: "POST" })).status).toBe(204);
+  expect(await cluster.broker.clusterStatus(context())).toMatchObject({
+    lastBackup: { place: "here" },
+  });
 });

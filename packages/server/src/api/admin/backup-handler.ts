@@ -1,11 +1,10 @@
 /**
  * HTTP endpoint for backups.
  *
- * `GET /backup?from=INDEX` streams a backup file with this node's state, which includes at least all Raft log entries
- * up to `from`. With `&keys=1` the file also contains the deduplication keys. Prefer a follower, which has less other
- * work. A node serves one backup at a time, because a second snapshot would replace the one that is still being read;
- * further callers get a 429 and can wait or try another node. In a cluster with data groups, the file contains all
- * groups, including those of which this node has no replica.
+ * `GET /backup?from=INDEX` streams a backup file of all Raft groups, including those of which this node has no replica.
+ * It includes at least the log entries of group 0 up to `from`. Prefer a follower, which has less other work. A node
+ * serves one backup at a time, because a second snapshot would replace the one that is still being read; further
+ * callers get a 429 and can wait or try another node.
  *
  * `POST /backup` records in the cluster where a completed backup is stored.
  */
@@ -14,7 +13,6 @@ import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { openLiveBackup } from "../../backup/live-backup.ts";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
-import { requireSettingsLevel } from "../../broker/settings/feature-level.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
 import type { HostClock } from "../../host/clock.ts";
 import type { PlainHandler, PlainResponse } from "../../http/exchange.ts";
@@ -30,7 +28,7 @@ const POLL_INTERVAL_MS = 20;
 /** Rate limit for the download. Without it, a client on the same machine would take all of the node's CPU time. */
 const BYTES_PER_SECOND = 32 * 1_048_576;
 
-type Clock = Pick<HostClock, "nowMs" | "monotonicMs">;
+type Clock = Pick<HostClock, "monotonicMs">;
 
 /** The part of Node's response object that a backup uses. */
 export interface BackupResponse {
@@ -61,7 +59,7 @@ export function createBackupHandler(
   return (request, response) => {
     const { searchParams } = new URL(request.url ?? "", "http://node");
     if (request.method === "POST") {
-      void handleRecordRequest({ engine, settings }, searchParams).then((result) => {
+      void handleRecordRequest({ settings }, searchParams).then((result) => {
         response.writeHead(result.status, result.headers);
         response.end(result.body);
       });
@@ -79,7 +77,7 @@ export function createBackupHandler(
       return;
     }
     isBusy = true;
-    writeBackup(engine, clock, { from, withKeys: searchParams.has("keys") }, response)
+    writeBackup(engine, clock, from, response)
       .catch((error: unknown) => {
         if (response.headersSent) {
           // Abort the connection so that the client can see that the file is incomplete.
@@ -101,7 +99,6 @@ const TEXT = { "content-type": "text/plain; charset=utf-8" };
 const BUSY = { ...TEXT, "retry-after": "5" };
 
 interface BackupRecordDeps {
-  readonly engine: NodeEngine;
   readonly settings: ClusterSettings;
 }
 
@@ -111,19 +108,10 @@ export function createBackupRecordHandler(deps: BackupRecordDeps): PlainHandler 
 }
 
 async function handleRecordRequest(
-  { engine, settings }: BackupRecordDeps,
+  { settings }: BackupRecordDeps,
   parameters: URLSearchParams,
 ): Promise<PlainResponse> {
   try {
-    await requireSettingsLevel(engine, "recording a backup").catch((error: unknown) => {
-      if (!KQueueyError.is(error) || error.code !== "UNSAFE") throw error;
-      // Nodes of older versions would list the record as a queue.
-      const advice = "update all nodes, then run kqueuey cluster upgrade";
-      throw new KQueueyError(
-        "UNSUPPORTED",
-        `the cluster's feature level is too low to record backups: ${advice}`,
-      );
-    });
     await recordBackup(settings, parameters);
     return { status: 204, headers: {}, body: "" };
   } catch (error) {
@@ -135,11 +123,11 @@ async function handleRecordRequest(
 async function writeBackup(
   engine: NodeEngine,
   clock: Clock,
-  { from, withKeys }: { readonly from: number; readonly withKeys: boolean },
+  from: number,
   response: BackupResponse,
 ): Promise<void> {
   await waitUntilApplied(engine, clock, from, response);
-  const backup = await openLiveBackup(engine, { withKeys, nowMs: () => clock.nowMs() });
+  const backup = await openLiveBackup(engine);
   try {
     const type = "application/octet-stream";
     response.writeHead(200, { "content-type": type, "content-length": backup.length });

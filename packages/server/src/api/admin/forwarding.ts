@@ -60,7 +60,7 @@ export function forwardToNamedNode(
       if (to === self) return servedBy(self, await handler.handle(request));
       const response = await relay.call(nodeId(to), request);
       if (response !== undefined) return servedBy(to, response);
-      const message = `node ${self} cannot forward the request to node ${to}, which is down, is not a member or runs an older version`;
+      const message = `node ${self} cannot forward the request to node ${to}, which is down or is not a member`;
       return json(503, { code: "UNAVAILABLE", message });
     },
   };

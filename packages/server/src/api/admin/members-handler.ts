@@ -66,7 +66,7 @@ export function createMembersHandler(deps: MembersHandlerDeps): PlainHandler {
       if (new URLSearchParams(request.query).get("view") === "plan") return viewPlan(planner);
       return {
         nodes: members.list(),
-        invitations: members.invitations(),
+        invitations: members.admissions.invitations(),
         risk: members.risk(),
         ...members.level(),
       };
@@ -75,13 +75,15 @@ export function createMembersHandler(deps: MembersHandlerDeps): PlainHandler {
     switch (command.action) {
       case "invite": {
         const createdBy = new URLSearchParams(request.query).get(CALLER_PARAMETER) ?? undefined;
-        return members.invite({ createdBy, ...command });
+        return members.admissions.invite({ createdBy, ...command });
       }
       case "revoke":
-        await members.revoke(command.node);
+        await members.admissions.revoke(command.node);
         return {};
       case "remove":
-        return command.dryRun ? members.planRemoval(command.node) : members.remove(command.node);
+        return command.dryRun
+          ? members.removals.plan(command.node)
+          : members.removals.remove(command.node);
       case "upgrade":
         return members.upgrade();
       case "plan":
@@ -101,7 +103,7 @@ export function createMembersHandler(deps: MembersHandlerDeps): PlainHandler {
 /** Creates the handler for `/join`. */
 export function createJoinHandler(deps: MembersHandlerDeps): PlainHandler {
   return handlerOf(deps, (request) =>
-    deps.members.join(read(joinRequestSchema, request, "the join request")),
+    deps.members.admissions.join(read(joinRequestSchema, request, "the join request")),
   );
 }
 

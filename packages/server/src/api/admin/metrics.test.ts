@@ -1,9 +1,9 @@
 /** Tests the Prometheus metrics of single-node and three-node clusters. */
-import { ByteWriter, encodeUtf8, monotonic } from "@kqueuey/base";
-import { COMMAND, encodeRaiseLevel, NO_REQUEST_ID, UNIFORM_LEVEL } from "@kqueuey/queue";
-import { METADATA_GROUP } from "@kqueuey/replica";
+import { encodeUtf8, monotonic } from "@kqueuey/base";
+import { COMMAND } from "@kqueuey/queue";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
+import { BEFORE_GROUPS, migrate } from "../../../test/old-data.ts";
 import {
   FIFO,
   intercept,
@@ -13,7 +13,6 @@ import {
 } from "../../../test/partition-bench.ts";
 import { TopicBench } from "../../../test/topic-bench.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
-import { callEngine } from "../../broker/engine-call.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
 import { ReplicatedSettings } from "../../broker/settings/replicated-settings.ts";
 import { nodeClock } from "../../host/clock.ts";
@@ -58,12 +57,8 @@ async function expose(
   return bytes.toString();
 }
 
-/** Raises the feature level, and leaves job events, a priority, a slot and a blocked message group in two queues. */
+/** Leaves job events, a priority, a slot and a blocked message group in two queues. */
 async function useJobControl(bench: PartitionBench): Promise<void> {
-  const writer = new ByteWriter();
-  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: UNIFORM_LEVEL });
-  const request = { kind: "command", command: writer.take(), caller: undefined } as const;
-  await bench.finish(callEngine(bench.cluster.leader.engine, METADATA_GROUP, request));
   await bench.create("jobs");
   await bench.create("jobs.fifo", FIFO);
   const job = { slot: "s", priority: "high" };
@@ -125,10 +120,10 @@ test("the leader exports metrics for its calls, its queues and its WAL", async (
 });
 
 test("the exported metrics are exactly those in the metric catalogue", async () => {
-  const bench = new JobBench({ groups: false });
+  const bench = new JobBench(BEFORE_GROUPS);
   for (const queue of ["in-group-0", "draining"]) await bench.create(queue);
   await bench.sendEach("draining", ["a"]);
-  await bench.upgrade();
+  migrate(bench.cluster);
   await bench.set("draining", { partitions: 2 });
   const { leader } = bench.cluster;
   bench.cluster.advanceUntil("one node leads all groups", () =>
@@ -316,11 +311,11 @@ test("a long poll of a partitioned queue is reported by the node that took it, e
 });
 
 test("each partition is reported once, and a queue that leaves group 0 is counted once", async () => {
-  const bench = new PartitionBench({ groups: false });
+  const bench = new PartitionBench(BEFORE_GROUPS);
   for (const queue of ["dead", "old"]) await bench.create(queue);
   await bench.set("old", { deadLetter: { queue: "dead", maximumReceives: 1 } });
   await bench.sendEach("dead", ["in group 0"]);
-  await bench.upgrade();
+  migrate(bench.cluster);
   await bench.set("dead", { partitions: 4 });
   await bench.sendEach("dead", numbered("m", 20));
   bench.cluster.advance(200);

@@ -5,8 +5,6 @@
  *
  *     request   u8 64 · u53 serial · text path · text method · text query · text content type · text caller · body
  *     response  u8 65 · u53 serial · u16 status · text content type · body
- *
- * Requests are sent only to peers that report the feature `admin-relay`.
  */
 import { randomInt } from "node:crypto";
 import { ByteReader, ByteWriter, encodeUtf8, type NodeId } from "@kqueuey/base";

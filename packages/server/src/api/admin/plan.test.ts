@@ -3,10 +3,9 @@ import { expect, test } from "vitest";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { changePlan, viewPlan } from "./plan.ts";
 
-test("a cluster without data groups has no plan, and rejects a change", async () => {
-  const { engine } = new MemoryCluster({ groups: false }).leader;
-  expect(viewPlan(engine)).toEqual({ hasGroups: false });
-  await expect(changePlan(engine, { stopped: true })).rejects.toThrow("holds every queue");
+test("before the planner has started, a request for the plan can be retried", () => {
+  const { engine } = new MemoryCluster({ placement: { isDisabled: true } }).leader;
+  expect(() => viewPlan(engine)).toThrow(expect.objectContaining({ code: "UNAVAILABLE" }));
 });
 
 test("a stopped planner lists the steps that a new replication factor needs", async () => {

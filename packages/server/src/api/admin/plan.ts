@@ -24,7 +24,8 @@ const REASONS: Readonly<Record<NonNullable<PlanStep["reason"]>, string>> = {
 /** Returns the planner's settings and steps. */
 export function viewPlan(planner: Planner): object {
   const plan = planner.plan();
-  if (plan === undefined) return { hasGroups: false };
+  if (plan === undefined)
+    throw new KQueueyError("UNAVAILABLE", "the planner is starting: try again shortly");
   const { replicas, isStopped: stopped, running, next, down, later } = plan;
   return {
     hasGroups: true,

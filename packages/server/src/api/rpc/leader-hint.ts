@@ -14,7 +14,7 @@ export function leaderOfQueue(
   queue: string | undefined,
   key?: PartitionKey,
 ): NodeId | 0 {
-  if (queue === undefined || engine.layout === undefined) return engine.leaderOf(METADATA_GROUP);
+  if (queue === undefined) return engine.leaderOf(METADATA_GROUP);
   const group = groupOfCall(engine.replica(METADATA_GROUP)?.machine.findQueue(queue), key);
   return group === undefined ? 0 : engine.leaderOf(group);
 }

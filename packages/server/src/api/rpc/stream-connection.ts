@@ -324,7 +324,7 @@ export class StreamConnection {
 
   /**
    * Sends another welcome frame if the members or the identity have changed, or the feature level has risen. The level
-   * rises shortly after a new cluster starts to accept calls, and when an operator upgrades an existing cluster.
+   * rises when an operator upgrades the cluster.
    */
   #announceLevel(): void {
     const hello = this.#hello;

@@ -88,12 +88,12 @@ describe("stream handshake", () => {
     const newer = await connect();
     await newer.hello({ protocolVersion: 9, protocolVersionMin: 1 });
     elapse(1_000);
-    server.featureLevel = 2;
+    server.featureLevel = 7;
     elapse(1_000);
     elapse(1_000);
     const again = await newer.next();
     expect(fromBinary(StreamWelcomeSchema, again.bytes.subarray(again.payloadStart))).toMatchObject(
-      { protocolVersion: 9, featureLevel: 2 },
+      { protocolVersion: 9, featureLevel: 7 },
     );
     // The next frame is the response, so no further welcome was sent.
     for (const each of [client, newer]) {

@@ -8,7 +8,7 @@ import { SqsCaller } from "../../../test/sqs/sqs-caller.ts";
 import { addNodeWithoutReplicas } from "../../../test/without-replicas.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 
-const WITHOUT_GROUPS = "three nodes without data groups";
+const IN_GROUP_0 = "three nodes with their queues in group 0";
 const PARTITIONED = "three nodes with four partitions per queue";
 
 /** The rows whose promises hold per partition or per message group in a partitioned queue. See docs/guarantees.md. */
@@ -22,20 +22,21 @@ const PER_PARTITION = [
 
 /**
  * Returns the rows that apply to a cluster. Those about the attribute `Partitions` must choose the number freely, and
- * those about job control need feature level 5 and queues without partitions.
+ * those about job control need queues without partitions.
  */
 function rowsOf(cluster: string) {
-  const isFixed = cluster === WITHOUT_GROUPS || cluster === PARTITIONED;
+  const excluded =
+    { [IN_GROUP_0]: PARTITIONS, [PARTITIONED]: [...PARTITIONS, ...JOBS] }[cluster] ?? [];
   const omitted = cluster === PARTITIONED ? PER_PARTITION : [];
-  return BEHAVIOURS.filter((row) => !(isFixed && (PARTITIONS.includes(row) || JOBS.includes(row))))
+  return BEHAVIOURS.filter((row) => !excluded.includes(row))
     .filter((row) => !omitted.some((start) => `${row.action}: ${row.behaviour}`.startsWith(start)))
     .map((row) => [row.action, row.behaviour, row] as const);
 }
 
 /** Each call goes to the next node. Time does not advance between calls, so the followers have stale replicas. */
 const CALLERS: Readonly<Record<string, () => SqsCaller | Promise<SqsCaller>>> = {
-  [WITHOUT_GROUPS]: () =>
-    new SqsCaller({ cluster: new MemoryCluster({ nodes: 3, groups: false }) }),
+  [IN_GROUP_0]: () =>
+    new SqsCaller({ cluster: new MemoryCluster({ nodes: 3, placement: { isDisabled: true } }) }),
   [PARTITIONED]: () =>
     new SqsCaller({
       cluster: new MemoryCluster({ nodes: 3 }),

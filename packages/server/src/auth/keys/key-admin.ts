@@ -60,8 +60,6 @@ export interface KeyAdminDeps {
   readonly fileKeys: KeySource;
   /** The wall clock. */
   readonly wallMs: () => number;
-  /** Rejects if a node could still be rolled back to a version that ignores `SECURED_SETTING`. */
-  readonly requireLevel?: () => Promise<void>;
 }
 
 /** The administrative operations on the cluster's access keys. */
@@ -220,7 +218,6 @@ export class KeyAdmin {
         "this cluster is already secured and requires access keys",
       );
     }
-    if (settings.get(SECURED_SETTING) === undefined) await this.#deps.requireLevel?.();
     const fields = { allow: [ALL], createdBy: by };
     const key = former ?? (await this.#create(id, fields, suppliedSecret ?? newSecret()));
     // Write the setting only if it is absent. A concurrent call may already have written it, and overwriting it would

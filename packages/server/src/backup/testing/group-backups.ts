@@ -1,8 +1,8 @@
-/** Backs up in-memory clusters with data groups, and restores the backups as new in-memory clusters. */
+/** Backs up in-memory clusters, and restores the backups as new in-memory clusters. */
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { nodeId, Prng, wallTime } from "@kqueuey/base";
+import { nodeId, Prng } from "@kqueuey/base";
 import { DirectoryVerifier, type Salvage, type VerifyResult } from "@kqueuey/replica";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import { nodeCrc32 } from "../../host/crc32.ts";
@@ -28,8 +28,7 @@ export async function settle<T>(cluster: MemoryCluster, work: Promise<T>): Promi
 /** Returns the backup file that a node serves. */
 export function backUp(cluster: MemoryCluster, node: MemoryNode = cluster.node): Promise<Buffer> {
   const download = async (): Promise<Buffer> => {
-    const nowMs = () => wallTime(cluster.nowMs());
-    const backup = await openLiveBackup(node.engine, { withKeys: true, nowMs });
+    const backup = await openLiveBackup(node.engine);
     const file = await buffer(backup.stream()).finally(() => backup.release());
     if (file.length !== backup.length)
       throw new Error("the backup has another length than announced");

@@ -5,7 +5,7 @@
  */
 
 import { ByteWriter } from "@kqueuey/base";
-import { JOB_LIMITS, KQueueyError, RELAXED_LIMITS, UNIFORM_LEVEL } from "@kqueuey/contract";
+import { JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type {
   JobMessage,
   JobOutcome,
@@ -15,11 +15,11 @@ import type {
   RequestId,
 } from "@kqueuey/queue";
 import { encodeComplete, messageId, requestIdAtPartition, storedTopicName } from "@kqueuey/queue";
-import type { CallContext, NewMessage } from "../broker.ts";
+import type { CallContext } from "../broker.ts";
 import { queueNotFound, rejectionError } from "../engine-call.ts";
 import type { Completed, Completion, FollowUpMessage } from "../job-api.ts";
 import type { QueueCall } from "../message-finder.ts";
-import { hasRetentionFromDue, withRetentionFromDue } from "../messages/due-retention.ts";
+import { withRetentionFromDue } from "../messages/due-retention.ts";
 import { NO_LEASE } from "../messages/duplicates.ts";
 import { hasLongDelay, sizeWithAttributes } from "../messages/message-limits.ts";
 import { hasDrained, holderOf, wasRemovedAfterDraining } from "../messages/receipt-holders.ts";
@@ -32,12 +32,10 @@ import {
   validatePublished,
 } from "../publish/published-message.ts";
 import type { QueueCalls } from "../queue-calls.ts";
-import type { QueueLocation } from "../queue-directory.ts";
 import { invalidReceipt } from "../receipts.ts";
 import { contentOfMessages, contentOfValues, deduplicationRequestId } from "../request-ids.ts";
 import { TopicCatalogue } from "../topics/topic-catalogue.ts";
 import { asJobOutcome, unexpectedResult, wasApplied } from "./job-commands.ts";
-import { featureLevelOf, requireJobsLevel } from "./job-level.ts";
 import { toJobMessage, validateSingleMessage } from "./job-messages.ts";
 
 /** The queue or topic of a follow-up message. */
@@ -71,10 +69,6 @@ export class Completions {
   }
 
   async complete(context: CallContext, queue: string, completion: Completion): Promise<Completed> {
-    await requireJobsLevel(
-      this.#calls.engine,
-      "completing a message with a result or follow-up messages",
-    );
     checkSizes(completion);
     const { receiptHandle, result = NO_BYTES, messages } = completion;
     const lease = this.#calls.secret.get().receipts.read(receiptHandle);
@@ -113,9 +107,10 @@ export class Completions {
 
   /** Validates the follow-up messages and converts them for the command. */
   async #prepare(call: QueueCall, given: readonly FollowUpMessage[]): Promise<readonly FollowUp[]> {
-    const messages = hasRetentionFromDue(this.#calls.engine)
-      ? given.map((each) => ({ ...each, message: withRetentionFromDue(each.message) }))
-      : given;
+    const messages = given.map((each) => ({
+      ...each,
+      message: withRetentionFromDue(each.message),
+    }));
     const targets = new Map<string, Promise<Target>>();
     const topics = new Map<string, Promise<Target>>();
     const sentAtMs = this.#deps.wallMs();
@@ -159,11 +154,8 @@ export class Completions {
     const messages = all.flatMap((each) =>
       each.queue === queue && !each.isTopic ? [each.message] : [],
     );
-    const level = featureLevelOf(this.#calls.engine);
     const errorOf = (attributes: QueueAttributes): KQueueyError | undefined =>
-      messages
-        .map((message) => validateFollowUp(message, attributes, location, level))
-        .find(Boolean);
+      messages.map((message) => validateSingleMessage(message, attributes)).find(Boolean);
     let attributes = directory.localAttributes(location);
     if (
       attributes === undefined ||
@@ -241,19 +233,4 @@ function checkSizes({ result = NO_BYTES, messages }: Completion): void {
         `${subject} has ${size} ${unit}; the maximum is ${max}`,
       );
   }
-}
-
-function validateFollowUp(
-  message: NewMessage,
-  attributes: QueueAttributes,
-  location: QueueLocation,
-  level: number,
-): KQueueyError | undefined {
-  const isKeyed = attributes.fifo === undefined && message.deduplicationId !== undefined;
-  if (level < UNIFORM_LEVEL && (isKeyed || (message.job?.keepResultMs ?? 0) !== 0)) {
-    const option = isKeyed ? "a deduplication id for a standard queue" : "a result";
-    const text = `a follow-up message with ${option} requires feature level ${UNIFORM_LEVEL}: upgrade all nodes, then run kqueuey cluster upgrade`;
-    return new KQueueyError("INVALID_ARGUMENT", text);
-  }
-  return validateSingleMessage(message, attributes, location, level);
 }

@@ -1,5 +1,5 @@
 /** Reads the history of finished messages from every partition of a queue, and merges it. */
-import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
+import { KQueueyError } from "@kqueuey/contract";
 import { type FinishedPage, type FinishedQuery, messageId, readExcerpt } from "@kqueuey/queue";
 import type {
   Explanation,
@@ -12,7 +12,6 @@ import type { JobDetails } from "../job-types.ts";
 import { inspect, type QueueCall, unexpectedResponse } from "../message-finder.ts";
 import { type Holder, holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
-import { featureLevelOf } from "./job-level.ts";
 
 type FinishedRecord = FinishedPage["records"][number];
 type Traces = FinishedPage["traces"];
@@ -66,8 +65,7 @@ export class FinishedMessages {
 
   /** Returns the newest record of a message that has left the queue, or undefined if the queue keeps no history. */
   async find(call: QueueCall, id: Uint8Array): Promise<MessagePast | undefined> {
-    if (featureLevelOf(this.#calls.engine) < UNIFORM_LEVEL || !(await this.#isKept(call)))
-      return undefined;
+    if (!(await this.#isKept(call))) return undefined;
     const pages = await this.#read(call, holdersOf(call.location), { before: 0, limit: 1, id });
     if (pages.length === 0) return undefined;
     const [newest] = newestFirst(pages);

@@ -6,19 +6,15 @@ import type { NewMessage } from "../broker.ts";
 import { validateBatch } from "../messages/batch-validation.ts";
 import { fifoMessage, groupedMessage } from "../messages/fifo-messages.ts";
 import { recordOf } from "../messages/message-records.ts";
-import type { QueueLocation } from "../queue-directory.ts";
 import { storedOptionsOf } from "./job-options.ts";
 
 /** Validates a message against its queue. Unlike in a send, a FIFO message needs no deduplication id. */
 export function validateSingleMessage(
   message: NewMessage,
   attributes: QueueAttributes,
-  { partitions }: QueueLocation,
-  level: number,
 ): KQueueyError | undefined {
   const fifo = attributes.fifo && { ...attributes.fifo, contentBasedDeduplication: true };
-  const support = { isPartitioned: partitions !== undefined, level };
-  const { batchError, messageErrors } = validateBatch([message], { ...attributes, fifo }, support);
+  const { batchError, messageErrors } = validateBatch([message], { ...attributes, fifo });
   return batchError ?? messageErrors?.get(0);
 }
 

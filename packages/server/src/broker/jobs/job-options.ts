@@ -61,14 +61,10 @@ function priorityOf({ priority }: JobOptions): Priority {
   return PRIORITIES.find((each) => each === priority) ?? "normal";
 }
 
-/** Returns an error if a message's job options are invalid, or if its queue does not support them at `level`. */
-export function validateJobOptions(
-  { job }: NewMessage,
-  kind: QueueKind,
-  level?: number,
-): KQueueyError | undefined {
+/** Returns an error if a message's job options are invalid, or if its queue does not support them. */
+export function validateJobOptions({ job }: NewMessage, isFifo: boolean): KQueueyError | undefined {
   if (job === undefined) return undefined;
-  const problem = describeInvalidOption(job) ?? describeUnsupportedOption(job, kind, level);
+  const problem = describeInvalidOption(job) ?? describeUnsupportedOption(job, isFifo);
   return problem === undefined ? undefined : new KQueueyError("INVALID_ARGUMENT", problem);
 }
 
@@ -96,13 +92,11 @@ function describeInvalidOption(job: JobOptions): string | undefined {
   );
 }
 
-function describeUnsupportedOption(
-  job: JobOptions,
-  kind: QueueKind,
-  level: number | undefined,
-): string | undefined {
+function describeUnsupportedOption(job: JobOptions, isFifo: boolean): string | undefined {
+  // Partitions rule out no option of a message.
+  const kind = { isFifo, isPartitioned: false };
   return (
-    (priorityOf(job) === "normal" ? undefined : whyUnsupported("priority", kind, level)) ??
-    ((job.slot ?? "") === "" ? undefined : whyUnsupported("slots", kind, level))
+    (priorityOf(job) === "normal" ? undefined : whyUnsupported("priority", kind)) ??
+    ((job.slot ?? "") === "" ? undefined : whyUnsupported("slots", kind))
   );
 }

@@ -2,19 +2,12 @@
  * Finds a message by its deduplication key. A standard queue remembers the message of each key for a day. An older key,
  * or one of a FIFO queue, is found by a bounded search of the stored messages.
  */
-import {
-  isFifoQueueName,
-  isTextId,
-  KQueueyError,
-  TEXT_ID_FORM,
-  UNIFORM_LEVEL,
-} from "@kqueuey/contract";
+import { isFifoQueueName, isTextId, KQueueyError, TEXT_ID_FORM } from "@kqueuey/contract";
 import { messageIdRun, readBodyRecord, type StoredMessage } from "@kqueuey/queue";
 import { inspect, type QueueCall, unexpectedResponse } from "../message-finder.ts";
 import { holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import { deduplicationRequestId } from "../request-ids.ts";
-import { requireLevel } from "../settings/feature-level.ts";
 
 /** The number of messages after which a search gives up. */
 const SEARCHED_MAX = 10_000;
@@ -28,11 +21,6 @@ export async function findIdOfKey(
 ): Promise<Uint8Array | undefined> {
   if (!isTextId(key))
     throw new KQueueyError("INVALID_ARGUMENT", `deduplication_id must have ${TEXT_ID_FORM}`);
-  await requireLevel(calls.engine, UNIFORM_LEVEL, {
-    action: "selecting a message by its deduplication key",
-    because: "earlier releases cannot look a key up",
-    code: "UNSUPPORTED",
-  });
   await calls.confirmLocation(call.context, call.queue, call.location);
   const remembered = isFifoQueueName(call.queue)
     ? undefined

@@ -20,7 +20,6 @@ import {
   type MessageView,
   type QueueId,
   type RequestId,
-  UNIFORM_LEVEL,
 } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import { ifAppliedToDeletedQueue, rejectionError, unexpectedReply } from "../engine-call.ts";
@@ -32,24 +31,19 @@ import {
   parseMessageId,
   type QueueCall,
 } from "../message-finder.ts";
-import { hasRetentionFromDue, requireRetentionFromDue } from "../messages/due-retention.ts";
-import { UPGRADE_ADVICE } from "../messages/message-limits.ts";
 import { type Holder, holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import { isFirstTryAt } from "../request-ids.ts";
-import { requireLevel } from "../settings/feature-level.ts";
 import { asJobOutcome, mayBeRetry, unexpectedResult, wasApplied } from "./job-commands.ts";
-import { featureLevelOf, requireJobsLevel } from "./job-level.ts";
 import { describeInvalidSlot, kindOf } from "./job-options.ts";
 import { findIdOfKey } from "./key-lookup.ts";
-import { requireOwnership, senderOf } from "./ownership.ts";
+import { senderOf } from "./ownership.ts";
 
 /** A request to change one message. */
 interface MessageChange {
   readonly action: "cancel" | "reschedule" | "retry";
   readonly target: CancelTarget;
   readonly delayMs?: number;
-  readonly retainsFromDue?: true | undefined;
   readonly checkAccess?: QueueAccessCheck | undefined;
 }
 
@@ -64,7 +58,6 @@ interface ChangeCall extends QueueCall {
 const LOOKUPS_MAX = 4;
 /** No message has this sequence number, so a command with it can only return the outcome of an earlier one. */
 const NO_MESSAGE = 0;
-const ACTIONS = { cancel: "cancelling", reschedule: "rescheduling", retry: "retrying" } as const;
 
 /** Serves the broker's calls that change one message. */
 export class MessageChanges {
@@ -83,16 +76,12 @@ export class MessageChanges {
     return this.#change(context, queue, { action: "cancel", target, checkAccess });
   }
 
-  async rescheduleMessage(
+  rescheduleMessage(
     context: CallContext,
     queue: string,
     { target, delayMs }: Parameters<JobApi["rescheduleMessage"]>[2],
   ): Promise<ChangeOutcome> {
-    const { engine } = this.#calls;
-    const isLong = delayMs > RELAXED_LIMITS.retentionMs.max;
-    if (isLong) await requireRetentionFromDue(engine);
-    const retainsFromDue = isLong || hasRetentionFromDue(engine) || undefined;
-    return this.#change(context, queue, { action: "reschedule", target, delayMs, retainsFromDue });
+    return this.#change(context, queue, { action: "reschedule", target, delayMs });
   }
 
   retryMessage(
@@ -113,16 +102,7 @@ export class MessageChanges {
     queue: string,
     change: MessageChange,
   ): Promise<ChangeOutcome> {
-    await requireJobsLevel(this.#calls.engine, `${ACTIONS[change.action]} a message`);
     const { target, delayMs = 0 } = change;
-    if (target.includesRunning) {
-      await requireLevel(this.#calls.engine, UNIFORM_LEVEL, {
-        action: "cancelling a running job",
-        because: "earlier releases would retry it",
-        code: "UNSUPPORTED",
-      });
-    }
-    if ("checkSender" in target) await requireOwnership(this.#calls.engine);
     const problem = describeOutOfRange("delay_ms", delayMs, RELAXED_LIMITS.messageDelayMs);
     if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
     return this.#calls.onQueue(context, queue, (location) => {
@@ -135,9 +115,7 @@ export class MessageChanges {
   }
 
   async #changeBySlot(call: ChangeCall, slot: string): Promise<ChangeOutcome> {
-    const problem =
-      describeInvalidSlot(slot) ??
-      whyUnsupported("slots", kindOf(call), featureLevelOf(this.#calls.engine));
+    const problem = describeInvalidSlot(slot) ?? whyUnsupported("slots", kindOf(call));
     if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
     const result = await this.#propose(call, call.location, slot).catch(
       ifAppliedToDeletedQueue<JobResult>("gone"),
@@ -160,8 +138,7 @@ export class MessageChanges {
       const refusal = await this.#check(call, found);
       if (refusal !== undefined) return refusal;
       const { sequence, job, originQueue, originSequence } = found.message;
-      const mayBeReplaced =
-        (job?.slot ?? "") !== "" && featureLevelOf(this.#calls.engine) >= UNIFORM_LEVEL;
+      const mayBeReplaced = (job?.slot ?? "") !== "";
       const origin = mayBeReplaced ? { queue: originQueue, sequence: originSequence } : undefined;
       const result = await this.#propose(call, found.where, sequence, origin);
       if (result !== "gone") return outcomeOf(call, result);
@@ -178,7 +155,7 @@ export class MessageChanges {
     if (found.response.message === undefined) {
       await this.#calls.confirmPartitions(context, queue, location);
       // The lookup reads one Raft group after the other, so it can miss a dead letter that is just returning.
-      if (this.#calls.engine.layout !== undefined) found = await findMessage(this.#calls, call, id);
+      found = await findMessage(this.#calls, call, id);
     }
     if (found.response.message === undefined) return undefined;
     const message = found.response.message.view;
@@ -247,7 +224,7 @@ export class MessageChanges {
       message,
       origin,
       delayMs,
-      retainsFromDue: change.retainsFromDue,
+      retainsFromDue: action === "reschedule" || undefined,
       includesRunning: change.target.includesRunning,
     });
     sent.set(queueId, (sent.get(queueId) ?? 0) + 1);
@@ -296,7 +273,8 @@ function outcomeOf({ queue, change }: ChangeCall, result: JobResult): ChangeOutc
   if (outcome !== undefined) return outcome;
   if (result === "source-gone") throw sourceGoneError();
   if (result !== "too-late") throw unexpectedResult(result);
-  const text = `a delay of ${change.delayMs} ms would end after the message's retention period in queue ${queue}: use a shorter delay, set a longer retention, or ${UPGRADE_ADVICE}`;
+  // Only the repeat of a call from before a migration can have this result.
+  const text = `a delay of ${change.delayMs} ms would end after the message's retention period in queue ${queue}: reschedule it in a new call`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 

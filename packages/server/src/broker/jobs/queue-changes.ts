@@ -1,21 +1,15 @@
-/**
- * Checks the job attributes of a queue that is being created or updated. A request that turns nothing on and has
- * nothing to turn off is left out of the command, so it works at every feature level.
- */
+/** Checks the job attributes of a queue that is being created or updated. */
 
 import { must } from "@kqueuey/base";
 import {
   excludedAttributes,
-  excludedBy,
   KQueueyError,
   type QueueKind,
-  UNIFORM_LEVEL,
   whyUnsupported,
 } from "@kqueuey/contract";
 import {
   changeJobAttributes,
   hasGroupLimits,
-  hasLongRatePeriod,
   type QueueAttributeChanges as StoredChanges,
 } from "@kqueuey/queue";
 import { METADATA_GROUP, type PartitionDepth } from "@kqueuey/replica";
@@ -25,32 +19,20 @@ import type { QueueCall } from "../message-finder.ts";
 import { partitionCountOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { Partitioning } from "../queues/queue-partitions.ts";
-import { requireLevel } from "../settings/feature-level.ts";
 import { checkJobAttributes } from "./job-attributes.ts";
-import { featureLevelOf, hasJobsLevel, requireJobsLevel } from "./job-level.ts";
-import { readSchedules } from "./schedule-views.ts";
 
 type Jobs = Pick<StoredChanges, "jobs">;
 
-const ACTION = "setting a queue's job attributes";
-
 /** Returns the job attributes of a new queue, and those that an existing queue must have as `requested`. */
-export async function jobAttributesOfNew(
-  { engine }: QueueCalls,
+export function jobAttributesOfNew(
   queue: string,
   { jobs: given, fifo, partitions = 1 }: QueueAttributeChanges,
-): Promise<Jobs & { readonly requested?: Jobs }> {
+): Jobs & { readonly requested?: Jobs } {
   if (given === undefined) return {};
   const requested = { jobs: checkJobAttributes(given) };
   const jobs = changeJobAttributes(undefined, requested.jobs);
   if (jobs === undefined) return { requested };
-  checkSupported(
-    queue,
-    jobs,
-    { isFifo: fifo !== undefined, isPartitioned: partitions > 1 },
-    await levelFor(engine, jobs),
-  );
-  await requireJobsLevel(engine, ACTION);
+  checkSupported(queue, jobs, { isFifo: fifo !== undefined, isPartitioned: partitions > 1 });
   return { requested, jobs };
 }
 
@@ -63,55 +45,31 @@ export async function jobChangesOf(
   { context, queue }: Omit<QueueCall, "location">,
   { jobs: given, partitions: count }: QueueAttributeChanges,
 ): Promise<Jobs & { readonly partitioning: Partitioning | undefined }> {
-  const { engine, directory } = calls;
+  const { directory } = calls;
   const jobs = given && checkJobAttributes(given);
   const requested = count === undefined ? undefined : { count };
-  if (jobs === undefined && (count === undefined || !hasJobsLevel(engine)))
-    return { partitioning: requested };
+  if (jobs === undefined && count === undefined) return { partitioning: requested };
   const location = await directory.findAtLeader(queue, context.signal);
   const view = await directory.definitionAtLeader(location, context.signal);
   if (view === undefined) throw queueNotFound(queue);
   const { jobs: before, fifo } = view.attributes;
   const after = changeJobAttributes(before, jobs);
-  if (before === undefined && after !== undefined) await requireJobsLevel(engine, ACTION);
   // A queue in group 0 gets a partition in a data group even if the number stays 1.
   const getsPartitions = count !== undefined && (count > 1 || location.group === METADATA_GROUP);
   const isPartitioned = getsPartitions || location.partitions !== undefined;
   const kind = { isFifo: fifo !== undefined, isPartitioned };
-  const level = await levelFor(engine, after);
-  const hasOnePartition = level >= UNIFORM_LEVEL && (count ?? partitionCountOf(location)) === 1;
+  const hasOnePartition = (count ?? partitionCountOf(location)) === 1;
   const call = { context, queue, location };
-  checkSupported(queue, after, hasOnePartition ? { ...kind, isPartitioned: false } : kind, level);
+  checkSupported(queue, after, hasOnePartition ? { ...kind, isPartitioned: false } : kind);
   const isReplaced = getsPartitions || partitionCountOf(location) > 1;
   const isAdded = ({ name }: { readonly name: string }): boolean =>
     name in (after ?? {}) && (isReplaced || !(name in (before ?? {})));
-  if (hasOnePartition && excludedAttributes(kind, level).some(isAdded))
+  if (hasOnePartition && excludedAttributes(kind).some(isAdded))
     await checkHasDrained(calls, call, isReplaced);
   const addsGroupLimit = !kind.isFifo && hasGroupLimits(after) && !hasGroupLimits(before);
   if (addsGroupLimit) await checkGroupsAreNotSpread(calls, call);
-  const losesSchedules =
-    location.partitions === undefined && excludedBy("schedules", kind, level) === "partitioned";
-  if (losesSchedules && hasJobsLevel(engine))
-    await checkHasNoSchedules(calls, { context, queue, location });
   if (jobs === undefined || (before ?? after) === undefined) return { partitioning: requested };
-  // Below level 6 the history is off already, and a command cannot have its field.
-  const { historyMs: _, ...earlierFields } = jobs;
-  if (level < UNIFORM_LEVEL) return { jobs: earlierFields, partitioning: requested };
   return { jobs, partitioning: partitioningFor(jobs, { count, addsGroupLimit }, call) };
-}
-
-/** Returns the level to check attributes against. A new cluster may still be on its way to the level that they need. */
-async function levelFor(engine: QueueCalls["engine"], jobs: Jobs["jobs"]): Promise<number> {
-  const isLongRate = hasLongRatePeriod(jobs);
-  if (jobs?.historyMs === undefined && !isLongRate) return featureLevelOf(engine);
-  await requireLevel(engine, UNIFORM_LEVEL, {
-    action: isLongRate
-      ? "a rate limit with a period of more than a day"
-      : "keeping a history of finished messages",
-    because: "older nodes cannot store it",
-    code: "UNSUPPORTED",
-  });
-  return Math.max(UNIFORM_LEVEL, featureLevelOf(engine));
 }
 
 /** Returns the change of partitions that job attributes need. The attributes must be valid for `count` partitions. */
@@ -141,21 +99,15 @@ function partitioningFor(
  * Throws INVALID_ATTRIBUTE if a queue of this kind cannot have these job attributes. A conflict with the queue's type
  * is reported first, because giving up the partitions would not resolve it.
  */
-function checkSupported(queue: string, jobs: Jobs["jobs"], kind: QueueKind, level: number): void {
+function checkSupported(queue: string, jobs: Jobs["jobs"], kind: QueueKind): void {
   for (const each of [{ ...kind, isPartitioned: false }, kind]) {
-    const row = excludedAttributes(each, level).find(({ name }) => name in (jobs ?? {}));
+    const row = excludedAttributes(each).find(({ name }) => name in (jobs ?? {}));
     if (row === undefined) continue;
     const advice = each.isPartitioned ? `queue ${queue} can have only one of the two` : undefined;
     const attribute = each.isPartitioned ? "partitions" : `jobs.${row.name}`;
-    const text = must(whyUnsupported(row.feature, each, level, advice), "the feature is excluded");
+    const text = must(whyUnsupported(row.feature, each, advice), "the feature is excluded");
     throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute } });
   }
-}
-
-async function checkHasNoSchedules(calls: QueueCalls, call: QueueCall): Promise<void> {
-  if ((await readSchedules(calls, call, { limit: 1 })).schedules.length === 0) return;
-  const text = `queue ${call.queue} has schedules, which partitioned queues do not support below feature level 6: run kqueuey cluster upgrade, or delete them first`;
-  throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "partitions" } });
 }
 
 /**

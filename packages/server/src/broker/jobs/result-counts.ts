@@ -2,11 +2,10 @@
  * Corrects the number of results in the description of a queue whose older partitions are draining. A retried dead
  * letter can end again in a newer partition, while the older one still has its first result.
  */
-import { type JobCounts, type Partition, type StoredMessage, UNIFORM_LEVEL } from "@kqueuey/queue";
+import type { JobCounts, Partition, StoredMessage } from "@kqueuey/queue";
 import { RESULT_IDS_MAX } from "@kqueuey/replica";
 import { inspect, type QueueCall, unexpectedResponse } from "../message-finder.ts";
 import type { QueueCalls } from "../queue-calls.ts";
-import { featureLevelOf } from "./job-level.ts";
 
 /** Returns the counts with one result per message. It examines at most `RESULT_IDS_MAX` retried dead letters. */
 export async function withDistinctResults(
@@ -17,7 +16,6 @@ export async function withDistinctResults(
 ): Promise<JobCounts | undefined> {
   const newer = partitions.filter(({ generation }) => generation !== partitions[0]?.generation);
   if (counts === undefined || counts.results < 2 || newer.length === 0) return counts;
-  if (featureLevelOf(calls.engine) < UNIFORM_LEVEL) return counts;
   const list = async (holders: readonly Partition[], among: readonly StoredMessage[]) => {
     const lists = holders.map(async ({ group, queueId }) => {
       const response = await inspect(

@@ -6,8 +6,7 @@ import { callEngine, queueNotFound, unexpectedReply } from "../engine-call.ts";
 import type { JobApi, JobResult } from "../job-api.ts";
 import { findMessage, parseMessageId } from "../message-finder.ts";
 import type { QueueCalls } from "../queue-calls.ts";
-import { requireJobsLevel } from "./job-level.ts";
-import { requireOwnership, senderOf } from "./ownership.ts";
+import { senderOf } from "./ownership.ts";
 
 const UNKNOWN: JobResult = {
   status: "unknown",
@@ -23,8 +22,6 @@ export async function readResult(
   queue: string,
   { messageId, waitMs, checkSender }: Parameters<JobApi["getResult"]>[2],
 ): Promise<JobResult> {
-  await requireJobsLevel(calls.engine, "reading a message's result");
-  if (checkSender !== undefined) await requireOwnership(calls.engine);
   const id = parseMessageId(messageId);
   const problem = describeOutOfRange("wait_ms", waitMs, JOB_LIMITS.resultWaitMs);
   if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);

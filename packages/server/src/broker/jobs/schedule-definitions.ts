@@ -13,8 +13,6 @@ import type { ScheduleDefinition, ScheduleInput } from "../job-api.ts";
 import { sizeWithAttributes } from "../messages/message-limits.ts";
 import { validateJobOptions } from "./job-options.ts";
 
-/** The names that nodes without feature level 6 accept. */
-const PLAIN_NAME = /^[\w.-]+$/;
 /** The message attributes that each run adds. */
 const ADDED_ATTRIBUTES: readonly string[] = ["kqueuey.schedule", "kqueuey.tick"];
 
@@ -40,15 +38,6 @@ export function checkScheduleInput(
     message: input.message,
     ...checkTiming(input, nowMs),
   };
-}
-
-/** Names the part of a valid schedule that needs feature level 6, if there is one. */
-export function findExtendedForm(name: string, { timing }: ScheduleDefinition): string | undefined {
-  if (!PLAIN_NAME.test(name))
-    return "a schedule name with characters other than letters, digits, hyphens, underscores and dots";
-  if ("cron" in timing && nodeCalendar.isExtended(timing.cron))
-    return `the cron expression ${JSON.stringify(timing.cron)}`;
-  return undefined;
 }
 
 function checkMessage(message: NewMessage): void {
@@ -79,7 +68,7 @@ function checkMessage(message: NewMessage): void {
     const text = `the message of a schedule has ${bytes} bytes including its attributes; the maximum is ${maximum}`;
     throw new KQueueyError("MESSAGE_TOO_LARGE", text, { details: { bytes, maximum } });
   }
-  const error = validateJobOptions(message, { isFifo: false, isPartitioned: false });
+  const error = validateJobOptions(message, false);
   if (error !== undefined) throw error;
 }
 

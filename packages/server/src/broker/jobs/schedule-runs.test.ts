@@ -1,15 +1,15 @@
-/** Tests that the runs of schedules reach their queues once: through partitions, outages and the upgrade to level 6. */
-import { ByteWriter, decodeUtf8, must } from "@kqueuey/base";
-import {
-  commandSpec,
-  encodeRaiseLevel,
-  JOBS_LEVEL,
-  NO_REQUEST_ID,
-  UNIFORM_LEVEL,
-} from "@kqueuey/queue";
-import { FEATURES, METADATA_GROUP } from "@kqueuey/replica";
+/** Tests that the runs of schedules reach their queues once: through partitions, outages and a migration. */
+import { decodeUtf8, must } from "@kqueuey/base";
+import { commandSpec } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
+import {
+  BEFORE_GROUPS,
+  CURRENT_RELEASE,
+  migrate,
+  onOldSchedules,
+  restartAll,
+} from "../../../test/old-data.ts";
 import {
   bodiesOf,
   context,
@@ -19,7 +19,6 @@ import {
   numbered,
 } from "../../../test/partition-bench.ts";
 import type { ReceivedMessage } from "../broker.ts";
-import { callEngine } from "../engine-call.ts";
 
 const EVERY_SECOND = { timing: { everyMs: 1_000 } };
 const HOURLY = { timing: { everyMs: 3_600_000 } };
@@ -55,14 +54,6 @@ function block({ cluster }: JobBench, kind: "storeRuns" | "adoptSchedules"): () 
   return () => {
     for (const spy of spies) spy.end();
   };
-}
-
-async function raise(bench: JobBench, level: number): Promise<void> {
-  const writer = new ByteWriter();
-  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level });
-  const request = { kind: "command", command: writer.take(), caller: undefined } as const;
-  await bench.finish(callEngine(bench.cluster.node.engine, METADATA_GROUP, request));
-  bench.cluster.advance(500);
 }
 
 describe("a schedule of a partitioned queue", () => {
@@ -191,37 +182,32 @@ describe("a schedule whose queue is unavailable", () => {
   });
 });
 
-test("the schedules of feature level 5 continue with their next ticks after the upgrade", async () => {
-  const bench = new JobBench({ groups: false });
+test("the schedules of feature level 5 continue with their next ticks after the migration", async () => {
+  const bench = new JobBench(BEFORE_GROUPS);
   const { cluster } = bench;
   await bench.create("in-group-0");
-  await bench.upgrade();
-  await raise(bench, JOBS_LEVEL);
+  migrate(cluster, 5);
   for (const queue of ["q", "many", "single"]) await bench.create(queue);
-  await bench.create("wide", { partitions: 2 });
-  await expect(bench.put("wide", "s")).rejects.toThrow("kqueuey cluster upgrade");
-  await expect(bench.put("q", "a:b")).rejects.toThrow("feature level 6");
-  await expect(bench.put("q", "s", { timing: { cron: "0/5 * * * *" } })).rejects.toThrow(
-    "feature level 6",
-  );
+  const put: JobBench["put"] = (queue, ...rest) =>
+    onOldSchedules(bench, queue, () => bench.put(queue, ...rest));
   const firstTicks = new Map<string, number | undefined>();
   for (const queue of ["in-group-0", "q"])
-    firstTicks.set(queue, (await bench.put(queue, "s", EVERY_SECOND)).schedule?.nextRunsMs[0]);
-  await expect(bench.set("q", { partitions: 2 })).rejects.toThrow("has schedules");
-  await bench.put("single", "s", { overlap: "skip", ...EVERY_SECOND });
+    firstTicks.set(queue, (await put(queue, "s", EVERY_SECOND)).schedule?.nextRunsMs[0]);
+  await put("single", "s", { overlap: "skip", ...EVERY_SECOND });
   // These definitions need several batches.
   for (const name of numbered("s", 5))
-    await bench.put("many", name, { message: message("x".repeat(50_000)), ...HOURLY });
-  await bench.run((broker) =>
-    broker.pauseSchedule(context(), "many", { name: "s1", isPaused: true }),
+    await put("many", name, { message: message("x".repeat(50_000)), ...HOURLY });
+  await onOldSchedules(bench, "many", () =>
+    bench.run((broker) => broker.pauseSchedule(context(), "many", { name: "s1", isPaused: true })),
   );
   const run = () => bench.run((broker) => broker.runSchedule(context("1"), "many", "s0"));
   const state = async () => JSON.stringify([await run(), await bench.schedules("many")]);
-  const before = await state();
+  const before = await onOldSchedules(bench, "many", state);
   cluster.advance(2_000);
 
+  restartAll(cluster);
   const unblock = block(bench, "adoptSchedules");
-  await raise(bench, UNIFORM_LEVEL);
+  cluster.advanceUntil("every group has a leader", () => cluster.isServing);
   await expect(bench.schedules("q")).rejects.toMatchObject({ code: "UNAVAILABLE" });
   await expect(bench.put("q", "s")).rejects.toMatchObject({ code: "UNAVAILABLE" });
   await bench.set("q", { partitions: 2 });
@@ -229,7 +215,7 @@ test("the schedules of feature level 5 continue with their next ticks after the 
   const { leader } = cluster;
   cluster.crash(leader);
   cluster.advanceUntil("every group has a leader", () => cluster.isServing);
-  cluster.restart(leader, { features: FEATURES });
+  cluster.restart(leader, CURRENT_RELEASE);
   cluster.advance(3_000);
 
   expect(await state()).toBe(before);

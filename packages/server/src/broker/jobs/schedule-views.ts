@@ -1,4 +1,4 @@
-/** Reads stored schedules from their leader, and converts them for the broker's callers. */
+/** Reads stored schedules from the leader of group 0, and converts them for the broker's callers. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { JOB_LIMITS } from "@kqueuey/contract";
@@ -8,37 +8,19 @@ import {
   NO_JOB_COUNTS,
   type QueueId,
   type ScheduleView,
-  UNIFORM_LEVEL,
 } from "@kqueuey/queue";
 import { isRetryTime, METADATA_GROUP, stepOf } from "@kqueuey/replica";
 import { nodeCalendar } from "../../host/calendar.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "../engine-call.ts";
 import type { Schedule } from "../job-api.ts";
 import type { QueueCall } from "../message-finder.ts";
-import { holderOf } from "../messages/receipt-holders.ts";
-import type { Holder } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
-import type { QueueLocation } from "../queue-directory.ts";
-import { featureLevelOf } from "./job-level.ts";
 import { fromJobMessage } from "./job-messages.ts";
 
 /** The number of future runs that a schedule shows. */
 const NEXT_RUNS = 5;
 /** The number of cron schedules that a listing evaluates before it lets other work run. Each can take 2 ms. */
 const CRONS_PER_TURN = 4;
-
-/**
- * Returns where a queue's schedules are stored, which is group 0 from feature level 6. At level 5, a partitioned queue
- * has such a place only if a schedule was created in the original partition while the queue was being partitioned.
- */
-export function scheduleHolderOf(
-  { engine }: Pick<QueueCalls, "engine">,
-  location: QueueLocation,
-): Holder | undefined {
-  const { queueId } = location;
-  if (featureLevelOf(engine) >= UNIFORM_LEVEL) return { group: METADATA_GROUP, queueId };
-  return holderOf(location, queueId);
-}
 
 /**
  * Adds the number of a queue's schedules in group 0 to the counts from the queue's own groups. The leader of group 0 is
@@ -65,11 +47,9 @@ export async function readSchedules(
   { context, queue, location }: QueueCall,
   query: { readonly name?: string; readonly after?: string; readonly limit?: number },
 ): Promise<{ readonly schedules: readonly ScheduleView[]; readonly hasMore: boolean }> {
-  const holder = scheduleHolderOf({ engine }, location);
-  if (holder === undefined) return { schedules: [], hasMore: false };
   const { name = "", after = "", limit = JOB_LIMITS.scheduleListLimit.max } = query;
-  const { group, queueId } = holder;
-  const reply = await callEngine(engine, group, {
+  const { queueId } = location;
+  const reply = await callEngine(engine, METADATA_GROUP, {
     kind: "schedules",
     queueId,
     name,

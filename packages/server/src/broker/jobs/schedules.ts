@@ -1,14 +1,13 @@
-/** Puts, lists, pauses, runs and deletes schedules. The leader of the Raft group that stores them fires their ticks. */
+/** Puts, lists, pauses, runs and deletes schedules. The leader of group 0, which stores them, fires their ticks. */
 
 import { ByteWriter } from "@kqueuey/base";
-import { describeOutOfRange, JOB_LIMITS, KQueueyError, whyUnsupported } from "@kqueuey/contract";
+import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
 import type { JobResult, RequestId, ScheduleView } from "@kqueuey/queue";
 import {
   encodeChangeSchedule,
   encodeFireSchedule,
   encodePutSchedule,
   messageId,
-  UNIFORM_LEVEL,
 } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { nodeCalendar } from "../../host/calendar.ts";
@@ -28,17 +27,13 @@ import type { SenderDeps } from "../messages/sender.ts";
 import type { Holder } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import { contentOfMessages, contentOfValues } from "../request-ids.ts";
-import { requireLevel } from "../settings/feature-level.ts";
 import { asJobOutcome, mayBeRetry, unexpectedResult, wasApplied } from "./job-commands.ts";
-import { featureLevelOf, requireJobsLevel } from "./job-level.ts";
 import { toJobMessage, validateSingleMessage } from "./job-messages.ts";
-import { kindOf } from "./job-options.ts";
-import { checkScheduleInput, checkScheduleName, findExtendedForm } from "./schedule-definitions.ts";
-import { readSchedules, scheduleHolderOf, toSchedules } from "./schedule-views.ts";
+import { checkScheduleInput, checkScheduleName } from "./schedule-definitions.ts";
+import { readSchedules, toSchedules } from "./schedule-views.ts";
 
 /** How often `runSchedule` reads a schedule. Each repeat means that the schedule has changed during the call. */
 const READS_MAX = 4;
-const ACTION = "managing schedules";
 
 /** A put whose definition has its defaults filled in. */
 interface CheckedPut {
@@ -62,32 +57,16 @@ export class Schedules {
     queue: string,
     put: SchedulePut,
   ): Promise<SchedulePutResult> {
-    await requireJobsLevel(this.#calls.engine, ACTION);
     const { name, onlyIfMissing = false } = put;
     const definition = checkScheduleInput(name, put.definition, this.#deps.wallMs());
-    const action = findExtendedForm(name, definition);
-    if (action !== undefined) {
-      const because = "earlier releases cannot read it";
-      await requireLevel(this.#calls.engine, UNIFORM_LEVEL, {
-        action,
-        because,
-        code: "UNSUPPORTED",
-      });
-    }
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
       const call = { context, queue, location };
-      const level = featureLevelOf(this.#calls.engine);
-      const refusal = whyUnsupported("schedules", kindOf(call), level);
-      if (refusal !== undefined) {
-        await this.#calls.confirmLocation(context, queue, location);
-        throw new KQueueyError("INVALID_ARGUMENT", refusal);
-      }
       const attributes = await this.#calls.directory.attributesAtLeader(
         queue,
         location,
         context.signal,
       );
-      const error = validateSingleMessage(definition.message, attributes, location, level);
+      const error = validateSingleMessage(definition.message, attributes);
       const checked = { name, onlyIfMissing, definition };
       const outcome = (await this.#needsStoring(call, checked, error))
         ? await this.#store(call, checked)
@@ -124,7 +103,7 @@ export class Schedules {
     { context, queue, location }: QueueCall,
     { name, onlyIfMissing, definition }: CheckedPut,
   ): Promise<SchedulePutResult["outcome"]> {
-    const { group, queueId } = scheduleHolderOf(this.#calls, location) ?? location;
+    const { queueId } = location;
     const { timing, message, ...rules } = definition;
     const requestId = this.#calls.ids.make(context, `putSchedule ${name}`, queue, (crc) =>
       contentOfValues([timing, rules, onlyIfMissing], crc, contentOfMessages([message], crc)),
@@ -142,7 +121,11 @@ export class Schedules {
       { requestId, queueId, name, onlyIfMissing, definition: stored },
       this.#deps.crc32,
     );
-    const outcome = await this.#calls.propose(context, { group, queue }, writer.view());
+    const outcome = await this.#calls.propose(
+      context,
+      { group: METADATA_GROUP, queue },
+      writer.view(),
+    );
     if (outcome.kind === "rejected") {
       if (outcome.reason === "moved") throw new OutdatedLocationError(queue);
       if (outcome.reason !== "limit-reached") throw rejectionError(outcome.reason, queue);
@@ -159,7 +142,6 @@ export class Schedules {
     queue: string,
     query: ScheduleQuery,
   ): Promise<SchedulePage> {
-    await requireJobsLevel(this.#calls.engine, ACTION);
     const { name = "", after = "", limit: given = 0 } = query;
     const limit = given === 0 ? JOB_LIMITS.scheduleListLimit.max : given;
     const problem = describeOutOfRange("limit", limit, JOB_LIMITS.scheduleListLimit);
@@ -190,17 +172,14 @@ export class Schedules {
     queue: string,
     { name, action }: { readonly name: string; readonly action: "delete" | "pause" | "resume" },
   ): Promise<boolean> {
-    await requireJobsLevel(this.#calls.engine, ACTION);
     checkScheduleName(name);
-    const changed = this.#calls.onQueue(context, queue, async (location): Promise<JobResult> => {
-      const holder = scheduleHolderOf(this.#calls, location);
-      if (holder === undefined) return "gone";
-      const { group, queueId } = holder;
+    const changed = this.#calls.onQueue(context, queue, async ({ queueId }): Promise<JobResult> => {
       const requestId = this.#calls.ids.make(context, `${action}Schedule ${name}`, queue);
       const writer = new ByteWriter();
       encodeChangeSchedule(writer, { requestId, queueId, name, action });
-      return asJobOutcome(await this.#calls.command(context, { group, queue }, writer.view()))
-        .result;
+      return asJobOutcome(
+        await this.#calls.command(context, { group: METADATA_GROUP, queue }, writer.view()),
+      ).result;
     });
     const result = await changed.catch(ifAppliedToDeletedQueue("updated"));
     if (result === "gone") throw scheduleNotFound(queue, name);
@@ -212,12 +191,10 @@ export class Schedules {
     queue: string,
     name: string,
   ): Promise<{ readonly messageId: string }> {
-    await requireJobsLevel(this.#calls.engine, ACTION);
     checkScheduleName(name);
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
       const requestId = this.#calls.ids.make(context, `runSchedule ${name}`, queue);
       const holder = await this.#holderOfRun({ context, queue, location }, requestId);
-      if (holder === undefined) throw scheduleNotFound(queue, name);
       for (let reads = 0; reads < READS_MAX; reads++) {
         const [view] = (await readSchedules(this.#calls, { context, queue, location }, { name }))
           .schedules;
@@ -249,14 +226,11 @@ export class Schedules {
     });
   }
 
-  /** A run that was applied before the upgrade to feature level 6 is known only to the queue's own group. */
-  async #holderOfRun(
-    { context, location }: QueueCall,
-    requestId: RequestId,
-  ): Promise<Holder | undefined> {
-    const holder = scheduleHolderOf(this.#calls, location);
+  /** A run that was applied before the schedule handover is known only to the queue's own group. */
+  async #holderOfRun({ context, location }: QueueCall, requestId: RequestId): Promise<Holder> {
+    const holder = { group: METADATA_GROUP, queueId: location.queueId };
     const own = holderOf(location, location.queueId);
-    if (own === undefined || own.group === holder?.group) return holder;
+    if (own === undefined || own.group === holder.group) return holder;
     return (await wasApplied(this.#calls, context, own, requestId)) ? own : holder;
   }
 

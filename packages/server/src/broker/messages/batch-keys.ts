@@ -4,27 +4,19 @@ import {
   errorWithReason,
   KQueueyError,
   timeOfBatchKey,
-  UNIFORM_LEVEL,
 } from "@kqueuey/contract";
 import { asBatchHash, type QueueId, type RequestId } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import { digestOf } from "../digests.ts";
-import { type LevelEngine, requireLevel } from "../settings/feature-level.ts";
 
 const ID_BYTES = 16;
 
 /** Runs a call that has a batch key, unless the cluster could fail to recognise an earlier attempt. */
 export async function withBatchKey<T>(
-  engine: LevelEngine,
   { requestId }: CallContext,
   wallMs: number,
   call: () => Promise<T>,
 ): Promise<T> {
-  await requireLevel(engine, UNIFORM_LEVEL, {
-    action: "a batch key, which the outbox relay uses,",
-    because: "earlier releases forget a batch after five minutes",
-    code: "UNSUPPORTED",
-  });
   if (wallMs - (timeOfBatchKey(requestId) ?? 0) >= BATCH_KEY_WINDOW_MS) {
     const text =
       "the batch key is more than 23 hours old by this node's clock: find out whether the batch was stored before you send it with a new key";

@@ -17,12 +17,10 @@ import {
   routeOfKey,
   type StoredMessage,
   sequence,
-  UNIFORM_LEVEL,
   withContent,
 } from "@kqueuey/queue";
 import type { CallContext, SendResult } from "../broker.ts";
 import { callEngine } from "../engine-call.ts";
-import { featureLevelOf } from "../jobs/job-level.ts";
 import { inspect, unexpectedResponse } from "../message-finder.ts";
 import { holdersOf, holdersOnRoute } from "../partitions.ts";
 import type { MessageCalls } from "../queue-calls.ts";
@@ -69,7 +67,7 @@ export class DuplicateDetector {
 
   /**
    * Resolves with true if no earlier attempt of a call to a standard queue was executed. The commands of keyed messages
-   * do not carry the call's request id, so a marker does: a command without effect that every version accepts. The
+   * do not carry the call's request id, so a marker does: a command without effect. The
    * caller must propose the messages after calling this, so that they follow the marker in the log. In a partitioned
    * queue, the marker goes where the call's first key goes, so the call needs no other partition for it.
    */
@@ -106,7 +104,7 @@ export class DuplicateDetector {
     originals: readonly StoredMessage[],
   ): Promise<readonly StoredMessage[]> {
     const calls = this.#calls;
-    if (requestId.kind !== "hash" || featureLevelOf(calls.engine) < UNIFORM_LEVEL) return [];
+    if (requestId.kind !== "hash") return [];
     const marker = withContent(requestId.hash, MARKER_CONTENT);
     const known = new Set(holdersOf(location).map(({ queueId }) => queueId));
     const isCurrent = originals.every(({ queueId }) => known.has(queueId));

@@ -1,14 +1,11 @@
 /** Validates a message's size and delay against the attributes of its queue. */
-import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
+import { KQueueyError } from "@kqueuey/contract";
 import type { QueueAttributes } from "@kqueuey/queue";
 import type { NewMessage } from "../broker.ts";
 import { formatDuration } from "../explanation.ts";
 
 /** The maximum delay in Amazon SQS. */
 const SQS_DELAY_MAX_MS = 900_000;
-
-/** Names the upgrade after which a delay no longer has to end within the retention period. */
-export const UPGRADE_ADVICE: string = `run kqueuey cluster upgrade to reach feature level ${UNIFORM_LEVEL}`;
 
 /** Returns the size of a message as the limits count it. */
 export function sizeWithAttributes(message: Pick<NewMessage, "body" | "attributes">): number {
@@ -51,10 +48,9 @@ export function validateMessageDelay(
 ): KQueueyError | undefined {
   const { delayMs = 0 } = message;
   if (!hasLongDelay(message) || delayMs < attributes.retentionMs) return undefined;
-  const upgrade = message.retainsFromDue === undefined ? `, or ${UPGRADE_ADVICE}` : "";
   return new KQueueyError(
     "INVALID_ARGUMENT",
-    `the message would be delayed for ${delayMs} ms, but the queue retains messages for only ${attributes.retentionMs} ms: set a longer retention${upgrade}`,
+    `the message would be delayed for ${delayMs} ms, but the queue retains messages for only ${attributes.retentionMs} ms: set a longer retention`,
   );
 }
 

@@ -20,20 +20,17 @@ const call = { principal: "tester", signal: new CallAborter() };
 const OPTIONS = { attributes: {}, extra: {}, tags: {} };
 const COLOUR = { name: "colour", type: "String", value: encodeUtf8("red") };
 
-test("only several small messages to a standard queue at level 6 become a stored batch", () => {
-  const encoderOf = (sizes: readonly number[], level = 6, maximumMessageBytes = 9_000) => {
+test("only several small messages to a standard queue become a stored batch", () => {
+  const encoderOf = (sizes: readonly number[], maximumMessageBytes = 9_000) => {
     const messages = sizes.map((size) => ({ body: new Uint8Array(size), attributes: [] }));
-    return packedEncoderFor(pack(messages), { ...DEFAULT_ATTRIBUTES, maximumMessageBytes }, level);
+    return packedEncoderFor(pack(messages), { ...DEFAULT_ATTRIBUTES, maximumMessageBytes });
   };
   expect(encoderOf([1, 8_191])).toBe(encodeSendBatch);
-  for (const encoder of [encoderOf([1, 8_192]), encoderOf([1]), encoderOf([1, 1], 5)])
+  for (const encoder of [encoderOf([1, 8_192]), encoderOf([1])])
     expect(encoder).toBe(encodePackedSend);
-  expect(encoderOf([1, 6], 6, 5)).toBeUndefined();
+  expect(encoderOf([1, 6], 5)).toBeUndefined();
   const traced = pack(messagesOf(4));
-  expect([5, 6].map((level) => packedEncoderFor(traced, DEFAULT_ATTRIBUTES, level))).toEqual([
-    undefined,
-    encodeSendBatch,
-  ]);
+  expect(packedEncoderFor(traced, DEFAULT_ATTRIBUTES)).toBe(encodeSendBatch);
 });
 
 test("every node delivers any part of a stored batch in runs, packed and as single messages", async () => {

@@ -1,10 +1,5 @@
 /** Chooses the log command that stores a packed send without unpacking it. */
-import {
-  encodePackedSend,
-  encodeSendBatch,
-  type QueueAttributes,
-  UNIFORM_LEVEL,
-} from "@kqueuey/queue";
+import { encodePackedSend, encodeSendBatch, type QueueAttributes } from "@kqueuey/queue";
 import type { PackedBodies } from "../broker.ts";
 
 /**
@@ -17,7 +12,6 @@ const BATCHED_MEAN_BYTES_MAX = 4_096;
 export function packedEncoderFor(
   bodies: PackedBodies,
   { fifo, maximumMessageBytes }: QueueAttributes,
-  level: number,
 ): typeof encodeSendBatch | undefined {
   if (fifo !== undefined) return undefined;
   const { lengths, metadata } = bodies;
@@ -25,7 +19,7 @@ export function packedEncoderFor(
   for (let i = 0; i < lengths.length; i++)
     if ((lengths[i] ?? 0) + (metadata?.lengths[i] ?? 0) > maximumMessageBytes) return undefined;
   const areSmall = packedBytes(bodies) <= lengths.length * BATCHED_MEAN_BYTES_MAX;
-  if (level >= UNIFORM_LEVEL && lengths.length > 1 && areSmall) return encodeSendBatch;
+  if (lengths.length > 1 && areSmall) return encodeSendBatch;
   return metadata === undefined ? encodePackedSend : undefined;
 }
 

@@ -35,16 +35,11 @@ describe.each(["packed receipts", "receipt handles"])("acknowledging %s", (form)
     return kinds;
   }
 
-  test("a cluster at feature level 6 logs ranges", async () => {
+  test("a batch and its retry are logged as ranges", async () => {
     expect(await kindsOf(new MemoryCluster())).toEqual(["tombstoneRanges", "tombstoneRanges"]);
   });
 
-  test("a cluster below feature level 6 logs each receipt", async () => {
-    expect(await kindsOf(new MemoryCluster({ groups: false }))).toEqual(["tombstone", "tombstone"]);
-  });
-
-  test("a leader that has not applied level 6 gets a plain tombstone with the same request id", async () => {
-    const kinds = await kindsOf(new MemoryCluster(), 1);
-    expect(kinds).toEqual(["tombstoneRanges", "tombstone", "tombstoneRanges"]);
+  test("the call can be retried if the leader does not admit the command yet", async () => {
+    await expect(kindsOf(new MemoryCluster(), 1)).rejects.toMatchObject({ code: "UNAVAILABLE" });
   });
 });

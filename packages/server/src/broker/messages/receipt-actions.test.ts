@@ -195,26 +195,3 @@ test("a long failure reason is truncated at a character boundary", async () => {
     `2 ready ${"c".repeat(256)}`,
   ]);
 });
-
-test("with an older leader, releases fall back to a plain release that has no reason and counts the receive", async () => {
-  const { cluster, broker, actions } = await setUp(2);
-  const [a = "", b = ""] = await receive(broker, 2);
-  const spy = new EngineSpy(cluster.node.engine);
-  const rejectOnce = (): void => {
-    spy.stub = () => {
-      spy.stub = () => undefined;
-      return { kind: "outcome", outcome: { kind: "rejected", reason: "wrong-state" } };
-    };
-  };
-  rejectOnce();
-  const named = { ...call, requestId: "r" };
-  expect(show(await actions.releaseUnprocessed(named, "q", [{ receiptHandle: a }]))).toEqual([
-    "done",
-  ]);
-  rejectOnce();
-  const failed = [{ receiptHandle: b, delayMs: 3_000, failure: "a time-out" }];
-  expect(show(await actions.release(named, "q", failed))).toEqual(["done"]);
-  expect(await remaining(broker)).toEqual(["0 ready", "1 delayed 3"]);
-  const { messages } = await broker.receive(call, "q", { maxMessages: 1 });
-  expect(messages).toMatchObject([{ receiveCount: 2 }]);
-});

@@ -4,17 +4,14 @@
  */
 
 import { ByteWriter, must } from "@kqueuey/base";
-import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
+import { KQueueyError } from "@kqueuey/contract";
 import type { LeaseRun, QueueId, SettledOutcome } from "@kqueuey/queue";
 import {
   encodeExtend,
-  encodePackedTombstone,
   encodePackedTombstoneRanges,
-  encodeRelease,
   encodeTombstone,
   encodeTombstoneRanges,
   encodeUndelivered,
-  NO_REQUEST_ID,
   RECEIPT_PART_BYTES,
   requestIdAtPartition,
   SETTLED,
@@ -26,21 +23,17 @@ import type {
   ReceiptResult,
   ReceiptRun,
 } from "../broker.ts";
-import { featureLevelOf, findLevelError, hasJobsLevel } from "../jobs/job-level.ts";
 import type { Holder } from "../partitions.ts";
 import type { CommandOutcome, MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { invalidReceipt } from "../receipts.ts";
 import { contentOfValues } from "../request-ids.ts";
-import { requireLevel } from "../settings/feature-level.ts";
 import {
   type Encode,
   jobExtension,
-  jobRelease,
-  needsJobsLevel,
-  plainRelease,
   type ReceiptAction,
   type ReceiptCommand,
+  releaseOf,
   stackTraces,
 } from "./receipt-commands.ts";
 import { hasDrained, holderOf, wasRemovedAfterDraining } from "./receipt-holders.ts";
@@ -77,17 +70,8 @@ export class ReceiptActions {
     queue: string,
     handles: readonly string[],
   ): Promise<readonly ReceiptResult[]> {
-    const action = "tombstone";
-    const batch =
-      handles.length > 1 && this.#supportsRanges()
-        ? { action, handles, encode: encodeTombstoneRanges, fallback: encodeTombstone }
-        : { action, handles, encode: encodeTombstone };
-    return this.#settle(context, queue, batch);
-  }
-
-  /** This node can apply a new feature level before the leader does, so ranges still need a fallback. */
-  #supportsRanges(): boolean {
-    return featureLevelOf(this.#calls.engine) >= UNIFORM_LEVEL;
+    const encode = handles.length > 1 ? encodeTombstoneRanges : encodeTombstone;
+    return this.#settle(context, queue, { action: "tombstone", handles, encode });
   }
 
   extend(
@@ -98,11 +82,8 @@ export class ReceiptActions {
       revives,
     }: { readonly entries: readonly LeaseExtension[]; readonly revives: boolean },
   ): Promise<readonly ReceiptResult[]> {
-    if (entries.some(({ keepsDeadline }) => keepsDeadline))
-      return this.#settleAtUniformLevel(context, queue, "keep_deadline", jobExtension(entries));
-    // Below the level of job control nothing can show progress, and a worker must still be able to keep its lease.
     const hasProgress = entries.some(({ progress = "" }) => progress !== "");
-    if (hasProgress && !revives && hasJobsLevel(this.#calls.engine))
+    if ((hasProgress && !revives) || entries.some(({ keepsDeadline }) => keepsDeadline))
       return this.#settle(context, queue, jobExtension(entries));
     return this.#settle(context, queue, {
       action: "extend",
@@ -122,7 +103,8 @@ export class ReceiptActions {
     queue: string,
     entries: readonly LeaseRelease[],
   ): Promise<readonly ReceiptResult[]> {
-    const release = (): Promise<readonly ReceiptResult[]> => this.#release(context, queue, entries);
+    const release = (): Promise<readonly ReceiptResult[]> =>
+      this.#settle(context, queue, releaseOf(entries));
     const traced = entries.filter(({ stack }) => stack !== undefined);
     if (traced.length === 0 || !this.#keepsHistory(queue)) return release();
     // A stack trace is never a reason to keep a message leased, so the release follows whatever the outcome.
@@ -135,56 +117,7 @@ export class ReceiptActions {
     return (location && directory.localAttributes(location))?.jobs?.historyMs !== undefined;
   }
 
-  #release(
-    context: CallContext,
-    queue: string,
-    entries: readonly LeaseRelease[],
-  ): Promise<readonly ReceiptResult[]> {
-    if (entries.some(({ isPostponed }) => isPostponed))
-      return this.#settleAtUniformLevel(
-        context,
-        queue,
-        "postponing a message",
-        jobRelease(entries, UNIFORM_LEVEL),
-      );
-    if (entries.some(needsJobsLevel)) return this.#releaseIfSupported(context, queue, entries);
-    // Below the level of job control no queue has a retry policy, so the request for it needs no new command.
-    const usesPolicy =
-      entries.some(({ useRetryPolicy }) => useRetryPolicy) && hasJobsLevel(this.#calls.engine);
-    return this.#settle(context, queue, usesPolicy ? jobRelease(entries) : plainRelease(entries));
-  }
-
-  /** Rejects with UNSUPPORTED below feature level 6. `action` is the subject of the error message. */
-  async #settleAtUniformLevel(
-    context: CallContext,
-    queue: string,
-    action: string,
-    batch: ReceiptAction,
-  ): Promise<readonly ReceiptResult[]> {
-    const because = "earlier releases do not support it";
-    await requireLevel(this.#calls.engine, UNIFORM_LEVEL, { action, because, code: "UNSUPPORTED" });
-    return this.#settle(context, queue, batch);
-  }
-
-  /** Releases a batch of which some entries need job control. Below its feature level, only those entries fail. */
-  async #releaseIfSupported(
-    context: CallContext,
-    queue: string,
-    entries: readonly LeaseRelease[],
-  ): Promise<readonly ReceiptResult[]> {
-    const action = "a release that holds a message group or has a delay of more than 15 minutes";
-    const error = await findLevelError(this.#calls.engine, action);
-    if (error === undefined)
-      return this.#settle(context, queue, jobRelease(entries, featureLevelOf(this.#calls.engine)));
-    const validate = (at: number): KQueueyError | undefined =>
-      needsJobsLevel(must(entries[at], "an entry")) ? error : undefined;
-    return this.#settle(context, queue, { validate, ...plainRelease(entries) });
-  }
-
-  /**
-   * Releases unprocessed messages without counting the receive. A leader of an older version rejects this command for
-   * leases that it did not create. The fallback is then a plain release, which does count the receive.
-   */
+  /** Releases unprocessed messages without counting the receive. */
   releaseUnprocessed(
     context: CallContext,
     queue: string,
@@ -193,12 +126,7 @@ export class ReceiptActions {
     return this.#settle(context, queue, {
       action: "undelivered",
       handles: entries.map((entry) => entry.receiptHandle),
-      encode: (writer, command) => encodeUndelivered(writer, command),
-      fallback: (writer, command) => {
-        // The fallback has no request id, because the id belongs to the rejected command.
-        const leases = command.leases.map((lease) => ({ ms: 0, ...lease }));
-        encodeRelease(writer, { ...command, requestId: NO_REQUEST_ID, leases });
-      },
+      encode: encodeUndelivered,
     });
   }
 
@@ -256,31 +184,22 @@ export class ReceiptActions {
     );
     const { queueId } = holder;
     const requestId = requestIdAtPartition(id, location.queueId, queueId);
-    const commandOf = (encode: typeof encodePackedTombstone): Uint8Array => {
-      const writer = new ByteWriter();
-      encode(writer, { requestId, queueId, runs: valid });
-      return writer.view();
-    };
-    const plain = (): Uint8Array => commandOf(encodePackedTombstone);
-    return this.#supportsRanges()
-      ? this.#propose(call, holder, commandOf(encodePackedTombstoneRanges), plain)
-      : this.#propose(call, holder, plain());
+    const writer = new ByteWriter();
+    encodePackedTombstoneRanges(writer, { requestId, queueId, runs: valid });
+    return this.#propose(call, holder, writer.view());
   }
 
   async #settle(
     context: CallContext,
     queue: string,
-    { action, handles, content = handles, encode, fallback, validate }: ReceiptAction,
+    { action, handles, content = handles, encode, validate }: ReceiptAction,
   ): Promise<readonly ReceiptResult[]> {
     const { receipts } = this.#calls.secret.get();
     return this.#calls.onQueue(context, queue, async (location) => {
       const results: ReceiptResult[] = [];
       const read = handles.map((handle) => receipts.read(handle));
       const { shares: all, unheld } = divide(location, read);
-      const shares =
-        validate === undefined
-          ? all
-          : leaveOutInvalid(all, (at) => validate(at, location), results);
+      const shares = validate === undefined ? all : leaveOutInvalid(all, validate, results);
       if (unheld.size > 0) {
         const drained = await this.#drainedAmong({ context, queue, location }, unheld);
         for (const [at, id] of unheld) {
@@ -298,9 +217,8 @@ export class ReceiptActions {
           queueId,
           leases,
         };
-        const first = encodeCommand(encode, command, positions);
-        const second = fallback && (() => encodeCommand(fallback, command, positions));
-        const outcome = await this.#propose({ context, queue, location }, holder, first, second);
+        const encoded = encodeCommand(encode, command, positions);
+        const outcome = await this.#propose({ context, queue, location }, holder, encoded);
         positions.forEach((at, ordinal) => {
           results[at] = receiptResult(outcome, ordinal);
         });
@@ -324,18 +242,15 @@ export class ReceiptActions {
     return drained;
   }
 
-  /** Proposes a command, and then `fallback` if the leader rejects the first one with "wrong-state". */
+  /** Proposes a command. Resolves with "gone" if its partition has drained and was removed. */
   async #propose(
     { context, queue, location }: ReceiptCall,
     holder: Holder,
     command: Uint8Array,
-    fallback?: () => Uint8Array,
   ): Promise<SettledOutcome | "gone"> {
     const to = { group: holder.group, queue };
     try {
-      if (fallback === undefined) return settled(await this.#calls.command(context, to, command));
-      const outcome = await this.#calls.commandUnless("wrong-state", context, { ...to, command });
-      return settled(outcome ?? (await this.#calls.command(context, to, fallback())));
+      return settled(await this.#calls.command(context, to, command));
     } catch (error) {
       const isNotFound = KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND";
       const partition = { id: holder.queueId, signal: context.signal };

@@ -1,12 +1,6 @@
 /** Chooses and encodes the commands that release leases or report progress. */
 import { type ByteWriter, decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
-import {
-  describeOutOfRange,
-  JOB_LIMITS,
-  KQueueyError,
-  RELAXED_LIMITS,
-  whyUnsupported,
-} from "@kqueuey/contract";
+import { describeOutOfRange, JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { LeaseReference, QueueId, RequestId } from "@kqueuey/queue";
 import {
   DEAD_LETTER_NOW,
@@ -17,11 +11,9 @@ import {
   encodeStoreTraces,
   FAILURE_BYTES_MAX,
   KEEP_DEADLINE,
-  NO_REQUEST_ID,
   STACK_BYTES_MAX,
 } from "@kqueuey/queue";
 import type { LeaseExtension, LeaseRelease } from "../broker.ts";
-import type { QueueLocation } from "../queue-directory.ts";
 
 /** One action on a batch of receipts. */
 export interface ReceiptAction {
@@ -30,10 +22,8 @@ export interface ReceiptAction {
   /** The content that the request id covers. Defaults to the handles. */
   readonly content?: unknown;
   readonly encode: Encode;
-  /** A fallback command, proposed if the leader rejects the first one with "wrong-state". */
-  readonly fallback?: Encode;
   /** Returns the error of an entry that must be left out of the command. */
-  readonly validate?: (position: number, location: QueueLocation) => KQueueyError | undefined;
+  readonly validate?: (position: number) => KQueueyError | undefined;
 }
 
 /** Encodes a command. `positions` gives, for each lease, the index of its handle in the request. */
@@ -89,8 +79,22 @@ export function stackTraces(entries: readonly LeaseRelease[]): ReceiptAction {
   };
 }
 
+/** Describes a release, with the smallest command that can carry its options. */
+export function releaseOf(entries: readonly LeaseRelease[]): ReceiptAction {
+  return entries.some(usesJobControl) ? jobRelease(entries) : plainRelease(entries);
+}
+
+function usesJobControl({
+  delayMs,
+  holdGroupMs = 0,
+  isPostponed = false,
+  useRetryPolicy = false,
+}: LeaseRelease): boolean {
+  return delayMs > RELAXED_LIMITS.delayMs.max || holdGroupMs !== 0 || isPostponed || useRetryPolicy;
+}
+
 /** Describes a release without job control. */
-export function plainRelease(entries: readonly LeaseRelease[]): ReceiptAction {
+function plainRelease(entries: readonly LeaseRelease[]): ReceiptAction {
   const release: Encode = (writer, command, positions) => {
     const leases = command.leases.map((lease, i) => {
       return { ms: entries[positions[i] ?? 0]?.delayMs ?? 0, ...lease };
@@ -114,27 +118,18 @@ export function plainRelease(entries: readonly LeaseRelease[]): ReceiptAction {
       });
       encodeFail(writer, { ...command, leases });
     },
-    // While some node runs a version without failure reasons, the leader rejects `fail`, and a plain release is used
-    // instead. The release has no request id, because the id belongs to the rejected command.
-    fallback: (writer, command, positions) =>
-      release(writer, { ...command, requestId: NO_REQUEST_ID }, positions),
   };
 }
 
-/** Returns whether a release cannot be carried out below the feature level of job control. */
-export function needsJobsLevel({ delayMs, holdGroupMs = 0 }: LeaseRelease): boolean {
-  return delayMs > RELAXED_LIMITS.delayMs.max || holdGroupMs !== 0;
-}
-
 /** Describes a release with long delays, the queue's retry policy or holds of message groups. */
-export function jobRelease(entries: readonly LeaseRelease[], level?: number): ReceiptAction {
+function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
   const entryAt = (position: number | undefined): LeaseRelease =>
     must(entries[position ?? 0], "an entry");
   return {
     action: "releaseJobs",
     handles: entries.map((entry) => entry.receiptHandle),
     content: entries,
-    validate: (position, location) => validateJobRelease(entryAt(position), location, level),
+    validate: (position) => validateJobRelease(entryAt(position)),
     encode: (writer, command, positions) => {
       const leases = command.leases.map((lease, i) => {
         const {
@@ -159,11 +154,14 @@ export function jobRelease(entries: readonly LeaseRelease[], level?: number): Re
   };
 }
 
-function validateJobRelease(
-  { delayMs, holdGroupMs = 0, isPostponed, failure, isFinal, useRetryPolicy }: LeaseRelease,
-  { partitions }: QueueLocation,
-  level: number | undefined,
-): KQueueyError | undefined {
+function validateJobRelease({
+  delayMs,
+  holdGroupMs = 0,
+  isPostponed,
+  failure,
+  isFinal,
+  useRetryPolicy,
+}: LeaseRelease): KQueueyError | undefined {
   if (
     isPostponed === true &&
     (failure !== undefined || isFinal === true || useRetryPolicy === true)
@@ -172,11 +170,9 @@ function validateJobRelease(
       "a postponed message has not failed: omit postpone, or omit the failure reason, final and use_retry_policy";
     return new KQueueyError("INVALID_ARGUMENT", text);
   }
-  const kind = { isFifo: false, isPartitioned: partitions !== undefined };
   const problem =
     describeOutOfRange("delay_ms", delayMs, JOB_LIMITS.retryDelayMs) ??
-    describeOutOfRange("hold_group_ms", holdGroupMs, JOB_LIMITS.holdGroupMs) ??
-    (holdGroupMs > 0 ? whyUnsupported("holds", kind, level) : undefined);
+    describeOutOfRange("hold_group_ms", holdGroupMs, JOB_LIMITS.holdGroupMs);
   return problem === undefined ? undefined : new KQueueyError("INVALID_ARGUMENT", problem);
 }
 

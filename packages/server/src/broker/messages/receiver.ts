@@ -4,11 +4,10 @@ import type { Crc32, GroupId, MonotonicMs } from "@kqueuey/base";
 import { ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { GrantedOutcome } from "@kqueuey/queue";
-import { encodeReceive, UNIFORM_LEVEL, WORKER_BYTES_MAX } from "@kqueuey/queue";
+import { encodeReceive, WORKER_BYTES_MAX } from "@kqueuey/queue";
 import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/replica";
 import type { CallContext, Delivery, ReceiveOptions } from "../broker.ts";
 import { queueNotFound, rejectionError, unexpectedReply } from "../engine-call.ts";
-import { featureLevelOf } from "../jobs/job-level.ts";
 import type { MessageCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { isFirstTryAt, ReceiveContents } from "../request-ids.ts";
@@ -82,10 +81,7 @@ export class Receiver {
         visibilityTimeoutMs: options.visibilityTimeoutMs,
         inFlightMax: options.inFlightMax,
         attemptKey: options.attemptId === undefined ? undefined : keyOf(options.attemptId),
-        worker:
-          featureLevelOf(this.#calls.engine) < UNIFORM_LEVEL
-            ? undefined
-            : workerOf(caller, options),
+        worker: workerOf(caller, options),
       });
       const command = writer.view();
       const isFirstTry = isFirstTryAt(location.group, context);

@@ -6,32 +6,22 @@
 
 import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
-import { failWholeBatch, isBatchKey, KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
+import { failWholeBatch, isBatchKey, KQueueyError } from "@kqueuey/contract";
 import type { QueueAttributes, SentOutcome, StoredMessage } from "@kqueuey/queue";
 import { isReplacement, messageId, messageIdRun, sequence, sequenceNumberOf } from "@kqueuey/queue";
 import { type SentMessage, sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
 import { unpackBodies } from "../broker.ts";
 import { isNothingStored, throwAsPartial } from "../engine-call.ts";
-import { featureLevelOf, findLevelError, hasJobsLevel } from "../jobs/job-level.ts";
-import { hasJobOptions, hasSlot } from "../jobs/job-options.ts";
+import { hasSlot } from "../jobs/job-options.ts";
 import { resultOwnerOf } from "../jobs/ownership.ts";
 import type { MessageCalls } from "../queue-calls.ts";
 import { contentOfBodies, contentOfMessages, deduplicationRequestId } from "../request-ids.ts";
 import { batchRequestId, withBatchKey } from "./batch-keys.ts";
 import { BatchOrder } from "./batch-order.ts";
-import {
-  type JobSupport,
-  type Validation,
-  validateBatch,
-  withoutInvalidOptions,
-} from "./batch-validation.ts";
+import { type Validation, validateBatch, withoutInvalidOptions } from "./batch-validation.ts";
 import { CommandWriterPool } from "./command-writer-pool.ts";
-import {
-  hasRetentionFromDue,
-  wantsRetentionFromDue,
-  withRetentionFromDue,
-} from "./due-retention.ts";
+import { wantsRetentionFromDue, withRetentionFromDue } from "./due-retention.ts";
 import { DuplicateDetector, markRepeats, type SendCall } from "./duplicates.ts";
 import { withUniqueKeys } from "./fifo-messages.ts";
 import { delayWarning, hasLongDelay } from "./message-limits.ts";
@@ -93,8 +83,7 @@ export class Sender {
       const requestId =
         batchIdOf(context, location) ??
         this.#calls.ids.make(context, "send", queue, (crc) => contentOfMessages(messages, crc));
-      const isDelayed =
-        messages.some(wantsRetentionFromDue) && hasRetentionFromDue(this.#calls.engine);
+      const isDelayed = messages.some(wantsRetentionFromDue);
       const prepared = isDelayed ? messages.map(withRetentionFromDue) : messages;
       return this.#send({ context, queue, location, requestId }, prepared);
     });
@@ -113,8 +102,7 @@ export class Sender {
       const sent = { context, queue, location, requestId };
       const { lengths, metadata } = bodies;
       const attributes = this.#calls.directory.localAttributes(location);
-      const encode =
-        attributes && packedEncoderFor(bodies, attributes, featureLevelOf(this.#calls.engine));
+      const encode = attributes && packedEncoderFor(bodies, attributes);
       if (attributes === undefined || encode === undefined)
         return this.#send(sent, unpackBodies(bodies));
       const command = {
@@ -151,7 +139,7 @@ export class Sender {
     call: (location: SendCall["location"], context: CallContext) => Promise<T>,
   ): Promise<T> {
     if (!isBatchKey(caller.requestId)) return this.#calls.onCurrentQueue(caller, queue, call);
-    return withBatchKey(this.#calls.engine, caller, this.#deps.wallMs(), () =>
+    return withBatchKey(caller, this.#deps.wallMs(), () =>
       this.#calls.onCurrentQueue(caller, queue, call),
     );
   }
@@ -174,7 +162,7 @@ export class Sender {
   async #storeKeyed(
     sent: SendCall,
     messages: readonly NewMessage[],
-    { attributes, support }: Validation,
+    { attributes }: Validation,
   ): Promise<readonly SendResult[]> {
     const { queueId } = sent.location;
     const first = messages.find(({ deduplicationId }) => deduplicationId !== undefined);
@@ -182,7 +170,7 @@ export class Sender {
     // The messages may go to other partitions than the marker, so no log orders them after it.
     if (sent.location.partitions !== undefined) await isFirstAttempt;
     const store = (call: StoreCall, some: readonly NewMessage[]): Promise<readonly SendResult[]> =>
-      this.#store(call, some, validateBatch(some, attributes, support)).catch(failEachIfFull(some));
+      this.#store(call, some, validateBatch(some, attributes)).catch(failEachIfFull(some));
     const others = messages.filter(({ deduplicationId }) => deduplicationId === undefined);
     const ofOthers = others.length > 0 ? store(sent, others) : Promise.resolve([]);
     const order = sent.location.partitions && new BatchOrder(ofOthers);
@@ -217,7 +205,6 @@ export class Sender {
     if (knownKeys.length > 0) await this.#reuseKeys(sent, knownKeys, merged).catch(throwAsPartial);
     const [head] = merged;
     if (head?.ok === false && merged.every(isQueueFull)) throw head.error;
-    // Below feature level 6, messages that replace each other in a slot can have one id without being duplicates.
     return markRepeats(merged, (at) => messages[at]?.deduplicationId ?? at);
   }
 
@@ -247,9 +234,7 @@ export class Sender {
   ): Promise<readonly SendResult[]> {
     let validation = initial;
     const mayRepeat = initial.attributes.fifo !== undefined || sent.isFirstAttempt !== undefined;
-    const hasSlots = initial.support !== undefined && messages.some(hasSlot);
-    // Below feature level 6, a new message that replaces another in its slot can have an old sequence number.
-    const storedBelow = mayRepeat && !hasSlots ? this.#duplicates.storedBelow(sent.location) : 0;
+    const storedBelow = mayRepeat ? this.#duplicates.storedBelow(sent.location) : 0;
     for (let attempts = 0; attempts < VALIDATIONS_MAX; attempts++) {
       const { attributes, batchError, messageErrors } = validation;
       const accepted = acceptedOf(sent, messages, messageErrors);
@@ -257,7 +242,12 @@ export class Sender {
       // For a retry, the engine reports what the earlier attempt stored, regardless of the current attributes.
       if (
         isRejected &&
-        !(await this.#calls.isRetry(sent.context, sent.location, sent.requestId, hasSlots))
+        !(await this.#calls.isRetry(
+          sent.context,
+          sent.location,
+          sent.requestId,
+          messages.some(hasSlot),
+        ))
       ) {
         if (batchError !== undefined) throw batchError;
         return failWholeBatch(messages.map((_, at) => messageErrors?.get(at))).map(
@@ -271,7 +261,6 @@ export class Sender {
       const outcome = await this.#calls.conditionalCommand(sent.context, to, {
         command,
         precondition,
-        excludesPartitions: hasSlots && featureLevelOf(this.#calls.engine) < UNIFORM_LEVEL,
       });
       if (outcome.kind === "sent" || outcome.kind === "sentEach") {
         if (mayRepeat && outcome.kind === "sent") this.#duplicates.observe(outcome);
@@ -294,7 +283,7 @@ export class Sender {
           "INTERNAL",
           `unexpected outcome "${outcome.kind}" of a send command: please report this bug`,
         );
-      validation = validateBatch(messages, outcome.attributes, initial.support);
+      validation = validateBatch(messages, outcome.attributes);
     }
     throw new KQueueyError("UNAVAILABLE", `queue ${sent.queue} is being changed: try again`);
   }
@@ -308,24 +297,14 @@ export class Sender {
     { context, queue, location }: SendCall,
     messages: readonly NewMessage[],
   ): Promise<Validation> {
-    const { engine } = this.#calls;
-    let support: JobSupport | undefined;
-    if (messages.some(hasJobOptions)) {
-      const levelError = hasJobsLevel(engine)
-        ? undefined
-        : await findLevelError(engine, "a message with job options");
-      const level = featureLevelOf(engine);
-      support = { isPartitioned: location.partitions !== undefined, level, levelError };
-    }
     const local = this.#calls.directory.localAttributes(location);
     if (local !== undefined && !messages.some(hasLongDelay)) {
-      const validation = validateBatch(messages, local, support);
+      const validation = validateBatch(messages, local);
       if ((validation.batchError ?? validation.messageErrors) === undefined) return validation;
     }
     return validateBatch(
       messages,
       await this.#calls.directory.attributesAtLeader(queue, location, context.signal),
-      support,
     );
   }
 
@@ -342,7 +321,7 @@ export class Sender {
       isFifo,
       sentAtMs: this.#deps.wallMs(),
       sender: context.principal,
-      owner: resultOwnerOf(this.#calls.engine, context),
+      owner: resultOwnerOf(context),
     };
     const needsKeys = attributes.fifo?.contentBasedDeduplication === false;
     return sendCommandOf(

@@ -100,7 +100,7 @@ export class Publisher implements PublishApi {
         : this.#publishAll(context, topic, batch);
     const published = await (batchKey === undefined
       ? store()
-      : withBatchKey(this.#calls.engine, context, this.#deps.wallMs(), store));
+      : withBatchKey(context, this.#deps.wallMs(), store));
     let next = 0;
     const results = errors.map((error): SendResult => {
       if (error !== undefined) return { ok: false, error };

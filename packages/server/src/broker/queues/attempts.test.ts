@@ -119,13 +119,6 @@ test("the leader creates and deletes both queues if the caller crashes after its
   await bench.create("q", TWICE);
 });
 
-test("below level 6, attempts is refused with the advice to upgrade", async () => {
-  const bench = new AttemptsBench({ groups: false });
-  await bench.upgrade();
-  await expect(bench.create("q", TWICE)).rejects.toThrow("kqueuey cluster upgrade");
-  expect(await bench.names()).toEqual([]);
-});
-
 test("a redrive of one source waits for a FIFO dead letter that is in flight, and keeps the order", async () => {
   const bench = new AttemptsBench();
   await bench.create("q.fifo", FIFO);

@@ -2,23 +2,15 @@
  * Converts the attribute `attempts` to a dead-letter policy, which is all that the state machine stores, and checks
  * the calls that name a managed dead-letter queue.
  */
-import {
-  KQueueyError,
-  managedQueueNameOf,
-  ownerOfManagedQueue,
-  policyWithAttempts,
-  UNIFORM_LEVEL,
-} from "@kqueuey/contract";
+import { KQueueyError, ownerOfManagedQueue, policyWithAttempts } from "@kqueuey/contract";
 import type { QueueAttributeChanges } from "../broker.ts";
 import { checkJobAttributes } from "../jobs/job-attributes.ts";
-import { type LevelEngine, requireLevel } from "../settings/feature-level.ts";
 import { POLICY_ATTRIBUTE } from "./local-policy.ts";
 
 type Policy = QueueAttributeChanges["deadLetter"];
 
 /** Returns the changes with a dead-letter policy in place of `attempts`. A new queue has no `currentPolicy`. */
 export async function resolveAttempts(
-  engine: LevelEngine,
   queue: string,
   given: QueueAttributeChanges,
   currentPolicy?: () => Promise<Policy>,
@@ -26,14 +18,6 @@ export async function resolveAttempts(
   const { attempts, ...jobs } = given.jobs ?? {};
   checkJobAttributes({ attempts });
   checkPolicy(queue, given.deadLetter, attempts);
-  if ((attempts ?? 0) > 0 || given.deadLetter?.queue === managedQueueNameOf(queue)) {
-    const because = "earlier releases have no managed dead-letter queues";
-    await requireLevel(engine, UNIFORM_LEVEL, {
-      action: "setting a queue's attempts",
-      because,
-      code: "UNSUPPORTED",
-    });
-  }
   if (attempts === undefined) return given;
   const before = "deadLetter" in given ? given.deadLetter : await currentPolicy?.();
   const deadLetter = policyWithAttempts(queue, before, attempts);

@@ -2,10 +2,11 @@
  * Tests the broker in a cluster with data groups. With four nodes and three replicas, each group has a node without a
  * replica, through which most calls are made.
  */
-import { ByteWriter, encodeUtf8, groupId, must } from "@kqueuey/base";
-import { encodeRaiseLevel, GROUPS_LEVEL, NO_REQUEST_ID } from "@kqueuey/queue";
-import { FEATURES, METADATA_GROUP } from "@kqueuey/replica";
+import { encodeUtf8, groupId, must } from "@kqueuey/base";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test, vi } from "vitest";
+import { BEFORE_GROUPS, receiveOld, restartAll } from "../../../test/old-data.ts";
+import { PartitionBench } from "../../../test/partition-bench.ts";
 import { QueuePolicies } from "../../auth/policy/queue-policies.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { MemoryNode } from "../../testing/memory-node.ts";
@@ -183,32 +184,20 @@ test("peek, explain and the list of running move tasks reach a dead-letter queue
   expect(await runningMoveSources(engine, "failed", call.signal)).toEqual([["failed"]]);
 });
 
-test("an upgraded cluster keeps the ids and receipts of its old queues, and puts new ones in data groups", async () => {
-  const bench = new Bench(new MemoryCluster({ nodes: 3, groups: false }));
+test("a migrated cluster keeps the ids and receipts of its old queues, and puts new ones in data groups", async () => {
+  const bench = new Bench(new MemoryCluster({ nodes: 3, ...BEFORE_GROUPS }));
   const { cluster } = bench;
   await bench.create("old", { ...PLAIN, attributes: { visibilityTimeoutMs: 600_000 } });
   const [, second] = await cluster.broker.send(call, "old", messages(2));
-  const [held] = (await cluster.broker.receive(call, "old", { ...RECEIVE, maxMessages: 1 }))
-    .messages;
-  for (const node of cluster.nodes) {
-    cluster.crash(node);
-    cluster.restart(node, { features: FEATURES });
-    cluster.advance(2_000);
-  }
-  const writer = new ByteWriter();
-  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: GROUPS_LEVEL });
-  const { engine, broker } = cluster.leader;
-  engine.call(METADATA_GROUP, { kind: "command", command: writer.take() }, () => undefined);
-  cluster.advanceUntil(
-    "level 3",
-    () => engine.replica(METADATA_GROUP)?.machine.level === GROUPS_LEVEL,
-  );
+  const held = await receiveOld(new PartitionBench(cluster), "old");
+  restartAll(cluster);
+  const { broker } = cluster;
   // The data groups do not exist yet, so the creation waits for them.
   await bench.create("new");
   expect(bench.groupOf("new")).toBeGreaterThan(0);
   expect(bench.groupOf("old")).toBe(0);
   await broker.send(call, "new", messages(5));
-  const receipts = [must(held, "a message").receiptHandle];
+  const receipts = [held.receiptHandle];
   expect(await broker.tombstone(call, "old", receipts)).toEqual([{ ok: true, effective: true }]);
   expect((await broker.listQueueStats(call, { ...STATS, offset: 1 })).queues).toMatchObject([
     { queue: "old", available: 1 },

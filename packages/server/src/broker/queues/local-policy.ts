@@ -1,6 +1,6 @@
 /**
  * Makes a change of a queue's access policy apply to the caller's next call on the same node. Calls are authorized
- * against this node's replica of group 0. With data groups, a client talks to the leader of the queue's group, whose
+ * against this node's replica of group 0. A client talks to the leader of the queue's group, whose
  * replica of group 0 may still lack the change when the response arrives.
  */
 import type { NodeEngine } from "@kqueuey/replica";
@@ -30,7 +30,7 @@ export async function withLocalPolicy<T>(
   { queue, policy }: { readonly queue: string; readonly policy: string | undefined },
   change: () => Promise<T>,
 ): Promise<T> {
-  if (policy === undefined || engine.layout === undefined) return change();
+  if (policy === undefined) return change();
   const current = (): string => localPolicy(engine, queue) ?? "";
   const before = current();
   const result = await change();

@@ -1,13 +1,12 @@
 /** Lists the backlog of a queue's message groups by name, summed over its partitions. */
 import type { MonotonicMs } from "@kqueuey/base";
-import { type GroupBacklog, LISTED_GROUPS_MAX, UNIFORM_LEVEL } from "@kqueuey/queue";
+import { type GroupBacklog, LISTED_GROUPS_MAX } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import type { MessageGroup, MessageGroupList } from "../inspect-api.ts";
 import { inspect, type QueueCall, unexpectedResponse } from "../message-finder.ts";
 import { keyOf } from "../messages/fifo-messages.ts";
 import { holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
-import { requireLevel } from "../settings/feature-level.ts";
 
 /** The clock that `MessageGroups` reads. */
 export interface MessageGroupsDeps {
@@ -35,11 +34,6 @@ export class MessageGroups {
     queue: string,
     groupId: string,
   ): Promise<MessageGroupList> {
-    await requireLevel(this.#calls.engine, UNIFORM_LEVEL, {
-      action: "listing message groups",
-      because: "earlier releases do not report them",
-      code: "UNSUPPORTED",
-    });
     return this.#calls.onQueue(context, queue, async (location) => {
       if (location.partitions !== undefined)
         await this.#calls.confirmLocation(context, queue, location);

@@ -1,6 +1,6 @@
 /**
  * Stores the names of move task destinations in an `extra` attribute of the source queue, because a task stays listed
- * even after its destination is deleted. Older versions preserve the attribute like any other.
+ * even after its destination is deleted.
  */
 import type { QueueId } from "@kqueuey/queue";
 

@@ -4,7 +4,7 @@
  */
 
 import { ByteWriter, equalBytes, type GroupId } from "@kqueuey/base";
-import { KQueueyError, UNIFORM_LEVEL } from "@kqueuey/contract";
+import { KQueueyError } from "@kqueuey/contract";
 import type {
   CancelMoveCommand,
   MoveOutcome,
@@ -34,7 +34,6 @@ import { type Holder, holdersOf } from "../partitions.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { contentOfValues } from "../request-ids.ts";
-import { requireLevel } from "../settings/feature-level.ts";
 import {
   addDestinationName,
   DESTINATION_NAMES_ATTRIBUTE,
@@ -251,11 +250,6 @@ export class MoveTasks {
 
   async #source(context: CallContext, name: string | undefined): Promise<QueueId | undefined> {
     if (name === undefined) return undefined;
-    await requireLevel(this.#calls.engine, UNIFORM_LEVEL, {
-      action: `redriving only the dead letters of queue ${name}`,
-      because: "earlier releases move all messages of a shared dead-letter queue",
-      code: "UNSUPPORTED",
-    });
     return (await this.#calls.directory.findAtLeader(name, context.signal)).queueId;
   }
 

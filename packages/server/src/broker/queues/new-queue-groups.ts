@@ -23,7 +23,9 @@ export async function groupsForNewQueue(
   after: (delayMs: number, run: () => void) => void = (ms, run) => setTimeout(run, ms).unref(),
 ): Promise<readonly GroupId[]> {
   for (let ms = 0; areGroupsPending(engine); ms += POLL_MS) {
-    if (ms >= ALL_GROUPS_WAIT_MS_MAX && !isFirstGroupImminent(engine)) break;
+    // Without a layout, the cluster is still starting or migrating, or this node has not caught up with it.
+    const isImminent = engine.layout === undefined || isFirstGroupImminent(engine);
+    if (ms >= ALL_GROUPS_WAIT_MS_MAX && !isImminent) break;
     if (ms >= FIRST_GROUP_WAIT_MS_MAX) {
       const text = "the cluster is still founding its first data groups: try again shortly";
       throw new KQueueyError("UNAVAILABLE", text);

@@ -195,7 +195,7 @@ test("a purge with an interval is rejected within the interval of the previous o
 test.each([true, false])(
   "deleting a paused queue removes the pause, so a recreated queue is not paused (data groups: %s)",
   async (groups) => {
-    const { broker, node } = new MemoryCluster({ groups });
+    const { broker, node } = new MemoryCluster({ placement: { isDisabled: !groups } });
     const options = { attributes: {}, extra: {}, tags: {} };
     await broker.createQueue(call, "q", options);
     expect(await broker.pauseQueue(call, "q", true)).toBe(true);

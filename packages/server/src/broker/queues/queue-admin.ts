@@ -33,7 +33,6 @@ import {
   encodeSetQueue,
   MANAGED_QUEUE_ID,
   managedQueueAttributes,
-  PARTITIONS_LEVEL,
   queueId as queueIdOf,
   usablePartitions,
 } from "@kqueuey/queue";
@@ -69,7 +68,7 @@ import {
   concurrentChangeError,
   describePartitions,
   type PartitionChange,
-  requirePartitionSupport,
+  requireDataGroup,
   wideDeduplicationError,
 } from "./queue-partitions.ts";
 import type { QueuePauses } from "./queue-pauses.ts";
@@ -126,17 +125,17 @@ export class QueueAdmin {
       throw new KQueueyError("INVALID_QUEUE_NAME", text);
     }
     const { ids } = this.#calls;
-    const given = await resolveAttempts(this.#calls.engine, name, options.attributes);
+    const given = await resolveAttempts(name, options.attributes);
     const changes = await this.#engineChanges(given, context.signal, name);
     await this.#checkRedriveAllowed(name, changes, context.signal);
-    const { requested, ...jobs } = await jobAttributesOfNew(this.#calls, name, given);
+    const { requested, ...jobs } = jobAttributesOfNew(name, given);
     const attributes: EngineAttributes = { ...DEFAULT_ATTRIBUTES, ...changes, ...jobs };
     const extra = new Map(Object.entries(options.extra).filter(([, text]) => text !== ""));
     const tags = new Map(Object.entries(options.tags));
     const catalogue = { group: METADATA_GROUP, queue: name };
     const reserving = new ByteWriter();
     const candidates = await this.#deps?.groupsForNewQueue();
-    const partitions = await this.#partitionsOfNew(name, options.attributes, candidates);
+    const partitions = this.#partitionsOfNew(name, options.attributes, candidates);
     const reserve = {
       name,
       group: METADATA_GROUP,
@@ -293,7 +292,7 @@ export class QueueAdmin {
     const call = { context, queue: name };
     const policy = async (): Promise<QueueAttributeChanges["deadLetter"]> =>
       (await this.#definition(context, name)).attributes.deadLetter;
-    const given = await resolveAttempts(this.#calls.engine, name, options.attributes, policy);
+    const given = await resolveAttempts(name, options.attributes, policy);
     const changes = await this.#engineChanges(given, context.signal);
     const { partitioning, ...jobChanges } = await jobChangesOf(this.#calls, call, given);
     await this.#checkRedriveAllowed(name, changes, context.signal);
@@ -332,24 +331,21 @@ export class QueueAdmin {
   ): Promise<void> {
     const { count } = change;
     checkPartitionCount(count);
-    // Below the level of partitions, every queue has one.
-    const level = this.#calls.engine.replica(METADATA_GROUP)?.machine.level ?? 1;
-    if (count === 1 && level < PARTITIONS_LEVEL) return;
     const candidates = (await this.#deps?.groupsForNewQueue()) ?? [];
-    await requirePartitionSupport(this.#calls, candidates);
+    requireDataGroup(candidates);
     await changePartitions(this.#calls, context, { candidates, ...change });
   }
 
   /** Returns the number of partitions for a reservation, or undefined if the new queue has only one. */
-  async #partitionsOfNew(
+  #partitionsOfNew(
     name: string,
     { partitions: count = 1, fifo }: QueueAttributeChanges,
     candidates: readonly GroupId[] = [],
-  ): Promise<number | undefined> {
+  ): number | undefined {
     checkPartitionCount(count);
     if (count === 1) return undefined;
     if (fifo?.deduplicationScope === "queue") throw wideDeduplicationError(name);
-    await requirePartitionSupport(this.#calls, candidates);
+    requireDataGroup(candidates);
     return count;
   }
 

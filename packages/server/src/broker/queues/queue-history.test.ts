@@ -85,12 +85,3 @@ test("a recreated queue does not inherit the history, and a deleted one is not f
   await bench.create("q");
   expect(await historyOf(bench, "q")).toMatchObject([{ available: 0 }]);
 });
-
-test("below feature level 5, the error names the upgrade command", async () => {
-  const bench = new PartitionBench({ nodes: 1, groups: false });
-  bench.cluster.advance(120_000);
-  await expect(historyOf(bench, "")).rejects.toMatchObject({
-    code: "UNSUPPORTED",
-    message: expect.stringContaining("kqueuey cluster upgrade"),
-  });
-});

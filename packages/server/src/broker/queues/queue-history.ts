@@ -13,7 +13,6 @@ import {
 import type { CallContext } from "../call-context.ts";
 import { callEngine, unexpectedReply } from "../engine-call.ts";
 import type { QueueSample } from "../inspect-api.ts";
-import { requireJobsLevel } from "../jobs/job-level.ts";
 import { holdersOf } from "../partitions.ts";
 import { type DirectoryEngine, QueueDirectory } from "../queue-directory.ts";
 
@@ -39,7 +38,6 @@ export async function getQueueHistory(
   { signal }: CallContext,
   queue: string,
 ): Promise<readonly QueueSample[]> {
-  await requireJobsLevel(engine, "the history of queue statistics");
   const dataGroups = engine.replica(METADATA_GROUP)?.machine.remoteQueues.counts.keys() ?? [];
   const sources: readonly Source[] =
     queue === ""

@@ -5,7 +5,6 @@ import {
   encodePartitionQueue,
   GENERATION_MAX,
   GENERATIONS_MAX,
-  PARTITIONS_LEVEL,
   PARTITIONS_MAX,
 } from "@kqueuey/queue";
 import type { NodeEngine, PartitionDepth } from "@kqueuey/replica";
@@ -18,7 +17,6 @@ import {
   unexpectedReply,
 } from "../engine-call.ts";
 import type { QueueCalls } from "../queue-calls.ts";
-import { requireLevel } from "../settings/feature-level.ts";
 
 /** Throws INVALID_ATTRIBUTE if the number of partitions is out of range. */
 export function checkPartitionCount(count: number): void {
@@ -27,15 +25,8 @@ export function checkPartitionCount(count: number): void {
   throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "partitions" } });
 }
 
-/** Rejects unless the cluster can have partitions, and `candidates` has a data group for them. */
-export async function requirePartitionSupport(
-  { engine }: QueueCalls,
-  candidates: readonly GroupId[],
-): Promise<void> {
-  await requireLevel(engine, PARTITIONS_LEVEL, {
-    action: "partitioning a queue",
-    because: "earlier releases cannot read partitions",
-  });
+/** Throws UNAVAILABLE unless `candidates` has a data group for partitions. */
+export function requireDataGroup(candidates: readonly GroupId[]): void {
   if (candidates.length > 0) return;
   const text =
     "the cluster has no data group for partitions yet: see kqueuey cluster plan, and try again";

@@ -14,7 +14,6 @@ import type { CallContext } from "../broker.ts";
 import { ifAppliedToDeletedQueue } from "../engine-call.ts";
 import type { QueueCalls } from "../queue-calls.ts";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
-import { requireSettingsLevel } from "../settings/feature-level.ts";
 import { awaitLocalApply } from "../settings/local-apply.ts";
 
 /** Tracks the paused queues and keeps the engine in sync with the settings. */
@@ -56,7 +55,6 @@ export class QueuePauses {
         return this.#setInDataGroup(context, { name: queue, id: location.queueId }, isPaused);
       // The local replica may be stale and still list a queue that was deleted.
       await this.#calls.confirmLocation(context, queue, location);
-      if (isPaused) await requireSettingsLevel(this.#engine, "pausing a queue");
       const name = `${PAUSE_SETTING_PREFIX}${location.queueId}`;
       const isChanged = isPaused
         ? await this.#settings.put(name, String(this.#wallMs()), { from: undefined })

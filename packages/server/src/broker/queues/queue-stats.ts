@@ -172,7 +172,6 @@ export async function runningMoveSources(
 ): Promise<readonly (readonly string[])[]> {
   const machine = engine.replica(METADATA_GROUP)?.machine;
   const local = machine?.runningMoveSources() ?? [];
-  if (machine?.layout === undefined) return [local];
   const location = await new QueueDirectory(engine).findAtLeader(queue, signal);
   if (location.group === METADATA_GROUP) return [local];
   const order = { sort: "name", descending: false, offset: 0, limit: 0 } as const;

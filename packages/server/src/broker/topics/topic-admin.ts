@@ -72,7 +72,6 @@ export class TopicAdmin {
     requestId: RequestId,
   ): Promise<{ readonly queueId: QueueId; readonly created: boolean }> {
     const catalogue = this.#catalogue;
-    await catalogue.requireLevel("creating a topic");
     const command = {
       requestId,
       name: storedTopicName(name),

@@ -5,13 +5,12 @@
 import { ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { QueueMachine, RejectionReason, TopicEntry } from "@kqueuey/queue";
-import { encodeRemoveSubscription, NO_REQUEST_ID, UNIFORM_LEVEL } from "@kqueuey/queue";
-import { LEVEL_6, METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
+import { encodeTopicBarrier } from "@kqueuey/queue";
+import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { callEngine, unexpectedReply } from "../engine-call.ts";
 import type { CommandOutcome, QueueCalls } from "../queue-calls.ts";
 import type { RequestIds } from "../request-ids.ts";
-import { requireLevel } from "../settings/feature-level.ts";
 
 /** How often a read waits for the local replica, for up to half a second each time. */
 const CATCH_UPS_MAX = 10;
@@ -38,10 +37,6 @@ export class TopicCatalogue {
   /** Returns the state of group 0, once it has every change that was committed before this call. */
   async current({ signal: caller }: CallContext): Promise<QueueMachine> {
     const { engine } = this;
-    // An earlier release cannot serve the query, and leads only clusters that have no topics.
-    const leader = engine.leaderOf(METADATA_GROUP);
-    const mayBeEarlier = leader === 0 || !engine.understands(leader, LEVEL_6);
-    if (this.local.level < UNIFORM_LEVEL && mayBeEarlier) return this.local;
     const request = { kind: "inspect", query: { kind: "appliedIndex" }, caller } as const;
     const reply = await callEngine(engine, METADATA_GROUP, request);
     if (reply.kind !== "applied") throw unexpectedReply(reply);
@@ -53,17 +48,10 @@ export class TopicCatalogue {
     return this.local;
   }
 
-  /** Rejects with UNSUPPORTED unless the cluster can have topics. `action` is the subject of the error message. */
-  requireLevel(action: string): Promise<void> {
-    const because = "earlier releases do not support topics";
-    return requireLevel(this.engine, UNIFORM_LEVEL, { action, because, code: "UNSUPPORTED" });
-  }
-
-  /** Returns the current state of a topic, or rejects with TOPIC_NOT_FOUND or UNSUPPORTED. */
+  /** Returns the current state of a topic, or rejects with TOPIC_NOT_FOUND. */
   async find(context: CallContext, name: string): Promise<TopicEntry> {
     const topic = (await this.current(context)).subscriptions.topic(name);
     if (topic !== undefined) return topic;
-    await this.requireLevel("using a topic");
     throw topicNotFound(name);
   }
 
@@ -86,8 +74,7 @@ export class TopicCatalogue {
    */
   async confirm(context: CallContext, topic: TopicEntry, version: number): Promise<void> {
     if (topic.confirmed >= version) return;
-    const command = { requestId: NO_REQUEST_ID, queueId: topic.entry.queueId, subscription: 0 };
-    await this.propose(context, (writer) => encodeRemoveSubscription(writer, command));
+    await this.propose(context, (writer) => encodeTopicBarrier(writer, topic.entry.queueId));
   }
 
   /** Waits until no node can publish to an earlier topic with this name. */

@@ -117,14 +117,6 @@ describe("topics", () => {
     await expect(bench.createTopic(name, changes)).rejects.toMatchObject({ code });
     await expect(bench.describeTopic(name)).rejects.toMatchObject({ code: "TOPIC_NOT_FOUND" });
   });
-
-  test("below feature level 6 lists are empty, and creating a topic names the upgrade", async () => {
-    const old = new TopicBench({ nodes: 1, groups: false });
-    old.cluster.advance(31_000);
-    expect(await old.run((api) => api.listTopics(context(), ALL))).toEqual([]);
-    expect(await old.run((api) => api.listSubscriptions(context(), { limit: 9 }))).toEqual([]);
-    await expect(old.createTopic("t")).rejects.toThrow("kqueuey cluster upgrade");
-  });
 });
 
 describe("subscriptions", () => {

@@ -3,6 +3,7 @@
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { createChangeCounter } from "../../auth/setting-changes.ts";
 import { clusterIdentity } from "../../broker/settings/cluster-identity.ts";
+import { servedLevel } from "../../members/feature-level.ts";
 import type { NodeState } from "../protocol.ts";
 import type { NodeServices } from "./node-services.ts";
 
@@ -70,7 +71,7 @@ export class StatePublisher {
       verifiesSignatures: this.#verifiesSignatures,
       identity: clusterIdentity(settings),
       directory: services.directory(),
-      featureLevel: engine.replica(METADATA_GROUP)?.machine.level ?? 1,
+      featureLevel: servedLevel(engine),
       clientUrl: services.clientUrl(),
       leaderUrls: groups.map((group) => [group, urlOfNode(engine.leaderOf(group))]),
     };

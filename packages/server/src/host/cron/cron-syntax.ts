@@ -11,8 +11,6 @@ export interface CronSyntax {
   readonly followsRealTime: boolean;
   /** Whether one of the two day fields starts with a wildcard, with or without a step. */
   readonly hasWildcardDay: boolean;
-  /** Whether the expression has a form that nodes without feature level 6 cannot evaluate. */
-  readonly isExtended: boolean;
 }
 
 interface Field {
@@ -49,7 +47,6 @@ export function parseCron(cron: string): CronSyntax {
     pattern,
     followsRealTime: WILDCARD.test(hours),
     hasWildcardDay: WILDCARD.test(days) || WILDCARD.test(weekdays),
-    isExtended: original === undefined,
   };
 }
 

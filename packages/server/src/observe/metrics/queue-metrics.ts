@@ -5,7 +5,7 @@
  */
 import { type MonotonicMs, must } from "@kqueuey/base";
 import { partitionName } from "@kqueuey/contract";
-import { PARTITIONS_LEVEL, type QueueId, type QueueMachine, type QueueStats } from "@kqueuey/queue";
+import type { QueueId, QueueMachine, QueueStats } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { findMessagesInTransit } from "../messages-in-transit.ts";
@@ -80,7 +80,7 @@ export async function addLedQueueMetrics(
   addTransitMetrics(exposition, sources, selection);
   const own = await readLoads(catalogue.machine);
   const remote = await readRemoteQueues(catalogue.machine);
-  if (led.includes(catalogue)) addCatalogueMetrics(exposition, catalogue.machine, { own, remote });
+  if (led.includes(catalogue)) addCatalogueMetrics(exposition, { own, remote });
   const isCurrent = ({ id }: QueueStats): boolean =>
     remote.queues.has(id) || remote.partitions.has(id);
   const loads: QueueStats[] = [];
@@ -146,14 +146,12 @@ function addTransitMetrics(
 /** Adds what only the leader of group 0 reports. `own` has the queues that store messages in group 0. */
 function addCatalogueMetrics(
   exposition: Exposition,
-  { level }: Pick<QueueMachine, "level">,
   { own, remote }: { readonly own: readonly QueueStats[]; readonly remote: RemoteQueues },
 ): void {
   const unmoved = own.filter(({ id }) => !remote.queues.has(id));
   exposition.add("kqueuey_queues", unmoved.length + remote.queues.size);
   for (const [queue, count] of remote.draining)
     exposition.add("kqueuey_queue_draining_partitions", count, { queue });
-  if (level < PARTITIONS_LEVEL) return;
   for (const { name } of busiest(unmoved, IN_GROUP_0_MAX))
     exposition.add("kqueuey_queue_in_group_0", 1, { queue: name });
 }

@@ -375,7 +375,7 @@ export const ChangePlanRequestSchema: GenMessage<ChangePlanRequest> = /*@__PURE_
  */
 export type PlanResponse = Message<"kqueuey.v1.PlanResponse"> & {
   /**
-   * False below feature level 3, where every node holds every queue. The other fields are then empty.
+   * Always true. Only an older server without data groups reports false, and leaves the other fields empty.
    */
   hasGroups: boolean;
 

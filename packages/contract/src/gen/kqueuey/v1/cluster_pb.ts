@@ -56,7 +56,8 @@ export type StatusResponse = Message<"kqueuey.v1.StatusResponse"> & {
   lastBackup?: Backup | undefined;
 
   /**
-   * A random value that distinguishes this cluster from others with the same cluster_id. Absent below feature level 2.
+   * A random value that distinguishes this cluster from others with the same cluster_id. A new cluster
+   * lacks it for a moment.
    */
   identity?: string | undefined;
 
@@ -66,7 +67,7 @@ export type StatusResponse = Message<"kqueuey.v1.StatusResponse"> & {
   failuresTolerated?: number | undefined;
 
   /**
-   * The Raft groups, ordered by id. Below feature level 3 there is only group 0, which holds every queue.
+   * The Raft groups, ordered by id.
    */
   groups: GroupStatus[];
 };

@@ -53,7 +53,7 @@ export type JobAttributes = Message<"kqueuey.v1.JobAttributes"> & {
   strictPriority?: boolean | undefined;
 
   /**
-   * How long the record of each finished message is kept: 1,000 to 2,592,000,000 (30 days). Needs feature level 6.
+   * How long the record of each finished message is kept: 1,000 to 2,592,000,000 (30 days).
    */
   historyMs?: number | undefined;
 

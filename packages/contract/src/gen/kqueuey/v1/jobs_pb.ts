@@ -37,14 +37,14 @@ export type CancelMessageRequest = Message<"kqueuey.v1.CancelMessageRequest"> & 
     case: "slot";
   } | {
     /**
-     * The id with which the message was sent. It needs feature level 6.
+     * The id with which the message was sent.
      */
     value: string;
     case: "deduplicationId";
   } | { case: undefined; value?: undefined };
 
   /**
-   * Also cancels a message in flight, and both messages of a slot. It needs feature level 6. The worker keeps its
+   * Also cancels a message in flight, and both messages of a slot. The worker keeps its
    * lease, and learns of the cancellation from Extend. The message is deleted when the lease ends.
    */
   running: boolean;
@@ -189,7 +189,7 @@ export type FollowUpMessage = Message<"kqueuey.v1.FollowUpMessage"> & {
   message?: NewMessage | undefined;
 
   /**
-   * Replaces `queue`: the message is published to this topic. It needs feature level 6.
+   * Replaces `queue`: the message is published to this topic.
    */
   topic: string;
 };
@@ -525,8 +525,7 @@ export const RunScheduleResponseSchema: GenMessage<RunScheduleResponse> = /*@__P
   messageDesc(file_kqueuey_v1_jobs, 17);
 
 /**
- * Acts on single messages, returns their results and manages schedules. Every call needs feature level 5, and fails
- * with UNSUPPORTED below it. `request_id` works as in QueueService.
+ * Acts on single messages, returns their results and manages schedules. `request_id` works as in QueueService.
  *
  * @generated from service kqueuey.v1.JobService
  */

@@ -86,7 +86,7 @@ export type QueueAttributes = Message<"kqueuey.v1.QueueAttributes"> & {
 
   /**
    * The number of partitions over which the queue's messages are spread: 1 to 64; 1 by default. It can be changed while
-   * the queue is in use, and requires feature level 4. A FIFO queue needs the deduplication scope `messageGroup`. Absent
+   * the queue is in use. A FIFO queue needs the deduplication scope `messageGroup`. Absent
    * in a response if the queue has never been partitioned.
    */
   partitions?: number | undefined;
@@ -1020,7 +1020,7 @@ export type ReceiveResponse = Message<"kqueuey.v1.ReceiveResponse"> & {
   pacing?: string | undefined;
 
   /**
-   * The zero-based indexes of the messages that are dead-lettered if this attempt fails. It needs feature level 6.
+   * The zero-based indexes of the messages that are dead-lettered if this attempt fails.
    */
   lastAttempts: number[];
 };
@@ -1331,7 +1331,7 @@ export type ExtendEntry = Message<"kqueuey.v1.ExtendEntry"> & {
   progress?: string | undefined;
 
   /**
-   * Only checks the lease and stores `progress`. It replaces `visibility_timeout_ms`, and needs feature level 6.
+   * Only checks the lease and stores `progress`. It replaces `visibility_timeout_ms`.
    */
   keepDeadline: boolean;
 };
@@ -1387,7 +1387,7 @@ export type ReleaseEntry = Message<"kqueuey.v1.ReleaseEntry"> & {
   receiptHandle: string;
 
   /**
-   * The delay before the message can be redelivered: 0 to 900,000, or to 2,592,000,000 from feature level 5.
+   * The delay before the message can be redelivered: 0 to 2,592,000,000 (30 days).
    */
   delayMs: number;
 
@@ -1398,8 +1398,7 @@ export type ReleaseEntry = Message<"kqueuey.v1.ReleaseEntry"> & {
   failure: string;
 
   /**
-   * A permanent failure: the message is dead-lettered immediately if the queue has a dead-letter queue. Below feature
-   * level 2 (see StreamWelcome), it is redelivered like any other.
+   * A permanent failure: the message is dead-lettered immediately if the queue has a dead-letter queue.
    */
   final: boolean;
 
@@ -1414,8 +1413,7 @@ export type ReleaseEntry = Message<"kqueuey.v1.ReleaseEntry"> & {
   holdGroupMs: number;
 
   /**
-   * The delivery does not count as an attempt. It excludes `failure`, `final` and `use_retry_policy`, and needs feature
-   * level 6.
+   * The delivery does not count as an attempt. It excludes `failure`, `final` and `use_retry_policy`.
    */
   postpone: boolean;
 
@@ -1447,7 +1445,7 @@ export type ReleaseRequest = Message<"kqueuey.v1.ReleaseRequest"> & {
 
   /**
    * The messages were never processed: they become available immediately, regardless of `delay_ms`, and the receive is
-   * not counted. A leader of an older version does count it if it did not grant the messages itself.
+   * not counted.
    */
   notBegun: boolean;
 

@@ -77,7 +77,7 @@ export type StreamWelcome = Message<"kqueuey.v1.StreamWelcome"> & {
   maxFrameBytes: number;
 
   /**
-   * The cluster's feature level. Permanent failures need level 2. The level never decreases. When it is raised, clients
+   * The cluster's feature level. The level never decreases. When it is raised, clients
    * of protocol version 9 and later get another welcome.
    */
   featureLevel: number;

@@ -577,8 +577,7 @@ export const DeleteTopicResponseSchema: GenMessage<DeleteTopicResponse> = /*@__P
  * Publishes messages to topics, and manages topics and their subscriptions. A topic stores one copy of each message in
  * every subscribed queue whose filter matches. Topics and queues have separate names.
  *
- * Topics need feature level 6. Below it, the lists are empty and creating a topic fails with UNSUPPORTED. `request_id`
- * works as in QueueService.
+ * `request_id` works as in QueueService.
  *
  * @generated from service kqueuey.v1.TopicService
  */

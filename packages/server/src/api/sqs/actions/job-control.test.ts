@@ -1,13 +1,10 @@
 /** Tests job control through SQS: the `kqueuey.*` and `KQueuey.*` attributes, and the handles of slots. */
-import { must } from "@kqueuey/base";
-import { METADATA_GROUP } from "@kqueuey/replica";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { attributes, receive } from "../../../../test/sqs/conformance/behaviour.ts";
 import { jobOptions } from "../../../../test/sqs/conformance/jobs.ts";
 import { queryForm } from "../../../../test/sqs/query-form.ts";
 import { SqsCaller, type SqsReply } from "../../../../test/sqs/sqs-caller.ts";
 import { CallAborter } from "../../../broker/call-signal.ts";
-import { MemoryCluster } from "../../../testing/memory-cluster.ts";
 
 type Input = Readonly<Record<string, unknown>>;
 type Options = Readonly<Record<string, string>>;
@@ -300,25 +297,7 @@ test("DeleteMessage completes a message that keeps its result, with an empty res
   expect(result).toMatchObject({ status: "done", result: undefined });
 });
 
-test("below feature level 5, job control is UnsupportedOperation and other kqueuey.* names stay ordinary", async () => {
-  sqs = new SqsCaller({ cluster: new MemoryCluster({ groups: false }) });
-  // A new cluster would raise its level instead of refusing.
-  const replica = must(
-    sqs.node.engine.replica(METADATA_GROUP),
-    "the node has a replica of group 0",
-  );
-  vi.spyOn(replica, "isNewCluster", "get").mockReturnValue(false);
-  for (const name of ["q", "source"]) await sqs.createQueue(name);
-  for (const [action, input] of [
-    ["SendMessage", message("x", { priority: "high" })],
-    ["SendMessage", message("x", { completes: await delivery() })],
-    ["DeleteMessage", { ReceiptHandle: "slot:s" }],
-    ["SetQueueAttributes", { Attributes: { "KQueuey.MaxMessages": "1" } }],
-  ] as const) {
-    const reply = await sqs.call(action, { QueueUrl: "q", ...input });
-    expect(codeOf(reply)).toBe("AWS.SimpleQueueService.UnsupportedOperation");
-    expect(reply.text).toContain("kqueuey cluster upgrade");
-  }
+test("other kqueuey.* names stay ordinary message attributes", async () => {
   const options = { tenant: "acme", urgency: "high", schedule: "mine" };
   await sqs.call("SendMessage", { QueueUrl: "q", ...message("x", options) });
   const received = await receive(sqs, "q", { MessageAttributeNames: ["All"] });
