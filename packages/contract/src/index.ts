@@ -70,13 +70,6 @@ export { decodeErrorPayload, encodeErrorPayload, errorToDetail } from "./error-d
 export { errorFromText, errorWithReason, hasReason } from "./error-reasons.ts";
 export type { ErrorCode, ErrorDetails, ErrorSpec } from "./errors.ts";
 export { ERRORS, isErrorCode, KQueueyError } from "./errors.ts";
-export {
-  FINAL_RELEASE_LEVEL,
-  GROUPS_LEVEL,
-  JOBS_LEVEL,
-  PARTITIONS_LEVEL,
-  UNIFORM_LEVEL,
-} from "./feature-levels.ts";
 export { compileFilter, type Filter } from "./filters/filter.ts";
 export { FilterError } from "./filters/filter-error.ts";
 export { type FilterAttribute, FilterInput, type FilterScope } from "./filters/filter-input.ts";
@@ -113,7 +106,6 @@ export {
 export {
   isScheduleName,
   JOB_LIMITS,
-  JOBS_PROTOCOL_VERSION,
   SCHEDULE_NAME_FORM,
 } from "./job-limits.ts";
 export type { Limits, Range } from "./limits.ts";

@@ -1,9 +1,6 @@
 /** The limits of job control, which are the same in every API. */
 import type { Range } from "./limits.ts";
 
-/** The first protocol version with job control. An older node would silently ignore the job options of a message. */
-export const JOBS_PROTOCOL_VERSION = 16;
-
 type JobLimit =
   | "retryDelayMs"
   | "retryFactor"
