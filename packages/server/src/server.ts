@@ -6,20 +6,16 @@
  * `lifecycle/shutdown.ts`, stops the engine and unlocks the directory.
  */
 
-import { createHash } from "node:crypto";
 import { nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { NodeEvents, NodeReport } from "@kqueuey/replica";
 import { METADATA_GROUP, NodeEngine } from "@kqueuey/replica";
-import type { DiskResult, OpenRejection, SyncMode } from "@kqueuey/storage";
+import type { OpenRejection, SyncMode } from "@kqueuey/storage";
 import { PeerRelay } from "./api/admin/peer-relay.ts";
 import { leaderOfQueue } from "./api/rpc/leader-hint.ts";
-import { createCopyPermission } from "./auth/copy-permission.ts";
 import { peerExposureWarning } from "./auth/exposure-warning.ts";
 import { NodeAccess } from "./auth/node-access.ts";
 import { UNREADY } from "./broker/group-health.ts";
-import { filterMessage } from "./broker/publish/message-filter.ts";
-import { runInSlices } from "./broker/publish/time-slices.ts";
 import { ReplicatedSettings } from "./broker/settings/replicated-settings.ts";
 import { clientSchemeOf } from "./config/load.ts";
 import { formatAddress } from "./config/parse.ts";
@@ -29,24 +25,20 @@ import type { Declarations } from "./declared/declarations.ts";
 import { Declarer } from "./declared/declarer.ts";
 import { type EdgePlan, planEdges } from "./edge/node/edge-plan.ts";
 import { createBufferPool } from "./host/buffers.ts";
-import { nodeCalendar } from "./host/calendar.ts";
 import { nodeClock } from "./host/clock.ts";
-import { nodeCrc32 } from "./host/crc32.ts";
 import { SpareDescriptors } from "./host/descriptors.ts";
 import { checkpointChannel } from "./host/diagnostics.ts";
 import { lockDirectory } from "./host/directory-lock.ts";
 import { NodeDisk } from "./host/disk.ts";
 import { NodeInfoReporter } from "./host/node-info.ts";
-import { nodeRandom, randomBytes } from "./host/random.ts";
 import { StartReserve } from "./host/start-reserve.ts";
-import { measureSyncMode, type SyncMeasurement } from "./host/sync-mode.ts";
 import { ClientPort } from "./lifecycle/client-port.ts";
 import { Driver } from "./lifecycle/driver.ts";
 import { engineConfig } from "./lifecycle/engine-config.ts";
 import { NodeMonitor } from "./lifecycle/node-monitor.ts";
 import { NodeTls } from "./lifecycle/node-tls.ts";
 import { createPeerPort, peersOf } from "./lifecycle/peer-port.ts";
-import { drainNode, type ShutdownSteps } from "./lifecycle/shutdown.ts";
+import { drainNode } from "./lifecycle/shutdown.ts";
 import { clearRestoredMemberRecords } from "./members/after-restore.ts";
 import { DrainController } from "./members/drain-controller.ts";
 import { checkFounding } from "./members/founding-check.ts";
@@ -225,7 +217,11 @@ class ServerNode implements RunningServer {
     this.#releaseLock = await lockDirectory(storageDirectory, () =>
       this.#fatal("another process took over the data directory"),
     );
-    await this.#measureDisk();
+    this.#syncMode = await measureDisk(this.#config, {
+      disk: this.#disk,
+      conditions: this.#conditions,
+      logger: this.#logger,
+    });
     if (!this.#joins) await checkFounding(this.#config);
     this.#driver.start({
       run: (now, wall) => {
@@ -293,22 +289,14 @@ class ServerNode implements RunningServer {
         conditions: () => this.#conditionNames(),
         nodeInfo: () => reporter.text(),
       }),
-      {
+      enginePorts(this.#config, {
         disk: this.#disk,
-        crc32: nodeCrc32,
         buffers: this.#buffers,
-        digest: (bytes) => createHash("sha256").update(bytes).digest(),
-        random: nodeRandom,
-        calendar: nodeCalendar,
-        filterMessage,
-        runInSlices: (steps, done) => runInSlices(() => performance.now(), steps, done),
-        acceptsCopies: createCopyPermission(this.#config),
-        randomBytes,
         net: {
           send: (to, channel, frame, urgency) => this.#peers.send(to, channel, frame, urgency),
         },
         wake: this.#driver.wake,
-      },
+      }),
       this.#engineEvents(),
     );
   }
@@ -454,30 +442,6 @@ class ServerNode implements RunningServer {
     });
   };
 
-  /** Chooses the faster sync mode, and warns if the disk is too slow for the election timeout. */
-  async #measureDisk(): Promise<void> {
-    const ports = { disk: this.#disk, monotonicMs: () => performance.now() };
-    const result = await new Promise<DiskResult<SyncMeasurement>>((resolve) => {
-      measureSyncMode(ports, process.platform, resolve);
-    });
-    if (!result.ok && result.error.code === "no-space") {
-      // The disk is too full to measure. Either mode works until consumers drain the queues and free some space.
-      this.#syncMode = process.platform === "linux" ? "dsync" : "fdatasync";
-      this.#conditions.set("disk.full", true, DISK_FULL);
-      return;
-    }
-    if (!result.ok)
-      throw configInvalid(`the storage directory cannot be used: ${result.error.message}`);
-    const { mode, rounds } = result.value;
-    this.#syncMode = mode;
-    const slowestMs = Number((rounds[mode]?.slowestMs ?? 0).toFixed(3));
-    const medianMs = Number((rounds[mode]?.medianMs ?? 0).toFixed(3));
-    this.#logger.info("disk.measured", { mode, medianMs, slowestMs });
-    if (slowestMs * 5 <= this.#config.electionTimeoutMs) return;
-    const advice = "raise --election-timeout-ms, or slow disk writes may cause leader elections";
-    this.#logger.warn("disk.slow", { slowestMs, advice });
-  }
-
   /** Waits until the engine has opened the data directory, and throws if it could not. */
   async #engineOpened(): Promise<void> {
     let ended: string | undefined;
@@ -545,7 +509,8 @@ class ServerNode implements RunningServer {
     this.#declarer?.stop();
     if (this.#clientPort !== 0) {
       const { drainNoticeMs: noticeMs, drainTimeoutMs: drainMs } = this.#config;
-      await drainNode(this.#shutdownSteps(), { noticeMs, drainMs });
+      const steps = shutdownSteps(this.#config.nodeId, this.#engine, this.#peers, this.#clients);
+      await drainNode(steps, { noticeMs, drainMs });
     }
     await this.#peers.close();
     this.#monitor.flush();
@@ -555,23 +520,5 @@ class ServerNode implements RunningServer {
     this.#spare.close();
     this.#logger.info("node.stopped", {});
     this.#end(undefined);
-  }
-
-  #shutdownSteps(): ShutdownSteps {
-    const engine = this.#engine;
-    const others = engine.members.filter(({ id }) => id !== this.#config.nodeId);
-    const reachablePeers = (): number => others.filter(({ id }) => this.#peers.isUp(id)).length;
-    return {
-      goAway: () => this.#clients.goAway(),
-      resign: () => engine.beginStop(),
-      endPolls: () => engine.endPolls(),
-      endCalls: () => engine.endCalls(),
-      hasSuccessor: () =>
-        reachablePeers() === 0 || [...engine.replicas()].every(({ isLeader }) => !isLeader),
-      hasQuorum: () =>
-        (reachablePeers() + 1) * 2 > others.length + 1 ||
-        engine.layout?.groups.some(({ id }) => engine.leaderOf(id) !== 0) === true,
-      close: (graceMs) => this.#clients.close(graceMs),
-    };
   }
 }

@@ -103,6 +103,6 @@ export function findScheduleProblem(
     return [[], `is invalid: ${errorMessage(error)}`];
   }
   const error =
-    validateMessage(input.message, RELAXED_LIMITS) ?? validateJobOptions(input.message, kind.isFifo);
+    validateMessage(input.message, RELAXED_LIMITS) ?? validateJobOptions(input.message, kind);
   return error && [[], `is invalid: ${error.message}`];
 }

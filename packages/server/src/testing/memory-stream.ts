@@ -5,13 +5,9 @@
  */
 import { WireWriter } from "@kqueuey/contract";
 import { createStreamCalls } from "../api/rpc/stream-calls.ts";
-import {
-  type FrameSocket,
-  STREAM_LIMITS,
-  StreamConnection,
-  type StreamContext,
-  type StreamNode,
-} from "../api/rpc/stream-connection.ts";
+import { type FrameSocket, StreamConnection } from "../api/rpc/stream-connection.ts";
+import type { StreamContext, StreamNode } from "../api/rpc/stream-context.ts";
+import { STREAM_LIMITS } from "../api/rpc/stream-context.ts";
 import type { Broker } from "../broker/broker.ts";
 import type { MemoryWire } from "./memory-wire.ts";
 

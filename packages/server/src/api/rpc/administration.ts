@@ -3,14 +3,7 @@
  * protobuf messages. Both transports (Connect and the WebSocket stream) share them.
  */
 import type { QueueService } from "@kqueuey/contract";
-import {
-  contextFor,
-  createQueue,
-  describeQueue,
-  listQueues,
-  setQueueAttributes,
-  startMoveTask,
-} from "./calls.ts";
+import { contextFor } from "./caller.ts";
 import type { Handlers } from "./handler-types.ts";
 import {
   fromCreateQueueRequest,
@@ -19,6 +12,7 @@ import {
   toMoveTask,
   toStatusResponse,
 } from "./proto-conversion.ts";
+import { describeQueue, startMoveTask } from "./queue-management.ts";
 
 /** The handlers of QueueService and ClusterService. */
 export const ADMINISTRATION_HANDLERS: Handlers<keyof typeof QueueService.method | "clusterStatus"> =

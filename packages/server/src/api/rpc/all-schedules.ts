@@ -6,7 +6,8 @@ import { JOB_LIMITS, type ListSchedulesRequest } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
 import { ignoreNotFound } from "../../broker/engine-call.ts";
 import type { Schedule } from "../../broker/job-api.ts";
-import { type Caller, checkRange, contextFor } from "./calls.ts";
+import type { Caller } from "./caller.ts";
+import { checkRange, contextFor } from "./caller.ts";
 
 /** The number of further queues that one call reads. */
 const QUEUES_MAX = 20;

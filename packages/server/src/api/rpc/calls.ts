@@ -1,8 +1,8 @@
 /**
- * Transport-independent implementation of the native API's calls: each validates its input against the limits and then
- * calls the broker. An error in the call as a whole is thrown. An error in one batch entry becomes that entry's result,
- * and the other entries proceed. Send, receive and tombstone requests have the shape of the contract's hand-written
- * codecs, which the broker also uses, so the hot path copies nothing.
+ * The native API's message calls, independent of their transport: each validates its input and then calls the broker.
+ * An error in the call as a whole is thrown. An error in one batch entry becomes that entry's result, and the other
+ * entries proceed. Send, receive and tombstone requests have the shape of the contract's hand-written codecs, which the
+ * broker also uses, so the hot path copies nothing.
  */
 
 import type {
@@ -15,110 +15,32 @@ import type {
   ReleaseRequest,
 } from "@kqueuey/contract";
 import {
-  BASIC_SCALARS,
   describeOutOfRange,
-  excludedBy,
   failWholeBatch,
   isBatchKey,
   isFifoQueueName,
   JOB_LIMITS,
   KQueueyError,
-  PARTITIONS_ATTRIBUTE,
-  parseQueueName,
-  parseTopicName,
-  protoNameOf,
-  QUEUE_NAME_LENGTH_MAX,
   RECEIPT_PART_BYTES,
   RELAXED_LIMITS,
-  REQUEST_ID_BYTES,
-  withScopeAdvice,
 } from "@kqueuey/contract";
 import type {
   Broker,
-  CallContext,
   Delivery,
   LeaseExtension,
   NewMessage,
   PackedBodies,
   PackedSent,
-  QueueAttributeChanges,
-  QueueDescription,
   ReceiptResult,
   ReceiveOptions,
   SendResult,
 } from "../../broker/broker.ts";
 import { unpackBodies } from "../../broker/broker.ts";
-import type { CallSignal } from "../../broker/call-signal.ts";
+import { type Caller, checkRange, contextFor, topicContextFor } from "./caller.ts";
 import { validateId, validateMessage, withOptionalKey } from "./message-validation.ts";
 import { isValidMetadata } from "./metadata-validation.ts";
-import { checkTags } from "./tag-validation.ts";
-
-/** The caller of one call. The transport creates one per call. */
-export interface Caller {
-  readonly principal: string;
-  readonly currentPrincipal?: CallContext["currentPrincipal"];
-  /** The caller's remote address, if known. */
-  readonly from?: string | undefined;
-  /** Whether the call arrived over TLS, if known. */
-  readonly isEncrypted?: boolean | undefined;
-  readonly signal: CallSignal;
-}
 
 const LIMITS: Limits = RELAXED_LIMITS;
-
-/** Throws INVALID_QUEUE_NAME unless `queue` is a valid queue name. */
-export function checkQueueName(queue: string): void {
-  // Fast path for the common case. Only other names go through the parser.
-  if (queue.length <= QUEUE_NAME_LENGTH_MAX && /^[A-Za-z0-9_-]+$/.test(queue)) return;
-  const parsed = parseQueueName(queue);
-  if (!parsed.ok) throw new KQueueyError("INVALID_QUEUE_NAME", parsed.reason);
-}
-
-/** Validates the queue name and the request id, and builds the call's context. */
-export function contextFor(caller: Caller, queue: string, requestId: string): CallContext {
-  checkQueueName(queue);
-  return withRequestId(caller, requestId);
-}
-
-/** Throws INVALID_ARGUMENT unless `topic` is a valid topic name. */
-export function checkTopicName(topic: string): void {
-  const parsed = parseTopicName(topic);
-  if (!parsed.ok) throw new KQueueyError("INVALID_ARGUMENT", parsed.reason);
-}
-
-/** Like `contextFor`, for a call about a topic. */
-export function topicContextFor(caller: Caller, topic: string, requestId: string): CallContext {
-  checkTopicName(topic);
-  return withRequestId(caller, requestId);
-}
-
-function withRequestId(caller: Caller, requestId: string): CallContext {
-  const { principal, currentPrincipal, from, isEncrypted, signal } = caller;
-  if (requestId === "") return { principal, currentPrincipal, from, isEncrypted, signal };
-  // The UTF-8 length is at most three times the UTF-16 length, so short ids need no counting.
-  if (requestId.length * 3 > REQUEST_ID_BYTES.max && utf8Length(requestId) > REQUEST_ID_BYTES.max) {
-    throw new KQueueyError(
-      "INVALID_ARGUMENT",
-      `request_id has ${utf8Length(requestId)} bytes; it must have ${REQUEST_ID_BYTES.min} to ${REQUEST_ID_BYTES.max}`,
-    );
-  }
-  return { principal, currentPrincipal, from, isEncrypted, signal, requestId };
-}
-
-function utf8Length(text: string): number {
-  let bytes = 0;
-  for (const character of text) {
-    const code = character.codePointAt(0) ?? 0;
-    bytes += code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x1_0000 ? 3 : 4;
-  }
-  return bytes;
-}
-
-/** Throws INVALID_ARGUMENT unless `value` is in `range`. */
-export function checkRange(name: string, value: number, range: Range): void {
-  const problem = describeOutOfRange(name, value, range);
-  if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
-}
 
 function checkBatchCount(count: number): void {
   if (count === 0) {
@@ -377,169 +299,4 @@ async function executeValidEntries<E, R>(
     if (response !== undefined) results.push(response);
   }
   return results;
-}
-
-/** A page of queue names. */
-export interface QueuePage {
-  readonly queues: readonly string[];
-  /** The cursor for the next page, or undefined on the last page. */
-  readonly nextAfter: string | undefined;
-}
-
-/**
- * Lists the queue names after `after`. It fetches one name beyond the limit to find out whether there is a next page.
- */
-export async function listQueues(
-  broker: Broker,
-  caller: Caller,
-  request: { readonly prefix: string; readonly after: string; readonly limit: number },
-): Promise<QueuePage> {
-  const { prefix, after } = request;
-  const limit = request.limit === 0 ? LIMITS.listLimit.max : request.limit;
-  checkRange("limit", limit, LIMITS.listLimit);
-  // A prefix may end in the middle of ".dead" or ".fifo".
-  if (prefix !== "") checkQueueName(prefix.replace(/(?<=.)\.(?:d|de|dea|f|fi|fif)?$/, ""));
-  if (after !== "") checkQueueName(after);
-  const names = await broker.listQueues(caller, { prefix, after, limit: limit + 1 });
-  const queues = names.slice(0, limit);
-  return { queues, nextAfter: names.length > limit ? queues.at(-1) : undefined };
-}
-
-/** Creates a queue. */
-export function createQueue(
-  broker: Broker,
-  caller: Caller,
-  request: {
-    readonly queue: string;
-    readonly attributes: QueueAttributeChanges;
-    readonly tags: Readonly<Record<string, string>>;
-    readonly requestId: string;
-  },
-): Promise<{ readonly created: boolean }> {
-  const context = contextFor(caller, request.queue, request.requestId);
-  const { attributes, tags } = request;
-  checkAttributes(request.queue, attributes);
-  checkTags(tags);
-  return broker
-    .createQueue(context, request.queue, { attributes, extra: {}, tags })
-    .catch(adviseOnScope(request.queue));
-}
-
-/** Changes attributes of a queue. */
-export async function setQueueAttributes(
-  broker: Broker,
-  caller: Caller,
-  request: {
-    readonly queue: string;
-    readonly attributes: QueueAttributeChanges;
-    readonly requestId: string;
-  },
-): Promise<void> {
-  const context = contextFor(caller, request.queue, request.requestId);
-  checkAttributes(request.queue, request.attributes);
-  if (request.attributes.fifo !== undefined && !isFifoQueueName(request.queue)) {
-    const text = "fifo applies only to queues whose names end in .fifo: omit it";
-    throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "fifo" } });
-  }
-  await broker
-    .setQueueAttributes(context, request.queue, { attributes: request.attributes, extra: {} })
-    .catch(adviseOnScope(request.queue));
-}
-
-function adviseOnScope(queue: string): (error: unknown) => never {
-  return (error) => {
-    const advice = 'set attributes.fifo.deduplication_scope to "messageGroup" in the same call';
-    throw withScopeAdvice(error, queue, advice);
-  };
-}
-
-/** Starts a task that moves a queue's messages to another queue. */
-export function startMoveTask(
-  broker: Broker,
-  caller: Caller,
-  request: {
-    readonly queue: string;
-    readonly destination?: string | undefined;
-    readonly source?: string | undefined;
-    readonly messagesPerSecond?: number | undefined;
-    readonly requestId: string;
-  },
-): Promise<{ readonly taskId: string }> {
-  const { queue, source, destination, messagesPerSecond } = request;
-  const context = contextFor(caller, queue, request.requestId);
-  if (source !== undefined) checkQueueName(source);
-  if (destination !== undefined) checkQueueName(destination);
-  if (destination === queue) {
-    throw new KQueueyError(
-      "INVALID_ARGUMENT",
-      "destination must be different from the source queue",
-    );
-  }
-  const problem = destination === undefined ? undefined : describeTypeMismatch(queue, destination);
-  if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
-  if (messagesPerSecond !== undefined) {
-    checkRange("messages_per_second", messagesPerSecond, LIMITS.moveMessagesPerSecond);
-  }
-  return broker.startMoveTask(context, queue, {
-    ...(destination === undefined ? {} : { destination }),
-    ...(messagesPerSecond === undefined ? {} : { messagesPerSecond }),
-    ...(source === undefined ? {} : { source }),
-  });
-}
-
-/** Describes a queue. */
-export function describeQueue(
-  broker: Broker,
-  caller: Caller,
-  { queue, omitCounts }: { readonly queue: string; readonly omitCounts: boolean },
-): Promise<QueueDescription> {
-  return broker.describeQueue(contextFor(caller, queue, ""), queue, { omitCounts });
-}
-
-function checkFairness(queue: string, { fairness, fifo }: QueueAttributeChanges): void {
-  if (fairness === undefined) return;
-  const { inFlightMin, inFlightPercent } = fairness;
-  const kind = { isFifo: fifo !== undefined || isFifoQueueName(queue), isPartitioned: false };
-  const problem =
-    describeOutOfRange("fairness.in_flight_min", inFlightMin, LIMITS.fairInFlightMin) ??
-    describeOutOfRange("fairness.in_flight_percent", inFlightPercent, LIMITS.fairPercent) ??
-    (excludedBy("fairness", kind) === undefined
-      ? undefined
-      : "fairness applies only to standard queues: omit either fifo or fairness");
-  if (problem !== undefined) {
-    throw new KQueueyError("INVALID_ATTRIBUTE", problem, { details: { attribute: "fairness" } });
-  }
-}
-
-/** Returns an error text if exactly one of `queue` and `target` is a FIFO queue, and undefined otherwise. */
-function describeTypeMismatch(queue: string, target: string, advice = ""): string | undefined {
-  if (isFifoQueueName(queue) === isFifoQueueName(target)) return undefined;
-  return `cannot move messages from ${queue} to ${target}: both must be FIFO queues or both must be standard queues${advice}`;
-}
-
-function checkAttributes(queue: string, attributes: QueueAttributeChanges): void {
-  for (const { name: key, range } of [...BASIC_SCALARS, PARTITIONS_ATTRIBUTE]) {
-    const name = protoNameOf(key);
-    const value = attributes[key];
-    const problem = value === undefined ? undefined : describeOutOfRange(name, value, range);
-    if (problem !== undefined) {
-      throw new KQueueyError("INVALID_ATTRIBUTE", problem, { details: { attribute: name } });
-    }
-  }
-  checkFairness(queue, attributes);
-  const { deadLetter } = attributes;
-  if (deadLetter === undefined) return;
-  const parsed = parseQueueName(deadLetter.queue);
-  const advice = "; or set attempts instead, and the cluster creates the dead-letter queue";
-  const problem = parsed.ok
-    ? (describeTypeMismatch(queue, deadLetter.queue, advice) ??
-      describeOutOfRange(
-        "dead_letter.maximum_receives",
-        deadLetter.maximumReceives,
-        LIMITS.maximumReceives,
-      ))
-    : `dead_letter.queue: ${parsed.reason}`;
-  if (problem !== undefined) {
-    throw new KQueueyError("INVALID_ATTRIBUTE", problem, { details: { attribute: "dead_letter" } });
-  }
 }

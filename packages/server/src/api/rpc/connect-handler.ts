@@ -25,7 +25,7 @@ import { CHALLENGE } from "../../http/guard.ts";
 import { HTTP_LIMITS } from "../../http/limits.ts";
 import type { NodeHandler, NodeRequest, NodeResponse } from "../../http/node-types.ts";
 import { isGone, setWriteTimeout } from "../../http/respond.ts";
-import type { Caller } from "./calls.ts";
+import type { Caller } from "./caller.ts";
 import { addErrorDetail, connectErrorJson } from "./connect-errors.ts";
 import { capTimeout, checkedBody } from "./connect-request.ts";
 import {

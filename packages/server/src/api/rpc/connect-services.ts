@@ -12,7 +12,7 @@ import { createContextKey } from "@connectrpc/connect";
 import { ClusterService, InspectService, LookService, RPC, summarizeSend } from "@kqueuey/contract";
 import type { Broker, Delivery } from "../../broker/broker.ts";
 import { IdentifiedSignal } from "../../broker/call-signal.ts";
-import type { Caller } from "./calls.ts";
+import type { Caller } from "./caller.ts";
 import { extend, publish, receive, release, send, tombstone } from "./calls.ts";
 import { toConnectError } from "./connect-errors.ts";
 import { bindHandlers, HANDLERS } from "./handlers.ts";

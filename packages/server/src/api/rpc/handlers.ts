@@ -3,7 +3,7 @@ import type { DescMessage, DescMethodUnary, Message, MessageInitShape } from "@b
 import { RPC, type SchemaMethod } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
 import { ADMINISTRATION_HANDLERS } from "./administration.ts";
-import type { Caller } from "./calls.ts";
+import type { Caller } from "./caller.ts";
 import type { Handlers } from "./handler-types.ts";
 import { INSPECTION_HANDLERS } from "./inspection.ts";
 import { JOB_HANDLERS } from "./job-control.ts";

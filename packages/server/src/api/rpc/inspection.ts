@@ -19,7 +19,8 @@ import type {
   PeekedState,
   QueueStats,
 } from "../../broker/inspect-api.ts";
-import { type Caller, checkRange, contextFor } from "./calls.ts";
+import type { Caller } from "./caller.ts";
+import { checkRange, contextFor } from "./caller.ts";
 import type { Handlers } from "./handler-types.ts";
 import { toJobDetails } from "./job-conversion.ts";
 import { toAttribute } from "./proto-conversion.ts";

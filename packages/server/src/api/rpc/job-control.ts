@@ -22,7 +22,7 @@ import type {
   ScheduleInput,
 } from "../../broker/job-api.ts";
 import { listAllSchedules } from "./all-schedules.ts";
-import { checkQueueName, checkTopicName, contextFor } from "./calls.ts";
+import { checkQueueName, checkTopicName, contextFor } from "./caller.ts";
 import type { Handler, Handlers } from "./handler-types.ts";
 import { toJobOptions } from "./job-conversion.ts";
 import { validateMessage } from "./message-validation.ts";

@@ -23,7 +23,7 @@ import {
 } from "@kqueuey/contract";
 import { storedTopicName } from "@kqueuey/queue";
 import type { Broker, Delivery, PackedMessages } from "../../broker/broker.ts";
-import type { Caller } from "./calls.ts";
+import type { Caller } from "./caller.ts";
 import { extend, publish, receive, release, send, sendPacked, tombstone } from "./calls.ts";
 import { bindHandlers, type UntypedHandler } from "./handlers.ts";
 

@@ -14,101 +14,29 @@
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { TransientMap } from "@kqueuey/base";
-import type { Frame, FrameHeader, Method, PartitionKey, StreamHello } from "@kqueuey/contract";
+import type { Frame, FrameHeader, Method, StreamHello } from "@kqueuey/contract";
 import {
   beginFrame,
   decodeFrame,
   decodeMessage,
   encodeErrorPayload,
-  FRAME_BYTES_MAX,
   FRAME_KIND,
-  HANDSHAKE_TIMEOUT_MS,
   KQueueyError,
   METHOD,
   methodName,
   PROTOCOL_VERSION,
-  PROTOCOL_VERSION_MIN,
-  REQUESTS_IN_FLIGHT_MAX,
   StreamGoAwaySchema,
   StreamHelloSchema,
-  StreamWelcomeSchema,
   type WireWriter,
 } from "@kqueuey/contract";
 import type { Delivery } from "../../broker/broker.ts";
 import { withCallId } from "../../broker/call-id.ts";
 import { CallAborter, IdentifiedSignal } from "../../broker/call-signal.ts";
-import type { ClusterDirectory } from "../../members/cluster-directory.ts";
-import type { Caller } from "./calls.ts";
-import type { OnFault } from "./connect-services.ts";
-import type { StreamCall, StreamResponse } from "./stream-calls.ts";
+import type { Caller } from "./caller.ts";
+import type { StreamResponse } from "./stream-calls.ts";
+import type { StreamContext } from "./stream-context.ts";
+import { StreamHandshake } from "./stream-handshake.ts";
 import type { StreamSocket } from "./stream-socket.ts";
-
-/** The limits of the stream. They apply to each connection unless stated otherwise. */
-export interface StreamLimits {
-  /** The maximum total size of the incomplete messages on all connections. Beyond it, connections are closed. */
-  readonly partialMessageBytesMax: number;
-  /** The maximum number of calls in flight. */
-  readonly requestsInFlightMax: number;
-  /** The maximum total size of the request frames in flight. Beyond it the socket is paused. */
-  readonly requestBytesInFlightMax: number;
-  /**
-   * The maximum size of unread responses. Beyond it the socket is paused, and newly leased messages return to their
-   * queue instead of being sent.
-   */
-  readonly sendBufferBytesMax: number;
-  /** How long the send buffer may stay full before the client is disconnected. */
-  readonly slowReaderTimeoutMs: number;
-  /** How long a client may take to send its hello frame. */
-  readonly handshakeTimeoutMs: number;
-  /** A client that is idle for this long is pinged. A client that is idle for twice as long is disconnected. */
-  readonly pingIntervalMs: number;
-}
-
-/** The default limits, sized for a small machine. */
-export const STREAM_LIMITS: StreamLimits = {
-  partialMessageBytesMax: 256 * 1_048_576,
-  requestsInFlightMax: REQUESTS_IN_FLIGHT_MAX,
-  requestBytesInFlightMax: 16 * 1_048_576,
-  sendBufferBytesMax: 16 * 1_048_576,
-  slowReaderTimeoutMs: 30_000,
-  handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
-  pingIntervalMs: 20_000,
-};
-
-/** The information about this node that the stream reports to clients. */
-export interface StreamNode {
-  readonly clusterId: string;
-  readonly nodeId: number;
-  /** This node's own client URL. */
-  readonly clientUrl: () => string;
-  /**
-   * The client URL of the leader of the queue's Raft group, or of group 0 if there is no such queue. It may be this
-   * node's. Undefined while the leader is unknown. `key` selects one partition of a partitioned queue.
-   */
-  readonly leaderUrl: (queue?: string, key?: PartitionKey) => string | undefined;
-  /** The number of partitions that take the queue's new messages, or 0 if the queue is not partitioned. */
-  readonly partitionsOf?: (queue: string) => number;
-  /** The cluster's feature level, as far as this node knows. */
-  readonly featureLevel: () => number;
-  /** The cluster's identity and members. It returns the same object for as long as they do not change. */
-  readonly directory?: () => ClusterDirectory;
-  /** Calls `run` once the engine is known to respond. Only an edge has this, because its engine is another process. */
-  readonly whenResponsive?: (run: () => void) => void;
-}
-
-/** State shared by all stream connections of a node. */
-export interface StreamContext {
-  readonly node: StreamNode;
-  readonly limits: StreamLimits;
-  readonly calls: Readonly<Record<keyof typeof METHOD, StreamCall>>;
-  /** Frames are encoded synchronously, so all connections can share one writer. */
-  readonly writer: WireWriter;
-  readonly monotonicMs: () => number;
-  readonly onFault: OnFault;
-}
-
-/** The first protocol version whose clients use the identity and the members in a welcome frame. */
-const DIRECTORY_VERSION = 13;
 
 /** WebSocket close codes (RFC 6455, section 7.4.1). */
 const CLOSE = {
@@ -122,9 +50,6 @@ const CLOSE = {
 const UPLOAD_HEARTBEAT_MS = 250;
 
 const STOPPING = "the node is stopping";
-
-/** The first protocol version in which clients accept repeated welcome frames. */
-const REPEATED_WELCOME_VERSION = 9;
 
 const ANONYMOUS_CALLER = { principal: "anonymous" };
 
@@ -150,10 +75,7 @@ export class StreamConnection {
   /** Aborted when the client disconnects. */
   readonly #hangUp = new CallAborter();
   #state: "handshake" | "open" | "closed" = "handshake";
-  #hello: StreamHello | undefined;
-  /** The feature level most recently sent to the client. */
-  #announcedDirectory: ClusterDirectory | undefined;
-  #announcedLevel = 0;
+  #handshake: StreamHandshake | undefined;
   #requestBytes = 0;
   /** When the send buffer became full, or undefined while it is not full. */
   #fullSinceMs: number | undefined;
@@ -228,13 +150,13 @@ export class StreamConnection {
     for (const call of this.#calls.values()) call.hangUp?.abort();
   }
 
-  /** Enforces timeouts, sends pings and announces a new feature level. Called about once a second. */
+  /** Enforces timeouts, sends pings and announces changes of the cluster. Called about once a second. */
   sweep(): void {
     const { limits } = this.#context;
     const nowMs = this.#context.monotonicMs();
     const idleMs = nowMs - this.#lastActivityMs;
     if (this.#state === "closed") return;
-    this.#announceLevel();
+    if (this.#handshake?.isOutdated === true) this.#sendWelcome(this.#handshake);
     if (this.#state === "handshake") {
       if (idleMs < limits.handshakeTimeoutMs) return;
       const text = `the client sent no hello frame within ${limits.handshakeTimeoutMs} ms`;
@@ -299,62 +221,13 @@ export class StreamConnection {
   }
 
   #onHello(hello: StreamHello): void {
-    const { node } = this.#context;
-    if (
-      hello.protocolVersion < PROTOCOL_VERSION_MIN ||
-      hello.protocolVersionMin > PROTOCOL_VERSION
-    ) {
-      throw new KQueueyError(
-        "UNSUPPORTED",
-        `the client supports protocol versions ${hello.protocolVersionMin} to ` +
-          `${hello.protocolVersion}, this node ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}; ` +
-          "upgrade the older one",
-      );
-    }
-    if (hello.clusterId !== undefined && hello.clusterId !== node.clusterId) {
-      throw new KQueueyError(
-        "INVALID_ARGUMENT",
-        `this node belongs to the cluster ${node.clusterId}, not to ${hello.clusterId}`,
-      );
-    }
+    this.#handshake = new StreamHandshake(this.#context, hello);
     this.#state = "open";
-    this.#hello = hello;
-    this.#sendWelcome(hello);
+    this.#sendWelcome(this.#handshake);
   }
 
-  /**
-   * Sends another welcome frame if the members or the identity have changed, or the feature level has risen. The level
-   * rises when an operator upgrades the cluster.
-   */
-  #announceLevel(): void {
-    const hello = this.#hello;
-    if (hello === undefined || hello.protocolVersion < REPEATED_WELCOME_VERSION) return;
-    const { node } = this.#context;
-    const hasNewDirectory =
-      hello.protocolVersion >= DIRECTORY_VERSION && node.directory?.() !== this.#announcedDirectory;
-    if (hasNewDirectory || node.featureLevel() > this.#announcedLevel) this.#sendWelcome(hello);
-  }
-
-  #sendWelcome(hello: StreamHello): void {
-    const { node, limits } = this.#context;
-    const leaderUrl = node.leaderUrl();
-    const directory = node.directory?.();
-    this.#announcedLevel = node.featureLevel();
-    this.#announcedDirectory = directory;
-    const message = create(StreamWelcomeSchema, {
-      protocolVersion: Math.min(hello.protocolVersion, PROTOCOL_VERSION),
-      clusterId: node.clusterId,
-      nodeId: node.nodeId,
-      maxRequestsInFlight: limits.requestsInFlightMax,
-      maxFrameBytes: FRAME_BYTES_MAX,
-      featureLevel: this.#announcedLevel,
-      ...(directory && {
-        clusterIdentity: directory.identity,
-        memberUrls: [...directory.memberUrls],
-      }),
-      leaderUrl,
-    });
-    const payload = toBinary(StreamWelcomeSchema, message);
+  #sendWelcome(handshake: StreamHandshake): void {
+    const payload = handshake.welcome();
     this.#send({ requestId: 0, kind: FRAME_KIND.welcome }, (writer) => writer.raw(payload));
   }
 

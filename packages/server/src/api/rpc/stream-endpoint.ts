@@ -7,12 +7,13 @@ import { type WebSocket, WebSocketServer } from "ws";
 import type { Broker } from "../../broker/broker.ts";
 import { BodyBudget } from "../../http/body-budget.ts";
 import { WebSocketReads } from "../../http/websocket-reads.ts";
-import type { Caller } from "./calls.ts";
+import type { Caller } from "./caller.ts";
 import type { OnFault } from "./connect-services.ts";
 import { PartialMessage } from "./partial-message.ts";
 import { createStreamCalls } from "./stream-calls.ts";
-import type { StreamContext, StreamLimits, StreamNode } from "./stream-connection.ts";
-import { STREAM_LIMITS, StreamConnection } from "./stream-connection.ts";
+import { StreamConnection } from "./stream-connection.ts";
+import type { StreamContext, StreamLimits, StreamNode } from "./stream-context.ts";
+import { STREAM_LIMITS } from "./stream-context.ts";
 import type { UpgradedSocket } from "./stream-socket.ts";
 import { StreamSocket } from "./stream-socket.ts";
 

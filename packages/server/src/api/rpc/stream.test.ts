@@ -30,7 +30,7 @@ import { startRpcServer } from "../../../test/rpc/rpc-server.ts";
 import { TestClient } from "../../../test/rpc/stream-client.ts";
 import { until } from "../../../test/until.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
-import type { StreamLimits } from "./stream-connection.ts";
+import type { StreamLimits } from "./stream-context.ts";
 
 const utf8 = new TextEncoder();
 

@@ -15,14 +15,10 @@ import {
 } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
 import type { SubscribeOptions, SubscriptionPage, TopicChanges } from "../../broker/topic-api.ts";
-import {
-  type Caller,
-  checkQueueName,
-  checkRange,
-  describeQueue,
-  topicContextFor,
-} from "./calls.ts";
+import type { Caller } from "./caller.ts";
+import { checkQueueName, checkRange, topicContextFor } from "./caller.ts";
 import type { Handlers } from "./handler-types.ts";
+import { describeQueue } from "./queue-management.ts";
 import { checkTags } from "./tag-validation.ts";
 import { toSubscription, toTopicSummary } from "./topic-conversion.ts";
 

@@ -62,7 +62,10 @@ function priorityOf({ priority }: JobOptions): Priority {
 }
 
 /** Returns an error if a message's job options are invalid, or if its queue does not support them. */
-export function validateJobOptions({ job }: NewMessage, isFifo: boolean): KQueueyError | undefined {
+export function validateJobOptions(
+  { job }: NewMessage,
+  { isFifo }: Pick<QueueKind, "isFifo">,
+): KQueueyError | undefined {
   if (job === undefined) return undefined;
   const problem = describeInvalidOption(job) ?? describeUnsupportedOption(job, isFifo);
   return problem === undefined ? undefined : new KQueueyError("INVALID_ARGUMENT", problem);

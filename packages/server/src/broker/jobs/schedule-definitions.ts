@@ -68,7 +68,7 @@ function checkMessage(message: NewMessage): void {
     const text = `the message of a schedule has ${bytes} bytes including its attributes; the maximum is ${maximum}`;
     throw new KQueueyError("MESSAGE_TOO_LARGE", text, { details: { bytes, maximum } });
   }
-  const error = validateJobOptions(message, false);
+  const error = validateJobOptions(message, { isFifo: false });
   if (error !== undefined) throw error;
 }
 

@@ -51,5 +51,7 @@ export function withoutInvalidOptions(
 }
 
 function jobErrorOf(message: NewMessage, { fifo }: QueueAttributes): KQueueyError | undefined {
-  return hasJobOptions(message) ? validateJobOptions(message, fifo !== undefined) : undefined;
+  return hasJobOptions(message)
+    ? validateJobOptions(message, { isFifo: fifo !== undefined })
+    : undefined;
 }

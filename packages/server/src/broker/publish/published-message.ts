@@ -23,7 +23,6 @@ const DEFAULT_IDENTITY = {
   account: "000000000000",
   baseUrl: "http://localhost",
 };
-const STANDARD_QUEUE = { isFifo: false, isPartitioned: false };
 const MESSAGE_BYTES_MAX = RELAXED_LIMITS.maximumMessageBytes.max;
 
 /** Returns the address of a topic for a call that brings none. */
@@ -40,7 +39,7 @@ export function validatePublished(
   const problem = unsupportedOption(message, isFifo);
   if (problem !== undefined) return new KQueueyError("INVALID_ARGUMENT", problem);
   const bytes = sizeWithAttributes(message);
-  if (bytes <= MESSAGE_BYTES_MAX) return validateJobOptions(message, STANDARD_QUEUE);
+  if (bytes <= MESSAGE_BYTES_MAX) return validateJobOptions(message, { isFifo: false });
   return new KQueueyError(
     "MESSAGE_TOO_LARGE",
     `the message has ${bytes} bytes including its attributes; the maximum for a topic is ${MESSAGE_BYTES_MAX}`,

@@ -6,35 +6,25 @@
 
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import {
-  attemptsOf,
-  BASIC_SCALARS,
   isFifoQueueName,
   KQueueyError,
   managedQueueNameOf,
-  mapScalars,
   ownerOfManagedQueue,
 } from "@kqueuey/contract";
 import type {
   QueueAttributes as EngineAttributes,
   QueueAttributeChanges as EngineChanges,
-  QueueId,
   QueueView,
   TextChanges,
 } from "@kqueuey/queue";
 import {
   DEFAULT_ATTRIBUTES,
-  encodeConfirmQueue,
   encodeCreateQueue,
-  encodeDeleteQueue,
-  encodeForgetQueue,
-  encodeMarkDeleting,
   encodePurgeQueue,
   encodeReserveQueue,
   encodeSetQueue,
   MANAGED_QUEUE_ID,
   managedQueueAttributes,
-  queueId as queueIdOf,
-  usablePartitions,
 } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type {
@@ -44,59 +34,39 @@ import type {
   QueueAttributeChanges,
   QueueDescription,
 } from "../broker.ts";
-import type { CallSignal } from "../call-signal.ts";
-import {
-  AppliedToDeletedQueueError,
-  ifAppliedToDeletedQueue,
-  ignoreNotFound,
-  queueNotFound,
-} from "../engine-call.ts";
+import { ifAppliedToDeletedQueue, ignoreNotFound, queueNotFound } from "../engine-call.ts";
 import { jobAttributesOfNew, jobChangesOf } from "../jobs/queue-changes.ts";
-import { withDistinctResults } from "../jobs/result-counts.ts";
-import { withScheduleCount } from "../jobs/schedule-views.ts";
-import { fromStored } from "../jobs/stored-attributes.ts";
 import { partitionCountOf } from "../partitions.ts";
 import type { CommandOutcome, QueueCalls } from "../queue-calls.ts";
 import type { QueueLocation } from "../queue-directory.ts";
 import { contentOfValues } from "../request-ids.ts";
 import { resolveAttempts } from "./attempts.ts";
+import { proposeStep } from "./catalogue-steps.ts";
 import { contentOfOptions } from "./change-checksum.ts";
+import {
+  checkRedriveAllowed,
+  resolveSelfReference,
+  SELF_QUEUE_ID,
+  toEngineChanges,
+  withTarget,
+} from "./dead-letter-targets.ts";
 import { differingAttribute } from "./existing-queue.ts";
+import { QueueDeleter } from "./queue-deleter.ts";
+import { QueueDescriber } from "./queue-describer.ts";
 import {
   changePartitions,
   checkPartitionCount,
   concurrentChangeError,
-  describePartitions,
   type PartitionChange,
   requireDataGroup,
   wideDeduplicationError,
 } from "./queue-partitions.ts";
 import type { QueuePauses } from "./queue-pauses.ts";
-import { allowsSource } from "./redrive-allow-policy.ts";
 
 type CreateOptions = Parameters<Broker["createQueue"]>[2];
 type Requested = Parameters<typeof differingAttribute>[1];
 type Reserved = Extract<CommandOutcome, { kind: "reserved" }>;
 type SetOptions = Parameters<Broker["setQueueAttributes"]>[2];
-
-/**
- * A placeholder for the dead-letter queue id of a queue that is its own dead-letter queue. It is needed when the name
- * is reserved, because the queue has no id yet. It is the largest possible id and is never assigned. The placeholder
- * reaches the created queue only if the leader completes an interrupted creation; a retry of the create then replaces
- * it.
- */
-const SELF_QUEUE_ID = queueIdOf(2 ** 48 - 1);
-
-/** Group 0 may hold one partition of a queue, whose counts must not pass for those of the whole queue. */
-const NO_COUNTS = { available: 0, inFlight: 0, delayed: 0, noisyGroups: 0, availableQuiet: 0 };
-
-/** The steps of a creation or deletion that have no arguments, by the action from which their request id is derived. */
-const STEPS = {
-  confirm: encodeConfirmQueue,
-  mark: encodeMarkDeleting,
-  delete: encodeDeleteQueue,
-  forget: encodeForgetQueue,
-} as const;
 
 /** The collaborators that `QueueAdmin` needs for the queues of users. */
 export interface QueueAdminDeps {
@@ -108,11 +78,15 @@ export interface QueueAdminDeps {
 export class QueueAdmin {
   readonly #calls: QueueCalls;
   readonly #deps: QueueAdminDeps | undefined;
+  readonly #describer: QueueDescriber;
+  readonly #deleter: QueueDeleter;
 
   /** Omit `deps` for settings, which are never paused and stay in group 0. */
   constructor(calls: QueueCalls, deps?: QueueAdminDeps) {
     this.#calls = calls;
     this.#deps = deps;
+    this.#describer = new QueueDescriber(calls, deps?.pauses);
+    this.#deleter = new QueueDeleter(calls, deps?.pauses);
   }
 
   async create(
@@ -126,8 +100,8 @@ export class QueueAdmin {
     }
     const { ids } = this.#calls;
     const given = await resolveAttempts(name, options.attributes);
-    const changes = await this.#engineChanges(given, context.signal, name);
-    await this.#checkRedriveAllowed(name, changes, context.signal);
+    const changes = await toEngineChanges(this.#calls.directory, given, context.signal, name);
+    await checkRedriveAllowed(this.#calls.directory, name, changes, context.signal);
     const { requested, ...jobs } = jobAttributesOfNew(name, given);
     const attributes: EngineAttributes = { ...DEFAULT_ATTRIBUTES, ...changes, ...jobs };
     const extra = new Map(Object.entries(options.extra).filter(([, text]) => text !== ""));
@@ -176,7 +150,8 @@ export class QueueAdmin {
     encodeCreateQueue(creating, { ...header, name, attributes: own, extra, tags });
     const made = await this.#calls.command(context, catalogue, creating.take());
     // The confirmation of a data group has already activated the name.
-    if (group === METADATA_GROUP) await this.#step(context, { name, queueId }, "confirm");
+    if (group === METADATA_GROUP)
+      await proposeStep(this.#calls, context, { name, queueId }, "confirm");
     // With two concurrent creates, the caller that reserved the name first may still find that the other one created
     // the queue.
     const isOurs = made.kind === "done" && made.changed;
@@ -240,62 +215,17 @@ export class QueueAdmin {
     name: string,
     options?: DescribeOptions,
   ): Promise<QueueDescription> {
-    return this.#calls.onQueue(context, name, async (location) => {
-      if (options?.omitCounts === true && location.partitions !== undefined)
-        return this.#definition(context, name);
-      const { view, depths, jobCounts, inTransit } = await this.#calls.directory.describe(
-        location,
-        context.signal,
-      );
-      if (view === undefined) throw queueNotFound(name);
-      const base = await this.#description(view, context.signal);
-      const holders = depths?.map(({ partition }) => partition) ?? [];
-      const counts = await withDistinctResults(
-        this.#calls,
-        { context, queue: name },
-        holders,
-        jobCounts,
-      );
-      const jobs = await withScheduleCount(this.#calls, context, location.queueId, counts);
-      const description = {
-        ...base,
-        ...(jobs && { jobs }),
-        ...(inTransit && { inTransit }),
-      };
-      if (depths !== undefined) {
-        const attributes = {
-          partitions: depths.at(-1)?.partition.count,
-          ...description.attributes,
-        };
-        return { ...description, attributes, partitions: describePartitions(depths) };
-      }
-      return location.group === METADATA_GROUP
-        ? description
-        : { raftGroup: location.group, ...description };
-    });
-  }
-
-  /** Describes a queue without asking its Raft group or its partitions. */
-  async #definition({ signal }: CallContext, name: string): Promise<QueueDescription> {
-    const { directory } = this.#calls;
-    const location = await directory.findAtLeader(name, signal);
-    const view = await directory.definitionAtLeader(location, signal);
-    if (view === undefined) throw queueNotFound(name);
-    const description = await this.#description({ ...view, ...NO_COUNTS }, signal);
-    // A generation that is still being created does not count yet, as in a full description.
-    const partitions = usablePartitions(location.partitions ?? []).at(-1)?.count;
-    if (partitions === undefined) return description;
-    return { ...description, attributes: { partitions, ...description.attributes } };
+    return this.#describer.describe(context, name, options);
   }
 
   async set(context: CallContext, name: string, options: SetOptions): Promise<void> {
     const call = { context, queue: name };
     const policy = async (): Promise<QueueAttributeChanges["deadLetter"]> =>
-      (await this.#definition(context, name)).attributes.deadLetter;
+      (await this.#describer.definition(context, name)).attributes.deadLetter;
     const given = await resolveAttempts(name, options.attributes, policy);
-    const changes = await this.#engineChanges(given, context.signal);
+    const changes = await toEngineChanges(this.#calls.directory, given, context.signal);
     const { partitioning, ...jobChanges } = await jobChangesOf(this.#calls, call, given);
-    await this.#checkRedriveAllowed(name, changes, context.signal);
+    await checkRedriveAllowed(this.#calls.directory, name, changes, context.signal);
     const extra = new Map<string, string | undefined>();
     for (const [key, text] of Object.entries(options.extra)) {
       extra.set(key, text === "" ? undefined : text);
@@ -396,165 +326,13 @@ export class QueueAdmin {
     const ofOwner =
       owner === undefined
         ? undefined
-        : await this.#definition(context, owner).catch(ignoreNotFound);
+        : await this.#describer.definition(context, owner).catch(ignoreNotFound);
     if (ofOwner?.attributes.deadLetter?.queue === name) {
       const text = `${name} holds the dead letters of queue ${owner}, and is deleted with it: purge it instead, or first turn off the attempts of ${owner}`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
-    await this.#delete(context, name);
-    if (this.#deps !== undefined) await this.#awaitManagedDeletion(context, name);
+    await this.#deleter.delete(context, name);
   }
-
-  /** Completes the deletion of a managed queue, which the state machine has started together with its owner's. */
-  async #awaitManagedDeletion({ principal, signal }: CallContext, owner: string): Promise<void> {
-    const entry = await this.#calls.directory.entryAtLeader(managedQueueNameOf(owner), signal);
-    if (entry?.state !== "deleting") return;
-    await this.#step({ principal, signal }, entry, "mark").catch(ignoreNotFound);
-    await this.#finishDeletion({ principal, signal }, entry.name, entry);
-  }
-
-  async #delete(context: CallContext, name: string): Promise<void> {
-    // If the name now refers to a different queue, only the first step is retried on that queue. The later steps must
-    // act on the queue that the first step marked.
-    const marked = this.#calls.onQueue(context, name, async (found) => {
-      await this.#step(context, { name, queueId: found.queueId }, "mark");
-      return found;
-    });
-    const location = await marked.catch((error: unknown) => {
-      if (error instanceof AppliedToDeletedQueueError) return undefined;
-      const isGone = KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND";
-      if (isGone && this.#calls.ids.tookEffect(context, "mark", name)) return undefined;
-      throw error;
-    });
-    // An earlier attempt of this call deleted the queue. If it stopped halfway, the leader completes the deletion.
-    if (location === undefined) return this.#awaitDeletion(context, name);
-    await this.#finishDeletion(context, name, location);
-  }
-
-  async #finishDeletion(
-    context: CallContext,
-    name: string,
-    location: QueueLocation,
-  ): Promise<void> {
-    const { group, queueId } = location;
-    // The confirmation of a data group has already freed the name.
-    if (group === METADATA_GROUP) {
-      await this.#step(context, { name, queueId }, "delete");
-      await this.#step(context, { name, queueId }, "forget");
-    }
-    await this.#deps?.pauses.forget(queueId);
-  }
-
-  /** Repeats the first step of a deletion that a data group has not confirmed yet, because its reply waits for that. */
-  async #awaitDeletion(context: CallContext, name: string): Promise<void> {
-    const entry = this.#calls.engine.replica(METADATA_GROUP)?.machine.findQueue(name);
-    if (entry?.state !== "deleting" || entry.group === METADATA_GROUP) return;
-    await this.#step(context, entry, "mark").catch(ifAppliedToDeletedQueue(undefined));
-  }
-
-  async #step(
-    context: CallContext,
-    { name, queueId }: { readonly name: string; readonly queueId: QueueId },
-    action: keyof typeof STEPS,
-  ): Promise<void> {
-    const writer = new ByteWriter();
-    STEPS[action](writer, { requestId: this.#calls.ids.make(context, action, name), queueId });
-    await this.#calls.command(context, { group: METADATA_GROUP, queue: name }, writer.take());
-  }
-
-  /** Converts API attribute changes to the engine's form. `created` is the name of the queue being created, if any. */
-  async #engineChanges(
-    changes: QueueAttributeChanges,
-    signal: CallSignal,
-    created?: string,
-  ): Promise<EngineChanges> {
-    const result: EngineChanges = {
-      ...mapScalars(BASIC_SCALARS, ({ name }) => changes[name]),
-      fifo: changes.fifo,
-      fairness: changes.fairness,
-    };
-    if (!("deadLetter" in changes)) return result;
-    const target = changes.deadLetter;
-    if (target === undefined) return { ...result, deadLetter: undefined };
-    const { maximumReceives } = target;
-    if (target.queue === created || ownerOfManagedQueue(target.queue) !== undefined) {
-      const queueId = target.queue === created ? SELF_QUEUE_ID : MANAGED_QUEUE_ID;
-      return { ...result, deadLetter: { queueId, group: METADATA_GROUP, maximumReceives } };
-    }
-    // The id is stored permanently, so it must come from the leader and not from a stale replica.
-    const { queueId, group } = await this.#calls.directory
-      .findAtLeader(target.queue, signal)
-      .catch((error: unknown) => {
-        if (!KQueueyError.is(error) || error.code !== "QUEUE_NOT_FOUND") throw error;
-        throw new KQueueyError(
-          "INVALID_ATTRIBUTE",
-          `the dead-letter queue ${target.queue} does not exist: create it first`,
-        );
-      });
-    return { ...result, deadLetter: { queueId, group, maximumReceives } };
-  }
-
-  /** Throws INVALID_ATTRIBUTE if `source` gets a new dead-letter queue whose RedriveAllowPolicy excludes it. */
-  async #checkRedriveAllowed(
-    source: string,
-    { deadLetter }: EngineChanges,
-    signal: CallSignal,
-  ): Promise<void> {
-    if (deadLetter === undefined || [SELF_QUEUE_ID, MANAGED_QUEUE_ID].includes(deadLetter.queueId))
-      return;
-    const { directory } = this.#calls;
-    const target = await directory.definitionAtLeader(deadLetter, signal);
-    if (target === undefined || target.name === source) return;
-    if (allowsSource(target.extra.get("RedriveAllowPolicy"), source)) return;
-    // The policy does not affect existing sources, whose applications may repeat their configuration at every start.
-    const existing = directory.findLocal(source);
-    const current = existing && (await directory.definitionAtLeader(existing, signal));
-    if (current?.attributes.deadLetter?.queueId === target.id) return;
-    const text = `the RedriveAllowPolicy of queue ${target.name} does not accept dead letters from ${source}: change that policy, or use another dead-letter queue`;
-    throw new KQueueyError("INVALID_ATTRIBUTE", text);
-  }
-
-  async #description(view: QueueView, signal: CallSignal): Promise<QueueDescription> {
-    const { deadLetter, jobs, ...numbers } = view.attributes;
-    const target =
-      deadLetter === undefined
-        ? undefined
-        : await this.#calls.directory.nameAtLeader(deadLetter, signal);
-    const policy =
-      deadLetter === undefined || target === undefined
-        ? undefined
-        : { queue: target, maximumReceives: deadLetter.maximumReceives };
-    const attempts = attemptsOf(view.name, policy);
-    return {
-      name: view.name,
-      attributes: {
-        ...numbers,
-        ...((jobs ?? attempts) !== undefined && { jobs: fromStored({ attempts, ...jobs }) }),
-        deadLetter: policy,
-      },
-      extra: Object.fromEntries(view.extra),
-      tags: Object.fromEntries(view.tags),
-      available: view.available,
-      inFlight: view.inFlight,
-      delayed: view.delayed,
-      noisyGroups: view.noisyGroups,
-      availableQuiet: view.availableQuiet,
-      createdAtMs: view.createdAtMs,
-      modifiedAtMs: view.modifiedAtMs,
-      pausedAtMs: this.#deps?.pauses.pausedAtMs(view.id),
-    };
-  }
-}
-
-/** Replaces the placeholder for a self-referencing dead-letter queue with the queue's real location. */
-function resolveSelfReference<T extends EngineChanges>(attributes: T, location: QueueLocation): T {
-  return attributes.deadLetter?.queueId === SELF_QUEUE_ID
-    ? withTarget(attributes, location)
-    : attributes;
-}
-
-function withTarget<T extends EngineChanges>(attributes: T, { queueId, group }: QueueLocation): T {
-  return { ...attributes, deadLetter: { ...attributes.deadLetter, queueId, group } };
 }
 
 /** Throws QUEUE_EXISTS unless the existing queue has all the requested attributes. */
