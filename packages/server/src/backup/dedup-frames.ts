@@ -1,10 +1,10 @@
 /**
  * Encodes the deduplication keys of standard queues in a backup. Keys are valid for 24 hours, but the replicated state
- * holds only those of the last few minutes. Older keys are archived outside that state in generations, each of which
- * covers one time interval. A backup appends these generations after the snapshot chunks, where older versions of
+ * holds only those of the last few minutes. Older keys are archived outside that state in periods, each of which
+ * covers one time interval. A backup appends these periods after the snapshot chunks, where older versions of
  * KQueuey ignore them:
  *
- *     per chunk of records: length u32 · CRC-32 of the rest · cluster time before the generation's first record u48 ·
+ *     per chunk of records: length u32 · CRC-32 of the rest · cluster time before the period's first record u48 ·
  *     cluster time after its last record u48 · the records
  *     terminator: a length of 0
  */
@@ -40,25 +40,25 @@ export function isValidKeyFrame(frame: Uint8Array): boolean {
   return body.length > TIMES_BYTES && new ByteReader(frame, 4).u32() === nodeCrc32(body);
 }
 
-/** Reassembles the frames of a backup into archived generations. */
+/** Reassembles the frames of a backup into archived periods. */
 export class KeyFrameCollector {
-  readonly #generations = new Map<number, ArchivedGeneration & { readonly chunks: Uint8Array[] }>();
+  readonly #periods = new Map<number, ArchivedGeneration & { readonly chunks: Uint8Array[] }>();
 
   add(frame: Uint8Array): void {
     if (keysLength(frame) === 0) return;
     const reader = new ByteReader(frame, KEYS_HEAD_BYTES);
     const [startedAt, endedAt] = [reader.u48(), reader.u48()];
-    const generation = this.#generations.get(startedAt) ?? {
+    const period = this.#periods.get(startedAt) ?? {
       of: "keys",
       startedAt,
       endedAt,
       chunks: [],
     };
-    generation.chunks.push(frame.subarray(KEYS_HEAD_BYTES + TIMES_BYTES));
-    this.#generations.set(startedAt, generation);
+    period.chunks.push(frame.subarray(KEYS_HEAD_BYTES + TIMES_BYTES));
+    this.#periods.set(startedAt, period);
   }
 
-  get generations(): Iterable<ArchivedGeneration> {
-    return this.#generations.values();
+  get periods(): Iterable<ArchivedGeneration> {
+    return this.#periods.values();
   }
 }

@@ -97,10 +97,10 @@ export async function restoreOnto(
     await settled((done) => restoration.begin(done));
     const keys = await copySnapshots({ reader, head }, restoration, progress);
     await settled((done) => restoration.finish(done));
-    for (const [group, { generations }] of keys) {
-      for (const generation of generations) {
-        const bytes = Buffer.concat(encodeGeneration(generation, nodeCrc32));
-        const path = generationPath(group, generation);
+    for (const [group, { periods }] of keys) {
+      for (const period of periods) {
+        const bytes = Buffer.concat(encodeGeneration(period, nodeCrc32));
+        const path = generationPath(group, period);
         await settled((done) => writeWholeFile(disk, { path, bytes }, done));
       }
     }

@@ -20,7 +20,7 @@ import { MemoryStore } from "./testing/memory-store.ts";
 const BACKUP = fs.readFileSync(new URL("../../testdata/backup-version-1.kq", import.meta.url));
 
 const HOUR_MS = 3_600_000;
-const GENERATIONS = [1, 2, 3].map((hour) => ({
+const PERIODS = [1, 2, 3].map((hour) => ({
   of: "keys" as const,
   startedAt: hour * HOUR_MS,
   endedAt: hour * HOUR_MS + 60_000,
@@ -40,7 +40,7 @@ const NO_CHUNKS: SnapshotSender = {
 const KNOWN = groupSnapshotOf(
   groupId(0),
   { sender: NO_CHUNKS, time: clusterTime(3 * HOUR_MS) },
-  GENERATIONS,
+  PERIODS,
 );
 const ENCODED = encodeBackup(
   (read) => new Promise((resolve) => read((part) => resolve(part.ok ? part.value : NO_BYTES))),

@@ -15,7 +15,7 @@ import type {
 import { MetadataReader } from "@kqueuey/contract";
 import type { NodeInfo } from "../host/node-info.ts";
 import type { CallContext } from "./call-context.ts";
-import type { HistoryApi, InspectApi } from "./inspect-api.ts";
+import type { InspectApi, SamplesApi } from "./inspect-api.ts";
 import type { JobApi } from "./job-api.ts";
 import type { JobCounts, Pacing } from "./job-types.ts";
 import type { DescribedJobAttributes } from "./jobs/stored-attributes.ts";
@@ -374,7 +374,7 @@ export interface ClusterStatus {
 }
 
 /** The queue, message and cluster operations that the APIs call. */
-export interface Broker extends InspectApi, JobApi, PublishApi, HistoryApi, TopicApi {
+export interface Broker extends InspectApi, JobApi, PublishApi, SamplesApi, TopicApi {
   createQueue(
     context: CallContext,
     name: string,

@@ -204,7 +204,7 @@ export interface QueueSample {
 }
 
 /** The broker's call for the history of queue statistics. */
-export interface HistoryApi {
+export interface SamplesApi {
   /** Returns the samples that this node has taken, oldest first. An empty `queue` selects the totals of all queues. */
   getQueueHistory(context: CallContext, queue: string): Promise<readonly QueueSample[]>;
 }

@@ -23,7 +23,7 @@ export const PIPE_FD = 3;
 /** What an edge knows about its node. It may be stale, so no call is ever allowed because of it. */
 export interface NodeState {
   /** Increases whenever a queue, a setting or an access key may have changed, which empties the edge's caches. */
-  readonly generation: number;
+  readonly revision: number;
   readonly auth: AuthMode;
   /** Whether SQS requests must be authenticated, or the node does not know that yet. */
   readonly verifiesSignatures: boolean;
@@ -80,7 +80,7 @@ export interface VerifiedKey {
   readonly secret: string;
   /** If true, the node must authenticate the key once on every connection, because it counts them. */
   readonly limitsConnections: boolean;
-  readonly generation: number;
+  readonly revision: number;
 }
 
 /** The node's view of a queue. */
@@ -89,7 +89,7 @@ export interface QueueRecord {
   readonly entry: Uint8Array;
   readonly attributes: QueueAttributes | undefined;
   readonly clusterSecret: Uint8Array | undefined;
-  readonly generation: number;
+  readonly revision: number;
 }
 
 /** What an edge has done since its last report. */

@@ -1,5 +1,5 @@
 /**
- * Combines the histories that the replicas keep into that of a queue or of the cluster. This node's own replica of a
+ * Combines the samples that the replicas keep into those of a queue or of the cluster. This node's own replica of a
  * group is used if it has one, and otherwise the group's leader is asked.
  */
 import type { GroupId, MonotonicMs } from "@kqueuey/base";
@@ -17,7 +17,7 @@ import { holdersOf } from "../partitions.ts";
 import { type DirectoryEngine, QueueDirectory } from "../queue-directory.ts";
 
 /** The clocks that `getQueueHistory` reads. */
-export interface HistoryClocks {
+export interface SampleClocks {
   monotonicMs(): MonotonicMs;
   wallMs(): number;
 }
@@ -34,7 +34,7 @@ interface Source {
  */
 export async function getQueueHistory(
   engine: DirectoryEngine,
-  clocks: HistoryClocks,
+  clocks: SampleClocks,
   { signal }: CallContext,
   queue: string,
 ): Promise<readonly QueueSample[]> {
@@ -44,7 +44,7 @@ export async function getQueueHistory(
       ? [METADATA_GROUP, ...dataGroups].map((group) => ({ group, queueId: 0 }))
       : holdersOf(await new QueueDirectory(engine).findAtLeader(queue, signal));
   const histories = await Promise.all(
-    sources.map((each) => readHistory(engine, clocks, each, signal)),
+    sources.map((each) => readSamples(engine, clocks, each, signal)),
   );
   if (histories.length === 0) return [];
   // Nodes sample at different moments, so the samples that are added up may be up to one interval apart.
@@ -56,9 +56,9 @@ export async function getQueueHistory(
   });
 }
 
-async function readHistory(
+async function readSamples(
   engine: DirectoryEngine,
-  clocks: HistoryClocks,
+  clocks: SampleClocks,
   { group, queueId }: Source,
   signal: CallContext["signal"],
 ): Promise<GroupHistory> {

@@ -13,7 +13,7 @@ export interface EdgeLinkDeps {
   readonly services: NodeServices;
   /** The clock that drives the engine. */
   readonly monotonicMs: () => MonotonicMs;
-  /** Sends the node's state to all edges if it has changed, and returns its generation. */
+  /** Sends the node's state to all edges if it has changed, and returns its revision. */
   readonly publishChanges: () => number;
 }
 
@@ -39,7 +39,7 @@ export function openEdgeLink(
   });
   const proxy: ProxyServer = new ProxyServer({
     services,
-    generation: publishChanges,
+    revision: publishChanges,
     rpc: () => rpc,
   });
   const handlers = { ...proxy.handlers(), ...sockets };

@@ -37,8 +37,8 @@ import { RemoteResponse } from "./remote-response.ts";
 export interface ProxyServerDeps {
   readonly services: NodeServices;
   rpc(): Rpc<NodeCalls, EdgeCalls>;
-  /** Returns the current generation of the node's state. */
-  generation(): number;
+  /** Returns the current revision of the node's state. */
+  revision(): number;
 }
 
 /** How many contexts are remembered, so that the broker calls of one SQS request are charged as one call. */
@@ -124,7 +124,7 @@ export class ProxyServer {
       entry: encodeReply({ kind: "found", entry }),
       attributes: entry && machine?.attributes(entry.queueId),
       clusterSecret: machine?.secret,
-      generation: this.#deps.generation(),
+      revision: this.#deps.revision(),
     };
   }
 
@@ -150,7 +150,7 @@ export class ProxyServer {
 
   #verified(id: string, secret: string): VerifiedKey {
     const limitsConnections = this.#deps.services.access.limitsConnections(id);
-    return { id, secret, limitsConnections, generation: this.#deps.generation() };
+    return { id, secret, limitsConnections, revision: this.#deps.revision() };
   }
 
   #contextOf(remote: RemoteContext, signal: CallSignal): CallContext {

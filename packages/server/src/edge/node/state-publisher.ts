@@ -44,20 +44,20 @@ export class StatePublisher {
     this.#stop?.();
   }
 
-  /** Starts a new generation, because the key files may have changed. */
+  /** Starts a new revision, because the key files may have changed. */
   keysReloaded(): void {
     this.#reloads += 1;
     this.publish();
   }
 
-  /** Publishes the state if the metadata has changed, which is cheap to find out. Returns the generation. */
+  /** Publishes the state if the metadata has changed, which is cheap to find out. Returns the revision. */
   publishChanges(): number {
-    const generation = this.#generation;
+    const revision = this.#revision;
     const known = this.#published?.state;
-    if (known?.generation !== generation || known.verifiesSignatures !== this.#verifiesSignatures) {
+    if (known?.revision !== revision || known.verifiesSignatures !== this.#verifiesSignatures) {
       this.publish();
     }
-    return generation;
+    return revision;
   }
 
   /** Publishes the state if anything in it has changed, and returns it. */
@@ -66,7 +66,7 @@ export class StatePublisher {
     const { access, engine, settings } = services;
     const groups = [METADATA_GROUP, ...(engine.layout?.groups ?? []).map(({ id }) => id)];
     const state: NodeState = {
-      generation: this.#generation,
+      revision: this.#revision,
       auth: access.auth,
       verifiesSignatures: this.#verifiesSignatures,
       identity: clusterIdentity(settings),
@@ -83,7 +83,7 @@ export class StatePublisher {
     return state;
   }
 
-  get #generation(): number {
+  get #revision(): number {
     return this.#changes() + this.#reloads;
   }
 

@@ -29,7 +29,7 @@ type Identity = Omit<CallContext, "signal">;
 /** One secret of an access key that the node has accepted. */
 interface CachedSecret extends LoadedSecret {
   readonly signer: Signer;
-  readonly generation: number;
+  readonly revision: number;
   /** For a key with a connection limit, the connections that the node has counted. */
   readonly counted: WeakSet<Connection> | undefined;
 }
@@ -117,16 +117,16 @@ export class EdgeAuthenticator {
 
   #cached(id: string): readonly CachedSecret[] {
     const cached = this.#keys.get(id) ?? [];
-    return (cached[0]?.generation ?? -1) >= this.#deps.state().generation ? cached : [];
+    return (cached[0]?.revision ?? -1) >= this.#deps.state().revision ? cached : [];
   }
 
   #add(key: VerifiedKey, connection: Connection | undefined): Signer {
-    const { id, secret, generation, limitsConnections } = key;
-    const current = (this.#keys.get(id) ?? []).filter((each) => each.generation === generation);
+    const { id, secret, revision, limitsConnections } = key;
+    const current = (this.#keys.get(id) ?? []).filter((each) => each.revision === revision);
     let cached = current.find(({ text }) => text === secret);
     if (cached === undefined) {
       const counted = limitsConnections ? new WeakSet<Connection>() : undefined;
-      cached = { signer: this.#signerOf(id, secret), generation, counted, ...loadSecret(secret) };
+      cached = { signer: this.#signerOf(id, secret), revision, counted, ...loadSecret(secret) };
       this.#keys.set(id, [cached, ...current.slice(0, 1)]);
     }
     if (connection !== undefined) cached.counted?.add(connection);

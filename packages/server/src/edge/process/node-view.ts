@@ -15,7 +15,7 @@ const QUEUES_MAX = 20_000;
 
 interface CachedQueue {
   readonly entry: CatalogueEntry | undefined;
-  readonly generation: number;
+  readonly revision: number;
 }
 
 /** Holds the node's state and looks up queues. */
@@ -68,8 +68,7 @@ export class NodeView {
   /** Returns undefined if the cache has the queue's current entry. Otherwise it loads the entry. */
   load(name: string): Promise<void> | undefined {
     const cached = this.#byName.get(name);
-    if (cached?.entry !== undefined && cached.generation >= this.#state.generation)
-      return undefined;
+    if (cached?.entry !== undefined && cached.revision >= this.#state.revision) return undefined;
     const loading =
       this.#loading.get(name) ?? this.#fetch(name).finally(() => this.#loading.delete(name));
     this.#loading.set(name, loading);
@@ -91,10 +90,10 @@ export class NodeView {
   }
 
   async #fetch(name: string): Promise<void> {
-    const { attributes, clusterSecret, generation, entry: bytes } = await this.#lookUp(name);
+    const { attributes, clusterSecret, revision, entry: bytes } = await this.#lookUp(name);
     const entry = decodeEntry(bytes);
     this.#secret ??= clusterSecret && new Uint8Array(clusterSecret);
-    this.#byName.set(name, { entry, generation });
+    this.#byName.set(name, { entry, revision });
     if (entry !== undefined) this.#attributes.set(entry.queueId, attributes);
   }
 }
