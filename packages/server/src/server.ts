@@ -33,12 +33,16 @@ import { NodeDisk } from "./host/disk.ts";
 import { NodeInfoReporter } from "./host/node-info.ts";
 import { StartReserve } from "./host/start-reserve.ts";
 import { ClientPort } from "./lifecycle/client-port.ts";
+import { measureDisk } from "./lifecycle/disk-measurement.ts";
 import { Driver } from "./lifecycle/driver.ts";
 import { engineConfig } from "./lifecycle/engine-config.ts";
+import { enginePorts } from "./lifecycle/engine-ports.ts";
 import { NodeMonitor } from "./lifecycle/node-monitor.ts";
 import { NodeTls } from "./lifecycle/node-tls.ts";
+import { checkPeerReleases } from "./lifecycle/older-peers.ts";
 import { createPeerPort, peersOf } from "./lifecycle/peer-port.ts";
 import { drainNode } from "./lifecycle/shutdown.ts";
+import { shutdownSteps } from "./lifecycle/shutdown-steps.ts";
 import { clearRestoredMemberRecords } from "./members/after-restore.ts";
 import { DrainController } from "./members/drain-controller.ts";
 import { checkFounding } from "./members/founding-check.ts";
@@ -212,6 +216,7 @@ class ServerNode implements RunningServer {
     if (isMarkedRemoved(storageDirectory)) {
       throw configInvalid(`node ${id} cannot start from ${storageDirectory}: ${REMOVED_TEXT}`);
     }
+    await checkPeerReleases(this.#config, this.#encryption.sockets);
     if (await this.#startReserve.releaseIfFull())
       this.#conditions.set("disk.full", true, DISK_FULL);
     this.#releaseLock = await lockDirectory(storageDirectory, () =>

@@ -5,6 +5,7 @@
 import { KQueueyError } from "@kqueuey/contract";
 import type { GroupSnapshot, NodeEngine } from "@kqueuey/replica";
 import type { StoreDone, StoreResult } from "@kqueuey/storage";
+import { requireMigrated } from "../members/feature-level.ts";
 import { encodeChunkLength, encodeGroupsHead } from "./backup-file.ts";
 import { encodeKeyFrame, KEYS_END, KEYS_HEAD_BYTES } from "./dedup-frames.ts";
 
@@ -31,6 +32,7 @@ type Taken = BackupContents & Pick<LiveBackup, "release">;
 
 /** Takes a backup that includes everything that this node has applied. Rejects with THROTTLED during another backup. */
 export async function openLiveBackup(engine: NodeEngine): Promise<LiveBackup> {
+  requireMigrated(engine);
   const taken = await takeAllGroups(engine);
   return { release: taken.release, ...encodeBackup((read) => runInEngine(engine, read), taken) };
 }

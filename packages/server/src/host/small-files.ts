@@ -7,6 +7,11 @@ export function readSmallFile(path: string): string | undefined {
   return fs.existsSync(path) ? fs.readFileSync(path, "utf8") : undefined;
 }
 
+/** Like `readSmallFile`, for a file that is not text. */
+export function readSmallBinaryFile(path: string): Uint8Array | undefined {
+  return fs.existsSync(path) ? fs.readFileSync(path) : undefined;
+}
+
 /** Replaces the file atomically, creating its directory if needed. The file is durable when this returns. */
 export function writeSmallFile(path: string, text: string): void {
   fs.mkdirSync(dirname(path), { recursive: true });

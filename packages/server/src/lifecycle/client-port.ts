@@ -59,6 +59,7 @@ import type { NodeHandler, NodeRequest } from "../http/node-types.ts";
 import { Origins } from "../http/origin.ts";
 import { exactPath, type PlainRoute, type RawRoute, type Routes } from "../http/router.ts";
 import { type ClusterDirectory, DirectoryTracker } from "../members/cluster-directory.ts";
+import { servedLevel } from "../members/feature-level.ts";
 import type { Members } from "../members/members.ts";
 import type { CallLog } from "../observe/call-log.ts";
 import { type Conditions, DESCRIPTOR_LIMIT_ADVICE } from "../observe/conditions.ts";
@@ -219,7 +220,7 @@ export class ClientPort {
 
   #makeStream(): StreamEndpoint {
     const { clientUrl, engine, leaderUrl } = this.#deps;
-    const featureLevel = (): number => engine.replica(METADATA_GROUP)?.machine.level ?? 1;
+    const featureLevel = (): number => servedLevel(engine);
     const directory = (): ClusterDirectory => this.#directory.current;
     const partitionsOf = (queue: string): number => openPartitionsOf(engine, queue);
     return this.#apis.stream({ clientUrl, leaderUrl, partitionsOf, featureLevel, directory });

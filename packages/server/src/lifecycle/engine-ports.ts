@@ -1,5 +1,6 @@
 /** Connects the engine's ports to the host's checksums, randomness, calendar and subscription filters. */
 import { createHash } from "node:crypto";
+import type { EnginePorts } from "@kqueuey/replica";
 import { createCopyPermission } from "../auth/copy-permission.ts";
 import { filterMessage } from "../broker/publish/message-filter.ts";
 import { runInSlices } from "../broker/publish/time-slices.ts";

@@ -15,7 +15,7 @@ import { type PeerAddress, type PeerRejection, Transport } from "../transport/tr
 
 const MIB = 1_048_576;
 /** A peer frame holds one Raft entry (at most 8 MiB) or one response, plus encoding overhead. */
-const FRAME_BYTES_MAX = 16 * MIB;
+export const FRAME_BYTES_MAX: number = 16 * MIB;
 /**
  * The send buffer limits of a peer connection. The first applies to urgent frames, and the second to large frames that
  * the sender can postpone.

@@ -40,12 +40,7 @@ export function viewLevel(engine: NodeEngine): LevelView {
 
 /** Raises the level to the highest that this version supports, which rules out a rollback to older versions. */
 export async function raiseLevel(engine: NodeEngine): Promise<LevelView> {
-  const { level, next, missing } = viewLevel(engine);
-  if (level < LEVEL_MIN)
-    throw new KQueueyError(
-      "UNAVAILABLE",
-      `the cluster is already moving to feature level ${LEVEL_MIN}: try again shortly`,
-    );
+  const { next, missing } = viewLevel(engine);
   if (missing.length > 0) {
     const why = `node ${missing.join(", ")} runs an older version or is unreachable`;
     throw new KQueueyError("UNSAFE", `${why}: upgrade it, start it, or remove it first`);
@@ -57,4 +52,13 @@ export async function raiseLevel(engine: NodeEngine): Promise<LevelView> {
     await callEngine(engine, METADATA_GROUP, request);
   }
   return viewLevel(engine);
+}
+
+/** Throws UNAVAILABLE during a migration. Operations need this unless they are engine calls, which wait for it. */
+export function requireMigrated({ isMigrated }: Pick<NodeEngine, "isMigrated">): void {
+  if (isMigrated) return;
+  throw new KQueueyError(
+    "UNAVAILABLE",
+    "the cluster is starting or migrating its data: try again shortly",
+  );
 }

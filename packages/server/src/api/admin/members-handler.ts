@@ -8,6 +8,7 @@ import * as z from "zod";
 import { CALLER_PARAMETER } from "../../auth/audit/membership-audit.ts";
 import type { PlainHandler, PlainRequest } from "../../http/exchange.ts";
 import { isJson, json, parseJson } from "../../http/json.ts";
+import { requireMigrated } from "../../members/feature-level.ts";
 import type { Members } from "../../members/members.ts";
 import { nodeSecuritySchema } from "../../members/node-security.ts";
 import { changePlan, type Planner, viewPlan } from "./plan.ts";
@@ -53,7 +54,7 @@ const joinRequestSchema = z.object({
 /** Dependencies of the membership handlers. */
 export interface MembersHandlerDeps {
   readonly members: Members;
-  readonly planner: Planner & RecoveryEngine;
+  readonly planner: Planner & RecoveryEngine & { readonly isMigrated: boolean };
   /** The leader's client URL, or undefined while there is no leader. */
   leaderUrl(): string | undefined;
 }
@@ -108,7 +109,7 @@ export function createJoinHandler(deps: MembersHandlerDeps): PlainHandler {
 }
 
 function handlerOf(
-  { members, leaderUrl }: MembersHandlerDeps,
+  { members, planner, leaderUrl }: MembersHandlerDeps,
   respond: (request: PlainRequest) => Promise<unknown>,
 ): PlainHandler {
   return {
@@ -131,6 +132,7 @@ function handlerOf(
             leader,
           });
         }
+        requireMigrated(planner);
         return json(200, await respond(request));
       } catch (error) {
         if (!KQueueyError.is(error)) throw error;
