@@ -30,9 +30,9 @@ import {
   RPC_PATH_PREFIX,
 } from "./rpc/connect-handler.ts";
 import type { OnFault } from "./rpc/connect-services.ts";
-import type { StreamNode } from "./rpc/stream-context.ts";
-import { STREAM_LIMITS } from "./rpc/stream-context.ts";
-import { StreamEndpoint } from "./rpc/stream-endpoint.ts";
+import type { StreamNode } from "./rpc/stream/stream-context.ts";
+import { STREAM_LIMITS } from "./rpc/stream/stream-context.ts";
+import { StreamEndpoint } from "./rpc/stream/stream-endpoint.ts";
 import { SQS_LIMITS } from "./sqs/limits.ts";
 
 /** Dependencies of `ClientApis`. */

@@ -2,7 +2,7 @@
 import { errorMessage } from "@kqueuey/contract";
 import type { NodeEngine, NodeReport } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
-import { runningMoveSources } from "../broker/queues/queue-stats.ts";
+import { runningMoveSources } from "../broker/inspect/queue-stats.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { formatAddress } from "../config/parse.ts";
 import { readSealingKeys } from "../config/sealing-keys.ts";

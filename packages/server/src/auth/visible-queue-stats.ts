@@ -4,9 +4,9 @@
  */
 import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
+import { checkStatsQuery } from "../broker/inspect/inspector.ts";
+import { QUEUES_PER_REQUEST, SORT_VALUES, totalOf } from "../broker/inspect/queue-stats.ts";
 import type { QueueStats, QueueStatsPage, QueueStatsQuery } from "../broker/inspect-api.ts";
-import { checkStatsQuery } from "../broker/inspector.ts";
-import { QUEUES_PER_REQUEST, SORT_VALUES, totalOf } from "../broker/queues/queue-stats.ts";
 import { scanQueueNames } from "./queue-scan.ts";
 
 /** Lists the statistics of the queues for which `query.sees` is true. The leader is asked only about those queues. */

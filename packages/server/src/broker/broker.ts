@@ -14,11 +14,11 @@ import type {
 } from "@kqueuey/contract";
 import { MetadataReader } from "@kqueuey/contract";
 import type { NodeInfo } from "../host/node-info.ts";
+import type { DescribedJobAttributes } from "./attributes/stored-attributes.ts";
 import type { CallContext } from "./call-context.ts";
 import type { InspectApi, SamplesApi } from "./inspect-api.ts";
 import type { JobApi } from "./job-api.ts";
 import type { JobCounts, Pacing } from "./job-types.ts";
-import type { DescribedJobAttributes } from "./jobs/stored-attributes.ts";
 import type { MessageAttribute, NewMessage, SendResult } from "./new-message.ts";
 import type { PublishApi } from "./publish-api.ts";
 import type { LastBackup } from "./settings/last-backup.ts";

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Broker, ReceivedMessage } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
-import { ClusterSecret } from "./cluster-secret.ts";
+import { ClusterSecret } from "./calls/cluster-secret.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 const MESSAGE = { body: encodeUtf8("a"), attributes: [] };

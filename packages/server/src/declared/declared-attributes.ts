@@ -13,8 +13,8 @@ import {
   PARTITIONS_ATTRIBUTE,
   type ScalarAttribute,
 } from "@kqueuey/contract";
+import { checkJobAttributes } from "../broker/attributes/job-attributes.ts";
 import type { QueueAttributeChanges } from "../broker/broker.ts";
-import { checkJobAttributes } from "../broker/jobs/job-attributes.ts";
 import type { LimitSettings, QueueSettings } from "./file-schema.ts";
 import { OFF } from "./value-schemas.ts";
 import type { KeyPath, Report } from "./yaml-file.ts";

@@ -4,9 +4,9 @@ import { errorMessage, type QueueKind, RELAXED_LIMITS } from "@kqueuey/contract"
 import { validateMessage } from "../api/rpc/message-validation.ts";
 import type { ScheduleInput } from "../broker/job-api.ts";
 import type { Priority } from "../broker/job-types.ts";
-import { validateJobOptions } from "../broker/jobs/job-options.ts";
-import { checkScheduleInput } from "../broker/jobs/schedule-definitions.ts";
+import { validateJobOptions } from "../broker/messages/job-options.ts";
 import { sizeWithAttributes } from "../broker/messages/message-limits.ts";
+import { checkScheduleInput } from "../broker/schedules/schedule-definitions.ts";
 import { nodeCalendar } from "../host/calendar.ts";
 import { DEFAULT_TIME_ZONE } from "../host/cron/time-zone.ts";
 import type { ScheduleSettings } from "./file-schema.ts";

@@ -3,8 +3,8 @@
  * load balancers route clients elsewhere. If no other node can serve them, a drained node is ready again.
  */
 import { DRAINED, METADATA_GROUP, type NodeEngine, type NodeReport } from "@kqueuey/replica";
-import { UNREADY } from "../broker/group-health.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
+import { UNREADY } from "../broker/status/group-health.ts";
 
 /** Returns true if the node is reachable and reports that it is ready. */
 export function isServing({ healthy, role, conditions = [] }: NodeReport): boolean {

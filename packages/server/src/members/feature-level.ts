@@ -3,7 +3,7 @@ import { ByteWriter, type NodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { encodeRaiseLevel, LEVEL_MIN, NO_REQUEST_ID } from "@kqueuey/queue";
 import { highestLevel, METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
-import { callEngine } from "../broker/engine-call.ts";
+import { callEngine } from "../broker/calls/engine-call.ts";
 
 /** The cluster's feature level and whether it can be raised. */
 export interface LevelView {

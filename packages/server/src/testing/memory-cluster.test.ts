@@ -2,7 +2,7 @@
 import { encodeUtf8 } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { CallAborter } from "../broker/call-signal.ts";
-import { QueueDirectory } from "../broker/queue-directory.ts";
+import { QueueDirectory } from "../broker/calls/queue-directory.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };

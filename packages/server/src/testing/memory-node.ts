@@ -15,8 +15,8 @@ import type { Broker } from "../broker/broker.ts";
 import { createEngineBroker, type EngineBrokerDeps } from "../broker/engine-broker.ts";
 import { filterMessage } from "../broker/publish/message-filter.ts";
 import { runInSlices } from "../broker/publish/time-slices.ts";
+import { ReplicatedSettings } from "../broker/queues/replicated-settings.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
-import { ReplicatedSettings } from "../broker/settings/replicated-settings.ts";
 import { nodeCalendar } from "../host/calendar.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
 

@@ -4,10 +4,10 @@
  * asynchronously.
  */
 import { WireWriter } from "@kqueuey/contract";
-import { createStreamCalls } from "../api/rpc/stream-calls.ts";
-import { type FrameSocket, StreamConnection } from "../api/rpc/stream-connection.ts";
-import type { StreamContext, StreamNode } from "../api/rpc/stream-context.ts";
-import { STREAM_LIMITS } from "../api/rpc/stream-context.ts";
+import { createStreamCalls } from "../api/rpc/stream/stream-calls.ts";
+import { type FrameSocket, StreamConnection } from "../api/rpc/stream/stream-connection.ts";
+import type { StreamContext, StreamNode } from "../api/rpc/stream/stream-context.ts";
+import { STREAM_LIMITS } from "../api/rpc/stream/stream-context.ts";
 import type { Broker } from "../broker/broker.ts";
 import type { MemoryWire } from "./memory-wire.ts";
 

@@ -1,8 +1,8 @@
 /** A test server that serves the native API for a broker on a free loopback port. */
 import { STREAM_PATH } from "@kqueuey/contract";
 import { createConnectHandler, RPC_PATH_PREFIX } from "../../src/api/rpc/connect-handler.ts";
-import type { StreamLimits, StreamNode } from "../../src/api/rpc/stream-context.ts";
-import { StreamEndpoint } from "../../src/api/rpc/stream-endpoint.ts";
+import type { StreamLimits, StreamNode } from "../../src/api/rpc/stream/stream-context.ts";
+import { StreamEndpoint } from "../../src/api/rpc/stream/stream-endpoint.ts";
 import type { Broker } from "../../src/broker/broker.ts";
 import { createListener } from "../../src/http/listener.ts";
 import { pathPrefix } from "../../src/http/router.ts";

@@ -13,8 +13,8 @@ import {
 } from "../../../test/partition-bench.ts";
 import { TopicBench } from "../../../test/topic-bench.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
+import { ReplicatedSettings } from "../../broker/queues/replicated-settings.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
-import { ReplicatedSettings } from "../../broker/settings/replicated-settings.ts";
 import { nodeClock } from "../../host/clock.ts";
 import { CallMetrics } from "../../observe/metrics/call-metrics.ts";
 import { METRICS } from "../../observe/metrics/catalogue.ts";

@@ -4,7 +4,7 @@
  */
 import { JOB_LIMITS, type ListSchedulesRequest } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
-import { ignoreNotFound } from "../../broker/engine-call.ts";
+import { ignoreNotFound } from "../../broker/calls/engine-call.ts";
 import type { Schedule } from "../../broker/job-api.ts";
 import type { Caller } from "./caller.ts";
 import { checkRange, contextFor } from "./caller.ts";

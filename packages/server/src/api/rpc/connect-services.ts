@@ -13,10 +13,10 @@ import { ClusterService, InspectService, LookService, RPC, summarizeSend } from 
 import type { Broker, Delivery } from "../../broker/broker.ts";
 import { IdentifiedSignal } from "../../broker/call-signal.ts";
 import type { Caller } from "./caller.ts";
-import { extend, publish, receive, release, send, tombstone } from "./calls.ts";
 import { toConnectError } from "./connect-errors.ts";
 import { bindHandlers, HANDLERS } from "./handlers.ts";
 import { listQueueStats } from "./inspection.ts";
+import { extend, publish, receive, release, send, tombstone } from "./message-calls.ts";
 import {
   fromReceiveRequest,
   fromSendRequest,

@@ -4,7 +4,7 @@ import { type PartitionKey, routeOfRequestId } from "@kqueuey/contract";
 import type { CatalogueEntry, Partition } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
-import type { CallEngine } from "../../broker/call-engine.ts";
+import type { CallEngine } from "../../broker/calls/call-engine.ts";
 
 type Placement = Pick<CatalogueEntry, "group" | "partitions">;
 

@@ -14,7 +14,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { messageBytes, packedBytes } from "../../auth/limits/sent-bytes.ts";
 import { type NewMessage, unpackBodies } from "../../broker/broker.ts";
-import { contentOfBodies, contentOfMessages } from "../../broker/request-ids.ts";
+import { contentOfBodies, contentOfMessages } from "../../broker/calls/request-ids.ts";
 import { validateMessage } from "./message-validation.ts";
 import { isValidMetadata } from "./metadata-validation.ts";
 

@@ -5,8 +5,8 @@
 
 import { ownerOfManagedQueue } from "@kqueuey/contract";
 import { type QueueMachine, storedTopicName } from "@kqueuey/queue";
+import { POLICY_ATTRIBUTE } from "../../broker/attributes/local-policy.ts";
 import type { Operation } from "../../broker/operations.ts";
-import { POLICY_ATTRIBUTE } from "../../broker/queues/local-policy.ts";
 import type { ServerConfig } from "../../config/spec.ts";
 import { PolicyEvaluator } from "./policy-evaluator.ts";
 

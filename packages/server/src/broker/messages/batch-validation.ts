@@ -2,8 +2,8 @@
 import type { KQueueyError } from "@kqueuey/contract";
 import type { QueueAttributes } from "@kqueuey/queue";
 import type { NewMessage } from "../broker.ts";
-import { hasJobOptions, validateJobOptions } from "../jobs/job-options.ts";
 import { validateFifoMessages } from "./fifo-messages.ts";
+import { hasJobOptions, validateJobOptions } from "./job-options.ts";
 import { validateMessageDelay, validateMessageSize } from "./message-limits.ts";
 
 /** The result of validating a batch against a queue's attributes. */

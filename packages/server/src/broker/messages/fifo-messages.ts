@@ -9,7 +9,7 @@ import { errorWithReason, KQueueyError } from "@kqueuey/contract";
 import type { RequestId } from "@kqueuey/queue";
 import { type FifoMessage, type GroupedMessage, KEY_BYTES, type SendMessage } from "@kqueuey/queue";
 import { type NewMessage, NO_DEDUPLICATION_ID, type QueueAttributes } from "../broker.ts";
-import { digestOf } from "../digests.ts";
+import { digestOf } from "./digests.ts";
 
 /** Returns the error that rejects the whole batch if any message is invalid for a FIFO queue. */
 export function validateFifoMessages(

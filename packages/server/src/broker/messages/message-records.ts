@@ -3,8 +3,8 @@ import { ByteWriter, type Crc32, type WallTimeMs } from "@kqueuey/base";
 import type { QueueId, RequestId, SendMessage } from "@kqueuey/queue";
 import { encodeSend, encodeSendFifo, encodeSendGrouped, encodeSendJobs } from "@kqueuey/queue";
 import type { NewMessage } from "../broker.ts";
-import { hasJobOptions, storedOptionsOf } from "../jobs/job-options.ts";
 import { fifoMessage, groupedMessage } from "./fifo-messages.ts";
+import { hasJobOptions, storedOptionsOf } from "./job-options.ts";
 
 /** A placeholder for APIs that do not compute an MD5 at send time. The digest is then computed on demand. */
 const NO_MD5 = new Uint8Array(16);

@@ -8,7 +8,7 @@ import {
   addDestinationName,
   DESTINATION_NAMES_ATTRIBUTE,
   findDestinationName,
-} from "../queues/move-destinations.ts";
+} from "../moves/move-destinations.ts";
 import { fifoMessage, groupedMessage, keyOf, validateFifoMessages } from "./fifo-messages.ts";
 import { validateMessageDelay, validateMessageSize } from "./message-limits.ts";
 

@@ -17,16 +17,16 @@ import {
   withCopyOptions,
 } from "@kqueuey/queue";
 import type { CallSignal } from "../call-signal.ts";
-import { digestOf } from "../digests.ts";
-import { cancelled } from "../engine-call.ts";
-import { storedOptionsOf } from "../jobs/job-options.ts";
-import { batchRequestId } from "../messages/batch-keys.ts";
+import { cancelled } from "../calls/engine-call.ts";
+import { deduplicationRequestId } from "../calls/request-ids.ts";
+import { digestOf } from "../messages/digests.ts";
 import { fifoMessage, groupedMessage } from "../messages/fifo-messages.ts";
+import { storedOptionsOf } from "../messages/job-options.ts";
 import { sizeWithAttributes } from "../messages/message-limits.ts";
 import { recordOf } from "../messages/message-records.ts";
-import type { SenderDeps } from "../messages/sender.ts";
 import type { PublishedMessage, TopicAddress } from "../publish-api.ts";
-import { deduplicationRequestId } from "../request-ids.ts";
+import { batchRequestId } from "../send/batch-keys.ts";
+import type { SenderDeps } from "../send/sender.ts";
 import { filterMessage, LARGE_MESSAGE_BYTES } from "./message-filter.ts";
 import { topicFieldsOf } from "./published-message.ts";
 import { TimeSlice } from "./time-slices.ts";

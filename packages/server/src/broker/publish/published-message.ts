@@ -7,7 +7,7 @@ import {
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
 import { type BodyRecord, measureEnvelope } from "@kqueuey/queue";
-import { hasJobOptions, hasSlot, validateJobOptions } from "../jobs/job-options.ts";
+import { hasJobOptions, hasSlot, validateJobOptions } from "../messages/job-options.ts";
 import { sizeWithAttributes } from "../messages/message-limits.ts";
 import type { PublishedMessage, TopicAddress } from "../publish-api.ts";
 import type { TopicRoute } from "./topic-source.ts";

@@ -17,13 +17,18 @@ import type { RejectionReason } from "@kqueuey/queue";
 import { messageId, PUBLISH_COPIES_MAX, sequenceNumberOf, storedTopicName } from "@kqueuey/queue";
 import { METADATA_GROUP, type SentMessage } from "@kqueuey/replica";
 import type { CallContext, SendResult } from "../broker.ts";
-import { callEngine, rejectionError, throwAsPartial, unexpectedReply } from "../engine-call.ts";
-import { batchChanged, batchRequestId, withBatchKey } from "../messages/batch-keys.ts";
-import { markRepeats } from "../messages/duplicates.ts";
+import {
+  callEngine,
+  rejectionError,
+  throwAsPartial,
+  unexpectedReply,
+} from "../calls/engine-call.ts";
+import type { MessageCalls } from "../calls/queue-calls.ts";
+import { contentOfMessages, contentOfValues, isFirstTryAt } from "../calls/request-ids.ts";
 import { sizeWithAttributes } from "../messages/message-limits.ts";
 import type { PublishApi, PublishedMessage, PublishOptions } from "../publish-api.ts";
-import type { MessageCalls } from "../queue-calls.ts";
-import { contentOfMessages, contentOfValues, isFirstTryAt } from "../request-ids.ts";
+import { batchChanged, batchRequestId, withBatchKey } from "../send/batch-keys.ts";
+import { markRepeats } from "../send/duplicates.ts";
 import { KeyedPublisher } from "./keyed-publisher.ts";
 import { messagesOf, type PartReply } from "./part-reply.ts";
 import { type Batch, encodePart, type PartDeps } from "./publish-part.ts";

@@ -9,7 +9,7 @@ import {
 } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
-import type { QueueCalls } from "../queue-calls.ts";
+import type { QueueCalls } from "../calls/queue-calls.ts";
 
 /** The encoders of the steps, by the action from which their request id is derived. */
 const STEPS = {

@@ -5,7 +5,7 @@
 import type { Crc32 } from "@kqueuey/base";
 import { JOB_SCALARS, type LimitFields, mapScalars } from "@kqueuey/contract";
 import type { QueueAttributeChanges } from "../broker.ts";
-import { contentOfValues } from "../request-ids.ts";
+import { contentOfValues } from "../calls/request-ids.ts";
 
 /** Returns the checksum. It covers only the fields of the job attributes, and not their protobuf metadata. */
 export function contentOfOptions(

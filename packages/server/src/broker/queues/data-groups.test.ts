@@ -12,7 +12,7 @@ import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { MemoryNode } from "../../testing/memory-node.ts";
 import type { Broker, NewMessage } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
-import { runningMoveSources } from "./queue-stats.ts";
+import { runningMoveSources } from "../inspect/queue-stats.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 const PLAIN = { attributes: {}, extra: {}, tags: {} };

@@ -2,7 +2,7 @@
 
 import { differingAttributes } from "@kqueuey/contract";
 import type { QueueAttributeChanges, QueueView } from "@kqueuey/queue";
-import { fromStored } from "../jobs/stored-attributes.ts";
+import { fromStored } from "../attributes/stored-attributes.ts";
 
 /** Returns the first attribute whose requested value differs from the queue's, or undefined if all match. */
 export function differingAttribute(

@@ -6,7 +6,7 @@ import { EngineSpy } from "../../../test/engine-spy.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { QueueAttributeChanges } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
-import { QueueCalls } from "../queue-calls.ts";
+import { QueueCalls } from "../calls/queue-calls.ts";
 import { QueueAdmin } from "./queue-admin.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };

@@ -27,6 +27,15 @@ import {
   managedQueueAttributes,
 } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import { resolveAttempts } from "../attributes/attempts.ts";
+import { jobAttributesOfNew, jobChangesOf } from "../attributes/attribute-conflicts.ts";
+import {
+  checkRedriveAllowed,
+  resolveSelfReference,
+  SELF_QUEUE_ID,
+  toEngineChanges,
+  withTarget,
+} from "../attributes/dead-letter-targets.ts";
 import type {
   Broker,
   CallContext,
@@ -34,25 +43,11 @@ import type {
   QueueAttributeChanges,
   QueueDescription,
 } from "../broker.ts";
-import { ifAppliedToDeletedQueue, ignoreNotFound, queueNotFound } from "../engine-call.ts";
-import { jobAttributesOfNew, jobChangesOf } from "../jobs/queue-changes.ts";
-import { partitionCountOf } from "../partitions.ts";
-import type { CommandOutcome, QueueCalls } from "../queue-calls.ts";
-import type { QueueLocation } from "../queue-directory.ts";
-import { contentOfValues } from "../request-ids.ts";
-import { resolveAttempts } from "./attempts.ts";
-import { proposeStep } from "./catalogue-steps.ts";
-import { contentOfOptions } from "./change-checksum.ts";
-import {
-  checkRedriveAllowed,
-  resolveSelfReference,
-  SELF_QUEUE_ID,
-  toEngineChanges,
-  withTarget,
-} from "./dead-letter-targets.ts";
-import { differingAttribute } from "./existing-queue.ts";
-import { QueueDeleter } from "./queue-deleter.ts";
-import { QueueDescriber } from "./queue-describer.ts";
+import { ifAppliedToDeletedQueue, ignoreNotFound, queueNotFound } from "../calls/engine-call.ts";
+import { partitionCountOf } from "../calls/holders.ts";
+import type { CommandOutcome, QueueCalls } from "../calls/queue-calls.ts";
+import type { QueueLocation } from "../calls/queue-directory.ts";
+import { contentOfValues } from "../calls/request-ids.ts";
 import {
   changePartitions,
   checkPartitionCount,
@@ -60,7 +55,12 @@ import {
   type PartitionChange,
   requireDataGroup,
   wideDeduplicationError,
-} from "./queue-partitions.ts";
+} from "../partitions/queue-partitions.ts";
+import { proposeStep } from "./catalogue-steps.ts";
+import { contentOfOptions } from "./change-checksum.ts";
+import { differingAttribute } from "./existing-queue.ts";
+import { QueueDeleter } from "./queue-deleter.ts";
+import { QueueDescriber } from "./queue-describer.ts";
 import type { QueuePauses } from "./queue-pauses.ts";
 
 type CreateOptions = Parameters<Broker["createQueue"]>[2];

@@ -6,9 +6,9 @@ import {
   AppliedToDeletedQueueError,
   ifAppliedToDeletedQueue,
   ignoreNotFound,
-} from "../engine-call.ts";
-import type { QueueCalls } from "../queue-calls.ts";
-import type { QueueLocation } from "../queue-directory.ts";
+} from "../calls/engine-call.ts";
+import type { QueueCalls } from "../calls/queue-calls.ts";
+import type { QueueLocation } from "../calls/queue-directory.ts";
 import { proposeStep } from "./catalogue-steps.ts";
 import type { QueuePauses } from "./queue-pauses.ts";
 

@@ -2,14 +2,14 @@ import { attemptsOf } from "@kqueuey/contract";
 import type { QueueView } from "@kqueuey/queue";
 import { usablePartitions } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import { fromStored } from "../attributes/stored-attributes.ts";
 import type { CallContext, DescribeOptions, QueueDescription } from "../broker.ts";
 import type { CallSignal } from "../call-signal.ts";
-import { queueNotFound } from "../engine-call.ts";
-import { withDistinctResults } from "../jobs/result-counts.ts";
-import { withScheduleCount } from "../jobs/schedule-views.ts";
-import { fromStored } from "../jobs/stored-attributes.ts";
-import type { QueueCalls } from "../queue-calls.ts";
-import { describePartitions } from "./queue-partitions.ts";
+import { queueNotFound } from "../calls/engine-call.ts";
+import type { QueueCalls } from "../calls/queue-calls.ts";
+import { describePartitions } from "../partitions/queue-partitions.ts";
+import { withDistinctResults } from "../results/result-counts.ts";
+import { withScheduleCount } from "../schedules/schedule-views.ts";
 import type { QueuePauses } from "./queue-pauses.ts";
 
 /** Group 0 may hold one partition of a queue, whose counts must not pass for those of the whole queue. */

@@ -2,13 +2,13 @@
 import { SETTING_PREFIX } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import { checkAccessPolicy, checkIsNotManaged } from "../attributes/attempts.ts";
+import { POLICY_ATTRIBUTE, withLocalPolicy } from "../attributes/local-policy.ts";
 import type { Broker, CallContext } from "../broker.ts";
-import { callEngine, unexpectedReply } from "../engine-call.ts";
+import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
+import { namingUnavailablePartition } from "../partitions/queue-partitions.ts";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
-import { checkAccessPolicy, checkIsNotManaged } from "./attempts.ts";
-import { POLICY_ATTRIBUTE, withLocalPolicy } from "./local-policy.ts";
 import type { QueueAdmin } from "./queue-admin.ts";
-import { namingUnavailablePartition } from "./queue-partitions.ts";
 import type { QueuePauses } from "./queue-pauses.ts";
 
 /** Dependencies of `QueueOperations`. */

@@ -4,7 +4,7 @@ import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { CallAborter } from "../call-signal.ts";
-import { QueueCalls } from "../queue-calls.ts";
+import { QueueCalls } from "../calls/queue-calls.ts";
 import { memorySettings } from "../settings/cluster-settings.ts";
 import { QueuePauses } from "./queue-pauses.ts";
 

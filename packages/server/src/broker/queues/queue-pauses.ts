@@ -11,8 +11,8 @@ import { encodeSetQueue, PAUSE_SETTING_PREFIX, queueId } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
-import { ifAppliedToDeletedQueue } from "../engine-call.ts";
-import type { QueueCalls } from "../queue-calls.ts";
+import { ifAppliedToDeletedQueue } from "../calls/engine-call.ts";
+import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
 import { awaitLocalApply } from "../settings/local-apply.ts";
 

@@ -6,7 +6,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { RequestId, Subscription, SubscriptionSettings, TopicEntry } from "@kqueuey/queue";
 import { encodePutSubscription, encodeRemoveSubscription } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
-import { contentOfValues } from "../request-ids.ts";
+import { contentOfValues } from "../calls/request-ids.ts";
 import type { SubscribeOptions, SubscriptionTarget, TopicApi } from "../topic-api.ts";
 import {
   changedSettings,

@@ -19,7 +19,7 @@ import {
 } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
-import { contentOfValues } from "../request-ids.ts";
+import { contentOfValues } from "../calls/request-ids.ts";
 import type { TopicApi, TopicChanges } from "../topic-api.ts";
 import { type TopicCatalogue, topicNotFound, topicRejection } from "./topic-catalogue.ts";
 import {

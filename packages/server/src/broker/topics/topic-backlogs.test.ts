@@ -11,7 +11,7 @@ import { Exposition } from "../../observe/metrics/exposition.ts";
 import { addLedQueueMetrics } from "../../observe/metrics/queue-metrics.ts";
 import { addTopicMetrics } from "../../observe/metrics/topic-metrics.ts";
 import { UndeliverableLog } from "../../observe/undeliverable-log.ts";
-import { QueueCalls } from "../queue-calls.ts";
+import { QueueCalls } from "../calls/queue-calls.ts";
 import { createTopicOperations } from "./topic-operations.ts";
 
 class Bench extends TopicBench {

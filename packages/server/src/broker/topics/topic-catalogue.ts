@@ -8,9 +8,9 @@ import type { QueueMachine, RejectionReason, TopicEntry } from "@kqueuey/queue";
 import { encodeTopicBarrier } from "@kqueuey/queue";
 import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
-import { callEngine, unexpectedReply } from "../engine-call.ts";
-import type { CommandOutcome, QueueCalls } from "../queue-calls.ts";
-import type { RequestIds } from "../request-ids.ts";
+import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
+import type { CommandOutcome, QueueCalls } from "../calls/queue-calls.ts";
+import type { RequestIds } from "../calls/request-ids.ts";
 
 /** How often a read waits for the local replica, for up to half a second each time. */
 const CATCH_UPS_MAX = 10;

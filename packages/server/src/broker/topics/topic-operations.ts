@@ -1,7 +1,7 @@
 /** Assembles the part of `Broker` that manages topics and subscriptions. */
 import type { Broker } from "../broker.ts";
-import type { QueueCalls } from "../queue-calls.ts";
-import { groupsForNewQueue } from "../queues/new-queue-groups.ts";
+import type { QueueCalls } from "../calls/queue-calls.ts";
+import { groupsForNewQueue } from "../partitions/new-queue-groups.ts";
 import type { TopicApi } from "../topic-api.ts";
 import { discardBacklog } from "./discard-backlog.ts";
 import { SubscriptionAdmin } from "./subscription-admin.ts";

@@ -3,8 +3,8 @@ import type { QueueMachine, Subscription, TopicEntry } from "@kqueuey/queue";
 import type { CopyPermission, TopicRow } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
-import { holdersOf } from "../partitions.ts";
-import type { QueueLocation } from "../queue-directory.ts";
+import { holdersOf } from "../calls/holders.ts";
+import type { QueueLocation } from "../calls/queue-directory.ts";
 import type {
   SubscribedTopics,
   SubscriptionDescription,

@@ -2,8 +2,8 @@
 import { errorWithReason, isFifoQueueName, KQueueyError, parseTopicName } from "@kqueuey/contract";
 import type { Creation, TextChanges, Texts, TopicEntry } from "@kqueuey/queue";
 import { changeTexts, DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
-import { partitionCountOf } from "../partitions.ts";
-import { checkPartitionCount } from "../queues/queue-partitions.ts";
+import { partitionCountOf } from "../calls/holders.ts";
+import { checkPartitionCount } from "../partitions/queue-partitions.ts";
 import type { TopicAttributes, TopicChanges, TopicSummary } from "../topic-api.ts";
 
 const TAGS_MAX = 50;

@@ -6,7 +6,7 @@ import type { GroupId } from "@kqueuey/base";
 import { addCounterRows, type Subscription, TOPIC_ROW, type TopicEntry } from "@kqueuey/queue";
 import type { NodeEngine, TopicReport, TopicRow, TopicSelection } from "@kqueuey/replica";
 import { TOPIC_SELECTIONS_MAX } from "@kqueuey/replica";
-import { type Holder, holdersOf } from "../partitions.ts";
+import { type Holder, holdersOf } from "../calls/holders.ts";
 import type { CopyStats, TopicStats } from "../topic-api.ts";
 
 /** A query ends with the selection that takes it past this many rows, which keeps its reply below 400 kB. */

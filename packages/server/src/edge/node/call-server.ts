@@ -19,7 +19,7 @@ import {
 } from "@kqueuey/replica";
 import type { CallContext } from "../../broker/broker.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
-import { withRandomRequestId } from "../../broker/request-ids.ts";
+import { withRandomRequestId } from "../../broker/calls/request-ids.ts";
 import {
   type CallFrame,
   readCall,

@@ -14,14 +14,14 @@ import {
   publishedBytes,
 } from "../../auth/limits/sent-bytes.ts";
 import type { Broker, CallContext, SendResult } from "../../broker/broker.ts";
-import { callEngine } from "../../broker/engine-call.ts";
-import { ReceiptActions } from "../../broker/messages/receipt-actions.ts";
-import { Receiver, type ReceiverDeps } from "../../broker/messages/receiver.ts";
-import { Sender, type SenderDeps } from "../../broker/messages/sender.ts";
+import { callEngine } from "../../broker/calls/engine-call.ts";
+import { QueueCalls } from "../../broker/calls/queue-calls.ts";
+import { ReceiptActions } from "../../broker/leases/receipt-actions.ts";
+import { Receiver, type ReceiverDeps } from "../../broker/leases/receiver.ts";
 import { mapControlOperations } from "../../broker/operation-mapping.ts";
 import type { ControlOperation, MessageOperation } from "../../broker/operations.ts";
 import { Publisher, type PublisherDeps } from "../../broker/publish/publisher.ts";
-import { QueueCalls } from "../../broker/queue-calls.ts";
+import { Sender, type SenderDeps } from "../../broker/send/sender.ts";
 import type { Ticket } from "../call-frames.ts";
 import type {
   BrokerArguments,

@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import { isErrorCode, STREAM_PATH } from "@kqueuey/contract";
 import { ClientApis, GO_AWAY_REASON } from "../../api/client-apis.ts";
 import { openPartitionsOf } from "../../api/rpc/leader-hint.ts";
-import type { StreamEndpoint } from "../../api/rpc/stream-endpoint.ts";
+import type { StreamEndpoint } from "../../api/rpc/stream/stream-endpoint.ts";
 import { isServerFault } from "../../broker/call-id.ts";
 import { nodeClock } from "../../host/clock.ts";
 import { nodeCrc32 } from "../../host/crc32.ts";

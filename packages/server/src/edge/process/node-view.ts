@@ -7,7 +7,7 @@ import type { PartitionKey } from "@kqueuey/contract";
 import type { CatalogueEntry, QueueAttributes, QueueId } from "@kqueuey/queue";
 import { decodeReply } from "@kqueuey/replica";
 import { groupOfCall } from "../../api/rpc/leader-hint.ts";
-import type { LocalReplica } from "../../broker/call-engine.ts";
+import type { LocalReplica } from "../../broker/calls/call-engine.ts";
 import type { NodeState, QueueRecord } from "../protocol.ts";
 
 /** The number of cached queues. */

@@ -7,8 +7,8 @@ import { clusterTime, TransientMap } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
 import type { EngineReply, Granted, RequestHandle, TracedRequest } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
-import type { CallEngine, LocalReplica } from "../../broker/call-engine.ts";
 import type { CallSignal } from "../../broker/call-signal.ts";
+import type { CallEngine, LocalReplica } from "../../broker/calls/call-engine.ts";
 import { readClocks, readReplyFrame, type Ticket, undoGrant, writeCall } from "../call-frames.ts";
 import { type Channel, MESSAGE } from "../channel.ts";
 

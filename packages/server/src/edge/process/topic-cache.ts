@@ -4,7 +4,7 @@
  */
 import { SUBSCRIPTION_LIMITS, storedTopicName } from "@kqueuey/queue";
 import type { CallContext } from "../../broker/call-context.ts";
-import type { LocalReplica } from "../../broker/call-engine.ts";
+import type { LocalReplica } from "../../broker/calls/call-engine.ts";
 import type { TopicRoute, TopicSource, TopicVersion } from "../../broker/publish/topic-source.ts";
 import { isSameVersion } from "../../broker/publish/topic-source.ts";
 import type { EdgeCalls, NodeCalls } from "../protocol.ts";

@@ -11,7 +11,7 @@ import {
   JobAttributesSchema,
   type JobFields,
 } from "@kqueuey/contract";
-import type { DescribedJobAttributes } from "../../../broker/jobs/stored-attributes.ts";
+import type { DescribedJobAttributes } from "../../../broker/attributes/stored-attributes.ts";
 import { echo } from "../../../http/echo.ts";
 import { isJsonRecord } from "../../../http/json.ts";
 import { invalidValueBecause } from "../errors.ts";

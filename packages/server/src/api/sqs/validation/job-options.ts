@@ -7,7 +7,7 @@ import { decodeUtf8 } from "@kqueuey/base";
 import { JOB_LIMITS, parseReceiptHandle, type Range } from "@kqueuey/contract";
 import type { MessageAttribute } from "../../../broker/broker.ts";
 import type { JobOptions } from "../../../broker/job-types.ts";
-import { describeInvalidSlot } from "../../../broker/jobs/job-options.ts";
+import { describeInvalidSlot } from "../../../broker/messages/job-options.ts";
 import { isJsonRecord } from "../../../http/json.ts";
 import type { AwsError } from "../../aws/aws-error.ts";
 import type { Members } from "../../aws/input.ts";

@@ -8,15 +8,15 @@ import {
 } from "@kqueuey/contract";
 import { parsePolicy } from "../../../auth/policy/policy-document.ts";
 import { isAccessPolicy, normalizePolicy } from "../../../auth/policy/policy-validation.ts";
+import { checkJobAttributes } from "../../../broker/attributes/job-attributes.ts";
+import { allowsSource } from "../../../broker/attributes/redrive-allow-policy.ts";
+import { fromStored } from "../../../broker/attributes/stored-attributes.ts";
 import {
   OMIT_COUNTS,
   type QueueAttributeChanges,
   type QueueAttributes,
   type QueueDescription,
 } from "../../../broker/broker.ts";
-import { checkJobAttributes } from "../../../broker/jobs/job-attributes.ts";
-import { fromStored } from "../../../broker/jobs/stored-attributes.ts";
-import { allowsSource } from "../../../broker/queues/redrive-allow-policy.ts";
 import { arnToStore, WRITTEN_ARNS } from "../../aws/written-arns.ts";
 import type { SqsCall, SqsIdentity } from "../call.ts";
 import {

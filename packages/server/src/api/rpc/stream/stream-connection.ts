@@ -1,0 +1,427 @@
+/**
+ * The server side of one client's WebSocket stream: the handshake, the calls in flight and their responses.
+ *
+ *     handshake --hello--> open --close, malformed frame, slow reader, disconnect--> closed
+ *
+ * Each connection has three limits:
+ * - Calls beyond the in-flight limit are throttled.
+ * - While too many request bytes are in flight, the socket is paused.
+ * - While too many response bytes are unread, the socket is paused and new receives are undone: their messages return
+ *   to the queue. A client that reads nothing for too long is disconnected.
+ *
+ * A disconnect or a cancel frame aborts the call's signal, so a waiting long poll leases no messages. Malformed input
+ * causes at most a typed error.
+ */
+import { create, toBinary } from "@bufbuild/protobuf";
+import { TransientMap } from "@kqueuey/base";
+import type { Frame, FrameHeader, Method, StreamHello } from "@kqueuey/contract";
+import {
+  beginFrame,
+  decodeFrame,
+  decodeMessage,
+  encodeErrorPayload,
+  FRAME_KIND,
+  KQueueyError,
+  METHOD,
+  methodName,
+  PROTOCOL_VERSION,
+  StreamGoAwaySchema,
+  StreamHelloSchema,
+  type WireWriter,
+} from "@kqueuey/contract";
+import type { Delivery } from "../../../broker/broker.ts";
+import { withCallId } from "../../../broker/call-id.ts";
+import { CallAborter, IdentifiedSignal } from "../../../broker/call-signal.ts";
+import type { Caller } from "../caller.ts";
+import type { StreamResponse } from "./stream-calls.ts";
+import type { StreamContext } from "./stream-context.ts";
+import { StreamHandshake } from "./stream-handshake.ts";
+import type { StreamSocket } from "./stream-socket.ts";
+
+/** WebSocket close codes (RFC 6455, section 7.4.1). */
+const CLOSE = {
+  goingAway: 1001,
+  protocolError: 1002,
+  unsupportedData: 1003,
+  policy: 1008,
+} as const;
+
+/** How often a client gets a sign of life while one of its frames is arriving. */
+const UPLOAD_HEARTBEAT_MS = 250;
+
+const STOPPING = "the node is stopping";
+
+const ANONYMOUS_CALLER = { principal: "anonymous" };
+
+type SendDone = (error?: Error | null) => void;
+
+/** A WebSocket, or an in-memory equivalent. */
+export type FrameSocket = Pick<StreamSocket, keyof StreamSocket>;
+
+interface Call {
+  readonly bytes: number;
+  /** Cancels only this call. Undefined for calls that never wait long. */
+  readonly hangUp: CallAborter | undefined;
+}
+
+/** Runs the stream protocol on one socket. */
+export class StreamConnection {
+  readonly #context: StreamContext;
+  readonly #socket: FrameSocket;
+  readonly #caller: Omit<Caller, "signal">;
+  readonly #calls = new TransientMap<number, Call>();
+  /** The prefix of the request ids of this connection's calls. */
+  readonly #idPrefix = crypto.randomUUID().slice(0, 8);
+  /** Aborted when the client disconnects. */
+  readonly #hangUp = new CallAborter();
+  #state: "handshake" | "open" | "closed" = "handshake";
+  #handshake: StreamHandshake | undefined;
+  #requestBytes = 0;
+  /** When the send buffer became full, or undefined while it is not full. */
+  #fullSinceMs: number | undefined;
+  #paused = false;
+  #lastActivityMs: number;
+  #lastHeartbeatMs = 0;
+  #draining = false;
+  #isGoAwaySent = false;
+
+  constructor(
+    context: StreamContext,
+    socket: FrameSocket,
+    caller: Omit<Caller, "signal"> = ANONYMOUS_CALLER,
+  ) {
+    this.#context = context;
+    this.#socket = socket;
+    this.#caller = caller;
+    this.#lastActivityMs = context.monotonicMs();
+    socket.onDrain(() => this.#applyBackpressure());
+  }
+
+  /** The number of calls in flight. */
+  get inFlight(): number {
+    return this.#calls.size;
+  }
+
+  /** Handles an incoming WebSocket message. */
+  onMessage(bytes: Uint8Array, isBinary: boolean): void {
+    this.onActivity();
+    if (this.#state === "closed") return;
+    if (!isBinary) {
+      this.#closeWithError(
+        malformed("received a text message, but frames must be binary"),
+        CLOSE.unsupportedData,
+      );
+      return;
+    }
+    try {
+      this.#onFrame(decodeFrame(bytes));
+    } catch (error) {
+      this.#closeWithError(KQueueyError.from(error), CLOSE.protocolError);
+    }
+  }
+
+  /** Records activity from the client, which resets the idle timer. */
+  onActivity(): void {
+    this.#lastActivityMs = this.#context.monotonicMs();
+  }
+
+  /** Records that a part of a frame has arrived. The client's pings are queued behind that frame. */
+  onPartialFrame(): void {
+    const nowMs = this.#context.monotonicMs();
+    const quietMs = nowMs - Math.max(this.#lastActivityMs, this.#lastHeartbeatMs);
+    if (this.#state === "open" && quietMs >= UPLOAD_HEARTBEAT_MS) this.#sendHeartbeat(nowMs);
+  }
+
+  /** Shows a client whose pings cannot be read at the moment that the node is alive. */
+  #sendHeartbeat(nowMs: number): void {
+    const { whenResponsive } = this.#context.node;
+    this.#lastHeartbeatMs = nowMs;
+    if (whenResponsive === undefined) this.#ping();
+    else whenResponsive(this.#ping);
+  }
+
+  readonly #ping = (): void => this.#socket.ping();
+
+  /** Handles the closing of the WebSocket, for any reason, by aborting all calls. */
+  onClose(): void {
+    if (this.#state === "closed") return;
+    this.#state = "closed";
+    this.#hangUp.abort();
+    for (const call of this.#calls.values()) call.hangUp?.abort();
+  }
+
+  /** Enforces timeouts, sends pings and announces changes of the cluster. Called about once a second. */
+  sweep(): void {
+    const { limits } = this.#context;
+    const nowMs = this.#context.monotonicMs();
+    const idleMs = nowMs - this.#lastActivityMs;
+    if (this.#state === "closed") return;
+    if (this.#handshake?.isOutdated === true) this.#sendWelcome(this.#handshake);
+    if (this.#state === "handshake") {
+      if (idleMs < limits.handshakeTimeoutMs) return;
+      const text = `the client sent no hello frame within ${limits.handshakeTimeoutMs} ms`;
+      this.#closeWithError(new KQueueyError("DEADLINE_EXCEEDED", text), CLOSE.policy);
+    } else if (this.#fullSinceMs !== undefined) {
+      if (nowMs - this.#fullSinceMs >= limits.slowReaderTimeoutMs) this.#socket.terminate();
+    } else if (this.#paused) {
+      // The socket is paused, so pongs are not read and idle time must not count.
+      this.#lastActivityMs = nowMs;
+      this.#sendHeartbeat(nowMs);
+    } else if (idleMs >= 2 * limits.pingIntervalMs) {
+      this.#socket.terminate();
+    } else if (idleMs >= limits.pingIntervalMs) {
+      this.#socket.ping();
+    }
+  }
+
+  /** Asks the client to reconnect to another node. Calls continue in the meantime. */
+  goAway(reason: string): void {
+    if (this.#state !== "open") return;
+    this.#isGoAwaySent = true;
+    const leaderUrl = this.#context.node.leaderUrl();
+    const message = create(StreamGoAwaySchema, { reason, leaderUrl });
+    const payload = toBinary(StreamGoAwaySchema, message);
+    this.#send({ requestId: 0, kind: FRAME_KIND.goAway }, (writer) => writer.raw(payload));
+  }
+
+  /** Closes the connection as soon as no call is in flight. */
+  drain(): void {
+    this.#draining = true;
+    // This client connected after the other clients were sent a go-away frame. Without that frame it would keep making
+    // calls, and the drain would never finish.
+    if (!this.#isGoAwaySent) this.goAway(STOPPING);
+    this.#maybeClose();
+  }
+
+  #maybeClose(): void {
+    if (!this.#draining || this.#calls.size > 0) return;
+    this.#socket.close(CLOSE.goingAway, STOPPING);
+  }
+
+  #onFrame(frame: Frame): void {
+    if (this.#state === "handshake") {
+      if (frame.kind !== FRAME_KIND.hello) throw malformed("the first frame must be a hello");
+      this.#onHello(decodeMessage(StreamHelloSchema, frame.bytes, frame.payloadStart));
+      return;
+    }
+    switch (frame.kind) {
+      case FRAME_KIND.request:
+        this.#onRequest(frame);
+        return;
+      case FRAME_KIND.cancel:
+        this.#calls.get(frame.requestId)?.hangUp?.abort();
+        return;
+      case FRAME_KIND.hello:
+      case FRAME_KIND.welcome:
+      case FRAME_KIND.response:
+      case FRAME_KIND.error:
+      case FRAME_KIND.goAway:
+        throw malformed(`unexpected frame of kind ${frame.kind} from a client`);
+    }
+  }
+
+  #onHello(hello: StreamHello): void {
+    this.#handshake = new StreamHandshake(this.#context, hello);
+    this.#state = "open";
+    this.#sendWelcome(this.#handshake);
+  }
+
+  #sendWelcome(handshake: StreamHandshake): void {
+    const payload = handshake.welcome();
+    this.#send({ requestId: 0, kind: FRAME_KIND.welcome }, (writer) => writer.raw(payload));
+  }
+
+  #onRequest(frame: Frame): void {
+    const { requestId, method } = frame;
+    const name = methodName(method);
+    if (name === undefined) {
+      const text = `unknown method ${method} in protocol version ${PROTOCOL_VERSION}: upgrade the server, or use a client of the same version`;
+      this.#fail(requestId, new KQueueyError("UNSUPPORTED", text));
+      return;
+    }
+    if (this.#calls.has(requestId)) {
+      throw malformed(`request id ${requestId} is already in flight`);
+    }
+    const { limits, calls } = this.#context;
+    if (this.#calls.size >= limits.requestsInFlightMax) {
+      const text = `this connection has reached its limit of ${limits.requestsInFlightMax} calls in flight`;
+      const details = { retryAfterMs: 10 };
+      this.#fail(requestId, new KQueueyError("THROTTLED", text, { details }), METHOD[name]);
+      return;
+    }
+    // A cancelled long poll must end at once, because it counts against the connection's calls in flight.
+    const isLongPoll = method === METHOD.receive || method === METHOD.getResult;
+    const hangUp = isLongPoll ? new CallAborter() : undefined;
+    const signal = new IdentifiedSignal(hangUp ?? this.#hangUp, this.#idPrefix, requestId);
+    const call: Call = { bytes: frame.bytes.length, hangUp };
+    this.#calls.set(requestId, call);
+    this.#requestBytes += call.bytes;
+    this.#applyBackpressure();
+    const { principal, currentPrincipal, from, isEncrypted } = this.#caller;
+    calls[name]({ principal, currentPrincipal, from, isEncrypted, signal }, frame)
+      .then((response) => this.#onResponse(requestId, METHOD[name], response))
+      .catch((error: unknown) => {
+        this.#endCall(requestId);
+        const known = KQueueyError.from(error);
+        const { callId } = signal;
+        if (known.code === "INTERNAL") this.#context.onFault(error, name, callId);
+        const reported = known.code === "INTERNAL" ? INTERNAL : known;
+        this.#fail(requestId, withCallId(reported, callId), METHOD[name]);
+      });
+  }
+
+  #onResponse(requestId: number, method: Method, response: StreamResponse): void {
+    const call = this.#calls.get(requestId);
+    const unwanted = call?.hangUp?.aborted ?? false;
+    this.#endCall(requestId);
+    const { delivery } = response;
+    if (delivery !== undefined) {
+      this.#deliver({ requestId, method, unwanted }, response, delivery);
+    } else if (this.#state === "open") {
+      this.#respond({ requestId, kind: FRAME_KIND.response, method }, response);
+    }
+  }
+
+  #deliver(
+    request: { readonly requestId: number; readonly method: Method; readonly unwanted: boolean },
+    response: StreamResponse,
+    delivery: Delivery,
+  ): void {
+    const { requestId, method } = request;
+    if (this.#state !== "open" || !this.#socket.open) {
+      delivery.undelivered();
+      return;
+    }
+    if (request.unwanted) {
+      delivery.undelivered();
+      // The client cancelled the receive after its messages were leased. Send the same error as for an earlier cancel,
+      // so that the client knows at once that no messages are coming.
+      this.#fail(requestId, CANCELLED, method);
+      return;
+    }
+    if (delivery.count > 0) {
+      if (this.#socket.bufferedBytes > this.#context.limits.sendBufferBytesMax) {
+        delivery.undelivered();
+        const text = "too many responses are unread on this connection; read them faster";
+        const details = { retryAfterMs: 100 };
+        this.#fail(requestId, new KQueueyError("THROTTLED", text, { details }), method);
+        return;
+      }
+      if (!delivery.stillFresh()) {
+        delivery.undelivered();
+        this.#respond(
+          { requestId, kind: FRAME_KIND.response, method },
+          { ...EMPTY_RESPONSE, queue: response.queue, key: response.key },
+        );
+        return;
+      }
+    }
+    const done: SendDone = (error) => {
+      if (error === undefined || error === null) delivery.written();
+      else delivery.undelivered();
+    };
+    try {
+      this.#respond({ requestId, kind: FRAME_KIND.response, method }, response, done);
+    } catch (error) {
+      delivery.undelivered();
+      throw error;
+    }
+  }
+
+  #respond(header: FrameHeader, response: StreamResponse, done?: SendDone): void {
+    const { node } = this.#context;
+    const { queue, key, encode } = response;
+    const leaderUrl = node.leaderUrl(queue, key);
+    // The leader hint saves the next call a forwarding hop. A client that is connected to the leader does not need it.
+    if (leaderUrl === undefined || leaderUrl === node.clientUrl()) {
+      this.#send(header, encode, done);
+      return;
+    }
+    const partitions = queue === undefined ? 0 : (node.partitionsOf?.(queue) ?? 0);
+    this.#send({ leaderUrl, partitions, ...header }, encode, done);
+  }
+
+  #endCall(requestId: number): void {
+    const call = this.#calls.get(requestId);
+    if (call === undefined) return;
+    this.#calls.delete(requestId);
+    this.#requestBytes -= call.bytes;
+    this.#applyBackpressure();
+    // Deferred so that this call's response is written before the connection closes.
+    if (this.#draining) queueMicrotask(() => this.#maybeClose());
+  }
+
+  /** Sends an error response for one call. */
+  #fail(requestId: number, error: KQueueyError, method?: Method): void {
+    if (this.#state === "closed") return;
+    const header = {
+      requestId,
+      kind: FRAME_KIND.error,
+      ...(method === undefined ? {} : { method }),
+    };
+    this.#send(header, (writer) => writer.raw(encodeErrorPayload(error)));
+  }
+
+  /** Sends a connection-level error and closes the connection. */
+  #closeWithError(error: KQueueyError, code: number): void {
+    this.#fail(0, error);
+    // A close reason has at most 123 bytes (RFC 6455, section 5.5).
+    this.#socket.close(code, error.code);
+    this.onClose();
+  }
+
+  #send(header: FrameHeader, encode: (writer: WireWriter) => void, done?: SendDone): void {
+    const { writer } = this.#context;
+    try {
+      beginFrame(writer, header);
+      encode(writer);
+    } catch (error) {
+      writer.reset();
+      throw error;
+    }
+    const bytes = writer.take();
+    this.#socket.send(
+      bytes,
+      bytes.length < LARGE_FRAME_BYTES ? done : recycleAfterWrite(writer, bytes, done),
+    );
+    this.#applyBackpressure();
+  }
+
+  /**
+   * Applies backpressure: pauses the socket while the request or response limit is exceeded, and resumes it otherwise.
+   */
+  #applyBackpressure(): void {
+    const { limits } = this.#context;
+    const full = this.#socket.bufferedBytes > limits.sendBufferBytesMax;
+    if (!full) this.#fullSinceMs = undefined;
+    else this.#fullSinceMs ??= this.#context.monotonicMs();
+    const shouldPause = full || this.#requestBytes > limits.requestBytesInFlightMax;
+    if (shouldPause === this.#paused) return;
+    this.#paused = shouldPause;
+    if (shouldPause) this.#socket.pause();
+    else this.#socket.resume();
+  }
+}
+
+/** Frames of at least this size have their own buffer, which is worth reusing. */
+const LARGE_FRAME_BYTES = 16 * 1024;
+
+/** Returns the buffer to the writer after a successful write. After a failed write the socket may still refer to it. */
+function recycleAfterWrite(
+  writer: WireWriter,
+  bytes: Uint8Array,
+  done: SendDone | undefined,
+): SendDone {
+  return (error) => {
+    if (error === undefined || error === null) writer.giveBack(bytes);
+    done?.(error);
+  };
+}
+
+const INTERNAL = new KQueueyError("INTERNAL", "internal error; see the node's log for details");
+const CANCELLED = new KQueueyError("CANCELLED", "the caller cancelled the call");
+const EMPTY_RESPONSE: StreamResponse = { encode: () => undefined, delivery: undefined };
+
+function malformed(reason: string): KQueueyError {
+  return new KQueueyError("MALFORMED_REQUEST", `malformed stream: ${reason}`);
+}

@@ -1,0 +1,169 @@
+/**
+ * The WebSocket endpoint of the native API's stream. It takes over upgrade requests from the listener and manages the
+ * resulting connections.
+ */
+import { FRAME_BYTES_MAX, WireWriter } from "@kqueuey/contract";
+import { type WebSocket, WebSocketServer } from "ws";
+import type { Broker } from "../../../broker/broker.ts";
+import { BodyBudget } from "../../../http/body-budget.ts";
+import { WebSocketReads } from "../../../http/websocket-reads.ts";
+import type { Caller } from "../caller.ts";
+import type { OnFault } from "../connect-services.ts";
+import { PartialMessage } from "./partial-message.ts";
+import { createStreamCalls } from "./stream-calls.ts";
+import { StreamConnection } from "./stream-connection.ts";
+import type { StreamContext, StreamLimits, StreamNode } from "./stream-context.ts";
+import { STREAM_LIMITS } from "./stream-context.ts";
+import type { UpgradedSocket } from "./stream-socket.ts";
+import { StreamSocket } from "./stream-socket.ts";
+
+type UpgradeArguments = Parameters<WebSocketServer["handleUpgrade"]>;
+
+/** Options for `StreamEndpoint`. */
+export interface StreamEndpointOptions {
+  readonly node: StreamNode;
+  readonly limits?: Partial<StreamLimits>;
+  /** A monotonic clock. Defaults to `performance.now`. */
+  readonly monotonicMs?: () => number;
+  readonly onFault: OnFault;
+}
+
+const SWEEP_INTERVAL_MS = 1_000;
+
+/** Accepts stream connections, enforces their timeouts and drains them on shutdown. */
+export class StreamEndpoint {
+  readonly #context: StreamContext;
+  readonly #connections = new Map<StreamConnection, StreamSocket>();
+  readonly #server: WebSocketServer;
+  readonly #partialMessages: BodyBudget;
+  readonly #reads = new WebSocketReads();
+  /** Runs only while there are connections, so that it does not wake an idle node. */
+  #timer: ReturnType<typeof setInterval> | undefined;
+  /** Set during shutdown, and called when the last connection has closed. */
+  #onEmpty: (() => void) | undefined;
+
+  constructor(broker: Broker, options: StreamEndpointOptions) {
+    this.#server = new WebSocketServer({
+      noServer: true,
+      clientTracking: false,
+      maxPayload: FRAME_BYTES_MAX,
+      perMessageDeflate: false,
+      // Handle all frames of a packet synchronously: deferring each one would cost more than processing it.
+      allowSynchronousEvents: true,
+      autoPong: options.node.whenResponsive === undefined,
+    });
+    this.#context = {
+      node: options.node,
+      limits: { ...STREAM_LIMITS, ...options.limits },
+      calls: createStreamCalls(broker),
+      writer: new WireWriter(),
+      monotonicMs: options.monotonicMs ?? (() => performance.now()),
+      onFault: options.onFault,
+    };
+    const { limits, monotonicMs } = this.#context;
+    this.#partialMessages = new BodyBudget(limits.partialMessageBytesMax, monotonicMs);
+  }
+
+  /** The number of open connections. */
+  get connections(): number {
+    return this.#connections.size;
+  }
+
+  /**
+   * Takes over the socket of an upgrade request for `STREAM_PATH`. Calls on it are made as `caller`. A request that is
+   * not a valid WebSocket handshake gets a 400.
+   */
+  upgrade(
+    request: UpgradeArguments[0],
+    socket: UpgradedSocket,
+    head: UpgradeArguments[2],
+    caller?: Omit<Caller, "signal">,
+  ): void {
+    this.#server.handleUpgrade(request, socket, head, (webSocket) =>
+      this.#onConnection(webSocket, socket, caller),
+    );
+  }
+
+  /** Enforces the timeouts of every connection. */
+  sweep(): void {
+    for (const connection of this.#connections.keys()) connection.sweep();
+  }
+
+  /** Asks every client to reconnect to another node. Calls continue in the meantime. */
+  goAway(reason: string): void {
+    for (const connection of this.#connections.keys()) connection.goAway(reason);
+  }
+
+  /** Closes each connection once its calls have finished, and terminates those that remain after `graceMs`. */
+  async stop(graceMs: number): Promise<void> {
+    clearInterval(this.#timer);
+    const emptied = new Promise<void>((resolve) => {
+      this.#onEmpty = resolve;
+    });
+    for (const connection of this.#connections.keys()) connection.drain();
+    if (this.#connections.size > 0) {
+      const graceTimer = setTimeout(() => {
+        for (const socket of this.#connections.values()) socket.terminate();
+      }, graceMs);
+      await emptied;
+      clearTimeout(graceTimer);
+    }
+    this.#server.close();
+  }
+
+  #onConnection(
+    webSocket: WebSocket,
+    socket: UpgradedSocket,
+    caller?: Omit<Caller, "signal">,
+  ): void {
+    const streamSocket = new StreamSocket(webSocket, socket);
+    const connection = new StreamConnection(this.#context, streamSocket, caller);
+    if (this.#connections.size === 0)
+      this.#timer = setInterval(() => this.sweep(), SWEEP_INTERVAL_MS).unref();
+    this.#connections.set(connection, streamSocket);
+    const partial = new PartialMessage(this.#partialMessages, () => streamSocket.terminate());
+    this.#reads.attach(socket, (bytes) => {
+      partial.onChunk(bytes);
+      if (partial.isIncomplete) connection.onPartialFrame();
+    });
+    const { whenResponsive } = this.#context.node;
+    if (whenResponsive !== undefined) deferPongs(webSocket, whenResponsive);
+    webSocket.on("message", (data: unknown, isBinary: boolean) => {
+      if (!(data instanceof Uint8Array)) return;
+      partial.onMessage(data.length);
+      connection.onMessage(data, isBinary);
+    });
+    const onControlFrame = (data: Uint8Array): void => {
+      partial.onControlFrame(data.length);
+      connection.onActivity();
+    };
+    webSocket.on("ping", onControlFrame);
+    webSocket.on("pong", onControlFrame);
+    // After an invalid frame or a reset, the library closes the socket itself and then emits "close".
+    webSocket.on("error", () => undefined);
+    webSocket.on("close", () => {
+      this.#connections.delete(connection);
+      partial.release();
+      connection.onClose();
+      if (this.#connections.size > 0) return;
+      clearInterval(this.#timer);
+      this.#onEmpty?.();
+    });
+  }
+}
+
+/**
+ * Answers pings only while the engine responds, so that clients detect a frozen engine as they do without edges. Of
+ * several waiting pings, only the latest needs a pong (RFC 6455, section 5.5.3).
+ */
+function deferPongs(webSocket: WebSocket, whenResponsive: (run: () => void) => void): void {
+  let payload: Uint8Array | undefined;
+  const pong = (): void => {
+    if (webSocket.readyState === webSocket.OPEN) webSocket.pong(payload);
+    payload = undefined;
+  };
+  webSocket.on("ping", (data: Uint8Array) => {
+    payload = data;
+    whenResponsive(pong);
+  });
+}

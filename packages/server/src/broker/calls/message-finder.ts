@@ -1,0 +1,135 @@
+/** Finds a message by its id, in any partition of its queue or of that queue's dead-letter queue. */
+import { must } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import { type CatalogueEntry, messageIdBytes } from "@kqueuey/queue";
+import type { InspectQuery, InspectResult } from "@kqueuey/replica";
+import type { CallContext } from "../broker.ts";
+import { callEngine, ignoreNotFound, queueNotFound, unexpectedReply } from "./engine-call.ts";
+import { type Holder, holdersOf } from "./holders.ts";
+import type { MessageCalls, QueueCalls } from "./queue-calls.ts";
+import type { QueueLocation } from "./queue-directory.ts";
+
+/** One attempt of a call on a queue. */
+export interface QueueCall {
+  readonly context: CallContext;
+  readonly queue: string;
+  readonly location: QueueLocation;
+}
+
+/** What a queue or partition knows about a message. */
+export interface FoundMessage {
+  readonly response: Extract<InspectResult, { kind: "explained" }>;
+  /** The queue or partition that holds the message, or else the one that responded. */
+  readonly where: Holder;
+}
+
+/** Parses a message id. Throws INVALID_ARGUMENT if the text is not one. */
+export function parseMessageId(id: string): Uint8Array {
+  const bytes = messageIdBytes(id);
+  if (bytes !== undefined) return bytes;
+  const text = `"${id.slice(0, 100)}" is not a message id: expected a UUID as returned by send or peek`;
+  throw new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+/**
+ * Asks the queue's group about a message. A leader also searches the dead-letter queue, but only in its own group. The
+ * other group is asked second, so a message that is moving there cannot be missed.
+ */
+export async function findMessage(
+  calls: QueueCalls,
+  call: QueueCall,
+  id: Uint8Array,
+): Promise<FoundMessage> {
+  const { context, queue, location } = call;
+  if (location.partitions !== undefined) await calls.confirmLocation(context, queue, location);
+  const here = await search(calls, call, id);
+  const { response } = here;
+  if (response.message !== undefined || hasExpired(here)) return here;
+  const target = await locateDeadLetterQueue(calls, call);
+  if (target === undefined) return here;
+  if (target.group === location.group && target.partitions === undefined) return here;
+  const there = await search(calls, { context, queue: target.name, location: target }, id).catch(
+    ignoreNotFound,
+  );
+  const { message, why: whyThere } = there?.response ?? {};
+  if (there !== undefined && hasExpired(there)) return there;
+  // The message may have moved on to the dead-letter queue's own dead-letter queue, which this call does not cover.
+  if (there === undefined || message === undefined || whyThere?.deadLetterQueue !== undefined)
+    return here;
+  const why = { ...response.why, deadLetterQueue: target.queueId };
+  return { response: { ...response, why, message }, where: there.where };
+}
+
+/** Returns the dead-letter queue of a queue, unless it has none or is its own. */
+export async function locateDeadLetterQueue(
+  { directory }: QueueCalls,
+  { context, queue, location }: QueueCall,
+): Promise<CatalogueEntry | undefined> {
+  const { deadLetter } = await directory.attributesAtLeader(queue, location, context.signal);
+  if (deadLetter === undefined || deadLetter.queueId === location.queueId) return undefined;
+  return directory.locate(deadLetter.queueId, context.signal);
+}
+
+/**
+ * Asks every partition of a queue about a message, and returns the response that says the most. If one partition has
+ * the message, the others need not respond.
+ */
+async function search(
+  calls: QueueCalls,
+  { context, queue, location }: QueueCall,
+  id: Uint8Array,
+): Promise<FoundMessage> {
+  const responses = holdersOf(location).map(async ({ group, queueId }): Promise<FoundMessage> => {
+    const response = await inspect(calls, context, { group }, { kind: "explain", queueId, id });
+    if (response.kind !== "explained") throw unexpectedResponse(response, queue);
+    return { response, where: { group, queueId: response.why.deadLetterQueue ?? queueId } };
+  });
+  const withMessage = await firstMatch(responses, ({ response }) => response.message !== undefined);
+  if (withMessage !== undefined) return withMessage;
+  const all = await Promise.all(responses);
+  return (
+    all.find(hasExpired) ??
+    all.find(({ response }) => response.why.fate !== undefined) ??
+    must(all.at(-1), "a partition")
+  );
+}
+
+/** An expiry is final, whereas a message that was removed from one queue or partition may be in another. */
+function hasExpired({ response: { why } }: FoundMessage): boolean {
+  return why.fate === "expired" || why.fate === "ttl-expired";
+}
+
+/** Sends a read-only query to the leader of a group. */
+export async function inspect(
+  { engine }: Pick<MessageCalls, "engine">,
+  context: CallContext,
+  { group }: Pick<QueueLocation, "group">,
+  query: InspectQuery,
+): Promise<InspectResult> {
+  const reply = await callEngine(engine, group, { kind: "inspect", query, caller: context.signal });
+  if (reply.kind !== "inspected") throw unexpectedReply(reply);
+  return reply.result;
+}
+
+/** Resolves with the first value that matches, or with undefined once all promises have settled without one. */
+export function firstMatch<T>(
+  promises: readonly Promise<T>[],
+  matches: (value: T) => boolean,
+): Promise<T | undefined> {
+  return new Promise((resolve) => {
+    const checks = promises.map(async (promise) => {
+      const value = await promise;
+      if (matches(value)) resolve(value);
+    });
+    void Promise.allSettled(checks).then(() => resolve(undefined));
+  });
+}
+
+/** Creates the error for a query's response of the wrong kind. */
+export function unexpectedResponse(response: InspectResult, queue: string): KQueueyError {
+  if (response.kind === "no-queue") return queueNotFound(queue);
+  return new KQueueyError(
+    "INTERNAL",
+    `unexpected inspect response of kind "${response.kind}": please report this bug`,
+  );
+}

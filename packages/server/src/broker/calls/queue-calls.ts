@@ -1,0 +1,316 @@
+/**
+ * The steps shared by all calls on a queue: resolving the queue's name to its id and Raft group, proposing commands,
+ * and converting rejections to errors.
+ */
+import type { GroupId } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import type {
+  GrantedOutcome,
+  Outcome,
+  QueueAttributes,
+  RejectionReason,
+  RequestId,
+} from "@kqueuey/queue";
+import {
+  COMMAND,
+  claimedFingerprint,
+  hashAtPartition,
+  isKeyHash,
+  MOVED_SEQUENCE,
+  PARTITIONED,
+  routeOfKey,
+} from "@kqueuey/queue";
+import type { EngineRequest, NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP } from "@kqueuey/replica";
+import type { CallContext } from "../broker.ts";
+import type { CallSignal } from "../call-signal.ts";
+import type { CallEngine } from "./call-engine.ts";
+import { ClusterSecret } from "./cluster-secret.ts";
+import {
+  AppliedToDeletedQueueError,
+  callEngine,
+  ignoreNotFound,
+  OutdatedLocationError,
+  queueNotFound,
+  rejectionError,
+  type SuccessReply,
+  throwAsPartial,
+  unexpectedReply,
+} from "./engine-call.ts";
+import { type Holder, holdersOf, holdersOnRoute, routeOf } from "./holders.ts";
+import { QueueDirectory, type QueueLocation } from "./queue-directory.ts";
+import { isFirstTryAt, RequestIds } from "./request-ids.ts";
+
+/** The outcome of a command other than a receive. */
+export type CommandOutcome = Exclude<Outcome, GrantedOutcome>;
+type Done = Exclude<CommandOutcome, { kind: "rejected" }>;
+
+type SentEach = Extract<SuccessReply, { kind: "sentEach" }>;
+type MessageRequest = Extract<EngineRequest, { kind: "command" | "receive" }> & {
+  readonly caller: CallSignal;
+};
+
+/** How often one call looks its queue up again. Each repeat means that the queue has changed during the call. */
+const REFRESHES_MAX = 4;
+
+/** The command was not proposed, because the queue's attributes differ from those that it was validated against. */
+export interface PreconditionFailed {
+  readonly kind: "precondition-failed";
+  readonly attributes: QueueAttributes;
+}
+
+/** A send command, and the precondition of the attributes against which it was validated. */
+interface ConditionalSend {
+  readonly command: Uint8Array;
+  readonly precondition: number;
+}
+
+/** A queue's Raft group, and its name for error messages. */
+interface Target {
+  readonly group: QueueLocation["group"];
+  readonly queue: string;
+}
+
+/** What message calls use. They also run in edge processes, which have only a part of the engine. */
+export type MessageCalls = QueueCalls<CallEngine>;
+
+/** Routes calls to a queue's Raft group, and holds the collaborators that those calls share. */
+export class QueueCalls<Engine extends CallEngine = NodeEngine> {
+  readonly engine: Engine;
+  readonly directory: QueueDirectory;
+  readonly secret: ClusterSecret;
+  readonly ids: RequestIds;
+
+  constructor(engine: Engine) {
+    this.engine = engine;
+    this.directory = new QueueDirectory(engine);
+    this.secret = new ClusterSecret(engine);
+    this.ids = new RequestIds(
+      (id) => engine.replica(METADATA_GROUP)?.machine.isKnownRequestHash(id) === true,
+    );
+  }
+
+  /** Runs `call` with the queue's location. If the local replica was stale, it asks the leader and retries. */
+  onQueue<T>(
+    context: CallContext,
+    queue: string,
+    call: (location: QueueLocation, context: CallContext) => Promise<T>,
+  ): Promise<T> {
+    return this.#runOnQueue(context, queue, { call, isForCurrent: false });
+  }
+
+  /**
+   * Like `onQueue`, for calls that must apply to the current queue. An earlier attempt may have been applied to a queue
+   * that was since deleted and recreated. In that case `call` runs again with a new request id, which is derived from
+   * the current queue's id so that further retries are still deduplicated.
+   */
+  onCurrentQueue<T>(
+    context: CallContext,
+    queue: string,
+    call: (location: QueueLocation, context: CallContext) => Promise<T>,
+  ): Promise<T> {
+    return this.#runOnQueue(context, queue, { call, isForCurrent: true });
+  }
+
+  /** Implements both variants with a single async function, because every message takes this path. */
+  async #runOnQueue<T>(
+    caller: CallContext,
+    queue: string,
+    {
+      call,
+      isForCurrent,
+    }: {
+      readonly call: (location: QueueLocation, context: CallContext) => Promise<T>;
+      readonly isForCurrent: boolean;
+    },
+  ): Promise<T> {
+    let context = caller;
+    let location =
+      // The local lookup nearly always succeeds, which avoids an `await` on every call.
+      this.directory.findLocal(queue) ?? (await this.directory.findAtLeader(queue, caller.signal));
+    for (let refreshes = 0; ; ) {
+      try {
+        return await call(location, context);
+      } catch (error) {
+        if (isForCurrent && context === caller && error instanceof AppliedToDeletedQueueError) {
+          context = { ...caller, requestId: `${caller.requestId}\0${location.queueId}` };
+          continue;
+        }
+        const isNotFound = KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND";
+        if (!(isNotFound || error instanceof OutdatedLocationError)) throw error;
+        if (refreshes === REFRESHES_MAX) throw error;
+        const fresh = await this.directory.findAtLeader(queue, caller.signal).catch(ignoreNotFound);
+        if (fresh === undefined) throw isNotFound ? error : queueNotFound(queue);
+        if (isSameLocation(fresh, location)) throw error;
+        location = fresh;
+        context = caller;
+        refreshes += 1;
+      }
+    }
+  }
+
+  /**
+   * Confirms a location with the leader before reporting an error that depends on it. If the name now refers to another
+   * queue, or the partitions have changed, this rejects with an error that makes `onQueue` retry.
+   */
+  async confirmLocation(
+    context: CallContext,
+    queue: string,
+    location: QueueLocation,
+  ): Promise<void> {
+    const fresh = await this.directory.findAtLeader(queue, context.signal);
+    if (fresh.queueId !== location.queueId) throw queueNotFound(queue);
+    if (!isSameLocation(fresh, location)) throw new OutdatedLocationError(queue);
+  }
+
+  /** Confirms that a location lists every partition with messages, before a call that goes to each of them. */
+  async confirmPartitions(
+    context: CallContext,
+    queue: string,
+    location: QueueLocation,
+  ): Promise<void> {
+    if (location.partitions === undefined) {
+      const view = await this.directory.viewAtLeader(location, context.signal);
+      if (view?.isSealed !== true) return;
+    }
+    await this.confirmLocation(context, queue, location);
+  }
+
+  /** Returns whether the group has applied an earlier attempt of a call. A retry then gets the original result. */
+  async isRetry(
+    context: CallContext,
+    location: QueueLocation,
+    id: RequestId,
+    hasSlots = false,
+  ): Promise<boolean> {
+    if (location.group === METADATA_GROUP) return this.ids.isRetry(id);
+    const mayBeRetry = context.requestId !== undefined && context.isFirstTry !== true;
+    if (id.kind !== "hash" || !(mayBeRetry || isKeyHash(id.hash))) return false;
+    const mayHaveRoutingKey =
+      hasSlots || location.partitions?.some(({ isByGroup }) => isByGroup) === true;
+    const holders = mayHaveRoutingKey
+      ? holdersOf(location)
+      : this.#mayKnow(context, location, id.hash);
+    const answers = holders.map(async ({ group, queueId }) => {
+      const hash = hashAtPartition(id.hash, location.queueId, queueId);
+      const reply = await callEngine(this.engine, group, {
+        kind: "isKnown",
+        hash,
+        caller: context.signal,
+      });
+      if (reply.kind !== "known") throw unexpectedReply(reply);
+      return reply.isKnown;
+    });
+    return (await Promise.all(answers)).includes(true);
+  }
+
+  /** Returns the partitions to which a send with this request id hash can have gone. */
+  #mayKnow(context: CallContext, location: QueueLocation, hash: Uint8Array): readonly Holder[] {
+    const attributes = this.directory.localAttributes(location);
+    if (attributes === undefined || attributes.fifo !== undefined) return holdersOf(location);
+    return holdersOnRoute(location, isKeyHash(hash) ? routeOfKey(hash) : (routeOf(context) ?? 0));
+  }
+
+  /**
+   * Makes a send, a receive or a change of a slot. If the queue has been partitioned without this node knowing yet, its
+   * former location turns the call away, and the same command goes on to the partitions.
+   */
+  callMessages(
+    context: CallContext,
+    group: GroupId,
+    request: MessageRequest,
+  ): Promise<SuccessReply> {
+    if (group === PARTITIONED) return this.#callPartitions(context, request);
+    return callEngine(this.engine, group, request).then((reply) => {
+      if (!wasTurnedAway(reply)) return reply;
+      const isPartial = reply.kind === "outcome" && reply.outcome.kind === "sent";
+      if (!isPartial) return this.#callPartitions(context, request);
+      // The former location now knows the request id, and must not take it for that of another caller.
+      return this.#callPartitions(context, { ...request, isFirstTry: false }).catch(throwAsPartial);
+    });
+  }
+
+  #callPartitions(context: CallContext, request: MessageRequest): Promise<SuccessReply> {
+    const route = routeOf(context);
+    const isFirst = context.isFirstTry === true || context.isFirstReceive === true;
+    const mayBeRetry = route !== undefined && !isFirst;
+    return callEngine(this.engine, PARTITIONED, { route, mayBeRetry, ...request });
+  }
+
+  /** Proposes a command, and throws if the state machine rejects it. */
+  async command(context: CallContext, to: Target, command: Uint8Array): Promise<Done> {
+    const outcome = await this.propose(context, to, command);
+    if (outcome.kind === "rejected") throw rejectionError(outcome.reason, to.queue);
+    return outcome;
+  }
+
+  /** Like `command`, but returns undefined if the command is rejected for `reason`, which the caller handles. */
+  async commandUnless(
+    reason: RejectionReason,
+    context: CallContext,
+    { command, ...to }: Target & { readonly command: Uint8Array },
+  ): Promise<Done | undefined> {
+    const outcome = await this.propose(context, to, command);
+    if (outcome.kind !== "rejected") return outcome;
+    if (outcome.reason === reason) return undefined;
+    throw rejectionError(outcome.reason, to.queue);
+  }
+
+  /**
+   * Proposes a send only if the queue's attributes still match the precondition that it was validated against.
+   */
+  async conditionalCommand(
+    context: CallContext,
+    { group, queue }: Target,
+    conditional: ConditionalSend,
+  ): Promise<(Done & { readonly wasResent?: true }) | SentEach | PreconditionFailed> {
+    const { command, precondition } = conditional;
+    const isFirstTry = isFirstTryAt(group, context);
+    const { signal: caller, isRetry } = context;
+    const request = {
+      kind: "command",
+      command,
+      precondition,
+      isFirstTry,
+      isRetry,
+      caller,
+    } as const;
+    const reply = await this.callMessages(context, group, request);
+    if (reply.kind === "sentEach") return reply;
+    if (reply.kind === "described") {
+      if (reply.view === undefined) throw queueNotFound(queue);
+      return { kind: "precondition-failed", attributes: reply.view.attributes };
+    }
+    if (reply.kind !== "outcome") throw unexpectedReply(reply);
+    if (reply.outcome.kind === "rejected") throw rejectionError(reply.outcome.reason, queue);
+    return reply.wasResent === true ? { wasResent: true, ...reply.outcome } : reply.outcome;
+  }
+
+  /** Proposes a command and returns its outcome, which may be a rejection. */
+  async propose(
+    context: CallContext,
+    { group }: Target,
+    command: Uint8Array,
+  ): Promise<CommandOutcome> {
+    // A move task is named after the request id that started it, so that id cannot be replaced.
+    const isFirstTry = isFirstTryAt(group, context) && command[0] !== COMMAND.startMove;
+    const { signal: caller, isRetry } = context;
+    const request = { kind: "command", command, isFirstTry, isRetry, caller } as const;
+    const reply = await callEngine(this.engine, group, request);
+    if (reply.kind !== "outcome") throw unexpectedReply(reply);
+    return reply.outcome;
+  }
+}
+
+function isSameLocation(one: QueueLocation, other: QueueLocation): boolean {
+  return one.queueId === other.queueId && (one.placement ?? 1) === (other.placement ?? 1);
+}
+
+/** Returns true if a sealed partition has turned away a call, or some messages of a send. */
+function wasTurnedAway(reply: SuccessReply): boolean {
+  if (reply.kind !== "outcome") return false;
+  const { outcome } = reply;
+  if (outcome.kind === "rejected") return outcome.reason === "moved";
+  if (claimedFingerprint(outcome) !== undefined) return true;
+  return outcome.kind === "sent" && outcome.sequences?.includes(MOVED_SEQUENCE) === true;
+}

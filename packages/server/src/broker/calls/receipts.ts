@@ -1,0 +1,103 @@
+/**
+ * Creates and verifies receipt handles. All handles of one grant (the leases that one receive creates) share one MAC,
+ * which is keyed with the cluster secret.
+ */
+import { assert, equalBytes, type GroupId } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import type { Base64Url, Grant, GrantedOutcome, Mac, Receipt } from "@kqueuey/queue";
+import {
+  CLUSTER_SECRET_BYTES,
+  decodeReceipt,
+  decodeReceiptRun,
+  encodeGrantReceipts,
+  fencingToken,
+  grantMac,
+  packReceipts,
+} from "@kqueuey/queue";
+import type { ReceiptRun } from "../broker.ts";
+import { createMac } from "../messages/digests.ts";
+
+/** The length of the truncated MAC in a receipt. */
+const MAC_BYTES = 16;
+/** The size of the MAC cache. Scanning this many entries is faster than computing one MAC. */
+const MAC_CACHE_SIZE = 8;
+
+let viewed: { readonly bytes: Uint8Array; readonly view: Buffer } | undefined;
+
+/** Node's base64 is much faster than a portable one. Its decoder is lenient, so input is validated first. */
+const BASE64: Base64Url = {
+  encode: (bytes) => {
+    // The queue package encodes from the same buffer repeatedly, so one cached view is enough.
+    if (viewed?.bytes !== bytes) {
+      const view = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+      viewed = { bytes, view };
+    }
+    return viewed.view.toString("base64url");
+  },
+  decode: (text) => {
+    const bytes = /^[A-Za-z0-9_-]*$/.test(text) ? Buffer.from(text, "base64url") : undefined;
+    return bytes?.toString("base64url") === text ? bytes : undefined;
+  },
+};
+
+/** Encodes and decodes the receipts of one cluster. */
+export class Receipts {
+  readonly #mac: Mac;
+  /** The most recent grants and their MACs. Receipts of a grant usually come back soon and together. */
+  readonly #macCache: { readonly grant: Uint8Array; readonly mac: Uint8Array }[] = [];
+  #nextSlot = 0;
+
+  /** `secret` must be the whole cluster secret, because message ids reveal its first half. */
+  constructor(secret: Uint8Array) {
+    assert(secret.length === CLUSTER_SECRET_BYTES, "receipts need the whole cluster secret");
+    const make = createMac(secret, MAC_BYTES);
+    this.#mac = (bytes) => {
+      for (const { grant, mac } of this.#macCache) if (equalBytes(bytes, grant)) return mac;
+      const mac = make(bytes);
+      this.#macCache[this.#nextSlot] = { grant: bytes.slice(), mac };
+      this.#nextSlot = (this.#nextSlot + 1) % MAC_CACHE_SIZE;
+      return mac;
+    };
+  }
+
+  /** Returns one receipt handle for each message of the grant, in order. */
+  make(group: GroupId, grant: GrantedOutcome): string[] {
+    const grantFirst = fencingToken(grant.grantFirst);
+    const whole = { group, queueId: grant.queueId, grantFirst, grantCount: grant.grantCount };
+    const mac = grantMac(whole, this.#mac);
+    return encodeGrantReceipts(whole, grant, { mac16: mac, base64: BASE64 });
+  }
+
+  /** Returns the receipts of a whole grant in packed form. */
+  pack(group: GroupId, grant: GrantedOutcome): ReceiptRun {
+    const grantFirst = fencingToken(grant.grantFirst);
+    const whole = { group, queueId: grant.queueId, grantFirst, grantCount: grant.grantCount };
+    return { tail: grantMac(whole, this.#mac), ...packReceipts(whole, grant) };
+  }
+
+  /** Verifies packed receipts and returns their grant, or undefined if this cluster did not issue them. */
+  readRun(run: ReceiptRun): Grant | undefined {
+    const result = decodeReceiptRun(run, this.#mac);
+    return result.ok ? result.grant : undefined;
+  }
+
+  /** Decodes a handle. Returns undefined if this cluster did not issue it. */
+  read(handle: string): Receipt | undefined {
+    const result = decodeReceipt(handle, this.#mac, BASE64);
+    return result.ok ? result.receipt : undefined;
+  }
+}
+
+/** Creates the error for a receipt handle, or without one for packed receipts, that the queue did not issue. */
+export function invalidReceipt(handle?: string): KQueueyError {
+  if (handle === undefined) {
+    const text =
+      "the packed receipts were not issued by this cluster for this queue: pass them exactly as received";
+    return new KQueueyError("RECEIPT_INVALID", text);
+  }
+  const shown = handle.length > 80 ? `${handle.slice(0, 80)}…` : handle;
+  return new KQueueyError(
+    "RECEIPT_INVALID",
+    `receipt handle "${shown}" was not issued by this cluster for this queue: pass it exactly as received`,
+  );
+}

@@ -1,0 +1,247 @@
+/**
+ * Builds the one-sentence explanation of why a message is not being delivered, including what to do or how long to
+ * wait.
+ */
+import type { Restriction } from "@kqueuey/queue";
+import type { Explanation, PeekedMessage } from "../inspect-api.ts";
+import type { JobDetails } from "../job-types.ts";
+
+/** The facts about a message and its queue from which an explanation is derived. */
+export interface ExplanationFacts {
+  /** Undefined if the message is in neither the queue nor its dead-letter queue. */
+  readonly message:
+    | {
+        readonly state: PeekedMessage["state"];
+        readonly sequence: number;
+        readonly receiveCount: number;
+        readonly remainingMs: number | undefined;
+        readonly groupId: string | undefined;
+        readonly lastFailure: string | undefined;
+        readonly job?: JobDetails | undefined;
+      }
+    | undefined;
+  readonly deadLetterQueue: string | undefined;
+  readonly blocker:
+    | {
+        readonly messageId: string;
+        readonly state: PeekedMessage["state"];
+        readonly remainingMs: number | undefined;
+      }
+    | undefined;
+  readonly pausedForMs: number | undefined;
+  readonly ahead: number;
+  readonly isAheadInGroups: boolean;
+  readonly isNoisy: boolean;
+  readonly isFull: boolean;
+  /** Why the message no longer exists, if the leader knows. */
+  readonly fate?: "expired" | "ttl-expired" | "removed" | undefined;
+  /** True if the queue is subscribed to a topic. */
+  readonly isSubscribed?: boolean | undefined;
+  /** True if the message is delayed until the in-flight message of its slot ends. */
+  readonly waitsForSlot?: boolean | undefined;
+  /** The limit or hold that keeps a ready message from being delivered. */
+  readonly restriction?:
+    | { readonly reason: Restriction["reason"]; readonly remainingMs: number | undefined }
+    | undefined;
+  readonly waiting: number;
+  readonly lastReceiveAgoMs: number | undefined;
+}
+
+type Diagnosis = Pick<Explanation, "reason" | "text"> & {
+  readonly remainingMs?: number | undefined;
+};
+
+/** The failure reason of a message that was dead-lettered at the end of its time to live. */
+const EXPIRED = "expired";
+
+const GONE = {
+  expired: "gone: it expired at the end of its retention period, without being acknowledged",
+  "ttl-expired": "gone: its time to live ended before a worker had processed it",
+  removed: "gone: it was acknowledged, purged or moved to another queue; it did not expire here",
+  unknown: "gone: it was deleted, its retention period expired, or it was never in this queue",
+} as const;
+
+const COPY_HINT =
+  "; a copy from a topic has its own id, which differs from the id that the publish returned";
+
+const FINISHED = {
+  done: "was acknowledged",
+  dead: "was dead-lettered",
+  cancelled: "was cancelled or replaced",
+  expired: "expired",
+  moved: "was moved to another queue",
+} as const;
+
+/** Picks the most relevant reason and describes it. */
+export function buildExplanation(facts: ExplanationFacts): Explanation {
+  const { message, blocker, deadLetterQueue } = facts;
+  const { reason, text, remainingMs } = diagnose(facts);
+  return {
+    reason,
+    text,
+    remainingMs,
+    sequence: message?.sequence,
+    receiveCount: message?.receiveCount ?? 0,
+    blockedBy: reason === "blocked" ? blocker?.messageId : undefined,
+    deadLetterQueue,
+    ...(message?.job !== undefined && { job: message.job }),
+  };
+}
+
+/** Adds what the queue's history knows about a message that has left the queue. */
+export function withHistory(
+  explanation: Explanation,
+  { record, history }: Pick<Explanation, "record" | "history">,
+  wallMs: number,
+): Explanation {
+  const extended = { ...explanation, record, history };
+  if (explanation.reason !== "gone" || history === undefined) return extended;
+  if (record?.finished === undefined) {
+    const reach = formatDuration(wallMs - history.sinceMs);
+    return {
+      ...extended,
+      text: `${explanation.text}; the history of the last ${reach} has no record of it`,
+    };
+  }
+  const { finished, receiveCount, job } = record;
+  const ago = formatDuration(wallMs - finished.finishedAtMs);
+  const receives =
+    receiveCount === 0 ? "without being received" : `after being received ${times(receiveCount)}`;
+  const since = finished.outcome === "dead" ? "; it is no longer in the dead-letter queue" : "";
+  const text = `finished: it ${FINISHED[finished.outcome]} ${ago} ago, ${receives}${since}`;
+  return { ...extended, text, receiveCount, job };
+}
+
+function diagnose(facts: ExplanationFacts): Diagnosis {
+  const { message, deadLetterQueue } = facts;
+  if (message === undefined) {
+    const hint = facts.fate === undefined && facts.isSubscribed === true ? COPY_HINT : "";
+    return { reason: "gone", text: GONE[facts.fate ?? "unknown"] + hint };
+  }
+  const { state, receiveCount, remainingMs } = message;
+  const why = message.lastFailure === undefined ? "" : `; last error: ${message.lastFailure}`;
+  const lastAttempt = message.job?.attempts.at(-1);
+  if (deadLetterQueue !== undefined) {
+    // A worker can report the same text as its failure reason, which then also appears as an attempt.
+    const hasExpired = message.lastFailure === EXPIRED && lastAttempt?.failure !== EXPIRED;
+    const text = hasExpired
+      ? `dead-lettered to ${deadLetterQueue} because its time to live ended`
+      : `dead-lettered to ${deadLetterQueue} after being received ${times(receiveCount)}${why}`;
+    return { reason: "dead_letter", text };
+  }
+  if (state === "moving") return { reason: state, text: "being moved to another queue" };
+  if (state === "in_flight") {
+    const text = `leased to a worker for ${formatRemaining(remainingMs)}, received ${times(receiveCount)} so far`;
+    return { reason: state, text, remainingMs };
+  }
+  if (facts.waitsForSlot === true) {
+    const slot = message.job?.slot === undefined ? "its slot" : `slot ${message.job.slot}`;
+    const text = `${slot} has another message in flight: this one is delivered after that one has ended`;
+    return { reason: "slot", text };
+  }
+  if (state === "delayed") {
+    const error = lastAttempt?.failure ? `; last error: ${lastAttempt.failure}` : "";
+    const retry = lastAttempt === undefined ? "" : ` before its next attempt${error}`;
+    return {
+      reason: state,
+      text: `delayed for ${formatRemaining(remainingMs)}${retry}`,
+      remainingMs,
+    };
+  }
+  return diagnoseReady(facts, message.groupId);
+}
+
+function diagnoseReady(facts: ExplanationFacts, groupId: string | undefined): Diagnosis {
+  const { blocker, pausedForMs, ahead, isFull, waiting } = facts;
+  if (pausedForMs !== undefined) {
+    const text = `the queue has been paused for ${formatDuration(pausedForMs)}: resume it`;
+    return { reason: "paused", text };
+  }
+  const group = groupId === undefined ? "its group" : `group ${groupId}`;
+  if (blocker !== undefined) {
+    const { messageId, remainingMs } = blocker;
+    const how = blocker.state === "delayed" ? "delayed" : "leased to a worker";
+    const text = `${group} waits for message ${messageId}, which is ${how} for ${formatRemaining(remainingMs)}`;
+    return { reason: "blocked", text, remainingMs };
+  }
+  if (facts.restriction !== undefined) {
+    const { reason, remainingMs } = facts.restriction;
+    return {
+      reason: "limited",
+      text: describeRestriction(reason, group, remainingMs),
+      remainingMs,
+    };
+  }
+  if (isFull) {
+    const text = "the queue has reached the in-flight limit of FIFO queues";
+    return { reason: "full", text };
+  }
+  const lastReceive = waiting > 0 ? "" : `; ${describeLastReceive(facts.lastReceiveAgoMs)}`;
+  if (facts.isNoisy) {
+    const text = `ready, but ${group} has many messages in flight: messages of other groups come first${lastReceive}`;
+    return { reason: "behind", text };
+  }
+  if (ahead === 0)
+    return { reason: "ready", text: `ready: the next receive gets it${lastReceive}` };
+  return { reason: "behind", text: `ready: ${formatAhead(facts)} first${lastReceive}` };
+}
+
+function describeRestriction(
+  reason: Restriction["reason"],
+  group: string,
+  remainingMs: number | undefined,
+): string {
+  const subject = reason.startsWith("queue") ? "the queue" : group;
+  switch (reason) {
+    case "queue-rate":
+    case "group-rate":
+      return `${subject} has reached its rate limit, which allows no delivery for ${formatRemaining(remainingMs)}`;
+    case "queue-in-flight":
+    case "group-in-flight":
+      return `${subject} has reached its limit of messages in flight: deliveries continue when a worker finishes one`;
+    case "group-held":
+      return `a worker has put ${subject} on hold for ${formatRemaining(remainingMs)}`;
+  }
+}
+
+function formatAhead({ ahead, isAheadInGroups }: ExplanationFacts): string {
+  const count = ahead.toLocaleString("en-US");
+  if (isAheadInGroups) return ahead === 1 ? "another group comes" : `${count} other groups come`;
+  return ahead === 1 ? "another message comes" : `${count} other messages come`;
+}
+
+/** Describes the most recent receive. The most common problem is that no worker is running. */
+function describeLastReceive(agoMs: number | undefined): string {
+  if (agoMs === undefined) return "no worker has called receive since this leader was elected";
+  if (agoMs < 1_000) return "a worker called receive just now";
+  return `no worker has called receive for ${formatDuration(agoMs)}`;
+}
+
+function formatRemaining(ms: number | undefined): string {
+  return ms === undefined || ms < 1_000 ? "less than a second more" : `${formatDuration(ms)} more`;
+}
+
+function times(count: number): string {
+  return count === 1 ? "once" : `${count} times`;
+}
+
+const UNITS = [
+  [86_400, "d"],
+  [3_600, "h"],
+  [60, "min"],
+  [1, "s"],
+] as const;
+
+/** Formats a duration with at most two units: 14 s, 4 min 10 s, 3 h 5 min. */
+export function formatDuration(ms: number): string {
+  let seconds = Math.max(0, Math.round(ms / 1_000));
+  const parts: string[] = [];
+  for (const [unit, name] of UNITS) {
+    const count = Math.floor(seconds / unit);
+    if (count === 0 && parts.length === 0 && unit > 1) continue;
+    seconds -= count * unit;
+    if (count > 0 || parts.length === 0) parts.push(`${count} ${name}`);
+    if (parts.length === 2 || seconds === 0) break;
+  }
+  return parts.join(" ");
+}

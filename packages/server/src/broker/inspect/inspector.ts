@@ -1,0 +1,298 @@
+/**
+ * Implements the broker's read-only calls: peek, explain and queue statistics. It queries the leader of the queue's
+ * Raft group, and converts internal ids and cluster times into names and durations.
+ */
+
+import type { GroupId, MonotonicMs } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import type { JobView, PeekOrder } from "@kqueuey/queue";
+import { messageId, readBodyRecord } from "@kqueuey/queue";
+import { type InspectedMessage, METADATA_GROUP, QUEUE_STATS_SORTS } from "@kqueuey/replica";
+import type { CallContext } from "../broker.ts";
+import { ignoreNotFound } from "../calls/engine-call.ts";
+import { holdersOf } from "../calls/holders.ts";
+import type { QueueCall } from "../calls/message-finder.ts";
+import {
+  findMessage,
+  inspect,
+  parseMessageId,
+  unexpectedResponse,
+} from "../calls/message-finder.ts";
+import type { QueueCalls } from "../calls/queue-calls.ts";
+import type { QueueLocation } from "../calls/queue-directory.ts";
+import type {
+  Explanation,
+  InspectApi,
+  PeekedMessage,
+  PeekedPage,
+  PeekedState,
+  PeekQuery,
+  QueueStatsPage,
+  QueueStatsQuery,
+} from "../inspect-api.ts";
+import type { JobDetails } from "../job-types.ts";
+import { keyOf } from "../messages/fifo-messages.ts";
+import type { QueuePauses } from "../queues/queue-pauses.ts";
+import { buildExplanation, withHistory } from "./explanation.ts";
+import { FinishedMessages, withStack } from "./finished-messages.ts";
+import { searchMessages } from "./message-search.ts";
+import { type HolderPage, mergePeeks } from "./peek-pages.ts";
+import { listQueueStats, type QueueStatsDeps } from "./queue-stats.ts";
+
+const ORDERS: Readonly<Record<Exclude<PeekedState, "finished">, PeekOrder>> = {
+  next: "next",
+  ready: "ready",
+  delayed: "delayed",
+  in_flight: "in-flight",
+  all: "all",
+  dead_letters: "all",
+};
+const NO_BYTES: Uint8Array = new Uint8Array(0);
+/** The maximum number of queue names in a statistics query. The peer protocol counts them in 16 bits. */
+const STATS_NAMES_MAX = 65_535;
+/** No queue name is this long. Longer texts are cut to fit the peer protocol, and still match nothing. */
+const UNMATCHABLE_LENGTH = 128;
+
+/** The clocks that `Inspector` reads. */
+export interface InspectorDeps {
+  monotonicMs(): MonotonicMs;
+  wallMs(): number;
+}
+
+/** Serves peek, explain and queue statistics. */
+export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
+  readonly #calls: QueueCalls;
+  readonly #pauses: QueuePauses;
+  readonly #deps: InspectorDeps;
+  readonly #finished: FinishedMessages;
+
+  constructor(calls: QueueCalls, pauses: QueuePauses, deps: InspectorDeps) {
+    this.#calls = calls;
+    this.#pauses = pauses;
+    this.#deps = deps;
+    this.#finished = new FinishedMessages(calls, () => deps.wallMs());
+  }
+
+  peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
+    return searchMessages(
+      (page) => this.#peek(context, queue, page),
+      query,
+      query.state === "dead_letters" ? queue : undefined,
+    );
+  }
+
+  async #peek(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
+    const { state, search: _, groupId = "", ...rest } = query;
+    // The leader can skip the messages of other groups without reading their bodies.
+    const selection =
+      groupId !== ""
+        ? ({ kind: "peekGroup", groupKey: keyOf(groupId) } as const)
+        : ({ kind: "peek" } as const);
+    const from = state === "dead_letters" ? await this.#deadLetterQueueOf(context, queue) : queue;
+    return this.#calls.onQueue(context, from, async (location) => {
+      if (location.partitions !== undefined)
+        await this.#calls.confirmLocation(context, from, location);
+      if (state === "finished") return this.#finished.peek({ context, queue, location }, query);
+      const pages = holdersOf(location).map(async (holder): Promise<HolderPage> => {
+        const query = {
+          ...selection,
+          queueId: holder.queueId,
+          order: ORDERS[state],
+          ...rest,
+        } as const;
+        const response = await inspect(this.#calls, context, holder, query);
+        if (response.kind !== "peeked") throw unexpectedResponse(response, from);
+        return { holder, ...response };
+      });
+      const { found, nextAfter } = mergePeeks(await Promise.all(pages), {
+        order: ORDERS[state],
+        limit: query.limit,
+      });
+      const messages = await Promise.all(
+        found.map(({ holder, message }) => this.#toPeekedMessage(context, holder, message)),
+      );
+      return { messages, nextAfter, queue: from };
+    });
+  }
+
+  explainMessage(
+    context: CallContext,
+    queue: string,
+    id: string,
+    mayRead: (queue: string) => boolean = () => true,
+  ): Promise<Explanation> {
+    const bytes = parseMessageId(id);
+    return this.#calls.onQueue(context, queue, async (location) => {
+      const { queueId, group } = location;
+      const { response, where } = await findMessage(
+        this.#calls,
+        { context, queue, location },
+        bytes,
+      );
+      const { message: seen, blocker, waiting, lastReceiveAgoMs } = response;
+      const { deadLetterQueue: deadLetterQueueId, restriction, ...why } = response.why;
+      const pausedAtMs = this.#pauses.pausedAtMs(queueId);
+      const message = seen && (await this.#toPeekedMessage(context, where, seen));
+      const deadLetterQueue =
+        deadLetterQueueId &&
+        (await this.#calls.directory.nameAtLeader(
+          { group, queueId: deadLetterQueueId },
+          context.signal,
+        ));
+      const isReadable = mayRead(deadLetterQueue ?? queue);
+      const explanation = buildExplanation({
+        ...why,
+        message: isReadable
+          ? message
+          : message && { ...message, lastFailure: undefined, groupId: undefined, job: undefined },
+        isSubscribed: this.#isSubscribed(queue),
+        waitsForSlot: seen?.view.job?.waitsForSlot,
+        restriction: restriction && {
+          reason: restriction.reason,
+          remainingMs: this.#remainingMs(where.group, restriction.untilMs),
+        },
+        blocker: blocker && this.#summarize(where.group, blocker),
+        deadLetterQueue,
+        pausedForMs: pausedAtMs && this.#deps.wallMs() - pausedAtMs,
+        waiting,
+        lastReceiveAgoMs,
+      });
+      if (!mayRead(queue)) return explanation;
+      const source = message?.deadLetterSource;
+      const sought = { id: bytes, where, source: source && mayRead(source) ? source : undefined };
+      return this.#addHistory({ context, queue, location }, explanation, sought);
+    });
+  }
+
+  #isSubscribed(queue: string): boolean {
+    const metadata = this.#calls.engine.replica(METADATA_GROUP)?.machine;
+    return metadata !== undefined && metadata.subscriptions.ofQueue(queue).length > 0;
+  }
+
+  /** Adds the record of a message that has left the queue, and the stack trace of any message that has failed. */
+  async #addHistory(
+    call: QueueCall,
+    explanation: Explanation,
+    { id, where, source }: { id: Uint8Array; where: QueueLocation; source: string | undefined },
+  ): Promise<Explanation> {
+    const { reason, job } = explanation;
+    if (reason === "gone" || reason === "dead_letter") {
+      const past = await this.#finished.find(call, id);
+      if (past === undefined) return explanation;
+      const traced = { ...explanation, job: job && withStack(job, past.traces) };
+      return withHistory(traced, past, this.#deps.wallMs());
+    }
+    if (job === undefined || job.attempts.length === 0) return explanation;
+    const own = await this.#finished.findTrace(call, [where], id);
+    // A dead letter has left its stack trace in the history of its source.
+    const location = source === undefined ? undefined : this.#calls.directory.findLocal(source);
+    const earlier =
+      location &&
+      (await this.#finished
+        .findTrace({ ...call, location }, holdersOf(location), id)
+        .catch(ignoreNotFound));
+    return { ...explanation, job: withStack(job, [...own, ...(earlier ?? [])]) };
+  }
+
+  async listQueueStats(context: CallContext, query: QueueStatsQuery): Promise<QueueStatsPage> {
+    const sort = checkStatsQuery(query);
+    const search = query.search.slice(0, UNMATCHABLE_LENGTH);
+    const names = query.queues.map((name) => name.slice(0, UNMATCHABLE_LENGTH));
+    const kind = query.omitManaged ? "ownerStats" : "stats";
+    const statsQuery = { ...query, kind, sort, search, names } as const;
+    const deps: QueueStatsDeps = {
+      calls: this.#calls,
+      isPaused: (queue) => this.#pauses.pausedAtMs(queue) !== undefined,
+      clusterNow: (group) => this.#clusterNow(group),
+    };
+    return await listQueueStats(deps, statsQuery, context.signal);
+  }
+
+  /** Returns the name of the queue's dead-letter queue. */
+  #deadLetterQueueOf(context: CallContext, queue: string): Promise<string> {
+    return this.#calls.onQueue(context, queue, async (location) => {
+      const { directory } = this.#calls;
+      const { deadLetter } = await directory.attributesAtLeader(queue, location, context.signal);
+      const name = deadLetter && (await directory.nameAtLeader(deadLetter, context.signal));
+      if (name !== undefined) return name;
+      const text = `queue ${queue} has no dead-letter queue: failed messages are redelivered until their retention period expires`;
+      throw new KQueueyError("INVALID_ARGUMENT", text);
+    });
+  }
+
+  async #toPeekedMessage(
+    context: CallContext,
+    { group }: QueueLocation,
+    { view, record, bodyLength }: InspectedMessage,
+  ): Promise<PeekedMessage> {
+    const read = record === undefined ? undefined : readBodyRecord(record);
+    const { directory } = this.#calls;
+    const source = view.sourceQueue;
+    return {
+      ...this.#summarize(group, view),
+      sequence: view.sequence,
+      body: read?.body ?? NO_BYTES,
+      bodyLength,
+      attributes: read?.attributes ?? [],
+      traceHeader: read?.traceHeader,
+      sender: read?.sender ?? "",
+      sentAtMs: read?.sentAtMs ?? 0,
+      firstReceivedAtMs: view.receiveCount === 0 ? undefined : view.firstReceivedMs,
+      receiveCount: view.receiveCount,
+      groupId: read?.groupId,
+      deduplicationId: read?.deduplicationId,
+      deadLetterSource:
+        source && (await directory.nameAtLeader({ group, queueId: source }, context.signal)),
+      isLost: read === undefined,
+      lastFailure: view.failure === "" ? undefined : view.failure,
+      ...(view.job !== undefined && { job: this.#jobDetails(group, view.job) }),
+    };
+  }
+
+  #jobDetails(group: GroupId, job: JobView): JobDetails {
+    const { priority, slot, expiresAt, attempts, progress, keepsResult } = job;
+    return {
+      priority,
+      slot: slot === "" ? undefined : slot,
+      expiresInMs: this.#remainingMs(group, expiresAt === 0 ? undefined : expiresAt),
+      attempts,
+      progress: progress === "" ? undefined : progress,
+      keepsResult,
+    };
+  }
+
+  /** Returns a message's id, its state and the time left in that state. */
+  #summarize(
+    group: GroupId,
+    view: InspectedMessage["view"],
+  ): Pick<PeekedMessage, "messageId" | "state" | "remainingMs"> {
+    const { bytes: secret } = this.#calls.secret.get();
+    const { untilMs, state } = view;
+    return {
+      messageId: messageId(secret, view.originQueue, view.originSequence),
+      state: state === "in-flight" ? "in_flight" : state,
+      remainingMs: this.#remainingMs(group, untilMs),
+    };
+  }
+
+  #remainingMs(group: GroupId, untilMs: number | undefined): number | undefined {
+    const nowMs = this.#clusterNow(group);
+    return untilMs === undefined || nowMs === undefined ? undefined : Math.max(0, untilMs - nowMs);
+  }
+
+  #clusterNow(group: GroupId): number | undefined {
+    return this.#calls.engine.clusterNow(group, this.#deps.monotonicMs());
+  }
+}
+
+/** Returns the sort key of a statistics query. Throws INVALID_ARGUMENT if the query is invalid. */
+export function checkStatsQuery(query: QueueStatsQuery): (typeof QUEUE_STATS_SORTS)[number] {
+  if (query.queues.length > STATS_NAMES_MAX) {
+    const text = `queues has ${query.queues.length} names; the maximum is ${STATS_NAMES_MAX}`;
+    throw new KQueueyError("INVALID_ARGUMENT", text);
+  }
+  const sort = QUEUE_STATS_SORTS.find((each) => each === query.sort);
+  if (sort !== undefined) return sort;
+  const text = `sort is "${query.sort}"; it must be one of ${QUEUE_STATS_SORTS.join(", ")}`;
+  throw new KQueueyError("INVALID_ARGUMENT", text);
+}

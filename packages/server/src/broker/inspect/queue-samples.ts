@@ -1,0 +1,87 @@
+/**
+ * Combines the samples that the replicas keep into those of a queue or of the cluster. This node's own replica of a
+ * group is used if it has one, and otherwise the group's leader is asked.
+ */
+import type { GroupId, MonotonicMs } from "@kqueuey/base";
+import type { QueueId } from "@kqueuey/queue";
+import {
+  type GroupHistory,
+  HISTORY_INTERVAL_MS,
+  type HistorySample,
+  METADATA_GROUP,
+} from "@kqueuey/replica";
+import type { CallContext } from "../call-context.ts";
+import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
+import { holdersOf } from "../calls/holders.ts";
+import { type DirectoryEngine, QueueDirectory } from "../calls/queue-directory.ts";
+import type { QueueSample } from "../inspect-api.ts";
+
+/** The clocks that `getQueueHistory` reads. */
+export interface SampleClocks {
+  monotonicMs(): MonotonicMs;
+  wallMs(): number;
+}
+
+/** A queue or partition, or with the id 0 all queues of a group. */
+interface Source {
+  readonly group: GroupId;
+  readonly queueId: QueueId | 0;
+}
+
+/**
+ * Returns the samples of a queue, or of all queues if `queue` is empty, oldest first. They cover only the time for
+ * which every group has samples, because a sum that omits a group would look complete.
+ */
+export async function getQueueHistory(
+  engine: DirectoryEngine,
+  clocks: SampleClocks,
+  { signal }: CallContext,
+  queue: string,
+): Promise<readonly QueueSample[]> {
+  const dataGroups = engine.replica(METADATA_GROUP)?.machine.remoteQueues.counts.keys() ?? [];
+  const sources: readonly Source[] =
+    queue === ""
+      ? [METADATA_GROUP, ...dataGroups].map((group) => ({ group, queueId: 0 }))
+      : holdersOf(await new QueueDirectory(engine).findAtLeader(queue, signal));
+  const histories = await Promise.all(
+    sources.map((each) => readSamples(engine, clocks, each, signal)),
+  );
+  if (histories.length === 0) return [];
+  // Nodes sample at different moments, so the samples that are added up may be up to one interval apart.
+  const newestAtMs = clocks.wallMs() - Math.min(...histories.map(({ ageMs }) => ageMs));
+  const length = Math.min(...histories.map(({ samples }) => samples.length));
+  return Array.from({ length }, (_, at) => {
+    const parts = histories.flatMap(({ samples }) => samples.at(at - length) ?? []);
+    return sumOf(parts, newestAtMs - (length - 1 - at) * HISTORY_INTERVAL_MS);
+  });
+}
+
+async function readSamples(
+  engine: DirectoryEngine,
+  clocks: SampleClocks,
+  { group, queueId }: Source,
+  signal: CallContext["signal"],
+): Promise<GroupHistory> {
+  const local = engine.replica(group)?.history.read(queueId, clocks.monotonicMs());
+  if (local !== undefined) return local;
+  const query = { kind: "history", queueId } as const;
+  const reply = await callEngine(engine, group, { kind: "inspect", query, caller: signal });
+  if (reply.kind !== "inspected" || reply.result.kind !== "history") throw unexpectedReply(reply);
+  return reply.result;
+}
+
+function sumOf(parts: readonly HistorySample[], atMs: number): QueueSample {
+  const sum = (field: keyof HistorySample): number =>
+    parts.reduce((total, part) => total + part[field], 0);
+  return {
+    atMs,
+    available: sum("available"),
+    inFlight: sum("inFlight"),
+    delayed: sum("delayed"),
+    oldestMs: Math.max(...parts.map(({ oldestMs }) => oldestMs)),
+    sentPerSecond: sum("sent") / 1_000,
+    receivedPerSecond: sum("received") / 1_000,
+    deletedPerSecond: sum("deleted") / 1_000,
+    failedPerSecond: sum("failed") / 1_000,
+  };
+}

@@ -1,0 +1,72 @@
+/** Tests that the long polls of a partitioned queue are counted, limited and ended like those of any other queue. */
+import { setImmediate } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { context, PartitionBench } from "../../../test/partition-bench.ts";
+import { type MemoryNode, testEngineConfig } from "../../testing/memory-node.ts";
+import { CallAborter } from "../call-signal.ts";
+
+const STATS = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 10 };
+
+/** Starts a long poll, and resolves with its number of messages or its error. */
+function poll({ broker }: MemoryNode, queue: string, signal = new CallAborter()): Promise<unknown> {
+  return broker.receive({ ...context(), signal }, queue, { maxMessages: 1, waitMs: 20_000 }).then(
+    ({ count }) => count,
+    (error: unknown) => error,
+  );
+}
+
+async function pass({ cluster }: PartitionBench, ms: number): Promise<void> {
+  await setImmediate();
+  cluster.advance(ms);
+}
+
+test("the statistics count each waiting receive once, until it is served, cancelled or ended by a shutdown", async () => {
+  const bench = new PartitionBench();
+  const { cluster } = bench;
+  await bench.create("q", { partitions: 4 });
+  const expectWaiting = async (receivesWaiting: number): Promise<void> => {
+    await pass(bench, 300);
+    expect(await bench.run((broker) => broker.listQueueStats(context(), STATS))).toMatchObject({
+      queues: [{ receivesWaiting }],
+      total: { receivesWaiting },
+    });
+    expect(cluster.nodes.reduce((sum, { waiting }) => sum + waiting, 0)).toBe(receivesWaiting);
+  };
+  const polls = cluster.nodes.map((node) => poll(node, "q"));
+  await expectWaiting(3);
+  const signal = new CallAborter();
+  void poll(cluster.node, "q", signal);
+  await expectWaiting(4);
+  signal.abort();
+  await expectWaiting(3);
+  await bench.sendEach("q", ["a"]);
+  await expectWaiting(2);
+  for (const { engine } of cluster.nodes) engine.stepDown("loop-delay");
+  await pass(bench, 3_000);
+  await expectWaiting(2);
+  for (const { engine } of cluster.nodes) engine.endPolls();
+  await expectWaiting(0);
+  expect((await Promise.all(polls)).toSorted()).toEqual([0, 0, 1]);
+});
+
+test("all queues share the node's limit of waiting receives, which rejects only those that would wait", async () => {
+  const bench = new PartitionBench({ nodes: 1 });
+  const { cluster } = bench;
+  const { node } = cluster;
+  await bench.create("plain");
+  for (const queue of ["q", "stocked"]) await bench.create(queue, { partitions: 2 });
+  await bench.sendEach("stocked", ["a"]);
+  cluster.crash(node);
+  cluster.restart(node, { limits: { ...testEngineConfig(1, 1).limits, waitingPollsMax: 2 } });
+  cluster.advanceUntil("the node serves calls", () => cluster.isServing);
+  const polls = [poll(node, "plain"), poll(node, "q")];
+  await pass(bench, 100);
+  for (const queue of ["plain", "q"])
+    expect(await bench.finish(poll(node, queue))).toMatchObject({ code: "THROTTLED" });
+  expect(await bench.receive("q")).toEqual([]);
+  expect(await bench.finish(poll(node, "stocked"))).toBe(1);
+  node.endPolls();
+  await pass(bench, 10);
+  expect(node.waiting).toBe(0);
+  expect(await Promise.all(polls)).toEqual([0, 0]);
+});

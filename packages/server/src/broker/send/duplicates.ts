@@ -1,0 +1,163 @@
+/**
+ * Decides which messages of a send were dropped as duplicates. A message is reported only if that is certain: the retry
+ * of a call must not be told that it duplicates its own earlier attempt. The replicated state does not record which
+ * call stored a deduplication id, so such a retry reports only the repeats within its own batch.
+ */
+
+import { ByteWriter, RecentMap } from "@kqueuey/base";
+import type { LeaseReference, QueueId, RequestId, SentOutcome } from "@kqueuey/queue";
+import {
+  encodeDiscardCopies,
+  encodeTombstone,
+  fencingToken,
+  hashAtPartition,
+  ID_END,
+  isTopicName,
+  keyReleaseOf,
+  routeOfKey,
+  type StoredMessage,
+  sequence,
+  withContent,
+} from "@kqueuey/queue";
+import type { CallContext, SendResult } from "../broker.ts";
+import { callEngine } from "../calls/engine-call.ts";
+import { holdersOf, holdersOnRoute } from "../calls/holders.ts";
+import { inspect, unexpectedResponse } from "../calls/message-finder.ts";
+import type { MessageCalls } from "../calls/queue-calls.ts";
+import type { QueueLocation } from "../calls/queue-directory.ts";
+import { deduplicationRequestId } from "../calls/request-ids.ts";
+
+/** One attempt of a send call. */
+export interface SendCall {
+  readonly context: CallContext;
+  /** The name of the queue, or the stored name of a topic. */
+  readonly queue: string;
+  readonly location: QueueLocation;
+  readonly requestId: RequestId;
+}
+
+/** The number of queues for which a node remembers the highest sequence number that it has returned. */
+const QUEUES_MAX = 10_000;
+/** No message ever has this sequence number, so acknowledging it changes nothing. */
+export const NO_LEASE: LeaseReference = { sequence: sequence(ID_END - 1), token: fencingToken(1) };
+/** Distinguishes the request id of a call's marker from that of its messages without a key. */
+const MARKER_CONTENT = 0x6b72616d;
+
+/** Collects what a node needs to tell duplicates from retries. */
+export class DuplicateDetector {
+  readonly #calls: MessageCalls;
+  readonly #returned = new RecentMap<QueueId, number>(QUEUES_MAX);
+
+  constructor(calls: MessageCalls) {
+    this.#calls = calls;
+  }
+
+  /** Returns a sequence number below which every message of the queue is known to be stored already. */
+  storedBelow({ group, queueId, partitions }: QueueLocation): number {
+    if (partitions !== undefined) return 0;
+    const local = this.#calls.engine.replica(group)?.machine.nextSequence(queueId) ?? 0;
+    return Math.max(local, (this.#returned.get(queueId) ?? 0) + 1);
+  }
+
+  /** Remembers the sequence numbers of a send, because the replica of a follower may apply them only later. */
+  observe({ queueId, firstSequence, count, sequences }: SentOutcome): void {
+    const highest = sequences === undefined ? firstSequence + count - 1 : Math.max(...sequences);
+    if (highest > (this.#returned.get(queueId) ?? 0)) this.#returned.set(queueId, highest);
+  }
+
+  /**
+   * Resolves with true if no earlier attempt of a call to a standard queue was executed. The commands of keyed messages
+   * do not carry the call's request id, so a marker does: a command without effect. The
+   * caller must propose the messages after calling this, so that they follow the marker in the log. In a partitioned
+   * queue, the marker goes where the call's first key goes, so the call needs no other partition for it.
+   */
+  async isFirstAttempt(
+    { context, queue, location, requestId }: SendCall,
+    firstKey: string,
+  ): Promise<boolean> {
+    if (context.requestId === undefined) return true;
+    if (requestId.kind !== "hash") return false;
+    const marker = withContent(requestId.hash, MARKER_CONTENT);
+    const route = location.partitions === undefined ? 0 : routeOfFirstKey(location, firstKey);
+    const answers = holdersOnRoute(location, route).map(({ group, queueId }) => {
+      const writer = new ByteWriter(64);
+      const hash = hashAtPartition(marker, location.queueId, queueId);
+      const header = { requestId: { kind: "hash", hash }, queueId } as const;
+      if (isTopicName(queue))
+        encodeDiscardCopies(writer, { subscription: 0, before: 0, ...header });
+      else encodeTombstone(writer, { leases: [NO_LEASE], ...header });
+      // If the marker fails, the messages report their own errors or results.
+      return this.#calls.command(context, { group, queue }, writer.view()).then(
+        (outcome) => (outcome.kind === "settled" || outcome.kind === "done") && !outcome.replayed,
+        () => false,
+      );
+    });
+    return !(await Promise.all(answers)).includes(false);
+  }
+
+  /**
+   * Takes the earlier messages that have the keys of a call to a standard queue. Releases the keys of those that were
+   * cancelled before the call began, and resolves with these messages.
+   */
+  async releaseCancelledKeys(
+    { context, queue, location, requestId }: SendCall,
+    originals: readonly StoredMessage[],
+  ): Promise<readonly StoredMessage[]> {
+    const calls = this.#calls;
+    if (requestId.kind !== "hash") return [];
+    const marker = withContent(requestId.hash, MARKER_CONTENT);
+    const known = new Set(holdersOf(location).map(({ queueId }) => queueId));
+    const isCurrent = originals.every(({ queueId }) => known.has(queueId));
+    const current = isCurrent
+      ? location
+      : await calls.directory.findAtLeader(queue, context.signal);
+    const released = holdersOf(current).map(async ({ group, queueId }) => {
+      const among = originals.filter((each) => each.queueId === queueId);
+      if (among.length === 0) return [];
+      const callHash = hashAtPartition(marker, location.queueId, queueId);
+      const response = await inspect(
+        calls,
+        context,
+        { group },
+        { kind: "cancelled", among, callHash },
+      );
+      if (response.kind !== "results") throw unexpectedResponse(response, queue);
+      const releases = response.messages.map((each) =>
+        callEngine(calls.engine, group, {
+          kind: "command",
+          command: keyReleaseOf(each),
+          caller: context.signal,
+        }),
+      );
+      await Promise.all(releases);
+      return response.messages;
+    });
+    return (await Promise.all(released)).flat();
+  }
+}
+
+function routeOfFirstKey({ queueId }: QueueLocation, key: string): number {
+  return routeOfKey(deduplicationRequestId(queueId, key).hash);
+}
+
+/**
+ * Marks each result that is the same message as an earlier result, unless that one is a duplicate itself. Messages are
+ * compared by `identityAt`, or else by their ids.
+ */
+export function markRepeats(
+  results: readonly SendResult[],
+  identityAt?: (position: number) => string | number,
+): readonly SendResult[] {
+  if (results.length === 1) return results;
+  const seen = new Set<string | number>();
+  return results.map((result, at) => {
+    if (!result.ok || result.duplicate === true) return result;
+    const identity = identityAt?.(at) ?? result.messageId;
+    if (seen.has(identity)) {
+      const { replaced: _replaced, ...original } = result;
+      return { duplicate: true, ...original };
+    }
+    seen.add(identity);
+    return result;
+  });
+}
