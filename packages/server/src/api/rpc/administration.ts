@@ -12,7 +12,13 @@ import {
   toMoveTask,
   toStatusResponse,
 } from "./proto-conversion.ts";
-import { describeQueue, startMoveTask } from "./queue-management.ts";
+import {
+  createQueue,
+  describeQueue,
+  listQueues,
+  setQueueAttributes,
+  startMoveTask,
+} from "./queue-management.ts";
 
 /** The handlers of QueueService and ClusterService. */
 export const ADMINISTRATION_HANDLERS: Handlers<keyof typeof QueueService.method | "clusterStatus"> =

@@ -1,6 +1,6 @@
 /** Resolves the dead-letter queue that a create or an update names to its id, and checks that it accepts the source. */
 import { BASIC_SCALARS, KQueueyError, mapScalars, ownerOfManagedQueue } from "@kqueuey/contract";
-import type { QueueAttributeChanges as EngineChanges } from "@kqueuey/queue";
+import type { QueueAttributeChanges as EngineChanges, QueueId } from "@kqueuey/queue";
 import { MANAGED_QUEUE_ID, queueId as queueIdOf } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { QueueAttributeChanges } from "../broker.ts";

@@ -12,9 +12,9 @@ import {
 } from "@kqueuey/replica";
 
 const POLL_MS = 20;
-/** After this time the queue goes to the groups that are active, or to group 0 if none is active or imminent. */
+/** After this time with a layout, the queue goes to the active groups, or to group 0 if none is active or imminent. */
 const ALL_GROUPS_WAIT_MS_MAX = 3_000;
-/** After this time the creation fails if the first group is still imminent. It is below the timeout of a request. */
+/** After this time the creation fails if it is still waiting. It is below the timeout of a request. */
 const FIRST_GROUP_WAIT_MS_MAX = 8_000;
 
 /** Resolves with the candidates of a `reserveQueue`. `after` runs a function after a delay. */
@@ -22,10 +22,11 @@ export async function groupsForNewQueue(
   engine: NodeEngine,
   after: (delayMs: number, run: () => void) => void = (ms, run) => setTimeout(run, ms).unref(),
 ): Promise<readonly GroupId[]> {
+  let foundingMs = 0;
   for (let ms = 0; areGroupsPending(engine); ms += POLL_MS) {
     // Without a layout, the cluster is still starting or migrating, or this node has not caught up with it.
-    const isImminent = engine.layout === undefined || isFirstGroupImminent(engine);
-    if (ms >= ALL_GROUPS_WAIT_MS_MAX && !isImminent) break;
+    if (engine.layout !== undefined) foundingMs += POLL_MS;
+    if (foundingMs >= ALL_GROUPS_WAIT_MS_MAX && !isFirstGroupImminent(engine)) break;
     if (ms >= FIRST_GROUP_WAIT_MS_MAX) {
       const text = "the cluster is still founding its first data groups: try again shortly";
       throw new KQueueyError("UNAVAILABLE", text);

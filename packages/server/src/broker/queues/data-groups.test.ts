@@ -191,7 +191,8 @@ test("a migrated cluster keeps the ids and receipts of its old queues, and puts 
   const [, second] = await cluster.broker.send(call, "old", messages(2));
   const held = await receiveOld(new PartitionBench(cluster), "old");
   restartAll(cluster);
-  const { broker } = cluster;
+  cluster.advanceUntil("group 0 has a leader", () => cluster.hasLeader);
+  const { broker } = cluster.leader;
   // The data groups do not exist yet, so the creation waits for them.
   await bench.create("new");
   expect(bench.groupOf("new")).toBeGreaterThan(0);
