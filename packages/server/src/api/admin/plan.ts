@@ -1,7 +1,7 @@
 /** Reads and changes the plan of replica moves for `/members`. The result has the form of `PlanResponse`. */
 import { KQueueyError } from "@kqueuey/contract";
 import type { DownNode, NodeEngine, PlanStep } from "@kqueuey/replica";
-import { formatDuration } from "../../broker/inspect/explanation.ts";
+import { formatDuration } from "../../broker/messages/durations.ts";
 
 /** The part of the engine that plans replica moves. */
 export type Planner = Pick<NodeEngine, "plan" | "configurePlanner">;

@@ -1,7 +1,8 @@
 /** Tests the wording and the fields of message explanations. */
 import { RESTRICTIONS } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
-import { buildExplanation, type ExplanationFacts, formatDuration } from "./explanation.ts";
+import { formatDuration } from "../messages/durations.ts";
+import { buildExplanation, type ExplanationFacts } from "./explanation.ts";
 
 type MessageFacts = NonNullable<ExplanationFacts["message"]>;
 

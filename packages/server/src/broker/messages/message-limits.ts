@@ -2,7 +2,7 @@
 import { KQueueyError } from "@kqueuey/contract";
 import type { QueueAttributes } from "@kqueuey/queue";
 import type { NewMessage } from "../broker.ts";
-import { formatDuration } from "../inspect/explanation.ts";
+import { formatDuration } from "./durations.ts";
 
 /** The maximum delay in Amazon SQS. */
 const SQS_DELAY_MAX_MS = 900_000;

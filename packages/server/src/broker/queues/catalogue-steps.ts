@@ -24,7 +24,7 @@ export async function proposeStep(
   calls: QueueCalls,
   context: CallContext,
   { name, queueId }: { readonly name: string; readonly queueId: QueueId },
-  action: keyof typeof STEPS,
+  action: "confirm" | "mark" | "delete" | "forget",
 ): Promise<void> {
   const writer = new ByteWriter();
   STEPS[action](writer, { requestId: calls.ids.make(context, action, name), queueId });
