@@ -1,12 +1,12 @@
 /** Tests which copies a shipment takes, and how the state machine applies the runs of a `ship`. */
 import { must } from "@kqueuey/base";
 import {
+  commandLevel,
   commandSpec,
   encodeRaiseLevel,
   encodeShip,
   type LaneRun,
   NO_REQUEST_ID,
-  requiredLevel,
   SHIPMENT_ITEMS_MAX,
   UNIFORM_LEVEL,
   validateCommand,
@@ -130,7 +130,7 @@ describe("a run", () => {
 
   test("needs feature level 6", () => {
     const command = shipOf([1]);
-    expect(requiredLevel(commandSpec(command), command, TOPIC_GROUP)).toBe(UNIFORM_LEVEL);
+    expect(commandLevel(commandSpec(command), command)).toBe(UNIFORM_LEVEL);
   });
 
   test("is invalid if it is empty or exceeds the size of a shipment", () => {

@@ -52,7 +52,6 @@ reserveQueue, partitions, jobs  5        4           admitted         direct
 confirmQueue                    1        1           admitted         reconciled
 markDeleting                    1        1           admitted         reconciled
 forgetQueue                     1        1           admitted         reconciled
-openSession                     1        1           admitted         direct
 initCluster                     1        1           admitted         direct
 startMove                       1        1           admitted         direct
 startMove, shares               4        4           admitted         direct

@@ -3,7 +3,7 @@
  * and then proposed to the log or queued as a linearizable read.
  */
 
-import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
+import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import type {
   CommandKind,
@@ -14,13 +14,13 @@ import type {
   QueueMachine,
 } from "@kqueuey/queue";
 import {
+  commandLevel,
   commandSpec,
   JOBS_LEVEL,
   KEY_WINDOW_MS,
   leasesOf,
   RETRY_WINDOW_MS,
   requestIdBytes,
-  requiredLevel,
   storesBodies,
   validateCommand,
 } from "@kqueuey/queue";
@@ -49,7 +49,6 @@ import { isCollision, markerFor } from "./retry-marker.ts";
 
 /** The collaborators of {@link RequestAdmission}. */
 export interface RequestAdmissionDeps {
-  readonly group: GroupId;
   readonly raft: Pick<Raft, "readIndex">;
   readonly receives: Pick<ReceiveHandler, "submit" | "expectSend" | "mayUndo" | "watch" | "knows"> &
     InspectorDeps["receives"];
@@ -400,7 +399,7 @@ export class RequestAdmission {
 
   /** Returns true if every member can apply this form of the command. */
   #isSupportedByAll(spec: CommandSpec, command: Uint8Array): boolean {
-    const level = requiredLevel(spec, command, this.#deps.group);
+    const level = commandLevel(spec, command);
     // The group does not have the new level yet, so the levels that its members advertise decide.
     if (spec.kind === "raiseLevel") return level <= this.#deps.supportedLevel();
     return level <= this.#deps.machine().level;

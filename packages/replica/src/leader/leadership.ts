@@ -197,7 +197,6 @@ export class Leadership {
       machine,
       propose,
       supportedLevel,
-      group: deps.group,
       raft: deps.raft,
       receives: this.receives,
       results: this.results,

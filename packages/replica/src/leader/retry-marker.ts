@@ -7,7 +7,7 @@
  */
 import { ByteWriter } from "@kqueuey/base";
 import {
-  encodeRaiseLevel,
+  encodeRetryMarker,
   isKeyHash,
   type QueueMachine,
   requestIdBytes,
@@ -16,20 +16,18 @@ import {
 
 /** Derives the id of a marker. It is stored in the log, so it must not change. */
 const MARKER_CONTENT = 0x7274_7279;
-/** A marker raises its group to this feature level, and is logged only if the group already has it. */
-const MARKER_LEVEL = 2;
 
 /** Returns the marker to log ahead of a validated retry, or undefined if it needs none. */
 export function markerFor(
-  machine: Pick<QueueMachine, "level" | "isKnownRequestHash">,
+  machine: Pick<QueueMachine, "isKnownRequestHash">,
   retry: Uint8Array,
 ): Uint8Array | undefined {
   const id = requestIdBytes(retry)?.subarray(1);
-  if (id === undefined || isKeyHash(id) || machine.level < MARKER_LEVEL) return undefined;
+  if (id === undefined || isKeyHash(id)) return undefined;
   const hash = withContent(id, MARKER_CONTENT);
   if (machine.isKnownRequestHash(id) || machine.isKnownRequestHash(hash)) return undefined;
   const writer = new ByteWriter();
-  encodeRaiseLevel(writer, { requestId: { kind: "hash", hash }, level: MARKER_LEVEL });
+  encodeRetryMarker(writer, hash);
   return writer.take();
 }
 

@@ -20,7 +20,6 @@ import {
   JOB_RESULTS,
   queueId,
   sequence,
-  sessionId,
   TASK_ID_BYTES,
 } from "@kqueuey/queue";
 
@@ -31,7 +30,7 @@ const SENT = 2;
 const SETTLED = 3;
 const DONE = 4;
 const RESERVED = 5;
-const SESSION = 6;
+// Tag 6 is reserved.
 const DELIVERED = 7;
 const MOVE = 8;
 const HELD = 16;
@@ -105,11 +104,6 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
       writer.u8(HELD);
       writer.u48(outcome.index);
       return;
-    case "session":
-      writer.u8(SESSION);
-      writer.u48(outcome.sessionId);
-      writer.u8(outcome.replayed ? 1 : 0);
-      return;
     case "delivered":
       writer.u8(outcome.originals === undefined ? DELIVERED : DELIVERED_DUPLICATES);
       writer.blob(outcome.results);
@@ -178,11 +172,6 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
       return decodeReserved(reader);
     case HELD:
       return { kind: "held", index: logIndex(reader.u48()) };
-    case SESSION: {
-      const id = reader.u48();
-      if (!reader.ok || id === 0) return undefined;
-      return { kind: "session", sessionId: sessionId(id), replayed: reader.u8() === 1 };
-    }
     case DELIVERED:
       return { kind: "delivered", results: reader.blob() };
     case DELIVERED_DUPLICATES:

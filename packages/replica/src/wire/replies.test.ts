@@ -11,7 +11,6 @@ import {
   queueId,
   type ScheduleView,
   sequence,
-  sessionId,
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { putScheduleOf } from "../../test/job-commands.ts";
@@ -81,8 +80,6 @@ const OUTCOMES: Pinned<Exclude<Outcome, GrantedOutcome>> = [
       replayed: true,
     },
   ],
-  ["0601000000000001", { kind: "session", sessionId: sessionId(1), replayed: true }],
-  ["0601000000000000", { kind: "session", sessionId: sessionId(1), replayed: false }],
   ["07020002", { kind: "delivered", results: Uint8Array.of(0, 2) }],
   ["08070707070707070707070707070707", { kind: "move", taskId: id16, moved: 5, replayed: true }],
   ["08070707070707070707070707070707", { kind: "move", taskId: id16, moved: 5, replayed: false }],
