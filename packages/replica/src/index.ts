@@ -38,7 +38,6 @@ export {
 } from "./api/inspect-query.ts";
 export type { NodeConfig, NodeEvents } from "./api/node-config.ts";
 export type { Calendar, Channel, CopyPermission, EnginePorts, Net, Urgency } from "./api/ports.ts";
-export type { ReplicaLimits } from "./api/replica-deps.ts";
 export {
   TOPIC_SELECTIONS_MAX,
   type TopicReport,
@@ -47,9 +46,14 @@ export {
 } from "./api/topic-report.ts";
 export type { Instant } from "./backup/backup-coordinator.ts";
 export { type GroupSnapshot, groupSnapshotOf } from "./backup/group-snapshot.ts";
+export { LARGE_RESPONSE_BYTES } from "./budgets/response-budget.ts";
 export { encodeGeneration, generationPath } from "./dedup/dedup-store.ts";
+export type { Replica } from "./group/replica.ts";
+export type { ReplicaLimits } from "./group/replica-deps.ts";
 export type { NodeReport } from "./health/peer-status.ts";
-export { isRetryTime, stepOf } from "./jobs/ticks.ts";
+export type { GroupPlacement, Layout } from "./layout/layout.ts";
+export { METADATA_GROUP } from "./layout/layout.ts";
+export { DRAINED, LEAVING, ZONES } from "./layout/node-settings.ts";
 export { receivePrecondition, sendPrecondition } from "./leader/attribute-precondition.ts";
 export { isCollision } from "./leader/retry-marker.ts";
 export { type Admission, REMOVED } from "./membership/address-book.ts";
@@ -60,21 +64,17 @@ export {
   isFirstGroupImminent,
 } from "./metadata/queue-routing.ts";
 export { describeOlderPeers, isOlderPeer } from "./migration/release-filter.ts";
-export { NodeEngine } from "./node.ts";
+export { NodeEngine } from "./node/node.ts";
 export { DirectoryRestorer, type DirectoryRestorerOptions } from "./offline/restore.ts";
 export type { Salvage, VerifiedQueue } from "./offline/salvage.ts";
 export { DirectoryVerifier, type VerifyResult } from "./offline/verify.ts";
 export { mayHaveReturned } from "./partitions/find-result.ts";
-export type { GroupPlacement, Layout } from "./placement/layout.ts";
-export { METADATA_GROUP } from "./placement/layout.ts";
-export { DRAINED, LEAVING, ZONES } from "./placement/node-settings.ts";
 export type { DownNode, Plan, PlanStep } from "./placement/plan.ts";
 export { isFreshGrant } from "./receives/fresh-grant.ts";
 export type { PausedQueues } from "./receives/paused-queues.ts";
-export { LARGE_RESPONSE_BYTES } from "./receives/response-budget.ts";
 export { undoGrantCommand } from "./receives/undo-grant.ts";
 export type { Recovery } from "./recovery/group-recovery.ts";
-export type { Replica } from "./replica.ts";
+export { isRetryTime, stepOf } from "./schedules/ticks.ts";
 export {
   ADMIN_RELAY,
   FEATURES,

@@ -8,7 +8,7 @@ import type { Ticket } from "../src/api/ticket.ts";
 import { DeliveryBarrier } from "../src/courier/delivery-barrier.ts";
 import { RequestAdmission } from "../src/leader/admission.ts";
 import type { PendingRead } from "../src/leader/pending-reads.ts";
-import type { PendingCommand } from "../src/leader/proposals.ts";
+import type { PendingCommand } from "../src/proposals/proposals.ts";
 import type { ReceiveRequest } from "../src/receives/receive-handler.ts";
 import { creationOf, ManualLog } from "../src/testing/manual-log.ts";
 

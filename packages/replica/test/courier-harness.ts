@@ -25,7 +25,7 @@ import { encodeCommand, recordBytes, type TestCommand } from "../../queue/test/c
 import { type EngineReply, failure } from "../src/api/engine-request.ts";
 import { Courier } from "../src/courier/courier.ts";
 import { DroppedDuplicates } from "../src/courier/dropped-duplicates.ts";
-import type { PendingCommand } from "../src/leader/proposals.ts";
+import type { PendingCommand } from "../src/proposals/proposals.ts";
 import type { BodyStatus } from "../src/repair/lost-bodies.ts";
 
 /** A delivery that a courier has sent. It can be executed any number of times. */

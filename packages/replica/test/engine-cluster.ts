@@ -26,7 +26,7 @@ import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import type { NodeConfig } from "../src/api/node-config.ts";
 import type { Calendar, Channel, CopyPermission } from "../src/api/ports.ts";
-import { NodeEngine } from "../src/node.ts";
+import { NodeEngine } from "../src/node/node.ts";
 
 export const GROUP = groupId(0);
 export const CLUSTER: Uint8Array = new Uint8Array(16).fill(7);

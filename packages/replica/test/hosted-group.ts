@@ -6,7 +6,7 @@ import { ByteWriter, type GroupId, groupId, incarnation, must, nodeId } from "@k
 import { encodeSetLayout } from "@kqueuey/queue";
 import type { RaftStatus } from "@kqueuey/raft";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
-import { encodeLayout, type GroupPlacement, type Layout } from "../src/placement/layout.ts";
+import { encodeLayout, type GroupPlacement, type Layout } from "../src/layout/layout.ts";
 import { FEATURES } from "../src/wire/features.ts";
 import { decodeFrame } from "../src/wire/frame.ts";
 import {

@@ -7,9 +7,9 @@ import {
   type Membership,
   type PeerStatus,
 } from "@kqueuey/raft";
-import { type ClusterView, isUp, type NodeView } from "../src/placement/cluster-view.ts";
+import { type ClusterView, isUp, type NodeView } from "../src/layout/cluster-view.ts";
+import type { GroupPlacement, Layout } from "../src/layout/layout.ts";
 import { nextMemberChange } from "../src/placement/group-leader.ts";
-import type { GroupPlacement, Layout } from "../src/placement/layout.ts";
 import { nextVoterStep } from "../src/placement/metadata-voters.ts";
 import { firstLayout, nextStep } from "../src/placement/planner.ts";
 import { applyStep, type LayoutStep, type VoterStep } from "../src/placement/steps.ts";

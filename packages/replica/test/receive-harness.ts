@@ -18,7 +18,7 @@ import { LOST_BODY, type StoreFailure } from "@kqueuey/storage";
 import type { EngineReply } from "../src/api/engine-request.ts";
 import type { Ticket } from "../src/api/ticket.ts";
 import { DeliveryBarrier } from "../src/courier/delivery-barrier.ts";
-import type { PendingCommand } from "../src/leader/proposals.ts";
+import type { PendingCommand } from "../src/proposals/proposals.ts";
 import { PausedQueues } from "../src/receives/paused-queues.ts";
 import { ReceiveHandler, ReceiveRegistry } from "../src/receives/receive-handler.ts";
 import { DiscardedMessages } from "../src/repair/discarded-messages.ts";

@@ -3,8 +3,8 @@ import type { GroupId, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftConfig, SoftState } from "@kqueuey/raft";
 import type { GroupStoreLimits, MemberAddress, OpenRejection, SyncMode } from "@kqueuey/storage";
+import type { ReplicaLimits } from "../group/replica-deps.ts";
 import type { ServedCall } from "./engine-request.ts";
-import type { ReplicaLimits } from "./replica-deps.ts";
 
 /** The settings of one node. */
 export interface NodeConfig {

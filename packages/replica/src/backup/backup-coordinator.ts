@@ -6,15 +6,15 @@ import type { GroupId, MonotonicMs, NodeId, WallTimeMs } from "@kqueuey/base";
 import { ByteReader } from "@kqueuey/base";
 import { type Failure, failure } from "../api/engine-request.ts";
 import type { EnginePorts } from "../api/ports.ts";
-import { type Layout, METADATA_GROUP } from "../placement/layout.ts";
+import { type Layout, METADATA_GROUP } from "../layout/layout.ts";
 import {
   type BackupMessage,
   decodeBackupMessage,
   encodeBackupMessage,
 } from "../wire/backup-message.ts";
 import { controlFrame } from "../wire/frame.ts";
+import { type AttemptFailure, HoldAttempt, type HoldAttemptDeps } from "./freeze-attempt.ts";
 import type { GroupSnapshot } from "./group-snapshot.ts";
-import { type AttemptFailure, HoldAttempt, type HoldAttemptDeps } from "./hold-attempt.ts";
 import { SnapshotFetcher } from "./snapshot-fetcher.ts";
 import { SnapshotSupplier, type SupplyingReplica } from "./snapshot-supplier.ts";
 

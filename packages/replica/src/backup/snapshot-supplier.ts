@@ -6,7 +6,7 @@
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { SnapshotSender } from "@kqueuey/storage";
-import type { HoldSnapshot } from "../snapshot/hold-snapshot.ts";
+import type { HoldSnapshot } from "../snapshot/freeze-snapshot.ts";
 import type { BackupRequest, BackupResponse, SupplyState } from "../wire/backup-message.ts";
 import { type GroupSnapshot, groupSnapshotOf } from "./group-snapshot.ts";
 

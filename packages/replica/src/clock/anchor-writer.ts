@@ -4,7 +4,7 @@
  * written immediately, because a power failure within that second would leave a badly wrong anchor on disk.
  */
 import type { MonotonicMs, WallTimeMs } from "@kqueuey/base";
-import type { ReplicaDeps } from "../api/replica-deps.ts";
+import type { ReplicaDeps } from "../group/replica-deps.ts";
 import type { ClusterClock } from "./cluster-clock.ts";
 
 const WRITE_INTERVAL_MS = 1_000;

@@ -27,8 +27,8 @@ import {
 } from "@kqueuey/queue";
 import type { BodyRef, StoreFailure } from "@kqueuey/storage";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
-import type { PendingCommand } from "../leader/proposals.ts";
-import type { BudgetedRead } from "../receives/response-budget.ts";
+import type { BudgetedRead } from "../budgets/response-budget.ts";
+import type { PendingCommand } from "../proposals/proposals.ts";
 import type { BodyStatus } from "../repair/lost-bodies.ts";
 import { STALLED_AFTER_MS } from "./delivery-barrier.ts";
 import { Destinations, type Offer } from "./destinations.ts";

@@ -18,7 +18,7 @@ import {
 } from "@kqueuey/queue";
 import { LOST_BODY, type StoreFailure } from "@kqueuey/storage";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
-import type { BudgetedRead } from "../receives/response-budget.ts";
+import type { BudgetedRead } from "../budgets/response-budget.ts";
 import type { DroppedDuplicates } from "./dropped-duplicates.ts";
 import type { TopicFollowUps } from "./topic-follow-ups.ts";
 

@@ -13,7 +13,7 @@ import {
 } from "@kqueuey/queue";
 import type { EngineReply } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
-import type { PendingCommand } from "../leader/proposals.ts";
+import type { PendingCommand } from "../proposals/proposals.ts";
 import { REPEAT_REQUEST, STALLED_AFTER_MS, WAIT_MS_MAX } from "./delivery-barrier.ts";
 import type { ExpectedCopies } from "./expected-copies.ts";
 

@@ -6,7 +6,7 @@ import { ByteWriter, type GroupId } from "@kqueuey/base";
 import type { Lane, OutboxItem, OutboxMessage, Partition, QueueMachine } from "@kqueuey/queue";
 import { DELIVERY, encodeRecall, SHIPMENT_ITEMS_MAX } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
-import { METADATA_GROUP } from "../placement/layout.ts";
+import { METADATA_GROUP } from "../layout/layout.ts";
 import {
   type CandidateLane,
   type CopyPlan,

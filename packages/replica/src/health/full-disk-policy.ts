@@ -13,7 +13,7 @@ import {
   type RaftStatus,
 } from "@kqueuey/raft";
 import type { GroupStore } from "@kqueuey/storage";
-import { SUCCESSOR_LAG_MAX, TRANSFER_INTERVAL_MS } from "../placement/transfer-rules.ts";
+import { SUCCESSOR_LAG_MAX, TRANSFER_INTERVAL_MS } from "./transfer-rules.ts";
 
 /** How long a full follower ignores appends. Each response would make the leader resend entries that do not fit. */
 const IGNORE_APPENDS_MS = 2_000;

@@ -2,7 +2,7 @@
 import { groupId, incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import { bootstrapMembership } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
-import type { GroupPlacement } from "../placement/layout.ts";
+import type { GroupPlacement } from "../layout/layout.ts";
 import { GroupReadiness } from "./group-readiness.ts";
 
 const SELF = nodeId(1);

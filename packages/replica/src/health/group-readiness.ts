@@ -4,8 +4,8 @@
  */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { Membership, Raft, RaftStatus, SoftState } from "@kqueuey/raft";
-import { hasEnoughVoters, VOTERS_MIN } from "../placement/cluster-view.ts";
-import { type GroupPlacement, type Layout, METADATA_GROUP } from "../placement/layout.ts";
+import { hasEnoughVoters, VOTERS_MIN } from "../layout/cluster-view.ts";
+import { type GroupPlacement, type Layout, METADATA_GROUP } from "../layout/layout.ts";
 import { whyNotCounted } from "./voter-readiness.ts";
 
 /** A node that has lost a replica cannot tell whether the group still counts it as a voter. */

@@ -3,10 +3,10 @@
 import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { logIndex, term } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
-import { DISK_FULL } from "../placement/transfer-rules.ts";
 import type { NodeRole } from "../wire/frame.ts";
 import { LostEntriesDetector } from "./lost-entries.ts";
 import { RoundTripTimes } from "./round-trip-times.ts";
+import { DISK_FULL } from "./transfer-rules.ts";
 
 /** The interval at which every node sends its status to its peers. */
 export const STATUS_EVERY_MS = 500;

@@ -3,7 +3,7 @@ import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import { majoritySize, type Raft, type RaftStatus } from "@kqueuey/raft";
 import type { NodeEvents } from "../api/node-config.ts";
-import type { Replica } from "../replica.ts";
+import type { Replica } from "../group/replica.ts";
 import type { NodeReport } from "./peer-status.ts";
 import { whyNotCounted } from "./voter-readiness.ts";
 

@@ -4,10 +4,10 @@ import type { RaftStatus } from "@kqueuey/raft";
 import type { MemberAddress } from "@kqueuey/storage";
 import type { NodeConfig } from "../api/node-config.ts";
 import type { Net } from "../api/ports.ts";
-import { DISK_FULL } from "../placement/transfer-rules.ts";
 import { advertisedFeatures, CONDITIONS, type PeerFeatures } from "../wire/features.ts";
 import { controlFrame } from "../wire/frame.ts";
 import { type NodeReport, roleOf } from "./peer-status.ts";
+import { DISK_FULL } from "./transfer-rules.ts";
 
 /** The collaborators of {@link StatusReporter}. */
 export interface StatusReporterDeps {

@@ -4,7 +4,7 @@
  */
 import { ByteWriter, type MonotonicMs } from "@kqueuey/base";
 import { encodeStoreExcerpts, type PendingBodies } from "@kqueuey/queue";
-import type { PendingCommand } from "../leader/proposals.ts";
+import type { PendingCommand } from "../proposals/proposals.ts";
 import { type PendingReadDeps, readPending } from "./finished-reader.ts";
 
 /** The time between two rounds while the copier keeps up. It lets many excerpts share one write. */

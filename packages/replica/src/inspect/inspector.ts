@@ -19,8 +19,8 @@ import { RESULT_IDS_MAX, type StatsQuery } from "../api/inspect-query.ts";
 import { readFinished } from "../history/finished-reader.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { groupActivity } from "./queue-activity.ts";
-import type { QueueHistory } from "./queue-history.ts";
 import { QueueRates, readCounters, ZERO_RATES } from "./queue-rates.ts";
+import type { QueueHistory } from "./queue-samples.ts";
 import {
   groupDetails,
   listPartitionStats,

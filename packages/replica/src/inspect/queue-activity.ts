@@ -6,8 +6,8 @@ import type {
   PartitionedWorkers,
   QueueActivity,
 } from "../api/inspect-query.ts";
+import type { WorkerCounts } from "../receives/worker-estimates.ts";
 import type { QueueCounters } from "./queue-rates.ts";
-import type { WorkerCounts } from "./worker-estimates.ts";
 
 /** The data from which the activity is built. */
 export interface ActivitySources {

@@ -7,34 +7,38 @@ import type { GroupId, MonotonicMs, NodeId, WallTimeMs } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import type { Raft, RecordedMatch, SoftState } from "@kqueuey/raft";
 import type { StoreFailure } from "@kqueuey/storage";
-import type { ReplicaDeps, ReplicaLimits } from "../api/replica-deps.ts";
 import type { Applier } from "../apply/applier.ts";
+import { MemoryGuard } from "../budgets/memory-guard.ts";
+import type { LeaderUsage } from "../budgets/shared-budgets.ts";
 import type { ClusterClock } from "../clock/cluster-clock.ts";
 import { Courier } from "../courier/courier.ts";
 import { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 import { PublishBarrier } from "../courier/publish-barrier.ts";
 import { TopicFollowUps } from "../courier/topic-follow-ups.ts";
 import type { DedupWindow } from "../dedup/dedup-window.ts";
+import type { ReplicaDeps, ReplicaLimits } from "../group/replica-deps.ts";
 import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
 import type { WriteMonitor } from "../health/write-monitor.ts";
 import { ExcerptCopier } from "../history/excerpt-copier.ts";
-import type { QueueHistory } from "../inspect/queue-history.ts";
-import { ResultWaits } from "../jobs/result-waits.ts";
-import { ScheduleTasks } from "../jobs/schedule-tasks.ts";
+import type { QueueHistory } from "../inspect/queue-samples.ts";
 import { DrainMonitor } from "../metadata/drain-monitor.ts";
 import { Reconciler } from "../metadata/reconciler.ts";
 import { HoldCopier } from "../partitions/hold-copier.ts";
+import { Hold } from "../proposals/freeze.ts";
+import { type PendingCommand, Proposals } from "../proposals/proposals.ts";
 import { ReceiveHandler, type ReceiveRegistry } from "../receives/receive-handler.ts";
 import type { HeldLeases, LostBodies } from "../repair/lost-bodies.ts";
+import { ResultWaits } from "../results/result-waits.ts";
+import { ScheduleTasks } from "../schedules/schedule-tasks.ts";
 import { highestLevel } from "../wire/features.ts";
 import { RequestAdmission } from "./admission.ts";
-import { Hold } from "./hold.ts";
-import { LeaderTasks, type NewClusterPeriod, type UnfinishedCheckTimer } from "./leader-tasks.ts";
-import { MemoryGuard } from "./memory-guard.ts";
+import {
+  LeaderTasks,
+  type NewClusterPeriod,
+  type UnfinishedCheckTimer,
+} from "./group-maintenance.ts";
 import { PendingReads } from "./pending-reads.ts";
-import { type PendingCommand, Proposals } from "./proposals.ts";
-import type { LeaderUsage } from "./shared-budgets.ts";
 
 /** The parts of the replica that a leader uses. All of them outlive a period of leadership. */
 export interface LeadershipDeps {

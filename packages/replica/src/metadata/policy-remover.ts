@@ -8,7 +8,7 @@
 import { ByteWriter } from "@kqueuey/base";
 import type { QueueId, QueueMachine } from "@kqueuey/queue";
 import { encodeSetQueue, NO_REQUEST_ID, UNIFORM_LEVEL } from "@kqueuey/queue";
-import type { PendingCommand } from "../leader/proposals.ts";
+import type { PendingCommand } from "../proposals/proposals.ts";
 
 /** The maximum number of removals that are proposed and not yet applied. */
 export const REMOVALS_MAX = 128;

@@ -1,7 +1,7 @@
 /** Decides which data groups may get a new queue. */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
-import { type Layout, METADATA_GROUP } from "../placement/layout.ts";
+import { type Layout, METADATA_GROUP } from "../layout/layout.ts";
 import { LEVEL_3 } from "../wire/features.ts";
 
 /**

@@ -11,7 +11,7 @@ import type { QueueId, QueueMachine } from "@kqueuey/queue";
 import { encodeConfirmSync, encodeSyncQueue } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
-import type { PendingCommand } from "../leader/proposals.ts";
+import type { PendingCommand } from "../proposals/proposals.ts";
 import { PolicyRemover } from "./policy-remover.ts";
 
 /**

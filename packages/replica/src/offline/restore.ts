@@ -20,15 +20,15 @@ import type {
 } from "@kqueuey/storage";
 import { openNodeStorage } from "@kqueuey/storage";
 import { writeAnchor } from "../clock/clock-anchor.ts";
-import { initialMembership } from "../membership/bootstrap.ts";
+import { eraOfPlacement, startOfEra } from "../layout/era.ts";
 import {
   decodeLayout,
   encodeLayout,
   encodePlacement,
   type Layout,
   METADATA_GROUP,
-} from "../placement/layout.ts";
-import { eraOfPlacement, startOfEra } from "../recovery/era.ts";
+} from "../layout/layout.ts";
+import { initialMembership } from "../membership/bootstrap.ts";
 import { BODY_FRAMING } from "../startup/body-framing.ts";
 import { loadMachine } from "../startup/open-replica.ts";
 import { encodeGroupMeta } from "../wire/group-meta.ts";

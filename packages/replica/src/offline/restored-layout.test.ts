@@ -1,7 +1,7 @@
 /** Tests the placement of a backup's data groups on the nodes of a new cluster. */
 import { groupId, incarnation, nodeId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { GroupPlacement, Layout } from "../placement/layout.ts";
+import type { GroupPlacement, Layout } from "../layout/layout.ts";
 import { placeRestoredGroups, restoredLayout } from "./restored-layout.ts";
 
 const GROUPS = [1, 2, 4].map((id) => groupId(id));

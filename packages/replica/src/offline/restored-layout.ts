@@ -3,7 +3,7 @@
  * depends only on the backup and the list of nodes. The planner takes zones into account once the cluster runs.
  */
 import { type GroupId, incarnation, must, type NodeId } from "@kqueuey/base";
-import type { GroupPlacement, Layout } from "../placement/layout.ts";
+import type { GroupPlacement, Layout } from "../layout/layout.ts";
 
 /** The nodes of each data group, in order of preference for leadership. */
 export type RestoredNodes = ReadonlyMap<GroupId, readonly NodeId[]>;

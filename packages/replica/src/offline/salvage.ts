@@ -31,8 +31,8 @@ import type {
   StoreDone,
 } from "@kqueuey/storage";
 import { readAnchor } from "../clock/clock-anchor.ts";
+import { decodeLayout, type Layout, METADATA_GROUP } from "../layout/layout.ts";
 import { initialMembership } from "../membership/bootstrap.ts";
-import { decodeLayout, type Layout, METADATA_GROUP } from "../placement/layout.ts";
 import { emptyGroupEntries } from "../recovery/refounding.ts";
 import { loadMachine } from "../startup/open-replica.ts";
 import { encodeGroupMeta } from "../wire/group-meta.ts";

@@ -25,7 +25,7 @@ import {
   type StoragePorts,
   type StoreFailure,
 } from "@kqueuey/storage";
-import { METADATA_GROUP } from "../placement/layout.ts";
+import { METADATA_GROUP } from "../layout/layout.ts";
 import { BODY_FRAMING } from "../startup/body-framing.ts";
 import { loadMachine } from "../startup/open-replica.ts";
 import { type BodyBatch, bodyBatches } from "./body-batches.ts";

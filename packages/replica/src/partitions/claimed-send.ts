@@ -13,7 +13,7 @@ import {
   queueIdOf,
 } from "@kqueuey/queue";
 import { type EngineReply, failure } from "../api/engine-request.ts";
-import { METADATA_GROUP } from "../placement/layout.ts";
+import { METADATA_GROUP } from "../layout/layout.ts";
 import { listOf } from "./partition-list.ts";
 import { isRejected, type PartitionedCall, rejected } from "./partitioned-call.ts";
 

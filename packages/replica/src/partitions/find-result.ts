@@ -5,7 +5,7 @@
  */
 import type { ResultView } from "@kqueuey/queue";
 import type { EngineReply, ResultRequest } from "../api/engine-request.ts";
-import { METADATA_GROUP } from "../placement/layout.ts";
+import { METADATA_GROUP } from "../layout/layout.ts";
 import { findNewerList, listOf, type PartitionList } from "./partition-list.ts";
 import {
   isRejected,

@@ -22,8 +22,8 @@ import {
   UNIFORM_LEVEL,
 } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
-import type { PendingCommand } from "../leader/proposals.ts";
-import { METADATA_GROUP } from "../placement/layout.ts";
+import { METADATA_GROUP } from "../layout/layout.ts";
+import type { PendingCommand } from "../proposals/proposals.ts";
 import { isRejected } from "./partitioned-call.ts";
 
 /** The reply to a release waits this long at most. An unavailable partition gets the holds when it returns. */

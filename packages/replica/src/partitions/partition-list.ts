@@ -9,7 +9,7 @@ import {
   usablePartitions,
 } from "@kqueuey/queue";
 import { type EngineReply, failure } from "../api/engine-request.ts";
-import { METADATA_GROUP } from "../placement/layout.ts";
+import { METADATA_GROUP } from "../layout/layout.ts";
 import { type CallSet, type PartitionDeps, rejected } from "./partitioned-call.ts";
 
 /** The partitions that calls may use, oldest generation first. It is never empty. */

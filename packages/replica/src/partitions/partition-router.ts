@@ -20,9 +20,9 @@ import {
   type TracedRequest,
 } from "../api/engine-request.ts";
 import type { NodeConfig } from "../api/node-config.ts";
+import type { SharedBudgets } from "../budgets/shared-budgets.ts";
 import type { ClusterHealth } from "../health/cluster-health.ts";
-import type { SharedBudgets } from "../leader/shared-budgets.ts";
-import { METADATA_GROUP } from "../placement/layout.ts";
+import { METADATA_GROUP } from "../layout/layout.ts";
 import { describePartitions } from "./describe.ts";
 import { findResult } from "./find-result.ts";
 import { type PartitionDeps, PartitionedCall } from "./partitioned-call.ts";

@@ -3,8 +3,8 @@ import { logIndex, monotonic, must, nodeId, term } from "@kqueuey/base";
 import { bootstrapMembership, type SoftState } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
 import type { NodeReport } from "../health/peer-status.ts";
+import type { NodeView } from "../layout/cluster-view.ts";
 import { ClusterObserver } from "./cluster-observer.ts";
-import type { NodeView } from "./cluster-view.ts";
 import { firstLayout } from "./planner.ts";
 
 const PEER = nodeId(2);

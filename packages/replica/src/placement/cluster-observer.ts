@@ -6,12 +6,12 @@
  */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { MemberAddress } from "@kqueuey/storage";
+import type { Replica } from "../group/replica.ts";
 import type { NodeReport } from "../health/peer-status.ts";
-import type { Replica } from "../replica.ts";
+import type { ClusterView, GroupView, NodeView } from "../layout/cluster-view.ts";
+import type { Layout } from "../layout/layout.ts";
+import { DRAINED, LEAVING, ZONES } from "../layout/node-settings.ts";
 import type { GroupTable } from "../routing/group-table.ts";
-import type { ClusterView, GroupView, NodeView } from "./cluster-view.ts";
-import type { Layout } from "./layout.ts";
-import { DRAINED, LEAVING, ZONES } from "./node-settings.ts";
 
 /** The conditions with which a node reports that its disk is full or nearly full. */
 const DISK_CONDITIONS: readonly string[] = ["disk.full", "disk.tight"];

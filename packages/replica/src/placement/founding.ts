@@ -8,8 +8,8 @@ import {
   isComplete,
   isUp,
   type NodeView,
-} from "./cluster-view.ts";
-import type { GroupPlacement, Layout } from "./layout.ts";
+} from "../layout/cluster-view.ts";
+import type { GroupPlacement, Layout } from "../layout/layout.ts";
 import { countLeaders, countReplicas, groupSize } from "./load.ts";
 import type { FoundStep, RecordStep } from "./steps.ts";
 

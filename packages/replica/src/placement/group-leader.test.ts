@@ -4,9 +4,9 @@ import { type StoredLayout, validateCommand } from "@kqueuey/queue";
 import type { Member, MemberRole, PeerStatus, RaftStatus } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
 import { settledModel } from "../../test/placement-model.ts";
+import { encodePlacement, type GroupPlacement } from "../layout/layout.ts";
 import type { NodeLoad } from "../wire/health-report.ts";
 import { GroupLeaderDuties, type LedReplica } from "./group-leader.ts";
-import { encodePlacement, type GroupPlacement } from "./layout.ts";
 
 const SECRET = new Uint8Array(32);
 const HAND_OVER_AFTER_MS = 30_000;

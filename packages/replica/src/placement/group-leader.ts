@@ -12,9 +12,9 @@ import {
   NO_REQUEST_ID,
 } from "@kqueuey/queue";
 import type { MemberChange, RaftStatus } from "@kqueuey/raft";
-import type { Replica } from "../replica.ts";
-import { type ClusterView, isVoter } from "./cluster-view.ts";
-import { decodePlacement, encodePlacement, type GroupPlacement } from "./layout.ts";
+import type { Replica } from "../group/replica.ts";
+import { type ClusterView, isVoter } from "../layout/cluster-view.ts";
+import { decodePlacement, encodePlacement, type GroupPlacement } from "../layout/layout.ts";
 import { LocalProposer } from "./local-proposer.ts";
 import { type PeerHealth, PreferredLeader } from "./preferred-leader.ts";
 

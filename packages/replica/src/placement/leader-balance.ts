@@ -4,8 +4,8 @@
  * step either evens out the counts or shortens that chain, so the steps end.
  */
 import type { NodeId } from "@kqueuey/base";
-import { type ClusterView, cheapest, isLost } from "./cluster-view.ts";
-import type { Layout } from "./layout.ts";
+import { type ClusterView, cheapest, isLost } from "../layout/cluster-view.ts";
+import type { Layout } from "../layout/layout.ts";
 import { countLeaders, type NodeCounts } from "./load.ts";
 import type { PreferStep } from "./steps.ts";
 

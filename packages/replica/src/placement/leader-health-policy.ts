@@ -8,13 +8,13 @@
  */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { NodeEvents } from "../api/node-config.ts";
+import type { Replica } from "../group/replica.ts";
 import type { ClusterHealth } from "../health/cluster-health.ts";
 import type { NodeReport } from "../health/peer-status.ts";
-import type { Replica } from "../replica.ts";
-import { cheapest } from "./cluster-view.ts";
-import { type Layout, METADATA_GROUP } from "./layout.ts";
-import { DRAINED } from "./node-settings.ts";
-import { DISK_FULL, SUCCESSOR_LAG_MAX, TRANSFER_INTERVAL_MS } from "./transfer-rules.ts";
+import { DISK_FULL, SUCCESSOR_LAG_MAX, TRANSFER_INTERVAL_MS } from "../health/transfer-rules.ts";
+import { cheapest } from "../layout/cluster-view.ts";
+import { type Layout, METADATA_GROUP } from "../layout/layout.ts";
+import { DRAINED } from "../layout/node-settings.ts";
 
 const RUN_EVERY_MS = 100;
 

@@ -1,7 +1,7 @@
 /** Counts what a layout assigns to each node. The planner balances these counts, never measured load. */
 import type { NodeId } from "@kqueuey/base";
-import { type ClusterView, stayingCount } from "./cluster-view.ts";
-import type { Layout } from "./layout.ts";
+import { type ClusterView, stayingCount } from "../layout/cluster-view.ts";
+import type { Layout } from "../layout/layout.ts";
 
 /** Returns a count for a node. */
 export type NodeCounts = (node: NodeId) => number;

@@ -2,7 +2,7 @@
 import { ByteWriter } from "@kqueuey/base";
 import type { EngineReply } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
-import type { Replica } from "../replica.ts";
+import type { Replica } from "../group/replica.ts";
 
 /** Submits one command at a time. It reports no failure, because its caller rereads the state and tries again. */
 export class LocalProposer {

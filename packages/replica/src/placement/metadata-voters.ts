@@ -11,8 +11,8 @@ import {
   isStalled,
   isUp,
   stayingCount,
-} from "./cluster-view.ts";
-import type { Layout } from "./layout.ts";
+} from "../layout/cluster-view.ts";
+import type { Layout } from "../layout/layout.ts";
 import type { VoterStep } from "./steps.ts";
 
 /** Group 0 has more voters only if `replicas` is higher, because it may hold the queues of an upgraded cluster. */

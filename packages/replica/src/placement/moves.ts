@@ -15,8 +15,8 @@ import {
   isUp,
   isVoter,
   type NodeView,
-} from "./cluster-view.ts";
-import type { GroupPlacement, Layout } from "./layout.ts";
+} from "../layout/cluster-view.ts";
+import type { GroupPlacement, Layout } from "../layout/layout.ts";
 import { countReplicas, groupSize, type NodeCounts } from "./load.ts";
 import type { MoveReason, MoveStep } from "./steps.ts";
 

@@ -1,8 +1,8 @@
 /** Describes the planner's work for operators. */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import { bootstrapMembership } from "@kqueuey/raft";
-import { type ClusterView, isSettled, isUp, isVoter } from "./cluster-view.ts";
-import { type GroupPlacement, type Layout, METADATA_GROUP } from "./layout.ts";
+import { type ClusterView, isSettled, isUp, isVoter } from "../layout/cluster-view.ts";
+import { type GroupPlacement, type Layout, METADATA_GROUP } from "../layout/layout.ts";
 import { nextVoterStep } from "./metadata-voters.ts";
 import { nextStep } from "./planner.ts";
 import { applyStep, type LayoutStep, type MoveReason, type VoterStep } from "./steps.ts";

@@ -7,7 +7,7 @@ import { ByteWriter } from "@kqueuey/base";
 import { encodeSetLayout } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest, Failure } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
-import { encodeLayout, type Layout, METADATA_GROUP } from "./layout.ts";
+import { encodeLayout, type Layout, METADATA_GROUP } from "../layout/layout.ts";
 
 /** The settings that an operator can change. An omitted one keeps its value. */
 export interface PlannerSettings {

@@ -3,8 +3,14 @@ import { groupId, incarnation, must, type NodeId, nodeId } from "@kqueuey/base";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { DEAD, DOWN, PlacementModel, STALLED, type Step, UP } from "../../test/placement-model.ts";
-import { acceptsReplicas, isSettled, isUp, isVoter, type NodeView } from "./cluster-view.ts";
-import { decodeLayout, decodePlacement, encodeLayout, encodePlacement } from "./layout.ts";
+import {
+  acceptsReplicas,
+  isSettled,
+  isUp,
+  isVoter,
+  type NodeView,
+} from "../layout/cluster-view.ts";
+import { decodeLayout, decodePlacement, encodeLayout, encodePlacement } from "../layout/layout.ts";
 import { groupSize } from "./load.ts";
 
 type ClusterEvent = (model: PlacementModel) => void;

@@ -11,7 +11,7 @@ import {
   settledModel,
   UP,
 } from "../../test/placement-model.ts";
-import { isVoter } from "./cluster-view.ts";
+import { isVoter } from "../layout/cluster-view.ts";
 import { describePlan } from "./plan.ts";
 import { firstLayout } from "./planner.ts";
 import { applyStep, type MoveStep } from "./steps.ts";

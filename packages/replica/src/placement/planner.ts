@@ -2,9 +2,9 @@
  * The planner: a pure function from the layout and a view of the cluster to the next change of the layout. See
  * docs/internals/groups/placement.md.
  */
-import { type ClusterView, hasEnoughVoters, isSettled } from "./cluster-view.ts";
+import { type ClusterView, hasEnoughVoters, isSettled } from "../layout/cluster-view.ts";
+import type { GroupPlacement, Layout } from "../layout/layout.ts";
 import { concludeFounding, nextFounding } from "./founding.ts";
-import type { GroupPlacement, Layout } from "./layout.ts";
 import { nextPreference } from "./leader-balance.ts";
 import { nextImprovement, nextRepair } from "./moves.ts";
 import type { LayoutStep, RecordStep } from "./steps.ts";

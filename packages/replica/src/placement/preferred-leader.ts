@@ -2,7 +2,7 @@
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
 import type { ClusterHealth } from "../health/cluster-health.ts";
-import type { ClusterView } from "./cluster-view.ts";
+import type { ClusterView } from "../layout/cluster-view.ts";
 
 /** The connectivity and the load of the followers. A handover must not undo a transfer of leader-health-policy.ts. */
 export type PeerHealth = Pick<ClusterHealth, "reachAdvantage" | "loadOf">;

@@ -1,7 +1,7 @@
 /** The steps that the planner takes, and their effect on the layout. */
 import type { GroupId, Incarnation, NodeId } from "@kqueuey/base";
 import { incarnation } from "@kqueuey/base";
-import type { GroupPlacement, Layout } from "./layout.ts";
+import type { GroupPlacement, Layout } from "../layout/layout.ts";
 
 /**
  * Why a replica moves.

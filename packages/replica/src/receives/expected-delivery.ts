@@ -1,6 +1,6 @@
 /** Announces the copies of a `deliver` like sends, so that one write both stores them and grants them to long polls. */
 import { countDeliveredCopies, type QueueMachine, queueId } from "@kqueuey/queue";
-import type { PendingCommand } from "../leader/proposals.ts";
+import type { PendingCommand } from "../proposals/proposals.ts";
 import type { ReceiveHandler } from "./receive-handler.ts";
 
 const NO_CALLER: PendingCommand = { settled: () => undefined, lost: () => undefined };

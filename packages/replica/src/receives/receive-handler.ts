@@ -18,20 +18,20 @@ import {
 import { type BodyRef, LOST_BODY, type StoreFailure } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import type { BudgetedRead } from "../budgets/response-budget.ts";
 import { awaitedByGrant } from "../courier/awaited-messages.ts";
 import { type DeliveryBarrier, REPEAT_REQUEST } from "../courier/delivery-barrier.ts";
-import { LastReceiveTimes } from "../inspect/last-receive-times.ts";
-import { type WorkerCounts, WorkerEstimates } from "../inspect/worker-estimates.ts";
-import type { PendingCommand } from "../leader/proposals.ts";
+import type { PendingCommand } from "../proposals/proposals.ts";
 import type { LostBodies } from "../repair/lost-bodies.ts";
-import { bodyRunsOf } from "./body-runs.ts";
+import { bodyRunsOf } from "./body-ranges.ts";
 import { emptyGrant } from "./empty-grant.ts";
 import { GrantOwnership } from "./grant-ownership.ts";
+import { LastReceiveTimes } from "./last-receive-times.ts";
 import type { PausedQueues } from "./paused-queues.ts";
-import type { BudgetedRead } from "./response-budget.ts";
 import { undoGrantCommand } from "./undo-grant.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
 import { type Watch, Watches } from "./watches.ts";
+import { type WorkerCounts, WorkerEstimates } from "./worker-estimates.ts";
 
 /** The collaborators of {@link ReceiveHandler}. */
 export interface ReceiveHandlerDeps {

@@ -10,11 +10,11 @@ import {
   type ClusterView,
   cheapest,
   countInZone,
-} from "../placement/cluster-view.ts";
-import type { GroupPlacement, Layout } from "../placement/layout.ts";
+} from "../layout/cluster-view.ts";
+import { ERA_MAX, eraOfPlacement, eraOfTerm, startOfEra } from "../layout/era.ts";
+import type { GroupPlacement, Layout } from "../layout/layout.ts";
 import { countReplicas, groupSize } from "../placement/load.ts";
 import type { GroupsReport, LeaderlessReport, ReplicaReport } from "../wire/group-report.ts";
-import { ERA_MAX, eraOfPlacement, eraOfTerm, startOfEra } from "./era.ts";
 
 /** What this node knows about the cluster. */
 export interface Knowledge {

@@ -7,12 +7,12 @@ import { ByteWriter, type GroupId, type MonotonicMs, type NodeId } from "@kqueue
 import { encodeSetLayout } from "@kqueuey/queue";
 import { type Failure, failure } from "../api/engine-request.ts";
 import type { NodeEvents } from "../api/node-config.ts";
+import type { ClusterView } from "../layout/cluster-view.ts";
+import { eraOfPlacement, eraOfTerm, startOfEra } from "../layout/era.ts";
+import { encodeLayout, type GroupPlacement, METADATA_GROUP } from "../layout/layout.ts";
 import type { ClusterObserverDeps } from "../placement/cluster-observer.ts";
-import type { ClusterView } from "../placement/cluster-view.ts";
-import { encodeLayout, type GroupPlacement, METADATA_GROUP } from "../placement/layout.ts";
 import type { PlannerSettingsDeps } from "../placement/planner-settings.ts";
 import { type Assessment, assess, type Knowledge, nextPlacement } from "./assessment.ts";
-import { eraOfPlacement, eraOfTerm, startOfEra } from "./era.ts";
 
 /** An operator's request. */
 export interface RecoveryRequest {

@@ -14,13 +14,13 @@ import {
   type QueueMachine,
 } from "@kqueuey/queue";
 import type { Refounding } from "@kqueuey/raft";
+import { eraOfPlacement, startOfEra } from "../layout/era.ts";
 import {
   encodePlacement,
   type GroupPlacement,
   type Layout,
   METADATA_GROUP,
-} from "../placement/layout.ts";
-import { eraOfPlacement, startOfEra } from "./era.ts";
+} from "../layout/layout.ts";
 
 /** The founder's replica of group 0, which has applied the layout that begins the era. */
 export interface RefoundingSource {

@@ -17,7 +17,7 @@ import {
 } from "@kqueuey/queue";
 import { type BodyRef, LOST_BODY } from "@kqueuey/storage";
 import { beforeEach, describe, expect, test } from "vitest";
-import type { PendingCommand } from "../leader/proposals.ts";
+import type { PendingCommand } from "../proposals/proposals.ts";
 import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
 import { DiscardedMessages } from "./discarded-messages.ts";
 import { type HeldLeases, LostBodies } from "./lost-bodies.ts";

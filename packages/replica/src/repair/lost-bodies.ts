@@ -25,7 +25,7 @@ import {
 import type { BodyRef, GroupStore } from "@kqueuey/storage";
 import { LOST_BODY } from "@kqueuey/storage";
 import type { Granted } from "../api/engine-request.ts";
-import type { PendingCommand } from "../leader/proposals.ts";
+import type { PendingCommand } from "../proposals/proposals.ts";
 import { type DiscardedMessages, keyOf } from "./discarded-messages.ts";
 
 const POLL_INTERVAL_MS = 500;

@@ -1,12 +1,12 @@
 /** Dispatches each frame from a peer to the engine component that handles its kind. */
 import type { BufferPool, GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { Channel } from "../api/ports.ts";
+import type { JobMemoryMonitor } from "../budgets/job-memory-monitor.ts";
+import type { Replica } from "../group/replica.ts";
 import type { ClusterHealth } from "../health/cluster-health.ts";
-import type { JobMemoryMonitor } from "../health/job-memory-monitor.ts";
 import type { PeerStatusTracker } from "../health/peer-status.ts";
 import type { AddressBook } from "../membership/address-book.ts";
 import type { PeerRepair } from "../repair/peer-repair.ts";
-import type { Replica } from "../replica.ts";
 import { PEER_REPAIR, type PeerFeatures } from "../wire/features.ts";
 import type { Frame } from "../wire/frame.ts";
 import { decodeRaftMessage, newerRaftTag } from "../wire/raft-message.ts";

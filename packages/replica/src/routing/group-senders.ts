@@ -4,7 +4,7 @@
  */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { EnginePorts } from "../api/ports.ts";
-import type { ReplicaDeps } from "../api/replica-deps.ts";
+import type { ReplicaDeps } from "../group/replica-deps.ts";
 import { PeerRepair, type PeerRepairDeps } from "../repair/peer-repair.ts";
 import { encodeDedupMessage } from "../wire/dedup-message.ts";
 import { controlFrame, raftFrame } from "../wire/frame.ts";

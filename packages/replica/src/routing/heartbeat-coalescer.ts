@@ -10,7 +10,7 @@
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { RaftMessage } from "@kqueuey/raft";
 import type { Net } from "../api/ports.ts";
-import { METADATA_GROUP } from "../placement/layout.ts";
+import { METADATA_GROUP } from "../layout/layout.ts";
 import { type OutgoingPacket, raftFrame } from "../wire/frame.ts";
 
 type HeartbeatResponse = Extract<RaftMessage, { kind: "heartbeat-response" }>;

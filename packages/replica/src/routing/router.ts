@@ -15,10 +15,10 @@ import type {
 import { failure } from "../api/engine-request.ts";
 import type { Urgency } from "../api/ports.ts";
 import type { Ticket } from "../api/ticket.ts";
+import type { Replica } from "../group/replica.ts";
 import { CUT_OFF } from "../health/isolation.ts";
-import { METADATA_GROUP } from "../placement/layout.ts";
+import { METADATA_GROUP } from "../layout/layout.ts";
 import { undoGrantCommand } from "../receives/undo-grant.ts";
-import type { Replica } from "../replica.ts";
 import { CALL_IDS, INSPECT_QUERIES, LEVEL_6 } from "../wire/features.ts";
 import { controlFrame, type Frame } from "../wire/frame.ts";
 import { decodeReply, encodeReply } from "../wire/reply.ts";

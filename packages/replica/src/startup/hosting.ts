@@ -8,7 +8,7 @@
 import type { GroupId, Incarnation, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { GroupStore, NodeStorage, StoreFailure } from "@kqueuey/storage";
 import type { NodeEvents } from "../api/node-config.ts";
-import { type GroupPlacement, type Layout, METADATA_GROUP } from "../placement/layout.ts";
+import { type GroupPlacement, type Layout, METADATA_GROUP } from "../layout/layout.ts";
 
 /** The pause after the disk was too full to create a group's files. */
 const RETRY_MS = 1_000;

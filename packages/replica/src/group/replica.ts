@@ -1,0 +1,621 @@
+/**
+ * One node's replica of a Raft group, which connects Raft, the queue state machine and the store. It is entirely
+ * synchronous: events arrive as method calls, `run` processes them, effects leave through `ReplicaDeps` and the store,
+ * and I/O completions return as new events through `later`.
+ *
+ * On the leader, `submit` adds a command to the log entry that is being batched, and `run` proposes that entry. The
+ * entry is then written locally and sent to the followers in parallel. Once it is durable on a quorum, it is committed
+ * and applied, and the caller gets the command's outcome. A receive takes the same path once messages are available,
+ * and its response also waits for the bodies to be read. The state for these steps is in a `Leadership` object, which
+ * exists only while this replica is the leader.
+ */
+import type {
+  ClusterTimeMs,
+  GroupId,
+  LogIndex,
+  MonotonicMs,
+  NodeId,
+  Term,
+  WallTimeMs,
+} from "@kqueuey/base";
+import { logIndex } from "@kqueuey/base";
+import { type GrantedOutcome, type QueueMachine, readMatchVector } from "@kqueuey/queue";
+import type { Entry, Raft, RaftMessage, Ready, Refounding, SoftState } from "@kqueuey/raft";
+import type {
+  BodyRef,
+  CheckpointMeta,
+  GroupStore,
+  SnapshotSender,
+  StoreDone,
+  StoreFailure,
+} from "@kqueuey/storage";
+import type { EngineRequest } from "../api/engine-request.ts";
+import type { Ticket } from "../api/ticket.ts";
+import { Applier } from "../apply/applier.ts";
+import { ConsistencyChecker } from "../apply/consistency-checker.ts";
+import { AnchorWriter } from "../clock/anchor-writer.ts";
+import { ClusterClock } from "../clock/cluster-clock.ts";
+import { DedupSync } from "../dedup/dedup-sync.ts";
+import { DedupWindow } from "../dedup/dedup-window.ts";
+import { FullDiskPolicy } from "../health/full-disk-policy.ts";
+import { WriteMonitor } from "../health/write-monitor.ts";
+import { QueueHistory } from "../inspect/queue-samples.ts";
+import { areErasDifferent } from "../layout/era.ts";
+import {
+  LEVEL_WITHIN_MS,
+  type NewClusterPeriod,
+  type UnfinishedCheckTimer,
+} from "../leader/group-maintenance.ts";
+import { Leadership } from "../leader/leadership.ts";
+import { ReceiveRegistry } from "../receives/receive-handler.ts";
+import { LostBodies } from "../repair/lost-bodies.ts";
+import { CheckpointScheduler, type MaintenanceContext } from "../snapshot/checkpoint-scheduler.ts";
+import { HoldSnapshot } from "../snapshot/freeze-snapshot.ts";
+import { IncomingSnapshot } from "../snapshot/incoming-snapshot.ts";
+import { OutgoingSnapshots } from "../snapshot/outgoing-snapshots.ts";
+import type { RecoveredReplica } from "../startup/open-replica.ts";
+import type { RaftPacket } from "../wire/frame.ts";
+import { decodeGroupMeta } from "../wire/group-meta.ts";
+import type { SnapshotMessage } from "../wire/snapshot-message.ts";
+import type { ReplicaDeps, ReplicaLimits } from "./replica-deps.ts";
+
+/** The messages that a follower sends once it knows its leader. */
+const FOLLOWER_RESPONSES: ReadonlySet<RaftMessage["kind"]> = new Set([
+  "append-accepted",
+  "append-rejected",
+  "heartbeat-response",
+]);
+/**
+ * The maximum number of propose, write and apply cycles per call of `run`. Remaining work waits for the next call, so
+ * that I/O is not starved.
+ */
+const ROUNDS_MAX = 64;
+
+/** The replica of one group on this node. */
+export class Replica {
+  readonly group: GroupId;
+  /** Exchanges archived deduplication records with the other replicas. */
+  readonly dedupSync: DedupSync;
+  /** Takes this replica's snapshot for a backup of several groups. */
+  readonly holdSnapshot: HoldSnapshot;
+  /** The last hour of the statistics of this group's queues. */
+  readonly history: QueueHistory = new QueueHistory(this);
+  readonly #limits: ReplicaLimits;
+  readonly #deps: ReplicaDeps;
+  readonly #store: GroupStore;
+  readonly #raft: Raft;
+  readonly #applier: Applier;
+  readonly #clock = new ClusterClock();
+  readonly #anchorWriter: AnchorWriter;
+  readonly #lost: LostBodies;
+  readonly #dedupWindow: DedupWindow;
+  readonly #checkpoints: CheckpointScheduler;
+  readonly #fullDisks: FullDiskPolicy;
+  /** Exists in every role, because a former leader still responds to chunk requests. */
+  readonly #snapshotSender: OutgoingSnapshots;
+  readonly #snapshotReceiver: IncomingSnapshot;
+  readonly #consistency: ConsistencyChecker;
+  readonly #writes = new WriteMonitor();
+  readonly #receiveRegistry = new ReceiveRegistry();
+  readonly #unfinishedCheck: UnfinishedCheckTimer = { dueMs: 0 };
+  readonly #newCluster: NewClusterPeriod = { untilMs: -Infinity };
+  /** Defined exactly while this replica is the leader. */
+  #leadership: Leadership | undefined;
+  #role: SoftState;
+  /** True from a refounding until the election that follows it. A snapshot would undo the refounding. */
+  #isRefounding = false;
+  #hasInput = true;
+  #activeAtMs: MonotonicMs;
+  #nowMs: MonotonicMs;
+  #wallMs: WallTimeMs;
+
+  constructor(
+    limits: ReplicaLimits,
+    recovered: RecoveredReplica & { readonly store: GroupStore },
+    deps: ReplicaDeps,
+    now: { readonly ms: MonotonicMs; readonly wallMs: WallTimeMs },
+  ) {
+    this.group = recovered.store.group;
+    this.#limits = limits;
+    this.#deps = deps;
+    this.#store = recovered.store;
+    this.#raft = recovered.raft;
+    this.#consistency = new ConsistencyChecker({ group: this.group, raft: recovered.raft }, deps);
+    this.#applier = this.#createApplier(recovered, now.ms);
+    this.#anchorWriter = new AnchorWriter(this.#clock, deps);
+    this.dedupSync = new DedupSync(() => this.machine, deps);
+    this.#activeAtMs = now.ms;
+    this.#nowMs = now.ms;
+    this.#wallMs = now.wallMs;
+    const status = recovered.raft.status();
+    this.#role = { role: status.role, leader: status.leader, term: status.term };
+    // A node that joins a cluster or has lost its data starts in probation, so only a founding member passes this test.
+    const isFounder = status.term === 0 && !status.probation;
+    if (isFounder) this.#newCluster.untilMs = now.ms + LEVEL_WITHIN_MS;
+    this.#clock.raiseFloor(recovered.machine.now);
+    if (recovered.anchor !== undefined) this.#clock.restoreAnchor(recovered.anchor, now);
+    this.#lost = new LostBodies({
+      crc32: deps.crc32,
+      store: recovered.store,
+      discarded: recovered.discarded,
+      machine: () => this.machine,
+      leaderSince: () => this.#clock.leaderSince,
+      heldLeases: () => this.#leadership?.heldLeases,
+      propose: (...proposal) => this.#leadership?.propose(...proposal),
+    });
+    this.#dedupWindow = new DedupWindow({
+      members: () => recovered.raft.status().membership.members,
+      understands: (peer, feature) => deps.understands(peer, feature),
+    });
+    this.#checkpoints = new CheckpointScheduler(limits, recovered);
+    this.#fullDisks = new FullDiskPolicy(recovered, deps, deps.budgets);
+    const later = (task: () => void): void => deps.later(task);
+    const failed = (what: StoreFailure): void => this.#storeFailed(what);
+    this.#snapshotSender = new OutgoingSnapshots({
+      store: recovered.store,
+      send: (to, message) => deps.sendSnapshot(to, message),
+      ended: (to, ok, index) => this.#raft.snapshotSent(to, ok ? index : undefined),
+      later,
+      failed,
+    });
+    this.#snapshotReceiver = this.#createSnapshotReceiver();
+    this.holdSnapshot = new HoldSnapshot({
+      store: recovered.store,
+      machine: () => this.machine,
+      checkpoint: (done) => this.#checkpoints.checkpoint(this.#maintenanceContext(done)),
+      later,
+    });
+  }
+
+  #createApplier(
+    recovered: RecoveredReplica & { readonly store: GroupStore },
+    nowMs: MonotonicMs,
+  ): Applier {
+    const observers = {
+      proposals: {
+        take: (index: LogIndex, term: Term) => this.#leadership?.proposals.take(index, term),
+      },
+      clock: this.#clock,
+      consistency: this.#consistency,
+    };
+    return new Applier(
+      recovered,
+      observers,
+      {
+        applied: (entry, machine) => this.#deps.applied(entry, machine),
+        newer: (newer) => this.#deps.newer(newer),
+        buffers: this.#deps.buffers,
+        later: (task) => this.#deps.later(task),
+        failed: (what) => this.#storeFailed(what),
+      },
+      nowMs,
+    );
+  }
+
+  #createSnapshotReceiver(): IncomingSnapshot {
+    return new IncomingSnapshot({
+      store: this.#store,
+      send: (to, message) => this.#deps.sendSnapshot(to, message),
+      begin: (meta) => this.#beginInstall(meta),
+      isPast: (index) => this.#raft.status().commit >= index,
+      installed: (meta) => this.#deps.reload(meta),
+      aborted: () => this.#abortInstall(),
+      later: (task) => this.#deps.later(task),
+      failed: (what) => this.#storeFailed(what),
+    });
+  }
+
+  #createLeadership(): Leadership {
+    return new Leadership({
+      group: this.group,
+      limits: this.#limits,
+      node: this.#deps,
+      raft: this.#raft,
+      applier: this.#applier,
+      clock: this.#clock,
+      dedupWindow: this.#dedupWindow,
+      fullDisks: this.#fullDisks,
+      writes: this.#writes,
+      lost: this.#lost,
+      history: this.history,
+      receiveRegistry: this.#receiveRegistry,
+      unfinishedCheck: this.#unfinishedCheck,
+      newCluster: this.#newCluster,
+      role: () => this.#role,
+      nowMs: () => this.#nowMs,
+      wallMs: () => this.#wallMs,
+      storeFailed: (failure) => this.#storeFailed(failure),
+    });
+  }
+
+  /** The queue state machine. Installing a snapshot replaces it, so callers must not cache it. */
+  get machine(): QueueMachine {
+    return this.#applier.machine;
+  }
+
+  get storeStats(): ReturnType<GroupStore["stats"]> {
+    return this.#store.stats();
+  }
+
+  get raft(): Raft {
+    return this.#raft;
+  }
+
+  /** The role, leader and term as of the last `Ready`. */
+  get role(): SoftState {
+    return this.#role;
+  }
+
+  /** Whether this node has just founded the cluster, whose feature level then rises without an operator. */
+  get isNewCluster(): boolean {
+    return this.#nowMs < this.#newCluster.untilMs;
+  }
+
+  get isLeader(): boolean {
+    return this.#role.role === "leader";
+  }
+
+  /** True once this replica, as the leader, serves requests instead of making them wait. */
+  get isServing(): boolean {
+    return this.#leadership?.isReady === true;
+  }
+
+  /** The messages whose bodies are corrupt here and that no peer could supply at the last repair attempt. */
+  get lost(): Pick<LostBodies, "count" | "list"> {
+    return this.#lost;
+  }
+
+  /** Discards lost messages at an operator's request. `done` receives true once the request is durable. */
+  discardLost(refs: readonly BodyRef[], done: (ok: boolean) => void): void {
+    this.#hasInput = true;
+    this.#lost.discard(refs, done);
+  }
+
+  /** The number of long polls waiting on this node. */
+  get waitingPolls(): number {
+    return this.#leadership?.waitingPolls ?? 0;
+  }
+
+  /** Returns the leader's cluster time, or its best lower bound. */
+  clusterNow(nowMs: MonotonicMs): ClusterTimeMs {
+    return this.#clock.now(nowMs);
+  }
+
+  /** Returns the time until a Raft timer, a message's timer or a schedule is due. Without a leader, it returns 0. */
+  untilDeadlineMs(): number {
+    if (this.#role.leader === 0) return 0;
+    const untilRaftMs = this.#raft.nextTimerMs - this.#nowMs;
+    return this.isLeader ? Math.min(untilRaftMs, this.untilWorkMs()) : untilRaftMs;
+  }
+
+  /** Returns the time until the next deadline or schedule of the state machine. */
+  untilWorkMs(): number {
+    const { machine } = this;
+    const dueMs = machine.nextDue() ?? Number.POSITIVE_INFINITY;
+    const untilScheduleMs = machine.jobs.nextTickMs - this.#wallMs;
+    return Math.min(dueMs - this.#clock.now(this.#nowMs), untilScheduleMs);
+  }
+
+  /** When this replica last had a request, a write, a commit, a change of role or a snapshot transfer. */
+  get activeAtMs(): MonotonicMs {
+    return this.#activeAtMs;
+  }
+
+  /** True if an event since the last `run` may have left work for the next one. */
+  get hasInput(): boolean {
+    return this.#hasInput;
+  }
+
+  // --- events -----------------------------------------------------------------------------------
+
+  /** Includes this replica in the engine's next run, even if it is idle. */
+  recordInput(): void {
+    this.#hasInput = true;
+  }
+
+  /** Advances the clock. A request may close a log entry, which must not get a time from before a pause. */
+  setTime(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    this.#nowMs = nowMs;
+    this.#wallMs = wallMs;
+  }
+
+  /** Advances the clock and fires due timers. Call it every 10 to 100 ms. */
+  tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    this.setTime(nowMs, wallMs);
+    this.#hasInput = true;
+    this.#raft.tick(nowMs);
+    this.#leadership?.tick(nowMs);
+    this.#snapshotSender.tick(nowMs);
+    this.#snapshotReceiver.tick(nowMs);
+    this.#consistency.tick(nowMs);
+    this.#fullDisks.tick(nowMs, this.isLeader);
+    this.dedupSync.tick(nowMs);
+    this.history.tick(nowMs);
+    this.#anchorWriter.tick(nowMs, wallMs);
+    if (this.#writes.isSlow(nowMs, this.#limits.slowSyncMs)) {
+      this.#deps.slowDisk();
+      if (this.isLeader) this.#raft.stepDownFor("slow-disk");
+    }
+  }
+
+  /** Processes a Raft message from a peer, with the cluster time or catch-up estimate that accompanied it. */
+  onMessage(
+    message: RaftMessage,
+    { clusterTime: leaderTime, estimatedTime }: Pick<RaftPacket, "clusterTime" | "estimatedTime">,
+    nowMs: MonotonicMs,
+  ): void {
+    this.#nowMs = nowMs;
+    this.#hasInput = true;
+    if (this.group !== 0 && areErasDifferent(message.term, this.#raft.term)) return;
+    // A delayed admission must not give an empty replica the vote of the one that this process dropped.
+    if (message.kind === "readmit" && message.incarnation <= this.#deps.droppedIncarnation) return;
+    const admitted =
+      message.kind === "append-request" ? this.#fullDisks.admit(message, nowMs) : message;
+    if (admitted === undefined) this.#raft.heardFrom(nowMs, message.from);
+    else this.#raft.step(nowMs, admitted);
+    if (FOLLOWER_RESPONSES.has(message.kind) && message.term === this.#role.term) {
+      this.#clock.recordEstimate(message.from, estimatedTime, nowMs);
+    }
+    if (leaderTime !== undefined && message.term >= this.#role.term) {
+      this.#clock.observeLeaderTime(leaderTime, message.term, nowMs);
+    }
+  }
+
+  /** Processes a snapshot message, which also counts as contact with its sender. */
+  onSnapshotMessage(from: NodeId, message: SnapshotMessage, nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
+    this.#activeAtMs = this.#nowMs;
+    this.#raft.heardFrom(nowMs, from);
+    if (message.kind === "want" || message.kind === "done") {
+      this.#snapshotSender.onMessage(from, message, nowMs);
+    } else {
+      const { term, applied } = this.#raft.status();
+      this.#snapshotReceiver.onMessage(from, message, { ms: nowMs, term, applied });
+    }
+  }
+
+  /** Records a peer's state hash at an index. */
+  onHash(from: NodeId, report: { readonly index: LogIndex; readonly hash: string }): void {
+    this.#consistency.recordHash(from, report, this.#nowMs);
+  }
+
+  /** Creates a snapshot for a backup that covers the current applied index and at least `from`. */
+  snapshot(done: StoreDone<SnapshotSender>, from: LogIndex = logIndex(0)): void {
+    this.#hasInput = true;
+    this.#checkpoints.snapshot(logIndex(Math.max(from, this.machine.appliedIndex)), done);
+  }
+
+  /** Reports that the connection to or from a peer has closed. */
+  peerDown(peer: NodeId, nowMs: MonotonicMs): void {
+    this.#hasInput = true;
+    this.#raft.peerDisconnected(nowMs, peer);
+  }
+
+  /** Submits a request. The ticket gets one reply, possibly synchronously. */
+  submit(ticket: Ticket, request: EngineRequest): void {
+    this.#activeAtMs = this.#nowMs;
+    if (this.#leadership === undefined)
+      ticket.reply({ kind: "not-leader", leader: this.#role.leader });
+    else this.#leadership.admission.submit(ticket, request, this.#nowMs);
+  }
+
+  /**
+   * Cancels a request whose caller has gone. A waiting receive is dropped. If the receive was already proposed, its
+   * leases are undone once it is applied.
+   */
+  cancel(ticket: Ticket): void {
+    this.#hasInput = true;
+    ticket.cancelled = true;
+    this.#leadership?.receives.cancel(ticket);
+    this.#leadership?.results.cancel(ticket);
+  }
+
+  /** Undoes a grant that could not be delivered, which makes its messages available again. */
+  undo(grant: GrantedOutcome): void {
+    this.#hasInput = true;
+    if (grant.count > 0) this.#leadership?.receives.undo(grant);
+  }
+
+  /** Ends all long polls without further waiting, for shutdown. */
+  endPolls(): void {
+    this.#hasInput = true;
+    this.#leadership?.receives.endAll();
+    this.#leadership?.results.endAll();
+  }
+
+  /**
+   * Switches to the state machine loaded from an installed snapshot, which also ends any checkpoint of the old state.
+   */
+  replaceMachine(machine: QueueMachine, appliedTerm: Term): void {
+    this.#activeAtMs = this.#nowMs;
+    this.#applier.replaceMachine(machine, appliedTerm);
+    this.#clock.raiseFloor(machine.now);
+    this.#consistency.reset();
+    this.dedupSync.restart();
+    this.history.restart();
+    this.holdSnapshot.abort();
+    this.#deps.checkpointing(false);
+    this.#raft.snapshotInstalled();
+    this.#snapshotReceiver.loaded();
+  }
+
+  /** Makes this replica the only voter of its group's next era. If it returns false, call it again later. */
+  refound(refounding: Refounding, nowMs: MonotonicMs): boolean {
+    this.#hasInput = true;
+    this.#isRefounding = this.#raft.refound(nowMs, refounding);
+    return this.#isRefounding;
+  }
+
+  /** Ends all requests, because the replica is dropped or superseded. It may run again only after `refound`. */
+  close(): void {
+    this.#roleChanged({ role: "follower", leader: 0, term: this.#role.term });
+    this.#checkpoints.cancelSnapshots();
+    this.#deps.checkpointing(false);
+  }
+
+  // --- main loop --------------------------------------------------------------------------------
+
+  /** Processes pending work. Returns true if more work remains, so that it should be called again immediately. */
+  run(nowMs: MonotonicMs, wallMs: WallTimeMs): boolean {
+    this.setTime(nowMs, wallMs);
+    this.#hasInput = false;
+    // A checkpoint needs the log to be durable up to the applied index. On a full disk, apply only durable entries.
+    const isFull = this.#deps.isStorageFull();
+    const upTo = isFull ? this.#store.stats().durableIndex : Number.POSITIVE_INFINITY;
+    this.#applier.beginRun(nowMs, upTo);
+    for (let round = 0; round < ROUNDS_MAX && this.#applier.canContinue; round++) {
+      this.#leadership?.run();
+      const had = this.handleReady();
+      this.#fullDisks.entriesSubmitted();
+      const applied = this.#applySome();
+      if (!had && !applied) {
+        if (!this.#applier.isInstalling && this.#checkpoints.isDue(nowMs))
+          this.#checkpoints.run(nowMs, this.#maintenanceContext());
+        return this.machine.archiveIfDue(this.#clock.now(nowMs));
+      }
+    }
+    return true;
+  }
+
+  /** Lets a running checkpoint copy up to `bytesMax` bytes. */
+  pump(bytesMax: number): void {
+    this.#store.pump(bytesMax);
+  }
+
+  /** Processes Raft's `Ready`, and returns false if there is none. Committed entries are left for `run` to apply. */
+  handleReady(): boolean {
+    if (!this.#raft.hasReady()) return false;
+    const ready = this.#raft.ready();
+    if (ready.committed !== undefined) this.#activeAtMs = this.#nowMs;
+    if (ready.softState !== undefined) this.#roleChanged(ready.softState);
+    if (ready.writeId !== undefined) this.#write(ready, ready.writeId);
+    for (const message of ready.messages) {
+      // Read the time before the frame is queued, so that a follower's estimate is never ahead of the leader.
+      if (this.isLeader) this.#deps.sendRaft(message, this.#clock.now(this.#nowMs), undefined);
+      else if (message.to !== this.#role.leader) this.#deps.sendRaft(message, undefined, undefined);
+      else this.#deps.sendRaft(message, undefined, this.#clock.catchUpEstimate(this.#nowMs));
+    }
+    if (ready.committed !== undefined) this.#applier.add(ready.committed);
+    const reads = this.#leadership?.reads;
+    for (const { context, index } of ready.readStates) reads?.confirmed(context, index);
+    // The read index may be applied already, in which case no later apply would serve these reads.
+    if (ready.readStates.length > 0) reads?.serveUpTo(this.machine.appliedIndex);
+    for (const request of ready.readEntries) {
+      this.#store.readEntries(request, (result) =>
+        this.#deps.later(() => {
+          if (result.ok) this.#raft.entriesRead(request, result.value);
+          else this.#storeFailed(result.failure);
+        }),
+      );
+    }
+    for (const { to } of ready.sendSnapshots) {
+      if (this.#fullDisks.withholdsSnapshot(to)) this.#raft.snapshotSent(to, undefined);
+      else this.#snapshotSender.start(to, this.#role.term, this.#nowMs);
+    }
+    return true;
+  }
+
+  #write(ready: Ready, writeId: number): void {
+    this.#activeAtMs = this.#nowMs;
+    this.#writes.began(this.#nowMs);
+    this.#store.append({ hardState: ready.hardState, entries: ready.entries }, (result) =>
+      this.#deps.later(() => {
+        this.#writes.ended(this.#nowMs);
+        if (!result.ok) {
+          this.#storeFailed(result.failure);
+          return;
+        }
+        this.#raft.persisted(writeId);
+        this.#recordMatchVectors(ready.entries);
+      }),
+    );
+  }
+
+  /**
+   * Records match vectors as soon as their entries are durable, because a node on a stale disk may campaign before the
+   * entries are applied.
+   */
+  #recordMatchVectors(entries: readonly Entry[]): void {
+    for (const entry of entries) {
+      const vector = entry.kind === "commands" ? readMatchVector(entry.data) : undefined;
+      if (vector !== undefined) this.#raft.recordMatchVector(entry, vector);
+    }
+  }
+
+  #roleChanged(state: SoftState): void {
+    this.#activeAtMs = this.#nowMs;
+    const previous = this.#leadership;
+    this.#role = state;
+    this.#store.setLeading(state.role === "leader", state.term);
+    if (state.role === "leader" && previous === undefined) {
+      this.#isRefounding = false;
+      this.#clock.startLeading(state.term, this.#nowMs);
+      this.#leadership = this.#createLeadership();
+    } else if (state.role !== "leader" && previous !== undefined) {
+      // Drop the leadership first, because the callers that are notified below may submit new requests synchronously.
+      this.#leadership = undefined;
+      this.#clock.stopLeading(this.#nowMs);
+      previous.stepDown(state.leader);
+      this.#snapshotSender.stopAll();
+    }
+    this.#deps.roleChanged(state);
+  }
+
+  #applySome(): boolean {
+    // Every node serves calls from its own copy of group 0, so its entries are applied without delay.
+    const mayWait = this.group !== 0 && this.#role.role === "follower";
+    if (mayWait && !this.#applier.isBatchDue) return false;
+    const last = this.#applier.run();
+    if (last === undefined) return false;
+    this.#activeAtMs = this.#nowMs;
+    this.holdSnapshot.onApplied();
+    this.#leadership?.reads.serveUpTo(last);
+    for (const queue of this.machine.drainWoken()) this.#leadership?.receives.markWoken(queue);
+    // Followers drain the list too, because it would otherwise grow without a limit.
+    for (const { queueId, sequence } of this.machine.jobs.drainEnded())
+      this.#leadership?.results.ended(queueId, sequence);
+    return true;
+  }
+
+  // --- snapshots and storage --------------------------------------------------------------------
+
+  #beginInstall(meta: CheckpointMeta): boolean {
+    const group = decodeGroupMeta(meta.membership);
+    if (group === undefined || this.#isRefounding) return false;
+    const { index, term } = meta;
+    const begun = this.#raft.beginSnapshotInstall({ index, term, ...group });
+    // A rejected snapshot must not clear the flag, because an earlier one may still be loading.
+    if (begun) this.#applier.isInstalling = true;
+    return begun;
+  }
+
+  #abortInstall(): void {
+    if (!this.#applier.isInstalling) return;
+    this.#applier.isInstalling = false;
+    this.#raft.snapshotAborted();
+  }
+
+  #maintenanceContext(done?: MaintenanceContext["done"]): MaintenanceContext {
+    return {
+      machine: this.machine,
+      appliedTerm: this.#applier.lastTerm,
+      isLeader: this.isLeader,
+      fullPeers: this.#deps.fullPeers,
+      isSuspended: this.holdSnapshot.isPending,
+      began: () => this.#deps.checkpointing(true),
+      done: (result) =>
+        this.#deps.later(() => {
+          this.#deps.checkpointing(false);
+          if (result !== undefined) this.#storeFailed(result);
+          done?.(result);
+        }),
+    };
+  }
+
+  #storeFailed(what: StoreFailure): void {
+    // "no-space" is retried and "closed" means shutdown. The store reports corruption to the node itself, after marking
+    // the directory. Exiting before that would make every restart hit the same corruption.
+    if (what.code === "no-space" || what.code === "closed" || what.code === "damaged") return;
+    this.#deps.fatal(`storage: ${what.message}`);
+  }
+}

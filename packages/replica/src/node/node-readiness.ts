@@ -1,0 +1,94 @@
+/** Combines the checks that decide whether a node is ready: its startup, group 0 and its data groups. */
+import type { GroupId, NodeId } from "@kqueuey/base";
+import type { MemberAddress } from "@kqueuey/storage";
+import type { Replica } from "../group/replica.ts";
+import { GroupReadiness } from "../health/group-readiness.ts";
+import type { NodeReport } from "../health/peer-status.ts";
+import { whyUnready } from "../health/readiness.ts";
+import { type Layout, METADATA_GROUP } from "../layout/layout.ts";
+import type { GroupTable } from "../routing/group-table.ts";
+import type { Phase } from "../startup/startup.ts";
+import { LEVEL_3, LOGGED_BOOTS } from "../wire/features.ts";
+
+/** The part of the node engine that {@link NodeReadiness} reads. */
+export interface ReadinessNode {
+  readonly layout: Layout | undefined;
+  readonly members: readonly MemberAddress[];
+  readonly isMetadataCurrent: boolean;
+  readonly groups: Pick<GroupTable, "leaderOf">;
+  replica(group: GroupId): Replica | undefined;
+  understands(peer: NodeId, feature: string): boolean;
+}
+
+/** The engine's internal state that {@link NodeReadiness} reads. */
+export interface NodeReadinessDeps {
+  phase(): Phase;
+  /** Explains which data that the node needs cannot be repaired, if any. */
+  whyRepairIsStuck(): string | undefined;
+  /** Describes the peers with which this node does not replicate, because of their release or their lineage. */
+  describePeerConflicts(): string | undefined;
+  whyMigrationIsIncomplete(): string | undefined;
+  /** False if placement is disabled. */
+  readonly hasGroups: boolean;
+  /** Returns whether a peer supports a feature, or undefined if that is not known yet. */
+  peerSupports(peer: NodeId, feature: string): boolean | undefined;
+  report(peer: NodeId): NodeReport;
+}
+
+/** Explains to an operator why a node is not ready. */
+export class NodeReadiness {
+  readonly #id: NodeId;
+  readonly #node: ReadinessNode;
+  readonly #deps: NodeReadinessDeps;
+  readonly #groups: GroupReadiness;
+
+  constructor(id: NodeId, node: ReadinessNode, deps: NodeReadinessDeps) {
+    this.#id = id;
+    this.#node = node;
+    this.#deps = deps;
+    this.#groups = new GroupReadiness({
+      id,
+      replica: (group) => node.replica(group),
+      layout: () => node.layout,
+      membershipOf: (group) => node.groups.leaderOf(group)?.membership,
+      allSupportGroups: () => node.members.every((each) => node.understands(each.id, LEVEL_3)),
+    });
+  }
+
+  /** Returns why the node is not ready, or undefined if it is. */
+  whyUnready(): string | undefined {
+    const node = this.#node;
+    const phase = this.#deps.phase();
+    const why = this.whyNotMember();
+    if (why !== undefined || phase.kind !== "running") return why;
+    if (node.layout !== undefined && !node.isMetadataCurrent) {
+      return "catching up: this node's copy of the cluster's metadata is out of date";
+    }
+    return this.#deps.hasGroups ? this.#groups.whyUnready(phase.storage.boot) : undefined;
+  }
+
+  /** Returns why the node is not a working member of group 0, or undefined if it is. */
+  whyNotMember(): string | undefined {
+    const deps = this.#deps;
+    const phase = deps.phase();
+    if (phase.kind === "greeting")
+      return deps.describePeerConflicts() ?? phase.bootstrap.whyWaiting();
+    const stuck = deps.whyRepairIsStuck();
+    if (stuck !== undefined) return stuck;
+    const replica = this.#node.replica(METADATA_GROUP);
+    if (phase.kind !== "running" || replica === undefined) return "starting";
+    const why = whyUnready(replica, {
+      boot: phase.storage.boot,
+      isAlone: this.#node.members.every(({ id }) => id === this.#id),
+      hasGroups: deps.hasGroups,
+      logsBoots: (leader) => deps.peerSupports(leader, LOGGED_BOOTS) !== false,
+      report: (id) => deps.report(id),
+    });
+    // Without a leader, conflicting peers are the likely cause. They would be reported as unreachable.
+    return (
+      (replica.role.leader === 0 ? deps.describePeerConflicts() : undefined) ??
+      why ??
+      deps.whyMigrationIsIncomplete()
+    );
+  }
+}

@@ -1,0 +1,162 @@
+/**
+ * The periodic work of a node engine. A *tick* fires the timers of every component, at most once in 10 ms. A quiescent
+ * node (see idle-detector.ts) ticks only when its status is due, and in between it fires only Raft's timers.
+ */
+import type { MonotonicMs, WallTimeMs } from "@kqueuey/base";
+import type { NodeEvents } from "../api/node-config.ts";
+import type { BackupCoordinator } from "../backup/backup-coordinator.ts";
+import type { ClusterHealth } from "../health/cluster-health.ts";
+import { type NodeReport, STATUS_EVERY_MS } from "../health/peer-status.ts";
+import { ReadinessLog } from "../health/readiness.ts";
+import type { StatusReporter } from "../health/status-reporter.ts";
+import { METADATA_GROUP } from "../layout/layout.ts";
+import type { AddressBook } from "../membership/address-book.ts";
+import type { LineageFilter } from "../membership/lineage-filter.ts";
+import type { Migration } from "../migration/migration.ts";
+import type { PeerRepair } from "../repair/peer-repair.ts";
+import type { GroupReporter } from "../routing/group-reporter.ts";
+import { FirstElection } from "../startup/first-election.ts";
+import type { Startup } from "../startup/startup.ts";
+import { IDLE_AFTER_MS, type IdleDetector, SLEEP_MS_MAX, TICK_EVERY_MS } from "./idle-detector.ts";
+import type { NodeReadiness } from "./node-readiness.ts";
+import type { PlacementController } from "./placement-controller.ts";
+import type { ReplicaSet } from "./replica-set.ts";
+
+/**
+ * A quiescent node ticks its storage, and repeats the reports that never expire, only this often. Its other ticks are
+ * *brief*.
+ */
+const FULL_REPORT_EVERY_MS = 2_000;
+/** In a steady cluster, a busy node checks its health, its placement and its reports only this often. */
+const STEADY_CHECK_EVERY_MS = 50;
+
+/** The components that have timers. */
+export interface NodeTimersDeps {
+  readonly addressBook: AddressBook;
+  readonly backups: BackupCoordinator;
+  readonly events: NodeEvents;
+  readonly electsEarly: boolean;
+  readonly groupReporter: GroupReporter;
+  readonly health: ClusterHealth;
+  readonly idle: IdleDetector;
+  readonly lineage: LineageFilter;
+  readonly migration: Migration;
+  readonly placement: PlacementController;
+  readonly readiness: NodeReadiness;
+  readonly repair: PeerRepair;
+  readonly replicas: ReplicaSet;
+  readonly startup: Startup;
+  readonly statusReporter: StatusReporter;
+  peerReports(): readonly NodeReport[];
+}
+
+/** Decides which timers each engine run fires. */
+export class NodeTimers {
+  readonly #deps: NodeTimersDeps;
+  readonly #readinessLog = new ReadinessLog();
+  readonly #firstElection = new FirstElection({
+    raft: () => this.#deps.replicas.get(METADATA_GROUP)?.raft,
+    peerReports: () => this.#deps.peerReports(),
+    announce: () => this.#deps.statusReporter.sendTo(this.#deps.addressBook.others),
+  });
+  #nextTickMs = 0;
+  #nextRaftTickMs = 0;
+  #nextMetadataMs = 0;
+  #nextCheckMs = 0;
+  #nextStatusMs = 0;
+  #nextFullReportMs = 0;
+
+  constructor(deps: NodeTimersDeps) {
+    this.#deps = deps;
+  }
+
+  /** Fires the timers that are due. */
+  run(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    if (nowMs < this.#nextTickMs) return;
+    const { idle, replicas } = this.#deps;
+    const { isQuiescent } = idle;
+    if (isQuiescent && nowMs < this.#nextRaftTickMs) return;
+    this.#nextRaftTickMs = nowMs + TICK_EVERY_MS;
+    if (isQuiescent && nowMs < this.#nextStatusMs) replicas.tickRaft(nowMs, wallMs);
+    else this.#tick(nowMs, wallMs);
+  }
+
+  /** Returns true if the cluster is healthy, and no component other than the replicas needs a tick within `ms`. */
+  maySkipTicksFor(ms: number): boolean {
+    const { health, placement, startup } = this.#deps;
+    const { storage } = startup;
+    if (storage === undefined || storage.isLogFull || storage.hasBackgroundWork) return false;
+    return placement.isStable && health.staysHealthyFor(ms);
+  }
+
+  #tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    const deps = this.#deps;
+    const { isQuiescent } = deps.idle;
+    const isBrief = isQuiescent && nowMs < this.#nextFullReportMs;
+    // Work that arrives just after a brief tick must not find the clock of the storage out of date.
+    if (!isBrief) this.#nextTickMs = nowMs + TICK_EVERY_MS;
+    deps.idle.recordTick();
+    deps.repair.tick(nowMs);
+    deps.backups.tick(nowMs);
+    deps.migration.tick(nowMs);
+    const { storage } = deps.startup;
+    storage?.requireFormat(deps.replicas.get(METADATA_GROUP)?.machine.level ?? 1);
+    if (!isBrief) storage?.tick(nowMs);
+    if (!isBrief) this.#followMetadata(nowMs);
+    if (!isBrief) deps.replicas.jobMemory.tick(nowMs);
+    deps.replicas.tick(nowMs, wallMs);
+    const isSteady = this.#isSteady(nowMs);
+    if (!isSteady || nowMs >= this.#nextCheckMs) {
+      // The first steady tick must still check, so that it reports a new leader.
+      this.#nextCheckMs = isSteady ? nowMs + STEADY_CHECK_EVERY_MS : nowMs;
+      if (deps.electsEarly) this.#firstElection.tick();
+      deps.health.tick();
+      deps.placement.tick(nowMs, isQuiescent);
+      // The report on the groups follows every status, so a brief tick need not check it for changes.
+      if (!isBrief) deps.groupReporter.tick();
+    }
+    if (nowMs < this.#nextStatusMs && !deps.statusReporter.hasUrgentChange) return;
+    this.#nextStatusMs = nowMs + STATUS_EVERY_MS;
+    if (isBrief) deps.statusReporter.sendStatusTo(deps.addressBook.others);
+    else this.#sendFullReport(nowMs);
+  }
+
+  /** Returns true if the placement is stable, group 0 is not changing and no group is electing a leader. */
+  #isSteady(nowMs: MonotonicMs): boolean {
+    const { placement, replicas } = this.#deps;
+    if (!placement.isStable || this.#isMetadataChanging(nowMs)) return false;
+    for (const replica of replicas.values())
+      if (replica.isLeader ? !replica.isServing : replica.role.leader === 0) return false;
+    return true;
+  }
+
+  #isMetadataChanging(nowMs: MonotonicMs): boolean {
+    const metadata = this.#deps.replicas.get(METADATA_GROUP);
+    return metadata === undefined || nowMs - metadata.activeAtMs < IDLE_AFTER_MS;
+  }
+
+  /** Adapts the node to its copy of group 0: on every tick while that is changing, and otherwise every 100 ms. */
+  #followMetadata(nowMs: MonotonicMs): void {
+    const { addressBook, lineage, replicas, startup } = this.#deps;
+    if (nowMs < this.#nextMetadataMs && !this.#isMetadataChanging(nowMs)) return;
+    this.#nextMetadataMs = nowMs + SLEEP_MS_MAX;
+    lineage.refresh();
+    addressBook.addLogMembers();
+    startup.followLayout(replicas.layout);
+  }
+
+  #sendFullReport(nowMs: MonotonicMs): void {
+    const { addressBook, events, health, readiness, replicas, startup } = this.#deps;
+    this.#nextFullReportMs = nowMs + FULL_REPORT_EVERY_MS;
+    this.#deps.statusReporter.sendTo(addressBook.others);
+    health.sendTo(addressBook.others);
+    const { storage } = startup;
+    if (storage !== undefined && readiness.whyNotMember() === undefined) {
+      storage.confirmMembers();
+      const isCommitted = replicas.get(METADATA_GROUP)?.raft.status().membershipCommitted;
+      if (isCommitted === true) addressBook.pruneRemoved();
+    }
+    this.#readinessLog.report(readiness.whyUnready(), nowMs, events);
+    startup.repeatGreeting();
+  }
+}

@@ -1,0 +1,652 @@
+/**
+ * The engine of one node, which owns its storage, its replicas and its request router. Every input is queued and then
+ * processed by `run`. The engine never blocks and is deterministic: the same inputs at the same times produce the same
+ * outputs. The server drives it with real sockets and disks, and the simulator with a virtual clock.
+ */
+import type {
+  ClusterTimeMs,
+  GroupId,
+  Incarnation,
+  MonotonicMs,
+  NodeId,
+  WallTimeMs,
+} from "@kqueuey/base";
+import { incarnation, monotonic, wallTime } from "@kqueuey/base";
+import { GROUPS_LEVEL, LEVEL_MIN, PARTITIONED } from "@kqueuey/queue";
+import type { StepDownReason } from "@kqueuey/raft";
+import type { MemberAddress } from "@kqueuey/storage";
+import type { EngineReply, Failure, RequestHandle, TracedRequest } from "../api/engine-request.ts";
+import { failure } from "../api/engine-request.ts";
+import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
+import type { Channel, EnginePorts } from "../api/ports.ts";
+import { BackupCoordinator } from "../backup/backup-coordinator.ts";
+import { ResponseBudget } from "../budgets/response-budget.ts";
+import type { Replica } from "../group/replica.ts";
+import { ClusterHealth } from "../health/cluster-health.ts";
+import { type NodeReport, PeerStatusTracker } from "../health/peer-status.ts";
+import { StatusReporter } from "../health/status-reporter.ts";
+import { hasIntactHistory } from "../health/voter-readiness.ts";
+import type { Layout } from "../layout/layout.ts";
+import { METADATA_GROUP } from "../layout/layout.ts";
+import type { AddressBook } from "../membership/address-book.ts";
+import { LineageFilter } from "../membership/lineage-filter.ts";
+import { Migration } from "../migration/migration.ts";
+import { ReleaseFilter } from "../migration/release-filter.ts";
+import { createPartitionRouter, type PartitionRouter } from "../partitions/partition-router.ts";
+import type { Plan } from "../placement/plan.ts";
+import type { PlannerSettings } from "../placement/planner-settings.ts";
+import { PausedQueues } from "../receives/paused-queues.ts";
+import type { PeerRepair } from "../repair/peer-repair.ts";
+import { FrameDispatcher } from "../routing/frame-dispatcher.ts";
+import { GroupReporter } from "../routing/group-reporter.ts";
+import { createPeerRepair } from "../routing/group-senders.ts";
+import { GroupTable } from "../routing/group-table.ts";
+import { Router } from "../routing/router.ts";
+import { isAbandoned } from "../startup/hosting.ts";
+import { type Phase, Startup } from "../startup/startup.ts";
+import { advertisedFeatures, highestLevel, PEER_REPAIR, PeerFeatures } from "../wire/features.ts";
+import { decodeFrame, newerFrameKind } from "../wire/frame.ts";
+import { FatalErrors } from "./fatal-errors.ts";
+import { IdleDetector } from "./idle-detector.ts";
+import { createAddressBook } from "./node-address-book.ts";
+import { NodeReadiness } from "./node-readiness.ts";
+import { NodeTimers } from "./node-timers.ts";
+import { PlacementController } from "./placement-controller.ts";
+import { ReplicaSet } from "./replica-set.ts";
+
+/** One node of a cluster. See index.ts for the host's contract. */
+export class NodeEngine {
+  /** The paused queues. The host keeps this set up to date. */
+  readonly paused: PausedQueues = new PausedQueues();
+  /** The leaders of the data groups, and each node's report on its replicas. */
+  readonly groups: GroupTable = new GroupTable();
+  /** Captures all groups at one instant, for a backup. */
+  readonly backups: BackupCoordinator;
+  /** Serves the calls to partitioned queues, and holds their long polls. */
+  readonly partitions: PartitionRouter;
+  /** Which nodes reach each other, and how loaded they are. */
+  readonly health: ClusterHealth;
+  readonly #config: NodeConfig;
+  readonly #ports: EnginePorts;
+  readonly #events: NodeEvents;
+  readonly #errors: FatalErrors;
+  readonly #router: Router;
+  readonly #responseBudget = new ResponseBudget();
+  readonly #peers = new PeerStatusTracker();
+  readonly #readiness: NodeReadiness;
+  readonly #timers: NodeTimers;
+  readonly #features: PeerFeatures;
+  readonly #lineage: LineageFilter;
+  readonly #releases: ReleaseFilter;
+  readonly #migration: Migration;
+  readonly #repair: PeerRepair;
+  readonly #statusReporter: StatusReporter;
+  readonly #groupReporter: GroupReporter;
+  readonly #addressBook: AddressBook;
+  readonly #dispatcher: FrameDispatcher;
+  readonly #startup: Startup;
+  readonly #replicas: ReplicaSet;
+  readonly #placement: PlacementController;
+  readonly #idle = new IdleDetector({
+    diskChanges: () => this.#startup.storage?.diskChanges ?? 0,
+    isWaiting: () => this.phase !== "running" || this.#router.hasWaitingCalls,
+    maySkipTicksFor: (ms) => this.#timers.maySkipTicksFor(ms),
+    hasPartitionPolls: () => this.partitions.hasPolls,
+    replicas: () => this.replicas(),
+  });
+  #inbox: (() => void)[] = [];
+  #nowMs: MonotonicMs = monotonic(0);
+  #wallMs: WallTimeMs = wallTime(0);
+
+  constructor(given: NodeConfig, hostPorts: EnginePorts, events: NodeEvents) {
+    const config = withLevelOfFeatures(given);
+    this.#config = config;
+    this.#events = events;
+    this.#errors = new FatalErrors(events);
+    this.#lineage = this.#createLineageFilter();
+    this.#releases = new ReleaseFilter(this.#levelMin, events.log);
+    this.#migration = this.#createMigration();
+    const ports = { ...hostPorts, net: this.#lineage.guard(this.#releases.guard(hostPorts.net)) };
+    this.#ports = ports;
+    this.#replicas = this.#createReplicaSet();
+    this.#features = new PeerFeatures((peer, what) =>
+      events.log("warn", "peer.newer", {
+        peer,
+        what: `sends ${what}, which this version does not support and ignores: upgrade this node`,
+      }),
+    );
+    this.#features.record(config.id, config.features ?? advertisedFeatures(config.pinnedLevel));
+    this.health = new ClusterHealth(config, {
+      members: () => this.replica(METADATA_GROUP)?.raft.membership.membership.members ?? [],
+      net: ports.net,
+      others: () => this.#addressBook.others,
+      understands: (peer, feature) => this.understands(peer, feature),
+      linksChanged: () => this.#idle.endQuiescence(),
+    });
+    this.#router = new Router(
+      { timeoutMs: config.requestTimeoutMs, callsMax: config.callsMax },
+      {
+        id: config.id,
+        random: ports.random,
+        replica: (group) => this.#replicas.get(group),
+        isMetadataCurrent: () => this.isMetadataCurrent,
+        isCutOffFrom: (group) => this.health.isolation.isCutOffFrom(this.leaderOf(group)),
+        mustWait: (request) => this.#migration.delays(request),
+        reportedLeader: (group) => this.groups.leaderOf(group),
+        send: (to, frame, urgency) => ports.net.send(to, "main", frame, urgency),
+        understands: (peer, feature) => this.#peerSupports(peer, feature),
+        released: (records) => {
+          ports.buffers?.endLoan(records);
+          this.#responseBudget.release(records);
+        },
+        served: (call) => events.served?.(call),
+      },
+    );
+    this.partitions = createPartitionRouter(config, this, this.#replicas.budgets, ports);
+    this.#statusReporter = new StatusReporter(config, {
+      net: ports.net,
+      features: this.#features,
+      status: () => this.#replicas.get(METADATA_GROUP)?.raft.status(),
+      isDead: () => this.#errors.hasFailed,
+      isStorageFull: () => this.isStorageFull,
+      members: () => this.#addressBook.members,
+      lineage: () => this.#lineage.own,
+      sent: (peers) => this.#groupReporter.sendTo(peers),
+    });
+    this.#groupReporter = this.#createGroupReporter();
+    this.#addressBook = this.#createAddressBook();
+    this.#dispatcher = this.#createDispatcher();
+    this.#repair = createPeerRepair(ports, {
+      peers: (group) => this.#replicas.otherMembers(group),
+      isAbandoned: (group) => isAbandoned(this.layout, group),
+      understands: (peer) => this.#peerSupports(peer, PEER_REPAIR),
+      hasIntactHistory: (group, entry) => {
+        // Until its replica is loaded, the node cannot tell. The peer will ask again.
+        const replica = this.#replicas.get(group);
+        return replica !== undefined && hasIntactHistory(replica.raft.status(), entry);
+      },
+      later: (task) => this.#later(task),
+      log: events.log,
+    });
+    this.backups = this.#createBackupCoordinator();
+    this.#startup = this.#createStartup();
+    this.#placement = new PlacementController(config, this, events);
+    this.#readiness = this.#createReadiness();
+    this.#timers = this.#createTimers();
+  }
+
+  // --- inputs -----------------------------------------------------------------------------------
+
+  /** Opens the data directory. Startup then proceeds in later runs. */
+  open(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    this.#nowMs = nowMs;
+    this.#wallMs = wallMs;
+    this.#startup.open();
+  }
+
+  /** Queues a frame from an authenticated peer. If the frame is pooled, the engine takes over its reference. */
+  onFrame(from: NodeId, channel: Channel, bytes: Uint8Array): void {
+    this.#enqueue(() => {
+      if (!this.#releases.accepts(from, bytes) || !this.#lineage.allows(from, bytes)) return;
+      const frame = decodeFrame(bytes);
+      if (frame !== undefined) this.#idle.recordFrame(frame.kind);
+      if (frame?.kind === "features") this.#lineage.record(from, frame);
+      if (this.#lineage.conflicts(from)) return;
+      if (frame === undefined) this.#reportUnknownKind(from, "frames", newerFrameKind(bytes));
+      else this.#dispatcher.dispatch({ from, channel }, frame, this.#nowMs);
+    });
+  }
+
+  /** Reports a new connection to a peer. Only the main channel matters. */
+  onPeerUp(peer: NodeId, channel: Channel): void {
+    if (channel !== "main") return;
+    this.#later(() => {
+      this.#startup.greet(peer);
+      this.#statusReporter.sendTo([peer]);
+      this.#router.peerUp(peer);
+    });
+  }
+
+  /** Reports a closed connection to or from a peer. Only the main channel matters. */
+  onPeerDown(peer: NodeId, channel: Channel): void {
+    if (channel !== "main") return;
+    this.#later(() => {
+      this.#features.forget(peer);
+      this.#lineage.forget(peer);
+      this.#releases.peerDown(peer);
+      this.#peers.onDown(peer);
+      this.groups.forget(peer);
+      this.health.forget(peer);
+      this.#replicas.heartbeats.forget(peer);
+      for (const replica of this.#replicas.values()) replica.peerDown(peer, this.#nowMs);
+      this.#router.peerDown(peer);
+      this.backups.peerDown(peer);
+    });
+  }
+
+  /**
+   * Sends a request to a group's leader, local or remote. `done` is called once, either synchronously or during a run.
+   * A malformed or unroutable request gets a failure reply.
+   */
+  call(group: GroupId, request: TracedRequest, done: (reply: EngineReply) => void): RequestHandle {
+    if (this.#errors.hasFailed || this.phase === "stopped") {
+      done(failure("UNAVAILABLE", "this node is stopping: retry on another node"));
+      return 0;
+    }
+    this.#idle.recordActivity();
+    this.#ports.wake();
+    if (group === PARTITIONED) return this.partitions.call(request, done);
+    return this.#router.call(group, request, done);
+  }
+
+  /** Releases a receive's body records after their last use. Their memory may be overwritten from then on. */
+  released(records: readonly Uint8Array[]): void {
+    this.#ports.buffers?.endLoan(records);
+    if (!this.#responseBudget.holds(records)) return;
+    this.#later(() => this.#responseBudget.release(records));
+    this.#ports.wake();
+  }
+
+  /** Cancels a call whose caller has gone. */
+  cancel(handle: RequestHandle): void {
+    if (handle < 0) this.partitions.cancel(handle);
+    else this.#router.cancel(handle);
+    this.#idle.endQuiescence();
+    this.#ports.wake();
+  }
+
+  /** Starts a graceful shutdown: ends long polls with empty responses and transfers leadership. */
+  beginStop(): void {
+    this.#later(() => {
+      for (const replica of this.#replicas.values()) {
+        replica.endPolls();
+        replica.raft.stepDownFor("shutdown");
+      }
+    });
+  }
+
+  /** Ends all long polls, including those forwarded to other nodes. */
+  endPolls(): void {
+    this.#later(() => {
+      for (const replica of this.#replicas.values()) replica.endPolls();
+      this.#router.endPolls();
+      this.partitions.endPolls();
+    });
+  }
+
+  /** Fails all calls in flight. A stopping node uses it when it cannot reach a quorum. */
+  endCalls(): void {
+    this.#later(() => {
+      this.partitions.endCalls();
+      this.#router.endCalls();
+    });
+  }
+
+  /** Transfers leadership to another node, because this one is too slow or should not lead. */
+  stepDown(reason: StepDownReason): void {
+    this.#later(() => {
+      for (const replica of this.#replicas.values()) replica.raft.stepDownFor(reason);
+    });
+  }
+
+  /** Completes pending writes and stops permanently. */
+  stop(done: () => void): void {
+    this.#startup.stop(done);
+  }
+
+  /** Processes all queued inputs. Call it soon after each `wake`, and when `sleepMs` has passed. */
+  run(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    if (this.#errors.hasFailed || this.phase === "stopped") return;
+    this.#nowMs = nowMs;
+    this.#wallMs = wallMs;
+    this.#router.beginRun(nowMs);
+    this.#replicas.setTime(nowMs, wallMs);
+    const stallMs = this.health.stalls.recordRun(nowMs, this.#idle.plannedSleepMs);
+    if (stallMs > 0) for (const { raft } of this.replicas()) raft.stalled(nowMs, stallMs);
+    if (stallMs > 0) this.#idle.endQuiescence();
+    const tasks = this.#inbox;
+    this.#inbox = [];
+    for (const task of tasks) task();
+    this.#replicas.followEras(this.#startup.storage?.boot);
+    this.#timers.run(nowMs, wallMs);
+    this.#responseBudget.tick(nowMs);
+    this.partitions.run(nowMs);
+    this.#router.run(nowMs);
+    const more = this.#replicas.run(nowMs, wallMs, this.#idle.isQuiescent);
+    if (more) this.#idle.endQuiescence();
+    if (more || this.#inbox.length > 0 || this.#router.hasUnstartedCalls) this.#ports.wake();
+  }
+
+  /** Returns how long after the last run the next one is due if no `wake` comes first: 10 ms, or up to 200 ms if idle. */
+  sleepMs(): number {
+    return this.#idle.sleepMs(this.#nowMs);
+  }
+
+  // --- queries for endpoints and operators ------------------------------------------------------
+
+  /** Returns this node's replica of a group, once it is open. */
+  replica(group: GroupId): Replica | undefined {
+    return this.#replicas.get(group);
+  }
+
+  /** Returns this node's open replicas. */
+  replicas(): Iterable<Replica> {
+    return this.#replicas.values();
+  }
+
+  /** The placement of the data groups according to this node's replica of group 0. Undefined below feature level 3. */
+  get layout(): Layout | undefined {
+    return this.#replicas.layout;
+  }
+
+  /** False only in tests that disable placement, whose clusters never get data groups. */
+  get hasPlacement(): boolean {
+    return this.#config.placement?.isDisabled !== true;
+  }
+
+  /** True once this node's copy of group 0 has a feature level that is served. Calls wait until then. */
+  get isMigrated(): boolean {
+    return this.#migration.isComplete;
+  }
+
+  /** Returns the planner's steps as this node sees them. Undefined below feature level 3. */
+  plan(): Plan | undefined {
+    return this.#placement.plan();
+  }
+
+  /** Stops or resumes the planner, or sets the replication factor. `done` gets no failure if that is committed. */
+  configurePlanner(settings: PlannerSettings, done: (failed: Failure | undefined) => void): void {
+    this.#placement.settings.write(settings, done);
+  }
+
+  /** Assesses or recovers a data group that has lost its quorum. */
+  get recovery(): Pick<PlacementController["recovery"], "request"> {
+    return this.#placement.recovery;
+  }
+
+  /** Returns why this node is not ready, or undefined if it is. No other node should be stopped until it is ready. */
+  unreadyReason(): string | undefined {
+    return this.#readiness.whyUnready();
+  }
+
+  /** True if this node's copy of group 0 is recent enough to serve calls to data groups. See metadata-lag.ts. */
+  get isMetadataCurrent(): boolean {
+    return this.#groupReporter.isCurrent;
+  }
+
+  /** True while the node only exchanges heartbeats and statuses. See idle-detector.ts. */
+  get isQuiescent(): boolean {
+    return this.#idle.isQuiescent;
+  }
+
+  /** This node's incarnation, or 0 before it is admitted. */
+  get incarnation(): Incarnation {
+    return this.#replicas.get(METADATA_GROUP)?.raft.status().incarnation ?? incarnation(0);
+  }
+
+  /** The current stage of the node's life cycle. */
+  get phase(): Phase["kind"] {
+    return this.#startup.phase.kind;
+  }
+
+  /** The number of WAL fsyncs since the process started, and the applied index of group 0. */
+  get log(): { readonly syncs: number; readonly appliedIndex: number } {
+    const syncs = this.#startup.storage?.walStats().syncs ?? 0;
+    return { syncs, appliedIndex: this.#replicas.get(METADATA_GROUP)?.raft.status().applied ?? 0 };
+  }
+
+  /** True if the disk has no space to extend the WAL. */
+  get isStorageFull(): boolean {
+    return this.#startup.storage?.isLogFull === true;
+  }
+
+  /** Runs `task` in the engine's next run. Replicas may only be accessed from within a run. */
+  schedule(task: () => void): void {
+    this.#later(task);
+  }
+
+  /** Returns the best estimate of a group's cluster time, from which the remaining time of a lease is computed. */
+  clusterNow(group: GroupId, nowMs: MonotonicMs): ClusterTimeMs | undefined {
+    const replica = this.#replicas.get(group);
+    // A replica that knows no leader may never have heard one.
+    const isFollowing = group === METADATA_GROUP || replica?.role.leader !== 0;
+    return (
+      (isFollowing ? replica?.clusterNow(nowMs) : undefined) ?? this.groups.clusterNow(group, nowMs)
+    );
+  }
+
+  /** Returns the leader of a group to which calls are sent, or 0 if it is unknown. */
+  leaderOf(group: GroupId): NodeId | 0 {
+    return this.#router.leaderOf(group);
+  }
+
+  /** Returns the latest known status of every node, including this one. */
+  reports(nowMs: MonotonicMs): readonly NodeReport[] {
+    return this.#addressBook.members.map(({ id }) =>
+      id === this.#config.id ? this.#statusReporter.build() : this.#peers.report(id, nowMs),
+    );
+  }
+
+  /** Returns the latest known status of the other nodes. Unlike `reports`, it does not call the host's `conditions`. */
+  peerReports(nowMs: MonotonicMs): readonly NodeReport[] {
+    return this.#addressBook.others.map((id) => this.#peers.report(id, nowMs));
+  }
+
+  /** All members, including this node, and their addresses. */
+  get members(): readonly MemberAddress[] {
+    return this.#addressBook.members;
+  }
+
+  /** Returns true if the process currently running as `peer` supports the named feature. */
+  understands(peer: NodeId, feature: string): boolean {
+    return this.#features.understands(peer, feature);
+  }
+
+  /** Decides which nodes may connect, and records the addresses of new members. */
+  get addressBook(): Pick<AddressBook, "introduce" | "checkPeer"> {
+    return this.#addressBook;
+  }
+
+  // --- internals --------------------------------------------------------------------------------
+
+  /** Returns whether a peer supports a feature, or undefined if it has not reported its features on this connection. */
+  #peerSupports(peer: NodeId, feature: string): boolean | undefined {
+    if (this.#features.understands(peer, feature)) return true;
+    return this.#peers.isKnown(peer, this.#nowMs) ? false : undefined;
+  }
+
+  #reportUnknownKind(from: NodeId, of: string, kind: number | undefined): void {
+    if (kind !== undefined) this.#features.reportUnknown(from, `${of} of kind ${kind}`);
+  }
+
+  get #levelMin(): number {
+    return this.#config.pinnedLevel ?? LEVEL_MIN;
+  }
+
+  #createMigration(): Migration {
+    return new Migration({
+      levelMin: this.#levelMin,
+      metadata: () => this.#replicas.get(METADATA_GROUP),
+      call: (request, done) => this.call(METADATA_GROUP, request, done),
+      log: this.#events.log,
+    });
+  }
+
+  #createReplicaSet(): ReplicaSet {
+    return new ReplicaSet(this.#config, {
+      ports: this.#ports,
+      events: this.#events,
+      paused: this.paused,
+      levelMin: this.#levelMin,
+      responseBudget: this.#responseBudget,
+      peers: this.#peers,
+      groups: this.groups,
+      otherNodes: () => this.#addressBook.others,
+      understands: (peer, feature) => this.#features.understands(peer, feature),
+      nowMs: () => this.#nowMs,
+      wallMs: () => this.#wallMs,
+      // Unlike `#later`, this leaves the other replicas idle, because a replica's task concerns only that replica.
+      later: (task) => {
+        this.#idle.recordActivity();
+        this.#enqueue(task);
+      },
+      call: (group, request, done) => this.call(group, request, done),
+      isStorageFull: () => this.isStorageFull,
+      roleChanged: (group, state) => {
+        this.#events.roleChanged(group, state);
+        this.#replicas.reportLostEntries();
+        this.#statusReporter.sendTo(this.#addressBook.others);
+        this.#router.leaderChanged();
+        this.#ports.wake();
+      },
+      removed: (group) => this.#repair.forget(group),
+      stateLoaded: () => {
+        this.#lineage.refresh();
+        this.#migration.loaded(this.#startup.storage);
+      },
+      loadFailed: (what) => this.#errors.loadFailed(what),
+      reject: (rejection) => this.#errors.rejectDirectory(rejection),
+      fatal: (reason) => this.#errors.die(reason),
+    });
+  }
+
+  #createStartup(): Startup {
+    return new Startup(
+      this.#config,
+      { ports: this.#ports, events: this.#events },
+      {
+        addressBook: this.#addressBook,
+        replicas: this.#replicas,
+        repair: (group) => this.#repair.of(group),
+        nowMs: () => this.#nowMs,
+        later: (task) => this.#later(task),
+        term: () => this.#replicas.get(METADATA_GROUP)?.raft.status().term,
+        loaded: (store, recovered) => this.#replicas.add(store, recovered),
+        loadFailed: (what) => this.#errors.loadFailed(what),
+        storeFailed: (what) => this.#errors.storeFailed(what),
+        reject: (rejection) => this.#errors.rejectDirectory(rejection),
+      },
+    );
+  }
+
+  #createTimers(): NodeTimers {
+    return new NodeTimers({
+      addressBook: this.#addressBook,
+      backups: this.backups,
+      events: this.#events,
+      electsEarly: this.#config.electsEarly === true,
+      groupReporter: this.#groupReporter,
+      health: this.health,
+      idle: this.#idle,
+      lineage: this.#lineage,
+      migration: this.#migration,
+      peerReports: () => this.peerReports(this.#nowMs),
+      placement: this.#placement,
+      readiness: this.#readiness,
+      repair: this.#repair,
+      replicas: this.#replicas,
+      startup: this.#startup,
+      statusReporter: this.#statusReporter,
+    });
+  }
+
+  #createReadiness(): NodeReadiness {
+    return new NodeReadiness(this.#config.id, this, {
+      phase: () => this.#startup.phase,
+      whyRepairIsStuck: () => this.#repair.whyStuck(),
+      describePeerConflicts: () =>
+        this.#releases.describeConflicts() ?? this.#lineage.describeConflicts(),
+      whyMigrationIsIncomplete: () => this.#migration.whyIncomplete(),
+      hasGroups: this.hasPlacement,
+      peerSupports: (peer, feature) => this.#peerSupports(peer, feature),
+      report: (peer) => this.#peers.report(peer, this.#nowMs),
+    });
+  }
+
+  #createLineageFilter(): LineageFilter {
+    return new LineageFilter({
+      replica: () => this.#replicas.get(METADATA_GROUP),
+      isGreeting: () => this.phase === "greeting",
+      report: (peer) =>
+        this.#statusReporter.sendTo(peer === undefined ? this.#addressBook.others : [peer]),
+      log: this.#events.log,
+    });
+  }
+
+  #createGroupReporter(): GroupReporter {
+    return new GroupReporter({
+      id: this.#config.id,
+      net: this.#ports.net,
+      features: this.#features,
+      table: this.groups,
+      metadata: () => this.#replicas.get(METADATA_GROUP),
+      replicas: () => this.replicas(),
+      superseded: () => this.#replicas.superseded(),
+      boot: () => this.#startup.storage?.boot,
+      others: () => this.#addressBook.others,
+      nowMs: () => this.#nowMs,
+    });
+  }
+
+  #createDispatcher(): FrameDispatcher {
+    return new FrameDispatcher({
+      buffers: this.#ports.buffers,
+      router: this.#router,
+      health: this.health,
+      jobMemory: this.#replicas.jobMemory,
+      features: this.#features,
+      peers: this.#peers,
+      addressBook: this.#addressBook,
+      repair: () => this.#repair,
+      replica: (group) => this.#replicas.get(group),
+      isOfOtherEra: (peer, group) => this.#replicas.isOfOtherEra(peer, group),
+      onBackupMessage: (from, group, message) => this.backups.onFrame(from, group, message),
+      greeted: (from, frame) => this.#startup.greeted(from, frame),
+      groupsReported: (from, frame) => this.#groupReporter.onReport(from, frame),
+      statusReceived: () => this.#replicas.reportLostEntries(),
+      reportUnknownKind: (from, of, kind) => this.#reportUnknownKind(from, of, kind),
+    });
+  }
+
+  #createBackupCoordinator(): BackupCoordinator {
+    return new BackupCoordinator({
+      id: this.#config.id,
+      ports: this.#ports,
+      node: this,
+      later: (task) => this.#later(task),
+      nowMs: () => this.#nowMs,
+      wallMs: () => this.#wallMs,
+    });
+  }
+
+  #createAddressBook(): AddressBook {
+    return createAddressBook(this.#config, this.#events, {
+      metadata: () => this.#replicas.get(METADATA_GROUP),
+      storage: () => this.#startup.storage,
+      isReachable: (peer) => this.#peers.report(peer, this.#nowMs).healthy,
+    });
+  }
+
+  /** Schedules a task that may give work to any replica, including an idle one. */
+  #later(task: () => void): void {
+    this.#idle.recordActivity();
+    this.#enqueue(() => {
+      task();
+      this.#replicas.recordInput();
+    });
+  }
+
+  #enqueue(task: () => void): void {
+    this.#inbox.push(task);
+    this.#ports.wake();
+  }
+}
+
+/** A test that overrides the advertised features keeps its cluster at their level. */
+function withLevelOfFeatures(config: NodeConfig): NodeConfig {
+  const { features } = config;
+  if (features === undefined) return config;
+  const pinnedLevel = highestLevel((name) => features.includes(name));
+  const placement = { isDisabled: pinnedLevel < GROUPS_LEVEL, ...config.placement };
+  return { pinnedLevel, ...config, placement };
+}

@@ -1,0 +1,157 @@
+/** Tests real engines on which one data group is busy while the other groups are idle. */
+import { type GroupId, groupId, must } from "@kqueuey/base";
+import {
+  DEFAULT_ATTRIBUTES,
+  encodeCreateQueue,
+  encodeReceive,
+  encodeReserveQueue,
+  NO_REQUEST_ID,
+  type QueueId,
+} from "@kqueuey/queue";
+import { expect, test, vi } from "vitest";
+import {
+  EngineCluster,
+  type EngineNode,
+  GROUP,
+  receiveOf,
+  sendOf,
+} from "../../test/engine-cluster.ts";
+import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import type { Replica } from "../group/replica.ts";
+import { candidateGroups } from "../metadata/queue-routing.ts";
+import { encoded } from "../testing/manual-log.ts";
+import { FEATURES } from "../wire/features.ts";
+import { IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "./idle-detector.ts";
+
+const [BUSY, IDLE] = [groupId(1), groupId(2)];
+
+/** Three nodes, whose group {@link BUSY} gets a send on every tick. */
+class LoadedCluster {
+  readonly cluster = new EngineCluster(3, { features: FEATURES });
+  readonly idleQueue: QueueId;
+  readonly #busyQueue: QueueId;
+
+  constructor() {
+    const { nodes } = this.cluster;
+    for (const node of nodes) this.cluster.start(node);
+    this.cluster.pass(30_000, () =>
+      nodes.every(({ engine }) => candidateGroups(engine).length === 3),
+    );
+    this.#busyQueue = this.#create(BUSY);
+    this.idleQueue = this.#create(IDLE);
+    this.cluster.pass(10_000);
+    this.pass(2 * IDLE_AFTER_MS);
+  }
+
+  leaderOf(group: GroupId): EngineNode {
+    return must(
+      this.cluster.nodes.find((node) => replicaOf(node, group).isServing),
+      "a leader",
+    );
+  }
+
+  /** Advances the clock under load, and returns true as soon as `until` holds. */
+  pass(ms: number, until = (): boolean => false): boolean {
+    const { engine } = this.leaderOf(BUSY);
+    return this.cluster.pass(ms, () => {
+      engine.call(BUSY, sendOf(this.#busyQueue), () => undefined);
+      return until();
+    });
+  }
+
+  callIdleGroup(request: EngineRequest): EngineReply | undefined {
+    const replies: EngineReply[] = [];
+    this.leaderOf(BUSY).engine.call(IDLE, request, (reply) => replies.push(reply));
+    this.pass(10_000, () => replies.length > 0);
+    return replies[0];
+  }
+
+  #create(group: GroupId): QueueId {
+    const call = (command: Uint8Array): EngineReply | undefined =>
+      this.cluster.call(this.leaderOf(GROUP), { kind: "command", command });
+    const settings = { attributes: DEFAULT_ATTRIBUTES, extra: new Map(), tags: new Map() };
+    const about = { requestId: NO_REQUEST_ID, name: `queue-${group}`, ...settings };
+    const reply = call(
+      encoded(encodeReserveQueue, { ...about, group: GROUP, candidates: [group] }),
+    );
+    if (reply?.kind !== "outcome" || reply.outcome.kind !== "reserved")
+      throw new Error("expected a reservation");
+    const { queueId, placement } = reply.outcome;
+    call(encoded(encodeCreateQueue, { ...about, queueId, placement }));
+    return queueId;
+  }
+}
+
+function replicaOf(node: EngineNode, group: GroupId): Replica {
+  return must(node.engine.replica(group), "a replica");
+}
+
+test("an idle group skips most ticks and runs of a busy node, and keeps its leader", () => {
+  const it = new LoadedCluster();
+  const leader = it.leaderOf(IDLE);
+  const [idle, busy] = [replicaOf(leader, IDLE), replicaOf(leader, BUSY)];
+  const { term } = idle.role;
+  const ticks = vi.spyOn(idle, "tick");
+  const [idleRuns, busyRuns] = [vi.spyOn(idle, "run"), vi.spyOn(busy, "run")];
+  it.pass(3_000);
+  expect(ticks.mock.calls.length).toBeLessThan((2 * 3_000) / SLEEP_MS_MAX);
+  expect(idleRuns.mock.calls.length).toBeLessThan(busyRuns.mock.calls.length / 5);
+  expect(idle.role).toMatchObject({ role: "leader", term });
+});
+
+test("a call to an idle group does not wait for a tick", () => {
+  const it = new LoadedCluster();
+  const calledMs = it.cluster.now;
+  expect(it.callIdleGroup(sendOf(it.idleQueue))).toMatchObject({ outcome: { kind: "sent" } });
+  expect(it.cluster.now).toBe(calledMs);
+});
+
+test.each([2_030, 2_070])("an idle group redelivers a lease of %i ms on time", (leaseMs) => {
+  const it = new LoadedCluster();
+  it.callIdleGroup(sendOf(it.idleQueue));
+  const receive = { requestId: NO_REQUEST_ID, queueId: it.idleQueue, limit: 1, maxBytes: 1_000 };
+  const command = encoded(encodeReceive, { visibilityTimeoutMs: leaseMs, ...receive });
+  it.callIdleGroup({ kind: "receive", command, waitMs: 0 });
+  const leasedMs = it.cluster.now;
+  expect(it.callIdleGroup(receiveOf(it.idleQueue, 5_000))).toMatchObject({ grant: { count: 1 } });
+  expect(it.cluster.now - leasedMs - leaseMs).toBeLessThanOrEqual(TICK_EVERY_MS);
+});
+
+// At least one of the two starting times falls between the idle group's own ticks.
+test.each([30, 70])("after %i ms, an idle group transfers its leadership within a tick", (ms) => {
+  const it = new LoadedCluster();
+  it.pass(ms);
+  const replica = replicaOf(it.leaderOf(IDLE), IDLE);
+  replica.raft.stepDownFor("shutdown");
+  expect(it.pass(2 * TICK_EVERY_MS, () => !replica.isLeader)).toBe(true);
+});
+
+test("an idle group acts on a task of the node even if the clock is stopped", () => {
+  const it = new LoadedCluster();
+  const untilMs = it.cluster.now + 2 * IDLE_AFTER_MS;
+  it.pass(10_000, () => it.cluster.now === untilMs);
+  const leader = it.leaderOf(IDLE);
+  const replica = replicaOf(leader, IDLE);
+  leader.engine.schedule(() => replica.raft.stepDownFor("shutdown"));
+  it.pass(10_000, () => !replica.isLeader);
+  expect(it.cluster.now).toBe(untilMs);
+});
+
+test("a follower applies small entries in batches, and catches up when the load ends", () => {
+  const it = new LoadedCluster();
+  const leader = it.leaderOf(BUSY);
+  const follower = replicaOf(
+    must(
+      it.cluster.nodes.find((node) => node !== leader),
+      "a follower",
+    ),
+    BUSY,
+  );
+  const batches = vi.spyOn(follower.raft, "applied");
+  const before = follower.machine.appliedIndex;
+  it.pass(1_000);
+  it.cluster.pass(IDLE_AFTER_MS);
+  const { appliedIndex } = follower.machine;
+  expect(appliedIndex).toBe(replicaOf(leader, BUSY).machine.appliedIndex);
+  expect(batches.mock.calls.length).toBeLessThan(0.6 * (appliedIndex - before));
+});

@@ -1,0 +1,362 @@
+/**
+ * The open replicas of one node, at most one for each group. The set constructs each replica together with the
+ * callbacks (`ReplicaDeps`) that connect it to the rest of the engine, and drives all of them.
+ */
+import { type GroupId, type MonotonicMs, must, type NodeId, type WallTimeMs } from "@kqueuey/base";
+import { raftConfig, type SoftState } from "@kqueuey/raft";
+import type { GroupStore, OpenRejection, StoreFailure } from "@kqueuey/storage";
+import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
+import type { EnginePorts, Net } from "../api/ports.ts";
+import { JobMemoryMonitor } from "../budgets/job-memory-monitor.ts";
+import type { ResponseBudget } from "../budgets/response-budget.ts";
+import { SharedBudgets } from "../budgets/shared-budgets.ts";
+import { writeAnchor } from "../clock/clock-anchor.ts";
+import { Replica } from "../group/replica.ts";
+import type { ReplicaDeps } from "../group/replica-deps.ts";
+import { LostEntriesDetector } from "../health/lost-entries.ts";
+import type { PeerStatusTracker } from "../health/peer-status.ts";
+import { SlowDiskLog } from "../health/write-monitor.ts";
+import { areErasDifferent, eraOfPlacement, eraOfTerm, startOfEra } from "../layout/era.ts";
+import { type GroupPlacement, type Layout, LayoutCache, METADATA_GROUP } from "../layout/layout.ts";
+import type { PausedQueues } from "../receives/paused-queues.ts";
+import { refoundingOf } from "../recovery/refounding.ts";
+import { createGroupSenders } from "../routing/group-senders.ts";
+import type { GroupTable } from "../routing/group-table.ts";
+import { HeartbeatCoalescer } from "../routing/heartbeat-coalescer.ts";
+import { TickSource } from "../schedules/tick-source.ts";
+import { filePortsOf, loadMachine, type RecoveredReplica } from "../startup/open-replica.ts";
+import { LEVEL_6 } from "../wire/features.ts";
+import { controlFrame } from "../wire/frame.ts";
+import { ReplicaScheduler } from "./replica-scheduler.ts";
+
+/** The parts of the engine that all replicas share. */
+export interface ReplicaSetDeps {
+  readonly ports: EnginePorts;
+  readonly events: NodeEvents;
+  readonly paused: PausedQueues;
+  readonly responseBudget: ResponseBudget;
+  readonly peers: PeerStatusTracker;
+  readonly groups: Pick<GroupTable, "leaderOf" | "reportOf" | "setFirstTerms">;
+  /** Returns the other nodes of the cluster. */
+  otherNodes(): readonly NodeId[];
+  understands(peer: NodeId, feature: string): boolean;
+  nowMs(): MonotonicMs;
+  wallMs(): WallTimeMs;
+  /** Schedules a task for the engine's next run. */
+  later(task: () => void): void;
+  readonly call: ReplicaDeps["call"];
+  readonly levelMin: number;
+  isStorageFull(): boolean;
+  roleChanged(group: GroupId, state: SoftState): void;
+  /** Reports that a replica was opened, or that a snapshot replaced its state. */
+  stateLoaded(): void;
+  /** Reports that a replica was removed from the set. */
+  removed(group: GroupId): void;
+  loadFailed(what: StoreFailure): void;
+  reject(rejection: OpenRejection): void;
+  fatal(reason: string): void;
+}
+
+/** The replicas of one node. */
+export class ReplicaSet {
+  readonly budgets: SharedBudgets = new SharedBudgets();
+  readonly jobMemory: JobMemoryMonitor;
+  readonly heartbeats: HeartbeatCoalescer;
+  readonly #config: NodeConfig;
+  readonly #deps: ReplicaSetDeps;
+  readonly #replicas = new Map<GroupId, Replica>();
+  readonly #scheduler = new ReplicaScheduler(this.#replicas);
+  /** The replicas of an earlier era than the layout's. They do not run, and are kept until the new era has copies. */
+  readonly #superseded = new Map<GroupId, Replica>();
+  /** The last era that this process has begun in each group. It must not begin one twice. */
+  readonly #foundedEras = new Map<GroupId, number>();
+  /** The placements of the groups that have been recovered, and the layout from which they were taken. */
+  #recovered: { readonly layout?: Layout; readonly placements: readonly GroupPlacement[] } = {
+    placements: [],
+  };
+  readonly #stores = new Map<GroupId, GroupStore>();
+  readonly #lostEntries = new WeakMap<Replica, LostEntriesDetector>();
+  /** The highest incarnation that a removed replica of each group had. */
+  readonly #droppedIncarnations = new Map<GroupId, number>();
+  readonly #layout = new LayoutCache();
+  readonly #slowDisk = new SlowDiskLog();
+  readonly #ticks: TickSource;
+
+  constructor(config: NodeConfig, deps: ReplicaSetDeps) {
+    this.#config = config;
+    this.#deps = deps;
+    const { ports, events } = deps;
+    this.heartbeats = new HeartbeatCoalescer(raftConfig(config.id, config.raft).heartbeatMs, {
+      net: ports.net,
+      heartbeatSent: (to) => deps.peers.onHeartbeatSent(to, deps.nowMs()),
+    });
+    this.jobMemory = new JobMemoryMonitor(config.limits.jobBytesMax, {
+      measure: () => {
+        const replicas = [...this.values(), ...this.superseded()];
+        return new Map(replicas.map(({ group, machine }) => [group, machine.jobs.memory()]));
+      },
+      otherMembers: (group) => this.otherMembers(group),
+      report: (usage) => {
+        const frame = controlFrame({ kind: "memory", ...usage });
+        for (const peer of deps.otherNodes())
+          if (deps.understands(peer, LEVEL_6)) ports.net.send(peer, "main", frame);
+      },
+    });
+    this.#ticks = new TickSource({
+      calendar: ports.calendar,
+      crc32: ports.crc32,
+      log: (level, event, fields) => events.log(level, event, fields),
+      wake: () => {
+        this.recordInput();
+        ports.wake();
+      },
+    });
+  }
+
+  get(group: GroupId): Replica | undefined {
+    return this.#replicas.get(group);
+  }
+
+  values(): Iterable<Replica> {
+    return this.#replicas.values();
+  }
+
+  superseded(): Iterable<Replica> {
+    return this.#superseded.values();
+  }
+
+  voterCount(group: GroupId): number {
+    const members = this.#deps.groups.leaderOf(group)?.membership?.members ?? [];
+    return members.filter(({ role }) => role === "voter").length;
+  }
+
+  /** The layout according to this node's replica of group 0. */
+  get layout(): Layout | undefined {
+    return this.#layout.get(this.#replicas.get(METADATA_GROUP)?.machine.layout);
+  }
+
+  /** Starts a replica from its recovered state. */
+  add(store: GroupStore, recovered: RecoveredReplica): void {
+    const now = { ms: this.#deps.nowMs(), wallMs: this.#deps.wallMs() };
+    const { group } = store;
+    this.#stores.set(group, store);
+    const deps = this.#replicaDeps(store, () => this.#stores.get(group) === store);
+    const replica = new Replica(this.#config.limits, { store, ...recovered }, deps, now);
+    this.#replicas.set(group, replica);
+    this.#deps.stateLoaded();
+  }
+
+  /** Ends the requests of a data group's replica and stops running it. */
+  remove(group: GroupId): void {
+    const replica = this.#find(group);
+    if (replica === undefined) return;
+    const before = this.#droppedIncarnations.get(group) ?? 0;
+    this.#droppedIncarnations.set(group, Math.max(before, replica.raft.status().incarnation));
+    this.#replicas.delete(group);
+    this.#superseded.delete(group);
+    this.#stores.delete(group);
+    replica.close();
+    this.#deps.removed(group);
+  }
+
+  /**
+   * Stops the replicas whose groups have been recovered, and refounds those for which the layout names this process.
+   * A later process must not refound a group, because it cannot know what an earlier one did on a disk that was lost.
+   */
+  followEras(boot: number | undefined): void {
+    const { layout } = this;
+    if (layout === undefined) return;
+    if (layout !== this.#recovered.layout) {
+      const placements = layout.groups.filter((each) => eraOfPlacement(each) > 0);
+      this.#recovered = { layout, placements };
+      const terms = placements.map(
+        (each) => [each.id, startOfEra(eraOfPlacement(each)).term] as const,
+      );
+      this.#deps.groups.setFirstTerms(new Map(terms));
+    }
+    for (const placement of this.#recovered.placements) {
+      const { id: group, founder } = placement;
+      const era = eraOfPlacement(placement);
+      const replica = this.#find(group);
+      if (replica === undefined || eraOfTerm(replica.raft.term) >= era) continue;
+      const isFounder = founder.node === this.#config.id && founder.boot === boot;
+      if (
+        isFounder &&
+        this.#foundedEras.get(group) !== era &&
+        this.#refound(replica, placement, layout)
+      )
+        continue;
+      if (replica.raft.term === 0 || !this.#replicas.delete(group)) continue;
+      this.#superseded.set(group, replica);
+      replica.close();
+    }
+  }
+
+  /**
+   * Returns true if a frame for a group must be ignored, because the sender's replica may be of another era than this
+   * node's. Raft messages need no such check, because they carry their terms.
+   */
+  isOfOtherEra(peer: NodeId, group: GroupId): boolean {
+    const own = group === METADATA_GROUP ? undefined : this.#find(group)?.raft.term;
+    if (own === undefined) return false;
+    const theirs = this.#deps.groups.reportOf(peer)?.replicas.find((each) => each.group === group);
+    return theirs === undefined ? eraOfTerm(own) > 0 : areErasDifferent(own, theirs.term);
+  }
+
+  /**
+   * Returns the group's members other than this node. The leader's report takes precedence, because this node's log
+   * may be behind or not loaded yet. Without either source, any node may be a member.
+   */
+  otherMembers(group: GroupId): readonly NodeId[] {
+    const node = this.#deps;
+    if (group === METADATA_GROUP) return node.otherNodes();
+    const membership =
+      node.groups.leaderOf(group)?.membership ??
+      this.#replicas.get(group)?.raft.membership.membership;
+    if (membership === undefined) return node.otherNodes();
+    const ids = new Set([...membership.members, ...membership.outgoing].map(({ id }) => id));
+    ids.delete(this.#config.id);
+    return [...ids];
+  }
+
+  /** Logs an error for each group that this node leads without entries that a peer has applied. */
+  reportLostEntries(): void {
+    const { events, peers } = this.#deps;
+    for (const replica of this.#replicas.values()) {
+      if (!replica.isLeader) continue;
+      const lost =
+        replica.group === METADATA_GROUP
+          ? peers.findLostEntries(replica.raft.status())
+          : this.#findLostEntries(replica);
+      if (lost !== undefined) events.log("error", "raft.entries_lost", lost);
+    }
+  }
+
+  /** Tells the replicas the time of a run, before any of its inputs reaches them. */
+  setTime(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    for (const replica of this.#replicas.values()) replica.setTime(nowMs, wallMs);
+  }
+
+  /** Includes every replica in the next run. */
+  recordInput(): void {
+    for (const replica of this.#replicas.values()) replica.recordInput();
+  }
+
+  /** Fires the replicas' timers and advances their checkpoints. */
+  tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    this.#scheduler.tick(nowMs, wallMs);
+  }
+
+  /** Fires the timers that a quiescent node needs between its ticks. */
+  tickRaft(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    this.#scheduler.tickRaft(nowMs, wallMs);
+  }
+
+  /** Processes the replicas' pending work. Returns true if more work remains. */
+  run(nowMs: MonotonicMs, wallMs: WallTimeMs, isQuiescent: boolean): boolean {
+    this.#ticks.beginRun();
+    this.heartbeats.begin(nowMs, isQuiescent);
+    const more = this.#scheduler.run(nowMs, wallMs, isQuiescent);
+    this.heartbeats.flush();
+    return more;
+  }
+
+  #find(group: GroupId): Replica | undefined {
+    return this.#replicas.get(group) ?? this.#superseded.get(group);
+  }
+
+  #refound(replica: Replica, placement: GroupPlacement, layout: Layout): boolean {
+    const { group, raft } = replica;
+    const metadata = must(this.#replicas.get(METADATA_GROUP), "group 0 has the layout").machine;
+    const { lastIndex: entry } = raft;
+    const refounding = refoundingOf(placement, { metadata, layout, wallMs: this.#deps.wallMs() });
+    if (!replica.refound(refounding, this.#deps.nowMs())) return false;
+    this.#foundedEras.set(group, eraOfPlacement(placement));
+    this.#superseded.delete(group);
+    this.#replicas.set(group, replica);
+    this.#deps.events.log("warn", "group.recovered", { group, entry });
+    return true;
+  }
+
+  #findLostEntries(replica: Replica): ReturnType<LostEntriesDetector["find"]> {
+    const { group } = replica;
+    const progress = this.#deps.otherNodes().flatMap((peer) => {
+      const reports = this.#deps.groups.reportOf(peer)?.replicas;
+      const report = reports?.find((each) => each.group === group);
+      return report === undefined || this.isOfOtherEra(peer, group)
+        ? []
+        : [[peer, report] as const];
+    });
+    const detector = this.#lostEntries.get(replica) ?? new LostEntriesDetector();
+    this.#lostEntries.set(replica, detector);
+    const lost = detector.find(replica.raft.status(), progress);
+    return lost && { group, ...lost };
+  }
+
+  /** `isOpen` returns false once the replica has been removed. Its I/O may still complete, but must have no effect. */
+  #replicaDeps(store: GroupStore, isOpen: () => boolean): ReplicaDeps {
+    const { group } = store;
+    const node = this.#deps;
+    const { ports, events, peers, responseBudget } = node;
+    const recordInput = (): void => this.#replicas.get(group)?.recordInput();
+    const net: Net = {
+      send: (to, channel, frame, urgency) =>
+        isOpen() && ports.net.send(to, channel, frame, urgency),
+    };
+    return {
+      readResponseBodies: responseBudget.reader(store),
+      paused: node.paused,
+      budgets: this.budgets,
+      jobMemory: this.jobMemory,
+      ticks: this.#ticks,
+      levelMin: node.levelMin,
+      droppedIncarnation: this.#droppedIncarnations.get(group) ?? 0,
+      released: (records) => responseBudget.release(records),
+      ...createGroupSenders(group, net, {
+        others: () => this.otherMembers(group),
+        heartbeatSent: (to) => peers.onHeartbeatSent(to, node.nowMs()),
+        coalesce: (message, packet) => isOpen() && this.heartbeats.add(message, packet),
+      }),
+      understands: (peer, feature) => node.understands(peer, feature),
+      later: (task) => {
+        node.later(task);
+        node.later(recordInput);
+      },
+      call: node.call,
+      acceptsCopies: ports.acceptsCopies,
+      filterMessage: ports.filterMessage,
+      runInSlices: ports.runInSlices,
+      buffers: ports.buffers,
+      crc32: ports.crc32,
+      metadata: () => this.#replicas.get(METADATA_GROUP)?.machine,
+      saveAnchor: (anchor, done) => writeAnchor(filePortsOf(store, ports), { group, anchor }, done),
+      slowDisk: () => this.#slowDisk.warn(node.nowMs(), events),
+      isStorageFull: () => node.isStorageFull(),
+      fullPeers: peers.full,
+      randomBytes: (count) => ports.randomBytes(count),
+      roleChanged: (state) => node.roleChanged(group, state),
+      checkpointing: (running) => events.checkpointing?.(group, running),
+      applied: (entry, machine) => {
+        // The leaders of the data groups act on this node's copy of group 0.
+        if (group === METADATA_GROUP) this.recordInput();
+        events.applied?.(group, entry, machine);
+      },
+      fatal: (reason) => {
+        if (isOpen()) node.fatal(reason);
+      },
+      newer: (newer) => node.reject({ kind: "newer-format", ...newer }),
+      reload: (meta) => {
+        if (!isOpen()) return;
+        loadMachine(store, (result) =>
+          node.later(() => {
+            if (!isOpen()) return;
+            const replica = this.#find(group);
+            if ("machine" in result) replica?.replaceMachine(result.machine, meta.term);
+            else node.loadFailed(result);
+            node.stateLoaded();
+          }),
+        );
+      },
+    };
+  }
+}

@@ -1,0 +1,50 @@
+/** Assembles what a leader does for schedules. See docs/internals/schedules.md. */
+import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
+import type { ReplicaDeps } from "../group/replica-deps.ts";
+import type { ReconcilerDeps } from "../metadata/reconciler.ts";
+import { RunDispatcher } from "./run-dispatcher.ts";
+import { ScheduleHandover } from "./schedule-handover.ts";
+import { ScheduleReplies } from "./schedule-replies.ts";
+import { ScheduleRewinder } from "./schedule-rewinder.ts";
+import { ScheduleRunner, type ScheduleRunnerDeps } from "./schedule-runner.ts";
+
+/** The collaborators of {@link ScheduleTasks}. */
+export interface ScheduleTasksDeps extends ReconcilerDeps, Pick<ScheduleRunnerDeps, "isSuspended"> {
+  readonly group: GroupId;
+  readonly node: Pick<ReplicaDeps, "ticks" | "metadata">;
+}
+
+/** The tasks of one period of leadership. */
+export class ScheduleTasks {
+  readonly replies: ScheduleReplies;
+  readonly #runner: ScheduleRunner;
+  readonly #rewinder: ScheduleRewinder;
+  readonly #dispatcher: RunDispatcher;
+  readonly #handover: ScheduleHandover;
+
+  constructor(deps: ScheduleTasksDeps) {
+    const { node } = deps;
+    this.replies = new ScheduleReplies(() => deps.machine());
+    this.#runner = new ScheduleRunner({ ticks: node.ticks, ...deps });
+    this.#rewinder = new ScheduleRewinder({ ticks: node.ticks, ...deps });
+    this.#dispatcher = new RunDispatcher(deps, this.replies);
+    this.#handover = new ScheduleHandover({ metadata: () => node.metadata(), ...deps });
+  }
+
+  /** Begins the work that is due. */
+  run(nowMs: MonotonicMs, wallMs: number): void {
+    if (this.#runner.isIdle) this.#rewinder.start(nowMs, wallMs);
+    this.#runner.run(nowMs, wallMs);
+    this.#rewinder.run(nowMs, wallMs);
+    this.#dispatcher.run(nowMs, wallMs);
+    this.#handover.run(nowMs);
+    this.replies.run(nowMs);
+  }
+
+  /** Ends the tasks after a step-down, and redirects the waiting callers to `leader`. */
+  stop(leader: NodeId | 0): void {
+    this.#dispatcher.stop();
+    this.#handover.stop();
+    this.replies.loseAll(leader);
+  }
+}
