@@ -36,7 +36,7 @@ export {
   type QueueStatsSortKey,
   RESULT_IDS_MAX,
 } from "./api/inspect-query.ts";
-export type { NodeConfig, NodeEvents } from "./api/node-config.ts";
+export type { NodeConfig, NodeEvents, ReplicaLimits } from "./api/node-config.ts";
 export type { Calendar, Channel, CopyPermission, EnginePorts, Net, Urgency } from "./api/ports.ts";
 export {
   TOPIC_SELECTIONS_MAX,
@@ -49,7 +49,6 @@ export { type GroupSnapshot, groupSnapshotOf } from "./backup/group-snapshot.ts"
 export { LARGE_RESPONSE_BYTES } from "./budgets/response-budget.ts";
 export { encodeGeneration, generationPath } from "./dedup/dedup-store.ts";
 export type { Replica } from "./group/replica.ts";
-export type { ReplicaLimits } from "./group/replica-deps.ts";
 export type { NodeReport } from "./health/peer-status.ts";
 export type { GroupPlacement, Layout } from "./layout/layout.ts";
 export { METADATA_GROUP } from "./layout/layout.ts";

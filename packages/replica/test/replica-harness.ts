@@ -18,12 +18,13 @@ import { type Identity, type RaftConfig, type RaftMessage, raftConfig } from "@k
 import { type NodeStorage, openNodeStorage } from "@kqueuey/storage";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
+import type { ReplicaLimits } from "../src/api/node-config.ts";
 import type { Ticket } from "../src/api/ticket.ts";
 import { JobMemoryMonitor } from "../src/budgets/job-memory-monitor.ts";
 import { ResponseBudget } from "../src/budgets/response-budget.ts";
 import { SharedBudgets } from "../src/budgets/shared-budgets.ts";
 import { Replica } from "../src/group/replica.ts";
-import type { ReplicaDeps, ReplicaLimits } from "../src/group/replica-deps.ts";
+import type { ReplicaDeps } from "../src/group/replica-deps.ts";
 import { initialMembership } from "../src/membership/bootstrap.ts";
 import { PausedQueues } from "../src/receives/paused-queues.ts";
 import { TickSource } from "../src/schedules/tick-source.ts";

@@ -1,9 +1,8 @@
 /** The configuration of a node engine, and the events that it reports to its host. */
 import type { GroupId, NodeId } from "@kqueuey/base";
-import type { QueueMachine } from "@kqueuey/queue";
+import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftConfig, SoftState } from "@kqueuey/raft";
 import type { GroupStoreLimits, MemberAddress, OpenRejection, SyncMode } from "@kqueuey/storage";
-import type { ReplicaLimits } from "../group/replica-deps.ts";
 import type { ServedCall } from "./engine-request.ts";
 
 /** The settings of one node. */
@@ -62,6 +61,22 @@ export interface NodeConfig {
   conditions?(): readonly string[];
   /** Returns opaque node information for operators. It must be short, because it is sent twice a second. */
   nodeInfo?(): string;
+}
+
+/** The limits of a replica. The replicas of a node share the first two (see shared-budgets.ts). */
+export interface ReplicaLimits {
+  /** The maximum number of long polls that wait at one node. */
+  readonly waitingPollsMax: number;
+  /** The maximum bytes of accepted commands that are not yet applied. Beyond it, callers are throttled. */
+  readonly proposedBytesMax: number;
+  /** The memory for the job state of all replicas on the node. It is unlimited by default. */
+  readonly jobBytesMax?: number;
+  /** A checkpoint is due when this many bytes of entries have been written since the last one. */
+  readonly checkpointEveryBytes: number;
+  /** If a write takes longer than this, the leader transfers leadership, provided that its followers are faster. */
+  readonly slowSyncMs: number;
+  /** How long a sealed partition recognises repeated sends. Only tests shorten the times that the guarantees state. */
+  readonly drainWindows?: DrainWindows | undefined;
 }
 
 /** The callbacks through which the engine notifies its host. */

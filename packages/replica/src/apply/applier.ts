@@ -2,13 +2,12 @@
  * Applies committed entries to the queue state machine in order, and passes each command's outcome to its waiting
  * caller. The work per event-loop iteration is bounded.
  */
-import type { LogIndex, MonotonicMs, Term } from "@kqueuey/base";
+import type { BufferPool, LogIndex, MonotonicMs, NewerFormat, Term } from "@kqueuey/base";
 import type { Outcome, QueueMachine } from "@kqueuey/queue";
 import { newerEntry, readMatchVector } from "@kqueuey/queue";
 import type { Entry, Raft, Ready } from "@kqueuey/raft";
 import type { GroupStore, StoreFailure } from "@kqueuey/storage";
 import type { ClusterClock } from "../clock/cluster-clock.ts";
-import type { ReplicaDeps } from "../group/replica-deps.ts";
 import type { PendingCommand, Proposals } from "../proposals/proposals.ts";
 import type { RecoveredReplica } from "../startup/open-replica.ts";
 import { CommittedEntries } from "./committed-entries.ts";
@@ -41,7 +40,13 @@ interface ApplierState extends Pick<RecoveredReplica, "machine" | "appliedTerm">
 }
 
 /** The callbacks of {@link Applier}. */
-export interface ApplierDeps extends Pick<ReplicaDeps, "applied" | "newer" | "later" | "buffers"> {
+export interface ApplierDeps {
+  readonly buffers?: BufferPool | undefined;
+  /** Reports an applied entry. */
+  applied(entry: Entry, machine: QueueMachine): void;
+  /** Reports an entry in a newer format, on which the process exits. */
+  newer(newer: NewerFormat): void;
+  later(task: () => void): void;
   failed(failure: StoreFailure): void;
 }
 

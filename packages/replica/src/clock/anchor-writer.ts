@@ -4,20 +4,27 @@
  * written immediately, because a power failure within that second would leave a badly wrong anchor on disk.
  */
 import type { MonotonicMs, WallTimeMs } from "@kqueuey/base";
-import type { ReplicaDeps } from "../group/replica-deps.ts";
+import type { ClockAnchor } from "./clock-anchor.ts";
 import type { ClusterClock } from "./cluster-clock.ts";
 
 const WRITE_INTERVAL_MS = 1_000;
 
+/** The callbacks of {@link AnchorWriter}. */
+export interface AnchorWriterDeps {
+  /** Replaces the stored clock anchor (see clock-anchor.ts). `done` receives true if the write is durable. */
+  saveAnchor(anchor: ClockAnchor, done: (ok: boolean) => void): void;
+  later(task: () => void): void;
+}
+
 /** Schedules anchor writes, with one write in flight at a time. */
 export class AnchorWriter {
   readonly #clock: ClusterClock;
-  readonly #deps: Pick<ReplicaDeps, "saveAnchor" | "later">;
+  readonly #deps: AnchorWriterDeps;
   #nextMs = 0;
   #nowMs = 0;
   #isWriting = false;
 
-  constructor(clock: ClusterClock, deps: Pick<ReplicaDeps, "saveAnchor" | "later">) {
+  constructor(clock: ClusterClock, deps: AnchorWriterDeps) {
     this.#clock = clock;
     this.#deps = deps;
   }

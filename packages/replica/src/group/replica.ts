@@ -30,6 +30,7 @@ import type {
   StoreFailure,
 } from "@kqueuey/storage";
 import type { EngineRequest } from "../api/engine-request.ts";
+import type { ReplicaLimits } from "../api/node-config.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { Applier } from "../apply/applier.ts";
 import { ConsistencyChecker } from "../apply/consistency-checker.ts";
@@ -57,7 +58,7 @@ import type { RecoveredReplica } from "../startup/open-replica.ts";
 import type { RaftPacket } from "../wire/frame.ts";
 import { decodeGroupMeta } from "../wire/group-meta.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
-import type { ReplicaDeps, ReplicaLimits } from "./replica-deps.ts";
+import type { ReplicaDeps } from "./replica-deps.ts";
 
 /** The messages that a follower sends once it knows its leader. */
 const FOLLOWER_RESPONSES: ReadonlySet<RaftMessage["kind"]> = new Set([

@@ -1,9 +1,8 @@
 /** Explains why a node is not ready, for `/readyz`, and logs the reason if it persists. */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
-import { majoritySize, type Raft, type RaftStatus } from "@kqueuey/raft";
+import { majoritySize, type Raft, type RaftStatus, type SoftState } from "@kqueuey/raft";
 import type { NodeEvents } from "../api/node-config.ts";
-import type { Replica } from "../group/replica.ts";
 import type { NodeReport } from "./peer-status.ts";
 import { whyNotCounted } from "./voter-readiness.ts";
 
@@ -25,7 +24,8 @@ export const SINGLE_NODE_ADVICE =
   "no other node can repair it: restore a backup into an empty directory with kqueuey restore, or start a new cluster in one";
 
 /** The part of a replica that the readiness check reads. */
-export interface ReadinessReplica extends Pick<Replica, "role"> {
+export interface ReadinessReplica {
+  readonly role: SoftState;
   readonly raft: { status(): ReadinessStatus } & Pick<Raft, "recordedMatches">;
   readonly machine: Pick<QueueMachine, "secret">;
 }

@@ -6,7 +6,7 @@
  * A node often looks healthy as soon as it stops leading, because leading caused its load. It therefore continues to
  * report overload for a backoff period after it has given up leadership.
  */
-import { SLEEP_MS_MAX } from "../node/idle-detector.ts";
+import { SLEEP_MS_MAX } from "../clock/tick-intervals.ts";
 import type { NodeLoad } from "../wire/health-report.ts";
 
 /** A node is overloaded if it had `OVERLOAD_STALLS` stalls within this time, and steady if it had no delay. */

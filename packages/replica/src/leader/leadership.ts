@@ -7,6 +7,7 @@ import type { GroupId, MonotonicMs, NodeId, WallTimeMs } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import type { Raft, RecordedMatch, SoftState } from "@kqueuey/raft";
 import type { StoreFailure } from "@kqueuey/storage";
+import type { ReplicaLimits } from "../api/node-config.ts";
 import type { Applier } from "../apply/applier.ts";
 import { MemoryGuard } from "../budgets/memory-guard.ts";
 import type { LeaderUsage } from "../budgets/shared-budgets.ts";
@@ -16,7 +17,6 @@ import { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 import { PublishBarrier } from "../courier/publish-barrier.ts";
 import { TopicFollowUps } from "../courier/topic-follow-ups.ts";
 import type { DedupWindow } from "../dedup/dedup-window.ts";
-import type { ReplicaDeps, ReplicaLimits } from "../group/replica-deps.ts";
 import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
 import type { WriteMonitor } from "../health/write-monitor.ts";
@@ -38,31 +38,14 @@ import {
   type NewClusterPeriod,
   type UnfinishedCheckTimer,
 } from "./group-maintenance.ts";
+import type { LeaderNode } from "./leader-node.ts";
 import { PendingReads } from "./pending-reads.ts";
 
 /** The parts of the replica that a leader uses. All of them outlive a period of leadership. */
 export interface LeadershipDeps {
   readonly group: GroupId;
   readonly limits: ReplicaLimits;
-  readonly node: Pick<
-    ReplicaDeps,
-    | "budgets"
-    | "jobMemory"
-    | "ticks"
-    | "levelMin"
-    | "readResponseBodies"
-    | "paused"
-    | "released"
-    | "later"
-    | "call"
-    | "metadata"
-    | "acceptsCopies"
-    | "filterMessage"
-    | "runInSlices"
-    | "crc32"
-    | "buffers"
-    | "randomBytes"
-  >;
+  readonly node: LeaderNode;
   readonly raft: Raft;
   readonly applier: Pick<Applier, "machine" | "lastTerm">;
   readonly clock: ClusterClock;

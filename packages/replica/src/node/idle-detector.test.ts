@@ -10,8 +10,9 @@ import {
   runningCluster,
   sendOf,
 } from "../../test/engine-cluster.ts";
+import { SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
 import { encoded } from "../testing/manual-log.ts";
-import { HEAD_START_MS, IdleDetector, SLEEP_MS_MAX, TICK_EVERY_MS } from "./idle-detector.ts";
+import { HEAD_START_MS, IdleDetector } from "./idle-detector.ts";
 
 function idleCluster(): ReturnType<typeof runningCluster> {
   const running = runningCluster();

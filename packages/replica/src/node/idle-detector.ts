@@ -7,17 +7,12 @@
  * A host that never asks how long it may sleep never has a quiescent node.
  */
 
+import { IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
 import type { Replica } from "../group/replica.ts";
 import { STATUS_EVERY_MS } from "../health/peer-status.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
 import type { Frame } from "../wire/frame.ts";
 
-/** The interval at which the timers of a busy node fire. */
-export const TICK_EVERY_MS = 10;
-/** A node is idle after this long without a call, a disk write, or a frame other than heartbeats and reports. */
-export const IDLE_AFTER_MS = 500;
-/** The longest sleep. Timers that report no deadline, such as the end of a long poll, fire at most this late. */
-export const SLEEP_MS_MAX = 100;
 /** An idle node may be quiescent after this long. Most retries of background tasks are more frequent. */
 export const QUIESCENT_AFTER_MS = 1_500;
 /** The longest sleep of a quiescent node, which is the longest heartbeat interval with the default settings. */

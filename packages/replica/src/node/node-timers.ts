@@ -5,6 +5,7 @@
 import type { MonotonicMs, WallTimeMs } from "@kqueuey/base";
 import type { NodeEvents } from "../api/node-config.ts";
 import type { BackupCoordinator } from "../backup/backup-coordinator.ts";
+import { IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
 import type { ClusterHealth } from "../health/cluster-health.ts";
 import { type NodeReport, STATUS_EVERY_MS } from "../health/peer-status.ts";
 import { ReadinessLog } from "../health/readiness.ts";
@@ -17,7 +18,7 @@ import type { PeerRepair } from "../repair/peer-repair.ts";
 import type { GroupReporter } from "../routing/group-reporter.ts";
 import { FirstElection } from "../startup/first-election.ts";
 import type { Startup } from "../startup/startup.ts";
-import { IDLE_AFTER_MS, type IdleDetector, SLEEP_MS_MAX, TICK_EVERY_MS } from "./idle-detector.ts";
+import type { IdleDetector } from "./idle-detector.ts";
 import type { NodeReadiness } from "./node-readiness.ts";
 import type { PlacementController } from "./placement-controller.ts";
 import type { ReplicaSet } from "./replica-set.ts";

@@ -17,11 +17,11 @@ import {
   sendOf,
 } from "../../test/engine-cluster.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import { IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
 import type { Replica } from "../group/replica.ts";
 import { candidateGroups } from "../metadata/queue-routing.ts";
 import { encoded } from "../testing/manual-log.ts";
 import { FEATURES } from "../wire/features.ts";
-import { IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "./idle-detector.ts";
 
 const [BUSY, IDLE] = [groupId(1), groupId(2)];
 

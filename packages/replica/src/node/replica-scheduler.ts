@@ -4,8 +4,8 @@
  * only for a tick or an input.
  */
 import type { MonotonicMs, WallTimeMs } from "@kqueuey/base";
+import { IDLE_AFTER_MS, SLEEP_MS_MAX } from "../clock/tick-intervals.ts";
 import type { Replica } from "../group/replica.ts";
-import { IDLE_AFTER_MS, SLEEP_MS_MAX } from "./idle-detector.ts";
 
 /** The bytes that a checkpoint copies per tick, which takes well under a millisecond. */
 const PUMP_BYTES = 128 * 1024;

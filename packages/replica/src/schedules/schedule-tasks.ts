@@ -1,17 +1,18 @@
 /** Assembles what a leader does for schedules. See docs/internals/schedules.md. */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
-import type { ReplicaDeps } from "../group/replica-deps.ts";
+import type { QueueMachine } from "@kqueuey/queue";
 import type { ReconcilerDeps } from "../metadata/reconciler.ts";
 import { RunDispatcher } from "./run-dispatcher.ts";
 import { ScheduleHandover } from "./schedule-handover.ts";
 import { ScheduleReplies } from "./schedule-replies.ts";
 import { ScheduleRewinder } from "./schedule-rewinder.ts";
 import { ScheduleRunner, type ScheduleRunnerDeps } from "./schedule-runner.ts";
+import type { TickSource } from "./tick-source.ts";
 
 /** The collaborators of {@link ScheduleTasks}. */
 export interface ScheduleTasksDeps extends ReconcilerDeps, Pick<ScheduleRunnerDeps, "isSuspended"> {
   readonly group: GroupId;
-  readonly node: Pick<ReplicaDeps, "ticks" | "metadata">;
+  readonly node: { readonly ticks: TickSource; metadata(): QueueMachine | undefined };
 }
 
 /** The tasks of one period of leadership. */
