@@ -1,6 +1,6 @@
 /** Test support: runs the leader's admission control without Raft or storage. */
 
-import { groupId, monotonic, nodeId, term } from "@kqueuey/base";
+import { monotonic, nodeId, term } from "@kqueuey/base";
 import { type QueueId, queueId } from "@kqueuey/queue";
 import type { ReadIndexResult, SoftState } from "@kqueuey/raft";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
@@ -42,12 +42,12 @@ export class AdmissionBench {
   read: ReadIndexResult = { ok: true };
   readonly requests: RequestAdmission;
 
-  constructor(group = groupId(0)) {
+  constructor() {
     this.log.write(creationOf(QUEUE, "orders"));
     this.requests = new RequestAdmission(
       { proposedBytesMax: PROPOSED_BYTES_MAX },
       {
-        group,
+        grants: { mayUndo: () => this.mayUndo },
         barrier: new DeliveryBarrier({ machine: () => this.log.machine, nowMs: () => 0 }),
         publishes: {
           expect: (_topic, _command, pending) => pending,
@@ -69,7 +69,6 @@ export class AdmissionBench {
             this.expected += 1;
             return pending;
           },
-          mayUndo: () => this.mayUndo,
           watch: () => undefined,
           knows: () => false,
           readBodies: (_refs, done) => done([]),

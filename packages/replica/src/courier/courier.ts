@@ -13,7 +13,6 @@ import type {
   OutboxMessage,
   QueueMachine,
   QueueWhereabouts,
-  TransferTarget,
 } from "@kqueuey/queue";
 import {
   DELIVERY,
@@ -31,7 +30,7 @@ import type { BudgetedRead } from "../budgets/response-budget.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import type { BodyStatus } from "../repair/lost-bodies.ts";
 import { STALLED_AFTER_MS } from "./delivery-barrier.ts";
-import { Destinations, type Offer } from "./destinations.ts";
+import { Destinations } from "./destinations.ts";
 import type { DroppedDuplicates } from "./dropped-duplicates.ts";
 import type { ExpectedCopies } from "./expected-copies.ts";
 import { FullLanes } from "./full-lanes.ts";
@@ -39,7 +38,8 @@ import { KeyedSender } from "./keyed-sender.ts";
 import type { LaneTargetsDeps } from "./lane-targets.ts";
 import { RetryPauses } from "./retry-pauses.ts";
 import { RoomReporter } from "./room-reporter.ts";
-import { ShipmentBodies } from "./shipment-bodies.ts";
+import { ShipmentAddresses } from "./shipment-addresses.ts";
+import { collectBodies, type Shipment, ShipmentBodies } from "./shipment-bodies.ts";
 import {
   encodeDelivery,
   planKeyedSends,
@@ -83,9 +83,6 @@ export interface CourierDeps {
   failed(failure: StoreFailure): void;
 }
 
-/** The messages of a shipment in flight. One that is not delivered is undefined. */
-type Shipment = readonly (OutboxMessage | undefined)[];
-
 /** The courier of one period of leadership. */
 export class Courier {
   readonly #deps: CourierDeps;
@@ -102,12 +99,11 @@ export class Courier {
     () => this.#deps.node.metadata()?.transfers.firstTopicId,
   );
   readonly #subscriptions: SubscriptionLanes;
+  readonly #addresses: ShipmentAddresses;
   /** The results of the shipments with copies that are being settled. The next `ship` need not wait for that commit. */
   readonly #settling = new Map<GroupId, LaneResults>();
   /** When this leader first sent each shipment that has no results yet. */
   readonly #unansweredSinceMs = new Map<GroupId, number>();
-  /** For each shipment in flight that this leader began, its number and the partitions that all its copies name. */
-  readonly #offers = new Map<GroupId, { readonly number: number; partitions?: readonly Offer[] }>();
   /** The number of `ship` commands that are proposed but not applied, without those that only have copies. */
   #shipsPending = 0;
   #isRecalling = false;
@@ -125,7 +121,7 @@ export class Courier {
       duplicates: deps.duplicates,
       followUps: deps.followUps,
       isStopped: () => this.#isStopped,
-      partitionsOf: (queue) => this.#target(queue)?.partitions,
+      partitionsOf: (queue) => this.#addresses.target(queue)?.partitions,
       call: (group, request, done) => this.#call(group, request, done),
       propose: (command, operations, ended) => this.#propose(command, operations, ended),
       pause: (queue) => this.#queuePauses.record(queue, this.#nowMs),
@@ -144,6 +140,11 @@ export class Courier {
       isPaused: (laneId) => this.#queuePauses.isPaused(laneId, this.#nowMs),
       call: (group, request, done) => this.#call(group, request, done),
       propose: (command, operations, ended) => this.#propose(command, operations, ended),
+    });
+    this.#addresses = new ShipmentAddresses({
+      node: deps.node,
+      destinations: this.#destinations,
+      subscriptions: this.#subscriptions,
     });
   }
 
@@ -211,7 +212,8 @@ export class Courier {
       if (this.#keyed.isBusy(lane) || this.#queuePauses.isPaused(lane.target, this.#nowMs))
         continue;
       const isByGroup =
-        this.#target(lane.target)?.partitions?.some((each) => each.isByGroup === true) === true;
+        this.#addresses.target(lane.target)?.partitions?.some((each) => each.isByGroup === true) ===
+        true;
       const messages = planKeyedSends(
         transfers.messages(lane, this.#deps.clusterNow()),
         statusOf,
@@ -235,32 +237,13 @@ export class Courier {
       )
         continue;
       const located = catalogue?.locate(lane.target) ?? "unknown";
-      for (const where of located === PARTITIONED ? this.#groupsFor(lane) : [located]) {
+      for (const where of located === PARTITIONED ? this.#addresses.groupsFor(lane) : [located]) {
         const lanes = sorted.get(where);
         if (lanes === undefined) sorted.set(where, [lane]);
         else lanes.push(lane);
       }
     }
     return sorted;
-  }
-
-  #groupsFor({ target }: Lane): readonly GroupId[] {
-    return this.#destinations.groupsFor(this.#target(target)?.partitions ?? []);
-  }
-
-  #target(queue: number): TransferTarget | undefined {
-    return this.#deps.node.metadata()?.transfers.target(queue);
-  }
-
-  #offerOf(group: GroupId, message: OutboxMessage | undefined): Offer {
-    if (message === undefined) return "omitted";
-    if (message.envelope.copy !== undefined) return this.#subscriptions.offerOf(group, message);
-    const partitions = this.#target(message.target)?.partitions;
-    if (partitions === undefined) return "queue";
-    // A copy of the catalogue that is older than the message cannot tell whether it was sent to a newer generation.
-    const catalogue = this.#deps.node.metadata()?.transfers;
-    if (catalogue?.locate(message.envelope.originQueue) === "unknown") return "omitted";
-    return this.#destinations.partitionIn(group, partitions, message) ?? "omitted";
   }
 
   /** Returns the first messages of the lanes. A lane with a shipped message waits for that message's result. */
@@ -297,7 +280,8 @@ export class Courier {
     // A pending shipment's messages still appear to wait. If their partition has changed since, a later message of the
     // same FIFO group could be shipped ahead of them.
     const lanes = all.filter(
-      ({ target }) => this.#shipsPending === 0 || this.#target(target)?.partitions === undefined,
+      ({ target }) =>
+        this.#shipsPending === 0 || this.#addresses.target(target)?.partitions === undefined,
     );
     if (lanes.length === 0 && ofTopics === undefined) return;
     const statusOf = this.#deps.bodyStatuses();
@@ -305,7 +289,7 @@ export class Courier {
     const { messages: planned, discarded } = planShipment(transfers, lanes, {
       turn: number,
       statusOf,
-      goesElsewhere: (message) => this.#offerOf(group, message) === "omitted",
+      goesElsewhere: (message) => this.#addresses.offerOf(group, message) === "omitted",
     });
     const messages = this.#deps.followUps?.limit(planned) ?? planned;
     const options = { turn: number, statusOf, copiesMax: SHIPMENT_ITEMS_MAX - messages.length };
@@ -319,7 +303,7 @@ export class Courier {
     const writer = new ByteWriter();
     const items = [...messages, ...(copies?.items ?? [])];
     encodeShip(writer, { group, number, items, runs: copies?.runs });
-    this.#offers.set(group, { number });
+    this.#addresses.begin(group, number);
     if (messages.length > 0) this.#shipsPending += 1;
     this.#propose(writer.take(), count, () => {
       if (messages.length > 0) this.#shipsPending -= 1;
@@ -335,7 +319,11 @@ export class Courier {
     const number = transfers.lastNumber(group);
     const messages = transfers.shipment(group, this.#deps.clusterNow());
     const bodies = new ShipmentBodies();
-    const shipment = collectBodies(this.#addressed(group, number, messages), bodies);
+    const shipment = collectBodies(
+      this.#addresses.addressed(group, number, messages),
+      bodies,
+      DELIVERY_BYTES_MAX,
+    );
     this.#busy.add(group);
     const positionOf = (message: OutboxMessage) => bodies.positionOf(message) ?? bodies.refs.length;
     const send = (records: readonly Uint8Array[]): void => {
@@ -372,22 +360,6 @@ export class Courier {
         dropped: () => this.#busy.delete(group),
       },
     );
-  }
-
-  /** Returns the shipment in flight with its partitions filled in, and without the messages that must go elsewhere. */
-  #addressed(group: GroupId, number: number, shipment: Shipment): Shipment {
-    const own = this.#offers.get(group);
-    const isOwn = own?.number === number;
-    const offers =
-      (isOwn ? own.partitions : undefined) ?? shipment.map((each) => this.#offerOf(group, each));
-    if (isOwn) own.partitions = offers;
-    return shipment.map((message, position) => {
-      const offer = offers[position] ?? "omitted";
-      if (message === undefined || offer === "omitted") return undefined;
-      if (offer === "queue") return message;
-      const target = typeof offer === "number" ? offer : offer.queueId;
-      return { ...message, envelope: { ...message.envelope, target } };
-    });
   }
 
   #onReadFailed(group: GroupId, failure: StoreFailure): void {
@@ -433,36 +405,17 @@ export class Courier {
 
   /** Pauses the targets that have refused messages, and changes each `noQueue` that is not final to `omitted`. */
   #recordRefusals(group: GroupId, number: number, results: Uint8Array): void {
-    const own = this.#offers.get(group);
-    // The results of an inherited shipment may belong to a delivery that named other partitions.
-    const offers = own?.number === number ? own.partitions : undefined;
+    const offers = this.#addresses.offersOf(group, number);
     for (const [position, message] of this.#deps.machine().transfers.shipment(group).entries()) {
       if (message === undefined || !isRefusal(results[position])) continue;
       if (results[position] === DELIVERY.noQueue) {
-        if (message.envelope.copy === undefined && this.#isUndeliverable(message)) continue;
+        if (message.envelope.copy === undefined && this.#addresses.isUndeliverable(message))
+          continue;
         results[position] = DELIVERY.omitted;
-        if (this.#passesOn(message, offers?.[position])) continue;
+        if (this.#addresses.passesOn(message, offers?.[position])) continue;
       }
       this.#queuePauses.record(message.target, this.#nowMs);
     }
-  }
-
-  /** Records that a partition has turned a message away. Returns true if it can go on to a newer one at once. */
-  #passesOn(message: OutboxMessage, offer: Offer | undefined): boolean {
-    if (typeof offer !== "object") return false;
-    if (message.envelope.copy !== undefined)
-      return this.#subscriptions.recordRefusal(message, offer);
-    const partitions = this.#target(message.target)?.partitions ?? [];
-    return this.#destinations.recordRefusal(partitions, message, offer);
-  }
-
-  /**
-   * A sealed or deleted partition also answers that there is no such queue. The answer is therefore final only if the
-   * catalogue confirms it.
-   */
-  #isUndeliverable({ target, envelope }: OutboxMessage): boolean {
-    if (this.#deps.node.metadata()?.transfers.locate(target) === "gone") return true;
-    return this.#target(target)?.isFifo === !envelope.isFifo;
   }
 
   /** Proposes a command. If it takes effect, the next step follows at once, and otherwise at the next poll. */
@@ -489,14 +442,6 @@ export class Courier {
       if (!this.#isStopped) task();
     });
   }
-}
-
-/** Adds the bodies of a shipment to `bodies`. The result omits all messages from the first that does not fit. */
-function collectBodies(shipment: Shipment, bodies: ShipmentBodies): Shipment {
-  const end = shipment.findIndex(
-    (message) => message !== undefined && !bodies.include(message, DELIVERY_BYTES_MAX),
-  );
-  return end < 0 ? shipment : shipment.map((message, at) => (at < end ? message : undefined));
 }
 
 function countOf(shipment: Shipment): number {

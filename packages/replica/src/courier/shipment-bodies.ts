@@ -1,4 +1,6 @@
 /** The distinct body records of a shipment. The copies of a published message share one, which is sent once. */
+
+import type { OutboxMessage } from "@kqueuey/queue";
 import type { BodyRef } from "@kqueuey/storage";
 
 /** A set of body records in the order in which they were added. */
@@ -25,4 +27,19 @@ export class ShipmentBodies {
     this.bytes += bytes;
     return true;
   }
+}
+
+/** The messages of a shipment in flight. One that is not delivered is undefined. */
+export type Shipment = readonly (OutboxMessage | undefined)[];
+
+/** Adds the bodies of a shipment to `bodies`. The result omits all messages from the first that does not fit. */
+export function collectBodies(
+  shipment: Shipment,
+  bodies: ShipmentBodies,
+  bytesMax: number,
+): Shipment {
+  const end = shipment.findIndex(
+    (message) => message !== undefined && !bodies.include(message, bytesMax),
+  );
+  return end < 0 ? shipment : shipment.map((message, at) => (at < end ? message : undefined));
 }

@@ -23,7 +23,6 @@ import { type GrantedOutcome, type QueueMachine, readMatchVector } from "@kqueue
 import type { Entry, Raft, RaftMessage, Ready, Refounding, SoftState } from "@kqueuey/raft";
 import type {
   BodyRef,
-  CheckpointMeta,
   GroupStore,
   SnapshotSender,
   StoreDone,
@@ -48,17 +47,15 @@ import {
   type UnfinishedCheckTimer,
 } from "../leader/group-maintenance.ts";
 import { Leadership } from "../leader/leadership.ts";
-import { ReceiveRegistry } from "../receives/receive-handler.ts";
+import { ReceiveRegistry } from "../receives/receive-registry.ts";
 import { LostBodies } from "../repair/lost-bodies.ts";
-import { CheckpointScheduler, type MaintenanceContext } from "../snapshot/checkpoint-scheduler.ts";
-import { HoldSnapshot } from "../snapshot/freeze-snapshot.ts";
-import { IncomingSnapshot } from "../snapshot/incoming-snapshot.ts";
-import { OutgoingSnapshots } from "../snapshot/outgoing-snapshots.ts";
+import { CheckpointScheduler } from "../snapshot/checkpoint-scheduler.ts";
+import type { HoldSnapshot } from "../snapshot/freeze-snapshot.ts";
 import type { RecoveredReplica } from "../startup/open-replica.ts";
 import type { RaftPacket } from "../wire/frame.ts";
-import { decodeGroupMeta } from "../wire/group-meta.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
 import type { ReplicaDeps } from "./replica-deps.ts";
+import { ReplicaSnapshots } from "./replica-snapshots.ts";
 
 /** The messages that a follower sends once it knows its leader. */
 const FOLLOWER_RESPONSES: ReadonlySet<RaftMessage["kind"]> = new Set([
@@ -90,11 +87,8 @@ export class Replica {
   readonly #anchorWriter: AnchorWriter;
   readonly #lost: LostBodies;
   readonly #dedupWindow: DedupWindow;
-  readonly #checkpoints: CheckpointScheduler;
   readonly #fullDisks: FullDiskPolicy;
-  /** Exists in every role, because a former leader still responds to chunk requests. */
-  readonly #snapshotSender: OutgoingSnapshots;
-  readonly #snapshotReceiver: IncomingSnapshot;
+  readonly #snapshots: ReplicaSnapshots;
   readonly #consistency: ConsistencyChecker;
   readonly #writes = new WriteMonitor();
   readonly #receiveRegistry = new ReceiveRegistry();
@@ -103,8 +97,6 @@ export class Replica {
   /** Defined exactly while this replica is the leader. */
   #leadership: Leadership | undefined;
   #role: SoftState;
-  /** True from a refounding until the election that follows it. A snapshot would undo the refounding. */
-  #isRefounding = false;
   #hasInput = true;
   #activeAtMs: MonotonicMs;
   #nowMs: MonotonicMs;
@@ -148,24 +140,16 @@ export class Replica {
       members: () => recovered.raft.status().membership.members,
       understands: (peer, feature) => deps.understands(peer, feature),
     });
-    this.#checkpoints = new CheckpointScheduler(limits, recovered);
     this.#fullDisks = new FullDiskPolicy(recovered, deps, deps.budgets);
-    const later = (task: () => void): void => deps.later(task);
-    const failed = (what: StoreFailure): void => this.#storeFailed(what);
-    this.#snapshotSender = new OutgoingSnapshots({
+    this.#snapshots = new ReplicaSnapshots(new CheckpointScheduler(limits, recovered), {
+      node: deps,
       store: recovered.store,
-      send: (to, message) => deps.sendSnapshot(to, message),
-      ended: (to, ok, index) => this.#raft.snapshotSent(to, ok ? index : undefined),
-      later,
-      failed,
+      raft: recovered.raft,
+      applier: this.#applier,
+      isLeader: () => this.isLeader,
+      failed: (what) => this.#storeFailed(what),
     });
-    this.#snapshotReceiver = this.#createSnapshotReceiver();
-    this.holdSnapshot = new HoldSnapshot({
-      store: recovered.store,
-      machine: () => this.machine,
-      checkpoint: (done) => this.#checkpoints.checkpoint(this.#maintenanceContext(done)),
-      later,
-    });
+    this.holdSnapshot = this.#snapshots.hold;
   }
 
   #createApplier(
@@ -191,19 +175,6 @@ export class Replica {
       },
       nowMs,
     );
-  }
-
-  #createSnapshotReceiver(): IncomingSnapshot {
-    return new IncomingSnapshot({
-      store: this.#store,
-      send: (to, message) => this.#deps.sendSnapshot(to, message),
-      begin: (meta) => this.#beginInstall(meta),
-      isPast: (index) => this.#raft.status().commit >= index,
-      installed: (meta) => this.#deps.reload(meta),
-      aborted: () => this.#abortInstall(),
-      later: (task) => this.#deps.later(task),
-      failed: (what) => this.#storeFailed(what),
-    });
   }
 
   #createLeadership(): Leadership {
@@ -326,8 +297,7 @@ export class Replica {
     this.#hasInput = true;
     this.#raft.tick(nowMs);
     this.#leadership?.tick(nowMs);
-    this.#snapshotSender.tick(nowMs);
-    this.#snapshotReceiver.tick(nowMs);
+    this.#snapshots.tick(nowMs);
     this.#consistency.tick(nowMs);
     this.#fullDisks.tick(nowMs, this.isLeader);
     this.dedupSync.tick(nowMs);
@@ -367,12 +337,7 @@ export class Replica {
     this.#nowMs = nowMs;
     this.#activeAtMs = this.#nowMs;
     this.#raft.heardFrom(nowMs, from);
-    if (message.kind === "want" || message.kind === "done") {
-      this.#snapshotSender.onMessage(from, message, nowMs);
-    } else {
-      const { term, applied } = this.#raft.status();
-      this.#snapshotReceiver.onMessage(from, message, { ms: nowMs, term, applied });
-    }
+    this.#snapshots.onMessage(from, message, nowMs);
   }
 
   /** Records a peer's state hash at an index. */
@@ -383,7 +348,7 @@ export class Replica {
   /** Creates a snapshot for a backup that covers the current applied index and at least `from`. */
   snapshot(done: StoreDone<SnapshotSender>, from: LogIndex = logIndex(0)): void {
     this.#hasInput = true;
-    this.#checkpoints.snapshot(logIndex(Math.max(from, this.machine.appliedIndex)), done);
+    this.#snapshots.create(from, done);
   }
 
   /** Reports that the connection to or from a peer has closed. */
@@ -414,7 +379,7 @@ export class Replica {
   /** Undoes a grant that could not be delivered, which makes its messages available again. */
   undo(grant: GrantedOutcome): void {
     this.#hasInput = true;
-    if (grant.count > 0) this.#leadership?.receives.undo(grant);
+    if (grant.count > 0) this.#leadership?.receives.grants.undo(grant);
   }
 
   /** Ends all long polls without further waiting, for shutdown. */
@@ -434,24 +399,20 @@ export class Replica {
     this.#consistency.reset();
     this.dedupSync.restart();
     this.history.restart();
-    this.holdSnapshot.abort();
-    this.#deps.checkpointing(false);
-    this.#raft.snapshotInstalled();
-    this.#snapshotReceiver.loaded();
+    this.#snapshots.onLoaded();
   }
 
   /** Makes this replica the only voter of its group's next era. If it returns false, call it again later. */
   refound(refounding: Refounding, nowMs: MonotonicMs): boolean {
     this.#hasInput = true;
-    this.#isRefounding = this.#raft.refound(nowMs, refounding);
-    return this.#isRefounding;
+    this.#snapshots.isRefounding = this.#raft.refound(nowMs, refounding);
+    return this.#snapshots.isRefounding;
   }
 
   /** Ends all requests, because the replica is dropped or superseded. It may run again only after `refound`. */
   close(): void {
     this.#roleChanged({ role: "follower", leader: 0, term: this.#role.term });
-    this.#checkpoints.cancelSnapshots();
-    this.#deps.checkpointing(false);
+    this.#snapshots.close();
   }
 
   // --- main loop --------------------------------------------------------------------------------
@@ -470,8 +431,7 @@ export class Replica {
       this.#fullDisks.entriesSubmitted();
       const applied = this.#applySome();
       if (!had && !applied) {
-        if (!this.#applier.isInstalling && this.#checkpoints.isDue(nowMs))
-          this.#checkpoints.run(nowMs, this.#maintenanceContext());
+        this.#snapshots.checkpointIfDue(nowMs);
         return this.machine.archiveIfDue(this.#clock.now(nowMs));
       }
     }
@@ -511,7 +471,7 @@ export class Replica {
     }
     for (const { to } of ready.sendSnapshots) {
       if (this.#fullDisks.withholdsSnapshot(to)) this.#raft.snapshotSent(to, undefined);
-      else this.#snapshotSender.start(to, this.#role.term, this.#nowMs);
+      else this.#snapshots.outgoing.start(to, this.#role.term, this.#nowMs);
     }
     return true;
   }
@@ -549,7 +509,7 @@ export class Replica {
     this.#role = state;
     this.#store.setLeading(state.role === "leader", state.term);
     if (state.role === "leader" && previous === undefined) {
-      this.#isRefounding = false;
+      this.#snapshots.isRefounding = false;
       this.#clock.startLeading(state.term, this.#nowMs);
       this.#leadership = this.#createLeadership();
     } else if (state.role !== "leader" && previous !== undefined) {
@@ -557,7 +517,7 @@ export class Replica {
       this.#leadership = undefined;
       this.#clock.stopLeading(this.#nowMs);
       previous.stepDown(state.leader);
-      this.#snapshotSender.stopAll();
+      this.#snapshots.outgoing.stopAll();
     }
     this.#deps.roleChanged(state);
   }
@@ -576,41 +536,6 @@ export class Replica {
     for (const { queueId, sequence } of this.machine.jobs.drainEnded())
       this.#leadership?.results.ended(queueId, sequence);
     return true;
-  }
-
-  // --- snapshots and storage --------------------------------------------------------------------
-
-  #beginInstall(meta: CheckpointMeta): boolean {
-    const group = decodeGroupMeta(meta.membership);
-    if (group === undefined || this.#isRefounding) return false;
-    const { index, term } = meta;
-    const begun = this.#raft.beginSnapshotInstall({ index, term, ...group });
-    // A rejected snapshot must not clear the flag, because an earlier one may still be loading.
-    if (begun) this.#applier.isInstalling = true;
-    return begun;
-  }
-
-  #abortInstall(): void {
-    if (!this.#applier.isInstalling) return;
-    this.#applier.isInstalling = false;
-    this.#raft.snapshotAborted();
-  }
-
-  #maintenanceContext(done?: MaintenanceContext["done"]): MaintenanceContext {
-    return {
-      machine: this.machine,
-      appliedTerm: this.#applier.lastTerm,
-      isLeader: this.isLeader,
-      fullPeers: this.#deps.fullPeers,
-      isSuspended: this.holdSnapshot.isPending,
-      began: () => this.#deps.checkpointing(true),
-      done: (result) =>
-        this.#deps.later(() => {
-          this.#deps.checkpointing(false);
-          if (result !== undefined) this.#storeFailed(result);
-          done?.(result);
-        }),
-    };
   }
 
   #storeFailed(what: StoreFailure): void {

@@ -1,77 +1,53 @@
 /**
- * Admission control on the leader. Each request is validated, rejected if too much is in flight or the disks are full,
- * and then proposed to the log or queued as a linearizable read.
+ * Admission control on the leader. Each command is validated, rejected if too much is in flight or the disks are full,
+ * and then proposed to the log. Other requests go to query-handler.ts.
  */
 
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
-import type {
-  CommandKind,
-  CommandSpec,
-  DrainWindows,
-  LaneScope,
-  QueueId,
-  QueueMachine,
-} from "@kqueuey/queue";
+import type { CommandKind, CommandSpec, LaneScope, QueueId } from "@kqueuey/queue";
 import {
   commandLevel,
   commandSpec,
-  JOBS_LEVEL,
-  KEY_WINDOW_MS,
   leasesOf,
-  RETRY_WINDOW_MS,
   requestIdBytes,
   storesBodies,
   validateCommand,
 } from "@kqueuey/queue";
-import type { Raft, SoftState } from "@kqueuey/raft";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
-import type { InspectQuery } from "../api/inspect-query.ts";
 import type { ReplicaLimits } from "../api/node-config.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { MemoryGuard } from "../budgets/memory-guard.ts";
 import { scopeOfCommand } from "../courier/awaited-messages.ts";
-import { type DeliveryBarrier, REPEAT_REQUEST } from "../courier/delivery-barrier.ts";
 import type { PublishBarrier } from "../courier/publish-barrier.ts";
-import { Inspector, type InspectorDeps } from "../inspect/inspector.ts";
 import type { Reconciler } from "../metadata/reconciler.ts";
 import type { HoldCopier } from "../partitions/hold-copier.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import { expectDelivery } from "../receives/expected-delivery.ts";
+import type { GrantDelivery } from "../receives/grant-delivery.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
-import type { ResultWaits } from "../results/result-waits.ts";
-import { readSchedules } from "../schedules/schedule-page.ts";
 import { isScheduleCommand, type ScheduleReplies } from "../schedules/schedule-replies.ts";
 import { violatesPrecondition } from "./attribute-precondition.ts";
-import type { PendingReads } from "./pending-reads.ts";
+import { QueryHandler, type QueryHandlerDeps } from "./query-handler.ts";
 import { isCollision, markerFor } from "./retry-marker.ts";
 
 /** The collaborators of {@link RequestAdmission}. */
-export interface RequestAdmissionDeps {
-  readonly raft: Pick<Raft, "readIndex">;
-  readonly receives: Pick<ReceiveHandler, "submit" | "expectSend" | "mayUndo" | "watch" | "knows"> &
-    InspectorDeps["receives"];
-  readonly results: Pick<ResultWaits, "submit">;
-  readonly barrier: DeliveryBarrier;
+export interface RequestAdmissionDeps extends QueryHandlerDeps {
+  readonly receives: Pick<ReceiveHandler, "submit" | "expectSend"> & QueryHandlerDeps["receives"];
+  readonly grants: Pick<GrantDelivery, "mayUndo">;
   readonly publishes: Pick<PublishBarrier, "expect" | "reply">;
-  readonly history: InspectorDeps["history"];
-  readonly reads: Pick<PendingReads, "add" | "remove">;
   readonly reconciler: Pick<Reconciler, "reply">;
   readonly schedules: Pick<ScheduleReplies, "reply">;
   readonly holdCopier: Pick<HoldCopier, "delays" | "watch">;
   readonly memory: Pick<MemoryGuard, "check" | "refuse" | "onSendSettled" | "onSendLost">;
-  role(): SoftState;
   /** Returns true once the leader has applied all earlier terms and synchronized its clock. */
   isReady(): boolean;
-  machine(): QueueMachine;
   /** Returns the bytes of accepted commands that are not yet applied. */
   proposedBytes(): number;
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
   /** Returns true if this node's disk is full, or so many disks that no quorum has free space. */
   isStorageFull(): boolean;
-  /** Returns the cluster time. */
-  clusterNow(): number;
   /** Returns the highest feature level that all members support. */
   supportedLevel(): number;
 }
@@ -87,7 +63,6 @@ const WRONG_STATE: EngineReply = {
 };
 /** The approximate memory that a waiting request uses in addition to its command. */
 const REQUEST_BYTES = 200;
-const DRAIN_WINDOWS: DrainWindows = { retryMs: RETRY_WINDOW_MS, keyMs: KEY_WINDOW_MS };
 
 /** What the reply to a command depends on. */
 interface AdmittedCommand {
@@ -98,28 +73,11 @@ interface AdmittedCommand {
   readonly scope: LaneScope | undefined;
 }
 
-/** A linearizable read. */
-type Read = Extract<
-  EngineRequest,
-  {
-    kind:
-      | "describe"
-      | "moveTasks"
-      | "find"
-      | "locate"
-      | "isKnown"
-      | "list"
-      | "schedules"
-      | "catchUp";
-  }
->;
-
 /** Validates, throttles and dispatches the requests that reach a leader. */
 export class RequestAdmission {
   readonly #proposedBytesMax: number;
-  readonly #drainWindows: DrainWindows;
   readonly #deps: RequestAdmissionDeps;
-  readonly #inspector: Inspector;
+  readonly #queries: QueryHandler;
   /** The requests that arrived before this leader was ready. */
   #early: { readonly ticket: Ticket; readonly request: EngineRequest }[] = [];
   #earlyBytes = 0;
@@ -130,10 +88,9 @@ export class RequestAdmission {
     limits: Pick<ReplicaLimits, "proposedBytesMax" | "drainWindows">,
     deps: RequestAdmissionDeps,
   ) {
-    this.#drainWindows = limits.drainWindows ?? DRAIN_WINDOWS;
     this.#proposedBytesMax = limits.proposedBytesMax;
     this.#deps = deps;
-    this.#inspector = new Inspector(deps);
+    this.#queries = new QueryHandler(deps, limits.drainWindows);
   }
 
   /** Submits a request. The ticket gets one reply, possibly synchronously. */
@@ -142,97 +99,10 @@ export class RequestAdmission {
       this.#holdUntilReady(ticket, request);
       return;
     }
-    this.#inspector.tick(nowMs);
-    switch (request.kind) {
-      case "command":
-        this.#submitCommand(ticket, request);
-        return;
-      case "receive":
-        this.#submitReceive(ticket, request, nowMs);
-        return;
-      case "describe":
-        this.#submitRead(ticket, () => this.#describe(ticket, request.queueId));
-        return;
-      case "moveTasks":
-      case "find":
-      case "locate":
-      case "isKnown":
-      case "catchUp":
-      case "list":
-      case "schedules":
-        this.#submitRead(ticket, () => ticket.reply(this.#read(request)));
-        return;
-      case "result":
-        this.#submitRead(ticket, () =>
-          this.#deps.results.submit(ticket, request, nowMs + request.waitMs),
-        );
-        return;
-      case "watch":
-        this.#deps.receives.watch(request.queueId, {
-          ticket,
-          untilMs: nowMs + request.waitMs,
-          polls: request.polls,
-          workers: request.polls - (request.extraPolls ?? 0),
-        });
-        return;
-      case "knowsReceive":
-        ticket.reply({ kind: "known", isKnown: this.#knowsReceive(request.command) });
-        return;
-      case "drainStage":
-        ticket.reply({ kind: "drained", stage: this.#drainStage(request.queueId) });
-        return;
-      case "inspect":
-        this.#submitRead(ticket, () => this.#inspect(ticket, request.query));
-        return;
-    }
-  }
-
-  /** The messages that are missing from the counts have reached their targets, or else are reported as in transit. */
-  #describe(ticket: Ticket, queue: QueueId): void {
-    const deps = this.#deps;
-    const reply = describe(deps.machine(), queue);
-    if (reply.view === undefined) {
-      ticket.reply(reply);
-      return;
-    }
-    deps.barrier.wait({ queue, scope: "in-transit" }, (end) => {
-      const { transit } = deps.machine();
-      const inTransit = end === "undelivered" ? transit.of(queue, deps.clusterNow()) : undefined;
-      if (end === "stepped-down") ticket.reply(REPEAT_REQUEST);
-      else ticket.reply(inTransit === undefined ? reply : { inTransit, ...reply });
-    });
-  }
-
-  /** Peeks and explanations show outbox messages, so they first let the messages in transit arrive. */
-  #inspect(ticket: Ticket, query: InspectQuery): void {
-    if (query.kind === "awaitCopies") {
-      this.#inspector.execute(query, (reply) =>
-        this.#deps.publishes.reply(ticket, reply, query.queueId),
-      );
-      return;
-    }
-    const execute = (): void => this.#inspector.execute(query, (reply) => ticket.reply(reply));
-    if (query.kind !== "peek" && query.kind !== "explain" && query.kind !== "finished") {
-      execute();
-      return;
-    }
-    this.#deps.barrier.wait({ queue: query.queueId, scope: "in-transit" }, (end) => {
-      if (end === "stepped-down") ticket.reply(REPEAT_REQUEST);
-      else execute();
-    });
-  }
-
-  #knowsReceive(command: Uint8Array): boolean {
-    const valid = validateCommand(command);
-    if (!valid.ok || valid.kind !== "receive" || valid.length !== command.length) return false;
-    return valid.queueId !== 0 && this.#deps.receives.knows(command, valid.queueId);
-  }
-
-  /** A stage never goes back, so even a deposed leader may report it. */
-  #drainStage(queueId: QueueId): Extract<EngineReply, { kind: "drained" }>["stage"] {
-    if (this.#deps.machine().partitions.isAccepting(queueId)) return "accepting";
-    const at = { nowMs: this.#deps.clusterNow(), ...this.#drainWindows };
-    return this.#deps.machine().partitions.drainStage(queueId, at) ?? "sealed";
+    this.#queries.tick(nowMs);
+    if (request.kind === "command") this.#submitCommand(ticket, request);
+    else if (request.kind === "receive") this.#submitReceive(ticket, request, nowMs);
+    else this.#queries.submit(ticket, request, nowMs);
   }
 
   #holdUntilReady(ticket: Ticket, request: EngineRequest): void {
@@ -412,7 +282,7 @@ export class RequestAdmission {
    */
   #mayUndo(queueId: QueueId | 0, command: Uint8Array): boolean {
     if (requestIdBytes(command) !== undefined) return true;
-    return queueId !== 0 && this.#deps.receives.mayUndo(queueId, leasesOf(command));
+    return queueId !== 0 && this.#deps.grants.mayUndo(queueId, leasesOf(command));
   }
 
   #submitReceive(
@@ -475,47 +345,8 @@ export class RequestAdmission {
   ): boolean {
     if (queueId === 0 || !violatesPrecondition(this.#deps.machine(), queueId, request))
       return false;
-    const read = { kind: "describe", queueId } as const;
-    this.#submitRead(ticket, () => ticket.reply(this.#read(read)));
+    this.#queries.read(ticket, { kind: "describe", queueId });
     return true;
-  }
-
-  /** Calls `serve` once leadership is confirmed and all entries committed before this call are applied. */
-  #submitRead(ticket: Ticket, serve: () => void): void {
-    const context = this.#deps.reads.add({
-      serve,
-      lost: () => ticket.reply({ kind: "not-leader", leader: this.#deps.role().leader }),
-    });
-    const result = this.#deps.raft.readIndex(context);
-    if (result.ok) return;
-    this.#deps.reads.remove(context);
-    if (result.reason === "full")
-      ticket.reply(failure("THROTTLED", "too many reads are waiting: retry shortly"));
-    else ticket.reply({ kind: "not-leader", leader: this.#deps.role().leader });
-  }
-
-  #read(request: Read): EngineReply {
-    const machine = this.#deps.machine();
-    switch (request.kind) {
-      case "describe":
-        return describe(machine, request.queueId);
-      case "schedules":
-        return readSchedules(machine, request);
-      case "moveTasks":
-        return { kind: "tasks", tasks: machine.moveTasks(request.queueId) };
-      case "find":
-        return { kind: "found", entry: machine.findQueue(request.name) };
-      case "locate": {
-        const id = machine.remoteQueues.parentOf(request.queueId) ?? request.queueId;
-        return { kind: "found", entry: machine.catalogueEntry(id) };
-      }
-      case "isKnown":
-        return { kind: "known", isKnown: machine.isKnownRequestHash(request.hash) };
-      case "catchUp":
-        return { kind: "applied", index: machine.appliedIndex };
-      case "list":
-        return { kind: "listed", names: machine.list(request).map((each) => each.name) };
-    }
   }
 
   #throttled(ticket: Ticket, bytes: number): boolean {
@@ -527,15 +358,4 @@ export class RequestAdmission {
 
 function isPublish(kind: CommandKind): boolean {
   return kind === "publish" || kind === "publishFifo";
-}
-
-/** Below feature level 5 the counts are left out, because an earlier version could not decode them. */
-function describe(
-  machine: QueueMachine,
-  queueId: QueueId,
-): Extract<EngineReply, { kind: "described" }> {
-  const view = machine.describe(queueId);
-  const jobCounts = machine.level < JOBS_LEVEL ? undefined : machine.jobs.counts(queueId);
-  const hasCounts = jobCounts !== undefined && Object.values(jobCounts).some((count) => count > 0);
-  return { kind: "described", view, ...(hasCounts && { jobCounts }) };
 }

@@ -27,7 +27,8 @@ import { Reconciler } from "../metadata/reconciler.ts";
 import { HoldCopier } from "../partitions/hold-copier.ts";
 import { Hold } from "../proposals/freeze.ts";
 import { type PendingCommand, Proposals } from "../proposals/proposals.ts";
-import { ReceiveHandler, type ReceiveRegistry } from "../receives/receive-handler.ts";
+import { ReceiveHandler } from "../receives/receive-handler.ts";
+import type { ReceiveRegistry } from "../receives/receive-registry.ts";
 import type { HeldLeases, LostBodies } from "../repair/lost-bodies.ts";
 import { ResultWaits } from "../results/result-waits.ts";
 import { ScheduleTasks } from "../schedules/schedule-tasks.ts";
@@ -186,6 +187,7 @@ export class Leadership {
       supportedLevel,
       raft: deps.raft,
       receives: this.receives,
+      grants: this.receives.grants,
       results: this.results,
       barrier: this.#barrier,
       publishes: this.#publishes,

@@ -18,37 +18,32 @@ import type { MemberAddress } from "@kqueuey/storage";
 import type { EngineReply, Failure, RequestHandle, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
 import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
-import type { Channel, EnginePorts } from "../api/ports.ts";
+import type { Channel, EnginePorts, Net } from "../api/ports.ts";
 import { BackupCoordinator } from "../backup/backup-coordinator.ts";
 import { ResponseBudget } from "../budgets/response-budget.ts";
 import type { Replica } from "../group/replica.ts";
-import { ClusterHealth } from "../health/cluster-health.ts";
-import { type NodeReport, PeerStatusTracker } from "../health/peer-status.ts";
-import { StatusReporter } from "../health/status-reporter.ts";
+import type { ClusterHealth } from "../health/cluster-health.ts";
+import type { NodeReport } from "../health/peer-status.ts";
 import { hasIntactHistory } from "../health/voter-readiness.ts";
 import type { Layout } from "../layout/layout.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
 import type { AddressBook } from "../membership/address-book.ts";
-import { LineageFilter } from "../membership/lineage-filter.ts";
 import { Migration } from "../migration/migration.ts";
-import { ReleaseFilter } from "../migration/release-filter.ts";
 import { createPartitionRouter, type PartitionRouter } from "../partitions/partition-router.ts";
 import type { Plan } from "../placement/plan.ts";
 import type { PlannerSettings } from "../placement/planner-settings.ts";
 import { PausedQueues } from "../receives/paused-queues.ts";
 import type { PeerRepair } from "../repair/peer-repair.ts";
 import { FrameDispatcher } from "../routing/frame-dispatcher.ts";
-import { GroupReporter } from "../routing/group-reporter.ts";
 import { createPeerRepair } from "../routing/group-senders.ts";
 import { GroupTable } from "../routing/group-table.ts";
 import { Router } from "../routing/router.ts";
 import { isAbandoned } from "../startup/hosting.ts";
 import { type Phase, Startup } from "../startup/startup.ts";
-import { advertisedFeatures, highestLevel, PEER_REPAIR, PeerFeatures } from "../wire/features.ts";
-import { decodeFrame, newerFrameKind } from "../wire/frame.ts";
+import { highestLevel, PEER_REPAIR } from "../wire/features.ts";
 import { FatalErrors } from "./fatal-errors.ts";
 import { IdleDetector } from "./idle-detector.ts";
-import { createAddressBook } from "./node-address-book.ts";
+import { NodePeers } from "./node-peers.ts";
 import { NodeReadiness } from "./node-readiness.ts";
 import { NodeTimers } from "./node-timers.ts";
 import { PlacementController } from "./placement-controller.ts";
@@ -72,17 +67,11 @@ export class NodeEngine {
   readonly #errors: FatalErrors;
   readonly #router: Router;
   readonly #responseBudget = new ResponseBudget();
-  readonly #peers = new PeerStatusTracker();
+  readonly #peers: NodePeers;
   readonly #readiness: NodeReadiness;
   readonly #timers: NodeTimers;
-  readonly #features: PeerFeatures;
-  readonly #lineage: LineageFilter;
-  readonly #releases: ReleaseFilter;
   readonly #migration: Migration;
   readonly #repair: PeerRepair;
-  readonly #statusReporter: StatusReporter;
-  readonly #groupReporter: GroupReporter;
-  readonly #addressBook: AddressBook;
   readonly #dispatcher: FrameDispatcher;
   readonly #startup: Startup;
   readonly #replicas: ReplicaSet;
@@ -103,26 +92,12 @@ export class NodeEngine {
     this.#config = config;
     this.#events = events;
     this.#errors = new FatalErrors(events);
-    this.#lineage = this.#createLineageFilter();
-    this.#releases = new ReleaseFilter(this.#levelMin, events.log);
+    this.#peers = this.#createPeers(hostPorts.net);
+    this.health = this.#peers.health;
     this.#migration = this.#createMigration();
-    const ports = { ...hostPorts, net: this.#lineage.guard(this.#releases.guard(hostPorts.net)) };
+    const ports = { ...hostPorts, net: this.#peers.net };
     this.#ports = ports;
     this.#replicas = this.#createReplicaSet();
-    this.#features = new PeerFeatures((peer, what) =>
-      events.log("warn", "peer.newer", {
-        peer,
-        what: `sends ${what}, which this version does not support and ignores: upgrade this node`,
-      }),
-    );
-    this.#features.record(config.id, config.features ?? advertisedFeatures(config.pinnedLevel));
-    this.health = new ClusterHealth(config, {
-      members: () => this.replica(METADATA_GROUP)?.raft.membership.membership.members ?? [],
-      net: ports.net,
-      others: () => this.#addressBook.others,
-      understands: (peer, feature) => this.understands(peer, feature),
-      linksChanged: () => this.#idle.endQuiescence(),
-    });
     this.#router = new Router(
       { timeoutMs: config.requestTimeoutMs, callsMax: config.callsMax },
       {
@@ -143,18 +118,6 @@ export class NodeEngine {
       },
     );
     this.partitions = createPartitionRouter(config, this, this.#replicas.budgets, ports);
-    this.#statusReporter = new StatusReporter(config, {
-      net: ports.net,
-      features: this.#features,
-      status: () => this.#replicas.get(METADATA_GROUP)?.raft.status(),
-      isDead: () => this.#errors.hasFailed,
-      isStorageFull: () => this.isStorageFull,
-      members: () => this.#addressBook.members,
-      lineage: () => this.#lineage.own,
-      sent: (peers) => this.#groupReporter.sendTo(peers),
-    });
-    this.#groupReporter = this.#createGroupReporter();
-    this.#addressBook = this.#createAddressBook();
     this.#dispatcher = this.#createDispatcher();
     this.#repair = createPeerRepair(ports, {
       peers: (group) => this.#replicas.otherMembers(group),
@@ -187,13 +150,8 @@ export class NodeEngine {
   /** Queues a frame from an authenticated peer. If the frame is pooled, the engine takes over its reference. */
   onFrame(from: NodeId, channel: Channel, bytes: Uint8Array): void {
     this.#enqueue(() => {
-      if (!this.#releases.accepts(from, bytes) || !this.#lineage.allows(from, bytes)) return;
-      const frame = decodeFrame(bytes);
-      if (frame !== undefined) this.#idle.recordFrame(frame.kind);
-      if (frame?.kind === "features") this.#lineage.record(from, frame);
-      if (this.#lineage.conflicts(from)) return;
-      if (frame === undefined) this.#reportUnknownKind(from, "frames", newerFrameKind(bytes));
-      else this.#dispatcher.dispatch({ from, channel }, frame, this.#nowMs);
+      const frame = this.#peers.accept(from, bytes);
+      if (frame !== undefined) this.#dispatcher.dispatch({ from, channel }, frame, this.#nowMs);
     });
   }
 
@@ -202,8 +160,8 @@ export class NodeEngine {
     if (channel !== "main") return;
     this.#later(() => {
       this.#startup.greet(peer);
-      this.#statusReporter.sendTo([peer]);
-      this.#router.peerUp(peer);
+      this.#peers.statusReporter.sendTo([peer]);
+      this.#router.forwarded.peerUp(peer);
     });
   }
 
@@ -211,12 +169,7 @@ export class NodeEngine {
   onPeerDown(peer: NodeId, channel: Channel): void {
     if (channel !== "main") return;
     this.#later(() => {
-      this.#features.forget(peer);
-      this.#lineage.forget(peer);
-      this.#releases.peerDown(peer);
-      this.#peers.onDown(peer);
-      this.groups.forget(peer);
-      this.health.forget(peer);
+      this.#peers.forget(peer);
       this.#replicas.heartbeats.forget(peer);
       for (const replica of this.#replicas.values()) replica.peerDown(peer, this.#nowMs);
       this.#router.peerDown(peer);
@@ -371,7 +324,7 @@ export class NodeEngine {
 
   /** True if this node's copy of group 0 is recent enough to serve calls to data groups. See metadata-lag.ts. */
   get isMetadataCurrent(): boolean {
-    return this.#groupReporter.isCurrent;
+    return this.#peers.groupReporter.isCurrent;
   }
 
   /** True while the node only exchanges heartbeats and statuses. See idle-detector.ts. */
@@ -422,45 +375,59 @@ export class NodeEngine {
 
   /** Returns the latest known status of every node, including this one. */
   reports(nowMs: MonotonicMs): readonly NodeReport[] {
-    return this.#addressBook.members.map(({ id }) =>
-      id === this.#config.id ? this.#statusReporter.build() : this.#peers.report(id, nowMs),
+    return this.#peers.addressBook.members.map(({ id }) =>
+      id === this.#config.id
+        ? this.#peers.statusReporter.build()
+        : this.#peers.statuses.report(id, nowMs),
     );
   }
 
   /** Returns the latest known status of the other nodes. Unlike `reports`, it does not call the host's `conditions`. */
   peerReports(nowMs: MonotonicMs): readonly NodeReport[] {
-    return this.#addressBook.others.map((id) => this.#peers.report(id, nowMs));
+    return this.#peers.addressBook.others.map((id) => this.#peers.statuses.report(id, nowMs));
   }
 
   /** All members, including this node, and their addresses. */
   get members(): readonly MemberAddress[] {
-    return this.#addressBook.members;
+    return this.#peers.addressBook.members;
   }
 
   /** Returns true if the process currently running as `peer` supports the named feature. */
   understands(peer: NodeId, feature: string): boolean {
-    return this.#features.understands(peer, feature);
+    return this.#peers.features.understands(peer, feature);
   }
 
   /** Decides which nodes may connect, and records the addresses of new members. */
   get addressBook(): Pick<AddressBook, "introduce" | "checkPeer"> {
-    return this.#addressBook;
+    return this.#peers.addressBook;
   }
 
   // --- internals --------------------------------------------------------------------------------
 
   /** Returns whether a peer supports a feature, or undefined if it has not reported its features on this connection. */
   #peerSupports(peer: NodeId, feature: string): boolean | undefined {
-    if (this.#features.understands(peer, feature)) return true;
-    return this.#peers.isKnown(peer, this.#nowMs) ? false : undefined;
-  }
-
-  #reportUnknownKind(from: NodeId, of: string, kind: number | undefined): void {
-    if (kind !== undefined) this.#features.reportUnknown(from, `${of} of kind ${kind}`);
+    if (this.#peers.features.understands(peer, feature)) return true;
+    return this.#peers.statuses.isKnown(peer, this.#nowMs) ? false : undefined;
   }
 
   get #levelMin(): number {
     return this.#config.pinnedLevel ?? LEVEL_MIN;
+  }
+
+  #createPeers(net: Net): NodePeers {
+    return new NodePeers(this.#config, {
+      net,
+      events: this.#events,
+      groups: this.groups,
+      idle: this.#idle,
+      levelMin: this.#levelMin,
+      metadata: () => this.#replicas.get(METADATA_GROUP),
+      replicas: () => this.#replicas,
+      storage: () => this.#startup.storage,
+      isGreeting: () => this.phase === "greeting",
+      hasFailed: () => this.#errors.hasFailed,
+      nowMs: () => this.#nowMs,
+    });
   }
 
   #createMigration(): Migration {
@@ -479,10 +446,10 @@ export class NodeEngine {
       paused: this.paused,
       levelMin: this.#levelMin,
       responseBudget: this.#responseBudget,
-      peers: this.#peers,
+      peers: this.#peers.statuses,
       groups: this.groups,
-      otherNodes: () => this.#addressBook.others,
-      understands: (peer, feature) => this.#features.understands(peer, feature),
+      otherNodes: () => this.#peers.addressBook.others,
+      understands: (peer, feature) => this.#peers.features.understands(peer, feature),
       nowMs: () => this.#nowMs,
       wallMs: () => this.#wallMs,
       // Unlike `#later`, this leaves the other replicas idle, because a replica's task concerns only that replica.
@@ -495,13 +462,13 @@ export class NodeEngine {
       roleChanged: (group, state) => {
         this.#events.roleChanged(group, state);
         this.#replicas.reportLostEntries();
-        this.#statusReporter.sendTo(this.#addressBook.others);
+        this.#peers.statusReporter.sendTo(this.#peers.addressBook.others);
         this.#router.leaderChanged();
         this.#ports.wake();
       },
       removed: (group) => this.#repair.forget(group),
       stateLoaded: () => {
-        this.#lineage.refresh();
+        this.#peers.lineage.refresh();
         this.#migration.loaded(this.#startup.storage);
       },
       loadFailed: (what) => this.#errors.loadFailed(what),
@@ -515,7 +482,7 @@ export class NodeEngine {
       this.#config,
       { ports: this.#ports, events: this.#events },
       {
-        addressBook: this.#addressBook,
+        addressBook: this.#peers.addressBook,
         replicas: this.#replicas,
         repair: (group) => this.#repair.of(group),
         nowMs: () => this.#nowMs,
@@ -531,14 +498,14 @@ export class NodeEngine {
 
   #createTimers(): NodeTimers {
     return new NodeTimers({
-      addressBook: this.#addressBook,
+      addressBook: this.#peers.addressBook,
       backups: this.backups,
       events: this.#events,
       electsEarly: this.#config.electsEarly === true,
-      groupReporter: this.#groupReporter,
+      groupReporter: this.#peers.groupReporter,
       health: this.health,
       idle: this.#idle,
-      lineage: this.#lineage,
+      lineage: this.#peers.lineage,
       migration: this.#migration,
       peerReports: () => this.peerReports(this.#nowMs),
       placement: this.#placement,
@@ -546,7 +513,7 @@ export class NodeEngine {
       repair: this.#repair,
       replicas: this.#replicas,
       startup: this.#startup,
-      statusReporter: this.#statusReporter,
+      statusReporter: this.#peers.statusReporter,
     });
   }
 
@@ -554,37 +521,11 @@ export class NodeEngine {
     return new NodeReadiness(this.#config.id, this, {
       phase: () => this.#startup.phase,
       whyRepairIsStuck: () => this.#repair.whyStuck(),
-      describePeerConflicts: () =>
-        this.#releases.describeConflicts() ?? this.#lineage.describeConflicts(),
+      describePeerConflicts: () => this.#peers.describeConflicts(),
       whyMigrationIsIncomplete: () => this.#migration.whyIncomplete(),
       hasGroups: this.hasPlacement,
       peerSupports: (peer, feature) => this.#peerSupports(peer, feature),
-      report: (peer) => this.#peers.report(peer, this.#nowMs),
-    });
-  }
-
-  #createLineageFilter(): LineageFilter {
-    return new LineageFilter({
-      replica: () => this.#replicas.get(METADATA_GROUP),
-      isGreeting: () => this.phase === "greeting",
-      report: (peer) =>
-        this.#statusReporter.sendTo(peer === undefined ? this.#addressBook.others : [peer]),
-      log: this.#events.log,
-    });
-  }
-
-  #createGroupReporter(): GroupReporter {
-    return new GroupReporter({
-      id: this.#config.id,
-      net: this.#ports.net,
-      features: this.#features,
-      table: this.groups,
-      metadata: () => this.#replicas.get(METADATA_GROUP),
-      replicas: () => this.replicas(),
-      superseded: () => this.#replicas.superseded(),
-      boot: () => this.#startup.storage?.boot,
-      others: () => this.#addressBook.others,
-      nowMs: () => this.#nowMs,
+      report: (peer) => this.#peers.statuses.report(peer, this.#nowMs),
     });
   }
 
@@ -594,17 +535,17 @@ export class NodeEngine {
       router: this.#router,
       health: this.health,
       jobMemory: this.#replicas.jobMemory,
-      features: this.#features,
-      peers: this.#peers,
-      addressBook: this.#addressBook,
+      features: this.#peers.features,
+      peers: this.#peers.statuses,
+      addressBook: this.#peers.addressBook,
       repair: () => this.#repair,
       replica: (group) => this.#replicas.get(group),
       isOfOtherEra: (peer, group) => this.#replicas.isOfOtherEra(peer, group),
       onBackupMessage: (from, group, message) => this.backups.onFrame(from, group, message),
       greeted: (from, frame) => this.#startup.greeted(from, frame),
-      groupsReported: (from, frame) => this.#groupReporter.onReport(from, frame),
+      groupsReported: (from, frame) => this.#peers.groupReporter.onReport(from, frame),
       statusReceived: () => this.#replicas.reportLostEntries(),
-      reportUnknownKind: (from, of, kind) => this.#reportUnknownKind(from, of, kind),
+      reportUnknownKind: (from, of, kind) => this.#peers.reportUnknownKind(from, of, kind),
     });
   }
 
@@ -616,14 +557,6 @@ export class NodeEngine {
       later: (task) => this.#later(task),
       nowMs: () => this.#nowMs,
       wallMs: () => this.#wallMs,
-    });
-  }
-
-  #createAddressBook(): AddressBook {
-    return createAddressBook(this.#config, this.#events, {
-      metadata: () => this.#replicas.get(METADATA_GROUP),
-      storage: () => this.#startup.storage,
-      isReachable: (peer) => this.#peers.report(peer, this.#nowMs).healthy,
     });
   }
 

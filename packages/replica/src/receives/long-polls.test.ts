@@ -26,7 +26,8 @@ import { DiscardedMessages } from "../repair/discarded-messages.ts";
 import { LostBodies } from "../repair/lost-bodies.ts";
 import { creationOf, encoded, entryOf, sendOf } from "../testing/manual-log.ts";
 import { PausedQueues } from "./paused-queues.ts";
-import { ReceiveHandler, ReceiveRegistry } from "./receive-handler.ts";
+import { ReceiveHandler } from "./receive-handler.ts";
+import { ReceiveRegistry } from "./receive-registry.ts";
 
 const POLLS = 10_000;
 const WAIT_MS = 20_000;

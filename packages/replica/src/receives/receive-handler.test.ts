@@ -108,7 +108,7 @@ describe("retried receives", () => {
     bench.commit();
     bench.read();
     const lost = grantIn(first);
-    if (lost !== undefined) bench.receives.undo(lost);
+    if (lost !== undefined) bench.receives.grants.undo(lost);
     bench.commit();
     expect([lost?.replayed, grantIn(second)?.count, bench.inFlight]).toEqual([false, 1, 1]);
   });

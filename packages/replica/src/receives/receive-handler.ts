@@ -1,55 +1,35 @@
 /**
  * Handles receive requests on the leader. A receive waits until messages are available or about to be stored, and is
- * then proposed to the Raft log. Applying it creates a grant: the leases on the messages that it gets. The handler
- * reads the message bodies and replies. If the caller has disconnected by then, the grant is undone.
+ * then proposed to the Raft log. Applying it creates a grant, which grant-delivery.ts delivers to the caller.
  */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
-import { monotonic, TransientMap } from "@kqueuey/base";
-import type { GrantedOutcome, Outcome, QueueId, QueueMachine } from "@kqueuey/queue";
+import { monotonic } from "@kqueuey/base";
+import type { Outcome, QueueId } from "@kqueuey/queue";
 import {
   attemptKeyBytes,
   countUndelayedMessages,
-  fencingToken,
-  requestIdBytes,
-  sequence,
   withoutWorker,
   workerOfReceive,
 } from "@kqueuey/queue";
-import { type BodyRef, LOST_BODY, type StoreFailure } from "@kqueuey/storage";
+import type { BodyRef } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
-import type { BudgetedRead } from "../budgets/response-budget.ts";
-import { awaitedByGrant } from "../courier/awaited-messages.ts";
-import { type DeliveryBarrier, REPEAT_REQUEST } from "../courier/delivery-barrier.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
-import type { LostBodies } from "../repair/lost-bodies.ts";
-import { bodyRunsOf } from "./body-ranges.ts";
 import { emptyGrant } from "./empty-grant.ts";
-import { GrantOwnership } from "./grant-ownership.ts";
+import { GrantDelivery, type GrantDeliveryDeps } from "./grant-delivery.ts";
 import { LastReceiveTimes } from "./last-receive-times.ts";
 import type { PausedQueues } from "./paused-queues.ts";
-import { undoGrantCommand } from "./undo-grant.ts";
+import { type Receive, type ReceiveRegistry, requestKeyOf } from "./receive-registry.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
 import { type Watch, Watches } from "./watches.ts";
 import { type WorkerCounts, WorkerEstimates } from "./worker-estimates.ts";
 
 /** The collaborators of {@link ReceiveHandler}. */
-export interface ReceiveHandlerDeps {
+export interface ReceiveHandlerDeps extends GrantDeliveryDeps {
   /** Returns the number of receives that wait in the other groups of this node. */
   readonly waitingElsewhere?: () => number;
-  machine(): QueueMachine;
-  readonly barrier: DeliveryBarrier;
   readonly registry: ReceiveRegistry;
-  readonly readResponseBodies: BudgetedRead;
   readonly paused: Pick<PausedQueues, "has" | "takeResumed">;
-  /** Releases the memory that these body records occupied in the response budget. */
-  released(records: readonly Uint8Array[]): void;
-  /** Returns the cluster time since which only this node has made grants. */
-  leaderSince(): number;
-  readonly lost: Pick<LostBodies, "withholdLost">;
-  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
-  later(task: () => void): void;
-  failed(failure: StoreFailure): void;
 }
 
 /** A validated receive command and its parameters. */
@@ -61,51 +41,16 @@ export interface ReceiveRequest {
   readonly nowMs: MonotonicMs;
 }
 
-type Records = readonly Uint8Array[];
-
-interface Receive {
-  /** The ticket of the request's latest attempt. */
-  ticket: Ticket;
-  readonly command: Uint8Array;
-  readonly maxMessages: number;
-  /** Identifies all attempts of one request. Undefined if the command has no request id or attempt key. */
-  readonly requestKey: string | undefined;
-  /** The wait deadline of the latest attempt. */
-  untilMs: MonotonicMs;
-  waiter: Waiter;
-  /** The name that the worker gave, or "". */
-  readonly worker: string;
-}
-
-/**
- * The receives that have not been replied to yet. The replica keeps one registry across periods of leadership, because
- * a body read can outlast a step-down. A retry after a re-election must still attach to that receive, and its serial
- * must not be reused.
- */
-export class ReceiveRegistry {
-  readonly bySerial: TransientMap<number, Receive> = new TransientMap();
-  readonly byRequest: TransientMap<string, Receive> = new TransientMap();
-  #serial = 0;
-
-  /** Returns an unused serial, starting at 1. */
-  nextSerial(): number {
-    this.#serial += 1;
-    return this.#serial;
-  }
-}
-
 /** Handles the receives of one period of leadership. */
 export class ReceiveHandler {
+  readonly grants: GrantDelivery;
   readonly #deps: ReceiveHandlerDeps;
   readonly #waiters: Waiters;
   readonly #watches = new Watches();
   readonly #registry: ReceiveRegistry;
   readonly #woken = new Set<QueueId>();
-  /** The grants whose undo proposal was lost. They are retried on the next tick. */
-  readonly #undoRetries: GrantedOutcome[] = [];
   /** The receives that have run out of steps. They keep their reservations until `wake` proposes them again. */
   readonly #interrupted: Receive[] = [];
-  readonly #ownership = new GrantOwnership();
   readonly #lastReceives = new LastReceiveTimes();
   readonly #workers = new WorkerEstimates();
   #nowMs: MonotonicMs = monotonic(0);
@@ -114,6 +59,11 @@ export class ReceiveHandler {
     this.#waiters = new Waiters(waitingMax, deps.waitingElsewhere);
     this.#registry = deps.registry;
     this.#deps = deps;
+    this.grants = new GrantDelivery(deps, {
+      nowMs: () => this.#nowMs,
+      unregister: (receive) => this.#unregister(receive),
+      reply: (waiter, reply) => this.#reply(waiter, reply),
+    });
   }
 
   /** The number of receives that are waiting for messages. */
@@ -190,7 +140,7 @@ export class ReceiveHandler {
     const available = isUnclaimed ? machine.receivable(queue) + incoming : 0;
     const isKnown = machine.isKnownRequest(command);
     const before = isKnown ? machine.grantOfRequest(command) : undefined;
-    if (before !== undefined) this.#ownership.share(queue, before, machine);
+    if (before !== undefined) this.grants.ownership.share(queue, before, machine);
     const isRetry = isKnown || (attempt !== undefined && machine.isKnownAttempt(queue, attempt));
     // A long poll is woken for the reserved messages that earlier receives leave behind, but a short poll cannot be.
     const mayGetRest =
@@ -372,7 +322,7 @@ export class ReceiveHandler {
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     this.#watches.tick(nowMs);
-    for (const grant of this.#undoRetries.splice(0)) this.undo(grant);
+    this.grants.tick();
     for (;;) {
       const waiter = this.#waiters.takeExpired(nowMs);
       if (waiter === undefined) return;
@@ -456,7 +406,7 @@ export class ReceiveHandler {
       return;
     }
     if (outcome.count > 0) {
-      this.#deliver(receive, outcome);
+      this.grants.deliver(receive, outcome);
       return;
     }
     const { ticket, untilMs } = receive;
@@ -467,145 +417,6 @@ export class ReceiveHandler {
       this.#reply(waiter, { kind: "granted", grant: outcome, records: [], checked: true });
     }
   }
-
-  /** Reads the bodies and replies. The receive stays registered until then, so that a retry can attach to it. */
-  #deliver(receive: Receive, grant: GrantedOutcome): void {
-    if (receive.ticket.cancelled) {
-      this.#unregister(receive);
-      this.undo(grant);
-      return;
-    }
-    const grantedMs = this.#nowMs;
-    let returned = false;
-    const read = (result: Parameters<Parameters<BudgetedRead>[1]>[0]): void => {
-      const respond = (): void => {
-        if (!result.ok) {
-          this.#unregister(receive);
-          this.undo(grant);
-          receive.ticket.reply(
-            failure(
-              "UNAVAILABLE",
-              "the leader could not read the message bodies: retry the request",
-            ),
-          );
-          this.#deps.failed(result.failure);
-        } else if (this.#deps.barrier.isClear(grant.queueId))
-          this.#respond(receive, grant, result.value, grantedMs);
-        else this.#respondAfterBarrier(receive, grant, result.value, grantedMs);
-      };
-      // The store completes a cached read synchronously. A disk read completes outside a run and must be deferred.
-      if (returned) this.#deps.later(respond);
-      else respond();
-    };
-    this.#deps.readResponseBodies(bodyRunsOf(grant), read, {
-      isObsolete: () => receive.ticket.cancelled || !this.#isHeld(grant),
-      dropped: () => {
-        this.#unregister(receive);
-        this.undo(grant);
-        if (receive.ticket.cancelled) return;
-        receive.ticket.reply(
-          failure(
-            "UNAVAILABLE",
-            "the lease expired while waiting for memory behind larger responses: retry the request",
-          ),
-        );
-      },
-    });
-    returned = true;
-  }
-
-  /**
-   * The bodies are read before the wait, because a receive with a lease of 0 ms can dead-letter its own messages. They
-   * wait as copies outside the response budget, which the courier needs to end the wait.
-   */
-  #respondAfterBarrier(
-    receive: Receive,
-    grant: GrantedOutcome,
-    read: Records,
-    grantedMs: number,
-  ): void {
-    const isFifo = this.#deps.machine().attributes(grant.queueId)?.fifo !== undefined;
-    const awaited = awaitedByGrant(grant, { isFifo, maxMessages: receive.maxMessages });
-    const bytes = read.reduce((sum, { length }) => sum + length, 0);
-    let records = read;
-    const isWaiting = this.#deps.barrier.wait({ bytes, ...awaited }, (end) => {
-      // The next leader could not replay a grant whose leases have already ended.
-      if (end !== "stepped-down" || grant.leaseMs === 0)
-        this.#respond(receive, grant, records, grantedMs);
-      else {
-        this.#deps.released(records);
-        this.#reply(receive.waiter, REPEAT_REQUEST);
-      }
-    });
-    if (!isWaiting) return;
-    records = read.map((record) => (record === LOST_BODY ? record : new Uint8Array(record)));
-    this.#deps.released(read);
-  }
-
-  #respond(receive: Receive, grant: GrantedOutcome, records: Records, grantedMs: number): void {
-    this.#unregister(receive);
-    if (receive.ticket.cancelled) {
-      this.#deps.released(records);
-      this.undo(grant);
-      return;
-    }
-    // The read may take seconds if corrupt bodies have to be repaired from peers.
-    const reply = this.#deps.lost.withholdLost(grant, records, this.#nowMs - grantedMs);
-    // If lost bodies were removed, the reply has a new array, so the caller cannot release the original one.
-    if (reply.records !== records) this.#deps.released(records);
-    receive.ticket.reply(reply);
-  }
-
-  /** Returns true if all messages of a grant still exist and are leased under its tokens. */
-  #isHeld({ queueId, sequences, tokens }: GrantedOutcome): boolean {
-    const machine = this.#deps.machine();
-    return sequences.every((number, i) => {
-      const token = fencingToken(tokens[i] ?? 0);
-      return machine.grantedAt(queueId, sequence(number), token) !== undefined;
-    });
-  }
-
-  /** Returns true if these undelivered leases may still be undone. See grant-ownership.ts. */
-  mayUndo(queue: QueueId, leases: Pick<GrantedOutcome, "sequences" | "tokens">): boolean {
-    const at = { machine: this.#deps.machine(), leaderSince: this.#deps.leaderSince() };
-    return leases.sequences.every((number, i) => {
-      const lease = { sequence: sequence(number), token: fencingToken(leases.tokens[i] ?? 0) };
-      return this.#ownership.mayUndo(queue, lease, at);
-    });
-  }
-
-  /**
-   * Undoes an undelivered grant, which makes its messages available and restores their receive counts. A replayed grant
-   * is never undone, because an earlier attempt may have delivered it to the client. If none did, its leases expire at
-   * their deadlines.
-   */
-  undo(grant: GrantedOutcome): void {
-    if (grant.replayed || !this.mayUndo(grant.queueId, grant)) return;
-    this.#deps.propose(undoGrantCommand(grant), grant.count, {
-      settled: () => undefined,
-      lost: () => this.#undoRetries.push(grant),
-    });
-  }
-}
-
-/** Returns a map key from the attempt key or else the request id, or undefined if the command has neither. */
-function requestKeyOf(
-  command: Uint8Array,
-  of: { readonly queue: QueueId; readonly attempt: Uint8Array | undefined },
-): string | undefined {
-  const { queue, attempt } = of;
-  if (attempt !== undefined) return `attempt ${queue} ${textOf(attempt)}`;
-  const id = requestIdBytes(command);
-  return id === undefined ? undefined : textOf(id);
-}
-
-/** Packs bytes into a string, two per character. */
-function textOf(bytes: Uint8Array): string {
-  let text = "";
-  for (let at = 0; at < bytes.length; at += 2) {
-    text += String.fromCharCode((bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8));
-  }
-  return text;
 }
 
 function rejected(reason: "queue-not-found" | "queue-deleted" | "moved"): EngineReply {

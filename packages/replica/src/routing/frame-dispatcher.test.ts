@@ -136,9 +136,11 @@ function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
     jobMemory: { onReport: () => undefined },
     health: { recordFrame: () => undefined, onReport: () => undefined },
     router: {
-      onRequest: (from, { serial }) => record("request", from, serial),
       onReply: (from, serial, reply) => record("reply", from, serial, reply),
-      onCancel: (from, serial) => record("cancel", from, serial),
+      forwarded: {
+        onRequest: (from, { serial }) => record("request", from, serial),
+        onCancel: (from, serial) => record("cancel", from, serial),
+      },
     },
     features: new PeerFeatures(() => undefined),
     peers: {

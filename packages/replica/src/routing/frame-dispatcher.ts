@@ -12,6 +12,7 @@ import type { Frame } from "../wire/frame.ts";
 import { decodeRaftMessage, newerRaftTag } from "../wire/raft-message.ts";
 import { decodeRepairMessage } from "../wire/repair-message.ts";
 import { decodeSnapshotMessage, newerSnapshotKind } from "../wire/snapshot-message.ts";
+import type { ForwardedRequests } from "./forwarded-requests.ts";
 import type { Router } from "./router.ts";
 
 /** The methods of a replica that handle messages from peers. */
@@ -21,7 +22,9 @@ type GroupHandlers = Pick<Replica, "onMessage" | "onSnapshotMessage" | "onHash">
 
 /** The components to which frames are dispatched. */
 export interface FrameDispatcherDeps {
-  readonly router: Pick<Router, "onRequest" | "onReply" | "onCancel">;
+  readonly router: Pick<Router, "onReply"> & {
+    readonly forwarded: Pick<ForwardedRequests, "onRequest" | "onCancel">;
+  };
   readonly features: Pick<PeerFeatures, "record" | "understands">;
   readonly peers: Pick<PeerStatusTracker, "onStatus" | "onConditions" | "onNodeInfo"> & {
     readonly trips: Pick<PeerStatusTracker["trips"], "responded">;
@@ -66,13 +69,13 @@ export class FrameDispatcher {
         this.#dispatchRaft(from, frame, nowMs);
         return;
       case "request":
-        router.onRequest(from, frame);
+        router.forwarded.onRequest(from, frame);
         return;
       case "reply":
         router.onReply(from, frame.serial, frame.reply);
         return;
       case "cancel":
-        router.onCancel(from, frame.serial);
+        router.forwarded.onCancel(from, frame.serial);
         return;
       case "greet":
         this.#deps.greeted(from, frame);

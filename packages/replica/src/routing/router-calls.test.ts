@@ -14,7 +14,8 @@ import { CALL_IDS, INSPECT_QUERIES } from "../wire/features.ts";
 import { decodeFrame, type Frame } from "../wire/frame.ts";
 import { decodeReply, encodeReply } from "../wire/reply.ts";
 import { decodeRequest, encodeRequest } from "../wire/request.ts";
-import { type RoutedReplica, Router } from "./router.ts";
+import type { RoutedReplica } from "./forwarded-requests.ts";
+import { Router } from "./router.ts";
 
 const GROUP = groupId(0);
 const [me, two, three] = [nodeId(4), nodeId(2), nodeId(3)];
@@ -320,7 +321,7 @@ describe("a long poll", () => {
 describe("a forwarded request", () => {
   const forward = (serial: number, request: EngineRequest = FIND, callId?: string): void => {
     const about = { serial, group: GROUP, precondition: undefined, callId };
-    bench.router.onRequest(two, { ...about, request: encodeRequest(request) });
+    bench.router.forwarded.onRequest(two, { ...about, request: encodeRequest(request) });
   };
   /** Returns the responses sent to peers since the last call. */
   const responses = (): (string | undefined)[] =>
@@ -363,7 +364,7 @@ describe("a forwarded request", () => {
   });
 
   test("a forwarded request is rejected if it is malformed, the replica is not open, or too many are in flight", () => {
-    bench.router.onRequest(two, {
+    bench.router.forwarded.onRequest(two, {
       serial: 1,
       group: GROUP,
       precondition: undefined,
@@ -384,10 +385,10 @@ describe("a forwarded request", () => {
   test("a forwarded request is cancelled by its sender or when the sender disconnects", () => {
     for (const serial of [1, 2]) forward(serial);
     const cancelled = (): boolean[] => bench.executed.map(({ ticket }) => ticket.cancelled);
-    bench.router.onCancel(three, 1);
+    bench.router.forwarded.onCancel(three, 1);
     bench.router.peerDown(three);
     expect(cancelled()).toEqual([false, false]);
-    bench.router.onCancel(two, 2);
+    bench.router.forwarded.onCancel(two, 2);
     expect(cancelled()).toEqual([false, true]);
     bench.router.peerDown(two);
     expect(cancelled()).toEqual([true, true]);

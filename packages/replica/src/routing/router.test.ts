@@ -25,8 +25,9 @@ import { undoGrantCommand } from "../receives/undo-grant.ts";
 import { decodeFrame, type Frame } from "../wire/frame.ts";
 import { encodeReply } from "../wire/reply.ts";
 import { decodeRequest } from "../wire/request.ts";
+import type { RoutedReplica } from "./forwarded-requests.ts";
 import { CATCH_UP_MS_MAX } from "./metadata-barrier.ts";
-import { type RoutedReplica, Router } from "./router.ts";
+import { Router } from "./router.ts";
 
 const GROUP = groupId(0);
 const LEADER = nodeId(1);
@@ -133,7 +134,7 @@ function retry(follower: Bench, leader: Bench): void {
 }
 
 function forward(frame: Frame | undefined, to: Bench): void {
-  if (frame?.kind === "request") to.router.onRequest(FOLLOWER, frame);
+  if (frame?.kind === "request") to.router.forwarded.onRequest(FOLLOWER, frame);
   if (frame?.kind === "reply") to.router.onReply(LEADER, frame.serial, frame.reply);
 }
 
@@ -272,7 +273,7 @@ describe("forwarded requests", () => {
   });
 
   test.each<[string, (leader: Bench, serial: number) => void]>([
-    ["its caller cancels", (leader, serial) => leader.router.onCancel(FOLLOWER, serial)],
+    ["its caller cancels", (leader, serial) => leader.router.forwarded.onCancel(FOLLOWER, serial)],
     ["the connection breaks", (leader) => leader.router.peerDown(FOLLOWER)],
   ])("a buffered grant is undone when %s", (_why, happen) => {
     const [leader, follower] = [new Bench(LEADER, 1), new Bench(FOLLOWER, 2)];
@@ -310,9 +311,9 @@ describe("forwarded requests", () => {
     leader.accepts = "nothing";
     leader.tickets[0]?.reply(NOT_FOUND);
     // This connection closes before it can be used.
-    leader.router.peerUp(FOLLOWER);
+    leader.router.forwarded.peerUp(FOLLOWER);
     leader.accepts = "everything";
-    leader.router.peerUp(FOLLOWER);
+    leader.router.forwarded.peerUp(FOLLOWER);
     retry(follower, leader);
     expect(replies).toEqual([NOT_FOUND]);
   });
@@ -326,7 +327,7 @@ describe("forwarded requests", () => {
     follower.router.run(monotonic(100));
     forward(follower.sent[1], leader);
     leader.router.peerDown(FOLLOWER);
-    leader.router.peerUp(FOLLOWER);
+    leader.router.forwarded.peerUp(FOLLOWER);
     forward(leader.sent[0], follower);
     follower.router.run(monotonic(200));
     forward(follower.sent[2], leader);
@@ -342,7 +343,7 @@ describe("forwarded requests", () => {
     follower.router.call(GROUP, FIND, (reply) => replies.push(reply));
     forward(follower.sent[0], leader);
     leader.router.peerDown(FOLLOWER);
-    leader.router.peerUp(FOLLOWER);
+    leader.router.forwarded.peerUp(FOLLOWER);
     retry(follower, leader);
     expect(replies).toEqual([NOT_FOUND]);
   });
@@ -355,10 +356,10 @@ describe("forwarded requests", () => {
     forward(follower.sent[0], leader);
     leader.router.peerDown(FOLLOWER);
     leader.accepts = "nothing";
-    leader.router.peerUp(FOLLOWER);
+    leader.router.forwarded.peerUp(FOLLOWER);
     leader.router.peerDown(FOLLOWER);
     leader.accepts = "everything";
-    leader.router.peerUp(FOLLOWER);
+    leader.router.forwarded.peerUp(FOLLOWER);
     retry(follower, leader);
     expect(replies).toEqual([NOT_FOUND]);
   });
@@ -371,7 +372,7 @@ describe("forwarded requests", () => {
     leader.accepts = "urgent frames";
     leader.tickets[0]?.reply(grantOf(100_000));
     leader.router.peerDown(FOLLOWER);
-    leader.router.peerUp(FOLLOWER);
+    leader.router.forwarded.peerUp(FOLLOWER);
     forward(leader.sent[0], follower);
     follower.router.run(monotonic(100));
     expect(follower.sent.map(({ kind }) => kind)).toEqual(["request", "request"]);
@@ -451,12 +452,12 @@ describe("forwarded requests", () => {
       leader.accepts = "nothing";
       leader.tickets[i]?.reply(NOT_FOUND);
       leader.accepts = "everything";
-      leader.router.peerUp(nodeId(3));
+      leader.router.forwarded.peerUp(nodeId(3));
       leader.router.peerDown(nodeId(3));
       expect(leader.sent).toHaveLength(i);
       if (i === 1) leader.router.peerDown(FOLLOWER);
-      leader.router.peerUp(FOLLOWER);
-      leader.router.peerUp(FOLLOWER);
+      leader.router.forwarded.peerUp(FOLLOWER);
+      leader.router.forwarded.peerUp(FOLLOWER);
       expect(leader.sent).toHaveLength(i + 1);
     }
   });

@@ -4,41 +4,30 @@
  * lost response is safe.
  */
 import type { GroupId, MonotonicMs, NodeId, Random, Term } from "@kqueuey/base";
-import { ByteReader, between, monotonic, RecentMap, TransientMap } from "@kqueuey/base";
-import type {
-  EngineReply,
-  Granted,
-  RequestHandle,
-  ServedCall,
-  TracedRequest,
-} from "../api/engine-request.ts";
+import { ByteReader, between, monotonic, TransientMap } from "@kqueuey/base";
+import type { EngineReply, Granted, RequestHandle, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
-import type { Urgency } from "../api/ports.ts";
 import type { Ticket } from "../api/ticket.ts";
-import type { Replica } from "../group/replica.ts";
 import { CUT_OFF } from "../health/isolation.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
 import { undoGrantCommand } from "../receives/undo-grant.ts";
 import { CALL_IDS, INSPECT_QUERIES, LEVEL_6 } from "../wire/features.ts";
-import { controlFrame, type Frame } from "../wire/frame.ts";
-import { decodeReply, encodeReply } from "../wire/reply.ts";
-import { decodeRequest, encodeRequest } from "../wire/request.ts";
+import { controlFrame } from "../wire/frame.ts";
+import { decodeReply } from "../wire/reply.ts";
+import { encodeRequest } from "../wire/request.ts";
+import { ForwardedRequests, type ForwardedRequestsDeps } from "./forwarded-requests.ts";
 import {
   CATCH_UP_MS_MAX,
   grantWaitMsMax,
   hasDeadLetters,
   MetadataBarrier,
-  type MetadataBarrierDeps,
 } from "./metadata-barrier.ts";
-import { ResponseBacklog } from "./response-backlog.ts";
 import {
   asUncertain,
-  BUSY,
   isDelivery,
   isResult,
   isUndo,
   METADATA_BEHIND,
-  RETRY_REPLY,
   urgencyOf,
 } from "./router-replies.ts";
 
@@ -51,22 +40,13 @@ const FEATURES_WITHIN_MS = 1_000;
 /** A call to group 0 waits this long even at an isolated node, because the outage may be brief. */
 const CUT_OFF_WAIT_MS = 2_000;
 
-/** How many rejections are remembered. A duplicate of a rejected request must not be executed. */
-const REJECTIONS_MAX = 1_000;
-
 /** Each process starts its call serials at a random multiple of this. All serials stay below 2^53. */
 const SERIALS_PER_PROCESS = 2 ** 20;
 
-/** The part of a replica that the router uses. */
-export type RoutedReplica = Pick<Replica, "isLeader" | "role" | "submit" | "cancel" | "undo"> & {
-  readonly machine?: ReturnType<MetadataBarrierDeps["machine"]>;
-};
-
 /** The collaborators of {@link Router}. */
-export interface RouterDeps {
+export interface RouterDeps extends ForwardedRequestsDeps {
   readonly id: NodeId;
   readonly random: Random;
-  replica(group: GroupId): RoutedReplica | undefined;
   /** Returns the leader that the nodes report for a data group. See group-table.ts. */
   reportedLeader?(group: GroupId): { readonly node: NodeId; readonly term: Term } | undefined;
   /** Returns false if this node's copy of group 0 is too old to serve calls to data groups. See metadata-lag.ts. */
@@ -75,16 +55,6 @@ export interface RouterDeps {
   isCutOffFrom?(group: GroupId): boolean;
   /** Returns true if the request must wait for the migration of older data. See migration.ts. */
   mustWait?(request: TracedRequest): boolean;
-  send(to: NodeId, frame: readonly Uint8Array[], urgency: Urgency): boolean;
-  /** Returns whether a peer supports the named feature, or undefined if it has not reported its features yet. */
-  understands(peer: NodeId, feature: string): boolean | undefined;
-  /** Reports the completion of a forwarded request that has a call id. */
-  served?(call: ServedCall): void;
-  /**
-   * Releases the memory that a receive's body records occupy in the response budget, after they were sent or are no
-   * longer needed.
-   */
-  released(records: readonly Uint8Array[]): void;
 }
 
 interface Call {
@@ -107,27 +77,15 @@ interface AbandonedReceive {
   readonly untilMs: number;
 }
 
-/** A request that a peer forwarded to this node. `key` combines the peer's id and its serial. */
-interface Forwarded {
-  readonly key: string;
-  readonly requester: Requester;
-  readonly group: GroupId;
-  readonly ticket: Ticket;
-}
-
-/** The peer that forwarded a request, and its serial for it. */
-interface Requester {
-  readonly peer: NodeId;
-  readonly serial: number;
-}
-
 type CallState =
   | { readonly kind: "waiting"; readonly untilMs: number }
   | { readonly kind: "local"; readonly ticket: Ticket }
   | { readonly kind: "forwarded"; readonly node: NodeId };
 
-/** Routes this node's calls and serves the requests that peers forward to it. */
+/** Routes this node's calls. */
 export class Router {
+  /** Serves the requests that peers forward to this node. */
+  readonly forwarded: ForwardedRequests;
   readonly #deps: RouterDeps;
   readonly #timeoutMs: number;
   readonly #callsMax: number;
@@ -138,13 +96,6 @@ export class Router {
   #newCalls: Call[] = [];
   /** The calls to data groups that have not passed the metadata lag check, which needs the time of the next run. */
   #unchecked: Call[] = [];
-  /** The forwarded requests in progress, by peer and serial. */
-  readonly #forwarded = new TransientMap<string, Forwarded>();
-  /** The recent rejections of forwarded requests, by the same key. */
-  readonly #rejections = new RecentMap<string, EngineReply>(REJECTIONS_MAX);
-  readonly #backlog = new ResponseBacklog();
-  /** The requests whose response could not be sent, by the same key. The peer is told to retry when it reconnects. */
-  readonly #unsentReplies = new Map<string, Requester>();
   /** The receives that were abandoned after being forwarded. A grant that still arrives for one is undone. */
   readonly #abandoned = new TransientMap<number, AbandonedReceive>();
   readonly #barrier = new MetadataBarrier({
@@ -163,6 +114,7 @@ export class Router {
     this.#timeoutMs = limits.timeoutMs;
     this.#callsMax = limits.callsMax;
     this.#deps = deps;
+    this.forwarded = new ForwardedRequests(limits.callsMax, deps);
     // A response to this node's previous process may still be in flight, and must not match a call of this process.
     this.#serial = deps.random.nextU32() * SERIALS_PER_PROCESS;
   }
@@ -244,6 +196,7 @@ export class Router {
   beginRun(nowMs: MonotonicMs): void {
     const lateMs = nowMs - this.#nowMs;
     this.#nowMs = nowMs;
+    this.forwarded.setTime(nowMs);
     for (const call of this.#newCalls) {
       call.waitUntilMs += lateMs;
       call.deadlineMs += lateMs;
@@ -254,7 +207,8 @@ export class Router {
   /** Sends buffered responses, retries the calls that are due, and fails those that timed out. */
   run(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    this.#backlog.run(({ peer, frame }) => this.#deps.send(peer, frame, "deferrable"));
+    this.forwarded.setTime(nowMs);
+    this.forwarded.run();
     this.#barrier.run(nowMs);
     if (this.#unchecked.length > 0) this.#startUnchecked();
     for (const call of this.#waiting) {
@@ -269,65 +223,6 @@ export class Router {
     }
     for (const call of this.#abandoned.values()) {
       if (call.untilMs <= nowMs) this.#abandoned.delete(call.serial);
-    }
-  }
-
-  /** Handles a forwarded request. It is executed or rejected here, and never forwarded again. */
-  onRequest(from: NodeId, frame: Omit<Extract<Frame, { kind: "request" }>, "kind">): void {
-    const key = `${from}/${frame.serial}`;
-    // Ignore a duplicate. The first copy produces the response, and a second outcome could differ from it.
-    if (this.#forwarded.has(key)) return;
-    this.#unsentReplies.delete(key);
-    const { serial } = frame;
-    const requester: Requester = { peer: from, serial };
-    const rejection = this.#rejections.get(key);
-    if (rejection !== undefined) {
-      this.#reply(requester, rejection);
-      return;
-    }
-    const sinceMs = this.#nowMs;
-    const request = decodeRequest(frame.request, frame.precondition);
-    const replica = this.#deps.replica(frame.group);
-    const isFull = this.#forwarded.size >= this.#callsMax;
-    if (request === undefined) {
-      this.#reply(
-        requester,
-        failure(
-          "MALFORMED_REQUEST",
-          `the leader could not decode the request that node ${from} forwarded: please report this bug`,
-        ),
-      );
-    } else if (replica === undefined || (isFull && !isDelivery(request))) {
-      this.#reply(requester, { kind: "not-leader", leader: 0 });
-    } else {
-      const ticket: Ticket = {
-        reply: (reply) => {
-          // The request is void if the connection broke meanwhile, and its serial may now belong to another request.
-          const isWanted = this.#forwarded.get(key)?.ticket === ticket;
-          const lost = (): void => {
-            if (reply.kind !== "granted") return;
-            this.#deps.released(reply.records);
-            replica.undo(reply.grant);
-          };
-          const { callId } = frame;
-          if (callId !== undefined && request !== undefined) {
-            const result = reply.kind === "failed" ? reply.code : reply.kind;
-            const durationMs = this.#nowMs - sinceMs;
-            this.#deps.served?.({ callId, from, requestKind: request.kind, durationMs, result });
-          }
-          if (isWanted) {
-            this.#forwarded.delete(key);
-            if (reply.kind === "failed") this.#rejections.set(key, reply);
-            this.#reply(requester, reply, lost);
-          } else lost();
-        },
-        cancelled: false,
-        origin: from,
-        receive: 0,
-      };
-      const { group } = frame;
-      this.#forwarded.set(key, { key, requester, group, ticket });
-      replica.submit(ticket, request);
     }
   }
 
@@ -351,43 +246,12 @@ export class Router {
     );
   }
 
-  /** Cancels a request that a peer forwarded to this node. */
-  onCancel(from: NodeId, serial: number): void {
-    const key = `${from}/${serial}`;
-    this.#backlog.drop(key);
-    const found = this.#forwarded.get(key);
-    if (found === undefined) return;
-    this.#forwarded.delete(key);
-    this.#deps.replica(found.group)?.cancel(found.ticket);
-  }
-
-  /** Tells a reconnected peer to retry the requests whose responses could not be sent. */
-  peerUp(peer: NodeId): void {
-    for (const [key, requester] of this.#unsentReplies) {
-      if (requester.peer !== peer) continue;
-      const frame = controlFrame({ kind: "reply", serial: requester.serial, reply: RETRY_REPLY });
-      // The connection may have closed again. The remaining requests wait for the next one.
-      if (!this.#deps.send(peer, frame, "urgent")) return;
-      this.#unsentReplies.delete(key);
-    }
-  }
-
   /** Handles a closed connection: calls forwarded to the peer are retried, and its forwarded requests are cancelled. */
   peerDown(peer: NodeId): void {
     for (const call of this.#calls.values()) {
       if (call.state.kind === "forwarded" && call.state.node === peer) this.#retryLater(call);
     }
-    // Each direction has its own connection, so the peer may have noticed the failure first and already sent new
-    // requests, which are dropped here. Remember them, so that the peer is told to retry as soon as a connection works.
-    for (const { serial } of this.#backlog.dropAllFor(peer)) {
-      this.#unsentReplies.set(`${peer}/${serial}`, { peer, serial });
-    }
-    for (const { key, requester, group, ticket } of this.#forwarded.values()) {
-      if (ticket.origin !== peer) continue;
-      this.#forwarded.delete(key);
-      this.#deps.replica(group)?.cancel(ticket);
-      this.#unsentReplies.set(key, requester);
-    }
+    this.forwarded.peerDown(peer);
   }
 
   /** Retries all waiting calls immediately, because there may be a new leader. */
@@ -556,29 +420,6 @@ export class Router {
   #undo(group: GroupId, { grant }: Granted): void {
     if (grant.count === 0 || grant.replayed) return;
     this.call(group, { kind: "command", command: undoGrantCommand(grant) }, () => undefined);
-  }
-
-  /**
-   * Sends a reply to a peer. Under backpressure, a large reply is buffered. If the backlog is full too, a THROTTLED
-   * failure, which always fits, is sent instead. `lost` is called if the reply itself is not sent.
-   */
-  #reply(to: Requester, reply: EngineReply, lost: () => void = () => undefined): void {
-    const { peer, serial } = to;
-    const isEarlier = reply.kind === "described" && this.#deps.understands(peer, LEVEL_6) !== true;
-    const encoded = encodeReply(isEarlier ? { inEarlierFormat: true, ...reply } : reply);
-    const frame = controlFrame({ kind: "reply", serial, reply: encoded });
-    // The outcome of a command must never be rejected for its size.
-    const urgency = reply.kind === "outcome" ? "urgent" : urgencyOf(frame);
-    const sent = (): void => {
-      if (reply.kind === "granted") this.#deps.released(reply.records);
-    };
-    const key = `${peer}/${serial}`;
-    if (this.#deps.send(peer, frame, urgency)) sent();
-    else if (urgency === "urgent" || !this.#backlog.add(key, { peer, serial, frame, sent, lost })) {
-      lost();
-      const rejection = controlFrame({ kind: "reply", serial, reply: encodeReply(BUSY) });
-      if (!this.#deps.send(peer, rejection, "urgent")) this.#unsentReplies.set(key, to);
-    }
   }
 
   #expire(call: Call): void {

@@ -1,0 +1,98 @@
+/**
+ * Decides which queue or partition each message of a shipment is offered to, and where a refused message goes next. All
+ * deliveries of a shipment that this leader began name the same partitions.
+ */
+
+import type { GroupId } from "@kqueuey/base";
+import type { Lane, OutboxMessage, TransferTarget } from "@kqueuey/queue";
+import type { Destinations, Offer } from "./destinations.ts";
+import type { LaneTargetsDeps } from "./lane-targets.ts";
+import type { Shipment } from "./shipment-bodies.ts";
+import type { SubscriptionLanes } from "./subscription-lanes.ts";
+
+/** The collaborators of {@link ShipmentAddresses}. */
+interface ShipmentAddressesDeps {
+  readonly node: Pick<LaneTargetsDeps, "metadata">;
+  readonly destinations: Destinations;
+  readonly subscriptions: Pick<SubscriptionLanes, "offerOf" | "recordRefusal">;
+}
+
+/** The addresses of the shipments of one period of leadership. */
+export class ShipmentAddresses {
+  readonly #deps: ShipmentAddressesDeps;
+  /** For each shipment in flight that this leader began, its number and the partitions that all its copies name. */
+  readonly #offers = new Map<GroupId, { readonly number: number; partitions?: readonly Offer[] }>();
+
+  constructor(deps: ShipmentAddressesDeps) {
+    this.#deps = deps;
+  }
+
+  /** Records that this leader has begun a shipment. */
+  begin(group: GroupId, number: number): void {
+    this.#offers.set(group, { number });
+  }
+
+  /** Returns what the deliveries of a shipment have offered, or undefined if another leader began it. */
+  offersOf(group: GroupId, number: number): readonly Offer[] | undefined {
+    const own = this.#offers.get(group);
+    // The results of an inherited shipment may belong to a delivery that named other partitions.
+    return own?.number === number ? own.partitions : undefined;
+  }
+
+  /** Returns a queue according to this node's replica of group 0. */
+  target(queue: number): TransferTarget | undefined {
+    return this.#deps.node.metadata()?.transfers.target(queue);
+  }
+
+  /** Returns the groups to which the lane of a partitioned queue may ship. */
+  groupsFor({ target }: Lane): readonly GroupId[] {
+    return this.#deps.destinations.groupsFor(this.target(target)?.partitions ?? []);
+  }
+
+  /** Returns the queue or partition in a group that a message is offered to. */
+  offerOf(group: GroupId, message: OutboxMessage | undefined): Offer {
+    if (message === undefined) return "omitted";
+    if (message.envelope.copy !== undefined)
+      return this.#deps.subscriptions.offerOf(group, message);
+    const partitions = this.target(message.target)?.partitions;
+    if (partitions === undefined) return "queue";
+    // A copy of the catalogue that is older than the message cannot tell whether it was sent to a newer generation.
+    const catalogue = this.#deps.node.metadata()?.transfers;
+    if (catalogue?.locate(message.envelope.originQueue) === "unknown") return "omitted";
+    return this.#deps.destinations.partitionIn(group, partitions, message) ?? "omitted";
+  }
+
+  /** Returns the shipment in flight with its partitions filled in, and without the messages that must go elsewhere. */
+  addressed(group: GroupId, number: number, shipment: Shipment): Shipment {
+    const own = this.#offers.get(group);
+    const isOwn = own?.number === number;
+    const offers =
+      (isOwn ? own.partitions : undefined) ?? shipment.map((each) => this.offerOf(group, each));
+    if (isOwn) own.partitions = offers;
+    return shipment.map((message, position) => {
+      const offer = offers[position] ?? "omitted";
+      if (message === undefined || offer === "omitted") return undefined;
+      if (offer === "queue") return message;
+      const target = typeof offer === "number" ? offer : offer.queueId;
+      return { ...message, envelope: { ...message.envelope, target } };
+    });
+  }
+
+  /** Records that a partition has turned a message away. Returns true if it can go on to a newer one at once. */
+  passesOn(message: OutboxMessage, offer: Offer | undefined): boolean {
+    if (typeof offer !== "object") return false;
+    if (message.envelope.copy !== undefined)
+      return this.#deps.subscriptions.recordRefusal(message, offer);
+    const partitions = this.target(message.target)?.partitions ?? [];
+    return this.#deps.destinations.recordRefusal(partitions, message, offer);
+  }
+
+  /**
+   * A sealed or deleted partition also answers that there is no such queue. The answer is therefore final only if the
+   * catalogue confirms it.
+   */
+  isUndeliverable({ target, envelope }: OutboxMessage): boolean {
+    if (this.#deps.node.metadata()?.transfers.locate(target) === "gone") return true;
+    return this.target(target)?.isFifo === !envelope.isFifo;
+  }
+}
