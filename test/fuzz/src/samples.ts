@@ -145,11 +145,6 @@ export function engineReplies(): readonly EngineReply[] {
     { kind: "granted", grant: grantOf(1, false), records: records.slice(0, 1), checked: false },
     { kind: "described", view: { ...about, ...texts, ...times, ...counters } },
     { kind: "described", view: { isSealed: true, ...about, ...texts, ...times, ...counters } },
-    {
-      kind: "described",
-      inEarlierFormat: true,
-      view: { ...about, ...texts, ...times, ...counters },
-    },
     { kind: "described", view: undefined },
     ...partitionReplies(records),
     { kind: "found", entry: undefined },

@@ -4,7 +4,7 @@
  */
 import { groupId, logIndex } from "@kqueuey/base";
 import { QueueMachine, readEntryHeader, readMatchVector } from "@kqueuey/queue";
-import { ENTRY_VERSION_MAX } from "../../../../packages/queue/src/commands/entry.ts";
+import { ENTRY_VERSION_MAX } from "../../../../packages/queue/src/format/entries/entry.ts";
 import { encodeEntry, entryOf } from "../../../../packages/queue/test/driver.ts";
 import { Decisions } from "../decisions.ts";
 import { jobControl } from "../job-samples.ts";

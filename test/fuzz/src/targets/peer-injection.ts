@@ -8,7 +8,6 @@
 import { assert, groupId, must, nodeId } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { encodeCommand, type TestCommand } from "../../../../packages/queue/test/commands.ts";
-import { FEATURES } from "../../../../packages/replica/src/wire/features.ts";
 import { decodeFrame } from "../../../../packages/replica/src/wire/frame.ts";
 import { decodeRaftMessage } from "../../../../packages/replica/src/wire/raft-message.ts";
 import {
@@ -92,7 +91,7 @@ function electsLeader(cluster: EngineCluster): boolean {
  * to `recorded`.
  */
 function bootstrapCluster(recorded?: Frame[]): EngineCluster {
-  const cluster = new EngineCluster(3, { features: FEATURES });
+  const cluster = new EngineCluster(3, { placement: {} });
   cluster.delivers = (frame) => {
     if (frame.channel === "main") recorded?.push(frame);
     return true;

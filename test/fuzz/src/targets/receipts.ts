@@ -2,7 +2,7 @@
 import { decodeUtf8, encodeUtf8, groupId } from "@kqueuey/base";
 import { parseReceiptHandle } from "@kqueuey/contract";
 import { type GrantedOutcome, queueId, type Receipt } from "@kqueuey/queue";
-import { Receipts } from "../../../../packages/server/src/broker/receipts.ts";
+import { Receipts } from "../../../../packages/server/src/broker/calls/receipts.ts";
 import { grantOf } from "../samples.ts";
 import { ensure, type Session, type Target } from "../target.ts";
 

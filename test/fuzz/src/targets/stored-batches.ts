@@ -11,8 +11,8 @@ import {
   queueId,
   validateCommand,
 } from "@kqueuey/queue";
-import { fieldsOffset } from "../../../../packages/queue/src/commands/command.ts";
-import { nextRow } from "../../../../packages/queue/src/commands/stored-batch.ts";
+import { fieldsOffset } from "../../../../packages/queue/src/format/commands/command.ts";
+import { nextRow } from "../../../../packages/queue/src/format/commands/stored-batch.ts";
 import { nodeCrc32 } from "../../../../packages/server/src/host/crc32.ts";
 import { ensure, type Target } from "../target.ts";
 
