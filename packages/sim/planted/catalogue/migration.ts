@@ -20,6 +20,11 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
         find: "if (applier.machine.level < node.levelMin) {",
         replace: "if (false) {",
       },
+      {
+        file: "replica/src/migration/migration.ts",
+        find: "return !this.isComplete && request !== this.#request;",
+        replace: "return false;",
+      },
     ],
     caughtBy: ["run"],
     plan: (plan) => migrating(plan, 2),
