@@ -93,7 +93,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     promise: "a node with lost state is not trusted",
     patches: [
       {
-        file: "storage/src/group/group-open.ts",
+        file: "storage/src/group/corruption-reset.ts",
         find: "const append = { hardState, resetTo: LOG_START,",
         replace: "const append = { resetTo: LOG_START,",
       },
