@@ -1,10 +1,10 @@
 /** Starts the clusters of the scaling benchmark, and waits until their placement is even and stable. */
-import type { Client } from "@kqueuey/client";
+import { type Client, createClient } from "@kqueuey/client";
 import { type Cluster, createCluster } from "../../../test/system/harness/cluster.ts";
 import { Program } from "../../../test/system/harness/node-process.ts";
 import { until } from "../../../test/system/harness/until.ts";
 import { buildProgram, findCommit } from "../../../test/system/versions/earlier-program.ts";
-import type { Configuration } from "./method.ts";
+import { type Configuration, queueNames } from "./method.ts";
 
 const REPLICAS = 3;
 /** Version 0.2.0, the last one without data groups. */
@@ -19,10 +19,10 @@ export function clusterFor({ nodes }: Configuration): Promise<Cluster> {
 }
 
 /**
- * Founds the cluster with a version that has no data groups, and stops it again. The current version then keeps all
- * queues in group 0, as it does in any cluster that has not been upgraded.
+ * Creates the queues with a version that has no data groups, and stops the cluster again. The migration leaves them in
+ * group 0, so the data groups of the current version stay idle.
  */
-export async function foundWithoutGroups(cluster: Cluster): Promise<void> {
+export async function createQueuesInOneGroup(cluster: Cluster): Promise<void> {
   const commit = findCommit(COMMIT_WITHOUT_GROUPS);
   if (commit === undefined) {
     throw new Error(`the git history lacks ${COMMIT_WITHOUT_GROUPS}: run "git fetch --unshallow"`);
@@ -30,7 +30,14 @@ export async function foundWithoutGroups(cluster: Cluster): Promise<void> {
   const program = await buildProgram(commit);
   for (const { id } of cluster.nodes) cluster.install(id, program);
   cluster.startAll();
-  await cluster.leader();
+  const leader = await cluster.leader();
+  const client = createClient({ endpoints: [cluster.url(leader)] });
+  try {
+    for (const name of [...queueNames("backlog"), ...queueNames("busy")])
+      await client.createQueue(name);
+  } finally {
+    await client.close();
+  }
   for (const { id } of cluster.nodes) {
     await cluster.kill(id);
     cluster.install(id, undefined);

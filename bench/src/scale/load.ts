@@ -5,7 +5,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient, type Queue } from "@kqueuey/client";
 import { bodySource } from "../bodies.ts";
-import { LOAD, PARTITIONS } from "./method.ts";
+import { LOAD, PARTITIONS, queueNames } from "./method.ts";
 
 /** A command from the main process. */
 export type LoadCommand =
@@ -108,10 +108,10 @@ function run(
   };
 }
 
-/** Creates queues. The cluster places each in the group that has the fewest, so every group gets an equal share. */
-async function createQueues(prefix: string): Promise<readonly Queue[]> {
-  const names = Array.from({ length: LOAD.queues }, (_, index) => `${prefix}-${index}`);
-  for (const name of names) await client.createQueue(name);
+/** Creates the missing queues. The cluster places each in the group that has the fewest, so the shares are equal. */
+async function createQueues(prefix: "backlog" | "busy"): Promise<readonly Queue[]> {
+  const names = queueNames(prefix);
+  for (const name of names) await client.ensureQueue(name);
   return names.map((name) => client.queue(name));
 }
 

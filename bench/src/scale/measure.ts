@@ -8,7 +8,7 @@ import { allocatedBytes, threadCpuMicros } from "../resource-usage.ts";
 import { median } from "../results.ts";
 import { killOnExit, stopServer } from "../systems/system.ts";
 import { LARGE_YOUNG_GENERATION_FLAG } from "../trial.ts";
-import { balanceGroups, clusterFor, foundWithoutGroups, leadersOf } from "./cluster.ts";
+import { balanceGroups, clusterFor, createQueuesInOneGroup, leadersOf } from "./cluster.ts";
 import { CpuQuota } from "./cpu-quota.ts";
 import type { LoadCommand, LoadCounters } from "./load.ts";
 import { type Configuration, LOAD, QUOTA, type Schedule } from "./method.ts";
@@ -122,10 +122,10 @@ export async function withSubject<T>(
     }
   };
   try {
-    if (!configuration.hasGroups) await foundWithoutGroups(cluster);
+    if (!configuration.hasGroups) await createQueuesInOneGroup(cluster);
     cluster.startAll();
     await cluster.leader();
-    if (configuration.hasGroups) await balanceGroups(cluster, client);
+    await balanceGroups(cluster, client);
     return await use({
       cluster,
       schedule,

@@ -92,3 +92,8 @@ export const PARTITIONS = {
   /** The pause before each message on an idle queue, in which the receive reaches the cluster and starts to wait. */
   idleGapMs: 20,
 } as const;
+
+/** Returns the names of the queues that hold the backlog, or of those that take the load. */
+export function queueNames(prefix: "backlog" | "busy"): string[] {
+  return Array.from({ length: LOAD.queues }, (_, index) => `${prefix}-${index}`);
+}

@@ -1,13 +1,12 @@
 /** Runs a three-node KQueuey cluster for the benchmark, with an event-loop monitor preloaded into each node. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { UNIFORM_LEVEL } from "@kqueuey/contract";
 import {
   type Cluster,
   createCluster,
   FIRST_DATA_GROUP,
 } from "../../../test/system/harness/cluster.ts";
-import { call, listAt, numberAt } from "../../../test/system/harness/rpc.ts";
+import { call, listAt } from "../../../test/system/harness/rpc.ts";
 import { until } from "../../../test/system/harness/until.ts";
 import type { RunningSystem, System } from "./system.ts";
 
@@ -46,11 +45,6 @@ async function start(flags: readonly string[]): Promise<RunningSystem> {
   try {
     cluster.startAll();
     const leader = await cluster.leader({ group: FIRST_DATA_GROUP });
-    const level = async (): Promise<number> =>
-      numberAt(await call(cluster.url(leader), "ClusterService/Status", {}), "level");
-    await until(async () => (await level()) >= UNIFORM_LEVEL, {
-      what: `feature level ${UNIFORM_LEVEL}`,
-    });
     return wrapCluster(cluster, leader);
   } catch (error) {
     console.error(cluster.logs());
