@@ -26,26 +26,43 @@ function layer(name, allowed, from = { path: `^packages/${name}/` }) {
   };
 }
 
-/** Rules that let each folder of a package import only from the folders listed before it. */
-function folderOrder(name, folders, { typesExempt }) {
-  return folders.slice(0, -1).map((folder, index) => ({
-    name: `${name}-folders-import-downward`,
-    comment: `The folders of packages/${name}/src import only from earlier ones: ${folders.join(", ")}.`,
+/**
+ * Rules that let each folder import only from the folders listed before it, types included. A folder that is missing
+ * from the list may import no other, and no other may import it.
+ */
+function folderOrder([parent, order]) {
+  const folders = order.split(" ");
+  const prefix = `^packages/${parent}/`;
+  const rule = (from, allowed) => ({
+    name: `${parent.replace("/src", "").replaceAll("/", "-")}-folders-import-downward`,
+    comment: `The folders of packages/${parent} import only from earlier ones: ${folders.join(", ")}.`,
     severity: "error",
-    from: { path: `^packages/${name}/src/${folder}/`, pathNot: TEST },
-    to: {
-      path: `^packages/${name}/src/(${folders.slice(index + 1).join("|")})/`,
-      ...(typesExempt ? { dependencyTypesNot: ["type-only"] } : {}),
-    },
-  }));
+    from: { path: `${prefix}${from}/`, pathNot: TEST },
+    to: { path: `${prefix}[^/]+/`, pathNot: `${prefix}(${allowed.join("|")})/` },
+  });
+  return [
+    ...folders.map((folder, index) => rule(folder, folders.slice(0, index + 1))),
+    rule(`(?!(?:${folders.join("|")})/)([^/]+)`, ["$1"]),
+  ];
 }
 
+/** The order of the folders in each package, and in some large folders, lowest first. */
 const FOLDERS = {
-  server:
+  "base/src": "testing",
+  "contract/src": "gen wire filters",
+  "raft/src": "quorum tracker confchange",
+  "queue/src": "format state apply views",
+  "storage/src": "io wal api bodies checkpoint repair snapshot group node",
+  "replica/src":
+    "api wire layout clock proposals dedup membership migration health budgets repair snapshot courier receives results history inspect partitions metadata schedules startup apply leader group routing placement recovery backup offline node",
+  "server/src":
     "host config transport broker observe members backup http auth api declared edge lifecycle",
-  replica:
-    "api wire placement inspect clock dedup membership health repair snapshot courier receives metadata leader startup apply routing backup offline",
-  client: "api async validation rpc admin cluster producer consumer leases worker",
+  "client/src":
+    "gen api async validation compatibility failures tracing connections rpc admin cluster producer consumer leases results schedules follow-ups topics handles worker",
+  "cli/src":
+    "args process render contexts errors cluster certificates completion backups dev doctor init outbox statefulset work commands",
+  "console/src": "text api stats health components attributes messages shell pages",
+  "console/src/pages": "cluster dead-letters message queues schedules topics overview queue",
 };
 
 /** @type {import('dependency-cruiser').IConfiguration} */
@@ -82,9 +99,15 @@ export default {
     layer("cli", ["client", "contract", "server"]),
     layer("console", ["client", "contract"]),
     layer("sim", ["base", "contract", "raft", "queue", "storage", "replica"]),
-    ...folderOrder("server", FOLDERS.server.split(" "), { typesExempt: false }),
-    ...folderOrder("replica", FOLDERS.replica.split(" "), { typesExempt: true }),
-    ...folderOrder("client", FOLDERS.client.split(" "), { typesExempt: true }),
+    ...Object.entries(FOLDERS).flatMap(folderOrder),
+    {
+      name: "folders-import-no-root-file",
+      comment:
+        "The files in the root of these packages assemble the folders, and so come last in their order.",
+      severity: "error",
+      from: { path: "^packages/(queue|storage|replica|server|client)/src/[^/]+/", pathNot: TEST },
+      to: { path: "^packages/$1/src/[^/]+$" },
+    },
     {
       name: "packages-do-not-import-scripts",
       comment: "The scripts build the packages. Pass what a package's build needs as an argument.",

@@ -17,6 +17,10 @@ const VIOLATIONS: readonly (readonly [string, string, string])[] = [
   ["packages/storage/src/a.ts", "../../raft/src/index.ts", "storage-imports-only-types-of-raft"],
   ["packages/server/src/api/a.ts", "node:net", "api-imports-no-sockets"],
   ["packages/server/src/host/b.ts", "../api/a.ts", "server-folders-import-downward"],
+  ["packages/queue/src/state/a.ts", "../a.ts", "folders-import-no-root-file"],
+  ["packages/queue/src/format/types.ts", "../state/a.ts", "queue-folders-import-downward"],
+  ["packages/queue/src/unlisted/a.ts", "../state/a.ts", "queue-folders-import-downward"],
+  ["packages/queue/src/views/a.ts", "../unlisted/a.ts", "queue-folders-import-downward"],
   ["packages/server/src/engine.ts", "node:fs", "only-host-imports-fs"],
   ["packages/server/src/c.ts", "../../raft/src/a.ts", "packages-import-each-other-by-name"],
   ["test/system/a.ts", "../../packages/raft/src/index.ts", "system-tests-use-public-interfaces"],
@@ -37,7 +41,8 @@ describe("the layer rules", () => {
       write(`packages/${name}/src/index.ts`, "export const thing = 1;\n");
     }
     for (const [file, imported] of VIOLATIONS) {
-      write(file, `import * as thing from "${imported}";\nexport default thing;\n`);
+      const keyword = file.endsWith("/types.ts") ? "import type" : "import";
+      write(file, `${keyword} * as thing from "${imported}";\nexport default thing;\n`);
     }
     output = cruise();
   });
