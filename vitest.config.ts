@@ -29,6 +29,7 @@ const LONGEST = [
   "packages/sim/planted/gate.property.test.ts",
   "packages/sim/src/run.property.test.ts",
   "test/system/versions/upgrade.test.ts",
+  "test/system/versions/migration.test.ts",
   "test/system/sdk/terraform.test.ts",
   "test/system/install/install.test.ts",
   "test/system/versions/client-api.test.ts",
@@ -66,6 +67,8 @@ const NATIVE = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
   execArgv: [...V8_SETTINGS, "--conditions=dev", "--import", "tsx"],
   setupFiles: ["scripts/property-seed.ts"],
+  // Like the timeouts of tests, this one catches hangs and must hold on a busy machine.
+  hookTimeout: 180_000,
   expect: POLLING,
 };
 
@@ -73,6 +76,8 @@ const globOf = (path: string): string => (path.endsWith("/") ? `${path}**/*.test
 const CAMPAIGNS = CAMPAIGN_TESTS.map(globOf);
 const CORE_SYSTEM = CORE_SYSTEM_TESTS.map(globOf);
 const EXTENDED = EXTENDED_TESTS.map(globOf);
+/** The full suite names the tests that it leaves to other commits. See `scripts/checks/rotation.ts`. */
+const OMITTED = (process.env["OMITTED_TESTS"]?.match(/\S+/g) ?? []).map(globOf);
 
 /** These extended tests start so many nodes that they would starve any test beside them, so they run last and alone. */
 const LARGE = ["test/system/cli/dev-scale.test.ts", "test/system/cluster/scale-out.test.ts"];
@@ -169,7 +174,7 @@ export default defineConfig({
           name: "extended",
           ...BUILT,
           include: EXTENDED,
-          exclude: [...CORE_SYSTEM, ...LARGE, ...IN_PACKAGES, "**/node_modules/**"],
+          exclude: [...CORE_SYSTEM, ...LARGE, ...IN_PACKAGES, ...OMITTED, "**/node_modules/**"],
           ...SYSTEM,
         },
       },

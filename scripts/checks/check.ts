@@ -17,6 +17,8 @@ export interface Check {
   readonly name: string;
   /** Arguments to `node`, one list for each program. They run in order until one fails. */
   readonly steps: readonly (readonly string[])[];
+  /** Additional environment variables. */
+  readonly env?: Readonly<Record<string, string>>;
   /** Where the check writes Vitest's JSON report. Its tests are then counted individually. */
   readonly reportPath?: string;
   /** Where the check keeps a short text that says how far it is. */
@@ -58,9 +60,9 @@ export async function runCheck(
     if (check.live === true) process.stdout.write(text);
   };
   let outcome: CheckRun["outcome"] = "passed";
-  const { lowPriority = false } = check;
+  const { lowPriority = false, env } = check;
   for (const step of check.steps) {
-    outcome = await runStep(step, { root, silenceMsMax, lowPriority, onOutput });
+    outcome = await runStep(step, { root, silenceMsMax, lowPriority, env, onOutput });
     if (outcome !== "passed") break;
   }
   return { outcome, output, durationMs: performance.now() - startedMs };
@@ -70,6 +72,7 @@ interface StepOptions {
   readonly root: string;
   readonly silenceMsMax: number;
   readonly lowPriority: boolean;
+  readonly env: Check["env"];
   onOutput(text: string): void;
 }
 
@@ -79,7 +82,7 @@ function runStep(args: readonly string[], options: StepOptions): Promise<CheckRu
       cwd: options.root,
       stdio: ["ignore", "pipe", "pipe"],
       detached: true,
-      env: { ...process.env, FORCE_COLOR: "0", NO_COLOR: "1" },
+      env: { ...process.env, ...options.env, FORCE_COLOR: "0", NO_COLOR: "1" },
     });
     running.add(child);
     if (options.lowPriority) lowerPriority(child);

@@ -1,6 +1,7 @@
 /** Defines which checks `npm run check`, `npm test` and `npm run test:full` run. */
 import { join } from "node:path";
 import type { Check, TestKind } from "./check.ts";
+import type { RotatingTests } from "./rotation.ts";
 
 /** Checks that may run at the same time. */
 export type Stage = readonly Check[];
@@ -67,8 +68,6 @@ const FRESH_SEEDS = live(
   check("simulation, fresh seeds", [...SIM, "--first", "commit", "--seeds", "200"]),
 );
 
-const PREPARE_TOOLS = live(check("external tools", [...TSX, "test/system/tools/prepare.ts"]));
-
 const DOCS_SITE = check("docs site", ["scripts/site.mjs"]);
 
 /**
@@ -78,7 +77,10 @@ const DOCS_SITE = check("docs site", ["scripts/site.mjs"]);
  * - `core` is `npm test`. It needs only Node and npm, and compiles no outside program.
  * - `extended` is what `npm run test:full` adds: linters, slow tests, and tests that need other programs.
  */
-export function suites(folder: string): ReadonlyMap<string, readonly Stage[]> {
+export function suites(
+  folder: string,
+  omitted: Pick<RotatingTests, "tests" | "tools">,
+): ReadonlyMap<string, readonly Stage[]> {
   const vitest = (name: string, ...kinds: readonly TestKind[]): Check => {
     const reportPath = join(folder, `${kinds.join("-")}.json`);
     const progressPath = `${reportPath}.progress`;
@@ -102,20 +104,22 @@ export function suites(folder: string): ReadonlyMap<string, readonly Stage[]> {
   const inProcess = vitest("unit, script and property tests", "unit", "script", "property");
   const system = vitest("core system tests", "system");
   const campaigns = vitest("campaigns", "campaign");
-  const extended = live(vitest("extended system tests", "extended"));
+  const tools = live(
+    check("external tools", [...TSX, "test/system/tools/prepare.ts", ...omitted.tools]),
+  );
+  const env = { OMITTED_TESTS: omitted.tests.join(" ") };
+  const extended = live({ ...vitest("extended system tests", "extended"), env });
   return new Map([
     ["check", [[BUILD], STATIC, [inProcess]]],
-    ["core", [[BUILD], [inProcess], [system, FIRST_FIXED_SEEDS]]],
+    ["core", [[BUILD], [inProcess, system, FIRST_FIXED_SEEDS]]],
     [
       "extended",
       [
         [BUILD],
         // The installation often waits for downloads, so the campaigns run beside it.
-        [PREPARE_TOOLS, campaigns],
-        STATIC,
-        [DOCS_SITE, FUZZ_SMOKE, MUTANT_SAMPLE],
-        // The simulator measures its limits in CPU time, so it can run in the gaps that the system tests leave.
-        [extended, lowPriority(FRESH_SEEDS), lowPriority(OTHER_FIXED_SEEDS)],
+        [campaigns, tools, DOCS_SITE, FUZZ_SMOKE, MUTANT_SAMPLE],
+        // Checks without limits in real time run in the gaps that the system tests leave.
+        [extended, ...[FRESH_SEEDS, OTHER_FIXED_SEEDS, ...STATIC].map(lowPriority)],
       ],
     ],
   ]);

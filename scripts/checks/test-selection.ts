@@ -38,7 +38,6 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/sim/test/recovery/",
   "packages/sim/test/requests/",
   "packages/sim/test/storage/",
-  "packages/sim/test/upgrades/feature-levels.property.test.ts",
   "test/fuzz/src/equivalence/campaign.test.ts",
   "test/fuzz/src/equivalence/planted-bugs.test.ts",
   "test/fuzz/src/equivalence/regressions.test.ts",

@@ -1,6 +1,7 @@
 /**
  * `npm run test:prepare`: installs the external tools of the full test suite. A tool that cannot be had on this machine
  * is reported, and its tests are skipped. Any other failure, such as a compile error, makes this program fail.
+ * The arguments name tools to leave out.
  */
 import { install, isInstalled, type Tool } from "./cache.ts";
 import { TOOLS } from "./catalogue.ts";
@@ -18,7 +19,10 @@ const DOWNLOAD_FAILURE = new RegExp(
   "i",
 );
 
-for (const tool of Object.values(TOOLS)) console.log(`${tool.name}: ${await prepare(tool)}`);
+const omitted = process.argv.slice(2);
+for (const [key, tool] of Object.entries(TOOLS)) {
+  if (!omitted.includes(key)) console.log(`${tool.name}: ${await prepare(tool)}`);
+}
 
 /** Returns the outcome, in words. */
 async function prepare(tool: Tool): Promise<string> {
