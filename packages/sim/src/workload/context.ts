@@ -3,7 +3,7 @@
  * of the run.
  */
 import type { GroupId, Prng } from "@kqueuey/base";
-import { LEVEL_MAX, PARTITIONS_LEVEL, type QueueId, UNIFORM_LEVEL } from "@kqueuey/queue";
+import { LEVEL_MAX, LEVEL_MIN, PARTITIONS_LEVEL, type QueueId } from "@kqueuey/queue";
 import type { SimCluster } from "../cluster/cluster.ts";
 import type { NewQueue } from "./admin-requests.ts";
 import type { CallResult, CallSpec, ClientDriver } from "./client-driver.ts";
@@ -86,7 +86,7 @@ export class WorkloadContext {
 
   /** True until a run that starts from old data has migrated. Until then, clients send only the older commands. */
   get writesOldData(): boolean {
-    return this.level < UNIFORM_LEVEL;
+    return this.level < LEVEL_MIN;
   }
 
   /** The plan's queues except its dead-letter queues. */

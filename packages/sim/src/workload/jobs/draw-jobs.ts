@@ -14,15 +14,8 @@ import {
 } from "../plan.ts";
 import { JOB_QUEUE_PREFIX, type JobSettings, type Limit } from "./job-plan.ts";
 
-/** Lower seeds have job control only on request, so that the fixed seeds of the test suite keep their plans. */
-const FIRST_SEED_WITH_JOBS = 10_000;
 const NO_LIMIT: Limit = { inFlight: 0, rate: undefined };
 const ORDINARY_PAUSE_MS_MIN = 400;
-
-/** Whether a seed with data groups has job control by default, which is true of one in three. */
-export function hasJobsByDefault(seed: number): boolean {
-  return seed >= FIRST_SEED_WITH_JOBS && stream(seed, "has jobs").chance(1, 3);
-}
 
 /** Draws the number of nodes of a run with job control. It is small, because no rule of job control depends on it. */
 export function nodesWithJobs(seed: number): number {

@@ -15,16 +15,9 @@ import {
   type TopicsPlan,
 } from "./topic-plan.ts";
 
-/** Lower seeds have topics only on request, so that the fixed seeds of the test suite keep their plans. */
-const FIRST_SEED_WITH_TOPICS = 10_000;
 /** An entry may take half a segment, and one shipment can carry the backlogs of all lanes. */
 const WAL_SEGMENT_BYTES_MIN = 256 * 1024;
 const ORDINARY_PAUSE_MS_MIN = 600;
-
-/** Whether a seed with data groups and without job control has topics by default, which is true of two in five. */
-export function hasTopicsByDefault(seed: number): boolean {
-  return seed >= FIRST_SEED_WITH_TOPICS && stream(seed, "has topics").chance(2, 5);
-}
 
 /** Draws the number of nodes of a run with topics. With four nodes, each group has a node without a replica. */
 export function nodesWithTopics(seed: number): number {
