@@ -7,6 +7,7 @@ import {
   encodeChangeSchedule,
   encodeFireSchedule,
   encodePutSchedule,
+  LEVEL_MIN,
   type ScheduleView,
 } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
@@ -42,7 +43,18 @@ export class JobScheduler {
     this.#queue = { ...queue, group: METADATA_GROUP };
   }
 
+  /** The model has neither the schedules of old data nor their handover, so the client starts after the migration. */
   run(): void {
+    const context = this.#context;
+    const machine = context.cluster.leadingReplica()?.machine;
+    if (
+      machine === undefined ||
+      machine.level < LEVEL_MIN ||
+      machine.jobs.registry.awaitedGroups.length > 0
+    ) {
+      context.later(POLL_INTERVAL_MS, () => this.run());
+      return;
+    }
     this.#act();
     this.#cleanUp();
   }
@@ -51,11 +63,6 @@ export class JobScheduler {
     const context = this.#context;
     const { random } = this.#client;
     if (!context.isSending) return;
-    // The model knows only the schedules that group 0 stores.
-    if (context.writesOldData) {
-      context.later(POLL_INTERVAL_MS, () => this.#act());
-      return;
-    }
     const name = `schedule-${random.between(1, context.plan.jobs?.schedules ?? 1)}`;
     const known = this.#schedules().find((schedule) => schedule.name === name);
     context.busy += 1;
