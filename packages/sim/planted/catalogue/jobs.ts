@@ -329,7 +329,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
       },
       // The leader proposes a tick again while it is still pending, which is harmless without the first patch.
       {
-        file: "replica/src/jobs/schedule-runner.ts",
+        file: "replica/src/schedules/schedule-runner.ts",
         find: "this.#pendingBytes > 0 || (!this.#hasProgressed && nowMs < this.#nextBatchMs)",
         replace: "this.#pendingBytes > 500",
       },
@@ -343,7 +343,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     promise: "a tick that is less than a minute late is sent",
     patches: [
       {
-        file: "replica/src/jobs/ticks.ts",
+        file: "replica/src/schedules/ticks.ts",
         find: "after(Math.max(tickMs, missedUpToMs))",
         replace: "after(Math.max(tickMs, wallMs))",
       },
@@ -361,7 +361,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     promise: "the leader fires a schedule that is due",
     patches: [
       {
-        file: "replica/src/jobs/schedule-runner.ts",
+        file: "replica/src/schedules/schedule-runner.ts",
         find: "      settled: (outcome) => {\n        this.#pendingBytes -= bytes;",
         replace: "      settled: (outcome) => {",
       },
@@ -446,7 +446,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     promise: "a wait for a result ends when its message does",
     patches: [
       {
-        file: "replica/src/replica.ts",
+        file: "replica/src/group/replica.ts",
         find: "this.#leadership?.results.ended(queueId, sequence);",
         replace: "if (sequence === 0) this.#leadership?.results.ended(queueId, sequence);",
       },

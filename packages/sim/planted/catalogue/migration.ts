@@ -36,7 +36,7 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
     promise: "a quorum suffices to migrate old data",
     patches: [
       {
-        file: "replica/src/leader/leader-tasks.ts",
+        file: "replica/src/leader/group-maintenance.ts",
         find: "this.#deps.mandatoryLevel()",
         replace: "Math.min(this.#deps.mandatoryLevel(), this.#deps.supportedLevel())",
       },

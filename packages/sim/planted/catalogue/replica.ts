@@ -29,18 +29,18 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     promise: "a lease expires early by at most the drift between two clocks",
     patches: [
       {
-        file: "replica/src/replica.ts",
+        file: "replica/src/group/replica.ts",
         find: "this.#clock.observeLeaderTime(leaderTime, message.term, nowMs);",
         replace: "this.#clock.observeLeaderTime(leaderTime, message.term, this.#tickedMs);",
       },
       {
-        file: "replica/src/replica.ts",
+        file: "replica/src/group/replica.ts",
         find: "  tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {\n    this.setTime(nowMs, wallMs);",
         replace:
           "  tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {\n    this.setTime(nowMs, wallMs);\n    this.#tickedMs = nowMs;",
       },
       {
-        file: "replica/src/replica.ts",
+        file: "replica/src/group/replica.ts",
         find: "  #nowMs: MonotonicMs;\n",
         replace: "  #nowMs: MonotonicMs;\n  #tickedMs = 0 as MonotonicMs;\n",
       },

@@ -68,7 +68,7 @@ export const SCHEDULE_BUGS: readonly PlantedBug[] = [
     promise: "schedules resume after the clock was set back",
     patches: [
       {
-        file: "replica/src/jobs/schedule-rewinder.ts",
+        file: "replica/src/schedules/schedule-rewinder.ts",
         find: "Math.max(this.#highestWallMs, wallMs)",
         replace: "0",
       },
@@ -82,7 +82,7 @@ export const SCHEDULE_BUGS: readonly PlantedBug[] = [
     promise: "a small correction of the clock repeats no tick",
     patches: [
       {
-        file: "replica/src/jobs/ticks.ts",
+        file: "replica/src/schedules/ticks.ts",
         find: "SETBACK_WAIT_MS_MAX = 900_000",
         replace: "SETBACK_WAIT_MS_MAX = 0",
       },

@@ -11,7 +11,7 @@ import { drawFounderCrash } from "./group-plan.ts";
 import { oldLevelOf, roundOf } from "./run-kind.ts";
 
 /** The time that the restart and the elections take from the fault phase, in ms. */
-const MIGRATION_MS = 2_000;
+const MIGRATION_MS = 4_000;
 
 /** Adds old data to a plan with data groups. Every third migration has a dead member. */
 export function withMigration(plan: Plan): Plan {
