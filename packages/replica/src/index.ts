@@ -74,15 +74,7 @@ export type { PausedQueues } from "./receives/paused-queues.ts";
 export { undoGrantCommand } from "./receives/undo-grant.ts";
 export type { Recovery } from "./recovery/group-recovery.ts";
 export { isRetryTime, stepOf } from "./schedules/ticks.ts";
-export {
-  ADMIN_RELAY,
-  FEATURES,
-  FEATURES_WITHOUT_GROUPS,
-  highestLevel,
-  LEVEL_2,
-  LEVEL_6,
-  LINEAGE,
-} from "./wire/features.ts";
+export { highestLevel } from "./wire/features.ts";
 export type { NodeRole } from "./wire/frame.ts";
 export { decodeReply, encodeReply, writeReply } from "./wire/reply.ts";
 export { decodeRequest, writeRequest } from "./wire/request.ts";

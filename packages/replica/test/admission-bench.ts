@@ -1,7 +1,7 @@
 /** Test support: runs the leader's admission control without Raft or storage. */
 
-import { monotonic, nodeId, term } from "@kqueuey/base";
-import { type QueueId, queueId } from "@kqueuey/queue";
+import { groupId, monotonic, nodeId, term } from "@kqueuey/base";
+import { LEVEL_MIN, type QueueId, queueId } from "@kqueuey/queue";
 import type { ReadIndexResult, SoftState } from "@kqueuey/raft";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import type { Ticket } from "../src/api/ticket.ts";
@@ -24,7 +24,7 @@ interface Submitted {
 
 /** A leader's admission control with a fake log, fake reads and fake receives. */
 export class AdmissionBench {
-  readonly log = new ManualLog();
+  readonly log: ManualLog;
   readonly proposed: PendingCommand[] = [];
   readonly reads = new Map<number, PendingRead>();
   readonly receives: ReceiveRequest[] = [];
@@ -42,7 +42,8 @@ export class AdmissionBench {
   read: ReadIndexResult = { ok: true };
   readonly requests: RequestAdmission;
 
-  constructor() {
+  constructor(level = LEVEL_MIN) {
+    this.log = new ManualLog(groupId(0), level);
     this.log.write(creationOf(QUEUE, "orders"));
     this.requests = new RequestAdmission(
       { proposedBytesMax: PROPOSED_BYTES_MAX },

@@ -27,6 +27,7 @@ import { Courier } from "../src/courier/courier.ts";
 import { DroppedDuplicates } from "../src/courier/dropped-duplicates.ts";
 import type { PendingCommand } from "../src/proposals/proposals.ts";
 import type { BodyStatus } from "../src/repair/lost-bodies.ts";
+import { raiseOf } from "../src/testing/manual-log.ts";
 
 /** A delivery that a courier has sent. It can be executed any number of times. */
 export interface Packet {
@@ -45,6 +46,7 @@ class Log {
   constructor(id: GroupId) {
     this.id = id;
     this.machine = new QueueMachine({ group: id });
+    this.append(raiseOf(), 0);
   }
 
   append(command: Uint8Array | undefined, nowMs: number): Outcome | undefined {

@@ -32,6 +32,8 @@ export const GROUP = groupId(0);
 export const CLUSTER: Uint8Array = new Uint8Array(16).fill(7);
 /** The queue that `runningCluster` creates. */
 export const QUEUE: QueueId = queueId(1);
+/** The settings of a cluster with data groups. */
+export const WITH_GROUPS: Partial<NodeConfig> = { placement: { isDisabled: false } };
 const STEP_MS = 10;
 /** The initial wall-clock time, in November 2023. */
 const WALL_START_MS = 1_700_000_000_000;
@@ -199,7 +201,7 @@ export class EngineCluster {
       callsMax: 100,
       clientUrl: () => `client://${node.id}`,
       // Most engine tests examine a single group.
-      ...(this.#config.features === undefined && { placement: { isDisabled: true } }),
+      placement: { isDisabled: true },
       ...this.#config,
     };
     const ports = {

@@ -7,7 +7,6 @@ import { encodeSetLayout } from "@kqueuey/queue";
 import type { RaftStatus } from "@kqueuey/raft";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import { encodeLayout, type GroupPlacement, type Layout } from "../src/layout/layout.ts";
-import { FEATURES } from "../src/wire/features.ts";
 import { decodeFrame } from "../src/wire/frame.ts";
 import {
   createOf,
@@ -16,6 +15,7 @@ import {
   type Frame,
   GROUP,
   QUEUE,
+  WITH_GROUPS,
 } from "./engine-cluster.ts";
 
 const WAIT_MS = 60_000;
@@ -28,7 +28,7 @@ export class HostedGroup {
 
   /** Starts `size` nodes and founds a group with one queue on `nodes`, the first of which is the founder. */
   constructor(size: number, nodes: readonly number[]) {
-    this.cluster = new EngineCluster(size, { features: FEATURES });
+    this.cluster = new EngineCluster(size, WITH_GROUPS);
     for (const node of this.cluster.nodes) this.cluster.start(node);
     this.untilReady();
     this.id = groupId(this.layout.nextGroup);

@@ -4,12 +4,10 @@ import { decodeUtf8, encodeUtf8, must, wallTime } from "@kqueuey/base";
 import {
   encodeComplete,
   encodePutSchedule,
-  encodeRaiseLevel,
   encodeSendJobs,
   encodeSetQueue,
   fencingToken,
   type GrantedOutcome,
-  JOBS_LEVEL,
   type JobAttributes,
   type JobMessage,
   messageId,
@@ -27,12 +25,6 @@ import { encoded } from "../src/testing/manual-log.ts";
 type FollowUps = Parameters<typeof encodeComplete>[1]["messages"];
 
 const requestId = NO_REQUEST_ID;
-
-/** Raises a group to the level of job control. */
-export const RAISE_TO_JOBS: Uint8Array = encoded(encodeRaiseLevel, {
-  requestId,
-  level: JOBS_LEVEL,
-});
 
 export function jobOf(text: string, options: Partial<JobMessage> = {}): JobMessage {
   const record = { sentAtMs: wallTime(1), bodyMd5: new Uint8Array(16), sender: "" };

@@ -24,7 +24,7 @@ import { ReceiveHandler } from "../src/receives/receive-handler.ts";
 import { ReceiveRegistry } from "../src/receives/receive-registry.ts";
 import { DiscardedMessages } from "../src/repair/discarded-messages.ts";
 import { LostBodies } from "../src/repair/lost-bodies.ts";
-import { creationOf, encoded, entryOf, sendOf } from "../src/testing/manual-log.ts";
+import { creationOf, encoded, entryOf, raiseOf, sendOf } from "../src/testing/manual-log.ts";
 
 export const QUEUE: QueueId = queueId(1);
 /** The default request id, which makes consecutive receives retries of one request. */
@@ -59,6 +59,7 @@ export class ReceiveHarness {
 
   constructor() {
     this.receives = this.#createHandler();
+    this.#apply(raiseOf());
     this.#apply(creationOf(QUEUE, "orders"));
     this.#apply(sendOf(QUEUE, [""]));
   }

@@ -23,10 +23,9 @@ import type { NodeConfig } from "../src/api/node-config.ts";
 import { candidateGroups } from "../src/metadata/queue-routing.ts";
 import { isDelivery } from "../src/routing/router-replies.ts";
 import { encoded } from "../src/testing/manual-log.ts";
-import { FEATURES } from "../src/wire/features.ts";
 import { decodeFrame } from "../src/wire/frame.ts";
 import { decodeRequest } from "../src/wire/request.ts";
-import { EngineCluster, type EngineNode, GROUP, receiveOf } from "./engine-cluster.ts";
+import { EngineCluster, type EngineNode, GROUP, receiveOf, WITH_GROUPS } from "./engine-cluster.ts";
 import { grantOf, jobOf, textsOf } from "./job-commands.ts";
 
 export const FIFO = {
@@ -62,7 +61,7 @@ export class TopicCluster extends EngineCluster {
 
   constructor(topic: QueueOptions = {}, config: Partial<NodeConfig> = {}) {
     super(3, {
-      features: FEATURES,
+      ...WITH_GROUPS,
       limits: LIMITS,
       callsMax: 10_000,
       store: { reserveBytes: 0 },

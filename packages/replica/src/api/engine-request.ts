@@ -34,12 +34,12 @@ export type EngineRequest =
   /** Linearizable reads. */
   | { readonly kind: "describe"; readonly queueId: QueueId }
   | { readonly kind: "moveTasks"; readonly queueId: QueueId }
-  /** An inspection query. It is sent only to a leader that has the `looks` feature. */
+  /** An inspection query. */
   | { readonly kind: "inspect"; readonly query: InspectQuery }
   | { readonly kind: "find"; readonly name: string }
   /** Asks whether a command with this request id hash was applied. It is sent only to data groups. */
   | { readonly kind: "isKnown"; readonly hash: Uint8Array }
-  /** Like `find`, by the id of the queue or of a partition. This request and the next three need feature level 4. */
+  /** Like `find`, by the id of the queue or of a partition. */
   | { readonly kind: "locate"; readonly queueId: QueueId }
   /** Waits until a partition has messages to receive, for at most `waitMs`. */
   | {
@@ -48,7 +48,7 @@ export type EngineRequest =
       readonly waitMs: number;
       /** The number of the sender's waiting receives that this partition includes in its statistics. */
       readonly polls: number;
-      /** How many of them come from a worker that has another one waiting. Workers have names from feature level 6. */
+      /** How many of them come from a worker that has another one waiting. */
       readonly extraPolls?: number | undefined;
     }
   /** Asks whether a partition would treat a receive command as a retry. */
@@ -66,7 +66,7 @@ export type EngineRequest =
       readonly limit: number;
     };
 
-/** A linearizable read of the schedules of a queue. It needs feature level 5. */
+/** A linearizable read of the schedules of a queue. */
 export interface SchedulesRequest {
   readonly kind: "schedules";
   readonly queueId: QueueId;
@@ -77,7 +77,7 @@ export interface SchedulesRequest {
   readonly limit: number;
 }
 
-/** A linearizable read of a message's status, which waits up to `waitMs` for its end. It needs feature level 5. */
+/** A linearizable read of a message's status, which waits up to `waitMs` for its end. */
 export interface ResultRequest {
   readonly kind: "result";
   /** The queue to which the message was sent. */
@@ -195,20 +195,18 @@ export type EngineReply =
   | {
       readonly kind: "described";
       readonly view: QueueView | undefined;
-      /** Absent if all counts are 0, and below feature level 5. */
+      /** Absent if all counts are 0. */
       readonly jobCounts?: JobCounts;
       /** Absent if the messages that have left the queue have reached their targets. */
       readonly inTransit?: InTransit;
       /** For a partitioned queue, what the counts were added up from. It has no wire format. */
       readonly depths?: readonly PartitionDepth[];
-      /** Set if the reply is for or from a node without the feature `level-6`. */
-      readonly inEarlierFormat?: true;
     }
   /** The number of messages or FIFO message groups that no receive has claimed. It is 0 if the watch expired. */
   | { readonly kind: "watched"; readonly receivable: number }
   /** The applied index of the replica that answers a `catchUp`. */
   | { readonly kind: "applied"; readonly index: number }
-  /** From feature level 6, a partition reports `accepting` instead of `sealed` while it keeps a slot or a group. */
+  /** A partition reports `accepting` instead of `sealed` while it keeps a slot or a group. */
   | { readonly kind: "drained"; readonly stage: "accepting" | "sealed" | "quiet" | "finished" }
   /** The queue's most recent move tasks, newest first, or undefined if the queue does not exist. */
   | { readonly kind: "tasks"; readonly tasks: readonly MoveTaskView[] | undefined }

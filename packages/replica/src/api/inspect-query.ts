@@ -39,7 +39,7 @@ interface StatsFields {
 /** A query for queue statistics. */
 export type StatsQuery = Extract<InspectQuery, StatsFields>;
 
-/** The queries about message groups, which need feature level 6. A key is the 16-byte hash of a group id. */
+/** The queries about message groups. A key is the 16-byte hash of a group id. */
 type MessageGroupQuery =
   | ({ readonly kind: "peekGroup"; readonly groupKey: Uint8Array } & PeekFields)
   | { readonly kind: "largestGroups"; readonly queueId: QueueId }
@@ -51,13 +51,13 @@ type MessageGroupQuery =
 
 /** A read-only query about queues or messages. Unlike a receive, it leases no message. */
 export type InspectQuery =
-  /** Reads the history of finished messages. Needs feature level 6. */
+  /** Reads the history of finished messages. */
   | ({ readonly kind: "finished" } & FinishedQuery)
   | ({ readonly kind: "peek" } & PeekFields)
   | MessageGroupQuery
-  /** Reads the counters and backlogs of topics. Needs feature level 6. */
+  /** Reads the counters and backlogs of topics. */
   | { readonly kind: "topics"; readonly selections: readonly TopicSelection[] }
-  /** The leader replies with `applied`. Unlike `catchUp`, it fails without a leader. Needs feature level 6. */
+  /** The leader replies with `applied`. Unlike `catchUp`, it fails without a leader. */
   | { readonly kind: "appliedIndex" }
   /** Like `appliedIndex`, but the reply waits until the copies that a topic has now have arrived. */
   | { readonly kind: "awaitCopies"; readonly queueId: QueueId }
@@ -68,34 +68,33 @@ export type InspectQuery =
       readonly id: Uint8Array;
     }
   | ({ readonly kind: "stats" } & StatsFields)
-  /** Like `stats`, but leaves the managed dead-letter queues out of the page. Needs feature level 6. */
+  /** Like `stats`, but leaves the managed dead-letter queues out of the page. */
   | ({ readonly kind: "ownerStats" } & StatsFields)
   | {
-      /** Needs feature level 5. */
       readonly kind: "history";
       /** A queue or partition, or 0 for the totals of the group. */
       readonly queueId: QueueId | 0;
     }
   | {
-      /** Reads what a partition knows about the messages that have left it. Needs feature level 6. */
+      /** Reads what a partition knows about the messages that have left it. */
       readonly kind: "fates";
       readonly queueId: QueueId;
     }
   | {
-      /** Selects the messages that were cancelled before a call began. Needs feature level 6. */
+      /** Selects the messages that were cancelled before a call began. */
       readonly kind: "cancelled";
       readonly among: readonly StoredMessage[];
       /** The request id of the call's first command, or 16 zero bytes. */
       readonly callHash: Uint8Array;
     }
   | {
-      /** Lists the messages that a standard queue remembers for a deduplication key. Needs feature level 6. */
+      /** Lists the messages that a standard queue remembers for a deduplication key. */
       readonly kind: "keyed";
       readonly queueId: QueueId;
       readonly keyHash: Uint8Array;
     }
   | {
-      /** Lists messages for which a partition keeps results. Needs feature level 6. */
+      /** Lists messages for which a partition keeps results. */
       readonly kind: "results";
       readonly queueId: QueueId;
       /** The messages to look for. An empty list selects those that were sent to other partitions or queues. */
@@ -190,7 +189,7 @@ export interface PartitionedWorkers {
   readonly waiting: number;
 }
 
-/** The statistics that a group reports from feature level 5. */
+/** The failures, the workers and the limits of a group's queues. */
 export interface GroupActivity {
   /** The listed queues and partitions that have failures, workers or an active limit. */
   readonly queues: readonly QueueActivity[];
@@ -259,9 +258,7 @@ export type InspectResult =
       /** The totals of all queues, regardless of the filter. */
       readonly total: Omit<QueueStatsRow, "id" | "name" | "deadLetterQueue">;
       readonly queueCount: number;
-      /** Present from feature level 3. */
       readonly details?: GroupDetails;
-      /** Present from feature level 5. */
       readonly activity?: GroupActivity;
     }
   | { readonly kind: "fates"; readonly fates: string }

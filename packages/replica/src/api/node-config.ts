@@ -16,8 +16,6 @@ export interface NodeConfig {
   readonly addresses?: readonly MemberAddress[];
   /** True if the cluster already exists without this node, which joins it if its data directory is empty. */
   readonly joins?: boolean;
-  /** Overrides the features that this node advertises, for tests of mixed-version clusters. */
-  readonly features?: readonly string[];
   /** Keeps the cluster at this feature level, so that a test can write older data and then migrate it. */
   readonly pinnedLevel?: number | undefined;
   /**

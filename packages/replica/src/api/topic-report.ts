@@ -1,4 +1,4 @@
-/** The query with which a data group reports the counters and backlogs of its topics. It needs feature level 6. */
+/** The query with which a data group reports the counters and backlogs of its topics. */
 import type { CounterRow, QueueId } from "@kqueuey/queue";
 
 /** Selects rows of one topic or partition. The row with the totals is always included. */

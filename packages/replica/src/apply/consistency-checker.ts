@@ -19,7 +19,7 @@ const UNDECIDED_MS = 5_000;
 
 /** The callbacks of {@link ConsistencyChecker}. */
 export interface ConsistencyCheckerDeps {
-  /** Sends a hash to all peers. Older versions compare only with their leader's hash. */
+  /** Sends a hash to all peers. */
   sendHash(index: LogIndex, hash: string): void;
   fatal(reason: string): void;
 }

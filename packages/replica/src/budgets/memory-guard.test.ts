@@ -19,12 +19,12 @@ import {
   receiveOf,
   runningCluster,
   sendOf,
+  WITH_GROUPS,
 } from "../../test/engine-cluster.ts";
 import { completeOf, grantOf, jobOf, sendJobsOf } from "../../test/job-commands.ts";
 import { numbered, TopicCluster } from "../../test/topic-cluster.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { creationOf, ManualLog } from "../testing/manual-log.ts";
-import { FEATURES } from "../wire/features.ts";
 import { JobMemoryMonitor } from "./job-memory-monitor.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 
@@ -42,7 +42,7 @@ const LIMITS = {
 
 class Bench {
   readonly limits = { ...LIMITS };
-  readonly nodes = runningCluster({ features: FEATURES, limits: this.limits });
+  readonly nodes = runningCluster({ ...WITH_GROUPS, limits: this.limits });
   #slots = 0;
 
   constructor() {

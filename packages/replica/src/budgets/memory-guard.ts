@@ -1,6 +1,6 @@
 /**
- * Keeps the queues of one Raft group within their share of memory (see health/job-memory-monitor.ts). A queue above its
- * share is handled in three stages, of which only the second exists below feature level 6:
+ * Keeps the queues of one Raft group within their share of memory (see job-memory-monitor.ts). A queue above its
+ * share is handled in three stages:
  *
  * 1. It loses results, down to half of the share.
  * 2. Its sends and new schedules are refused.
@@ -11,7 +11,7 @@
  */
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import type { CommandSpec, JobMemory, MemoryLimit, QueueId, QueueMachine } from "@kqueuey/queue";
-import { ENTRY_OPERATIONS_MAX, encodeLimitMemory, UNIFORM_LEVEL } from "@kqueuey/queue";
+import { ENTRY_OPERATIONS_MAX, encodeLimitMemory } from "@kqueuey/queue";
 import { type Failure, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
@@ -74,7 +74,7 @@ export class MemoryGuard {
     if (monitor.measurements === this.#measurement) return;
     this.#measurement = monitor.measurements;
     this.#headroom = monitor.headroomOf(group);
-    if (this.#limitsInFlight > 0 || this.#deps.machine().level < UNIFORM_LEVEL) return;
+    if (this.#limitsInFlight > 0) return;
     for (const queue of monitor.queuesOf(group)) {
       if (queue.isCapped === undefined) continue;
       const limit = this.#limitFor(queue);
@@ -97,7 +97,7 @@ export class MemoryGuard {
     const { bytes, resultBytes, fullLaneBytes } = monitor.usageOf(
       machine.partitions.parentOf(queueId) ?? queueId,
     );
-    const evictable = machine.level < UNIFORM_LEVEL ? 0 : Math.max(0, resultBytes - share / 2);
+    const evictable = Math.max(0, resultBytes - share / 2);
     const isOverdrawn = free < -OVERDRAFT * budget;
     const isExhausted = addsState && isOverdrawn;
     if (isExhausted || bytes - evictable - (isOverdrawn ? 0 : fullLaneBytes) > share) {

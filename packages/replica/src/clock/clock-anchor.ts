@@ -4,7 +4,7 @@
  * restarted node can estimate the length of the outage. The offset between the two clocks changes only when the wall
  * clock is adjusted, so the file is rarely rewritten.
  *
- * Older versions ignore the file. Its layout is: magic u32 · version u8 · term u53 · cluster time u48 · wall time u48 ·
+ * The file's layout is: magic u32 · version u8 · term u53 · cluster time u48 · wall time u48 ·
  * CRC-32 of the preceding bytes. If the file is missing or invalid, the node cannot account for an outage.
  */
 import type { ClusterTimeMs, Crc32, GroupId, Term, WallTimeMs } from "@kqueuey/base";

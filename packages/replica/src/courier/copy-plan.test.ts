@@ -6,9 +6,9 @@ import {
   encodeRaiseLevel,
   encodeShip,
   type LaneRun,
+  LEVEL_MIN,
   NO_REQUEST_ID,
   SHIPMENT_ITEMS_MAX,
-  UNIFORM_LEVEL,
   validateCommand,
 } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
@@ -31,10 +31,7 @@ class PlanBench extends CourierHarness {
 
   constructor(scope?: "queue") {
     super();
-    this.log.append(
-      encoded(encodeRaiseLevel, { requestId: NO_REQUEST_ID, level: UNIFORM_LEVEL }),
-      0,
-    );
+    this.log.append(encoded(encodeRaiseLevel, { requestId: NO_REQUEST_ID, level: LEVEL_MIN }), 0);
     this.log.append(syncTopic({ subscriptions: LANES, scope }), 0);
   }
 
@@ -130,7 +127,7 @@ describe("a run", () => {
 
   test("needs feature level 6", () => {
     const command = shipOf([1]);
-    expect(commandLevel(commandSpec(command), command)).toBe(UNIFORM_LEVEL);
+    expect(commandLevel(commandSpec(command), command)).toBe(LEVEL_MIN);
   });
 
   test("is invalid if it is empty or exceeds the size of a shipment", () => {

@@ -22,7 +22,6 @@ import {
   PARTITIONED,
   SHIPMENT_ITEMS_MAX,
   SHIPMENT_MESSAGES_MAX,
-  UNIFORM_LEVEL,
 } from "@kqueuey/queue";
 import type { BodyRef, StoreFailure } from "@kqueuey/storage";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
@@ -33,7 +32,6 @@ import { STALLED_AFTER_MS } from "./delivery-barrier.ts";
 import { Destinations } from "./destinations.ts";
 import type { DroppedDuplicates } from "./dropped-duplicates.ts";
 import type { ExpectedCopies } from "./expected-copies.ts";
-import { FullLanes } from "./full-lanes.ts";
 import { KeyedSender } from "./keyed-sender.ts";
 import type { LaneTargetsDeps } from "./lane-targets.ts";
 import { RetryPauses } from "./retry-pauses.ts";
@@ -74,7 +72,7 @@ export interface CourierDeps {
   readonly node: CourierNode;
   readonly duplicates: DroppedDuplicates;
   readonly followUps?: TopicFollowUps | undefined;
-  machine(): Pick<QueueMachine, "transfers" | "topics" | "level" | "appliedIndex">;
+  machine(): Pick<QueueMachine, "transfers" | "topics" | "appliedIndex">;
   propose(command: Uint8Array, operations: number, pending: PendingCommand): void;
   /** Returns the cluster time. */
   clusterNow(): number;
@@ -94,7 +92,6 @@ export class Courier {
   readonly #queuePauses = new RetryPauses();
   readonly #rooms: RoomReporter;
   readonly #keyed: KeyedSender;
-  readonly #fullLanes = new FullLanes();
   readonly #destinations = new Destinations(
     () => this.#deps.node.metadata()?.transfers.firstTopicId,
   );
@@ -230,11 +227,7 @@ export class Courier {
     const catalogue = this.#deps.node.metadata()?.transfers;
     const sorted = new Map<QueueWhereabouts, Lane[]>();
     for (const lane of all) {
-      if (
-        this.#keyed.isBusy(lane) ||
-        this.#queuePauses.isPaused(lane.target, this.#nowMs) ||
-        this.#fullLanes.isPaused(lane, this.#nowMs)
-      )
+      if (this.#keyed.isBusy(lane) || this.#queuePauses.isPaused(lane.target, this.#nowMs))
         continue;
       const located = catalogue?.locate(lane.target) ?? "unknown";
       for (const where of located === PARTITIONED ? this.#addresses.groupsFor(lane) : [located]) {
@@ -383,11 +376,7 @@ export class Courier {
 
   #settle(group: GroupId, number: number, reported: Uint8Array): void {
     const results = reported.slice();
-    const { transfers, level } = this.#deps.machine();
     this.#unansweredSinceMs.delete(group);
-    // From feature level 6, a move task takes its refused messages back, and waits for room.
-    if (level < UNIFORM_LEVEL)
-      this.#fullLanes.record(transfers.shipment(group), results, this.#nowMs);
     if (results.some(isRefusal)) this.#recordRefusals(group, number, results);
     this.#deps.followUps?.recordResults(group, results);
     const copies = this.#subscriptions.recordResults(group, results);

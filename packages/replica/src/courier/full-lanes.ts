@@ -1,8 +1,8 @@
 /**
- * Backs off from target queues that have reached their maximum length. Only move tasks and copies are refused for that
- * reason, so the pause applies to the refused lane. Dead letters and follow-up messages still reach the same queue.
+ * Backs off from target queues that have reached their maximum length. The pause applies only to the lane whose copies
+ * were refused. Dead letters and follow-up messages still reach the same queue.
  */
-import { DELIVERY, type Lane, type OutboxMessage } from "@kqueuey/queue";
+import type { Lane } from "@kqueuey/queue";
 
 /** The pause after the first refusal, and after one of a shipment that was partly stored. */
 const PAUSE_MS_MIN = 100;
@@ -24,25 +24,6 @@ export class FullLanes {
 
   isPaused({ source, target }: Lane, nowMs: number): boolean {
     return this.#pauses.size > 0 && nowMs < (this.#pauses.get(keyOf(source, target))?.untilMs ?? 0);
-  }
-
-  /** Records the target's results for a shipment. */
-  record(
-    shipment: readonly (OutboxMessage | undefined)[],
-    results: Uint8Array,
-    nowMs: number,
-  ): void {
-    if (this.#pauses.size === 0 && !results.includes(DELIVERY.queueFull)) return;
-    const refused = new Map<string, Lane>();
-    for (const [position, message] of shipment.entries()) {
-      if (message === undefined) continue;
-      const { queue: source, target } = message;
-      if (results[position] === DELIVERY.stored) this.resume({ source, target });
-      else if (results[position] === DELIVERY.queueFull)
-        refused.set(keyOf(source, target), { source, target });
-    }
-    for (const lane of refused.values()) this.pause(lane, 0, nowMs);
-    this.prune(nowMs);
   }
 
   /** Pauses a lane whose target has refused a message of a shipment, after it had stored `stored` others. */

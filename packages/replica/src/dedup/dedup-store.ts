@@ -3,7 +3,7 @@
  * a day. The state machine groups the records by time into generations. A checkpoint contains only the last minute or
  * two. Older generations are archived: this module writes each to its own file and loads the files at startup.
  *
- * Older versions ignore the files, which are named `requests-GROUP-STARTED` or `keys-GROUP-STARTED`. Their layout is:
+ * The files are named `requests-GROUP-STARTED` or `keys-GROUP-STARTED`. Their layout is:
  * magic u32 · version u8 · start and end of the generation in cluster time, u48 each · CRC-32 of the preceding bytes ·
  * for each chunk of records, its length u32, its CRC-32 and its bytes. The records in a missing file, or after a
  * corrupt chunk, expire early unless another replica has the whole generation.

@@ -35,7 +35,6 @@ class Nodes {
     [];
   /** Messages that satisfy this predicate are dropped. */
   isLost = (_to: NodeId, _message: DedupMessage): boolean => false;
-  readonly older = new Set<NodeId>();
   readonly #machines = new Map<NodeId, QueueMachine>();
   readonly #exchanges = new Map<NodeId, DedupSync>();
 
@@ -44,7 +43,6 @@ class Nodes {
       this.restart(from);
       const deps = {
         others: () => this.ids.filter((id) => id !== from),
-        understands: (peer: NodeId) => !this.older.has(peer),
         sendDedup: (to: NodeId, message: DedupMessage) => this.sent.push({ from, to, message }),
       };
       this.#exchanges.set(from, new DedupSync(() => this.#machine(from), deps));
@@ -121,13 +119,11 @@ describe("DedupSync", () => {
     expect(nodes.run(60_000)).toEqual([]);
   });
 
-  test("a replica queries silent peers once a second and skips peers without the feature", () => {
+  test("a replica queries silent peers once a second", () => {
     nodes.isLost = (to) => to === three;
     expect(nodes.run(0)).toEqual(["list to 2", "list to 3", "generations to 1"]);
     expect(nodes.run(999)).toEqual([]);
     expect(nodes.run(1_000)).toEqual(["list to 3"]);
-    nodes.older.add(three);
-    expect(nodes.run(2_000)).toEqual([]);
   });
 
   test("a replica fetches from one peer while the other is silent", () => {
@@ -224,7 +220,6 @@ describe("DedupSync", () => {
     expect(decodeDedupMessage(Uint8Array.of(99))).toBeUndefined();
     const exchange = new DedupSync(() => new QueueMachine({ group: groupId(0) }), {
       others: () => [three],
-      understands: () => true,
       sendDedup: () => expect.unreachable("no response is expected"),
     });
     exchange.onMessage(three, Uint8Array.of(99));

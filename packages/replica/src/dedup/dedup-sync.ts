@@ -8,7 +8,6 @@ import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { DedupMessage, GenerationId, GenerationSummary } from "../wire/dedup-message.ts";
 import { decodeDedupMessage } from "../wire/dedup-message.ts";
-import { DEDUP_SYNC } from "../wire/features.ts";
 
 /** The retry interval, because a request or its response may be lost. */
 const RETRY_MS = 1_000;
@@ -19,8 +18,6 @@ const RETRIES_MAX = 5;
 export interface DedupSyncDeps {
   /** Returns the nodes that host the group's other replicas. */
   others(): readonly NodeId[];
-  /** Returns true if the peer supports the named feature of `wire/features.ts`. */
-  understands(peer: NodeId, feature: string): boolean;
   sendDedup(to: NodeId, message: DedupMessage): void;
 }
 
@@ -63,7 +60,7 @@ export class DedupSync {
       return;
     }
     for (const peer of this.#deps.others()) {
-      if (this.#listed.has(peer) || !this.#deps.understands(peer, DEDUP_SYNC)) continue;
+      if (this.#listed.has(peer)) continue;
       this.#deps.sendDedup(peer, { kind: "list" });
     }
   }

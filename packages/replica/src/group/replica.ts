@@ -36,7 +36,6 @@ import { ConsistencyChecker } from "../apply/consistency-checker.ts";
 import { AnchorWriter } from "../clock/anchor-writer.ts";
 import { ClusterClock } from "../clock/cluster-clock.ts";
 import { DedupSync } from "../dedup/dedup-sync.ts";
-import { DedupWindow } from "../dedup/dedup-window.ts";
 import { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { WriteMonitor } from "../health/write-monitor.ts";
 import { QueueHistory } from "../inspect/queue-samples.ts";
@@ -86,7 +85,6 @@ export class Replica {
   readonly #clock = new ClusterClock();
   readonly #anchorWriter: AnchorWriter;
   readonly #lost: LostBodies;
-  readonly #dedupWindow: DedupWindow;
   readonly #fullDisks: FullDiskPolicy;
   readonly #snapshots: ReplicaSnapshots;
   readonly #consistency: ConsistencyChecker;
@@ -136,10 +134,6 @@ export class Replica {
       heldLeases: () => this.#leadership?.heldLeases,
       propose: (...proposal) => this.#leadership?.propose(...proposal),
     });
-    this.#dedupWindow = new DedupWindow({
-      members: () => recovered.raft.status().membership.members,
-      understands: (peer, feature) => deps.understands(peer, feature),
-    });
     this.#fullDisks = new FullDiskPolicy(recovered, deps, deps.budgets);
     this.#snapshots = new ReplicaSnapshots(new CheckpointScheduler(limits, recovered), {
       node: deps,
@@ -185,7 +179,6 @@ export class Replica {
       raft: this.#raft,
       applier: this.#applier,
       clock: this.#clock,
-      dedupWindow: this.#dedupWindow,
       fullDisks: this.#fullDisks,
       writes: this.#writes,
       lost: this.#lost,

@@ -8,7 +8,6 @@ import type { NodeId } from "@kqueuey/base";
 import { raftConfig } from "@kqueuey/raft";
 import type { NodeConfig } from "../api/node-config.ts";
 import type { Net } from "../api/ports.ts";
-import { LEVEL_6 } from "../wire/features.ts";
 import { controlFrame } from "../wire/frame.ts";
 import type { HealthReport, NodeLoad } from "../wire/health-report.ts";
 import { Isolation, type IsolationDeps } from "./isolation.ts";
@@ -23,7 +22,6 @@ const CHECK_EVERY_MS = 100;
 export interface ClusterHealthDeps extends Pick<IsolationDeps, "members"> {
   readonly net: Net;
   others(): readonly NodeId[];
-  understands(peer: NodeId, feature: string): boolean;
   /** Called when a peer reports that it has started or stopped hearing a node. */
   linksChanged(): void;
 }
@@ -98,7 +96,7 @@ export class ClusterHealth {
     const report = { load: this.stalls.load, hears: this.#heardPeers() };
     const frame = controlFrame({ kind: "health", report });
     for (const peer of peers) {
-      if (this.#deps.understands(peer, LEVEL_6)) this.#deps.net.send(peer, "main", frame);
+      this.#deps.net.send(peer, "main", frame);
     }
   }
 
@@ -116,7 +114,7 @@ export class ClusterHealth {
       .every((peer) => this.reaches(peer) && (this.#heardAtMs.get(peer) ?? 0) > sinceMs);
   }
 
-  /** Returns the load that a peer reports, or undefined if it is silent or of an earlier version. */
+  /** Returns the load that a peer reports, or undefined if it is silent. */
   loadOf(peer: NodeId): NodeLoad | undefined {
     return this.#reportOf(peer)?.load;
   }

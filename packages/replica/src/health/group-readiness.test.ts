@@ -30,7 +30,7 @@ function nodeWithoutDataReplicas(otherVoters = [2, 3, 4]) {
     replica: (group) => (group === 0 ? metadata : undefined),
     layout: () => ({ version: 1, replicas: 3, isStopped: false, nextGroup: 2, groups }),
     membershipOf: () => bootstrapMembership(otherVoters.map((id) => nodeId(id))),
-    allSupportGroups: () => true,
+    areAllConnected: () => true,
   });
   return { state, why: () => readiness.whyUnready(BOOT) };
 }

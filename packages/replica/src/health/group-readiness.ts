@@ -31,8 +31,8 @@ export interface GroupReadinessDeps {
   layout(): Layout | undefined;
   /** Returns the committed membership that the group's leader reports, if there is one. */
   readonly membershipOf: (group: GroupId) => Membership | undefined;
-  /** Returns true if every node supports data groups, so that a new cluster will create them. */
-  allSupportGroups(): boolean;
+  /** Returns true if every node is connected, so that a new cluster can create its data groups at once. */
+  areAllConnected(): boolean;
 }
 
 /** Explains why a node that counts in group 0 is not ready yet. */
@@ -62,7 +62,7 @@ export class GroupReadiness {
     if (applied < this.#countedAt) return "catching up: applying the cluster's metadata";
     const placements = deps.layout()?.groups ?? [];
     this.#hasFirstGroups ||= hasFirstGroups(placements, deps.id);
-    if (!this.#hasFirstGroups && metadata.isNewCluster && deps.allSupportGroups()) {
+    if (!this.#hasFirstGroups && metadata.isNewCluster && deps.areAllConnected()) {
       return "starting: creating the data groups of the new cluster";
     }
     for (const placement of placements) {

@@ -40,16 +40,6 @@ test("a peer's conditions, information and round-trip time are dropped when its 
   expect(peers.report(two, monotonic(0))).toEqual({ id: two, ...STATUS, healthy: true, ...left });
 });
 
-test("a peer is known from its first status until it times out or disconnects", () => {
-  const peers = new PeerStatusTracker();
-  const isKnown = (nowMs: number): boolean => peers.isKnown(two, monotonic(nowMs));
-  expect(isKnown(0)).toBe(false);
-  peers.onStatus(two, { ...STATUS, role: "unknown" }, monotonic(0));
-  expect([isKnown(2_000), isKnown(2_001)]).toEqual([true, false]);
-  peers.onDown(two);
-  expect(isKnown(0)).toBe(false);
-});
-
 test("heartbeats sent while a peer is starting are excluded from its round-trip time", () => {
   const peers = new PeerStatusTracker();
   const start = { ...STATUS, role: "unknown" } as const;

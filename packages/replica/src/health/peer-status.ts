@@ -44,8 +44,6 @@ export class PeerStatusTracker {
   readonly #conditions = new Map<NodeId, readonly string[]>();
   readonly #full = new Set<NodeId>();
   readonly #nodeInfo = new Map<NodeId, string>();
-  /** The peers that have sent a status on the current connection. */
-  readonly #reported = new Set<NodeId>();
   /** The peers whose replica is open on the current connection. Before that, they do not respond to heartbeats. */
   readonly #open = new Set<NodeId>();
   readonly #lostEntries = new LostEntriesDetector();
@@ -53,7 +51,6 @@ export class PeerStatusTracker {
   /** Records a peer's status frame. */
   onStatus(from: NodeId, status: Omit<ReportedStatus, "atMs">, nowMs: MonotonicMs): void {
     this.#statuses.set(from, { atMs: nowMs, ...status });
-    this.#reported.add(from);
     if (status.role !== "unknown") this.#open.add(from);
   }
 
@@ -81,7 +78,6 @@ export class PeerStatusTracker {
 
   /** Forgets the peer's per-connection state, because its next process may be a version that does not report it. */
   onDown(peer: NodeId): void {
-    this.#reported.delete(peer);
     this.#open.delete(peer);
     this.#conditions.delete(peer);
     this.#full.delete(peer);
@@ -94,14 +90,6 @@ export class PeerStatusTracker {
     status: Pick<RaftStatus, "role" | "term" | "lastIndex">,
   ): Readonly<Record<string, string | number>> | undefined {
     return this.#lostEntries.find(status, this.#statuses);
-  }
-
-  /**
-   * Returns true if the peer is healthy and has sent its status. Its features are then known too, because a peer sends
-   * them first.
-   */
-  isKnown(id: NodeId, nowMs: MonotonicMs): boolean {
-    return this.#reported.has(id) && this.report(id, nowMs).healthy;
   }
 
   /** Returns the latest known status of a peer. */

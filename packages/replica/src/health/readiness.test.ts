@@ -16,7 +16,6 @@ function why(
     probation = false,
     isAlone = false,
     recorded = true,
-    naming = true,
     amnesiacs = [],
   }: {
     readonly others?: Readonly<Record<number, Partial<NodeReport>>>;
@@ -24,7 +23,6 @@ function why(
     readonly probation?: boolean;
     readonly isAlone?: boolean;
     readonly recorded?: boolean;
-    readonly naming?: boolean;
     readonly amnesiacs?: readonly number[];
   } = {},
 ): string | undefined {
@@ -55,18 +53,16 @@ function why(
     nodeInfo: "",
     ...others[of],
   });
-  const deps = { boot: 7, isAlone, logsBoots: () => naming, report };
+  const deps = { boot: 7, isAlone, report };
   const machine = { secret: hasSecret ? new Uint8Array(1) : undefined };
   return whyUnready({ raft, role, machine }, deps);
 }
 
 describe("whyUnready", () => {
-  test("a node is not ready until the leader has recorded its start in the Raft log, unless the leader's version records no starts", () => {
+  test("a node is not ready until the leader has recorded its start in the Raft log", () => {
     expect(why(2)).toBeUndefined();
     expect(why(2, { recorded: false })).toMatch(/^catching up: the leader/);
-    expect(why(2, { recorded: false, naming: false })).toBeUndefined();
-    // A node that is itself the leader always records starts.
-    expect(why(1, { recorded: false, naming: false })).toMatch(/^catching up: the leader/);
+    expect(why(1, { recorded: false })).toMatch(/^catching up: the leader/);
   });
 
   test("a node is not ready before it has the cluster secret, or while it is in probation", () => {

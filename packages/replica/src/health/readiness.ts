@@ -43,11 +43,6 @@ export interface ReadinessDeps {
   readonly isAlone: boolean;
   /** True if the cluster has data groups, in which case only some of its nodes vote in group 0. */
   readonly hasGroups?: boolean;
-  /**
-   * Returns true if `leader` records in the Raft log each node start (boot) that it counts. This is assumed unless the
-   * leader is known to run an older version.
-   */
-  logsBoots(leader: NodeId): boolean;
   report(id: NodeId): NodeReport;
 }
 
@@ -56,9 +51,7 @@ export function whyUnready(replica: ReadinessReplica, node: ReadinessDeps): stri
   const { raft, machine, role } = replica;
   const { leader } = role;
   const status = raft.status();
-  const logsBoots = leader === status.id || (leader !== 0 && node.logsBoots(leader));
-  const boot = logsBoots || node.hasGroups === true ? node.boot : undefined;
-  const why = whyNotCounted(status, raft.recordedMatches(), boot, node.hasGroups);
+  const why = whyNotCounted(status, raft.recordedMatches(), node.boot, node.hasGroups);
   if (status.probation) {
     return node.isAlone ? `in probation: the data is corrupt, and ${SINGLE_NODE_ADVICE}` : why;
   }

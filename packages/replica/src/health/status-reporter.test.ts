@@ -2,7 +2,7 @@
 import { logIndex, type NodeId, nodeId, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { NodeConfig } from "../api/node-config.ts";
-import { CONDITIONS, FEATURES, PeerFeatures } from "../wire/features.ts";
+import { FEATURES } from "../wire/features.ts";
 import { decodeFrame, type Frame } from "../wire/frame.ts";
 import { StatusReporter } from "./status-reporter.ts";
 
@@ -16,8 +16,6 @@ function bench(
   readonly self: StatusReporter;
   readonly sent: (readonly [NodeId, Frame | undefined])[];
 } {
-  const features = new PeerFeatures(() => undefined);
-  features.record(two, [CONDITIONS]);
   const sent: (readonly [NodeId, Frame | undefined])[] = [];
   const send = (to: NodeId, _channel: string, frame: readonly Uint8Array[]): boolean => {
     sent.push([to, decodeFrame(new Uint8Array(Buffer.concat(frame)))]);
@@ -27,7 +25,6 @@ function bench(
     { id: one, clientUrl: () => "url", ...more },
     {
       net: { send },
-      features,
       status: () => undefined,
       isDead: () => false,
       isStorageFull: () => disk.isFull,
@@ -37,7 +34,7 @@ function bench(
   return { self, sent };
 }
 
-test("a node sends features and status to every peer, and conditions only to peers that support them", () => {
+test("a node sends features, status and conditions to every peer", () => {
   const { self, sent } = bench({ conditions: () => ["disk.full"], nodeInfo: () => "a disk" });
   self.sendTo([two, three]);
   const features = { kind: "features", names: FEATURES, members: MEMBERS, nodeInfo: "a disk" };
@@ -49,6 +46,7 @@ test("a node sends features and status to every peer, and conditions only to pee
     [two, { kind: "conditions", names: ["disk.full"] }],
     [three, features],
     [three, status],
+    [three, { kind: "conditions", names: ["disk.full"] }],
   ]);
   expect(self.build()).toEqual({
     id: one,
@@ -61,10 +59,10 @@ test("a node sends features and status to every peer, and conditions only to pee
 });
 
 test("a node whose host reports no conditions sends only features and status", () => {
-  const { self, sent } = bench({ features: ["old"] });
+  const { self, sent } = bench({});
   self.sendTo([two]);
   expect(sent.map(([, frame]) => frame)).toMatchObject([
-    { kind: "features", names: ["old"], nodeInfo: "" },
+    { kind: "features", names: FEATURES, nodeInfo: "" },
     { kind: "status" },
   ]);
 });

@@ -4,7 +4,7 @@ import type { RaftStatus } from "@kqueuey/raft";
 import type { MemberAddress } from "@kqueuey/storage";
 import type { NodeConfig } from "../api/node-config.ts";
 import type { Net } from "../api/ports.ts";
-import { advertisedFeatures, CONDITIONS, type PeerFeatures } from "../wire/features.ts";
+import { advertisedFeatures } from "../wire/features.ts";
 import { controlFrame } from "../wire/frame.ts";
 import { type NodeReport, roleOf } from "./peer-status.ts";
 import { DISK_FULL } from "./transfer-rules.ts";
@@ -12,7 +12,6 @@ import { DISK_FULL } from "./transfer-rules.ts";
 /** The collaborators of {@link StatusReporter}. */
 export interface StatusReporterDeps {
   readonly net: Net;
-  readonly features: PeerFeatures;
   /** Returns the Raft status of group 0, once it is open. */
   status(): RaftStatus | undefined;
   isDead(): boolean;
@@ -27,7 +26,7 @@ export interface StatusReporterDeps {
 
 type ReportConfig = Pick<
   NodeConfig,
-  "id" | "clientUrl" | "conditions" | "features" | "pinnedLevel" | "nodeInfo"
+  "id" | "clientUrl" | "conditions" | "pinnedLevel" | "nodeInfo"
 >;
 
 /** Sends this node's features, status and conditions to its peers. */
@@ -86,16 +85,16 @@ export class StatusReporter {
     this.#deps.sent?.(peers);
   }
 
-  /** Sends the features and the status to `peers`, and the conditions to those that support them. */
+  /** Sends the features, the status and the conditions to `peers`. */
   sendTo(peers: readonly NodeId[]): void {
     if (this.hasUrgentChange) this.#reportedFull = this.#deps.isStorageFull();
-    const { net, features: known } = this.#deps;
+    const { net } = this.#deps;
     const { role, term: at, applied, clientUrl, conditions: names, nodeInfo } = this.build();
     const frame = controlFrame({ kind: "status", role, term: at, applied, clientUrl });
     const lineage = this.#deps.lineage?.() ?? "";
     const features = controlFrame({
       kind: "features",
-      names: this.#config.features ?? advertisedFeatures(this.#config.pinnedLevel),
+      names: advertisedFeatures(this.#config.pinnedLevel),
       members: this.#deps.members(),
       nodeInfo,
       ...(lineage === "" ? {} : { lineage }),
@@ -103,7 +102,7 @@ export class StatusReporter {
     for (const peer of peers) {
       net.send(peer, "main", features);
       net.send(peer, "main", frame);
-      if (names === undefined || !known.understands(peer, CONDITIONS)) continue;
+      if (names === undefined) continue;
       net.send(peer, "main", controlFrame({ kind: "conditions", names }));
     }
     this.#deps.sent?.(peers);

@@ -29,12 +29,10 @@ function membershipOf(role: MemberRole) {
 
 test("a voter counts once the log records its current incarnation and boot", () => {
   const status = { id: one, incarnation: incarnation(2), probation: false };
-  const why = (recorded: readonly RecordedMatch[], boot?: number): string | undefined =>
+  const why = (recorded: readonly RecordedMatch[], boot: number): string | undefined =>
     whyNotCounted({ ...status, membership: membershipOf("voter") }, recorded, boot);
   expect(why([record(2, 2, 7), record(1, 1, 7), record(1, 2, 6)], 7)).toMatch(/^catching up/);
   expect(why([record(2, 1, 7), record(1, 2, 7)], 7)).toBeUndefined();
-  // A leader of an older version logs no boots.
-  expect(why([])).toBeUndefined();
 });
 
 test("a voter whose boot number is too high for the log counts without a record", () => {
@@ -47,7 +45,6 @@ test("a voter whose boot number is too high for the log counts without a record"
 test.each([
   ["a boot number that the log can record", 7],
   ["a boot number that is too high for the log", 2 ** 48],
-  ["a leader that logs no boots", undefined],
 ])(
   "a readmitted node whose log still lists its old incarnation does not count, with %s",
   (_, boot) => {

@@ -11,13 +11,12 @@ import { type RaftStatus, RECORDED_BOOT_MAX, type RecordedMatch } from "@kqueuey
 
 /**
  * Explains to an operator why the node does not count yet, or returns undefined if it does. `boot` is the node's boot
- * number. Pass undefined if the leader is an older version, which does not log boots while it is idle.
- * `mayBeLearner` is true for a node that is not meant to vote.
+ * number. `mayBeLearner` is true for a node that is not meant to vote.
  */
 export function whyNotCounted(
   status: Pick<RaftStatus, "id" | "incarnation" | "probation" | "membership">,
   recorded: readonly RecordedMatch[],
-  boot: number | undefined,
+  boot: number,
   mayBeLearner = false,
 ): string | undefined {
   if (status.probation) {
@@ -30,7 +29,6 @@ export function whyNotCounted(
   );
   const hasRole = member?.role === "voter" || (mayBeLearner && member?.role === "learner");
   if (!hasRole) return "being readmitted: replicating data from the other nodes";
-  if (boot === undefined) return undefined;
   // The log cannot record a higher boot number, so waiting for it would keep the node unready for ever.
   if (boot > RECORDED_BOOT_MAX) return undefined;
   const isLogged = recorded.some(

@@ -4,14 +4,7 @@
  */
 
 import { type MonotonicMs, monotonic } from "@kqueuey/base";
-import {
-  GROUPS_LEVEL,
-  JOBS_LEVEL,
-  type MessageView,
-  type QueueMachine,
-  readBodyRecord,
-  shownRecord,
-} from "@kqueuey/queue";
+import { type MessageView, type QueueMachine, readBodyRecord, shownRecord } from "@kqueuey/queue";
 import { LOST_BODY } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectQuery, InspectResult } from "../api/inspect-query.ts";
@@ -206,10 +199,8 @@ export class Inspector {
       waiting: (queue) => receives.waitingFor(queue),
     };
     const result = listQueueStats(sources, query);
-    if (machine.level < GROUPS_LEVEL) return result;
     const partitions = listPartitionStats(sources, query);
     const details = groupDetails(machine, result.queues, partitions);
-    if (machine.level < JOBS_LEVEL) return { details, ...result };
     const activity = groupActivity(
       {
         machine,

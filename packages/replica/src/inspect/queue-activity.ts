@@ -1,4 +1,4 @@
-/** Reports the failures, the workers and the limits that accompany a page of queue statistics from feature level 5. */
+/** Reports the failures, the workers and the limits that accompany a page of queue statistics. */
 import type { QueueId, QueueMachine } from "@kqueuey/queue";
 import type {
   ActiveLimit,

@@ -20,7 +20,6 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { encodeCommand } from "../../../queue/test/commands.ts";
 import { publish } from "../../../queue/test/topic-commands.ts";
 import { AdmissionBench, PROPOSED_BYTES_MAX, QUEUE } from "../../test/admission-bench.ts";
-import { jobOf, RAISE_TO_JOBS, sendJobsOf } from "../../test/job-commands.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { creationOf, sendOf } from "../testing/manual-log.ts";
 import { receivePrecondition, sendPrecondition } from "./attribute-precondition.ts";
@@ -169,12 +168,9 @@ describe("a command", () => {
   });
 
   test("on a full disk, a new publish is refused and a retry is admitted", () => {
-    const data = new AdmissionBench(groupId(1));
+    const data = new AdmissionBench();
     const [first, second] = [publish([{ to: [2] }], { id: "first" }), publish([{ to: [2] }])];
     vi.spyOn(data.log.machine, "isKnownRequest").mockImplementation((command) => command === first);
-    data.log.write(
-      commandOf((writer) => encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: 6 })),
-    );
     data.isFull = true;
     expect([data.command(second), data.command(first)]).toEqual(["STORAGE_FULL", undefined]);
   });
@@ -184,9 +180,6 @@ describe("a command", () => {
       commandOf((writer) =>
         encodeDeliver(writer, { group: groupId(7), number, messages: [undefined] }),
       );
-    bench.log.write(
-      commandOf((writer) => encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: 3 })),
-    );
     bench.log.write(delivery(1));
     bench.isFull = true;
     expect([bench.command(delivery(1)), bench.command(delivery(2))]).toEqual([
@@ -198,20 +191,7 @@ describe("a command", () => {
 });
 
 describe("job control", () => {
-  test("a data group accepts a job command before it has followed the level of group 0", () => {
-    const command = sendJobsOf(QUEUE, jobOf("a", { priority: "high" }));
-    const proposals = [0, 1].map((group) => {
-      const leader = new AdmissionBench(groupId(group));
-      leader.log.write(
-        commandOf((writer) => encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: 4 })),
-      );
-      leader.submit({ kind: "command", command });
-      return leader.proposed.length;
-    });
-    expect(proposals).toEqual([0, 1]);
-  });
-
-  test("a description has job counts only from feature level 5 on, because earlier versions cannot read them", () => {
+  test("a description has the job counts of its queue", () => {
     const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
     const queue = queueId(2);
     const leader = new AdmissionBench();
@@ -226,8 +206,6 @@ describe("job control", () => {
       [...leader.reads.values()].at(-1)?.serve();
       return replies[0];
     };
-    expect(read()).toEqual({ kind: "described", view: machine.describe(queue) });
-    leader.log.write(RAISE_TO_JOBS);
     expect(read()).toMatchObject({ jobCounts: { blockedGroups: 1 } });
   });
 });

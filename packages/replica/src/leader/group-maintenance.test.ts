@@ -8,9 +8,9 @@ import {
   encodeConfirmQueue,
   encodeInitCluster,
   encodeMarkDeleting,
-  encodeRaiseLevel,
   encodeReserveQueue,
   LEVEL_MAX,
+  LEVEL_MIN,
   NO_REQUEST_ID,
   queueId,
   validateCommand,
@@ -37,8 +37,8 @@ class Leader {
     readonly pending: PendingCommand | undefined;
   }[] = [];
 
-  constructor(group = groupId(0)) {
-    this.log = new ManualLog(group);
+  constructor(group = groupId(0), level = 1) {
+    this.log = new ManualLog(group, level);
     this.#deps = {
       group,
       unfinishedCheck: { dueMs: 0 },
@@ -63,8 +63,8 @@ class Leader {
   }
 
   /** Creates the leader of a cluster that is already initialised. */
-  static ofOldCluster(): Leader {
-    const leader = new Leader();
+  static ofOldCluster(level = LEVEL_MIN): Leader {
+    const leader = new Leader(groupId(0), level);
     const secret = new Uint8Array(32);
     leader.log.write(encoded(encodeInitCluster, { requestId: NO_REQUEST_ID, secret }));
     return leader;
@@ -160,7 +160,7 @@ describe("a new cluster", () => {
 
   test("no secret is proposed by other groups or when one already exists", () => {
     expect(new Leader(groupId(1)).run(0)).toEqual([]);
-    expect(Leader.ofOldCluster().run(0)).toEqual([]);
+    expect(Leader.ofOldCluster(1).run(0)).toEqual([]);
   });
 });
 
@@ -214,15 +214,8 @@ describe("abandoned queue creations and deletions", () => {
     expect(leader.run(3_000)).toHaveLength(16);
   });
 
-  test("an abandoned creation of another group's queue is left alone", () => {
+  test("an abandoned creation in a data group is handed to the reconciler", () => {
     const leader = Leader.ofOldCluster();
-    leader.reserve(groupId(1));
-    for (const nowMs of [0, 3_000, 6_000]) expect(leader.run(nowMs)).toEqual([]);
-  });
-
-  test("with data groups, an abandoned creation is handed to the reconciler", () => {
-    const leader = Leader.ofOldCluster();
-    leader.log.write(encoded(encodeRaiseLevel, { requestId: NO_REQUEST_ID, level: 3 }));
     leader.reserve(groupId(1));
     leader.run(0);
     expect(leader.run(3_000)).toEqual(["createQueue"]);

@@ -16,7 +16,6 @@ import {
   encodeForgetQueue,
   encodeInitCluster,
   encodeRaiseLevel,
-  GROUPS_LEVEL,
   NO_REQUEST_ID,
 } from "@kqueuey/queue";
 import type { PendingCommand } from "../proposals/proposals.ts";
@@ -144,7 +143,6 @@ export class LeaderTasks {
       const since = this.#unfinishedSince.get(entry.queueId) ?? nowMs;
       this.#unfinishedSince.set(entry.queueId, since);
       if (nowMs - since < UNFINISHED_AFTER_MS) continue;
-      if (entry.group !== this.#deps.group && machine.level < GROUPS_LEVEL) continue;
       this.#unfinishedSince.set(entry.queueId, nowMs);
       this.#resume(entry);
     }

@@ -1,4 +1,4 @@
-/** Tests job control in a running cluster: feature levels, failover, long polls for results, holds and full disks. */
+/** Tests job control in a running cluster: failover, long polls for results, freezes and full disks. */
 import { encodeUtf8, must } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
@@ -20,13 +20,13 @@ import {
   QUEUE,
   receiveOf,
   runningCluster,
+  WITH_GROUPS,
 } from "../../test/engine-cluster.ts";
 import {
   completeOf,
   grantOf,
   jobOf,
   putScheduleOf,
-  RAISE_TO_JOBS,
   resultOf,
   sendJobsOf,
   setJobsOf,
@@ -36,7 +36,6 @@ import { ReplicaHarness } from "../../test/replica-harness.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { LOOKUP_EVERY_MS } from "../results/result-waits.ts";
 import { encoded } from "../testing/manual-log.ts";
-import { FEATURES } from "../wire/features.ts";
 
 const KEPT = jobOf("job", { keepResultMs: 60_000 });
 const TARGET = { requestId: NO_REQUEST_ID, queueId: QUEUE };
@@ -65,7 +64,7 @@ function scheduledQueue(everyMs: number): readonly (EngineRequest | Uint8Array)[
 
 /** A cluster at the newest level, whose calls go through a follower and therefore through the wire formats. */
 class JobCluster {
-  readonly #running = runningCluster({ features: FEATURES });
+  readonly #running = runningCluster(WITH_GROUPS);
   readonly cluster = this.#running.cluster;
   readonly leader = this.#running.leader;
   readonly follower = this.#running.followers[0];
@@ -102,25 +101,7 @@ class JobCluster {
   }
 }
 
-describe("feature level 5", () => {
-  test("group 0 rejects job control until all members support it", () => {
-    const { cluster, leader } = runningCluster({
-      features: FEATURES.filter((name) => name !== "level-5"),
-    });
-    cluster.pass(1_000);
-    const commands = [
-      RAISE_TO_JOBS,
-      sendJobsOf(QUEUE, KEPT),
-      putScheduleOf(QUEUE, "a"),
-      setJobsOf(QUEUE, { maxMessages: 1 }),
-    ];
-    for (const command of commands)
-      expect(cluster.call(leader, commandOf(command))).toMatchObject({
-        outcome: { reason: "wrong-state" },
-      });
-    expect(machineOf(leader).level).toBe(4);
-  });
-
+describe("job control through a follower", () => {
   test("a follower gets the job attributes, counts, pacing, job records and restrictions of a queue", () => {
     const jobs = new JobCluster();
     const attributes = { limit: { inFlight: 1, rate: undefined }, maxMessages: 2 };

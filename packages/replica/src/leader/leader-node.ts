@@ -1,6 +1,6 @@
 /** What the leader of a group needs from the node that it runs on. */
 
-import type { BufferPool, Crc32, GroupId } from "@kqueuey/base";
+import type { BufferPool, Crc32, GroupId, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { CopyPermission, MessageFilter, SliceRunner } from "../api/ports.ts";
@@ -36,6 +36,8 @@ export interface LeaderNode {
   readonly acceptsCopies?: CopyPermission | undefined;
   readonly filterMessage?: MessageFilter | undefined;
   readonly runInSlices?: SliceRunner | undefined;
+  /** Returns true if the peer supports the named feature of `wire/features.ts`. */
+  understands(peer: NodeId, feature: string): boolean;
   readonly crc32: Crc32;
   readonly buffers?: BufferPool | undefined;
   /** Returns cryptographically random bytes. */

@@ -16,7 +16,6 @@ import { Courier } from "../courier/courier.ts";
 import { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 import { PublishBarrier } from "../courier/publish-barrier.ts";
 import { TopicFollowUps } from "../courier/topic-follow-ups.ts";
-import type { DedupWindow } from "../dedup/dedup-window.ts";
 import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
 import type { WriteMonitor } from "../health/write-monitor.ts";
@@ -50,7 +49,6 @@ export interface LeadershipDeps {
   readonly raft: Raft;
   readonly applier: Pick<Applier, "machine" | "lastTerm">;
   readonly clock: ClusterClock;
-  readonly dedupWindow: DedupWindow;
   readonly fullDisks: Pick<FullDiskPolicy, "acceptsSends">;
   readonly writes: Pick<WriteMonitor, "isIdle">;
   readonly lost: Pick<LostBodies, "tick" | "withholdLost" | "statuses">;
@@ -149,7 +147,7 @@ export class Leadership {
     const machine = (): Applier["machine"] => applier.machine;
     const propose: Leadership["propose"] = (command, operations, pending) =>
       this.propose(command, operations, pending);
-    const supportedLevel = (): number => highestLevel((name) => deps.dedupWindow.allSupport(name));
+    const supportedLevel = (): number => this.#supportedLevel();
     node.budgets.add(this.#usage);
     this.receives = new ReceiveHandler(limits.waitingPollsMax, {
       machine,
@@ -294,6 +292,13 @@ export class Leadership {
     this.results.loseAll(leader);
   }
 
+  /** Returns the highest feature level that all members currently report. */
+  #supportedLevel(): number {
+    const { raft, node } = this.#deps;
+    const { members } = raft.membership.membership;
+    return highestLevel((name) => members.every(({ id }) => node.understands(id, name)));
+  }
+
   /** A data group follows group 0, whose level decides the format of every node's directory. */
   #mandatoryLevel(): number {
     const { group, node } = this.#deps;
@@ -329,14 +334,13 @@ export class Leadership {
 
   /** Finishes the entry that is being batched and proposes it to Raft. */
   #flush(): void {
-    const { clock, dedupWindow, raft } = this.#deps;
+    const { clock, raft } = this.#deps;
     const nowMs = this.#deps.nowMs();
     const vector = this.#takeMatchVector(nowMs);
     const closed = this.proposals.close({
       clusterTimeMs: clock.now(nowMs),
       wallTimeMs: this.#deps.wallMs(),
       matchVector: vector,
-      hasNarrowWindow: dedupWindow.isNarrow(nowMs),
     });
     const result = raft.propose([closed.data]);
     if (!result.ok) {

@@ -6,7 +6,6 @@
 import type { MonotonicMs } from "@kqueuey/base";
 import {
   type DrainWindows,
-  JOBS_LEVEL,
   KEY_WINDOW_MS,
   type QueueId,
   type QueueMachine,
@@ -210,13 +209,12 @@ export class QueryHandler {
   }
 }
 
-/** Below feature level 5 the counts are left out, because an earlier version could not decode them. */
 function describe(
   machine: QueueMachine,
   queueId: QueueId,
 ): Extract<EngineReply, { kind: "described" }> {
   const view = machine.describe(queueId);
-  const jobCounts = machine.level < JOBS_LEVEL ? undefined : machine.jobs.counts(queueId);
+  const jobCounts = machine.jobs.counts(queueId);
   const hasCounts = jobCounts !== undefined && Object.values(jobCounts).some((count) => count > 0);
   return { kind: "described", view, ...(hasCounts && { jobCounts }) };
 }

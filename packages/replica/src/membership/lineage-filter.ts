@@ -4,15 +4,14 @@
  * another backup, although its state is different.
  *
  * Each node reports its lineage in its `features` frames, and exchanges no other frame with a peer of another lineage.
- * A restored node also replicates with no peer until that peer has reported on the current connection, which protects
- * peers of older versions too. An empty node matches every lineage, and gets its own with the data that it receives.
+ * A restored node also replicates with no peer until that peer has reported on the current connection.
+ * An empty node matches every lineage, and gets its own with the data that it receives.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
-import type { Raft, RaftStatus } from "@kqueuey/raft";
+import type { RaftStatus } from "@kqueuey/raft";
 import type { NodeEvents } from "../api/node-config.ts";
 import type { Net } from "../api/ports.ts";
-import { LINEAGE } from "../wire/features.ts";
 import { type Frame, isFeaturesFrame, isReplicationFrame } from "../wire/frame.ts";
 
 /** The lineage of data that was never restored. */
@@ -21,8 +20,6 @@ const ORIGINAL = "";
 const EMPTY = "empty";
 /** Reported by a node that has not loaded its data yet. */
 const LOADING = "loading";
-/** Stands for the lineage of a peer whose version does not report it. */
-const UNREPORTED = "unreported";
 
 const ADVICE =
   "to rebuild one node, start it with an empty data directory; to restore the cluster, restore the same backup with the same peers on every node";
@@ -30,7 +27,7 @@ const ADVICE =
 /** The part of group 0's replica that the filter reads. */
 export interface LineageReplica {
   readonly machine: Pick<QueueMachine, "appliedIndex" | "lineage">;
-  readonly raft: Pick<Raft, "membership" | "recordedMatches"> & {
+  readonly raft: {
     status(): Pick<RaftStatus, "firstIndex" | "lastIndex">;
   };
 }
@@ -74,8 +71,10 @@ export class LineageFilter {
   }
 
   /** Records the lineage that a peer reported. */
-  record(peer: NodeId, { names, lineage = ORIGINAL }: Extract<Frame, { kind: "features" }>): void {
-    const reported = names.includes(LINEAGE) ? lineage : UNREPORTED;
+  record(
+    peer: NodeId,
+    { lineage: reported = ORIGINAL }: Extract<Frame, { kind: "features" }>,
+  ): void {
     const isNew = this.#peers.get(peer)?.lineage !== reported;
     this.#compare(peer, reported);
     // A restored peer waits for this node's report, so it should not have to wait for the periodic one.
@@ -127,7 +126,7 @@ export class LineageFilter {
   #compare(peer: NodeId, lineage: string): void {
     const known = {
       lineage,
-      conflicts: lineage === UNREPORTED ? !this.#trusts(peer) : !areCompatible(this.#own, lineage),
+      conflicts: !areCompatible(this.#own, lineage),
     };
     if (known.conflicts && !this.conflicts(peer)) {
       this.#deps.log("error", "peer.lineage_differs", {
@@ -138,21 +137,6 @@ export class LineageFilter {
     this.#peers.set(peer, known);
   }
 
-  /**
-   * Decides about a peer of an older version. A restored cluster accepts it if it was added after the restore, or if it
-   * has acknowledged entries since then and was rolled back. Otherwise it may be a node of the original cluster.
-   */
-  #trusts(peer: NodeId): boolean {
-    const raft = this.#deps.replica()?.raft;
-    if (!this.#isRestored || raft === undefined) return true;
-    if (this.#own === backupOf(this.#own)) return false;
-    const { members } = raft.membership.membership;
-    return (
-      members.some(({ id, incarnation }) => id === peer && incarnation > 1) ||
-      raft.recordedMatches().some(({ node, match }) => node === peer && match > 0)
-    );
-  }
-
   #describe(peers: readonly (readonly [NodeId, { readonly lineage: string }])[]): string {
     const others = peers.map(([peer, { lineage }]) => `node ${peer} ${describe(lineage)}`);
     return `the nodes do not have the same data: this node ${describe(this.#own)}, but ${others.join(" and ")}; ${ADVICE}`;
@@ -160,7 +144,7 @@ export class LineageFilter {
 }
 
 function isRestored(lineage: string): boolean {
-  return lineage !== ORIGINAL && lineage !== EMPTY && lineage !== LOADING && lineage !== UNREPORTED;
+  return lineage !== ORIGINAL && lineage !== EMPTY && lineage !== LOADING;
 }
 
 /** A node that has not completed its restore yet is compatible with every cluster that started from its backup. */
@@ -175,6 +159,5 @@ function backupOf(lineage: string): string {
 
 function describe(lineage: string): string {
   if (lineage === ORIGINAL) return "was not restored from a backup";
-  if (lineage === UNREPORTED) return "runs an older version and was not part of this restore";
   return `was restored from backup state ${lineage}`;
 }

@@ -14,7 +14,6 @@ import {
   encodeSyncQueue,
   FATE_ARCHIVE_ATTRIBUTE,
   NO_REQUEST_ID,
-  UNIFORM_LEVEL,
 } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { archiveTasks, type PartitionTasks, TASK_ARCHIVE_ATTRIBUTE } from "./partition-tasks.ts";
@@ -77,9 +76,7 @@ export class DrainMonitor {
     this.#dueMs.set(queueId, Number.POSITIVE_INFINITY);
     this.#ask(partition, this.#requestFor(partition), (reply) => {
       const step = stepOf(partition, reply);
-      const needsArchive =
-        this.#deps.machine().level >= UNIFORM_LEVEL && !this.#archived.has(queueId);
-      if (step === "finished" && needsArchive) this.#finish(partition);
+      if (step === "finished" && !this.#archived.has(queueId)) this.#finish(partition);
       else this.#record(queueId, step);
     });
   }

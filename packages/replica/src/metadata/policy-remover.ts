@@ -7,7 +7,7 @@
  */
 import { ByteWriter } from "@kqueuey/base";
 import type { QueueId, QueueMachine } from "@kqueuey/queue";
-import { encodeSetQueue, NO_REQUEST_ID, UNIFORM_LEVEL } from "@kqueuey/queue";
+import { encodeSetQueue, NO_REQUEST_ID } from "@kqueuey/queue";
 import type { PendingCommand } from "../proposals/proposals.ts";
 
 /** The maximum number of removals that are proposed and not yet applied. */
@@ -33,8 +33,8 @@ export class PolicyRemover {
 
   /** Returns the source queues of a deleted queue, each with the version that will lack the policy. */
   pendingVersions(target: QueueId): readonly { queueId: QueueId; version: number }[] {
-    const { level, remoteQueues } = this.#deps.machine();
-    if (level < UNIFORM_LEVEL || !remoteQueues.isDeleted(target)) return [];
+    const { remoteQueues } = this.#deps.machine();
+    if (!remoteQueues.isDeleted(target)) return [];
     return [...(remoteQueues.deadLetterSources.get(target) ?? [])].map((queueId) => ({
       queueId,
       version: (remoteQueues.get(queueId)?.version ?? 0) + 1,
@@ -43,8 +43,8 @@ export class PolicyRemover {
 
   /** Proposes the next removals if the catalogue has changed. */
   run(): void {
-    const { level, queueChanges, remoteQueues } = this.#deps.machine();
-    if (level < UNIFORM_LEVEL || queueChanges === this.#checkedChanges) return;
+    const { queueChanges, remoteQueues } = this.#deps.machine();
+    if (queueChanges === this.#checkedChanges) return;
     this.#checkedChanges = queueChanges;
     for (const [target, sources] of remoteQueues.deadLetterSources) {
       if (!remoteQueues.isDeleted(target)) continue;

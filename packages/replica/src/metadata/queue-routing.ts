@@ -1,8 +1,7 @@
 /** Decides which data groups may get a new queue. */
-import type { GroupId, NodeId } from "@kqueuey/base";
+import type { GroupId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import { type Layout, METADATA_GROUP } from "../layout/layout.ts";
-import { LEVEL_3 } from "../wire/features.ts";
 
 /**
  * Returns the candidates for a `reserveQueue`: the active groups with a known leader or, if no leader is known, all
@@ -23,11 +22,10 @@ interface FoundingState {
   readonly layout: Layout | undefined;
   readonly hasPlacement: boolean;
   readonly isMigrated: boolean;
-  readonly members: readonly { readonly id: NodeId }[];
+  readonly areAllConnected: boolean;
   replica(
     group: GroupId,
   ): { readonly machine: QueueMachine; readonly isNewCluster: boolean } | undefined;
-  understands(peer: NodeId, feature: string): boolean;
 }
 
 /**
@@ -49,11 +47,6 @@ export function areGroupsPending(node: FoundingState): boolean {
  */
 export function isFirstGroupImminent(node: FoundingState): boolean {
   const placements = node.layout?.groups ?? [];
-  if (placements.some(({ state }) => state === "active") || !areAllConnected(node)) return false;
+  if (placements.some(({ state }) => state === "active") || !node.areAllConnected) return false;
   return placements.length > 0 || node.replica(METADATA_GROUP)?.isNewCluster === true;
-}
-
-/** A node's features are known only while it is connected. */
-function areAllConnected(node: FoundingState): boolean {
-  return node.members.every(({ id }) => node.understands(id, LEVEL_3));
 }

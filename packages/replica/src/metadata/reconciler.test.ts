@@ -4,18 +4,17 @@ import {
   DEFAULT_ATTRIBUTES,
   encodeMarkDeleting,
   encodePurgeQueue,
-  encodeRaiseLevel,
   encodeReserveQueue,
   encodeSetQueue,
+  LEVEL_MIN,
   NO_REQUEST_ID,
   type QueueId,
   queueId,
-  UNIFORM_LEVEL,
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
-import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
+import { creationOf, encoded, ManualLog, raiseOf, sendOf } from "../testing/manual-log.ts";
 import { REMOVALS_MAX } from "./policy-remover.ts";
 import { Reconciler, SOURCES_WAIT_MS, SYNC_RETRY_MS, SYNCS_PER_GROUP_MAX } from "./reconciler.ts";
 
@@ -32,7 +31,7 @@ interface InFlight {
 }
 
 class Bench {
-  readonly logs = [0, 1, 2].map((id) => new ManualLog(groupId(id)));
+  readonly logs: readonly ManualLog[];
   readonly inFlight: InFlight[] = [];
   /** While it is set, proposals wait here instead of being applied. */
   proposed: (() => void)[] | undefined;
@@ -40,12 +39,8 @@ class Bench {
   #nowMs = 0;
   #queues = 0;
 
-  constructor(level = 3) {
-    this.raiseLevel(level);
-  }
-
-  raiseLevel(level: number): void {
-    this.log(0).write(encoded(encodeRaiseLevel, { requestId: NO_REQUEST_ID, level }));
+  constructor(level = LEVEL_MIN) {
+    this.logs = [0, 1, 2].map((id) => new ManualLog(groupId(id), level));
   }
 
   log(group: number): ManualLog {
@@ -175,7 +170,7 @@ test("a deposed leader's purge that arrives after the reply spares the later sen
 test.each(["responds", "is unavailable"])(
   "the deletion of a dead-letter queue waits for a source whose group %s",
   (state) => {
-    const bench = new Bench(UNIFORM_LEVEL);
+    const bench = new Bench();
     const source = bench.create(1);
     const deleted = bench.reply(bench.deleteTargetOf(source));
     const [deletion, removal] = bench.run();
@@ -190,20 +185,19 @@ test.each(["responds", "is unavailable"])(
   },
 );
 
-test("a policy whose queue was deleted at an earlier level is removed after the upgrade", () => {
-  const bench = new Bench();
+test("a policy whose queue was deleted at an earlier level is removed after the migration", () => {
+  const bench = new Bench(5);
   const source = bench.create(1);
   const target = bench.deleteTargetOf(source);
   bench.setPolicy(source, target);
-  bench.settle();
+  for (const log of bench.logs) log.write(raiseOf());
   expect(bench.targetOf(source)).toBe(target);
-  bench.raiseLevel(UNIFORM_LEVEL);
   bench.settle();
   expect(bench.targetOf(source)).toBeUndefined();
 });
 
 test("policies are removed in batches, and a policy that was replaced meanwhile stays", () => {
-  const bench = new Bench(UNIFORM_LEVEL);
+  const bench = new Bench();
   const [replaced, successor] = [bench.create(1), bench.create(2)];
   const others = Array.from({ length: REMOVALS_MAX }, () => bench.create(1));
   bench.deleteTargetOf(replaced, ...others);

@@ -62,17 +62,15 @@ export class NodePeers {
         what: `sends ${what}, which this version does not support and ignores: upgrade this node`,
       }),
     );
-    this.features.record(config.id, config.features ?? advertisedFeatures(config.pinnedLevel));
+    this.features.record(config.id, advertisedFeatures(config.pinnedLevel));
     this.health = new ClusterHealth(config, {
       members: () => deps.metadata()?.raft.membership.membership.members ?? [],
       net: this.net,
       others: () => this.addressBook.others,
-      understands: (peer, feature) => this.features.understands(peer, feature),
       linksChanged: () => deps.idle.endQuiescence(),
     });
     this.statusReporter = new StatusReporter(config, {
       net: this.net,
-      features: this.features,
       status: () => deps.metadata()?.raft.status(),
       isDead: () => deps.hasFailed(),
       isStorageFull: () => deps.storage()?.isLogFull === true,

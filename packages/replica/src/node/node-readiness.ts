@@ -8,16 +8,15 @@ import { whyUnready } from "../health/readiness.ts";
 import { type Layout, METADATA_GROUP } from "../layout/layout.ts";
 import type { GroupTable } from "../routing/group-table.ts";
 import type { Phase } from "../startup/startup.ts";
-import { LEVEL_3, LOGGED_BOOTS } from "../wire/features.ts";
 
 /** The part of the node engine that {@link NodeReadiness} reads. */
 export interface ReadinessNode {
   readonly layout: Layout | undefined;
   readonly members: readonly MemberAddress[];
+  readonly areAllConnected: boolean;
   readonly isMetadataCurrent: boolean;
   readonly groups: Pick<GroupTable, "leaderOf">;
   replica(group: GroupId): Replica | undefined;
-  understands(peer: NodeId, feature: string): boolean;
 }
 
 /** The engine's internal state that {@link NodeReadiness} reads. */
@@ -30,8 +29,6 @@ export interface NodeReadinessDeps {
   whyMigrationIsIncomplete(): string | undefined;
   /** False if placement is disabled. */
   readonly hasGroups: boolean;
-  /** Returns whether a peer supports a feature, or undefined if that is not known yet. */
-  peerSupports(peer: NodeId, feature: string): boolean | undefined;
   report(peer: NodeId): NodeReport;
 }
 
@@ -51,7 +48,7 @@ export class NodeReadiness {
       replica: (group) => node.replica(group),
       layout: () => node.layout,
       membershipOf: (group) => node.groups.leaderOf(group)?.membership,
-      allSupportGroups: () => node.members.every((each) => node.understands(each.id, LEVEL_3)),
+      areAllConnected: () => node.areAllConnected,
     });
   }
 
@@ -81,7 +78,6 @@ export class NodeReadiness {
       boot: phase.storage.boot,
       isAlone: this.#node.members.every(({ id }) => id === this.#id),
       hasGroups: deps.hasGroups,
-      logsBoots: (leader) => deps.peerSupports(leader, LOGGED_BOOTS) !== false,
       report: (id) => deps.report(id),
     });
     // Without a leader, conflicting peers are the likely cause. They would be reported as unreachable.

@@ -1,6 +1,6 @@
 /** Tests node startup: bootstrapping, joining, recovery from corruption, and the readiness and log output meanwhile. */
 import { incarnation, logIndex, nodeId, term } from "@kqueuey/base";
-import { encodeRaiseLevel, NO_REQUEST_ID } from "@kqueuey/queue";
+import { LEVEL_MIN } from "@kqueuey/queue";
 import { openFilesOf } from "@kqueuey/storage/testing";
 import { describe, expect, test, vi } from "vitest";
 import {
@@ -12,10 +12,10 @@ import {
   receiveOf,
   runningCluster,
   sendOf,
+  WITH_GROUPS,
 } from "../../test/engine-cluster.ts";
 import type { EngineReply } from "../api/engine-request.ts";
-import { encoded } from "../testing/manual-log.ts";
-import { FEATURES, LEVEL_2 } from "../wire/features.ts";
+import { FEATURES } from "../wire/features.ts";
 import { controlFrame, decodeFrame } from "../wire/frame.ts";
 import { decodeRepairMessage, encodeRepairMessage } from "../wire/repair-message.ts";
 
@@ -55,7 +55,7 @@ describe("nodes with empty data directories", () => {
     cluster.start(three);
     cluster.pass(50);
     expect(phasesOf(cluster)).toEqual(["running", "running", "running"]);
-    expect(three.engine.understands(one.id, LEVEL_2)).toBe(true);
+    expect(three.engine.understands(one.id, "level-6")).toBe(true);
     const alone = new EngineCluster(1);
     for (const node of alone.nodes) alone.start(node);
     alone.pass(50);
@@ -177,15 +177,8 @@ test("a node that cannot read its checkpoint exits with the I/O error", () => {
   expect(node.take("fatal")).toEqual([expect.stringContaining("sick")]);
 });
 
-test.each<[string, readonly string[], object]>([
-  ["repairs it from its peers", FEATURES, { repaired: 1, incarnation: 1 }],
-  [
-    "is readmitted if its peers are too old to serve repairs",
-    [LEVEL_2],
-    { repaired: 0, incarnation: 2 },
-  ],
-])("a node with a corrupt log entry that it needs %s", (_what, features, expected) => {
-  const { cluster, followers } = runningCluster({ features });
+test("a node with a corrupt log entry that it needs repairs it from its peers", () => {
+  const { cluster, followers } = runningCluster(WITH_GROUPS);
   const [node] = followers;
   cluster.pass(1_000);
   cluster.kill(node);
@@ -196,7 +189,7 @@ test.each<[string, readonly string[], object]>([
   expect(cluster.pass(20_000, () => node.engine.unreadyReason() === undefined)).toBe(true);
   const { incarnation } = node.engine;
   const repaired = node.take("info storage.repaired").length;
-  expect({ repaired, incarnation }).toEqual(expected);
+  expect({ repaired, incarnation }).toEqual({ repaired: 1, incarnation: 1 });
 });
 
 test("a node with a corrupt log entry waits for its peers across their restarts", () => {
@@ -386,18 +379,20 @@ test("a node that cannot load an installed snapshot exits with a storage error",
 });
 
 test("the directory's format version rises when the cluster's feature level does", () => {
-  const { cluster, leader: node } = runningCluster();
+  const config = { pinnedLevel: 1 };
+  const { cluster } = runningCluster(config);
   const formatOf = ({ disk }: EngineNode): number => {
     const { buffer, byteOffset } = disk.contents("node.meta");
     return new DataView(buffer, byteOffset).getUint16(4, true);
   };
-  expect(formatOf(node)).toBe(1);
-  const raise = encoded(encodeRaiseLevel, { requestId: NO_REQUEST_ID, level: 2 });
-  expect(cluster.call(node, { kind: "command", command: raise })).toMatchObject({
-    outcome: { kind: "done" },
-  });
   cluster.pass(100);
-  expect(cluster.nodes.map(formatOf)).toEqual([2, 2, 2]);
+  expect(cluster.nodes.map(formatOf)).toEqual([1, 1, 1]);
+  config.pinnedLevel = LEVEL_MIN;
+  for (const node of cluster.nodes) cluster.kill(node);
+  for (const node of cluster.nodes) cluster.start(node);
+  cluster.pass(10_000, () => cluster.nodes.every(({ engine }) => engine.isMigrated));
+  cluster.pass(100);
+  expect(cluster.nodes.map(formatOf)).toEqual([LEVEL_MIN, LEVEL_MIN, LEVEL_MIN]);
 });
 
 test("a directory without a members file gets one once the node is ready", () => {

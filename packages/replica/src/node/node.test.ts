@@ -15,7 +15,6 @@ import {
 import type { EngineReply } from "../api/engine-request.ts";
 import type { NodeConfig } from "../api/node-config.ts";
 import { encoded, sendOf as textsOf } from "../testing/manual-log.ts";
-import { LEVEL_2 } from "../wire/features.ts";
 
 const MIB = 1_048_576;
 const PAIR = [nodeId(1), nodeId(2)];
@@ -209,13 +208,13 @@ describe("a cluster's leader", () => {
 test("a peer's features are forgotten when its main connection closes", () => {
   const { cluster, leader, followers } = runningCluster();
   const [{ id }] = followers;
-  expect(leader.engine.understands(id, LEVEL_2)).toBe(true);
+  expect(leader.engine.understands(id, "level-6")).toBe(true);
   leader.engine.onPeerDown(id, "bulk");
   cluster.pass(20);
-  expect(leader.engine.understands(id, LEVEL_2)).toBe(true);
+  expect(leader.engine.understands(id, "level-6")).toBe(true);
   leader.engine.onPeerDown(id, "main");
   cluster.pass(20);
-  expect(leader.engine.understands(id, LEVEL_2)).toBe(false);
+  expect(leader.engine.understands(id, "level-6")).toBe(false);
 });
 
 describe("a node that stops", () => {

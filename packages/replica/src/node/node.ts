@@ -12,7 +12,7 @@ import type {
   WallTimeMs,
 } from "@kqueuey/base";
 import { incarnation, monotonic, wallTime } from "@kqueuey/base";
-import { GROUPS_LEVEL, LEVEL_MIN, PARTITIONED } from "@kqueuey/queue";
+import { LEVEL_MIN, PARTITIONED } from "@kqueuey/queue";
 import type { StepDownReason } from "@kqueuey/raft";
 import type { MemberAddress } from "@kqueuey/storage";
 import type { EngineReply, Failure, RequestHandle, TracedRequest } from "../api/engine-request.ts";
@@ -40,7 +40,6 @@ import { GroupTable } from "../routing/group-table.ts";
 import { Router } from "../routing/router.ts";
 import { isAbandoned } from "../startup/hosting.ts";
 import { type Phase, Startup } from "../startup/startup.ts";
-import { highestLevel, PEER_REPAIR } from "../wire/features.ts";
 import { FatalErrors } from "./fatal-errors.ts";
 import { IdleDetector } from "./idle-detector.ts";
 import { NodePeers } from "./node-peers.ts";
@@ -87,8 +86,7 @@ export class NodeEngine {
   #nowMs: MonotonicMs = monotonic(0);
   #wallMs: WallTimeMs = wallTime(0);
 
-  constructor(given: NodeConfig, hostPorts: EnginePorts, events: NodeEvents) {
-    const config = withLevelOfFeatures(given);
+  constructor(config: NodeConfig, hostPorts: EnginePorts, events: NodeEvents) {
     this.#config = config;
     this.#events = events;
     this.#errors = new FatalErrors(events);
@@ -109,7 +107,6 @@ export class NodeEngine {
         mustWait: (request) => this.#migration.delays(request),
         reportedLeader: (group) => this.groups.leaderOf(group),
         send: (to, frame, urgency) => ports.net.send(to, "main", frame, urgency),
-        understands: (peer, feature) => this.#peerSupports(peer, feature),
         released: (records) => {
           ports.buffers?.endLoan(records);
           this.#responseBudget.release(records);
@@ -122,7 +119,6 @@ export class NodeEngine {
     this.#repair = createPeerRepair(ports, {
       peers: (group) => this.#replicas.otherMembers(group),
       isAbandoned: (group) => isAbandoned(this.layout, group),
-      understands: (peer) => this.#peerSupports(peer, PEER_REPAIR),
       hasIntactHistory: (group, entry) => {
         // Until its replica is loaded, the node cannot tell. The peer will ask again.
         const replica = this.#replicas.get(group);
@@ -287,7 +283,7 @@ export class NodeEngine {
     return this.#replicas.values();
   }
 
-  /** The placement of the data groups according to this node's replica of group 0. Undefined below feature level 3. */
+  /** The placement of the data groups according to this node's replica of group 0, once there is one. */
   get layout(): Layout | undefined {
     return this.#replicas.layout;
   }
@@ -302,7 +298,7 @@ export class NodeEngine {
     return this.#migration.isComplete;
   }
 
-  /** Returns the planner's steps as this node sees them. Undefined below feature level 3. */
+  /** Returns the planner's steps as this node sees them, or undefined before the first layout. */
   plan(): Plan | undefined {
     return this.#placement.plan();
   }
@@ -392,6 +388,11 @@ export class NodeEngine {
     return this.#peers.addressBook.members;
   }
 
+  /** True if every member is connected and runs a supported release. */
+  get areAllConnected(): boolean {
+    return this.members.every(({ id }) => this.#peers.features.hasReported(id));
+  }
+
   /** Returns true if the process currently running as `peer` supports the named feature. */
   understands(peer: NodeId, feature: string): boolean {
     return this.#peers.features.understands(peer, feature);
@@ -403,12 +404,6 @@ export class NodeEngine {
   }
 
   // --- internals --------------------------------------------------------------------------------
-
-  /** Returns whether a peer supports a feature, or undefined if it has not reported its features on this connection. */
-  #peerSupports(peer: NodeId, feature: string): boolean | undefined {
-    if (this.#peers.features.understands(peer, feature)) return true;
-    return this.#peers.statuses.isKnown(peer, this.#nowMs) ? false : undefined;
-  }
 
   get #levelMin(): number {
     return this.#config.pinnedLevel ?? LEVEL_MIN;
@@ -524,7 +519,6 @@ export class NodeEngine {
       describePeerConflicts: () => this.#peers.describeConflicts(),
       whyMigrationIsIncomplete: () => this.#migration.whyIncomplete(),
       hasGroups: this.hasPlacement,
-      peerSupports: (peer, feature) => this.#peerSupports(peer, feature),
       report: (peer) => this.#peers.statuses.report(peer, this.#nowMs),
     });
   }
@@ -573,13 +567,4 @@ export class NodeEngine {
     this.#inbox.push(task);
     this.#ports.wake();
   }
-}
-
-/** A test that overrides the advertised features keeps its cluster at their level. */
-function withLevelOfFeatures(config: NodeConfig): NodeConfig {
-  const { features } = config;
-  if (features === undefined) return config;
-  const pinnedLevel = highestLevel((name) => features.includes(name));
-  const placement = { isDisabled: pinnedLevel < GROUPS_LEVEL, ...config.placement };
-  return { pinnedLevel, ...config, placement };
 }

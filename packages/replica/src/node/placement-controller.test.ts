@@ -1,20 +1,14 @@
-/** Tests the first layout of a cluster that reaches feature level 3 after its nodes have restarted. */
+/** Tests the first layout of a cluster whose data was written without data groups. */
 import { ByteWriter, must } from "@kqueuey/base";
-import {
-  DEFAULT_ATTRIBUTES,
-  encodeRaiseLevel,
-  encodeReserveQueue,
-  NO_REQUEST_ID,
-} from "@kqueuey/queue";
+import { DEFAULT_ATTRIBUTES, encodeReserveQueue, LEVEL_MIN, NO_REQUEST_ID } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { EngineCluster, GROUP } from "../../test/engine-cluster.ts";
-import { FEATURES, FEATURES_WITHOUT_GROUPS } from "../wire/features.ts";
 
 test.each([
   ["with a queue keeps its four copies", true, 4],
   ["without queues gets the replication factor of a new cluster", false, 3],
 ])("an upgraded cluster of four nodes %s", (_, hasQueue, replicas) => {
-  const config = { features: FEATURES_WITHOUT_GROUPS };
+  const config = { pinnedLevel: 2, placement: { isDisabled: true } };
   const cluster = new EngineCluster(4, config);
   const node = must(cluster.nodes[0], "the first node");
   const startAll = (): void => {
@@ -39,12 +33,11 @@ test.each([
     const machine = node.engine.replica(GROUP)?.machine;
     cluster.pass(10_000, () => machine?.findQueue("orders")?.state === "active");
   }
-  config.features = FEATURES;
-  startAll();
   expect(node.engine.layout).toBeUndefined();
 
-  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: 3 });
-  cluster.call(node, { kind: "command", command: writer.take() });
+  config.pinnedLevel = LEVEL_MIN;
+  config.placement = { isDisabled: false };
+  startAll();
   const active = (): number[] =>
     (node.engine.layout?.groups ?? [])
       .filter(({ state }) => state === "active")

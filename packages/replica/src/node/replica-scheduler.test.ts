@@ -15,19 +15,19 @@ import {
   GROUP,
   receiveOf,
   sendOf,
+  WITH_GROUPS,
 } from "../../test/engine-cluster.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
 import type { Replica } from "../group/replica.ts";
 import { candidateGroups } from "../metadata/queue-routing.ts";
 import { encoded } from "../testing/manual-log.ts";
-import { FEATURES } from "../wire/features.ts";
 
 const [BUSY, IDLE] = [groupId(1), groupId(2)];
 
 /** Three nodes, whose group {@link BUSY} gets a send on every tick. */
 class LoadedCluster {
-  readonly cluster = new EngineCluster(3, { features: FEATURES });
+  readonly cluster = new EngineCluster(3, WITH_GROUPS);
   readonly idleQueue: QueueId;
   readonly #busyQueue: QueueId;
 

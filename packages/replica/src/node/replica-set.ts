@@ -25,7 +25,6 @@ import type { GroupTable } from "../routing/group-table.ts";
 import { HeartbeatCoalescer } from "../routing/heartbeat-coalescer.ts";
 import { TickSource } from "../schedules/tick-source.ts";
 import { filePortsOf, loadMachine, type RecoveredReplica } from "../startup/open-replica.ts";
-import { LEVEL_6 } from "../wire/features.ts";
 import { controlFrame } from "../wire/frame.ts";
 import { ReplicaScheduler } from "./replica-scheduler.ts";
 
@@ -98,8 +97,7 @@ export class ReplicaSet {
       otherMembers: (group) => this.otherMembers(group),
       report: (usage) => {
         const frame = controlFrame({ kind: "memory", ...usage });
-        for (const peer of deps.otherNodes())
-          if (deps.understands(peer, LEVEL_6)) ports.net.send(peer, "main", frame);
+        for (const peer of deps.otherNodes()) ports.net.send(peer, "main", frame);
       },
     });
     this.#ticks = new TickSource({

@@ -20,6 +20,7 @@ import {
   receiveOf,
   sendOf,
   storagePortsOf,
+  WITH_GROUPS,
 } from "../../test/engine-cluster.ts";
 import {
   completeOf,
@@ -31,7 +32,6 @@ import {
   textsOf,
 } from "../../test/job-commands.ts";
 import { encoded } from "../testing/manual-log.ts";
-import { FEATURES } from "../wire/features.ts";
 import { DirectoryRestorer } from "./restore.ts";
 import { DirectoryVerifier, type VerifyResult } from "./verify.ts";
 
@@ -194,7 +194,7 @@ test("a restored cluster has the backup's messages, and its time includes the ag
 });
 
 test("a restored cluster with job control has the results and replaced bodies, and continues its schedules", () => {
-  before = new EngineCluster(1, { features: FEATURES });
+  before = new EngineCluster(1, WITH_GROUPS);
   node = must(before.nodes[0], "a node");
   before.start(node);
   before.pass(3_000);
@@ -215,7 +215,7 @@ test("a restored cluster with job control has the results and replaced bodies, a
     readBackup(node.disk, senderOf(node, group), () => before.pass(10));
   const dataGroups = new Map(node.engine.layout?.groups.map(({ id }) => [id, read(id)]));
   const backup = { dataGroups, ...read(GROUP) };
-  const after = clusterFrom(backup, HOUR_MS, new EngineCluster(3, { features: FEATURES }));
+  const after = clusterFrom(backup, HOUR_MS, new EngineCluster(3, WITH_GROUPS));
   const leader = must(after.leader, "a leader");
   const { machine } = must(leader.engine.replica(GROUP), "a replica");
   expect(machine.level).toBe(LEVEL_MAX);

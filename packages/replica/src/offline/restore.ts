@@ -8,7 +8,7 @@
  */
 import type { GroupId, MonotonicMs, NodeId, WallTimeMs } from "@kqueuey/base";
 import { assert, ByteWriter, clusterTime, must } from "@kqueuey/base";
-import { GROUPS_LEVEL, type QueueMachine } from "@kqueuey/queue";
+import type { QueueMachine } from "@kqueuey/queue";
 import type {
   CheckpointMeta,
   GroupStore,
@@ -33,6 +33,9 @@ import { BODY_FRAMING } from "../startup/body-framing.ts";
 import { loadMachine } from "../startup/open-replica.ts";
 import { encodeGroupMeta } from "../wire/group-meta.ts";
 import { placeRestoredGroups, type RestoredNodes, restoredLayout } from "./restored-layout.ts";
+
+/** The lowest directory format that has data groups. The node raises it to the level of the restored data. */
+const FORMAT_WITH_DATA_GROUPS = 3;
 
 /** The identity of the restored node, and the backup to restore. */
 export interface DirectoryRestorerOptions {
@@ -119,7 +122,7 @@ export class DirectoryRestorer {
       }
       const { storage } = opened;
       this.#storage = storage;
-      if (dataGroups !== undefined) storage.requireFormat(GROUPS_LEVEL);
+      if (dataGroups !== undefined) storage.requireFormat(FORMAT_WITH_DATA_GROUPS);
       this.#forEachGroup(done, (group, next) => {
         storage.group(group).beginInstall(dataGroups?.manifests.get(group) ?? manifest, (begun) => {
           if (begun.ok) this.#installers.set(group, begun.value);

@@ -19,7 +19,6 @@ import {
   type QueueId,
   type QueueMachine,
   queueIdOf,
-  UNIFORM_LEVEL,
 } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
@@ -33,7 +32,7 @@ const RETRY_AFTER_MS = 100;
 
 /** The collaborators of {@link HoldCopier}. */
 export interface HoldCopierDeps {
-  machine(): Pick<QueueMachine, "level" | "partitions" | "queueIds">;
+  machine(): Pick<QueueMachine, "partitions" | "queueIds">;
   /** Returns the partitions of a queue in this node's copy of group 0, which may be stale. */
   localPartitions(queueId: QueueId): readonly Partition[] | undefined;
   call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
@@ -141,10 +140,10 @@ export class HoldCopier {
 
   /** Adds some holds of a partition to the backlogs, and returns them. */
   #copy(source: QueueId, groups: GroupSelection): readonly GroupHold[] {
-    const { level, partitions } = this.#deps.machine();
+    const { partitions } = this.#deps.machine();
     const parent = partitions.parentOf(source);
     const isReplaced = this.#sealing.has(source) || partitions.isSealed(source);
-    if (level < UNIFORM_LEVEL || (parent === undefined && !isReplaced)) return [];
+    if (parent === undefined && !isReplaced) return [];
     const holds = partitions.sharedHolds(source, groups);
     if (holds.length === 0) return holds;
     const local = this.#deps.localPartitions(parent ?? source) ?? [];

@@ -16,7 +16,13 @@ import {
   type QueueMachine,
 } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
-import { EngineCluster, type EngineNode, GROUP, receiveOf } from "../../test/engine-cluster.ts";
+import {
+  EngineCluster,
+  type EngineNode,
+  GROUP,
+  receiveOf,
+  WITH_GROUPS,
+} from "../../test/engine-cluster.ts";
 import {
   completeOf,
   fifoJobOf,
@@ -29,14 +35,13 @@ import {
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { candidateGroups } from "../metadata/queue-routing.ts";
 import { encoded } from "../testing/manual-log.ts";
-import { FEATURES } from "../wire/features.ts";
 
 const requestId = NO_REQUEST_ID;
 const FIFO = { deduplicationScope: "messageGroup", contentBasedDeduplication: false } as const;
 
 /** Three nodes with three data groups. */
 class Bench {
-  readonly cluster = new EngineCluster(3, { features: FEATURES });
+  readonly cluster = new EngineCluster(3, WITH_GROUPS);
   readonly node: EngineNode = must(this.cluster.nodes[0], "a node");
 
   constructor() {

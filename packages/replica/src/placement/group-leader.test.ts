@@ -1,6 +1,6 @@
 /** Tests the duties of a data group's leader against a scripted replica. */
 import { incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
-import { type StoredLayout, validateCommand } from "@kqueuey/queue";
+import { LEVEL_MIN, type StoredLayout, validateCommand } from "@kqueuey/queue";
 import type { Member, MemberRole, PeerStatus, RaftStatus } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
 import { settledModel } from "../../test/placement-model.ts";
@@ -16,7 +16,7 @@ class Leader {
   readonly model = settledModel("abcd");
   readonly machine: { -readonly [K in keyof LedReplica["machine"]]: LedReplica["machine"][K] } = {
     secret: SECRET,
-    level: 3,
+    level: LEVEL_MIN,
     layout: this.stored([1, 2, 3]),
     appliedIndex: logIndex(10),
   };
@@ -62,7 +62,7 @@ class Leader {
   /** Runs the duties after `elapsedMs`, with `placement` in this node's copy of group 0. Returns what they did. */
   run(elapsedMs = 200, placement = this.placement([1, 2, 3])): string[] {
     this.#nowMs += elapsedMs;
-    const metadata = { secret: SECRET, level: 3, placement };
+    const metadata = { secret: SECRET, level: LEVEL_MIN, placement };
     this.#duties.run(metadata, this.model.view, monotonic(this.#nowMs));
     return this.#actions.splice(0);
   }
@@ -88,7 +88,7 @@ describe("a data group's leader", () => {
     expect([...leader.run(), ...leader.run()]).toEqual(["initCluster", "initCluster"]);
     leader.machine.secret = SECRET;
     expect(leader.run()).toEqual(["raiseLevel"]);
-    leader.machine.level = 3;
+    leader.machine.level = LEVEL_MIN;
     expect(leader.run()).toEqual(["setLayout"]);
   });
 

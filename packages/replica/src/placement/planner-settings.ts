@@ -9,6 +9,12 @@ import type { EngineReply, EngineRequest, Failure } from "../api/engine-request.
 import { failure } from "../api/engine-request.ts";
 import { encodeLayout, type Layout, METADATA_GROUP } from "../layout/layout.ts";
 
+/** The reply to a change of the layout before the planner has written the first one. */
+export const NO_LAYOUT: Failure = failure(
+  "UNAVAILABLE",
+  "the cluster has not created its data groups yet: retry shortly",
+);
+
 /** The settings that an operator can change. An omitted one keeps its value. */
 export interface PlannerSettings {
   readonly isStopped?: boolean | undefined;
@@ -64,9 +70,7 @@ export class PlannerSettingsWriter {
   ): void {
     const { layout } = this.#deps;
     if (layout === undefined) {
-      const text =
-        "the cluster has no data groups: raise its feature level with kqueuey cluster upgrade";
-      done(failure("INVALID_ARGUMENT", text));
+      done(NO_LAYOUT);
       return;
     }
     const { isStopped = layout.isStopped, replicas = layout.replicas } = settings;

@@ -1,13 +1,12 @@
 /** Tests that callers do not notice when a receive needs several log entries. */
 import { expect, test } from "vitest";
-import { GROUP, QUEUE, receiveOf, runningCluster } from "../../test/engine-cluster.ts";
+import { GROUP, QUEUE, receiveOf, runningCluster, WITH_GROUPS } from "../../test/engine-cluster.ts";
 import { jobOf, sendJobsOf, setJobsOf, textsOf } from "../../test/job-commands.ts";
-import { FEATURES } from "../wire/features.ts";
 
 const GROUPS = 600;
 
 test("a short poll finds a message behind more limited groups than one entry parks", () => {
-  const { cluster, leader, followers } = runningCluster({ features: FEATURES });
+  const { cluster, leader, followers } = runningCluster(WITH_GROUPS);
   cluster.pass(5_000, () => leader.engine.replica(GROUP)?.machine.level === 6);
   const execute = (command: Uint8Array) => cluster.call(leader, { kind: "command", command });
   const messages = Array.from({ length: GROUPS }, (_, i) =>

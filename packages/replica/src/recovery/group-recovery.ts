@@ -12,6 +12,7 @@ import { eraOfPlacement, eraOfTerm, startOfEra } from "../layout/era.ts";
 import { encodeLayout, type GroupPlacement, METADATA_GROUP } from "../layout/layout.ts";
 import type { ClusterObserverDeps } from "../placement/cluster-observer.ts";
 import type { PlannerSettingsDeps } from "../placement/planner-settings.ts";
+import { NO_LAYOUT } from "../placement/planner-settings.ts";
 import { type Assessment, assess, type Knowledge, nextPlacement } from "./assessment.ts";
 
 /** An operator's request. */
@@ -99,10 +100,7 @@ export class GroupRecovery {
   /** Returns the job's result, or undefined if the job must wait. */
   #step(job: Job, known: Knowledge | undefined): Recovery | Failure | undefined {
     const { group, from } = job.request;
-    if (known === undefined) {
-      const text = "the cluster has no data groups, so every node holds every queue";
-      return failure("INVALID_ARGUMENT", `${text}: see kqueuey recover --help`);
-    }
+    if (known === undefined) return NO_LAYOUT;
     if (job.isWriting) return undefined;
     const current = known.layout.groups.find(({ id }) => id === group);
     const { proposed } = job;

@@ -3,7 +3,7 @@
  * can delete such a message only when a receive leases it, which may be much later, so the list must survive restarts.
  * Every node keeps its own list because any node may become leader.
  *
- * Older versions ignore the file. Its layout is: magic u32 · version u8 · message count · entry u53 and offset u32 per
+ * The file's layout is: magic u32 · version u8 · message count · entry u53 and offset u32 per
  * message · CRC-32 of the preceding bytes. A missing or invalid file counts as an empty list.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";

@@ -22,7 +22,6 @@ interface Result {
 /** Nodes that exchange messages in rounds. Messages to the nodes in `unreachable` are dropped. */
 class Nodes {
   readonly unreachable = new Set<NodeId>();
-  readonly older = new Set<NodeId>();
   /** The nodes whose disks were wiped and that have not caught up yet. */
   readonly wiped = new Set<NodeId>();
   readonly requested: NodeId[] = [];
@@ -39,7 +38,6 @@ class Nodes {
         random: new Prng(id),
         peers: () => ids.filter((other) => other !== id),
         isAbandoned: () => false,
-        understands: (peer) => !this.older.has(peer),
         hasIntactHistory: () => !this.wiped.has(id),
         send: (to, group, message) => {
           const bytes = encodeRepairMessage(message);
@@ -168,17 +166,6 @@ test.each([2, 3])(
   },
 );
 
-test("peers of an older version get no request, and the repair fails after the timeout", () => {
-  const nodes = new Nodes();
-  for (const id of [2, 3]) nodes.older.add(nodeId(id));
-  const result = nodes.repair(true);
-  nodes.run(1);
-  expect(result.response).toBe("waits");
-  nodes.run(5_000);
-  expect(result.response).toBeUndefined();
-  expect(nodes.requested).toEqual([]);
-});
-
 describe("starting a repair", () => {
   /** Starts a repair with a fixed random number, and returns the immediate messages and results. */
   const startRepair = (drawn: number, peers: readonly number[]) => {
@@ -188,7 +175,6 @@ describe("starting a repair", () => {
       random: { nextU32: () => drawn },
       peers: () => peers.map(nodeId),
       isAbandoned: () => false,
-      understands: () => true,
       hasIntactHistory: () => true,
       send: (_to, _group, message) => sent.push(message),
       later: (task) => task(),

@@ -26,8 +26,6 @@ export interface PeerRepairDeps {
   peers(group: GroupId): readonly NodeId[];
   /** Returns true if the group was abandoned before it held any queue, so that its data is not needed. */
   isAbandoned(group: GroupId): boolean;
-  /** Returns whether the peer supports repair requests, or undefined if the peer has not reported its features. */
-  understands(peer: NodeId): boolean | undefined;
   /** Returns true if peers can rely on this replica's claim that it lacks `entry`. See voter-readiness.ts. */
   hasIntactHistory(group: GroupId, entry: LogIndex): boolean;
   send(to: NodeId, group: GroupId, message: RepairMessage): void;
@@ -177,7 +175,6 @@ export class PeerRepair {
     repair.retryAtMs = this.#nowMs + RETRY_MS;
     const { group, target } = repair;
     for (const to of repair.open) {
-      if (this.#deps.understands(to) !== true) continue;
       this.#deps.send(to, group, { kind: "request", serial, target });
     }
   }
@@ -204,8 +201,6 @@ export class PeerRepair {
     this.#silent.set(group, silent);
     for (const peer of open) {
       silent.add(peer);
-      // An older version cannot serve repairs, but it readmits a node that starts again with an empty log.
-      if (this.#deps.understands(peer) === false) notNeededBy.add(peer);
     }
     if (!isRequired) return;
     repair.timeoutMs = Math.min(2 * repair.timeoutMs, TIMEOUT_MS_MAX);

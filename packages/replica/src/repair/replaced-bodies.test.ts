@@ -11,10 +11,10 @@ import {
   receiveOf,
   runningCluster,
   sendOf,
+  WITH_GROUPS,
 } from "../../test/engine-cluster.ts";
 import { grantOf, jobOf, sendJobsOf, textsOf } from "../../test/job-commands.ts";
 import { encoded } from "../testing/manual-log.ts";
-import { FEATURES } from "../wire/features.ts";
 import type { LostMessage } from "./lost-bodies.ts";
 
 const [OLD, NEW] = ["the body that was replaced", "the body that replaced it"];
@@ -23,7 +23,7 @@ const IN_SLOT = { slot: "a", keepResultMs: 60_000 };
 /** Starts a cluster whose queue has a message that was replaced in place, and then a plain one. */
 function clusterWithReplacement(): ReturnType<typeof runningCluster> {
   const store = { retainedBytesMax: 1, cacheBytesMax: 1, reserveBytes: 0 };
-  const running = runningCluster({ features: FEATURES, store });
+  const running = runningCluster({ ...WITH_GROUPS, store });
   const { cluster, leader } = running;
   cluster.pass(5_000, () => leader.engine.replica(GROUP)?.machine.level === LEVEL_MAX);
   for (const message of [jobOf(OLD, IN_SLOT), jobOf("plain"), jobOf(NEW, IN_SLOT)])

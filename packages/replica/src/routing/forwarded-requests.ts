@@ -15,7 +15,6 @@ import { type EngineReply, failure, type ServedCall } from "../api/engine-reques
 import type { Urgency } from "../api/ports.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { Replica } from "../group/replica.ts";
-import { LEVEL_6 } from "../wire/features.ts";
 import { controlFrame, type Frame } from "../wire/frame.ts";
 import { encodeReply } from "../wire/reply.ts";
 import { decodeRequest } from "../wire/request.ts";
@@ -42,8 +41,6 @@ export interface ForwardedRequestsDeps {
    * longer needed.
    */
   released(records: readonly Uint8Array[]): void;
-  /** Returns whether a peer supports the named feature, or undefined if it has not reported its features yet. */
-  understands(peer: NodeId, feature: string): boolean | undefined;
 }
 
 /** A request that a peer forwarded to this node. `key` combines the peer's id and its serial. */
@@ -189,9 +186,7 @@ export class ForwardedRequests {
    */
   #reply(to: Requester, reply: EngineReply, lost: () => void = () => undefined): void {
     const { peer, serial } = to;
-    const isEarlier = reply.kind === "described" && this.#deps.understands(peer, LEVEL_6) !== true;
-    const encoded = encodeReply(isEarlier ? { inEarlierFormat: true, ...reply } : reply);
-    const frame = controlFrame({ kind: "reply", serial, reply: encoded });
+    const frame = controlFrame({ kind: "reply", serial, reply: encodeReply(reply) });
     // The outcome of a command must never be rejected for its size.
     const urgency = reply.kind === "outcome" ? "urgent" : urgencyOf(frame);
     const sent = (): void => {

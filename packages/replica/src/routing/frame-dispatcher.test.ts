@@ -2,7 +2,7 @@
 import { groupId, incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import type { RaftMessage } from "@kqueuey/raft";
 import { beforeEach, describe, expect, test } from "vitest";
-import { PEER_REPAIR, PeerFeatures } from "../wire/features.ts";
+import { FEATURES, PeerFeatures } from "../wire/features.ts";
 import type { Frame } from "../wire/frame.ts";
 import { encodeRaftMessage } from "../wire/raft-message.ts";
 import { encodeRepairMessage } from "../wire/repair-message.ts";
@@ -107,18 +107,14 @@ describe("FrameDispatcher", () => {
     expect(dispatch({ ...frame, message: GARBAGE })).toEqual([]);
   });
 
-  test("a peer that first reports the repair feature triggers an immediate repair retry", () => {
+  test("a peer's first report of its features triggers an immediate repair retry", () => {
     const features = { kind: "features", members: [], nodeInfo: "x" } as const;
     const baseCalls = [
       ["members", PEER],
       ["nodeInfo", PEER, "x"],
     ];
-    expect(dispatch({ ...features, names: [] })).toEqual(baseCalls);
-    expect(dispatch({ ...features, names: [PEER_REPAIR] })).toEqual([
-      ...baseCalls,
-      ["welcome", PEER],
-    ]);
-    expect(dispatch({ ...features, names: [PEER_REPAIR] })).toEqual(baseCalls);
+    expect(dispatch({ ...features, names: FEATURES })).toEqual([...baseCalls, ["welcome", PEER]]);
+    expect(dispatch({ ...features, names: FEATURES })).toEqual(baseCalls);
   });
 
   test("a frame for an unknown group is dropped", () => {

@@ -7,7 +7,7 @@ import type { ClusterHealth } from "../health/cluster-health.ts";
 import type { PeerStatusTracker } from "../health/peer-status.ts";
 import type { AddressBook } from "../membership/address-book.ts";
 import type { PeerRepair } from "../repair/peer-repair.ts";
-import { PEER_REPAIR, type PeerFeatures } from "../wire/features.ts";
+import type { PeerFeatures } from "../wire/features.ts";
 import type { Frame } from "../wire/frame.ts";
 import { decodeRaftMessage, newerRaftTag } from "../wire/raft-message.ts";
 import { decodeRepairMessage } from "../wire/repair-message.ts";
@@ -25,7 +25,7 @@ export interface FrameDispatcherDeps {
   readonly router: Pick<Router, "onReply"> & {
     readonly forwarded: Pick<ForwardedRequests, "onRequest" | "onCancel">;
   };
-  readonly features: Pick<PeerFeatures, "record" | "understands">;
+  readonly features: Pick<PeerFeatures, "record" | "hasReported">;
   readonly peers: Pick<PeerStatusTracker, "onStatus" | "onConditions" | "onNodeInfo"> & {
     readonly trips: Pick<PeerStatusTracker["trips"], "responded">;
   };
@@ -149,11 +149,11 @@ export class FrameDispatcher {
 
   #dispatchFeatures(from: NodeId, frame: Extract<Frame, { kind: "features" }>): void {
     const { repair, features, peers, addressBook } = this.#deps;
-    const before = features.understands(from, PEER_REPAIR);
+    const isFirstReport = !features.hasReported(from);
     features.record(from, frame.names);
     addressBook.recordAddresses(from, frame.members);
     peers.onNodeInfo(from, frame.nodeInfo);
-    if (!before && features.understands(from, PEER_REPAIR)) repair().peerAvailable(from);
+    if (isFirstReport) repair().peerAvailable(from);
   }
 }
 

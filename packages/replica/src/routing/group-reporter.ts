@@ -3,13 +3,12 @@
  * within a tick of a change of leader, and within 50 ms of any other change except the progress of an index or a clock.
  */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
-import { GROUPS_LEVEL } from "@kqueuey/queue";
 import { isJoint } from "@kqueuey/raft";
 import type { Net } from "../api/ports.ts";
 import type { Replica } from "../group/replica.ts";
 import { whyNotCounted } from "../health/voter-readiness.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
-import { LEVEL_3, type PeerFeatures } from "../wire/features.ts";
+import type { PeerFeatures } from "../wire/features.ts";
 import { controlFrame, type Frame } from "../wire/frame.ts";
 import type { GroupsReport, ReplicaReport } from "../wire/group-report.ts";
 import type { GroupTable } from "./group-table.ts";
@@ -19,7 +18,7 @@ import { MetadataLag } from "./metadata-lag.ts";
 export interface GroupReporterDeps {
   readonly id: NodeId;
   readonly net: Net;
-  readonly features: Pick<PeerFeatures, "understands">;
+  readonly features: Pick<PeerFeatures, "hasReported">;
   readonly table: GroupTable;
   /** Returns this node's replica of group 0, once it is open. */
   metadata(): Replica | undefined;
@@ -123,7 +122,8 @@ export class GroupReporter {
     const { isCurrent } = this;
     const { probe } = this.#lag;
     for (const peer of peers) {
-      if (!features.understands(peer, LEVEL_3)) continue;
+      // A peer's lineage arrives with its features, and a node with other data must not route its calls by this report.
+      if (!features.hasReported(peer)) continue;
       const echo = this.#probes.get(peer) ?? NO_ECHO;
       net.send(peer, "main", controlFrame({ kind: "groups", isCurrent, probe, echo, report }));
     }
@@ -136,12 +136,9 @@ export class GroupReporter {
     return false;
   }
 
-  /** Returns the boot number, or undefined while the node is starting and in a cluster without data groups. */
+  /** Returns the boot number, or undefined while the node is starting. */
   #boot(): number | undefined {
-    const machine = this.#deps.metadata()?.machine;
-    if (machine === undefined) return undefined;
-    // A peer's report shows that the cluster has groups, even if this node has not applied the level yet.
-    return machine.level >= GROUPS_LEVEL || this.#probes.size > 0 ? this.#deps.boot() : undefined;
+    return this.#deps.metadata() === undefined ? undefined : this.#deps.boot();
   }
 
   #build(): GroupsReport | undefined {

@@ -10,11 +10,11 @@ import {
   QUEUE,
   receiveOf,
   sendOf,
+  WITH_GROUPS,
 } from "../../test/engine-cluster.ts";
 import type { EngineReply, Granted } from "../api/engine-request.ts";
 import { isFreshGrant } from "../receives/fresh-grant.ts";
 import { undoGrantCommand } from "../receives/undo-grant.ts";
-import { FEATURES } from "../wire/features.ts";
 import { decodeFrame } from "../wire/frame.ts";
 import { METADATA_LAG_MS_MAX } from "./metadata-lag.ts";
 
@@ -23,7 +23,7 @@ const BEHIND = { code: "UNAVAILABLE", message: expect.stringContaining("metadata
 
 /** Starts four nodes, and creates a queue in a group of which `outsider`, a follower in group 0, has no replica. */
 function start() {
-  const cluster = new EngineCluster(4, { features: FEATURES });
+  const cluster = new EngineCluster(4, WITH_GROUPS);
   const { nodes } = cluster;
   for (const node of nodes) cluster.start(node);
   const isReady = ({ engine }: EngineNode): boolean =>

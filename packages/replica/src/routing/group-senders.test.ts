@@ -81,7 +81,6 @@ test("repair requests use the main channel and repair responses use the bulk cha
     {
       peers: () => [two],
       isAbandoned: () => false,
-      understands: () => true,
       hasIntactHistory: () => true,
       later: (task) => task(),
       log: () => undefined,

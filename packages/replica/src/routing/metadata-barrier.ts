@@ -4,7 +4,7 @@
  *
  * The callers must also work while group 0 is unavailable. Every wait therefore has a time limit and never fails.
  */
-import { type GrantedOutcome, type QueueMachine, UNIFORM_LEVEL } from "@kqueuey/queue";
+import type { GrantedOutcome, QueueMachine } from "@kqueuey/queue";
 import type { EngineReply, RequestHandle } from "../api/engine-request.ts";
 
 /** After this time, the caller reads the replica as it is. */
@@ -14,7 +14,7 @@ const LEASE_SHARE_MAX = 1 / 8;
 
 /** The collaborators of {@link MetadataBarrier}. */
 export interface MetadataBarrierDeps {
-  machine(): Pick<QueueMachine, "level" | "appliedIndex"> | undefined;
+  machine(): Pick<QueueMachine, "appliedIndex"> | undefined;
   /** Returns true if another node is known to lead group 0. */
   isFollower(): boolean;
   askLeader(done: (reply: EngineReply) => void): RequestHandle;
@@ -66,7 +66,7 @@ export class MetadataBarrier {
   /** Holds a call, or lets it proceed at once if there is no leader to ask. */
   wait(handle: RequestHandle, call: BarrierCall): void {
     const deps = this.#deps;
-    if ((deps.machine()?.level ?? 1) < UNIFORM_LEVEL || !deps.isFollower()) {
+    if (!deps.isFollower()) {
       call.proceed();
       return;
     }

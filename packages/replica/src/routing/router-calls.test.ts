@@ -10,7 +10,6 @@ import {
   type TracedRequest,
 } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
-import { CALL_IDS, INSPECT_QUERIES } from "../wire/features.ts";
 import { decodeFrame, type Frame } from "../wire/frame.ts";
 import { decodeReply, encodeReply } from "../wire/reply.ts";
 import { decodeRequest, encodeRequest } from "../wire/request.ts";
@@ -20,10 +19,6 @@ import { Router } from "./router.ts";
 const GROUP = groupId(0);
 const [me, two, three] = [nodeId(4), nodeId(2), nodeId(3)];
 const FIND = { kind: "find", name: "orders" } as const satisfies EngineRequest;
-const INSPECT = {
-  kind: "inspect",
-  query: { kind: "explain", queueId: queueId(1), id: new Uint8Array(16) },
-} as const satisfies EngineRequest;
 const RECEIVE = {
   kind: "receive",
   command: new Uint8Array(8),
@@ -38,9 +33,6 @@ class Bench {
   readonly executed: { ticket: Ticket; request: EngineRequest }[] = [];
   readonly replies: EngineReply[] = [];
   readonly served: ServedCall[] = [];
-  readonly understood = new Set<string>([INSPECT_QUERIES, CALL_IDS]);
-  /** Whether the peer has reported its features on the current connection. */
-  hasReportedFeatures = true;
   leader: NodeId | 0 = two;
   isOpen = true;
 
@@ -51,8 +43,6 @@ class Bench {
         id: me,
         random: new Prng(1),
         replica: () => (this.isOpen ? this.#replica() : undefined),
-        understands: (_peer, feature) =>
-          this.hasReportedFeatures ? this.understood.has(feature) : undefined,
         send: (to, parts, urgency) => {
           const frame = decodeFrame(new Uint8Array(Buffer.concat(parts)));
           this.sent.push({ to, frame, urgency });
@@ -234,14 +224,13 @@ describe("a call", () => {
     expect([bench.take(), bench.router.calls]).toEqual([["request to 2", "cancel to 2"], 0]);
   });
 
-  test("a forwarded call carries its call id if the leader supports it, and has low priority if it is large", () => {
+  test("a forwarded call carries its call id, and has low priority if it is large", () => {
     // With the frame header, these are exactly 64 KiB and one byte more.
     const [full, large] = [65_520, 65_521].map((bytes) => new Uint8Array(bytes));
     bench.call({ ...FIND, caller: { callId: "c1" } });
-    bench.understood.delete(CALL_IDS);
     for (const command of [full, large]) {
       if (command !== undefined) {
-        bench.call({ kind: "command", command, caller: { callId: "c1" } });
+        bench.call({ kind: "command", command });
       }
     }
     expect(bench.sent.map(({ urgency }) => urgency)).toEqual(["urgent", "urgent", "deferrable"]);
@@ -251,32 +240,6 @@ describe("a call", () => {
       undefined,
     ]);
   });
-
-  test("an inspection query fails with UNSUPPORTED if the leader does not report support within a second", () => {
-    bench.understood.clear();
-    bench.call(INSPECT);
-    bench.run(970);
-    expect([bench.replies, bench.take()]).toEqual([[], []]);
-    bench.run(1_000);
-    expect(bench.replies).toMatchObject([{ kind: "failed", code: "UNSUPPORTED" }]);
-    expect(bench.router.calls).toBe(0);
-    bench.call(INSPECT);
-    bench.understood.add(INSPECT_QUERIES);
-    bench.run(1_200);
-    expect(bench.take()).toEqual(["request to 2"]);
-  });
-});
-
-test("an inspection is retried rather than failed while a reconnected leader has not reported its features", () => {
-  bench.call(INSPECT);
-  bench.run(2_000);
-  bench.hasReportedFeatures = false;
-  bench.router.peerDown(two);
-  bench.run(2_100);
-  expect([bench.replies, bench.take()]).toEqual([[], ["request to 2"]]);
-  bench.hasReportedFeatures = true;
-  bench.run(2_200);
-  expect(bench.take()).toEqual(["request to 2"]);
 });
 
 describe("a long poll", () => {
@@ -393,4 +356,13 @@ describe("a forwarded request", () => {
     bench.router.peerDown(two);
     expect(cancelled()).toEqual([true, true]);
   });
+});
+
+test("a description in the earlier format, which a 0.6.0 leader sends before it knows this node, is requested again", () => {
+  const serial = bench.call({ kind: "describe", queueId: queueId(1) });
+  bench.router.onReply(two, serial, Uint8Array.of(3, 1, 1, 0, 0, 0, 0, 0));
+  bench.run(100);
+  expect([bench.replies, bench.take()]).toEqual([[], ["request to 2", "request to 2"]]);
+  bench.router.onReply(two, serial, encodeReply({ kind: "described", view: undefined }));
+  expect(bench.replies).toEqual([{ kind: "described", view: undefined }]);
 });

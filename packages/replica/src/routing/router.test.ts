@@ -12,7 +12,7 @@ import {
   term,
 } from "@kqueuey/base";
 import type { GrantedOutcome } from "@kqueuey/queue";
-import { queueId, UNIFORM_LEVEL } from "@kqueuey/queue";
+import { queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import {
   type EngineReply,
@@ -74,8 +74,7 @@ function grantOf(bytes: number): Granted {
 /** One node's router. Its frames are recorded, and the test replies to the requests that it executes. */
 class Bench {
   readonly router: Router;
-  readonly machine: { level: number; appliedIndex: LogIndex } = {
-    level: UNIFORM_LEVEL,
+  readonly machine: { appliedIndex: LogIndex } = {
     appliedIndex: logIndex(1),
   };
   readonly sent: Frame[] = [];
@@ -104,7 +103,6 @@ class Bench {
         id,
         random: new Prng(seed),
         replica: () => replica,
-        understands: () => true,
         send: (_to, parts, urgency) => {
           if (this.accepts === "nothing") return false;
           if (this.accepts === "urgent frames" && urgency === "deferrable") return false;
@@ -187,12 +185,6 @@ describe("the metadata barrier", () => {
     const undo = last?.kind === "request" && decodeRequest(last.request, undefined);
     expect(undo).toMatchObject({ command: undoGrantCommand(grant) });
     expect(replies).toEqual([]);
-  });
-
-  test("a follower below feature level 6 does not ask the leader for its index", () => {
-    const bench = new Bench(FOLLOWER, 1);
-    bench.machine.level = UNIFORM_LEVEL - 1;
-    expect(start(CATCH_UP, bench)).toMatchObject({ replies: ["applied"], sent: [] });
   });
 });
 

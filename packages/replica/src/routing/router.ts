@@ -11,7 +11,6 @@ import type { Ticket } from "../api/ticket.ts";
 import { CUT_OFF } from "../health/isolation.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
 import { undoGrantCommand } from "../receives/undo-grant.ts";
-import { CALL_IDS, INSPECT_QUERIES, LEVEL_6 } from "../wire/features.ts";
 import { controlFrame } from "../wire/frame.ts";
 import { decodeReply } from "../wire/reply.ts";
 import { encodeRequest } from "../wire/request.ts";
@@ -33,9 +32,6 @@ import {
 
 /** The range of the random delay before retrying a request that found no leader or the wrong one. */
 const RETRY_DELAY_MS = { from: 5, to: 25 };
-
-/** A peer reports its features within this time after connecting. */
-const FEATURES_WITHIN_MS = 1_000;
 
 /** A call to group 0 waits this long even at an isolated node, because the outage may be brief. */
 const CUT_OFF_WAIT_MS = 2_000;
@@ -315,23 +311,13 @@ export class Router {
     }
     const leader = this.leaderOf(call.group);
     if (leader !== 0 && leader !== this.#deps.id) {
-      const isSupported =
-        request.kind !== "inspect" || this.#deps.understands(leader, INSPECT_QUERIES);
-      if (isSupported !== true) {
-        if (isSupported === false) this.#waitForInspectSupport(call, leader);
-        else this.#retryLater(call);
-        return;
-      }
-      const dropsMark =
-        "isRetry" in request && request.isRetry && !this.#deps.understands(leader, LEVEL_6);
       const frame = controlFrame({
         kind: "request",
         serial: call.serial,
         group: call.group,
         precondition: "precondition" in request ? request.precondition : undefined,
-        callId:
-          this.#deps.understands(leader, CALL_IDS) === true ? request.caller?.callId : undefined,
-        request: encodeRequest(dropsMark ? { ...request, isRetry: false } : request),
+        callId: request.caller?.callId,
+        request: encodeRequest(request),
       });
       if (this.#deps.send(leader, frame, urgencyOf(frame))) {
         this.#waiting.delete(call);
@@ -357,17 +343,6 @@ export class Router {
     if (this.#deps.isCutOffFrom?.(group) !== true || isUndo(request)) return false;
     const startedMs = deadlineMs - this.#timeoutMs - ("waitMs" in request ? request.waitMs : 0);
     return group !== METADATA_GROUP || this.#nowMs - startedMs >= CUT_OFF_WAIT_MS;
-  }
-
-  /** Waits briefly for the leader to report the inspection feature. A leader that does not is an older version. */
-  #waitForInspectSupport(call: Call, leader: NodeId): void {
-    if (call.deadlineMs - this.#timeoutMs + FEATURES_WITHIN_MS > this.#nowMs) {
-      this.#retryLater(call);
-      return;
-    }
-    this.#forget(call);
-    const text = `the leader, node ${leader}, runs a version that cannot inspect queues: upgrade it`;
-    call.done(failure("UNSUPPORTED", text));
   }
 
   #withTimeLeft(call: Call): TracedRequest {

@@ -4,20 +4,15 @@
  * at level 6, so even a deposed leader sends correct copies.
  */
 import { ByteWriter, type GroupId, type MonotonicMs } from "@kqueuey/base";
-import {
-  encodeAdoptSchedules,
-  encodeDropSchedules,
-  encodeRaiseLevel,
-  NO_REQUEST_ID,
-  type QueueMachine,
-  UNIFORM_LEVEL,
-} from "@kqueuey/queue";
+import { encodeAdoptSchedules, encodeDropSchedules, type QueueMachine } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
 import type { ReconcilerDeps } from "../metadata/reconciler.ts";
 
 /** The pause after a failure, and after the final report until this node's copy of group 0 shows it. */
 const HANDOVER_RETRY_MS = 100;
+/** The feature level from which group 0 stores the schedules. */
+const REGISTRY_LEVEL = 6;
 
 /** The collaborators of {@link ScheduleHandover}. */
 export interface ScheduleHandoverDeps extends ReconcilerDeps {
@@ -43,27 +38,14 @@ export class ScheduleHandover {
     this.#nowMs = nowMs;
     const deps = this.#deps;
     const { level, jobs } = deps.machine();
-    if (nowMs < this.#dueMs) return;
+    if (nowMs < this.#dueMs || level < REGISTRY_LEVEL) return;
     const isAwaited = deps.metadata()?.jobs.registry.awaitedGroups.includes(deps.group) === true;
-    if (level < UNIFORM_LEVEL) {
-      if (isAwaited) this.#raiseLevel();
-    } else if (isAwaited || jobs.registry.hasLocalSchedules) this.#sendBatch();
+    if (isAwaited || jobs.registry.hasLocalSchedules) this.#sendBatch();
   }
 
   /** Ends the handover after a step-down. */
   stop(): void {
     this.#isStopped = true;
-  }
-
-  /** Group 0 has the level, so every node supports it. The calls that wait for the handover need no further check. */
-  #raiseLevel(): void {
-    const writer = new ByteWriter();
-    encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: UNIFORM_LEVEL });
-    this.#dueMs = Number.POSITIVE_INFINITY;
-    this.#deps.propose(writer.take(), 1, {
-      settled: () => this.#continueAfter(0),
-      lost: () => this.#continueAfter(HANDOVER_RETRY_MS),
-    });
   }
 
   #sendBatch(): void {

@@ -1,11 +1,11 @@
 /**
  * Finds the schedules that were planned by a wall clock that was far ahead, and proposes to resume them at the present
  * time. They would otherwise send nothing until that time has really come. It reviews all schedules when the leadership
- * begins, when the clock is set back and after a handover. Below feature level 6 it only reports them.
+ * begins, when the clock is set back and after a handover.
  */
 import { ByteWriter, type MonotonicMs } from "@kqueuey/base";
 import type { QueueMachine, ScheduleView } from "@kqueuey/queue";
-import { encodeFireSchedule, NO_REQUEST_ID, UNIFORM_LEVEL } from "@kqueuey/queue";
+import { encodeFireSchedule, NO_REQUEST_ID } from "@kqueuey/queue";
 import { BATCH_SCHEDULES_MAX, type ScheduleRunnerDeps } from "./schedule-runner.ts";
 import type { TickSource } from "./tick-source.ts";
 
@@ -18,7 +18,7 @@ const PAUSE_MS_MAX = 5_000;
 /** The collaborators of {@link ScheduleRewinder}. */
 export interface ScheduleRewinderDeps extends Pick<ScheduleRunnerDeps, "isSuspended" | "propose"> {
   readonly ticks: Pick<TickSource, "hasBudget" | "rewind" | "reportAhead" | "crc32">;
-  machine(): Pick<QueueMachine, "jobs" | "level">;
+  machine(): Pick<QueueMachine, "jobs">;
 }
 
 type ScheduleName = Pick<ScheduleView, "queueId" | "name">;
@@ -73,13 +73,13 @@ export class ScheduleRewinder {
 
   #check({ queueId, name }: ScheduleName, nowMs: number): void {
     const { ticks } = this.#deps;
-    const { jobs, level } = this.#deps.machine();
+    const { jobs } = this.#deps.machine();
     const schedule = jobs.schedule(queueId, name);
     const nextMs = schedule && ticks.rewind(schedule, nowMs);
     if (schedule === undefined || nextMs === undefined) return;
     if (this.#ahead.push({ queueId, name }) === 1) ticks.reportAhead(schedule, nowMs);
     // The result of a pending tick decides which tick was sent last.
-    if (level < UNIFORM_LEVEL || jobs.registry.pendingTick(queueId, name) !== undefined) return;
+    if (jobs.registry.pendingTick(queueId, name) !== undefined) return;
     const { version, nextTickMs: tickMs, definition } = schedule;
     const tick = { mode: "rewind", name, version, tickMs, nextMs } as const;
     const writer = new ByteWriter();

@@ -9,7 +9,7 @@ import {
 } from "@kqueuey/queue";
 import { describe, expect, test, vi } from "vitest";
 import { EVERY_MINUTE } from "../../test/engine-cluster.ts";
-import { jobOf, putScheduleOf, RAISE_TO_JOBS } from "../../test/job-commands.ts";
+import { jobOf, putScheduleOf } from "../../test/job-commands.ts";
 import type { Calendar } from "../api/ports.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import { creationOf, encoded, ManualLog } from "../testing/manual-log.ts";
@@ -52,7 +52,7 @@ class Leader {
     count: number,
     definitionOf: (at: number) => Partial<ScheduleDefinition> = () => ({}),
   ) {
-    this.log.write(RAISE_TO_JOBS, creationOf(QUEUE, "orders"));
+    this.log.write(creationOf(QUEUE, "orders"));
     for (let at = 0; at < count; at++)
       this.log.write(putScheduleOf(QUEUE, `s${at}`, definitionOf(at)));
   }

@@ -113,7 +113,7 @@ export class CheckpointScheduler {
     const isNew = applied > checkpointed;
     const isDue =
       isRequested ||
-      // Older versions cannot load the checkpoint that a restore wrote. Replacing it makes a rollback possible.
+      // The checkpoint that a restore wrote still marks the restore as pending, so it is replaced at once.
       context.machine.restoreCompletedIndex > checkpointed ||
       (isNew && stats.uncheckpointedBytes >= due) ||
       this.#store.isCheckpointWorthwhile(applied);

@@ -15,9 +15,11 @@ import {
   DEFAULT_ATTRIBUTES,
   EntryBuilder,
   encodeCreateQueue,
+  encodeRaiseLevel,
   encodeReceive,
   encodeSend,
   type GrantedOutcome,
+  LEVEL_MIN,
   type MatchVector,
   NO_REQUEST_ID,
   type Outcome,
@@ -32,8 +34,9 @@ export class ManualLog {
   nowMs = 1_000;
   #index = 0;
 
-  constructor(group: GroupId = groupId(0)) {
+  constructor(group: GroupId = groupId(0), level: number = LEVEL_MIN) {
     this.machine = new QueueMachine({ group });
+    if (level > 1) this.write(raiseOf(level));
   }
 
   /** Applies one entry with these commands and returns their outcomes. An empty entry only advances time. */
@@ -59,6 +62,11 @@ export class ManualLog {
       throw new Error(`expected a grant, but the outcome was ${outcome.kind}`);
     return outcome;
   }
+}
+
+/** Encodes the command that raises a group to a feature level. */
+export function raiseOf(level: number = LEVEL_MIN): Uint8Array {
+  return encoded(encodeRaiseLevel, { requestId: NO_REQUEST_ID, level });
 }
 
 /** Encodes one command into a new buffer. */

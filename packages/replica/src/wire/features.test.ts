@@ -13,9 +13,9 @@ test("a peer supports the features it reported until its connection closes", () 
   expect(features.understands(two, "repair")).toBe(false);
   features.record(two, ["repair", "of a later version"]);
   expect(features.understands(two, "repair")).toBe(true);
-  expect(features.allUnderstand([two, three], "repair")).toBe(false);
+  expect(features.hasReported(three)).toBe(false);
   features.record(three, ["repair"]);
-  expect(features.allUnderstand([two, three], "repair")).toBe(true);
+  expect(features.hasReported(three)).toBe(true);
   features.forget(two);
   expect(features.understands(two, "repair")).toBe(false);
   expect(features.understands(three, "repair")).toBe(true);

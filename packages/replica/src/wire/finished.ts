@@ -1,4 +1,4 @@
-/** The wire format of the history of finished messages. It needs feature level 6. */
+/** The wire format of the history of finished messages. */
 import {
   blob,
   bool,

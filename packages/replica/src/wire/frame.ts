@@ -13,17 +13,17 @@
  *     status      u8 8 · u8 role · u53 term · u53 applied index · text client URL    of group 0, twice a second
  *     features    u8 9 · u16 count · texts · members · text · text lineage    see features.ts
  *                   members: u16 count · { u16 node · text address }
- *                   text: node information for operators, which older versions omit and ignore
+ *                   text: node information for operators
  *                   lineage: omitted if the data was never restored; see lineage-filter.ts
- *     conditions  u8 10 · text of comma-separated names  needs the feature `conditions`
- *     repair      u8 11 · u16 group · repair message     needs the feature `copies`
- *     dedup       u8 12 · u16 group · dedup message      needs the feature `request-ages`
- *     traced      u8 13 · text call id · as request      needs the feature `call-ids`
+ *     conditions  u8 10 · text of comma-separated names
+ *     repair      u8 11 · u16 group · repair message
+ *     dedup       u8 12 · u16 group · dedup message
+ *     traced      u8 13 · text call id · as request
  *     groups      u8 14 · u8 is current · u32 probe · u53 echoed boot · u32 echoed probe · report
- *                   needs the feature `level-3`; see group-report.ts and routing/metadata-lag.ts
- *     backup      u8 15 · u16 group · backup message     needs the feature `level-3`; on the bulk channel
- *     health      u8 16 · report                         needs the feature `level-6`; see health-report.ts
- *     memory      u8 17 · u53 budget · u53 used          needs the feature `level-6`; the bytes of job state
+ *                   see group-report.ts and routing/metadata-lag.ts
+ *     backup      u8 15 · u16 group · backup message     on the bulk channel
+ *     health      u8 16 · report                         see health-report.ts
+ *     memory      u8 17 · u53 budget · u53 used          the bytes of job state
  *
  * Kinds 64 and 65 are reserved for the server's peer-relay.ts, which takes them before they reach the engine.
  *
@@ -50,7 +50,7 @@ export interface RaftPacket {
   readonly group: GroupId;
   /** The leader's cluster time when the frame was built. Undefined if the sender is not the leader. */
   readonly clusterTime: ClusterTimeMs | undefined;
-  /** A follower's catch-up estimate of cluster time, for a new leader. Older versions ignore it. */
+  /** A follower's catch-up estimate of cluster time, for a new leader. */
   readonly estimatedTime: ClusterTimeMs | undefined;
   /** An encoded RaftMessage. */
   readonly message: Uint8Array;
@@ -106,9 +106,9 @@ export type Frame =
       readonly kind: "features";
       readonly names: readonly string[];
       readonly members: readonly MemberAddress[];
-      /** Opaque node information for operators. Empty if the sender is an older version. */
+      /** Opaque node information for operators. */
       readonly nodeInfo: string;
-      /** The lineage of the sender's data. Absent if the data was never restored or the sender is an older version. */
+      /** The lineage of the sender's data. Absent if the data was never restored. */
       readonly lineage?: string;
     }
   | { readonly kind: "health"; readonly report: HealthReport }
@@ -149,8 +149,7 @@ const CARRIERS = { snapshot: SNAPSHOT, repair: REPAIR, dedup: DEDUP, backup: BAC
 const FROM_LEADER = 1;
 const ESTIMATED = 2;
 /**
- * Marks the field as a precondition. Older versions use the field for their remaining wait time, which is always below
- * this value, and never read it.
+ * Marks the field as a precondition. A lower value means that the request has none.
  */
 const HAS_PRECONDITION = 0x8000_0000;
 const ROLES: readonly NodeRole[] = [

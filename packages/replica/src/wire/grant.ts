@@ -8,7 +8,7 @@
  *                  [u48 origin queue · u48 origin sequence · u48 source queue] · [text: last error]
  *                  [u8 keeps its result] · [u8 has its last attempt]
  *                  [u48 subscription, or 0 without an envelope · u48 sequence of the publish]
- *     then the body records in order, each starting with its length; from feature level 6, some may be batch records
+ *     then the body records in order, each starting with its length; some may be batch records
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { clusterTime, duration } from "@kqueuey/base";
@@ -18,13 +18,10 @@ import type { Granted } from "../api/engine-request.ts";
 
 const REPLAYED = 1;
 const ORIGINS = 2;
-/** Set only from feature level 2 on, because older versions cannot read it. */
 const FAILURES = 4;
-/** The flags from here on are set only from feature level 5 on. */
 const LIMITED = 8;
 const PRIORITIZED = 16;
 const RESULTS = 32;
-/** The flags from here on are set only from feature level 6 on. */
 const LAST_ATTEMPTS = 64;
 const ENVELOPES = 128;
 const MESSAGES_MAX = 1_000;

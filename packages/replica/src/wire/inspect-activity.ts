@@ -1,4 +1,4 @@
-/** The wire format of the parts of queue statistics that need feature level 5: the activity and the history. */
+/** The wire format of the activity and the samples that accompany queue statistics. */
 import type { Codec, FieldCodecs } from "@kqueuey/base";
 import { list, oneOf, struct, u16, u32, u48 } from "@kqueuey/base";
 import {

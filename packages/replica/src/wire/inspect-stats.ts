@@ -17,7 +17,7 @@ type StatsResult = Extract<InspectResult, { kind: "stats" }>;
 const STATS = 3;
 /** A result of statistics that is followed by the details of its group. */
 const STATS_WITH_DETAILS = 4;
-/** From feature level 5, the activity of a group precedes a result of statistics. */
+/** The activity of a group precedes a result of statistics. */
 const STATS_WITH_ACTIVITY = 17;
 
 /** The tags with which a result of statistics can begin. */

@@ -1,7 +1,4 @@
-/**
- * The wire format of the read-only inspection queries (peek, explain and queue statistics) and their results. Queries
- * are sent only to peers that report the `INSPECT_QUERIES` feature.
- */
+/** The wire format of the read-only inspection queries (peek, explain and queue statistics) and their results. */
 
 import type { ByteReader, ByteWriter, Codec } from "@kqueuey/base";
 import {
@@ -45,7 +42,7 @@ import { readStatsResult, STATS_TAGS, writeStatsResult } from "./inspect-stats.t
 import { JOB_VIEW, RESTRICTION } from "./jobs.ts";
 import { TOPIC_REPORTS, TOPIC_SELECTIONS } from "./topic-report.ts";
 
-/** Added to the state of a message if its job record follows. It occurs only from feature level 5 on. */
+/** Added to the state of a message if its job record follows. */
 const HAS_JOB = 0x80;
 const EXPLAINED = 2;
 const REQUEST_HASH = copied(raw(16));
@@ -78,9 +75,7 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   peek: [1, PEEK_FIELDS],
   explain: [2, { queueId: QUEUE_ID, id: MESSAGE_ID }],
   stats: [3, STATS_FIELDS],
-  // This query needs feature level 5.
   history: [16, { queueId: zeroAs(0, u48, queueId) }],
-  // These queries need feature level 6.
   largestGroups: [30, { queueId: QUEUE_ID }],
   groupBacklogs: [31, { queueId: QUEUE_ID, keys: list(u16, GROUP_KEY, LISTED_GROUPS_MAX) }],
   peekGroup: [32, { groupKey: GROUP_KEY, ...PEEK_FIELDS }],
@@ -137,7 +132,6 @@ function writeExplained(
   writer.u8(EXPLAINED);
   writer.u48(why.deadLetterQueue ?? 0);
   writer.u48(why.ahead);
-  // Earlier versions ignore the flags of the fate, and never set them. A restriction needs feature level 5.
   writer.u8(
     flagsOf([
       why.isAheadInGroups,

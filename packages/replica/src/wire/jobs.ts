@@ -1,4 +1,4 @@
-/** The wire formats of job control: schedules, results, counts and job records. All of them need feature level 5. */
+/** The wire formats of job control: schedules, results, counts and job records. */
 import type { Codec } from "@kqueuey/base";
 import {
   blob,
@@ -47,7 +47,7 @@ export const SCHEDULE: Codec<ScheduleView> = mapped(
   (schedule: ScheduleView) => schedule,
 );
 
-/** Added to the index of a result's status if its owner follows, which happens only from feature level 6 on. */
+/** Added to the index of a result's status if its owner follows. */
 const HAS_OWNER = 128;
 const RESULT_FIELDS = struct<Omit<ResultView, "status" | "owner">>({
   sequence: u48,

@@ -34,20 +34,18 @@ const RESERVED = 5;
 const DELIVERED = 7;
 const MOVE = 8;
 const HELD = 16;
-/** Only the commands of feature level 5 have this outcome. */
 const JOB = 17;
-/** Only a group at feature level 6 reports the originals of duplicates, with this outcome or with `HAS_ORIGINALS`. */
+/** A group reports the originals of duplicates, with this outcome or with `HAS_ORIGINALS`. */
 const DELIVERED_DUPLICATES = 18;
 /** A flag of a `sent` outcome: the sequence number of each message follows. */
 const HAS_SEQUENCES = 2;
 /**
- * A flag of a `sent` outcome: `newFrom` takes the place of the first sequence number. It implies `HAS_SEQUENCES`, so
- * earlier versions, which ignore this flag, do not use that number.
+ * A flag of a `sent` outcome: `newFrom` takes the place of the first sequence number. It implies `HAS_SEQUENCES`.
  */
 const HAS_NEW_FROM = 4;
 /** A flag of a `sent` outcome: the originals of duplicates follow, before the sequence numbers. */
 const HAS_ORIGINALS = 8;
-/** A flag of a `sent` outcome, from feature level 6: the bitmap of slot replacements follows first. */
+/** A flag of a `sent` outcome: the bitmap of slot replacements follows first. */
 const HAS_REPLACEMENTS = 16;
 const REASONS: readonly RejectionReason[] = [
   "queue-not-found",

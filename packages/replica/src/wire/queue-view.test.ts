@@ -1,4 +1,4 @@
-/** Tests the description of a queue that nodes with the feature `level-6` exchange. */
+/** Tests the description of a queue that nodes exchange. */
 import { ByteReader } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES, queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";

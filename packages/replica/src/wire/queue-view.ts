@@ -1,6 +1,6 @@
 /**
- * The wire format of a queue's description for nodes with the feature `level-6`. It uses the log's codec for the
- * attributes, so every node reports exactly what is stored.
+ * The wire format of a queue's description. It uses the log's codec for the attributes, so every node reports exactly
+ * what is stored.
  */
 import {
   bool,
@@ -21,7 +21,7 @@ import { decodeAllAttributes, encodeAttributes, queueId } from "@kqueuey/queue";
 const TEXTS_MAX = 64;
 
 /** The tags or the extra attributes of a queue. */
-export const TEXTS: Codec<Texts> = mapped(
+const TEXTS: Codec<Texts> = mapped(
   list(u16, struct<{ name: string; value: string }>({ name: text, value: text }), TEXTS_MAX),
   (entries): Texts => new Map(entries.map(({ name, value }) => [name, value])),
   (texts) => Array.from(texts, ([name, value]) => ({ name, value })),

@@ -22,7 +22,6 @@ import { decodeReply, encodeReply } from "./reply.ts";
 
 const id16 = new Uint8Array(16).fill(7);
 const data = Uint8Array.of(5, 6);
-const EARLIER = { kind: "described", inEarlierFormat: true } as const;
 
 const REPLY: Codec<EngineReply> = {
   encode: encodeReply,
@@ -319,11 +318,11 @@ const REPLIES: Pinned<EngineReply> = [
     grantOf(2, { envelopes: [{ topic: 3, sequence: 2, subscription: 7 }, undefined], ...ORIGINS }),
   ],
   ["02010000000000040a00000000000300", grantOf(2, { failures: ["", "no such customer"] })],
-  ["0300", { ...EARLIER, view: undefined }],
-  ["0301010000000000066f726465727302", { ...EARLIER, view: VIEW }],
+  ["1700", { kind: "described", view: undefined }],
+  ["1701010000000000066f726465727302", { kind: "described", view: VIEW }],
   [
-    "0301010000000000066f726465727302",
-    { ...EARLIER, view: { ...VIEW, attributes: DEFAULT_ATTRIBUTES } },
+    "1701010000000000066f726465727302",
+    { kind: "described", view: { ...VIEW, attributes: DEFAULT_ATTRIBUTES } },
   ],
   ["08 00", { kind: "tasks", tasks: undefined }],
   [
@@ -407,7 +406,7 @@ function schedulesOf(): readonly ScheduleView[] | undefined {
     ?.map((each) => ({ ...each, ...progress }));
 }
 
-pin("a reply at feature level 5", REPLY, [
+pin("a reply of job control", REPLY, [
   ["01010f", { kind: "outcome", outcome: { kind: "rejected", reason: "queue-full" } }],
   [
     "0111090101010000000000020000000000",
@@ -426,15 +425,8 @@ pin("a reply at feature level 5", REPLY, [
     "0201000000000031",
     grantOf(2, { replayed: true, pacing: "prioritized", keepsResult: Uint8Array.of(0, 1) }),
   ],
-  ["0301", { ...EARLIER, view: JOB_VIEW }],
-  [
-    `03 01 010000000000 066f7264657273 02000000 03000000 04000000 05000000 06000000 07000000
-     010000000000 0900 0a00 02 01 01000000 0c 0100 06506f6c696379 027b7d 0100 047465616d 0161
-     0d0000000000 0e0000000000 0f0000000000 100000000000 110000000000 120000000000 13000000
-     140000000000 07 10 09000000 010000000000 020000000000 030000000000 040000000000 050000000000
-     060000000000 070000000000`,
-    { ...EARLIER, view: { ...JOB_VIEW, isSealed: true }, jobCounts: JOB_COUNTS },
-  ],
+  ["1701", { kind: "described", view: JOB_VIEW }],
+  ["1701", { kind: "described", view: { ...JOB_VIEW, isSealed: true }, jobCounts: JOB_COUNTS }],
   [
     `09 01 000000000000 0200 010000000000 83 02000000 030000000000 010000000000 010000000000
      010000000000 010000000000 106e6f207375636820637573746f6d6572 02 0161 080000000000 03312f32 01
@@ -512,9 +504,9 @@ test("a reply with too many messages, tasks or tags is rejected", () => {
   expect(read({ kind: "tasks", tasks: tasks.slice(1) })).toBeDefined();
   expect(read({ kind: "tasks", tasks })).toBeUndefined();
   const tags = new Map(Array.from({ length: 64 }, (_, i) => [`tag${i}`, ""] as const));
-  expect(read({ ...EARLIER, view: { ...VIEW, tags } })).toBeDefined();
+  expect(read({ kind: "described", view: { ...VIEW, tags } })).toBeDefined();
   tags.set("tag64", "");
-  expect(read({ ...EARLIER, view: { ...VIEW, tags } })).toBeUndefined();
+  expect(read({ kind: "described", view: { ...VIEW, tags } })).toBeUndefined();
 });
 test("a negative time is encoded as zero and a fractional one is rounded down", () => {
   const total = { ...COUNTS, oldestSecond: -5, waiting: 0 };
@@ -526,13 +518,4 @@ test("a negative time is encoded as zero and a fractional one is rounded down", 
   const explained = { kind: "explained", why, ...nothing, lastReceiveAgoMs: 7.9 } as const;
   const decoded = REPLY.decode(encodeReply({ kind: "inspected", result: explained }));
   expect(decoded).toMatchObject({ result: { lastReceiveAgoMs: 7 } });
-});
-
-test("a queue's durations are clamped to 32 bits for a node of an earlier release", () => {
-  const longest = 4_294_967_295;
-  const attributes = { ...VIEW.attributes, delayMs: longest, retentionMs: longest };
-  // A duration above 24.8 days is stored in whole seconds, so the native API's maximum is rounded up slightly.
-  const longer = { ...attributes, delayMs: 31_536_000_000, retentionMs: 4_294_968_000 };
-  const decoded = REPLY.decode(encodeReply({ ...EARLIER, view: { ...VIEW, attributes: longer } }));
-  expect(decoded).toMatchObject({ view: { attributes } });
 });

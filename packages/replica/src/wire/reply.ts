@@ -1,6 +1,6 @@
 /**
  * The wire format of the leader's replies to the requests that other nodes forward to it. The replies on the hot path
- * have hand-written codecs, and so do descriptions for earlier releases. All replies share one range of tags.
+ * have hand-written codecs. All replies share one range of tags.
  */
 import type { ByteReader } from "@kqueuey/base";
 import {
@@ -24,7 +24,6 @@ import { type ErrorCode, isErrorCode } from "@kqueuey/contract";
 import type { CatalogueEntry, CatalogueState } from "@kqueuey/queue";
 import { decodePartitions, encodePartitions, PARTITIONED, queueId, sequence } from "@kqueuey/queue";
 import type { EngineReply, SentMessage } from "../api/engine-request.ts";
-import { decodeEarlierView, encodeEarlierView } from "./earlier-queue-view.ts";
 import { decodeGranted, encodeGranted } from "./grant.ts";
 import { INSPECT_RESULT } from "./inspect.ts";
 import { JOB_COUNTS, JOB_RESULT, SCHEDULE } from "./jobs.ts";
@@ -32,15 +31,18 @@ import { MOVE_TASKS } from "./move-tasks.ts";
 import { decodeOutcome, encodeOutcome } from "./outcome.ts";
 import { IN_TRANSIT, QUEUE_VIEW } from "./queue-view.ts";
 
-/** The flags of a message in a `sentEach` reply. All but the first occur only from feature level 6 on. */
+/** The flags of a message in a `sentEach` reply. */
 const IS_DUPLICATE = 1;
 const HAS_ORIGINAL = 2;
 const HAS_REPLACED = 4;
 
 const OUTCOME = 1;
 const GRANTED = 2;
+/**
+ * A leader of release 0.6.0 describes a queue in an incomplete format until this node's features have reached it, which
+ * they do with every full status report. Such a reply is read as a redirect, so that the router asks again.
+ */
 const EARLIER_DESCRIBED = 3;
-/** This tag and the next one answer requests that need the feature `level-4`. */
 const SENT_EACH = 19;
 /** A grant that follows the u16 group of its partition. */
 const GRANTED_BY = 20;
@@ -53,7 +55,7 @@ const ERROR_CODE = mapped<string, ErrorCode>(
 
 type RegularReply =
   | Exclude<EngineReply, { kind: "outcome" | "granted" | "described" | "sentEach" }>
-  | Omit<Extract<EngineReply, { kind: "described" }>, "depths" | "inEarlierFormat">;
+  | Omit<Extract<EngineReply, { kind: "described" }>, "depths">;
 
 const REGULAR_REPLY = union<RegularReply>({
   found: [4, { entry: optional(custom(encodeEntry, decodeEntry)) }],
@@ -63,13 +65,10 @@ const REGULAR_REPLY = union<RegularReply>({
   tasks: [8, { tasks: optional(MOVE_TASKS) }],
   inspected: [9, { result: INSPECT_RESULT }],
   known: [16, { isKnown: bool }],
-  // The replies from here on answer requests that need the feature `level-4`.
   watched: [17, { receivable: u48 }],
   drained: [18, { stage: oneOf(["sealed", "quiet", "finished", "accepting"]) }],
-  // The replies from here on answer requests that need the feature `level-5`.
   schedules: [21, { hasMore: bool, schedules: optional(list(u16, SCHEDULE)) }],
   result: [22, { result: optional(JOB_RESULT) }],
-  // The replies from here on go only to nodes with the feature `level-6`.
   applied: [30, { index: u48 }],
   described: [
     23,
@@ -106,10 +105,6 @@ export function writeReply(writer: ByteWriter, reply: EngineReply): void {
   } else if (reply.kind === "sentEach") {
     writer.u8(SENT_EACH);
     encodeSentEach(writer, reply.messages);
-  } else if (reply.kind === "described" && reply.inEarlierFormat === true) {
-    writer.u8(EARLIER_DESCRIBED);
-    writer.u8(reply.view === undefined ? 0 : 1);
-    if (reply.view !== undefined) encodeEarlierView(writer, reply.view, reply.jobCounts);
   } else REGULAR_REPLY.write(writer, reply);
 }
 
@@ -138,11 +133,9 @@ function readReply(reader: ByteReader): EngineReply | undefined {
     case SENT_EACH:
       reader.skip(1);
       return decodeSentEach(reader);
-    case EARLIER_DESCRIBED: {
-      reader.skip(1);
-      const description = reader.u8() === 0 ? { view: undefined } : decodeEarlierView(reader);
-      return description && { kind: "described", inEarlierFormat: true, ...description };
-    }
+    case EARLIER_DESCRIBED:
+      reader.skip(reader.remaining);
+      return { kind: "not-leader", leader: 0 };
     default:
       return REGULAR_REPLY.read(reader);
   }

@@ -17,7 +17,7 @@ import type { CommandRequest, EngineRequest, ReceiveRequest } from "../api/engin
 import { MESSAGE_ID, QUEUE_ID } from "./field-codecs.ts";
 import { INSPECT_QUERY } from "./inspect.ts";
 
-/** A count at the end of a request. It is left out if it is absent or 0, so that earlier releases can read the rest. */
+/** A count at the end of a request. It is left out if it is absent or 0. */
 const TRAILING_COUNT: Codec<number | undefined> = {
   write: (writer, count = 0) => {
     if (count > 0) writer.u32(count);
@@ -32,13 +32,11 @@ const TRAILING_COUNT: Codec<number | undefined> = {
 
 const COMMAND = 1;
 const RECEIVE = 2;
-/** This tag and the next one need the feature `level-3`. */
 const FIRST_COMMAND = 17;
 const FIRST_RECEIVE = 18;
-/** This tag and the next one need the feature `level-6`. */
 const RETRIED_COMMAND = 30;
 const RETRIED_RECEIVE = 31;
-/** Precedes a command or a receive for a partitioned queue, from `level-4` on: u8 flags · u32 route · the request. */
+/** Precedes a command or a receive for a partitioned queue: u8 flags · u32 route · the request. */
 const ROUTED = 23;
 const HAS_ROUTE = 1;
 const MAY_BE_RETRY = 2;
@@ -50,17 +48,13 @@ const QUERY = union<Exclude<EngineRequest, { kind: "command" | "receive" }>>({
   list: [5, { prefix: text, after: text, limit: u16 }],
   moveTasks: [6, { queueId: QUEUE_ID }],
   inspect: [7, { query: INSPECT_QUERY }],
-  // The requests from here on need the feature `level-3`.
   isKnown: [16, { hash: raw(HASH_BYTES) }],
-  // The requests from here on need the feature `level-4`.
   locate: [19, { queueId: QUEUE_ID }],
   watch: [20, { queueId: QUEUE_ID, waitMs: u32, polls: u32, extraPolls: TRAILING_COUNT }],
   knowsReceive: [21, { command: raw() }],
   drainStage: [22, { queueId: QUEUE_ID }],
-  // The requests from here on need the feature `level-5`.
   schedules: [24, { queueId: QUEUE_ID, name: text, after: text, limit: u16 }],
   result: [25, { queueId: QUEUE_ID, id: MESSAGE_ID, waitMs: u32 }],
-  // The requests from here on need the feature `level-6`.
   catchUp: [40, {}],
 });
 
