@@ -14,6 +14,7 @@ import type { CommandSpec, JobMemory, MemoryLimit, QueueId, QueueMachine } from 
 import { ENTRY_OPERATIONS_MAX, encodeLimitMemory } from "@kqueuey/queue";
 import { type Failure, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import type { LeaderTask } from "../proposals/leader-task.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import { type Headroom, type JobMemoryMonitor, SHARE_FACTOR } from "./job-memory-monitor.ts";
 
@@ -53,7 +54,7 @@ interface Refusal {
 }
 
 /** The memory limits of one period of leadership. */
-export class MemoryGuard {
+export class MemoryGuard implements LeaderTask {
   readonly #deps: MemoryGuardDeps;
   /** The monitor's last measurement that this guard has acted on or has to ignore. */
   #measurement = 0;

@@ -26,14 +26,15 @@ import {
 import type { BodyRef, StoreFailure } from "@kqueuey/storage";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { BudgetedRead } from "../budgets/response-budget.ts";
+import type { LeaderTask } from "../proposals/leader-task.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import type { BodyStatus } from "../repair/lost-bodies.ts";
-import { STALLED_AFTER_MS } from "./delivery-barrier.ts";
 import { Destinations } from "./destinations.ts";
 import type { DroppedDuplicates } from "./dropped-duplicates.ts";
 import type { ExpectedCopies } from "./expected-copies.ts";
 import { KeyedSender } from "./keyed-sender.ts";
 import type { LaneTargetsDeps } from "./lane-targets.ts";
+import { STALLED_AFTER_MS } from "./reply-waits.ts";
 import { RetryPauses } from "./retry-pauses.ts";
 import { RoomReporter } from "./room-reporter.ts";
 import { ShipmentAddresses } from "./shipment-addresses.ts";
@@ -82,7 +83,7 @@ export interface CourierDeps {
 }
 
 /** The courier of one period of leadership. */
-export class Courier {
+export class Courier implements LeaderTask {
   readonly #deps: CourierDeps;
   /** The target groups for which a command, a read or a call is in progress. */
   readonly #busy = new Set<GroupId>();

@@ -2,14 +2,8 @@
 import { expect, test } from "vitest";
 import { CourierHarness } from "../../test/courier-harness.ts";
 import type { EngineReply } from "../api/engine-request.ts";
-import {
-  type AwaitedMessages,
-  DeliveryBarrier,
-  STALLED_AFTER_MS,
-  WAIT_MS_MAX,
-  WAITING_BYTES_MAX,
-  type WaitEnd,
-} from "./delivery-barrier.ts";
+import { type AwaitedMessages, DeliveryBarrier, WAITING_BYTES_MAX } from "./delivery-barrier.ts";
+import { STALLED_AFTER_MS, WAIT_MS_MAX, type WaitEnd } from "./reply-waits.ts";
 import { SHIPMENT_BYTES_MAX } from "./shipment-plan.ts";
 
 class BarrierBench extends CourierHarness {

@@ -3,28 +3,22 @@
  * that a message has left its source therefore finds it in the target with its next call, as it would if both queues
  * were in one Raft group. See "Ordering of calls" in docs/internals/groups/courier.md.
  *
- * A reply waits for the messages that a lane has when the wait begins, and for no later ones. A lane is *stalled* while
- * its first message has been the same for `STALLED_AFTER_MS`. No reply waits for a stalled lane, so an unavailable
- * target delays its source once, and not in every call.
+ * A reply waits for the messages that a lane has when the wait begins, and for no later ones. It does not wait
+ * for a stalled lane (see reply-waits.ts).
  */
 
 import type { LaneScope, LaneTail, QueueMachine } from "@kqueuey/queue";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import type { LeaderTask } from "../proposals/leader-task.ts";
 import { DroppedDuplicates } from "./dropped-duplicates.ts";
+import { REPEAT_REQUEST, ReplyWaits, WAIT_MS_MAX, type WaitEnd } from "./reply-waits.ts";
 import type { CopyWatch, TopicFollowUps } from "./topic-follow-ups.ts";
 
-/** Longer than an election in the target's group, so that a failover there does not change the order of messages. */
-export const STALLED_AFTER_MS = 2_000;
-/** The longest wait for a lane that advances but has a long backlog. It is half of the default request timeout. */
-export const WAIT_MS_MAX = 5_000;
 /** The limit on the message bodies in waiting replies. A reply that would exceed it does not wait. */
 export const WAITING_BYTES_MAX: number = 32 * 1_048_576;
 /** The lanes are checked after each log entry while replies wait, and otherwise this often. */
 const CHECK_EVERY_MS = 20;
-
-/** The reply after a step-down, which makes the router repeat the request. */
-export const REPEAT_REQUEST: EngineReply = { kind: "not-leader", leader: 0 };
 
 /** What a reply waits for. */
 export interface AwaitedMessages {
@@ -37,9 +31,6 @@ export interface AwaitedMessages {
   /** The size of the message bodies in the reply. */
   readonly bytes?: number;
 }
-
-/** How a wait has ended. After "stepped-down", the request must be repeated at the next leader, where it waits again. */
-export type WaitEnd = "delivered" | "undelivered" | "stepped-down";
 
 /** The collaborators of {@link DeliveryBarrier}. */
 export interface DeliveryBarrierDeps {
@@ -64,21 +55,23 @@ interface Wait {
   readonly done: (end: WaitEnd) => void;
 }
 
-/** The waiting replies of one period of leadership. The router's limit on calls in flight bounds their number. */
-export class DeliveryBarrier {
+/** The waiting replies of one period of leadership. */
+export class DeliveryBarrier implements LeaderTask {
   readonly duplicates: DroppedDuplicates = new DroppedDuplicates();
   readonly #deps: DeliveryBarrierDeps;
-  /** The outbox number of each lane's first message, and when this leader first saw it there. */
-  readonly #heads = new Map<
-    LaneTail["lane"],
-    { readonly number: number; readonly sinceMs: number }
-  >();
-  #waits: Wait[] = [];
+  readonly #waits = new ReplyWaits<Wait>({
+    follows: "queues",
+    checkEveryMs: CHECK_EVERY_MS,
+    machine: () => this.#deps.machine(),
+    nowMs: () => this.#deps.nowMs(),
+    endOf: (wait, nowMs) => this.#endOf(wait, nowMs),
+    finish: ({ bytes, done }, end) => {
+      this.#bytes -= bytes;
+      done(end);
+    },
+  });
   #bytes = 0;
-  #isStopped = false;
-  #seenIndex = -1;
   #seenWatches = 0;
-  #nextCheckMs = 0;
 
   constructor(deps: DeliveryBarrierDeps) {
     this.#deps = deps;
@@ -120,69 +113,37 @@ export class DeliveryBarrier {
     const { transit } = this.#deps.machine();
     const tails = transit.tails(queue, scope).filter(({ queuedAt }) => queuedAt >= since);
     const nowMs = this.#deps.nowMs();
-    for (const { lane } of tails) this.#recordHead(lane, nowMs);
     const waitMs = this.#bytes + bytes > WAITING_BYTES_MAX ? 0 : Math.min(waitMsMax, WAIT_MS_MAX);
     const watches = scope === "in-transit" ? undefined : [];
     const wait: Wait = { queue, watches, tails, untilMs: nowMs + waitMs, bytes, done };
-    const end = this.#endOf(wait, nowMs) ?? (this.#isStopped ? "stepped-down" : undefined);
-    if (end !== undefined) {
-      done(end);
-      return false;
-    }
-    this.#waits.push(wait);
     this.#bytes += bytes;
-    return true;
+    return this.#waits.add(wait, nowMs);
   }
 
   /** Ends the waits that are over. The leader calls it after applying entries, and at least once per tick. */
   run(): void {
-    const { transit, topics, appliedIndex } = this.#deps.machine();
-    if (transit.lanes.size === 0 && this.#heads.size === 0 && this.#waits.length === 0) return;
-    const endedWatches = this.followUps?.changes ?? 0;
-    if (endedWatches !== this.#seenWatches) this.#nextCheckMs = 0;
-    this.#seenWatches = endedWatches;
-    const nowMs = this.#deps.nowMs();
-    const mayHaveEnded = this.#waits.length > 0 && appliedIndex !== this.#seenIndex;
-    if (!mayHaveEnded && nowMs < this.#nextCheckMs) return;
-    this.#seenIndex = appliedIndex;
-    this.#nextCheckMs = nowMs + CHECK_EVERY_MS;
-    for (const lane of this.#heads.keys()) if (!transit.lanes.has(lane)) this.#heads.delete(lane);
-    // The lanes of a topic are many, and publish-barrier.ts follows them.
-    for (const lane of transit.lanes)
-      if (!topics.has(lane.source) || this.#heads.has(lane)) this.#recordHead(lane, nowMs);
-    // A reply can cause a new request, and with it a new wait.
-    const waits = this.#waits;
-    this.#waits = [];
-    for (const wait of waits) {
-      const end = this.#endOf(wait, nowMs);
-      if (end === undefined) this.#waits.push(wait);
-      else {
-        this.#bytes -= wait.bytes;
-        wait.done(end);
-      }
-    }
+    const seen = this.#seenWatches;
+    this.#seenWatches = this.followUps?.changes ?? 0;
+    this.#waits.run(this.#seenWatches !== seen);
   }
 
   /** Ends all waits after a step-down. */
   stop(): void {
-    this.#isStopped = true;
-    for (const wait of this.#waits.splice(0)) wait.done("stepped-down");
-  }
-
-  #recordHead(lane: LaneTail["lane"], nowMs: number): void {
-    const number = this.#deps.machine().transit.headNumber(lane);
-    if (this.#heads.get(lane)?.number !== number) this.#heads.set(lane, { number, sinceMs: nowMs });
+    this.#waits.stop();
   }
 
   #endOf(wait: Wait, nowMs: number): WaitEnd | undefined {
     const { queue, tails, untilMs } = wait;
-    let end: WaitEnd = "delivered";
+    const { transit } = this.#deps.machine();
+    let end: WaitEnd | undefined = "delivered";
+    // Every lane is looked at, so that the lanes of one wait stall together and not one after another.
     for (const { lane, number } of tails) {
-      const head = this.#heads.get(lane);
-      if (head === undefined || head.number > number) continue;
-      if (nowMs < Math.min(untilMs, head.sinceMs + STALLED_AFTER_MS)) return undefined;
-      end = "undelivered";
+      const head = transit.headNumber(lane);
+      if (head > number) continue;
+      if (!this.#waits.isStalled(lane, head, nowMs) && nowMs < untilMs) end = undefined;
+      else end &&= "undelivered";
     }
+    if (end === undefined) return undefined;
     wait.watches ??= [...(this.followUps?.watchesOf(queue) ?? [])];
     for (const { isOpen, sinceMs } of wait.watches)
       if (isOpen && nowMs < Math.min(untilMs, sinceMs + WAIT_MS_MAX)) return undefined;

@@ -1,7 +1,7 @@
 /**
  * The delivery barrier for publishes. It holds back the reply until the copies have reached their queues, so that the
  * caller's next receive finds them and its next send does not overtake them. It has the time limits of
- * delivery-barrier.ts, but waits only for the lanes that the publish has used, and never for a full one.
+ * reply-waits.ts, but waits only for the lanes that the publish has used, and never for a full one.
  *
  * A publish can use a thousand lanes, so a reply looks at one lane at a time and never returns to a finished one.
  */
@@ -13,9 +13,10 @@ import {
 } from "@kqueuey/queue";
 import type { EngineReply } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import type { LeaderTask } from "../proposals/leader-task.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
-import { REPEAT_REQUEST, STALLED_AFTER_MS, WAIT_MS_MAX } from "./delivery-barrier.ts";
 import type { ExpectedCopies } from "./expected-copies.ts";
+import { REPEAT_REQUEST, ReplyWaits, WAIT_MS_MAX } from "./reply-waits.ts";
 
 /** All lanes and waits are checked this often. The waits are also checked after each log entry. */
 const CHECK_EVERY_MS = 50;
@@ -45,17 +46,20 @@ interface Wait {
   readonly untilMs: number;
 }
 
-/** The waiting replies of one period of leadership. The router's limit on calls in flight bounds their number. */
-export class PublishBarrier {
+/** The waiting replies of one period of leadership. */
+export class PublishBarrier implements LeaderTask {
   readonly #deps: PublishBarrierDeps;
-  /** The outbox number of each lane's first copy, and when this leader first saw it there. */
-  readonly #heads = new WeakMap<LaneTail["lane"], { number: number; sinceMs: number }>();
   /** The lanes of the publish whose outcome is being reported. */
   readonly #usedLanes = new Map<Outcome, ReadonlyMap<number, number>>();
-  #waits: Wait[] = [];
-  #isStopped = false;
-  #seenIndex = -1;
-  #nextCheckMs = 0;
+  readonly #waits = new ReplyWaits<Wait>({
+    follows: "topics",
+    checkEveryMs: CHECK_EVERY_MS,
+    machine: () => this.#deps.machine(),
+    nowMs: () => this.#deps.nowMs(),
+    endOf: (wait, nowMs) => (this.#isOver(wait, nowMs) ? "delivered" : undefined),
+    finish: ({ ticket, reply }, end) =>
+      ticket.reply(end === "stepped-down" ? REPEAT_REQUEST : reply),
+  });
 
   constructor(deps: PublishBarrierDeps) {
     this.#deps = deps;
@@ -96,35 +100,17 @@ export class PublishBarrier {
       deadLetters: [],
       untilMs: nowMs + WAIT_MS_MAX,
     };
-    if (this.#isOver(wait, nowMs)) ticket.reply(reply);
-    else if (this.#isStopped) ticket.reply(REPEAT_REQUEST);
-    else this.#waits.push(wait);
+    this.#waits.add(wait, nowMs);
   }
 
   /** Ends the waits that are over. The leader calls it after applying entries, and at least once per tick. */
   run(): void {
-    const { transit, topics, appliedIndex } = this.#deps.machine();
-    if (transit.lanes.size === 0 && this.#waits.length === 0) return;
-    const nowMs = this.#deps.nowMs();
-    if (nowMs >= this.#nextCheckMs) {
-      this.#nextCheckMs = nowMs + CHECK_EVERY_MS;
-      for (const lane of transit.lanes)
-        if (topics.has(lane.source)) this.#headSinceMs(lane, transit.headNumber(lane), nowMs);
-    } else if (appliedIndex === this.#seenIndex || this.#waits.length === 0) return;
-    this.#seenIndex = appliedIndex;
-    // A reply can cause a new request, and with it a new wait.
-    const waits = this.#waits;
-    this.#waits = [];
-    for (const wait of waits) {
-      if (this.#isOver(wait, nowMs)) wait.ticket.reply(wait.reply);
-      else this.#waits.push(wait);
-    }
+    this.#waits.run();
   }
 
   /** Redirects the waiting calls after a step-down. They wait again at the next leader. */
   stop(): void {
-    this.#isStopped = true;
-    for (const { ticket } of this.#waits.splice(0)) ticket.reply(REPEAT_REQUEST);
+    this.#waits.stop();
   }
 
   #isOver({ topic, lanes, before, deadLetters, untilMs }: Wait, nowMs: number): boolean {
@@ -150,14 +136,7 @@ export class PublishBarrier {
     const { transit, topics } = this.#deps.machine();
     const number = transit.headNumber(lane);
     if (number >= before || topics.isLaneFull(lane.source, lane.target)) return false;
-    const isStalled = nowMs - this.#headSinceMs(lane, number, nowMs) >= STALLED_AFTER_MS;
+    const isStalled = this.#waits.isStalled(lane, number, nowMs);
     return !isStalled && !this.#deps.courier().isUnreachable(lane.target);
-  }
-
-  #headSinceMs(lane: LaneTail["lane"], number: number, nowMs: number): number {
-    const head = this.#heads.get(lane);
-    if (head?.number === number) return head.sinceMs;
-    this.#heads.set(lane, { number, sinceMs: nowMs });
-    return nowMs;
   }
 }

@@ -3,7 +3,7 @@ import { holdCommand } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { GROUP, receiveOf } from "../../test/engine-cluster.ts";
 import { FIFO, numbered, TopicCluster } from "../../test/topic-cluster.ts";
-import { STALLED_AFTER_MS } from "./delivery-barrier.ts";
+import { STALLED_AFTER_MS } from "./reply-waits.ts";
 
 describe("a publish", () => {
   test("is confirmed once its copies are in local, remote and dead-letter queues", () => {

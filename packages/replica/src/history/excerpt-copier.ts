@@ -4,6 +4,7 @@
  */
 import { ByteWriter, type MonotonicMs } from "@kqueuey/base";
 import { encodeStoreExcerpts, type PendingBodies } from "@kqueuey/queue";
+import type { LeaderTask } from "../proposals/leader-task.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import { type PendingReadDeps, readPending } from "./finished-reader.ts";
 
@@ -16,7 +17,7 @@ export interface ExcerptCopierDeps extends PendingReadDeps {
 }
 
 /** The copier of one period of leadership. */
-export class ExcerptCopier {
+export class ExcerptCopier implements LeaderTask {
   readonly #deps: ExcerptCopierDeps;
   /** The reads and commands of the current round that have not ended. */
   #open = 0;

@@ -18,7 +18,7 @@ import {
 import { describe, expect, test } from "vitest";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
-import { LeaderTasks, type LeaderTasksDeps } from "./group-maintenance.ts";
+import { GroupMaintenance, type GroupMaintenanceDeps } from "./group-maintenance.ts";
 
 const QUEUE = queueId(1);
 const ABOUT = { requestId: NO_REQUEST_ID, queueId: QUEUE };
@@ -26,8 +26,8 @@ const ABOUT = { requestId: NO_REQUEST_ID, queueId: QUEUE };
 /** A leader whose proposals stay pending until the test commits or drops them. */
 class Leader {
   readonly log: ManualLog;
-  tasks: LeaderTasks;
-  readonly #deps: LeaderTasksDeps;
+  tasks: GroupMaintenance;
+  readonly #deps: GroupMaintenanceDeps;
   /** The kinds of the proposed commands. */
   readonly proposed: string[] = [];
   allSupportLevel = true;
@@ -54,12 +54,12 @@ class Leader {
       mandatoryLevel: () => this.mandatoryLevel,
       supportedLevel: () => (this.allSupportLevel ? LEVEL_MAX : 1),
     };
-    this.tasks = new LeaderTasks(this.#deps);
+    this.tasks = new GroupMaintenance(this.#deps);
   }
 
   /** Starts a new period of leadership on the same log. */
   reelect(): void {
-    this.tasks = new LeaderTasks(this.#deps);
+    this.tasks = new GroupMaintenance(this.#deps);
   }
 
   /** Creates the leader of a cluster that is already initialised. */

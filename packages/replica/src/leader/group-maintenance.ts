@@ -1,5 +1,5 @@
 /**
- * The leader's background tasks:
+ * The commands that a leader proposes for its group as a whole:
  *
  * - setting a new cluster's secret and feature level, and raising the level of older data;
  * - proposing a time entry (an entry without commands, which advances cluster time) when a lease or delay is due;
@@ -49,8 +49,8 @@ export interface NewClusterPeriod {
   untilMs: number;
 }
 
-/** The collaborators of {@link LeaderTasks}. */
-export interface LeaderTasksDeps {
+/** The collaborators of {@link GroupMaintenance}. */
+export interface GroupMaintenanceDeps {
   readonly group: GroupId;
   readonly unfinishedCheck: UnfinishedCheckTimer;
   readonly newCluster: NewClusterPeriod;
@@ -63,15 +63,15 @@ export interface LeaderTasksDeps {
   mandatoryLevel(): number;
 }
 
-/** The background tasks of one period of leadership. */
-export class LeaderTasks {
-  readonly #deps: LeaderTasksDeps;
+/** The maintenance of one period of leadership. */
+export class GroupMaintenance {
+  readonly #deps: GroupMaintenanceDeps;
   #initProposed = false;
   #proposedLevel = 0;
   #lastVectorMs = -Infinity;
   readonly #unfinishedSince = new Map<QueueId, MonotonicMs>();
 
-  constructor(deps: LeaderTasksDeps) {
+  constructor(deps: GroupMaintenanceDeps) {
     this.#deps = deps;
   }
 

@@ -25,8 +25,9 @@ import { DrainMonitor } from "../metadata/drain-monitor.ts";
 import { Reconciler } from "../metadata/reconciler.ts";
 import { HoldCopier } from "../partitions/hold-copier.ts";
 import { Hold } from "../proposals/freeze.ts";
+import type { LeaderTask } from "../proposals/leader-task.ts";
 import { type PendingCommand, Proposals } from "../proposals/proposals.ts";
-import { ReceiveHandler } from "../receives/receive-handler.ts";
+import { ReceiveHandler, type ReceiveHandlerDeps } from "../receives/receive-handler.ts";
 import type { ReceiveRegistry } from "../receives/receive-registry.ts";
 import type { HeldLeases, LostBodies } from "../repair/lost-bodies.ts";
 import { ResultWaits } from "../results/result-waits.ts";
@@ -34,7 +35,7 @@ import { ScheduleTasks } from "../schedules/schedule-tasks.ts";
 import { highestLevel } from "../wire/features.ts";
 import { RequestAdmission } from "./admission.ts";
 import {
-  LeaderTasks,
+  GroupMaintenance,
   type NewClusterPeriod,
   type UnfinishedCheckTimer,
 } from "./group-maintenance.ts";
@@ -89,9 +90,9 @@ export class Leadership {
   });
   readonly admission: RequestAdmission;
   readonly #deps: LeadershipDeps;
-  readonly #tasks: LeaderTasks;
-  readonly #reconciler: Reconciler;
-  readonly #drains: DrainMonitor;
+  /** The background tasks, in the order in which they run. */
+  readonly #tasks: readonly LeaderTask[];
+  readonly #maintenance: GroupMaintenance;
   readonly #hold = new Hold({
     add: (command, operations, pending) => this.#add(command, operations, pending),
     flush: () => {
@@ -104,11 +105,6 @@ export class Leadership {
     localPartitions: (queueId) => this.#deps.node.metadata()?.transfers.target(queueId)?.partitions,
     call: (group, request, done) => this.#deps.node.call(group, request, done),
     later: (task) => this.#deps.node.later(task),
-  });
-  readonly #excerpts = new ExcerptCopier({
-    machine: () => this.#deps.applier.machine,
-    receives: { readBodies: (...args) => this.receives.readBodies(...args) },
-    propose: (...args) => this.propose(...args),
   });
   readonly #memory = new MemoryGuard({
     group: () => this.#deps.group,
@@ -123,7 +119,6 @@ export class Leadership {
     machine: () => this.#deps.applier.machine,
     nowMs: () => this.#deps.nowMs(),
   });
-  readonly #schedules: ScheduleTasks;
   readonly #usage: LeaderUsage = {
     proposedBytes: () => this.proposals.bytes + this.#hold.queuedBytes,
     waitingPolls: () => this.receives.waiting,
@@ -149,23 +144,9 @@ export class Leadership {
       this.propose(command, operations, pending);
     const supportedLevel = (): number => this.#supportedLevel();
     node.budgets.add(this.#usage);
-    this.receives = new ReceiveHandler(limits.waitingPollsMax, {
-      machine,
-      propose,
-      barrier: this.#barrier,
-      registry: deps.receiveRegistry,
-      waitingElsewhere: () => node.budgets.pollsOfOthers(this.#usage),
-      readResponseBodies: node.readResponseBodies,
-      paused: node.paused,
-      released: (records) => node.released(records),
-      leaderSince: () => clock.leaderSince,
-      lost: deps.lost,
-      later: (task) => node.later(task),
-      failed: (failure) => deps.storeFailed(failure),
-    });
+    this.receives = this.#createReceiveHandler({ machine, propose });
     const metadataDeps = { machine, propose, call: node.call, later: node.later };
-    this.#reconciler = new Reconciler(metadataDeps);
-    this.#drains = new DrainMonitor(metadataDeps);
+    const reconciler = new Reconciler(metadataDeps);
     this.#courier = new Courier({
       clusterNow: () => clock.now(deps.nowMs()),
       duplicates: this.#barrier.duplicates,
@@ -178,7 +159,19 @@ export class Leadership {
       failed: (failure) => deps.storeFailed(failure),
     });
     const isSuspended = (): boolean => this.#hold.isActive || !deps.fullDisks.acceptsSends;
-    this.#schedules = new ScheduleTasks({ isSuspended, node, group: deps.group, ...metadataDeps });
+    const schedules = new ScheduleTasks({ isSuspended, node, group: deps.group, ...metadataDeps });
+    this.#tasks = [
+      this.#barrier,
+      this.#publishes,
+      { run: (nowMs) => this.receives.wake(nowMs) },
+      reconciler,
+      new DrainMonitor(metadataDeps),
+      this.#holdCopier,
+      this.#memory,
+      this.#courier,
+      new ExcerptCopier({ machine, propose, receives: this.receives }),
+      schedules,
+    ];
     this.admission = new RequestAdmission(limits, {
       machine,
       propose,
@@ -191,8 +184,8 @@ export class Leadership {
       publishes: this.#publishes,
       history: deps.history,
       reads: this.reads,
-      reconciler: this.#reconciler,
-      schedules: this.#schedules.replies,
+      reconciler,
+      schedules: schedules.replies,
       memory: this.#memory,
       holdCopier: this.#holdCopier,
       role: () => deps.role(),
@@ -201,7 +194,7 @@ export class Leadership {
       proposedBytes: () => node.budgets.bytesChargedTo(this.#usage, limits.proposedBytesMax),
       isStorageFull: () => !deps.fullDisks.acceptsSends,
     });
-    this.#tasks = new LeaderTasks({
+    this.#maintenance = new GroupMaintenance({
       machine,
       propose,
       supportedLevel,
@@ -216,6 +209,28 @@ export class Leadership {
   /** True once this leader serves requests. */
   get isReady(): boolean {
     return this.#isReady;
+  }
+
+  #createReceiveHandler({
+    machine,
+    propose,
+  }: Pick<ReceiveHandlerDeps, "machine" | "propose">): ReceiveHandler {
+    const deps = this.#deps;
+    const { clock, limits, node } = deps;
+    return new ReceiveHandler(limits.waitingPollsMax, {
+      machine,
+      propose,
+      barrier: this.#barrier,
+      registry: deps.receiveRegistry,
+      waitingElsewhere: () => node.budgets.pollsOfOthers(this.#usage),
+      readResponseBodies: node.readResponseBodies,
+      paused: node.paused,
+      released: (records) => node.released(records),
+      leaderSince: () => clock.leaderSince,
+      lost: deps.lost,
+      later: (task) => node.later(task),
+      failed: (failure) => deps.storeFailed(failure),
+    });
   }
 
   /** The number of long polls that wait for messages or for results. */
@@ -242,17 +257,9 @@ export class Leadership {
     const nowMs = this.#deps.nowMs();
     if (!this.#isReady && !this.#becomeReady(nowMs)) return;
     const clusterNow = clock.now(nowMs);
-    this.#barrier.run();
-    this.#publishes.run();
-    this.receives.wake(nowMs);
-    this.#reconciler.run(nowMs);
-    this.#drains.run(nowMs);
-    this.#holdCopier.run(clusterNow);
-    this.#memory.run();
-    this.#courier.run(nowMs);
-    this.#excerpts.run(nowMs);
-    this.#schedules.run(nowMs, this.#deps.wallMs());
-    const wantsTimeEntry = this.#tasks.run(nowMs, clusterNow, this.proposals.inFlight);
+    const wallMs = this.#deps.wallMs();
+    for (const task of this.#tasks) task.run(nowMs, wallMs, clusterNow);
+    const wantsTimeEntry = this.#maintenance.run(nowMs, clusterNow, this.proposals.inFlight);
     if (this.#hold.isActive) return;
     if (!this.proposals.hasOpen && !wantsTimeEntry && !this.#hasUnloggedBoot) return;
     // While a write is in flight, keep batching commands for the next write.
@@ -275,19 +282,12 @@ export class Leadership {
 
   /** Redirects every request in progress to `leader` (0 if unknown). This object must not be used afterwards. */
   stepDown(leader: NodeId | 0): void {
-    this.#courier.stop();
-    this.#excerpts.stop();
-    this.#barrier.stop();
-    this.#publishes.stop();
-    this.#drains.stop();
-    this.#schedules.stop(leader);
+    for (const task of this.#tasks) task.stop?.(leader);
     this.#deps.node.budgets.remove(this.#usage);
     this.proposals.loseAll();
     this.#hold.loseAll();
-    this.#holdCopier.loseAll();
     this.reads.loseAll();
     this.admission.loseAll(leader);
-    this.#reconciler.loseAll(leader);
     this.receives.loseAll(leader);
     this.results.loseAll(leader);
   }
@@ -310,7 +310,7 @@ export class Leadership {
     const { applier, clock, node } = this.#deps;
     if (clock.leaderSince === Number.POSITIVE_INFINITY && !this.#synchronize(nowMs)) return false;
     if (applier.machine.level < node.levelMin) {
-      this.#tasks.initialize(nowMs);
+      this.#maintenance.initialize(nowMs);
       if (this.proposals.hasOpen) this.#flush();
       return false;
     }
@@ -359,7 +359,7 @@ export class Leadership {
     const { raft } = this.#deps;
     const vector = this.#hasUnloggedBoot
       ? raft.matchVector()
-      : this.#tasks.takeMatchVector(nowMs, () => raft.matchVector());
+      : this.#maintenance.takeMatchVector(nowMs, () => raft.matchVector());
     this.#hasUnloggedBoot = false;
     return vector;
   }

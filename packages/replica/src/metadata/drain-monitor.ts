@@ -16,6 +16,7 @@ import {
   NO_REQUEST_ID,
 } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import type { LeaderTask } from "../proposals/leader-task.ts";
 import { archiveTasks, type PartitionTasks, TASK_ARCHIVE_ATTRIBUTE } from "./partition-tasks.ts";
 import type { ReconcilerDeps } from "./reconciler.ts";
 import { SubscriptionRemover } from "./subscription-remover.ts";
@@ -27,7 +28,7 @@ const ASK_EVERY_MS = 1_000;
 const STARTS_MAX = 256;
 
 /** The monitor of one period of leadership. In a data group it has nothing to do. */
-export class DrainMonitor {
+export class DrainMonitor implements LeaderTask {
   readonly #deps: ReconcilerDeps;
   readonly #subscriptions: SubscriptionRemover;
   /** When each partition's next step may begin. It is infinite while a step is in progress. */

@@ -153,7 +153,7 @@ test("a deposed leader's purge that arrives after the reply spares the later sen
   bench.purge(id);
   const first = bench.reply(id);
   const [late] = bench.run();
-  bench.reconciler.loseAll(nodeId(2));
+  bench.reconciler.stop(nodeId(2));
   expect(first).toEqual([{ kind: "not-leader", leader: 2 }]);
   bench.reconciler = bench.elect();
   const retry = bench.reply(id);

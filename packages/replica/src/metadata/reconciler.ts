@@ -11,6 +11,7 @@ import type { QueueId, QueueMachine } from "@kqueuey/queue";
 import { encodeConfirmSync, encodeSyncQueue } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import type { LeaderTask } from "../proposals/leader-task.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import { PolicyRemover } from "./policy-remover.ts";
 
@@ -54,7 +55,7 @@ interface GroupProgress {
 }
 
 /** The reconciler of one period of leadership. In a data group it has nothing to do. */
-export class Reconciler {
+export class Reconciler implements LeaderTask {
   readonly #deps: ReconcilerDeps;
   readonly #groups = new Map<GroupId, GroupProgress>();
   readonly #policies: PolicyRemover;
@@ -102,7 +103,7 @@ export class Reconciler {
   }
 
   /** Redirects the waiting callers after a step-down. Their retries wait at the next leader. */
-  loseAll(leader: NodeId | 0): void {
+  stop(leader: NodeId | 0): void {
     this.#isStopped = true;
     for (const { ticket } of this.#held.splice(0)) ticket.reply({ kind: "not-leader", leader });
   }

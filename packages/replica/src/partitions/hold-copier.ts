@@ -7,7 +7,13 @@
  * - From then on, this node's list of partitions may be too old, so each release asks group 0 for the list.
  * - A new leader copies all holds again, because its predecessor may not have reached every partition.
  */
-import { ByteWriter, type GroupId } from "@kqueuey/base";
+import {
+  ByteWriter,
+  type ClusterTimeMs,
+  type GroupId,
+  type MonotonicMs,
+  type WallTimeMs,
+} from "@kqueuey/base";
 import {
   COMMAND,
   COMMAND_OPERATIONS_MAX,
@@ -22,6 +28,7 @@ import {
 } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
+import type { LeaderTask } from "../proposals/leader-task.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import { isRejected } from "./partitioned-call.ts";
 
@@ -58,7 +65,7 @@ interface HeldReply {
 }
 
 /** The copier of one period of leadership. */
-export class HoldCopier {
+export class HoldCopier implements LeaderTask {
   readonly #deps: HoldCopierDeps;
   /** By the partition that has the holds. */
   readonly #lookups = new Map<QueueId, Backlog>();
@@ -109,7 +116,7 @@ export class HoldCopier {
   }
 
   /** Begins the calls that are due at the cluster time `nowMs`, and sends the replies that need not wait any longer. */
-  run(nowMs: number): void {
+  run(_monotonicMs: MonotonicMs, _wallMs: WallTimeMs, nowMs: ClusterTimeMs): void {
     if (this.#isStopped) return;
     this.#nowMs = nowMs;
     if (!this.#hasStarted) {
@@ -133,7 +140,7 @@ export class HoldCopier {
   }
 
   /** Redirects the waiting callers after a step-down. Their retries wait at the next leader. */
-  loseAll(): void {
+  stop(): void {
     this.#isStopped = true;
     for (const reply of this.#replies.splice(0)) reply.lost();
   }

@@ -2,6 +2,7 @@
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { ReconcilerDeps } from "../metadata/reconciler.ts";
+import type { LeaderTask } from "../proposals/leader-task.ts";
 import { RunDispatcher } from "./run-dispatcher.ts";
 import { ScheduleHandover } from "./schedule-handover.ts";
 import { ScheduleReplies } from "./schedule-replies.ts";
@@ -16,7 +17,7 @@ export interface ScheduleTasksDeps extends ReconcilerDeps, Pick<ScheduleRunnerDe
 }
 
 /** The tasks of one period of leadership. */
-export class ScheduleTasks {
+export class ScheduleTasks implements LeaderTask {
   readonly replies: ScheduleReplies;
   readonly #runner: ScheduleRunner;
   readonly #rewinder: ScheduleRewinder;
