@@ -1,15 +1,31 @@
 /** Tests the migration of older data, and how a node treats peers of older releases. */
-import { LEVEL_MIN } from "@kqueuey/queue";
+
+import { groupId, monotonic, must, nodeId, term } from "@kqueuey/base";
+import {
+  DEFAULT_ATTRIBUTES,
+  encodeReserveQueue,
+  LEVEL_MIN,
+  NO_REQUEST_ID,
+  queueId,
+} from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import {
+  createOf,
+  EngineCluster,
   type EngineNode,
   GROUP,
   QUEUE,
   receiveOf,
   runningCluster,
   sendOf,
+  WITH_GROUPS,
 } from "../../test/engine-cluster.ts";
+import { putScheduleOf } from "../../test/job-commands.ts";
+import type { EngineRequest } from "../api/engine-request.ts";
+import { candidateGroups } from "../metadata/queue-routing.ts";
+import { encoded, raiseOf } from "../testing/manual-log.ts";
 import { isFeaturesFrame } from "../wire/frame.ts";
+import { Migration } from "./migration.ts";
 
 const BOTH_WAYS = /stop all nodes .* rolling upgrade to 0\.6\.0 and run kqueuey cluster upgrade/;
 
@@ -90,4 +106,68 @@ test("a migrated cluster keeps serving beside an older member, and sends it no e
   cluster.pass(2_000);
   expect(levelsOf(followers)).toEqual([LEVEL_MIN]);
   expect(levelsOf([older])).toEqual([5]);
+});
+
+test("a quorum that migrates level 1 founds data groups while the third member stays down", () => {
+  const { cluster, followers } = oldCluster(1);
+  const [node] = followers;
+  for (const each of cluster.nodes) cluster.kill(each);
+  for (const each of followers) cluster.start(each);
+  expect(cluster.pass(60_000, () => candidateGroups(node.engine).length > 0)).toBe(true);
+  const [group] = candidateGroups(node.engine);
+  const created = cluster.call(node, createOf(queueId(2), "new"), group);
+  expect(created).toMatchObject({ outcome: { kind: "done" } });
+});
+
+test("a quorum that migrates level 5 hands a data group's schedules over to group 0", () => {
+  const config = { pinnedLevel: 5, ...WITH_GROUPS };
+  const cluster = new EngineCluster(3, config);
+  const survivors = cluster.nodes.slice(1);
+  const node = must(survivors[0], "a node");
+  for (const each of cluster.nodes) cluster.start(each);
+  expect(cluster.pass(10_000, () => cluster.nodes.every(isReady))).toBe(true);
+  const group = groupId(1);
+  const settings = { attributes: DEFAULT_ATTRIBUTES, extra: new Map(), tags: new Map() };
+  const reserve = { requestId: NO_REQUEST_ID, name: "orders", group, ...settings };
+  cluster.call(node, { kind: "command", command: encoded(encodeReserveQueue, reserve) });
+  cluster.call(node, createOf(QUEUE, "orders"));
+  cluster.call(node, { kind: "command", command: putScheduleOf(QUEUE, "nightly") }, group);
+  cluster.pass(500);
+  const holders = (): number[] =>
+    [GROUP, group].filter((id) => node.engine.replica(id)?.machine.jobs.schedule(QUEUE, "nightly"));
+  expect(holders()).toEqual([group]);
+
+  config.pinnedLevel = LEVEL_MIN;
+  for (const each of cluster.nodes) cluster.kill(each);
+  for (const each of survivors) cluster.start(each);
+  cluster.pass(6_000);
+  expect(holders()).toEqual([GROUP]);
+  expect(node.engine.replica(GROUP)?.machine.jobs.registry.awaitedGroups).toEqual([]);
+});
+
+test("a follower asks a leader that does not raise the level, with one request at a time", () => {
+  const machine = { level: 5, secret: new Uint8Array(32) };
+  const role = { role: "follower", leader: nodeId(2), term: term(1) } as const;
+  const calls: { request: EngineRequest; done: () => void }[] = [];
+  const migration = new Migration({
+    levelMin: LEVEL_MIN,
+    metadata: () => ({ machine, role }),
+    call: (request, done) => calls.push({ request, done }),
+    log: () => undefined,
+  });
+  const callsAt = (nowMs: number): number => {
+    migration.tick(monotonic(nowMs));
+    return calls.length;
+  };
+  expect([0, 999, 1_000, 5_000].map(callsAt)).toEqual([0, 0, 1, 1]);
+  const { request, done } = must(calls[0], "the first request");
+  expect(request).toEqual({ kind: "command", command: raiseOf(LEVEL_MIN) });
+  expect([migration.delays(request), migration.delays(sendOf(QUEUE))]).toEqual([false, true]);
+
+  done();
+  expect([5_000, 5_999, 6_000].map(callsAt)).toEqual([1, 1, 2]);
+  machine.level = LEVEL_MIN;
+  calls[1]?.done();
+  expect([7_000, 9_000].map(callsAt)).toEqual([2, 2]);
+  expect(migration.delays(sendOf(QUEUE))).toBe(false);
 });
