@@ -15,6 +15,8 @@ import {
   bodyRecordLength,
   DEAD_LETTER_NOW,
   EntryBuilder,
+  encodeConfirmSync,
+  encodeSyncQueue,
   type Outcome,
   QueueMachine,
   queueId,
@@ -27,7 +29,7 @@ import { Courier } from "../src/courier/courier.ts";
 import { DroppedDuplicates } from "../src/courier/dropped-duplicates.ts";
 import type { PendingCommand } from "../src/proposals/proposals.ts";
 import type { BodyStatus } from "../src/repair/lost-bodies.ts";
-import { raiseOf } from "../src/testing/manual-log.ts";
+import { encoded, raiseOf } from "../src/testing/manual-log.ts";
 
 /** A delivery that a courier has sent. It can be executed any number of times. */
 export interface Packet {
@@ -139,6 +141,8 @@ export class TestGroup extends Log {
         call: (to, request, done) => {
           if (request.kind === "command")
             harness.network.push({ to, command: request.command, done });
+          else if (request.kind === "describe")
+            done({ kind: "described", view: harness.group(to).machine.describe(request.queueId) });
         },
         metadata: () => harness.catalogueCopy,
       },
@@ -180,16 +184,15 @@ export class CourierHarness {
         deadLetter: { queueId: queueId(to), group: this.homeOf(to).id, maximumReceives: 1_000 },
       }),
     };
-    this.#changeCatalogue({ op: "reserve", name: `q${queue}`, group });
-    this.execute({ op: "create", queue, attributes });
-    this.#changeCatalogue({ op: "confirm", queue });
+    this.#changeCatalogue({ op: "reserve", name: `q${queue}`, group, attributes });
+    this.#changeCatalogue({ op: "create", queue, attributes });
+    this.#reconcile(queue);
     return queue;
   }
 
   delete(queue: number): void {
     this.#changeCatalogue({ op: "mark", queue });
-    this.execute({ op: "delete", queue });
-    this.#changeCatalogue({ op: "forget", queue });
+    this.#reconcile(queue);
   }
 
   /** Applies up to `entries` more entries of group 0 to the couriers' copy. */
@@ -271,6 +274,13 @@ export class CourierHarness {
   #reply(packet: Packet, reply: EngineReply): void {
     packet.done?.(reply);
     packet.done = undefined;
+  }
+
+  /** Copies a queue's definition to its data group, as the reconciler does. */
+  #reconcile(queue: number): void {
+    const sync = must(this.#catalogue.machine.remoteQueues.syncCommand(queueId(queue)), "a change");
+    this.homeOf(queue).append(encoded(encodeSyncQueue, sync), this.nowMs);
+    this.#catalogue.append(encoded(encodeConfirmSync, sync), this.nowMs);
   }
 
   #changeCatalogue(command: TestCommand): void {

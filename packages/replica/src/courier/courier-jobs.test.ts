@@ -5,7 +5,6 @@ import { describe, expect, test } from "vitest";
 import { CourierHarness } from "../../test/courier-harness.ts";
 import { completeOf, fifoJobOf, jobOf } from "../../test/job-commands.ts";
 import { encoded } from "../testing/manual-log.ts";
-import { PAUSE_MS_MAX } from "./full-lanes.ts";
 
 /** Acknowledges a new message of `source` with follow-up messages, which the harness identifies by their sizes. */
 function followUp(
@@ -95,20 +94,19 @@ describe("the courier with job control", () => {
     expect([harness.contents(holder), harness.contents(source)]).toEqual([[], [7, 200]]);
   });
 
-  test("a move task backs off from a full queue without delaying other lanes, and continues when there is room", () => {
+  test("a move task ships nothing to a full queue, delays no other lane, and continues when there is room", () => {
     const harness = new CourierHarness();
     const [moved, other, target] = [harness.create(1), harness.create(1), fullQueue(harness)];
     harness.refreshCatalogue();
     harness.send(moved, "a", 50);
     harness.execute({ op: "startMove", queue: moved, task: 1, destination: target });
     harness.settle({ rounds: 200 });
-    expect(harness.network.length).toBeGreaterThan(3);
-    expect(harness.network.length).toBeLessThan(12);
+    expect([harness.network, harness.contents(moved)]).toEqual([[], [50]]);
     followUp(harness, other, target, [10]);
     harness.settle({ rounds: 8, stepMs: 0 });
     expect(harness.contents(target)).toEqual([200, 10]);
     harness.execute({ op: "purge", queue: target });
-    harness.settle({ rounds: PAUSE_MS_MAX / 100 + 10 });
+    harness.settle();
     expect([harness.contents(moved), harness.contents(target)]).toEqual([[], [50]]);
   });
 });

@@ -24,6 +24,15 @@ class BarrierBench extends CourierHarness {
     }
   }
 
+  /** Starts a move task, and runs until it has learned of room and put its only message in the outbox. */
+  startMove(): void {
+    this.refreshCatalogue();
+    this.send(this.source);
+    this.execute({ op: "startMove", queue: this.source, task: 1, destination: this.target });
+    this.advance(1_000);
+    this.settle({ rounds: 1, stepMs: 1_000 });
+  }
+
   wait(options: Partial<AwaitedMessages> = {}): boolean {
     const awaited = { queue: this.source, scope: "in-transit", ...options } as const;
     return this.barrier.wait(awaited, (end) => this.ends.push(end));
@@ -82,10 +91,7 @@ test("a cancellation is not confirmed while a shipped message of its task may st
   const replies: EngineReply[] = [];
   const confirmation = { kind: "tasks", tasks: [] } as const;
   const ticket = { reply: (reply: EngineReply) => replies.push(reply) };
-  bench.refreshCatalogue();
-  bench.send(bench.source);
-  bench.execute({ op: "startMove", queue: bench.source, task: 1, destination: bench.target });
-  bench.advance(1_000);
+  bench.startMove();
   bench.group(1).run();
   bench.group(1).commit();
   bench.execute({ op: "cancelMove", queue: bench.source, task: 1 });
@@ -99,10 +105,7 @@ test("a cancellation is not confirmed while a shipped message of its task may st
 
 test("only the cancellation of a move task waits for the task's messages", () => {
   const bench = new BarrierBench();
-  bench.refreshCatalogue();
-  bench.send(bench.source);
-  bench.execute({ op: "startMove", queue: bench.source, task: 1, destination: bench.target });
-  bench.advance(1_000);
+  bench.startMove();
   expect([bench.wait(), bench.wait({ scope: "outbox" })]).toEqual([false, true]);
   expect(bench.ship()).toEqual(["delivered", "delivered"]);
 });

@@ -61,8 +61,8 @@ raiseLevel, to 5                5        admitted         direct
 setLayout                       3        admitted         direct
 syncQueue                       3        admitted         direct
 syncQueue, deletion             3        admitted         direct
-syncQueue, partition            3        admitted         direct
-syncQueue, retirement           3        admitted         direct
+syncQueue, partition            4        admitted         direct
+syncQueue, retirement           4        admitted         direct
 syncQueue, jobs                 5        admitted         direct
 syncQueue, partition, jobs      5        admitted         direct
 confirmSync                     3        admitted         direct

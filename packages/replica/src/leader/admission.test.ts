@@ -121,6 +121,7 @@ describe("a command", () => {
   });
 
   test("a command that some member does not support is rejected", () => {
+    bench = new AdmissionBench(1);
     const fail = commandOf((writer) => {
       const leases = [{ ...LEASE, ms: 0, failure: "why" }];
       encodeFail(writer, { requestId: NAMED, queueId: QUEUE, leases });

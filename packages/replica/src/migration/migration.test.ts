@@ -108,12 +108,16 @@ test("a migrated cluster keeps serving beside an older member, and sends it no e
   expect(levelsOf([older])).toEqual([5]);
 });
 
-test("a quorum that migrates level 1 founds data groups while the third member stays down", () => {
-  const { cluster, followers } = oldCluster(1);
+test("a migrated cluster founds its first data groups only once it has nodes for all replicas", () => {
+  const { cluster, leader, followers } = oldCluster(1);
   const [node] = followers;
   for (const each of cluster.nodes) cluster.kill(each);
   for (const each of followers) cluster.start(each);
-  expect(cluster.pass(60_000, () => candidateGroups(node.engine).length > 0)).toBe(true);
+  cluster.pass(15_000);
+  expect([followers.every(isReady), node.engine.layout?.groups]).toEqual([true, []]);
+
+  cluster.start(leader);
+  expect(cluster.pass(10_000, () => candidateGroups(node.engine).length > 0)).toBe(true);
   const [group] = candidateGroups(node.engine);
   const created = cluster.call(node, createOf(queueId(2), "new"), group);
   expect(created).toMatchObject({ outcome: { kind: "done" } });

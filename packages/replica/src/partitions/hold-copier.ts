@@ -115,10 +115,14 @@ export class HoldCopier implements LeaderTask {
     };
   }
 
-  /** Begins the calls that are due at the cluster time `nowMs`, and sends the replies that need not wait any longer. */
-  run(_monotonicMs: MonotonicMs, _wallMs: WallTimeMs, nowMs: ClusterTimeMs): void {
+  /** Begins the calls that are due, and sends the replies that need not wait any longer. */
+  run(_nowMs: MonotonicMs, _wallMs: WallTimeMs, clusterNow: ClusterTimeMs): void {
+    this.#nowMs = clusterNow;
+    this.#advance();
+  }
+
+  #advance(): void {
     if (this.#isStopped) return;
-    this.#nowMs = nowMs;
     if (!this.#hasStarted) {
       this.#hasStarted = true;
       for (const queueId of this.#deps.machine().queueIds()) this.#copy(queueId, "all");
@@ -131,7 +135,7 @@ export class HoldCopier implements LeaderTask {
     for (const [source, backlog] of this.#due(this.#lookups)) this.#lookUp(source, backlog);
     for (const [target, backlog] of this.#due(this.#deliveries)) this.#deliver(target, backlog);
     for (const reply of this.#replies.splice(0)) {
-      if (nowMs < reply.untilMs && this.#isCopying(reply.holds)) this.#replies.push(reply);
+      if (this.#nowMs < reply.untilMs && this.#isCopying(reply.holds)) this.#replies.push(reply);
       else reply.send();
     }
     const { partitions } = this.#deps.machine();
@@ -158,7 +162,7 @@ export class HoldCopier implements LeaderTask {
       add(this.#lookups, { queueId: source, group: METADATA_GROUP }, holds);
     else this.#address(source, local, holds);
     // The leader may have no other reason to run again.
-    this.#deps.later(() => this.run(this.#nowMs));
+    this.#deps.later(() => this.#advance());
     return holds;
   }
 

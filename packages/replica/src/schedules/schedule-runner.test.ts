@@ -11,8 +11,10 @@ import { describe, expect, test, vi } from "vitest";
 import { EVERY_MINUTE } from "../../test/engine-cluster.ts";
 import { jobOf, putScheduleOf } from "../../test/job-commands.ts";
 import type { Calendar } from "../api/ports.ts";
+import type { ReconcilerDeps } from "../metadata/reconciler.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
-import { creationOf, encoded, ManualLog } from "../testing/manual-log.ts";
+import { encoded, ManualLog } from "../testing/manual-log.ts";
+import { RunDispatcher } from "./run-dispatcher.ts";
 import { PAGE_BYTES_MAX, PAGE_SCHEDULES_MAX, readSchedules } from "./schedule-page.ts";
 import {
   BATCH_RETRY_MS,
@@ -52,7 +54,7 @@ class Leader {
     count: number,
     definitionOf: (at: number) => Partial<ScheduleDefinition> = () => ({}),
   ) {
-    this.log.write(creationOf(QUEUE, "orders"));
+    this.log.createListed(QUEUE, "orders");
     for (let at = 0; at < count; at++)
       this.log.write(putScheduleOf(QUEUE, `s${at}`, definitionOf(at)));
   }
@@ -75,6 +77,25 @@ class Leader {
     const outcomes = this.log.write(...proposed.map(({ command }) => command));
     for (const [at, { pending }] of proposed.entries())
       pending.settled(must(outcomes[at], "an outcome"));
+    while (this.#dispatch());
+  }
+
+  /** Lets the dispatcher store the runs that have begun. Returns true if it has logged anything. */
+  #dispatch(): boolean {
+    const { log } = this;
+    const before = log.machine.appliedIndex;
+    const deps: ReconcilerDeps = {
+      machine: () => log.machine,
+      propose: (command) => log.write(command),
+      call: (_group, request, done) => {
+        const [outcome] = request.kind === "command" ? log.write(request.command) : [];
+        if (outcome?.kind !== "job") throw new Error("the queue has not stored the runs");
+        done({ kind: "outcome", outcome });
+      },
+      later: (task) => task(),
+    };
+    new RunDispatcher(deps, { runEnded: () => undefined }).run(monotonic(log.nowMs), log.nowMs);
+    return log.machine.appliedIndex > before;
   }
 
   /** Sets the clock and runs until nothing is due. Returns the number of commands of each run. */

@@ -15,8 +15,7 @@ const FAILED: StoreFailure = { code: "io", message: "disk error" };
 /** Builds a state after three entries, which create a queue, send a message and purge the queue. */
 function purgedMachine(): QueueMachine {
   const log = new ManualLog();
-  log.write(creationOf(QUEUE, "orders"));
-  log.write(sendOf(QUEUE, ["one"]));
+  log.write(creationOf(QUEUE, "orders"), sendOf(QUEUE, ["one"]));
   const purge = { requestId: NO_REQUEST_ID, queueId: QUEUE, intervalMs: undefined };
   log.write(encoded(encodePurgeQueue, purge));
   return log.machine;

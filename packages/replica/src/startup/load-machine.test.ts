@@ -17,8 +17,7 @@ const META: CheckpointMeta = {
 /** Returns the checkpoint units (the separately encoded parts of the state) of a queue with one message. */
 function unitsOfOne(): readonly CheckpointUnit[] {
   const log = new ManualLog();
-  log.write(creationOf(QUEUE, "orders"));
-  log.write(sendOf(QUEUE, ["one"]));
+  log.write(creationOf(QUEUE, "orders"), sendOf(QUEUE, ["one"]));
   const { machine } = log;
   machine.beginCheckpoint("full");
   const { units, done } = machine.nextCheckpointUnits(1_000_000);

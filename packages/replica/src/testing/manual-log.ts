@@ -14,9 +14,11 @@ import {
   type CreateQueueCommand,
   DEFAULT_ATTRIBUTES,
   EntryBuilder,
+  encodeConfirmQueue,
   encodeCreateQueue,
   encodeRaiseLevel,
   encodeReceive,
+  encodeReserveQueue,
   encodeSend,
   type GrantedOutcome,
   LEVEL_MIN,
@@ -47,6 +49,17 @@ export class ManualLog {
       outcome: (_ordinal, outcome) => outcomes.push(outcome),
     });
     return outcomes;
+  }
+
+  /** Creates the next queue of group 0 together with its entry in the catalogue, which schedules need. */
+  createListed(queueId: QueueId, name: string): void {
+    const settings = { attributes: DEFAULT_ATTRIBUTES, extra: new Map(), tags: new Map() };
+    const requestId = NO_REQUEST_ID;
+    this.write(
+      encoded(encodeReserveQueue, { requestId, name, group: groupId(0), ...settings }),
+      creationOf(queueId, name),
+      encoded(encodeConfirmQueue, { requestId, queueId }),
+    );
   }
 
   /** Receives up to `limit` messages from the queue. */

@@ -17,7 +17,7 @@ import { putScheduleOf } from "../../test/job-commands.ts";
 import { type Codec, expectRejected, type Pinned, pin } from "../../test/pinned-encodings.ts";
 import type { EngineReply } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectResult } from "../api/inspect-query.ts";
-import { creationOf, ManualLog } from "../testing/manual-log.ts";
+import { ManualLog } from "../testing/manual-log.ts";
 import { decodeReply, encodeReply } from "./reply.ts";
 
 const id16 = new Uint8Array(16).fill(7);
@@ -91,12 +91,12 @@ const VIEW: QueueView = {
   attributes: {
     visibilityTimeoutMs: 3,
     delayMs: 4,
-    retentionMs: 5,
-    maximumMessageBytes: 6,
+    retentionMs: 500_000,
+    maximumMessageBytes: 6_000,
     receiveWaitMs: 7,
     deadLetter: { queueId: queueId(1), group: groupId(9), maximumReceives: 10 },
     fifo: { deduplicationScope: "messageGroup", contentBasedDeduplication: true },
-    fairness: { inFlightMin: 1, inFlightPercent: 12 },
+    fairness: undefined,
   },
   extra: new Map([["Policy", "{}"]]),
   tags: new Map([["team", "a"]]),
@@ -322,7 +322,13 @@ const REPLIES: Pinned<EngineReply> = [
   ["1701010000000000066f726465727302", { kind: "described", view: VIEW }],
   [
     "1701010000000000066f726465727302",
-    { kind: "described", view: { ...VIEW, attributes: DEFAULT_ATTRIBUTES } },
+    {
+      kind: "described",
+      view: {
+        ...VIEW,
+        attributes: { ...DEFAULT_ATTRIBUTES, fairness: { inFlightMin: 1, inFlightPercent: 12 } },
+      },
+    },
   ],
   ["08 00", { kind: "tasks", tasks: undefined }],
   [
@@ -399,7 +405,8 @@ const RESULT = {
 
 function schedulesOf(): readonly ScheduleView[] | undefined {
   const log = new ManualLog();
-  log.write(creationOf(queueId(1), "orders"), putScheduleOf(queueId(1), "a"));
+  log.createListed(queueId(1), "orders");
+  log.write(putScheduleOf(queueId(1), "a"));
   const progress = { isPaused: true, nextTickMs: 3, lastTickMs: 4, lastSequence: 5 };
   return log.machine.jobs
     .schedules(queueId(1), { after: "", limit: 1 })
