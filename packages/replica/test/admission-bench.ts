@@ -63,7 +63,7 @@ export class AdmissionBench {
           },
           remove: (context) => this.reads.delete(context),
         },
-        history: { read: () => ({ ageMs: 0, samples: [] }) },
+        samples: { read: () => ({ ageMs: 0, samples: [] }) },
         receives: {
           submit: (_ticket, request) => this.receives.push(request),
           expectSend: (_queue, _send, pending) => {

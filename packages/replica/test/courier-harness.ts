@@ -184,7 +184,7 @@ export class CourierHarness {
         deadLetter: { queueId: queueId(to), group: this.homeOf(to).id, maximumReceives: 1_000 },
       }),
     };
-    this.#changeCatalogue({ op: "reserve", name: `q${queue}`, group, attributes });
+    this.#changeCatalogue({ op: "reserve", name: `q${queue}`, group });
     this.#changeCatalogue({ op: "create", queue, attributes });
     this.#reconcile(queue);
     return queue;

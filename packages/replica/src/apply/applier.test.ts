@@ -177,20 +177,20 @@ describe("Applier", () => {
   });
 
   test("applying pauses during a snapshot installation, and the snapshot supersedes pending entries", () => {
-    const generation = {
+    const period = {
       of: "calls",
       startedAt: 1,
       endedAt: 2,
       chunks: [new Uint8Array(0)],
     } as const;
-    machine.restoreGeneration(generation);
+    machine.restoreGeneration(period);
     commit([undefined, undefined]);
     applier.isInstalling = true;
     expect(run()).toBeUndefined();
     const installed = new QueueMachine({ group: groupId(0) });
     installed.skip(logIndex(10));
     applier.replaceMachine(installed, term(7));
-    expect([...installed.archivedGenerations()]).toEqual([generation]);
+    expect([...installed.archivedGenerations()]).toEqual([period]);
     expect(applier.machine).toBe(installed);
     expect(applier.lastTerm).toBe(7);
     last = 10;

@@ -106,8 +106,7 @@ export class Applier {
 
   /** Switches to the state machine of an installed snapshot, carrying over the archived deduplication records. */
   replaceMachine(machine: QueueMachine, lastTerm: Term): void {
-    for (const generation of this.#machine.archivedGenerations())
-      machine.restoreGeneration(generation);
+    for (const period of this.#machine.archivedGenerations()) machine.restoreGeneration(period);
     this.#machine = machine;
     this.#lastTerm = lastTerm;
     this.#committed.clear();

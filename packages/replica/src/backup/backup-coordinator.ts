@@ -13,12 +13,12 @@ import {
   encodeBackupMessage,
 } from "../wire/backup-message.ts";
 import { controlFrame } from "../wire/frame.ts";
-import { type AttemptFailure, HoldAttempt, type HoldAttemptDeps } from "./freeze-attempt.ts";
+import { type AttemptFailure, FreezeAttempt, type FreezeAttemptDeps } from "./freeze-attempt.ts";
 import type { GroupSnapshot } from "./group-snapshot.ts";
 import { SnapshotFetcher } from "./snapshot-fetcher.ts";
 import { SnapshotSupplier, type SupplyingReplica } from "./snapshot-supplier.ts";
 
-/** How long the first hold may last. The time doubles whenever a hold was too short, up to the maximum. */
+/** How long the first freeze may last. The time doubles whenever a freeze was too short, up to the maximum. */
 const PATIENCE_MS = 250;
 const PATIENCE_MS_MAX = 4_000;
 /** No attempt starts later than this after the first. */
@@ -27,10 +27,10 @@ const ATTEMPT_ID_BYTES = 6;
 const BUSY = failure("THROTTLED", "another backup is in progress: retry later");
 
 /** The collaborators of {@link BackupCoordinator}. */
-export interface BackupCoordinatorDeps extends HoldAttemptDeps {
+export interface BackupCoordinatorDeps extends FreezeAttemptDeps {
   readonly id: NodeId;
   readonly ports: Pick<EnginePorts, "net" | "randomBytes">;
-  readonly node: HoldAttemptDeps["node"] & {
+  readonly node: FreezeAttemptDeps["node"] & {
     readonly layout: Layout | undefined;
     replica(group: GroupId): SupplyingReplica | undefined;
     /** Returns 0 if the leader is unknown. */
@@ -55,7 +55,7 @@ interface Backup {
   /** The groups whose local replica failed to supply a snapshot, so that their leader is asked instead. */
   readonly remoteGroups: Set<GroupId>;
   fetchers: readonly SnapshotFetcher[];
-  attempt: HoldAttempt | undefined;
+  attempt: FreezeAttempt | undefined;
   /** When the next attempt starts. It is infinite while an attempt is running and after one has succeeded. */
   nextAttemptMs: number;
   patienceMs: number;
@@ -161,7 +161,7 @@ export class BackupCoordinator {
     }
     const { patienceMs } = backup;
     backup.fetchers = fetchers;
-    backup.attempt = new HoldAttempt({ attempt, patienceMs, fetchers }, this.#deps);
+    backup.attempt = new FreezeAttempt({ attempt, patienceMs, fetchers }, this.#deps);
     backup.nextAttemptMs = Number.POSITIVE_INFINITY;
   }
 
@@ -174,8 +174,8 @@ export class BackupCoordinator {
     }
     stopAttempt(backup);
     if (why.kind === "snapshot") backup.remoteGroups.add(why.group);
-    if (why.kind === "hold") backup.patienceMs = Math.min(2 * backup.patienceMs, PATIENCE_MS_MAX);
-    // The pause lets the remaining holds expire, and the groups work off the commands that they queued.
+    if (why.kind === "freeze") backup.patienceMs = Math.min(2 * backup.patienceMs, PATIENCE_MS_MAX);
+    // The pause lets the remaining freezes expire, and the groups work off the commands that they queued.
     backup.nextAttemptMs = nowMs + backup.patienceMs;
   }
 
@@ -214,7 +214,7 @@ function failureOf({ kind, group }: AttemptFailure): Failure {
   if (kind === "busy") return BUSY;
   const problems = {
     leader: `group ${group} has no leader that accepts commands`,
-    hold: `group ${group} resumed its writes before all other groups had paused theirs`,
+    freeze: `group ${group} resumed its writes before all other groups had paused theirs`,
     snapshot: `no replica of group ${group} could take a snapshot`,
   };
   const advice = "check kqueuey cluster status and try again";

@@ -3,11 +3,11 @@
  *
  * 1. `prepare`: one replica of the group is ready to take a snapshot.
  * 2. `probe`: its leader serves a read. Without this step, a group without a quorum would stall all the others.
- * 3. `hold`: the hold is committed.
- * 4. `end`: the end of the hold is committed, directly after the hold.
+ * 3. `freeze`: the freeze is committed.
+ * 4. `end`: the end of the freeze is committed, directly after the freeze.
  * 5. `capture`: the replica has taken its snapshot at that entry.
  *
- * Between steps 3 and 4 there is an instant at which every hold is committed and nothing after it has been proposed,
+ * Between steps 3 and 4 there is an instant at which every freeze is committed and nothing after it has been proposed,
  * because each group's next entry is its end. The snapshots are the committed state at that instant.
  */
 import type { GroupId, LogIndex, MonotonicMs, WallTimeMs } from "@kqueuey/base";
@@ -17,12 +17,12 @@ import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { GroupSnapshot } from "./group-snapshot.ts";
 import type { SnapshotFetcher } from "./snapshot-fetcher.ts";
 
-/** How long the leaders may take for a step, and a replica for reaching the end of the hold. */
+/** How long the leaders may take for a step, and a replica for reaching the end of the freeze. */
 const STEP_MS_MAX = 10_000;
 const PROBE: EngineRequest = { kind: "find", name: "" };
 
-/** The collaborators of {@link HoldAttempt}. */
-export interface HoldAttemptDeps {
+/** The collaborators of {@link FreezeAttempt}. */
+export interface FreezeAttemptDeps {
   readonly node: {
     /** Sends a request to a group's leader, and returns a handle with which it can be cancelled. */
     call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): number;
@@ -33,18 +33,18 @@ export interface HoldAttemptDeps {
 }
 
 /** What to capture. */
-export interface HoldAttemptOptions {
+export interface FreezeAttemptOptions {
   /** Distinguishes this attempt from all others. */
   readonly attempt: number;
-  /** The time after which a leader ends the hold by itself. */
+  /** The time after which a leader ends the freeze by itself. */
   readonly patienceMs: number;
   /** One for each group. */
   readonly fetchers: readonly SnapshotFetcher[];
 }
 
-/** Why an attempt failed: because of another backup, or of a group's leader, hold or snapshot. */
+/** Why an attempt failed: because of another backup, or of a group's leader, freeze or snapshot. */
 export interface AttemptFailure {
-  readonly kind: "busy" | "leader" | "hold" | "snapshot";
+  readonly kind: "busy" | "leader" | "freeze" | "snapshot";
   readonly group: GroupId;
 }
 
@@ -55,13 +55,13 @@ export interface Captured {
   readonly snapshots: readonly GroupSnapshot[];
 }
 
-type Step = "prepare" | "probe" | "hold" | "end" | "capture";
+type Step = "prepare" | "probe" | "freeze" | "end" | "capture";
 
 /** Takes all groups through the steps. */
-export class HoldAttempt {
-  readonly #options: HoldAttemptOptions;
-  readonly #deps: HoldAttemptDeps;
-  readonly #holdIndexes = new Map<GroupId, LogIndex>();
+export class FreezeAttempt {
+  readonly #options: FreezeAttemptOptions;
+  readonly #deps: FreezeAttemptDeps;
+  readonly #freezeIndexes = new Map<GroupId, LogIndex>();
   /** The groups whose leaders have not completed the current step. */
   readonly #awaited = new Set<GroupId>();
   #calls: number[] = [];
@@ -71,7 +71,7 @@ export class HoldAttempt {
   #failure: AttemptFailure | undefined;
   #isStopped = false;
 
-  constructor(options: HoldAttemptOptions, deps: HoldAttemptDeps) {
+  constructor(options: FreezeAttemptOptions, deps: FreezeAttemptDeps) {
     this.#options = options;
     this.#deps = deps;
     this.#stepMs = deps.nowMs();
@@ -96,7 +96,7 @@ export class HoldAttempt {
     return { kind: "captured", atMs: this.#atMs, snapshots };
   }
 
-  /** Cancels the calls in progress. The holds that have not ended expire by themselves. */
+  /** Cancels the calls in progress. The freezes that have not ended expire by themselves. */
   stop(): void {
     this.#isStopped = true;
     for (const handle of this.#calls.splice(0)) this.#deps.node.cancel(handle);
@@ -119,22 +119,22 @@ export class HoldAttempt {
   #requestOf(step: Step, group: GroupId): EngineRequest {
     const { attempt, patienceMs } = this.#options;
     if (step === "probe") return PROBE;
-    if (step === "hold") return { kind: "command", command: holdCommand(attempt, patienceMs) };
-    const holdIndex = must(this.#holdIndexes.get(group), "every group has logged its hold");
-    return { kind: "command", command: endHoldCommand(attempt, holdIndex) };
+    if (step === "freeze") return { kind: "command", command: holdCommand(attempt, patienceMs) };
+    const freezeIndex = must(this.#freezeIndexes.get(group), "every group has logged its freeze");
+    return { kind: "command", command: endHoldCommand(attempt, freezeIndex) };
   }
 
   #onReply(step: Step, group: GroupId, reply: EngineReply): void {
     if (this.#isStopped) return;
     const outcome = reply.kind === "outcome" ? reply.outcome : undefined;
-    if (outcome?.kind === "held") this.#holdIndexes.set(group, outcome.index);
+    if (outcome?.kind === "held") this.#freezeIndexes.set(group, outcome.index);
     else if (reply.kind !== "found" && outcome?.kind !== "done") {
-      this.#failure ??= { kind: step === "end" ? "hold" : "leader", group };
+      this.#failure ??= { kind: step === "end" ? "freeze" : "leader", group };
       return;
     }
     this.#awaited.delete(group);
     if (this.#awaited.size > 0) return;
-    if (step === "probe") this.#begin("hold");
-    else this.#begin(step === "hold" ? "end" : "capture");
+    if (step === "probe") this.#begin("freeze");
+    else this.#begin(step === "freeze" ? "end" : "capture");
   }
 }

@@ -2,7 +2,7 @@
  * One group's share of a backup, as numbered parts: first the chunks of its snapshot, and then its archived
  * deduplication keys, which are kept outside the replicated state. A part with keys has this layout:
  *
- *     u48 cluster time before the generation's first record · u48 cluster time after its last record · the records
+ *     u48 cluster time before the period's first record · u48 cluster time after its last record · the records
  */
 import { ByteWriter, type ClusterTimeMs, type GroupId } from "@kqueuey/base";
 import type { ArchivedGeneration } from "@kqueuey/queue";
@@ -19,15 +19,15 @@ export interface GroupSnapshot extends SnapshotOffer {
 }
 
 /**
- * Combines a local snapshot with the generations of keys that had ended by `time`, the snapshot's cluster time. Later
+ * Combines a local snapshot with the periods of keys that had ended by `time`, the snapshot's cluster time. Later
  * keys may belong to messages that the snapshot lacks.
  */
 export function groupSnapshotOf(
   group: GroupId,
   { sender, time }: { readonly sender: SnapshotSender; readonly time: ClusterTimeMs },
-  generations: Iterable<ArchivedGeneration>,
+  periods: Iterable<ArchivedGeneration>,
 ): GroupSnapshot {
-  const keys = [...generations]
+  const keys = [...periods]
     .filter(({ of, endedAt }) => of === "keys" && endedAt <= time)
     .flatMap(({ startedAt, endedAt, chunks }) =>
       chunks.map((records) => ({ startedAt, endedAt, records })),

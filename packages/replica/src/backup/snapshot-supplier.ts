@@ -6,7 +6,7 @@
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { SnapshotSender } from "@kqueuey/storage";
-import type { HoldSnapshot } from "../snapshot/freeze-snapshot.ts";
+import type { FreezeSnapshot } from "../snapshot/freeze-snapshot.ts";
 import type { BackupRequest, BackupResponse, SupplyState } from "../wire/backup-message.ts";
 import { type GroupSnapshot, groupSnapshotOf } from "./group-snapshot.ts";
 
@@ -18,7 +18,7 @@ const KEEP_ALIVE_EVERY_MS = 20_000;
 /** The parts of a replica that the supplier uses. */
 export interface SupplyingReplica {
   readonly machine: Pick<QueueMachine, "archivedGenerations">;
-  readonly holdSnapshot: Pick<HoldSnapshot, "abort" | "progress" | "request">;
+  readonly freezeSnapshot: Pick<FreezeSnapshot, "abort" | "progress" | "request">;
 }
 
 /** The collaborators of {@link SnapshotSupplier}. */
@@ -62,7 +62,7 @@ export class SnapshotSupplier {
     supply.heardMs = nowMs;
     const offer = supply.taken?.snapshot;
     if (request.kind === "release") this.#end(supply);
-    else if (offer === undefined) report(supply.replica.holdSnapshot.progress);
+    else if (offer === undefined) report(supply.replica.freezeSnapshot.progress);
     else if (request.kind === "read") this.#read(supply, offer, request.part);
     else if (request.kind === "renew") report("ready");
     else this.#deps.send(from, group, { kind: "offer", attempt, offer });
@@ -92,7 +92,7 @@ export class SnapshotSupplier {
     const times = { heardMs: nowMs, readMs: nowMs };
     const supply: Supply = { group, attempt, coordinator, replica, taken: undefined, ...times };
     this.#supplies.set(group, supply);
-    replica.holdSnapshot.request(attempt, (captured) => {
+    replica.freezeSnapshot.request(attempt, (captured) => {
       if (captured === undefined) {
         this.#end(supply);
         return;
@@ -119,7 +119,7 @@ export class SnapshotSupplier {
   #end(supply: Supply): void {
     if (this.#supplies.get(supply.group) !== supply) return;
     this.#supplies.delete(supply.group);
-    supply.replica.holdSnapshot.abort();
+    supply.replica.freezeSnapshot.abort();
     supply.taken?.sender.release();
   }
 }

@@ -59,7 +59,7 @@ export class ResponseBudget {
         this.#reading += 1;
         store.readBodies(refs, (result) => {
           this.#reading -= 1;
-          if (result.ok) this.#hold(result.value);
+          if (result.ok) this.#charge(result.value);
           done(result);
           this.#startWaiting();
         });
@@ -96,7 +96,7 @@ export class ResponseBudget {
     return this.#heldBytes < HELD_BYTES_MAX && this.#reading < READS_MAX;
   }
 
-  #hold(records: Records): void {
+  #charge(records: Records): void {
     let bytes = 0;
     // An envelope is rendered beside its record, and escaping can make it six times as large.
     for (const record of records) bytes += record.length + storedEnvelopeBytes(record);

@@ -34,8 +34,8 @@ describe("the courier", () => {
   test("a copy of group 0 that does not have the target yet makes the message wait", () => {
     const { harness, source, target } = setUp();
     const ids = deadLetters(harness, source, "a");
-    // The copy first lacks the queue, and then has only its reservation.
-    for (let entries = 0; entries < 2; entries++) {
+    // The copy first lacks the queue, and then has only its reservation until the creation is confirmed.
+    for (let entries = 0; entries < 4; entries++) {
       harness.settle();
       expect(harness.group(1).machine.describe(queueId(source))?.outbox).toBe(1);
       expect(harness.network).toEqual([]);

@@ -55,7 +55,7 @@ const POLL_EVERY_MS = 100;
  * repeats its results at once, so without a pause the courier would deliver and settle in a busy loop.
  */
 const REFUSED_PAUSE_MS = 50;
-/** A run may have taken other copies than its plan expected. A delivery omits the copies that exceed this size. */
+/** A range may have taken other copies than its plan expected. A delivery omits the copies that exceed this size. */
 const DELIVERY_BYTES_MAX = 3 * SHIPMENT_BYTES_MAX;
 
 /** What the courier needs from its node. */

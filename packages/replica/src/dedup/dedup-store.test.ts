@@ -1,6 +1,6 @@
 /**
- * Tests the files that persist older deduplication records. Each file holds one generation: the request ids or
- * deduplication keys of one period of time.
+ * Tests the files that persist older deduplication records. Each file holds one period: the request ids or
+ * deduplication keys of one span of time.
  */
 import { crc32 } from "node:zlib";
 import { groupId, toHex } from "@kqueuey/base";
@@ -10,8 +10,8 @@ import { describe, expect, test } from "vitest";
 import { creationOf, encoded, ManualLog } from "../testing/manual-log.ts";
 import { DedupStore, encodeGeneration } from "./dedup-store.ts";
 
-/** Builds a generation whose chunks hold one record each. */
-function generationOf(
+/** Builds a period whose chunks hold one record each. */
+function periodOf(
   startedAt: number,
   chunks: number,
   of: ArchivedGeneration["of"] = "calls",
@@ -22,13 +22,13 @@ function generationOf(
   return { of, startedAt, endedAt, chunks: Array.from({ length: chunks }, (_, n) => record(n)) };
 }
 
-function machineWith(...generations: readonly ArchivedGeneration[]): QueueMachine {
+function machineWith(...periods: readonly ArchivedGeneration[]): QueueMachine {
   const machine = new QueueMachine({ group: groupId(0) });
-  for (const generation of generations) machine.restoreGeneration(generation);
+  for (const period of periods) machine.restoreGeneration(period);
   return machine;
 }
 
-/** Runs the store until all generations of the state machine are written. */
+/** Runs the store until all periods of the state machine are written. */
 function persistAll(store: DedupStore, disk: MemoryDisk, machine: QueueMachine): void {
   for (let round = 0; round < 10; round++) {
     store.persist(machine);
@@ -37,7 +37,7 @@ function persistAll(store: DedupStore, disk: MemoryDisk, machine: QueueMachine):
   }
 }
 
-/** Simulates a restart. Returns the loaded generations and the new store. */
+/** Simulates a restart. Returns the loaded periods and the new store. */
 function restart(disk: MemoryDisk): {
   readonly known: ArchivedGeneration[];
   readonly store: DedupStore;
@@ -70,9 +70,9 @@ function put(disk: MemoryDisk, path: string, ...chunks: readonly Uint8Array[]): 
 }
 
 describe("DedupStore", () => {
-  const [one, two, keys] = [generationOf(1, 2), generationOf(2, 1), generationOf(1, 1, "keys")];
+  const [one, two, keys] = [periodOf(1, 2), periodOf(2, 1), periodOf(1, 1, "keys")];
 
-  test("generations are loaded after a restart and are written only once", () => {
+  test("periods are loaded after a restart and are written only once", () => {
     const disk = new MemoryDisk();
     const { store } = restart(disk);
     const synced: string[] = [];
@@ -88,7 +88,7 @@ describe("DedupStore", () => {
     expect(synced).toHaveLength(3);
   });
 
-  test("the file of a generation is rewritten after some of its records were evicted", () => {
+  test("the file of a period is rewritten after some of its records were evicted", () => {
     const disk = new MemoryDisk();
     persistAll(restart(disk).store, disk, machineWith(one));
     const smaller = { ...one, chunks: one.chunks.slice(1) };
@@ -115,11 +115,11 @@ describe("DedupStore", () => {
     while (log.machine.archiveIfDue(log.nowMs + 10_000)) {}
     store.persist(log.machine);
     disk.run();
-    const records = restart(disk).known.flatMap((generation) => generation.chunks);
+    const records = restart(disk).known.flatMap((period) => period.chunks);
     expect(records.reduce((bytes, { length }) => bytes + length, 0)).toBeGreaterThan(50_000 * 13);
   });
 
-  test("the files of expired generations are removed and unrelated files are kept", () => {
+  test("the files of expired periods are removed and unrelated files are kept", () => {
     const disk = new MemoryDisk();
     const others = ["requests-1-1", "requests-0-x", "requests-1-3.tmp", "other-0-1", "requests-0"];
     for (const name of others) put(disk, name);
@@ -139,7 +139,7 @@ describe("DedupStore", () => {
     [16, 1],
     [17, 2],
   ])(
-    "a generation of %i chunks is written in %i batches, each followed by an fsync",
+    "a period of %i chunks is written in %i batches, each followed by an fsync",
     (chunks, parts) => {
       const disk = new MemoryDisk();
       const { store } = restart(disk);
@@ -148,15 +148,15 @@ describe("DedupStore", () => {
         requests.push(request);
         return undefined;
       };
-      persistAll(store, disk, machineWith(generationOf(1, chunks)));
+      persistAll(store, disk, machineWith(periodOf(1, chunks)));
       const written = requests.filter((each) => each === "write" || each === "sync");
       const synced = Array.from({ length: parts }, () => ["write", "sync"]).flat();
       expect(written).toEqual(["write", ...synced, "sync"]);
-      expect(restart(disk).known).toEqual([generationOf(1, chunks)]);
+      expect(restart(disk).known).toEqual([periodOf(1, chunks)]);
     },
   );
 
-  test("a generation that cannot be written is skipped and leaves no file", () => {
+  test("a period that cannot be written is skipped and leaves no file", () => {
     const disk = new MemoryDisk();
     const { store } = restart(disk);
     let writes = 0;
@@ -170,7 +170,7 @@ describe("DedupStore", () => {
     expect(writes).toBe(2);
   });
 
-  test("a generation is written despite a partial file left by a crash", () => {
+  test("a period is written despite a partial file left by a crash", () => {
     const disk = new MemoryDisk();
     put(disk, "requests-0-1.tmp", new Uint8Array(1_000));
     persistAll(restart(disk).store, disk, machineWith(one));
@@ -212,27 +212,27 @@ describe("DedupStore", () => {
     }
   });
 
-  test("a corrupt file is rewritten once the complete generation arrives from a peer", () => {
-    for (const generation of [one, generationOf(1, 2, "keys")]) {
+  test("a corrupt file is rewritten once the complete period arrives from a peer", () => {
+    for (const period of [one, periodOf(1, 2, "keys")]) {
       const disk = new MemoryDisk();
-      const bytes = Buffer.concat(encodeGeneration(generation, crc32));
+      const bytes = Buffer.concat(encodeGeneration(period, crc32));
       bytes[bytes.length - 1] = 0;
-      put(disk, `${generation.of === "keys" ? "keys" : "requests"}-0-1`, bytes);
+      put(disk, `${period.of === "keys" ? "keys" : "requests"}-0-1`, bytes);
       const machine = machineWith();
       const store = new DedupStore({ disk, crc32 }, groupId(0));
       store.load(machine, () => undefined);
       disk.run();
       const chunks = [...machine.archivedGenerations()].flatMap((known) => known.chunks);
-      expect(chunks, "the intact chunks are used meanwhile").toEqual(generation.chunks.slice(0, 1));
-      machine.restoreGeneration(generation);
-      expect([...machine.archivedGenerations()]).toContainEqual(generation);
+      expect(chunks, "the intact chunks are used meanwhile").toEqual(period.chunks.slice(0, 1));
+      machine.restoreGeneration(period);
+      expect([...machine.archivedGenerations()]).toContainEqual(period);
       persistAll(store, disk, machine);
-      expect(restart(disk).known).toContainEqual(generation);
+      expect(restart(disk).known).toContainEqual(period);
     }
   });
 
-  test("the generation file's encoding is stable across versions", () => {
-    expect(encodeGeneration(generationOf(3, 1), crc32).map(toHex)).toEqual([
+  test("the period file's encoding is stable across versions", () => {
+    expect(encodeGeneration(periodOf(3, 1), crc32).map(toHex)).toEqual([
       "4b5152510103000000000063ea00000000110f059d",
       "0e0000006cc41cfa",
       "0003050505050505050505050109",

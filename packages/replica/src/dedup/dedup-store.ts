@@ -1,12 +1,12 @@
 /**
  * Persists deduplication records across restarts: request ids for as long as clients retry, and deduplication keys for
- * a day. The state machine groups the records by time into generations. A checkpoint contains only the last minute or
- * two. Older generations are archived: this module writes each to its own file and loads the files at startup.
+ * a day. The state machine groups the records by time into periods. A checkpoint contains only the last minute or
+ * two. Older periods are archived: this module writes each to its own file and loads the files at startup.
  *
  * The files are named `requests-GROUP-STARTED` or `keys-GROUP-STARTED`. Their layout is:
- * magic u32 · version u8 · start and end of the generation in cluster time, u48 each · CRC-32 of the preceding bytes ·
+ * magic u32 · version u8 · start and end of the period in cluster time, u48 each · CRC-32 of the preceding bytes ·
  * for each chunk of records, its length u32, its CRC-32 and its bytes. The records in a missing file, or after a
- * corrupt chunk, expire early unless another replica has the whole generation.
+ * corrupt chunk, expire early unless another replica has the whole period.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { ByteReader, ByteWriter } from "@kqueuey/base";
@@ -35,7 +35,7 @@ interface Ports {
   readonly crc32: Crc32;
 }
 
-/** Keeps one group's generation files in step with its state machine. */
+/** Keeps one group's period files in step with its state machine. */
 export class DedupStore {
   readonly #ports: Ports;
   readonly #group: GroupId;
@@ -48,7 +48,7 @@ export class DedupStore {
     this.#group = group;
   }
 
-  /** Loads all generations. It also removes temporary files left by a crash, which might otherwise remain forever. */
+  /** Loads all periods. It also removes temporary files left by a crash, which might otherwise remain forever. */
   load(machine: QueueMachine, done: () => void): void {
     const { disk, crc32 } = this.#ports;
     disk.list(replicaFolder(this.#group), (listed) => {
@@ -70,16 +70,16 @@ export class DedupStore {
         }
         readWholeFile(disk, path, (read) => {
           const bytes = read.ok ? read.value : undefined;
-          const generation = bytes === undefined ? undefined : decodeGeneration(bytes, crc32);
+          const period = bytes === undefined ? undefined : decodePeriod(bytes, crc32);
           const of = this.#kindOf(name);
-          if (generation !== undefined && of !== undefined) {
-            const { startedAt, endedAt, chunks, isWhole } = generation;
-            // A generation is identified by its start time. Load a partial one under a different time, so that the
+          if (period !== undefined && of !== undefined) {
+            const { startedAt, endedAt, chunks, isWhole } = period;
+            // A period is identified by its start time. Load a partial one under a different time, so that the
             // complete one is still fetched from a peer.
             const knownAs = isWhole ? startedAt : startedAt + 1;
             machine.restoreGeneration({ of, startedAt: knownAs, endedAt, chunks });
           }
-          this.#files.set(path, generation?.isWhole === true ? sizeOf(generation) : undefined);
+          this.#files.set(path, period?.isWhole === true ? sizeOf(period) : undefined);
           next();
         });
       };
@@ -87,14 +87,14 @@ export class DedupStore {
     });
   }
 
-  /** Writes the next generation whose file is missing, is corrupt or has evicted records, or else removes one file. */
+  /** Writes the next period whose file is missing, is corrupt or has evicted records, or else removes one file. */
   persist(machine: QueueMachine): void {
     if (this.#isBusy) return;
     const expired = new Set(this.#files.keys());
-    for (const generation of machine.archivedGenerations()) {
-      const path = generationPath(this.#group, generation);
-      if (!expired.delete(path) || this.#files.get(path) !== sizeOf(generation)) {
-        this.#write(generation);
+    for (const period of machine.archivedGenerations()) {
+      const path = generationPath(this.#group, period);
+      if (!expired.delete(path) || this.#files.get(path) !== sizeOf(period)) {
+        this.#write(period);
         return;
       }
     }
@@ -108,25 +108,25 @@ export class DedupStore {
     }
   }
 
-  #write(generation: ArchivedGeneration): void {
+  #write(period: ArchivedGeneration): void {
     this.#isBusy = true;
     const { disk, crc32 } = this.#ports;
-    const path = generationPath(this.#group, generation);
+    const path = generationPath(this.#group, period);
     const temporary = `${path}${TEMP_SUFFIX}`;
     const file = new FileAppender(disk, temporary);
     const finish: StepDone = (failure) => {
       // A failed write is not retried, because a failing disk has more important data to write.
-      this.#files.set(path, sizeOf(generation));
+      this.#files.set(path, sizeOf(period));
       this.#isBusy = false;
       if (failure !== undefined) file.discard(() => {});
     };
     const steps = [
       (next: StepDone): void => disk.remove(temporary, () => next(undefined)),
       (next: StepDone): void => file.create(next),
-      (next: StepDone): void => file.write([encodeHeader(generation, crc32)], next),
+      (next: StepDone): void => file.write([encodeHeader(period, crc32)], next),
     ];
-    for (let at = 0; at < generation.chunks.length; at += CHUNKS_PER_WRITE) {
-      const chunks = generation.chunks.slice(at, at + CHUNKS_PER_WRITE);
+    for (let at = 0; at < period.chunks.length; at += CHUNKS_PER_WRITE) {
+      const chunks = period.chunks.slice(at, at + CHUNKS_PER_WRITE);
       steps.push(
         (next) => file.write(framed(chunks, crc32), next),
         (next) => file.sync(next),
@@ -148,29 +148,26 @@ export class DedupStore {
   }
 }
 
-/** Returns the path of a generation's file in the data directory. */
+/** Returns the path of a period's file in the data directory. */
 export function generationPath(group: GroupId, { of, startedAt }: ArchivedGeneration): string {
   return replicaFile(group, `${PREFIXES[of]}-${group}-${startedAt}`);
 }
 
-/** Encodes the complete file of a generation. */
-export function encodeGeneration(
-  generation: ArchivedGeneration,
-  crc32: Crc32,
-): readonly Uint8Array[] {
-  return [encodeHeader(generation, crc32), ...framed(generation.chunks, crc32)];
+/** Encodes the complete file of a period. */
+export function encodeGeneration(period: ArchivedGeneration, crc32: Crc32): readonly Uint8Array[] {
+  return [encodeHeader(period, crc32), ...framed(period.chunks, crc32)];
 }
 
 function sizeOf({ chunks }: Pick<ArchivedGeneration, "chunks">): number {
   return chunks.reduce((sum, chunk) => sum + chunk.length, 0);
 }
 
-function encodeHeader(generation: ArchivedGeneration, crc32: Crc32): Uint8Array {
+function encodeHeader(period: ArchivedGeneration, crc32: Crc32): Uint8Array {
   const writer = new ByteWriter();
   writer.u32(MAGIC);
   writer.u8(VERSION);
-  writer.u48(generation.startedAt);
-  writer.u48(generation.endedAt);
+  writer.u48(period.startedAt);
+  writer.u48(period.endedAt);
   writer.u32(crc32(writer.view()));
   return writer.take();
 }
@@ -185,7 +182,7 @@ function framed(chunks: readonly Uint8Array[], crc32: Crc32): Uint8Array[] {
 }
 
 /** Decodes the intact prefix of a file. Returns undefined if its header is invalid. */
-function decodeGeneration(
+function decodePeriod(
   bytes: Uint8Array,
   crc32: Crc32,
 ): (Omit<ArchivedGeneration, "of"> & { readonly isWhole: boolean }) | undefined {

@@ -1,6 +1,6 @@
 /**
- * Tests how a replica fetches missing deduplication records from its peers. The records are transferred in generations,
- * each of which covers one period of time and consists of chunks.
+ * Tests how a replica fetches missing deduplication records from its peers. The records are transferred in periods,
+ * each of which consists of chunks.
  */
 import { groupId, monotonic, must, type NodeId, nodeId } from "@kqueuey/base";
 import { type ArchivedGeneration, QueueMachine } from "@kqueuey/queue";
@@ -12,8 +12,8 @@ import {
 } from "../wire/dedup-message.ts";
 import { DedupSync } from "./dedup-sync.ts";
 
-/** Builds a generation whose chunks hold one record each. */
-function generationOf(
+/** Builds a period whose chunks hold one record each. */
+function periodOf(
   startedAt: number,
   chunks: number,
   of: ArchivedGeneration["of"] = "calls",
@@ -55,8 +55,8 @@ class Nodes {
     this.#exchanges.get(id)?.restart();
   }
 
-  seed(id: number, ...generations: readonly ArchivedGeneration[]): void {
-    for (const generation of generations) this.#machine(nodeId(id)).restoreGeneration(generation);
+  seed(id: number, ...periods: readonly ArchivedGeneration[]): void {
+    for (const period of periods) this.#machine(nodeId(id)).restoreGeneration(period);
   }
 
   known(id: number): ArchivedGeneration[] {
@@ -98,12 +98,8 @@ describe("DedupSync", () => {
   });
   const three = nodeId(3);
 
-  test("a replica fetches each missing generation from one peer, one chunk at a time", () => {
-    const [old, both, keys] = [
-      generationOf(1_000, 2),
-      generationOf(61_000, 1),
-      generationOf(1_000, 3, "keys"),
-    ];
+  test("a replica fetches each missing period from one peer, one chunk at a time", () => {
+    const [old, both, keys] = [periodOf(1_000, 2), periodOf(61_000, 1), periodOf(1_000, 3, "keys")];
     nodes.seed(1, old);
     nodes.seed(2, old, both);
     nodes.seed(3, both, keys);
@@ -121,99 +117,99 @@ describe("DedupSync", () => {
 
   test("a replica queries silent peers once a second", () => {
     nodes.isLost = (to) => to === three;
-    expect(nodes.run(0)).toEqual(["list to 2", "list to 3", "generations to 1"]);
+    expect(nodes.run(0)).toEqual(["list to 2", "list to 3", "periods to 1"]);
     expect(nodes.run(999)).toEqual([]);
     expect(nodes.run(1_000)).toEqual(["list to 3"]);
   });
 
   test("a replica fetches from one peer while the other is silent", () => {
-    nodes.seed(2, generationOf(1_000, 1));
+    nodes.seed(2, periodOf(1_000, 1));
     nodes.isLost = (to) => to === three;
     nodes.run(0);
-    expect(nodes.known(1)).toEqual([generationOf(1_000, 1)]);
+    expect(nodes.known(1)).toEqual([periodOf(1_000, 1)]);
   });
 
   test("a replica queries all peers again after its state is replaced", () => {
-    nodes.seed(2, generationOf(1_000, 1));
+    nodes.seed(2, periodOf(1_000, 1));
     nodes.run(0);
     nodes.restart(nodeId(1));
     nodes.run(1_000);
-    expect(nodes.known(1)).toEqual([generationOf(1_000, 1)]);
+    expect(nodes.known(1)).toEqual([periodOf(1_000, 1)]);
   });
 
-  test("a generation without chunks is not requested", () => {
+  test("a period without chunks is not requested", () => {
     nodes.deliver(three, nodeId(1), {
-      kind: "generations",
-      generations: [{ of: "calls", startedAt: 1, endedAt: 2, chunks: 0 }],
+      kind: "periods",
+      periods: [{ of: "calls", startedAt: 1, endedAt: 2, chunks: 0 }],
     });
     expect(nodes.sent).toEqual([]);
   });
 
-  test("a generation is fetched completely even if most requests are lost", () => {
-    nodes.seed(2, generationOf(1_000, 4));
+  test("a period is fetched completely even if most requests are lost", () => {
+    nodes.seed(2, periodOf(1_000, 4));
     let count = 0;
     nodes.isLost = (_to, { kind }) => kind === "want" && ++count % 6 !== 0;
     for (let second = 0; second < 24; second++) nodes.run(second * 1_000);
-    expect(nodes.known(1)).toEqual([generationOf(1_000, 4)]);
+    expect(nodes.known(1)).toEqual([periodOf(1_000, 4)]);
   });
 
   test("all fetches from an unresponsive peer are abandoned and the next peer is used", () => {
-    nodes.seed(2, generationOf(1_000, 1), generationOf(61_000, 1));
-    nodes.seed(3, generationOf(121_000, 1));
+    nodes.seed(2, periodOf(1_000, 1), periodOf(61_000, 1));
+    nodes.seed(3, periodOf(121_000, 1));
     nodes.isLost = (to, { kind }) => kind === "want" && to === nodeId(2);
     const delivered = Array.from({ length: 10 }, (_, second) => nodes.run(second * 1_000)).flat();
     expect(delivered.filter((each) => each === "want to 2")).toHaveLength(6);
-    expect(nodes.known(1)).toEqual([generationOf(121_000, 1)]);
+    expect(nodes.known(1)).toEqual([periodOf(121_000, 1)]);
   });
 
-  test("a generation that the first peer does not deliver is fetched from another peer", () => {
-    const generation = generationOf(1_000, 2);
-    for (const id of [2, 3]) nodes.seed(id, generation);
+  test("a period that the first peer does not deliver is fetched from another peer", () => {
+    const period = periodOf(1_000, 2);
+    for (const id of [2, 3]) nodes.seed(id, period);
     nodes.isLost = (to, { kind }) => kind === "want" && to === nodeId(2);
     for (let second = 0; second < 10; second++) nodes.run(second * 1_000);
-    expect(nodes.known(1)).toEqual([generation]);
+    expect(nodes.known(1)).toEqual([period]);
   });
 
-  test("a generation that expires at the peer during the fetch is discarded and the next one is fetched", () => {
-    nodes.seed(2, generationOf(1_000, 2), generationOf(61_000, 1));
+  test("a period that expires at the peer during the fetch is discarded and the next one is fetched", () => {
+    nodes.seed(2, periodOf(1_000, 2), periodOf(61_000, 1));
     nodes.isLost = (_to, message) => {
       if (message.kind === "want" && message.chunk === 1) nodes.restart(nodeId(2));
-      if (message.kind === "want" && message.chunk === 1) nodes.seed(2, generationOf(61_000, 1));
+      if (message.kind === "want" && message.chunk === 1) nodes.seed(2, periodOf(61_000, 1));
       return false;
     };
     nodes.run(0);
-    expect(nodes.known(1)).toEqual([generationOf(61_000, 1)]);
-    nodes.deliver(nodeId(1), three, { kind: "want", generation: generationOf(1_000, 2), chunk: 0 });
+    expect(nodes.known(1)).toEqual([periodOf(61_000, 1)]);
+    nodes.deliver(nodeId(1), three, { kind: "want", period: periodOf(1_000, 2), chunk: 0 });
     const [response] = nodes.sent;
     expect(response?.message).toMatchObject({ kind: "chunk", records: new Uint8Array(0) });
   });
 
-  test("a generation that expires at one peer is fetched from another peer", () => {
-    const generation = generationOf(1_000, 2);
-    for (const id of [2, 3]) nodes.seed(id, generation);
+  test("a period that expires at one peer is fetched from another peer", () => {
+    const period = periodOf(1_000, 2);
+    for (const id of [2, 3]) nodes.seed(id, period);
     nodes.isLost = (to, { kind }) => {
       if (kind === "want" && to === nodeId(2)) nodes.restart(to);
       return false;
     };
     for (let second = 0; second < 3; second++) nodes.run(second * 1_000);
-    expect(nodes.known(1)).toEqual([generation]);
+    expect(nodes.known(1)).toEqual([period]);
   });
 
   test("a chunk is ignored unless it is the requested one from the requested peer", () => {
-    const generation = generationOf(1_000, 2);
-    nodes.seed(2, generation);
+    const period = periodOf(1_000, 2);
+    nodes.seed(2, period);
     nodes.isLost = (_to, { kind }) => kind === "want";
     nodes.run(0);
     const records = new Uint8Array(14).fill(1);
-    const chunk = { kind: "chunk", generation, chunk: 0, records } as const;
+    const chunk = { kind: "chunk", period, chunk: 0, records } as const;
     const one = nodeId(1);
     nodes.deliver(three, one, chunk);
     nodes.deliver(nodeId(2), one, { ...chunk, chunk: 1 });
-    nodes.deliver(nodeId(2), one, { ...chunk, generation: { of: "keys", startedAt: 1_000 } });
+    nodes.deliver(nodeId(2), one, { ...chunk, period: { of: "keys", startedAt: 1_000 } });
     expect(nodes.sent).toEqual([]);
     nodes.isLost = () => false;
     nodes.run(1_000);
-    expect(nodes.known(1)).toEqual([generation]);
+    expect(nodes.known(1)).toEqual([period]);
   });
 
   test("a malformed message is ignored", () => {

@@ -1,12 +1,11 @@
 /**
- * Fetches missing deduplication records from peers. Older request ids and deduplication keys are archived in
- * generations, each of which covers one period of time. Checkpoints and snapshots do not contain these generations, so
- * a replica queries each peer once after startup and once after installing a snapshot. Only one chunk of a generation
- * is in flight at a time.
+ * Fetches missing deduplication records from peers. Older request ids and deduplication keys are archived in periods of
+ * time. Checkpoints and snapshots do not contain these periods, so a replica queries each peer once after startup and
+ * once after installing a snapshot. Only one chunk of a period is in flight at a time.
  */
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
-import type { DedupMessage, GenerationId, GenerationSummary } from "../wire/dedup-message.ts";
+import type { DedupMessage, PeriodId, PeriodSummary } from "../wire/dedup-message.ts";
 import { decodeDedupMessage } from "../wire/dedup-message.ts";
 
 /** The retry interval, because a request or its response may be lost. */
@@ -21,19 +20,19 @@ export interface DedupSyncDeps {
   sendDedup(to: NodeId, message: DedupMessage): void;
 }
 
-/** An archived generation that is being fetched. */
+/** An archived period that is being fetched. */
 interface Fetch {
   readonly from: NodeId;
-  readonly generation: GenerationSummary;
+  readonly period: PeriodSummary;
   readonly chunks: Uint8Array[];
   retries: number;
 }
 
-/** Fetches the archived generations that this replica lacks, and serves those that it has. */
+/** Fetches the archived periods that this replica lacks, and serves those that it has. */
 export class DedupSync {
   readonly #machine: () => QueueMachine;
   readonly #deps: DedupSyncDeps;
-  /** The peers that have sent their list of generations. */
+  /** The peers that have sent their list of periods. */
   readonly #listed = new Set<NodeId>();
   #fetches: Fetch[] = [];
   #retryAtMs = 0;
@@ -43,7 +42,7 @@ export class DedupSync {
     this.#deps = deps;
   }
 
-  /** Queries all peers again after a snapshot replaced the state, because a snapshot has no archived generations. */
+  /** Queries all peers again after a snapshot replaced the state, because a snapshot has no archived periods. */
   restart(): void {
     this.#listed.clear();
   }
@@ -70,11 +69,11 @@ export class DedupSync {
     const message = decodeDedupMessage(bytes);
     switch (message?.kind) {
       case "list":
-        this.#deps.sendDedup(from, { kind: "generations", generations: this.#localGenerations() });
+        this.#deps.sendDedup(from, { kind: "periods", periods: this.#localPeriods() });
         return;
-      case "generations":
+      case "periods":
         this.#listed.add(from);
-        this.#queueMissing(from, message.generations);
+        this.#queueMissing(from, message.periods);
         return;
       case "want":
         this.#sendChunk(from, message);
@@ -92,73 +91,66 @@ export class DedupSync {
     this.#queryOthers(silent);
   }
 
-  /** Queries the other peers again after `peer` failed to deliver, because they may have the same generations. */
+  /** Queries the other peers again after `peer` failed to deliver, because they may have the same periods. */
   #queryOthers(peer: NodeId): void {
     this.#listed.clear();
     this.#listed.add(peer);
   }
 
-  #localGenerations(): GenerationSummary[] {
-    return Array.from(this.#machine().archivedGenerations(), ({ chunks, ...generation }) => ({
-      ...generation,
+  #localPeriods(): PeriodSummary[] {
+    return Array.from(this.#machine().archivedGenerations(), ({ chunks, ...period }) => ({
+      ...period,
       chunks: chunks.length,
     }));
   }
 
-  #queueMissing(from: NodeId, generations: readonly GenerationSummary[]): void {
-    const known = [
-      ...this.#localGenerations(),
-      ...this.#fetches.map(({ generation }) => generation),
-    ];
+  #queueMissing(from: NodeId, periods: readonly PeriodSummary[]): void {
+    const known = [...this.#localPeriods(), ...this.#fetches.map(({ period }) => period)];
     const names = new Set(known.map(keyOf));
-    const missing = generations.filter(
-      (generation) => generation.chunks > 0 && !names.has(keyOf(generation)),
-    );
+    const missing = periods.filter((period) => period.chunks > 0 && !names.has(keyOf(period)));
     const isIdle = this.#fetches.length === 0;
-    for (const generation of missing)
-      this.#fetches.push({ from, generation, chunks: [], retries: 0 });
+    for (const period of missing) this.#fetches.push({ from, period, chunks: [], retries: 0 });
     if (isIdle) this.#requestChunk();
   }
 
   #requestChunk(): void {
     const [fetch] = this.#fetches;
     if (fetch === undefined) return;
-    const { generation, from, chunks } = fetch;
-    this.#deps.sendDedup(from, { kind: "want", generation, chunk: chunks.length });
+    const { period, from, chunks } = fetch;
+    this.#deps.sendDedup(from, { kind: "want", period, chunk: chunks.length });
   }
 
-  #sendChunk(to: NodeId, { generation, chunk }: Extract<DedupMessage, { kind: "want" }>): void {
+  #sendChunk(to: NodeId, { period, chunk }: Extract<DedupMessage, { kind: "want" }>): void {
     let records = new Uint8Array(0);
     for (const known of this.#machine().archivedGenerations()) {
-      if (keyOf(known) === keyOf(generation))
-        records = new Uint8Array(known.chunks[chunk] ?? records);
+      if (keyOf(known) === keyOf(period)) records = new Uint8Array(known.chunks[chunk] ?? records);
     }
-    this.#deps.sendDedup(to, { kind: "chunk", generation, chunk, records });
+    this.#deps.sendDedup(to, { kind: "chunk", period, chunk, records });
   }
 
   #receiveChunk(
     from: NodeId,
-    { generation, chunk, records }: Extract<DedupMessage, { kind: "chunk" }>,
+    { period, chunk, records }: Extract<DedupMessage, { kind: "chunk" }>,
   ): void {
     const [fetch] = this.#fetches;
     const isExpected =
       fetch?.from === from &&
-      keyOf(fetch.generation) === keyOf(generation) &&
+      keyOf(fetch.period) === keyOf(period) &&
       fetch.chunks.length === chunk;
     if (!isExpected) return;
     fetch.retries = 0;
     // Copy the records, because the frame's buffer is reused.
     fetch.chunks.push(records.slice());
     const isGone = records.length === 0;
-    if (isGone || fetch.chunks.length === fetch.generation.chunks) {
+    if (isGone || fetch.chunks.length === fetch.period.chunks) {
       this.#fetches.shift();
       if (isGone) this.#queryOthers(from);
-      else this.#machine().restoreGeneration({ ...fetch.generation, chunks: fetch.chunks });
+      else this.#machine().restoreGeneration({ ...fetch.period, chunks: fetch.chunks });
     }
     this.#requestChunk();
   }
 }
 
-function keyOf({ of, startedAt }: GenerationId): string {
+function keyOf({ of, startedAt }: PeriodId): string {
   return `${of}-${startedAt}`;
 }

@@ -73,7 +73,7 @@ describe("an installed snapshot", () => {
   const leader = offering();
   const follower = new ReplicaHarness(3);
   follower.deliverEntries(1_024);
-  const dedupSync = encodeDedupMessage({ kind: "generations", generations: [] });
+  const dedupSync = encodeDedupMessage({ kind: "periods", periods: [] });
   for (const peer of [two, three]) follower.replica.dedupSync.onMessage(peer, dedupSync);
   follower.pass(2_000);
   follower.log.length = 0;

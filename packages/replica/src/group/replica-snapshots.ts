@@ -14,7 +14,7 @@ import type {
 } from "@kqueuey/storage";
 import type { Applier } from "../apply/applier.ts";
 import type { CheckpointScheduler, MaintenanceContext } from "../snapshot/checkpoint-scheduler.ts";
-import { HoldSnapshot } from "../snapshot/freeze-snapshot.ts";
+import { FreezeSnapshot } from "../snapshot/freeze-snapshot.ts";
 import { IncomingSnapshot } from "../snapshot/incoming-snapshot.ts";
 import { OutgoingSnapshots } from "../snapshot/outgoing-snapshots.ts";
 import { decodeGroupMeta } from "../wire/group-meta.ts";
@@ -37,7 +37,7 @@ interface ReplicaSnapshotsDeps {
 /** The checkpoints of one replica, and the snapshots that it sends, receives and takes for backups. */
 export class ReplicaSnapshots {
   /** Takes this replica's snapshot for a backup of several groups. */
-  readonly hold: HoldSnapshot;
+  readonly freeze: FreezeSnapshot;
   /** Exists in every role, because a former leader still responds to chunk requests. */
   readonly outgoing: OutgoingSnapshots;
   readonly #incoming: IncomingSnapshot;
@@ -69,7 +69,7 @@ export class ReplicaSnapshots {
       installed: (meta) => node.reload(meta),
       aborted: () => this.#abortInstall(),
     });
-    this.hold = new HoldSnapshot({
+    this.freeze = new FreezeSnapshot({
       store,
       later,
       machine: () => deps.applier.machine,
@@ -109,7 +109,7 @@ export class ReplicaSnapshots {
 
   /** Completes the installation of a snapshot, once the replica has switched to its state machine. */
   onLoaded(): void {
-    this.hold.abort();
+    this.freeze.abort();
     this.#deps.node.checkpointing(false);
     this.#deps.raft.snapshotInstalled();
     this.#incoming.loaded();
@@ -143,7 +143,7 @@ export class ReplicaSnapshots {
       appliedTerm: this.#deps.applier.lastTerm,
       isLeader: this.#deps.isLeader(),
       fullPeers: this.#deps.node.fullPeers,
-      isSuspended: this.hold.isPending,
+      isSuspended: this.freeze.isPending,
       began: () => this.#deps.node.checkpointing(true),
       done: (result) =>
         this.#deps.node.later(() => {

@@ -38,7 +38,7 @@ import { ClusterClock } from "../clock/cluster-clock.ts";
 import { DedupSync } from "../dedup/dedup-sync.ts";
 import { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { WriteMonitor } from "../health/write-monitor.ts";
-import { QueueHistory } from "../inspect/queue-samples.ts";
+import { QueueSamples } from "../inspect/queue-samples.ts";
 import { areErasDifferent } from "../layout/era.ts";
 import {
   LEVEL_WITHIN_MS,
@@ -49,7 +49,7 @@ import { Leadership } from "../leader/leadership.ts";
 import { ReceiveRegistry } from "../receives/receive-registry.ts";
 import { LostBodies } from "../repair/lost-bodies.ts";
 import { CheckpointScheduler } from "../snapshot/checkpoint-scheduler.ts";
-import type { HoldSnapshot } from "../snapshot/freeze-snapshot.ts";
+import type { FreezeSnapshot } from "../snapshot/freeze-snapshot.ts";
 import type { RecoveredReplica } from "../startup/open-replica.ts";
 import type { RaftPacket } from "../wire/frame.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
@@ -74,9 +74,9 @@ export class Replica {
   /** Exchanges archived deduplication records with the other replicas. */
   readonly dedupSync: DedupSync;
   /** Takes this replica's snapshot for a backup of several groups. */
-  readonly holdSnapshot: HoldSnapshot;
+  readonly freezeSnapshot: FreezeSnapshot;
   /** The last hour of the statistics of this group's queues. */
-  readonly history: QueueHistory = new QueueHistory(this);
+  readonly history: QueueSamples = new QueueSamples(this);
   readonly #limits: ReplicaLimits;
   readonly #deps: ReplicaDeps;
   readonly #store: GroupStore;
@@ -143,7 +143,7 @@ export class Replica {
       isLeader: () => this.isLeader,
       failed: (what) => this.#storeFailed(what),
     });
-    this.holdSnapshot = this.#snapshots.hold;
+    this.freezeSnapshot = this.#snapshots.freeze;
   }
 
   #createApplier(
@@ -182,7 +182,7 @@ export class Replica {
       fullDisks: this.#fullDisks,
       writes: this.#writes,
       lost: this.#lost,
-      history: this.history,
+      samples: this.history,
       receiveRegistry: this.#receiveRegistry,
       unfinishedCheck: this.#unfinishedCheck,
       newCluster: this.#newCluster,
@@ -522,7 +522,7 @@ export class Replica {
     const last = this.#applier.run();
     if (last === undefined) return false;
     this.#activeAtMs = this.#nowMs;
-    this.holdSnapshot.onApplied();
+    this.freezeSnapshot.onApplied();
     this.#leadership?.reads.serveUpTo(last);
     for (const queue of this.machine.drainWoken()) this.#leadership?.receives.markWoken(queue);
     // Followers drain the list too, because it would otherwise grow without a limit.

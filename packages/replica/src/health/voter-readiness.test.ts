@@ -5,7 +5,7 @@
 import { incarnation, logIndex, nodeId } from "@kqueuey/base";
 import type { MemberRole, RecordedMatch } from "@kqueuey/raft";
 import { expect, test } from "vitest";
-import { hasIntactHistory, LoggedBoots, otherVoters, whyNotCounted } from "./voter-readiness.ts";
+import { hasIntactLog, LoggedBoots, otherVoters, whyNotCounted } from "./voter-readiness.ts";
 
 const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
 
@@ -65,10 +65,10 @@ test("a node that is not a voter does not count, even if its boot is logged", ()
   expect(whyNotCounted(inProbation, named, 7)).toMatch(/^in probation/);
 });
 
-test("a replica that is being rebuilt has an intact history only up to its applied index", () => {
+test("a replica that is being rebuilt has an intact log only up to its applied index", () => {
   const about = { id: one, probation: false, applied: logIndex(5) };
   const voter = { ...about, incarnation: incarnation(2), membership: membershipOf("voter") };
-  expect(hasIntactHistory(voter, logIndex(6))).toBe(true);
+  expect(hasIntactLog(voter, logIndex(6))).toBe(true);
   const rebuilding = [
     { ...voter, probation: true },
     { ...voter, incarnation: incarnation(3) },
@@ -76,7 +76,7 @@ test("a replica that is being rebuilt has an intact history only up to its appli
     { ...voter, membership: { ...membershipOf("voter"), members: [] } },
   ];
   for (const status of rebuilding) {
-    expect([5, 6].map((entry) => hasIntactHistory(status, logIndex(entry)))).toEqual([true, false]);
+    expect([5, 6].map((entry) => hasIntactLog(status, logIndex(entry)))).toEqual([true, false]);
   }
 });
 

@@ -45,7 +45,7 @@ export function whyNotCounted(
  * has applied past the entry or has been a voter throughout. A replica that is being rebuilt may lack entries that it
  * once acknowledged.
  */
-export function hasIntactHistory(
+export function hasIntactLog(
   status: Pick<RaftStatus, "id" | "incarnation" | "probation" | "membership" | "applied">,
   entry: LogIndex,
 ): boolean {

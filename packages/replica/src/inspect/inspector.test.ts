@@ -42,7 +42,7 @@ class Leader {
     this.inspector = new Inspector({
       machine: () => this.log.machine,
       clusterNow: () => this.log.machine.now,
-      history: { read: () => ({ ageMs: 0, samples: [] }) },
+      samples: { read: () => ({ ageMs: 0, samples: [] }) },
       receives: {
         readBodies: (refs, done) => done(this.records?.slice(0, refs.length)),
         waitingFor: () => 3,

@@ -13,7 +13,7 @@ import { readFinished } from "../history/finished-reader.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { groupActivity } from "./queue-activity.ts";
 import { QueueRates, readCounters, ZERO_RATES } from "./queue-rates.ts";
-import type { QueueHistory } from "./queue-samples.ts";
+import type { QueueSamples } from "./queue-samples.ts";
 import {
   groupDetails,
   listPartitionStats,
@@ -32,7 +32,7 @@ export interface InspectorDeps {
     ReceiveHandler,
     "readBodies" | "waitingFor" | "lastReceiveMs" | "workersOf"
   >;
-  readonly history: Pick<QueueHistory, "read">;
+  readonly samples: Pick<QueueSamples, "read">;
 }
 
 /** Executes peek, explain and queue statistics queries. */
@@ -116,7 +116,7 @@ export class Inspector {
       case "history":
         respond({
           kind: "history",
-          ...this.#deps.history.read(query.queueId, this.#nowMs ?? monotonic(0)),
+          ...this.#deps.samples.read(query.queueId, this.#nowMs ?? monotonic(0)),
         });
         return;
     }

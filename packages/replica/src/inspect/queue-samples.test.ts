@@ -1,10 +1,10 @@
-/** Tests how a replica samples its queues, and the bounds of its history. */
+/** Tests how a replica samples its queues, and the bounds of its samples. */
 import { monotonic } from "@kqueuey/base";
 import { encodeInitCluster, NO_REQUEST_ID, type QueueId, queueId } from "@kqueuey/queue";
 import { describe, expect, test, vi } from "vitest";
 import { HISTORY_INTERVAL_MS, type HistorySample } from "../api/inspect-query.ts";
 import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
-import { HISTORY_QUEUES_MAX, QUEUES_PER_TICK, QueueHistory } from "./queue-samples.ts";
+import { QUEUES_PER_TICK, QueueSamples, SAMPLED_QUEUES_MAX } from "./queue-samples.ts";
 import { SAMPLES_MAX } from "./sample-series.ts";
 
 const QUEUE = queueId(1);
@@ -13,7 +13,7 @@ const QUEUE = queueId(1);
 class Sampled {
   readonly log = new ManualLog();
   readonly status = { leader: 1, commit: 0, applied: 0 };
-  readonly history = new QueueHistory({
+  readonly samples = new QueueSamples({
     machine: this.log.machine,
     raft: { status: () => this.status },
     clusterNow: (nowMs) => nowMs,
@@ -30,17 +30,17 @@ class Sampled {
   run(intervals: number): this {
     for (const endMs = this.nowMs + intervals * HISTORY_INTERVAL_MS; this.nowMs < endMs; ) {
       this.nowMs += 1_000;
-      this.history.tick(monotonic(this.nowMs));
+      this.samples.tick(monotonic(this.nowMs));
     }
     return this;
   }
 
   column(field: keyof HistorySample, queue: QueueId | 0 = QUEUE): readonly number[] {
-    return this.history.read(queue, monotonic(this.nowMs)).samples.map((sample) => sample[field]);
+    return this.samples.read(queue, monotonic(this.nowMs)).samples.map((sample) => sample[field]);
   }
 }
 
-describe("QueueHistory", () => {
+describe("QueueSamples", () => {
   test("a rate appears in one sample, while the count stays and the age grows", () => {
     const replica = new Sampled().run(1);
     replica.log.write(sendOf(QUEUE, ["a", "b", "c"]));
@@ -86,20 +86,20 @@ describe("QueueHistory", () => {
     const replica = new Sampled().run(1);
     replica.log.write(sendOf(QUEUE, ["a", "b", "c"]));
     replica.nowMs += 3 * HISTORY_INTERVAL_MS;
-    replica.history.tick(monotonic(replica.nowMs));
+    replica.samples.tick(monotonic(replica.nowMs));
     expect(replica.run(1).column("sent")).toEqual([0, 33, 33, 33, 0]);
   });
 
   test("a restart discards the samples", () => {
     const replica = new Sampled().run(3);
-    replica.history.restart();
+    replica.samples.restart();
     expect(replica.column("sent")).toEqual([]);
     expect(replica.run(1).column("sent")).toEqual([0]);
   });
 
   test("many queues are sampled over several ticks, and one beyond the maximum counts only in the totals", () => {
     const replica = new Sampled().run(1);
-    const ids = Array.from({ length: HISTORY_QUEUES_MAX + 1 }, (_, at) => queueId(at + 2));
+    const ids = Array.from({ length: SAMPLED_QUEUES_MAX + 1 }, (_, at) => queueId(at + 2));
     for (let from = 0; from < ids.length; from += 100) {
       const some = ids.slice(from, from + 100);
       replica.log.write(...some.flatMap((id) => [creationOf(id, `q${id}`), sendOf(id, ["a"])]));
@@ -107,7 +107,7 @@ describe("QueueHistory", () => {
     replica.run(1);
     expect(replica.column("available", 0)).toEqual([0]);
     for (let visited = 0; visited < ids.length; visited += QUEUES_PER_TICK)
-      replica.history.tick(monotonic(replica.nowMs));
+      replica.samples.tick(monotonic(replica.nowMs));
     expect(replica.column("available", ids.at(-2))).toEqual([0, 1]);
     expect(replica.column("available", ids.at(-1))).toEqual([]);
     expect(replica.column("available", 0)).toEqual([0, ids.length]);

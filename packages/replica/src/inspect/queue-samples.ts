@@ -1,6 +1,6 @@
 /**
  * Keeps the last hour of the statistics of a Raft group's queues. Every replica samples its own state machine, so the
- * history needs no requests and survives a change of leader. Rates are differences of cumulative counters, so a burst
+ * samples need no requests and survive a change of leader. Rates are differences of cumulative counters, so a burst
  * between two samples is not missed. A sample for which no entry was applied visits no queue.
  */
 import type { MonotonicMs } from "@kqueuey/base";
@@ -15,15 +15,15 @@ import {
   type SampleValues,
 } from "./sample-series.ts";
 
-/** The maximum number of queues and partitions with a history. Those that were empty and idle for an hour need none. */
-export const HISTORY_QUEUES_MAX = 10_000;
+/** The maximum number of queues and partitions with samples. Those that were empty and idle for an hour need none. */
+export const SAMPLED_QUEUES_MAX = 10_000;
 /** A sample of many queues is spread over several ticks, so that it does not delay calls. */
 export const QUEUES_PER_TICK = 250;
 /** Counting starts this long after the replica has caught up, so that a replayed log does not appear as traffic. */
 const SETTLE_MS = 1_000;
 
-/** The replica that a {@link QueueHistory} samples. */
-export interface QueueHistoryDeps {
+/** The replica that a {@link QueueSamples} samples. */
+export interface QueueSamplesDeps {
   readonly machine: QueueMachine;
   readonly raft: { status(): Readonly<Record<"leader" | "commit" | "applied", number>> };
   clusterNow(nowMs: MonotonicMs): number;
@@ -48,9 +48,9 @@ interface Tracked {
   series: SampleSeries | undefined;
 }
 
-/** The history of one replica. */
-export class QueueHistory {
-  readonly #deps: QueueHistoryDeps;
+/** The samples of one replica. */
+export class QueueSamples {
+  readonly #deps: QueueSamplesDeps;
   readonly #queues = new Map<QueueId, Tracked>();
   #seriesCount = 0;
   #total = new SampleSeries();
@@ -60,7 +60,7 @@ export class QueueHistory {
   #last: Pass | undefined;
   #current: Pass | undefined;
 
-  constructor(deps: QueueHistoryDeps) {
+  constructor(deps: QueueSamplesDeps) {
     this.#deps = deps;
   }
 
@@ -85,7 +85,7 @@ export class QueueHistory {
     this.#continue(this.#current);
   }
 
-  /** Discards the history, because the state machine was replaced. */
+  /** Discards the samples, because the state machine was replaced. */
   restart(): void {
     this.#queues.clear();
     this.#seriesCount = 0;
@@ -99,7 +99,7 @@ export class QueueHistory {
   read(queue: QueueId | 0, nowMs: MonotonicMs): GroupHistory {
     const last = this.#last;
     const series = queue === 0 ? this.#total : this.#queues.get(queue)?.series;
-    const isLeftOut = series === undefined && this.#seriesCount >= HISTORY_QUEUES_MAX;
+    const isLeftOut = series === undefined && this.#seriesCount >= SAMPLED_QUEUES_MAX;
     if (last === undefined || isLeftOut) return { ageMs: 0, samples: [] };
     const length = Math.min(SAMPLES_MAX, last.number - this.#baseline);
     const samples = Array.from({ length }, (_, at) => {
@@ -168,7 +168,7 @@ export class QueueHistory {
       this.#seriesCount -= 1;
     }
     if (tracked.series === undefined) {
-      if (this.#seriesCount >= HISTORY_QUEUES_MAX || areEqual(values, EMPTY_VALUES)) return;
+      if (this.#seriesCount >= SAMPLED_QUEUES_MAX || areEqual(values, EMPTY_VALUES)) return;
       tracked.series = new SampleSeries();
       this.#seriesCount += 1;
     }

@@ -96,7 +96,7 @@ export class RequestAdmission {
   /** Submits a request. The ticket gets one reply, possibly synchronously. */
   submit(ticket: Ticket, request: EngineRequest, nowMs: MonotonicMs): void {
     if (!this.#deps.isReady()) {
-      this.#holdUntilReady(ticket, request);
+      this.#deferUntilReady(ticket, request);
       return;
     }
     this.#queries.tick(nowMs);
@@ -105,7 +105,7 @@ export class RequestAdmission {
     else this.#queries.submit(ticket, request, nowMs);
   }
 
-  #holdUntilReady(ticket: Ticket, request: EngineRequest): void {
+  #deferUntilReady(ticket: Ticket, request: EngineRequest): void {
     const bytes = REQUEST_BYTES + ("command" in request ? request.command.length : 0);
     if (this.#earlyBytes + bytes > this.#proposedBytesMax) {
       ticket.reply(

@@ -289,7 +289,7 @@ describe("job control at a single leader", () => {
     expect(harness.pass(3_000, () => hasFired(harness))).toBe(true);
   });
 
-  test("a tick waits for the end of a backup's hold", () => {
+  test("a tick waits for the end of a backup's freeze", () => {
     const harness = leaderWith(...scheduledQueue(1_000));
     harness.pass(900);
     harness.submit(commandOf(holdCommand(1, 500)));

@@ -20,11 +20,11 @@ import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
 import type { WriteMonitor } from "../health/write-monitor.ts";
 import { ExcerptCopier } from "../history/excerpt-copier.ts";
-import type { QueueHistory } from "../inspect/queue-samples.ts";
+import type { QueueSamples } from "../inspect/queue-samples.ts";
 import { DrainMonitor } from "../metadata/drain-monitor.ts";
 import { Reconciler } from "../metadata/reconciler.ts";
 import { HoldCopier } from "../partitions/hold-copier.ts";
-import { Hold } from "../proposals/freeze.ts";
+import { Freeze } from "../proposals/freeze.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 import { type PendingCommand, Proposals } from "../proposals/proposals.ts";
 import { ReceiveHandler, type ReceiveHandlerDeps } from "../receives/receive-handler.ts";
@@ -53,7 +53,7 @@ export interface LeadershipDeps {
   readonly fullDisks: Pick<FullDiskPolicy, "acceptsSends">;
   readonly writes: Pick<WriteMonitor, "isIdle">;
   readonly lost: Pick<LostBodies, "tick" | "withholdLost" | "statuses">;
-  readonly history: QueueHistory;
+  readonly samples: QueueSamples;
   readonly receiveRegistry: ReceiveRegistry;
   readonly unfinishedCheck: UnfinishedCheckTimer;
   readonly newCluster: NewClusterPeriod;
@@ -93,7 +93,7 @@ export class Leadership {
   /** The background tasks, in the order in which they run. */
   readonly #tasks: readonly LeaderTask[];
   readonly #maintenance: GroupMaintenance;
-  readonly #hold = new Hold({
+  readonly #freeze = new Freeze({
     add: (command, operations, pending) => this.#add(command, operations, pending),
     flush: () => {
       if (this.proposals.hasOpen) this.#flush();
@@ -120,7 +120,7 @@ export class Leadership {
     nowMs: () => this.#deps.nowMs(),
   });
   readonly #usage: LeaderUsage = {
-    proposedBytes: () => this.proposals.bytes + this.#hold.queuedBytes,
+    proposedBytes: () => this.proposals.bytes + this.#freeze.queuedBytes,
     waitingPolls: () => this.receives.waiting,
     resultWaits: () => this.results.size,
   };
@@ -158,7 +158,7 @@ export class Leadership {
       bodyStatuses: () => deps.lost.statuses(),
       failed: (failure) => deps.storeFailed(failure),
     });
-    const isSuspended = (): boolean => this.#hold.isActive || !deps.fullDisks.acceptsSends;
+    const isSuspended = (): boolean => this.#freeze.isActive || !deps.fullDisks.acceptsSends;
     const schedules = new ScheduleTasks({ isSuspended, node, group: deps.group, ...metadataDeps });
     this.#tasks = [
       this.#barrier,
@@ -182,7 +182,7 @@ export class Leadership {
       results: this.results,
       barrier: this.#barrier,
       publishes: this.#publishes,
-      history: deps.history,
+      samples: deps.samples,
       reads: this.reads,
       reconciler,
       schedules: schedules.replies,
@@ -244,7 +244,7 @@ export class Leadership {
     this.receives.tick(nowMs);
     this.results.tick(nowMs);
     lost.tick(nowMs);
-    this.#hold.tick(nowMs);
+    this.#freeze.tick(nowMs);
     this.#hasUnloggedBoot = this.#loggedBoots.hasUnloggedBoot(
       raft.matchVector(),
       raft.recordedMatches(),
@@ -260,15 +260,15 @@ export class Leadership {
     const wallMs = this.#deps.wallMs();
     for (const task of this.#tasks) task.run(nowMs, wallMs, clusterNow);
     const wantsTimeEntry = this.#maintenance.run(nowMs, clusterNow, this.proposals.inFlight);
-    if (this.#hold.isActive) return;
+    if (this.#freeze.isActive) return;
     if (!this.proposals.hasOpen && !wantsTimeEntry && !this.#hasUnloggedBoot) return;
     // While a write is in flight, keep batching commands for the next write.
     if (writes.isIdle || this.proposals.isFull) this.#flush();
   }
 
-  /** Adds a validated command to the log, or queues it during a backup's hold. */
+  /** Adds a validated command to the log, or queues it during a backup's freeze. */
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void {
-    this.#hold.propose(command, operations, pending);
+    this.#freeze.propose(command, operations, pending);
   }
 
   /** Adds a command to the entry that is being batched. If that entry is full, it is proposed first. */
@@ -285,7 +285,7 @@ export class Leadership {
     for (const task of this.#tasks) task.stop?.(leader);
     this.#deps.node.budgets.remove(this.#usage);
     this.proposals.loseAll();
-    this.#hold.loseAll();
+    this.#freeze.loseAll();
     this.reads.loseAll();
     this.admission.loseAll(leader);
     this.receives.loseAll(leader);

@@ -32,7 +32,7 @@ export interface QueryHandlerDeps {
   readonly raft: Pick<Raft, "readIndex">;
   readonly results: Pick<ResultWaits, "submit">;
   readonly barrier: DeliveryBarrier;
-  readonly history: InspectorDeps["history"];
+  readonly samples: InspectorDeps["samples"];
   readonly reads: Pick<PendingReads, "add" | "remove">;
   role(): SoftState;
   machine(): QueueMachine;

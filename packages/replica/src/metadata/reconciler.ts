@@ -24,7 +24,7 @@ export const SYNCS_PER_GROUP_MAX = 128;
 export const SYNC_RETRY_MS = 50;
 /** How long the deletion of a dead-letter queue waits for its source queues, whose groups may be unavailable. */
 export const SOURCES_WAIT_MS = 2_000;
-/** How often held replies are checked for callers that have gone, and for the end of that wait. */
+/** How often deferred replies are checked for callers that have gone, and for the end of that wait. */
 const PRUNE_EVERY_MS = 1_000;
 
 /** The collaborators of {@link Reconciler}. */
@@ -37,7 +37,7 @@ export interface ReconcilerDeps {
 }
 
 /** A reply that waits until the queue's data group has `version`. */
-interface HeldReply {
+interface DeferredReply {
   readonly ticket: Ticket;
   readonly reply: EngineReply;
   readonly queueId: QueueId;
@@ -59,8 +59,8 @@ export class Reconciler implements LeaderTask {
   readonly #deps: ReconcilerDeps;
   readonly #groups = new Map<GroupId, GroupProgress>();
   readonly #policies: PolicyRemover;
-  #held: HeldReply[] = [];
-  /** The machine's change counter when the held replies were last checked. */
+  #deferred: DeferredReply[] = [];
+  /** The machine's change counter when the deferred replies were last checked. */
   #checkedChanges = 0;
   #pruneAtMs = 0;
   #nowMs = 0;
@@ -79,15 +79,15 @@ export class Reconciler implements LeaderTask {
     const version = this.#deps.machine().remoteQueues.get(queueId)?.version ?? 0;
     const sources = this.#policies.pendingVersions(queueId);
     const sourcesUntilMs = this.#nowMs + SOURCES_WAIT_MS;
-    const held = { ticket, reply, queueId, version, sources, sourcesUntilMs };
-    if (this.#isDue(held)) ticket.reply(reply);
-    else this.#held.push(held);
+    const deferred = { ticket, reply, queueId, version, sources, sourcesUntilMs };
+    if (this.#isDue(deferred)) ticket.reply(reply);
+    else this.#deferred.push(deferred);
   }
 
   /** Releases the replies that are confirmed, and starts copying the changes that are not. */
   run(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    if (this.#held.length > 0) this.#release();
+    if (this.#deferred.length > 0) this.#release();
     this.#policies.run();
     const { unconfirmed } = this.#deps.machine().remoteQueues;
     if (unconfirmed.size === 0) return;
@@ -105,10 +105,10 @@ export class Reconciler implements LeaderTask {
   /** Redirects the waiting callers after a step-down. Their retries wait at the next leader. */
   stop(leader: NodeId | 0): void {
     this.#isStopped = true;
-    for (const { ticket } of this.#held.splice(0)) ticket.reply({ kind: "not-leader", leader });
+    for (const { ticket } of this.#deferred.splice(0)) ticket.reply({ kind: "not-leader", leader });
   }
 
-  #isDue({ queueId, version, sources, sourcesUntilMs }: HeldReply): boolean {
+  #isDue({ queueId, version, sources, sourcesUntilMs }: DeferredReply): boolean {
     if (!this.#isConfirmed(queueId, version)) return false;
     if (this.#nowMs >= sourcesUntilMs) return true;
     return sources.every((source) => this.#isConfirmed(source.queueId, source.version));
@@ -125,9 +125,9 @@ export class Reconciler implements LeaderTask {
     if (queueChanges === this.#checkedChanges && this.#nowMs < this.#pruneAtMs) return;
     this.#checkedChanges = queueChanges;
     this.#pruneAtMs = this.#nowMs + PRUNE_EVERY_MS;
-    for (const held of this.#held.splice(0)) {
-      if (this.#isDue(held)) held.ticket.reply(held.reply);
-      else if (!held.ticket.cancelled) this.#held.push(held);
+    for (const deferred of this.#deferred.splice(0)) {
+      if (this.#isDue(deferred)) deferred.ticket.reply(deferred.reply);
+      else if (!deferred.ticket.cancelled) this.#deferred.push(deferred);
     }
   }
 

@@ -24,7 +24,7 @@ import { ResponseBudget } from "../budgets/response-budget.ts";
 import type { Replica } from "../group/replica.ts";
 import type { ClusterHealth } from "../health/cluster-health.ts";
 import type { NodeReport } from "../health/peer-status.ts";
-import { hasIntactHistory } from "../health/voter-readiness.ts";
+import { hasIntactLog } from "../health/voter-readiness.ts";
 import type { Layout } from "../layout/layout.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
 import type { AddressBook } from "../membership/address-book.ts";
@@ -119,10 +119,10 @@ export class NodeEngine {
     this.#repair = createPeerRepair(ports, {
       peers: (group) => this.#replicas.otherMembers(group),
       isAbandoned: (group) => isAbandoned(this.layout, group),
-      hasIntactHistory: (group, entry) => {
+      hasIntactLog: (group, entry) => {
         // Until its replica is loaded, the node cannot tell. The peer will ask again.
         const replica = this.#replicas.get(group);
-        return replica !== undefined && hasIntactHistory(replica.raft.status(), entry);
+        return replica !== undefined && hasIntactLog(replica.raft.status(), entry);
       },
       later: (task) => this.#later(task),
       log: events.log,

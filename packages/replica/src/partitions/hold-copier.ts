@@ -57,7 +57,7 @@ interface Backlog {
 }
 
 /** A reply that waits until no backlog has its holds. */
-interface HeldReply {
+interface DeferredReply {
   readonly holds: readonly GroupHold[];
   readonly untilMs: number;
   send(): void;
@@ -73,7 +73,7 @@ export class HoldCopier implements LeaderTask {
   readonly #deliveries = new Map<QueueId, Backlog>();
   /** The partitions that are about to be sealed, with the holds that they had when that became known. */
   readonly #sealing = new Map<QueueId, readonly GroupHold[]>();
-  #replies: HeldReply[] = [];
+  #replies: DeferredReply[] = [];
   #hasStarted = false;
   #isStopped = false;
   #nowMs = 0;

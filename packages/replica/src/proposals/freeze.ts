@@ -1,14 +1,14 @@
 /**
- * The leader's part of a backup's hold. Once it has proposed a `hold`, the leader queues all other commands until the
- * matching `endHold` arrives or the hold expires. The backup's correctness does not depend on this class, because the
- * state machine rejects an `endHold` that does not directly follow its hold.
+ * The leader's part of a backup's freeze. Once it has proposed a `hold`, the leader queues all other commands until the
+ * matching `endHold` arrives or the freeze expires. The backup's correctness does not depend on this class, because the
+ * state machine rejects an `endHold` that does not directly follow its freeze.
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import { attemptOfEndHold, COMMAND, readHold } from "@kqueuey/queue";
 import type { PendingCommand } from "./proposals.ts";
 
 /** The leader's operations on the entry that is being batched. */
-export interface HoldDeps {
+export interface FreezeDeps {
   add(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
   /** Proposes the entry, unless it has no commands. */
   flush(): void;
@@ -21,14 +21,14 @@ interface QueuedCommand {
   readonly pending: PendingCommand | undefined;
 }
 
-/** Passes commands on to the log, except during a hold. */
-export class Hold {
-  readonly #deps: HoldDeps;
+/** Passes commands on to the log, except during a freeze. */
+export class Freeze {
+  readonly #deps: FreezeDeps;
   #active: { readonly attempt: number; readonly untilMs: number } | undefined;
   #queued: QueuedCommand[] = [];
   #queuedBytes = 0;
 
-  constructor(deps: HoldDeps) {
+  constructor(deps: FreezeDeps) {
     this.#deps = deps;
   }
 
@@ -42,7 +42,7 @@ export class Hold {
     return this.#queuedBytes;
   }
 
-  /** Adds a validated command to the log, or queues a copy of it during a hold. */
+  /** Adds a validated command to the log, or queues a copy of it during a freeze. */
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void {
     const deps = this.#deps;
     const active = this.#active;
@@ -64,7 +64,7 @@ export class Hold {
     }
   }
 
-  /** Ends a hold that has expired. */
+  /** Ends a freeze that has expired. */
   tick(nowMs: MonotonicMs): void {
     if (this.#active !== undefined && nowMs >= this.#active.untilMs) this.#end();
   }

@@ -1,10 +1,10 @@
-/** Turns a grant into the body references to read, with one reference for each run of a stored batch. */
+/** Turns a grant into the body references to read, with one reference for each range of a stored batch. */
 import { logIndex } from "@kqueuey/base";
 import { BATCH_ROW_BYTES, type GrantedOutcome } from "@kqueuey/queue";
 import type { BodyRef } from "@kqueuey/storage";
 
 /** Returns the references in the grant's order. Only the rows of one batch record are as close as `BATCH_ROW_BYTES`. */
-export function bodyRunsOf(
+export function bodyRangesOf(
   grant: Pick<GrantedOutcome, "count" | "entries" | "offsets">,
 ): BodyRef[] {
   const { entries, offsets } = grant;

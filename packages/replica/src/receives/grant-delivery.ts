@@ -19,7 +19,7 @@ import type { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 import { REPEAT_REQUEST } from "../courier/reply-waits.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import type { LostBodies } from "../repair/lost-bodies.ts";
-import { bodyRunsOf } from "./body-ranges.ts";
+import { bodyRangesOf } from "./body-ranges.ts";
 import { GrantOwnership } from "./grant-ownership.ts";
 import type { Receive } from "./receive-registry.ts";
 import { undoGrantCommand } from "./undo-grant.ts";
@@ -97,7 +97,7 @@ export class GrantDelivery {
       if (returned) this.#deps.later(respond);
       else respond();
     };
-    this.#deps.readResponseBodies(bodyRunsOf(grant), read, {
+    this.#deps.readResponseBodies(bodyRangesOf(grant), read, {
       isObsolete: () => receive.ticket.cancelled || !this.#isHeld(grant),
       dropped: () => {
         this.#receives.unregister(receive);

@@ -30,7 +30,7 @@ import { type DiscardedMessages, keyOf } from "./discarded-messages.ts";
 
 const POLL_INTERVAL_MS = 500;
 /** The fraction of the lease time after which the leader undoes a held lease. */
-const HOLD_FRACTION = 0.8;
+const KEEP_FRACTION = 0.8;
 
 /** The collaborators of {@link LostBodies}. */
 export interface LostBodiesDeps {
@@ -122,7 +122,7 @@ export class LostBodies {
     for (const record of records) {
       for (const end = at + messagesInRecord(record); at < end; at++) {
         if (record === LOST_BODY) {
-          this.#hold(grant, at, passedMs);
+          this.#keepLease(grant, at, passedMs);
           withheld.add(at);
         } else if (leases !== undefined && leases.size > 0 && !releaseToClient(leases, grant, at)) {
           withheld.add(at);
@@ -198,7 +198,7 @@ export class LostBodies {
     this.#deps.discarded.add(refs, done);
   }
 
-  #hold(grant: GrantedOutcome, at: number, passedMs: number): void {
+  #keepLease(grant: GrantedOutcome, at: number, passedMs: number): void {
     // Another node may have been leader since the grant, and may have delivered the message to the client.
     if (grant.nowMs < this.#deps.leaderSince()) return;
     const ref = refOf(grant, at);
@@ -207,7 +207,7 @@ export class LostBodies {
       queueId: grant.queueId,
       sequence: sequence(must(grant.sequences[at], "a sequence")),
       token: fencingToken(must(grant.tokens[at], "a token")),
-      untilMs: this.#nowMs + grant.leaseMs * HOLD_FRACTION - passedMs,
+      untilMs: this.#nowMs + grant.leaseMs * KEEP_FRACTION - passedMs,
       isReturning: false,
     };
     if (this.#deps.discarded.has(ref)) this.#endLease(held, encodeTombstone);

@@ -38,7 +38,7 @@ class Nodes {
         random: new Prng(id),
         peers: () => ids.filter((other) => other !== id),
         isAbandoned: () => false,
-        hasIntactHistory: () => !this.wiped.has(id),
+        hasIntactLog: () => !this.wiped.has(id),
         send: (to, group, message) => {
           const bytes = encodeRepairMessage(message);
           this.#tasks.push(() => this.#arrive({ from: id, to, group }, bytes));
@@ -175,7 +175,7 @@ describe("starting a repair", () => {
       random: { nextU32: () => drawn },
       peers: () => peers.map(nodeId),
       isAbandoned: () => false,
-      hasIntactHistory: () => true,
+      hasIntactLog: () => true,
       send: (_to, _group, message) => sent.push(message),
       later: (task) => task(),
       log: () => undefined,

@@ -27,7 +27,7 @@ export interface PeerRepairDeps {
   /** Returns true if the group was abandoned before it held any queue, so that its data is not needed. */
   isAbandoned(group: GroupId): boolean;
   /** Returns true if peers can rely on this replica's claim that it lacks `entry`. See voter-readiness.ts. */
-  hasIntactHistory(group: GroupId, entry: LogIndex): boolean;
+  hasIntactLog(group: GroupId, entry: LogIndex): boolean;
   send(to: NodeId, group: GroupId, message: RepairMessage): void;
   /** Schedules `task` for the engine's next run. */
   later(task: () => void): void;
@@ -141,7 +141,7 @@ export class PeerRepair {
     this.#sources.get(group)?.(target, (found) => {
       // A wiped node lacks all data. It must not report the data as "not needed", or the peer could discard the last
       // copy.
-      const isLost = found === undefined && !this.#deps.hasIntactHistory(group, target.entry);
+      const isLost = found === undefined && !this.#deps.hasIntactLog(group, target.entry);
       const data = isLost ? "lost" : found;
       this.#deps.send(from, group, { kind: "response", serial, data });
     });

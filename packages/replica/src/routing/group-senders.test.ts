@@ -38,9 +38,9 @@ test("large messages use the bulk channel and all others use the main channel", 
   expect(beats, "only the heartbeats of group 0 are timed").toEqual([]);
   senders.sendSnapshot(three, { kind: "gone", id: ID });
   senders.sendHash(logIndex(1_024), "ab");
-  const generation = { of: "calls", startedAt: 1 } as const;
-  senders.sendDedup(two, { kind: "want", generation, chunk: 0 });
-  senders.sendDedup(two, { kind: "chunk", generation, chunk: 0, records: ID });
+  const period = { of: "calls", startedAt: 1 } as const;
+  senders.sendDedup(two, { kind: "want", period, chunk: 0 });
+  senders.sendDedup(two, { kind: "chunk", period, chunk: 0, records: ID });
   expect(sent).toEqual([
     "2 main raft 3",
     "2 main raft 3",
@@ -81,7 +81,7 @@ test("repair requests use the main channel and repair responses use the bulk cha
     {
       peers: () => [two],
       isAbandoned: () => false,
-      hasIntactHistory: () => true,
+      hasIntactLog: () => true,
       later: (task) => task(),
       log: () => undefined,
     },

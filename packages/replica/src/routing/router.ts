@@ -369,11 +369,11 @@ export class Router {
       return;
     }
     this.#forget(call);
-    if (reply.kind === "granted" && hasDeadLetters(reply.grant)) this.#holdGrant(call, reply);
+    if (reply.kind === "granted" && hasDeadLetters(reply.grant)) this.#deferGrant(call, reply);
     else call.done(call.mayHaveExecuted ? asUncertain(reply) : reply);
   }
 
-  #holdGrant({ serial, group, done }: Call, reply: Granted): void {
+  #deferGrant({ serial, group, done }: Call, reply: Granted): void {
     this.#barrier.wait(serial, {
       waitMsMax: grantWaitMsMax(reply.grant),
       proceed: () => done(reply),

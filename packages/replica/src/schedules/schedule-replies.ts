@@ -15,7 +15,7 @@ import { SCHEDULES_ELSEWHERE } from "./schedule-page.ts";
 const CHANGE_WAIT_MS_MAX = 2_000;
 const CHECK_EVERY_MS = 100;
 
-interface HeldReply {
+interface DeferredReply {
   readonly ticket: Ticket;
   readonly queueId: QueueId;
   readonly sinceMs: number;
@@ -28,11 +28,11 @@ export function isScheduleCommand(kind: CommandKind): boolean {
   return kind === "putSchedule" || kind === "changeSchedule" || kind === "fireSchedule";
 }
 
-/** The held replies of one period of leadership. */
+/** The deferred replies of one period of leadership. */
 export class ScheduleReplies {
   readonly #machine: () => QueueMachine;
   /** By the id of the run. */
-  readonly #held = new Map<number, readonly HeldReply[]>();
+  readonly #deferred = new Map<number, readonly DeferredReply[]>();
   #nowMs = 0;
   #checkAtMs = 0;
 
@@ -56,37 +56,39 @@ export class ScheduleReplies {
       ticket.reply(reply);
       return;
     }
-    const held = { ticket, queueId, sinceMs: this.#nowMs, reply: isChange ? reply : undefined };
-    this.#held.set(id, [...(this.#held.get(id) ?? []), held]);
+    const deferred = { ticket, queueId, sinceMs: this.#nowMs, reply: isChange ? reply : undefined };
+    this.#deferred.set(id, [...(this.#deferred.get(id) ?? []), deferred]);
   }
 
   /** Releases the replies that wait for a run. `result` is a sequence number of the partition, or `SKIPPED_SEQUENCE`. */
   runEnded(id: number, partition: QueueId, result: number): void {
-    const waiting = this.#held.get(id) ?? [];
-    this.#held.delete(id);
+    const waiting = this.#deferred.get(id) ?? [];
+    this.#deferred.delete(id);
     for (const { ticket, reply } of waiting) ticket.reply(reply ?? replyToRun(partition, result));
   }
 
   /** Ends the waits that have expired, and those whose caller or queue has gone. */
   run(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    if (this.#held.size === 0 || nowMs < this.#checkAtMs) return;
+    if (this.#deferred.size === 0 || nowMs < this.#checkAtMs) return;
     this.#checkAtMs = nowMs + CHECK_EVERY_MS;
-    for (const [id, waiting] of this.#held) {
-      const left = waiting.filter((held) => !held.ticket.cancelled && !this.#releaseIfDue(held));
-      if (left.length > 0) this.#held.set(id, left);
-      else this.#held.delete(id);
+    for (const [id, waiting] of this.#deferred) {
+      const left = waiting.filter(
+        (deferred) => !deferred.ticket.cancelled && !this.#releaseIfDue(deferred),
+      );
+      if (left.length > 0) this.#deferred.set(id, left);
+      else this.#deferred.delete(id);
     }
   }
 
   /** Redirects the waiting callers after a step-down. Their retries wait at the next leader. */
   loseAll(leader: NodeId | 0): void {
-    const waiting = [...this.#held.values()].flat();
-    this.#held.clear();
+    const waiting = [...this.#deferred.values()].flat();
+    this.#deferred.clear();
     for (const { ticket } of waiting) ticket.reply({ kind: "not-leader", leader });
   }
 
-  #releaseIfDue({ ticket, queueId, sinceMs, reply }: HeldReply): boolean {
+  #releaseIfDue({ ticket, queueId, sinceMs, reply }: DeferredReply): boolean {
     const isExpired = reply !== undefined && this.#nowMs - sinceMs >= CHANGE_WAIT_MS_MAX;
     if (!isExpired && this.#machine().catalogueEntry(queueId) !== undefined) return false;
     ticket.reply(reply ?? rejected("queue-not-found"));

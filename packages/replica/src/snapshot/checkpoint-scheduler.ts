@@ -31,7 +31,7 @@ export interface MaintenanceContext {
   readonly isLeader: boolean;
   /** The peers whose disks are full. */
   readonly fullPeers: ReadonlySet<NodeId>;
-  /** True while a backup needs the next checkpoint to be its own (see hold-snapshot.ts). */
+  /** True while a backup needs the next checkpoint to be its own (see freeze-snapshot.ts). */
   readonly isSuspended?: boolean;
   readonly began: () => void;
   /** Reports the end of a checkpoint, with undefined on success. It is called from an I/O completion. */

@@ -1,13 +1,13 @@
 /**
- * Takes a replica's snapshot exactly at the entry that ends a backup's hold. A store writes one checkpoint at a time
+ * Takes a replica's snapshot exactly at the entry that ends a backup's freeze. A store writes one checkpoint at a time
  * and makes snapshots of its latest one, so the regular checkpoints are suspended until the snapshot exists.
  */
 import type { ClusterTimeMs } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { GroupStore, SnapshotSender, StoreFailure } from "@kqueuey/storage";
 
-/** The collaborators of {@link HoldSnapshot}. */
-export interface HoldSnapshotDeps {
+/** The collaborators of {@link FreezeSnapshot}. */
+export interface FreezeSnapshotDeps {
   readonly store: Pick<GroupStore, "createSnapshot" | "stats">;
   machine(): Pick<QueueMachine, "appliedIndex" | "endedHold" | "now">;
   /** Starts a checkpoint of the current state, or returns false. `done` is called within an engine run. */
@@ -15,7 +15,7 @@ export interface HoldSnapshotDeps {
   later(task: () => void): void;
 }
 
-/** A snapshot at the end of a hold, and the group's cluster time there. */
+/** A snapshot at the end of a freeze, and the group's cluster time there. */
 export interface CapturedSnapshot {
   readonly sender: SnapshotSender;
   readonly time: ClusterTimeMs;
@@ -27,12 +27,12 @@ interface Request {
   isCapturing: boolean;
 }
 
-/** One replica's pending request for a snapshot at the end of a hold. */
-export class HoldSnapshot {
-  readonly #deps: HoldSnapshotDeps;
+/** One replica's pending request for a snapshot at the end of a freeze. */
+export class FreezeSnapshot {
+  readonly #deps: FreezeSnapshotDeps;
   #request: Request | undefined;
 
-  constructor(deps: HoldSnapshotDeps) {
+  constructor(deps: FreezeSnapshotDeps) {
     this.#deps = deps;
   }
 
@@ -47,7 +47,7 @@ export class HoldSnapshot {
     return this.#deps.store.stats().checkpointRunning ? "waiting" : "armed";
   }
 
-  /** Requests a snapshot at the end of an attempt's hold. `done` receives undefined if it could not be taken. */
+  /** Requests a snapshot at the end of an attempt's freeze. `done` receives undefined if it could not be taken. */
   request(attempt: number, done: Request["done"]): void {
     this.abort();
     this.#request = { attempt, done, isCapturing: false };
@@ -58,7 +58,7 @@ export class HoldSnapshot {
     if (this.#request !== undefined) this.#finish(this.#request, undefined);
   }
 
-  /** Starts the snapshot if the entry that was just applied ends the hold. The applier pauses after such an entry. */
+  /** Starts the snapshot if the entry that was just applied ends the freeze. The applier pauses after such an entry. */
   onApplied(): void {
     const request = this.#request;
     if (request === undefined || request.isCapturing) return;

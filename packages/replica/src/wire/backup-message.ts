@@ -50,7 +50,7 @@ const OFFER = struct<SnapshotOffer>({
 });
 
 const MESSAGE = union<BackupMessage>({
-  // Asks for a snapshot at the end of the attempt's hold.
+  // Asks for a snapshot at the end of the attempt's freeze.
   prepare: [1, { attempt: u48 }],
   // Asks for the status, or for the offer once there is one.
   poll: [2, { attempt: u48 }],

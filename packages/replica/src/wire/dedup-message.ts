@@ -1,7 +1,7 @@
 /**
  * The wire format of the deduplication sync, with which replicas exchange the request ids that checkpoints no longer
  * contain. A node that was wiped or was down for a long time needs them because it may become leader. The ids are
- * grouped by time into generations, and each generation is identified by its kind and its start time.
+ * grouped by time into periods, and each period is identified by its kind and its start time.
  */
 import type { FieldCodecs } from "@kqueuey/base";
 import {
@@ -17,11 +17,11 @@ import {
 } from "@kqueuey/base";
 import type { ArchivedGeneration } from "@kqueuey/queue";
 
-/** Identifies an archived generation. */
-export type GenerationId = Pick<ArchivedGeneration, "of" | "startedAt">;
+/** Identifies an archived period. */
+export type PeriodId = Pick<ArchivedGeneration, "of" | "startedAt">;
 
-/** Describes an archived generation without its records. */
-export interface GenerationSummary extends GenerationId {
+/** Describes an archived period without its records. */
+export interface PeriodSummary extends PeriodId {
   readonly endedAt: number;
   readonly chunks: number;
 }
@@ -29,27 +29,27 @@ export interface GenerationSummary extends GenerationId {
 /** A message of the deduplication sync. */
 export type DedupMessage =
   | { readonly kind: "list" }
-  | { readonly kind: "generations"; readonly generations: readonly GenerationSummary[] }
-  | { readonly kind: "want"; readonly generation: GenerationId; readonly chunk: number }
+  | { readonly kind: "periods"; readonly periods: readonly PeriodSummary[] }
+  | { readonly kind: "want"; readonly period: PeriodId; readonly chunk: number }
   | {
       readonly kind: "chunk";
-      readonly generation: GenerationId;
+      readonly period: PeriodId;
       readonly chunk: number;
       readonly records: Uint8Array;
     };
 
-const ID_FIELDS: FieldCodecs<GenerationId> = { of: oneOf(["calls", "keys"], 1), startedAt: u48 };
-const ID = struct<GenerationId>(ID_FIELDS);
-const SUMMARY = struct<GenerationSummary>({ ...ID_FIELDS, endedAt: u48, chunks: u16 });
+const ID_FIELDS: FieldCodecs<PeriodId> = { of: oneOf(["calls", "keys"], 1), startedAt: u48 };
+const ID = struct<PeriodId>(ID_FIELDS);
+const SUMMARY = struct<PeriodSummary>({ ...ID_FIELDS, endedAt: u48, chunks: u16 });
 
 const MESSAGE = union<DedupMessage>({
-  // Requests the list of generations.
+  // Requests the list of periods.
   list: [1, {}],
-  generations: [2, { generations: repeated(SUMMARY) }],
+  periods: [2, { periods: repeated(SUMMARY) }],
   // Requests a chunk.
-  want: [3, { generation: ID, chunk: u16 }],
-  // The records are empty if the generation has expired.
-  chunk: [4, { generation: ID, chunk: u16, records: raw() }],
+  want: [3, { period: ID, chunk: u16 }],
+  // The records are empty if the period has expired.
+  chunk: [4, { period: ID, chunk: u16, records: raw() }],
 });
 
 /** Encodes a deduplication sync message. */

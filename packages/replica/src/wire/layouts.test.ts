@@ -182,15 +182,15 @@ const DEDUP_MESSAGES: Pinned<DedupMessage> = [
   [
     "02 01 60ea00000000 090000000000 0300 02 61ea00000000 000000000000 0000",
     {
-      kind: "generations",
-      generations: [
+      kind: "periods",
+      periods: [
         { ...CALLS, endedAt: 9, chunks: 3 },
         { ...KEYS, endedAt: 0, chunks: 0 },
       ],
     },
   ],
-  ["03 02 61ea00000000 0200", { kind: "want", generation: KEYS, chunk: 2 }],
-  ["04 01 60ea00000000 0200 0506", { kind: "chunk", generation: CALLS, chunk: 2, records: data }],
+  ["03 02 61ea00000000 0200", { kind: "want", period: KEYS, chunk: 2 }],
+  ["04 01 60ea00000000 0200 0506", { kind: "chunk", period: CALLS, chunk: 2, records: data }],
 ];
 
 const OFFER = { index: logIndex(2), chunkCount: 3, bytes: 4, keyCount: 5, keyBytes: 6 };
@@ -258,13 +258,9 @@ test("a message with an invalid enum value is rejected", () => {
   expectRejected(FRAME, { kind: "status", role: "leader", ...status }, 1);
   expectRejected(request, { kind: "inspect", query: { kind: "peek", ...peek } }, 8);
   expectRejected(request, { kind: "inspect", query: { kind: "stats", ...stats, limit: 1 } }, 5);
-  expectRejected(
-    DEDUP,
-    { kind: "generations", generations: [{ ...CALLS, endedAt: 9, chunks: 3 }] },
-    1,
-  );
-  expectRejected(DEDUP, { kind: "want", generation: CALLS, chunk: 1 }, 1, 0);
-  expectRejected(DEDUP, { kind: "chunk", generation: CALLS, chunk: 1, records: data }, 1);
+  expectRejected(DEDUP, { kind: "periods", periods: [{ ...CALLS, endedAt: 9, chunks: 3 }] }, 1);
+  expectRejected(DEDUP, { kind: "want", period: CALLS, chunk: 1 }, 1, 0);
+  expectRejected(DEDUP, { kind: "chunk", period: CALLS, chunk: 1, records: data }, 1);
   expectRejected(REPAIR, { kind: "request", serial: 1, target: entry }, 0, 6);
   expectRejected(BACKUP, { kind: "status", attempt: 1, state: "busy" }, 7, 6);
   expectRejected(GROUP_META, META, 21);

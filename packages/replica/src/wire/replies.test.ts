@@ -407,7 +407,7 @@ function schedulesOf(): readonly ScheduleView[] | undefined {
   const log = new ManualLog();
   log.createListed(queueId(1), "orders");
   log.write(putScheduleOf(queueId(1), "a"));
-  const progress = { isPaused: true, nextTickMs: 3, lastTickMs: 4, lastSequence: 5 };
+  const progress = { version: 1, isPaused: true, nextTickMs: 3, lastTickMs: 4, lastSequence: 5 };
   return log.machine.jobs
     .schedules(queueId(1), { after: "", limit: 1 })
     ?.map((each) => ({ ...each, ...progress }));

@@ -372,12 +372,12 @@ describe("the wire formats", () => {
   });
 
   test("deduplication sync messages survive a round trip", () => {
-    const generation = { of: "keys", startedAt: 60_000 } as const;
+    const period = { of: "keys", startedAt: 60_000 } as const;
     const messages: DedupMessage[] = [
       { kind: "list" },
-      { kind: "generations", generations: [{ ...generation, endedAt: 120_000, chunks: 3 }] },
-      { kind: "want", generation, chunk: 2 },
-      { kind: "chunk", generation, chunk: 2, records: Uint8Array.of(1, 2) },
+      { kind: "periods", periods: [{ ...period, endedAt: 120_000, chunks: 3 }] },
+      { kind: "want", period, chunk: 2 },
+      { kind: "chunk", period, chunk: 2, records: Uint8Array.of(1, 2) },
     ];
     for (const message of messages) {
       expect(decodeDedupMessage(encodeDedupMessage(message))).toEqual(message);
