@@ -122,7 +122,7 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
     name: "result-loses-its-owner",
     promise: OWNED,
     patches: [
-      { file: "queue/src/apply/messages/job-index.ts", find: "owner: job.owner,", replace: "" },
+      { file: "queue/src/apply/results/results.ts", find: "owner: job.owner,", replace: "" },
     ],
     caughtBy: ["ownership"],
     plan: (plan) => withJobLoad(plan, { jobRates: { result: ALWAYS, owned: ALWAYS } }),
