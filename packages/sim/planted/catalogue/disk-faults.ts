@@ -164,7 +164,7 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "replica/src/health/voter-readiness.ts",
-        find: "if (boot === undefined) return undefined;",
+        find: "if (boot > RECORDED_BOOT_MAX) return undefined;",
         replace: "if (boot !== 0) return undefined;",
       },
     ],

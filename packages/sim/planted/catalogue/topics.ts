@@ -44,7 +44,13 @@ export const TOPIC_BUGS: readonly PlantedBug[] = [
         file: COURIER,
         find: "    const bodies = new ShipmentBodies();",
         replace:
-          "if (this.#offers.get(group)?.number !== number) { this.#busy.add(group); return this.#settle(group, number, new Uint8Array(messages.length)); }\n    const bodies = new ShipmentBodies();",
+          "if (!this.#addresses.isOwn(group, number)) { this.#busy.add(group); return this.#settle(group, number, new Uint8Array(messages.length)); }\n    const bodies = new ShipmentBodies();",
+      },
+      {
+        file: "replica/src/courier/shipment-addresses.ts",
+        find: "  offersOf(group: GroupId,",
+        replace:
+          "isOwn(group: GroupId, number: number) { return this.#offers.get(group)?.number === number; }\n  offersOf(group: GroupId,",
       },
     ],
     caughtBy: ["copy-fate"],
