@@ -1,21 +1,14 @@
 /**
  * Extracts the client tests of an earlier commit, and compiles and runs them against the current packages. The tests
  * import the client's modules by relative path, so each module with public exports is replaced by a re-export of the
- * current package. Tests that import any other module test internals and are left out. A file that has not changed
- * since that commit is only compiled, because it already runs as a unit test.
+ * current package. Tests that import any other module test internals and are left out. A file that differs from a
+ * current one only in its location and imports is only compiled, because it already runs as a unit test.
  */
 import { execFile, execFileSync } from "node:child_process";
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { withCorrectedResults } from "./corrected-results.ts";
+import { type Corrections, withCorrectedResults } from "./corrected-results.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const OUTPUT_BYTES_MAX = 64 * 1_048_576;
@@ -31,6 +24,7 @@ const PUBLIC_MODULES: Readonly<Record<string, string>> = {
   "transport.ts": "@kqueuey/client",
   "types.ts": "@kqueuey/client",
   "api/client-types.ts": "@kqueuey/client",
+  "api/job-queue-types.ts": "@kqueuey/client",
   "api/new-message.ts": "@kqueuey/client",
   "api/standard-schema.ts": "@kqueuey/client",
   "api/transport.ts": "@kqueuey/client",
@@ -42,14 +36,17 @@ const PUBLIC_MODULES: Readonly<Record<string, string>> = {
 const INVALID_ARGUMENTS_TEST = "arguments.test.ts";
 
 /** Writes the public-API tests of `commit` to `folder`. Returns the number of tests in files that have not changed. */
-export function extractClientTests(commit: string, folder: string): number {
-  const release = join(folder, "release");
-  mkdirSync(release);
-  const archive = execFileSync("git", ["archive", `${commit}:packages/client/src`], {
+export function extractClientTests(
+  commit: string,
+  folder: string,
+  corrections: Corrections,
+): number {
+  const release = join(folder, "src");
+  const archive = execFileSync("git", ["archive", `${commit}:packages/client`], {
     cwd: ROOT,
     maxBuffer: OUTPUT_BYTES_MAX,
   });
-  execFileSync("tar", ["-x", "-C", release], { input: archive });
+  execFileSync("tar", ["-x", "-C", folder], { input: archive });
   symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
   const write = (path: string, text: string): void => {
     mkdirSync(dirname(join(folder, "tests", path)), { recursive: true });
@@ -57,18 +54,18 @@ export function extractClientTests(commit: string, folder: string): number {
   };
   for (const [path, name] of Object.entries(PUBLIC_MODULES))
     write(path, `export * from "${name}";\n`);
-  const tests = readdirSync(release, { recursive: true, encoding: "utf8" }).filter(
-    (path) =>
-      path.endsWith(".test.ts") &&
-      basename(path) !== INVALID_ARGUMENTS_TEST &&
-      usesOnlyPublicApi(release, path),
+  const tests = readTests(release).filter(
+    ([path, source]) =>
+      basename(path) !== INVALID_ARGUMENTS_TEST && usesOnlyPublicApi(path, source),
+  );
+  const current = new Set(
+    readTests(join(ROOT, "packages", "client", "src")).map(([, source]) => withoutImports(source)),
   );
   const changed: string[] = [];
   let unchangedTests = 0;
-  for (const path of tests) {
-    const source = readFileSync(join(release, path), "utf8");
-    write(path, withCorrectedResults(withoutErrorWording(withTestData(source))));
-    if (source !== currentSource(path)) changed.push(`tests/${path}`);
+  for (const [path, source] of withCorrectedResults(new Map(tests), corrections)) {
+    write(path, withTestData(source));
+    if (!current.has(withoutImports(source))) changed.push(`tests/${path}`);
     else unchangedTests += source.match(/^ *(test|it)\b/gm)?.length ?? 0;
   }
   write("doubles.ts", doublesProgram(release));
@@ -102,11 +99,11 @@ export function extractClientTests(commit: string, folder: string): number {
 
 /** Compiles the extracted tests, and returns each error as `file: source line`. */
 export async function compileErrors(folder: string): Promise<string[]> {
-  const output = await run(folder, "typescript-native/bin/tsc", ["--pretty", "false"]);
+  const { output } = await run(folder, "typescript-native/bin/tsc", ["--pretty", "false"]);
   // The release's own sources are only read for their types. They need not compile with the current internal packages.
   const errors = output
     .split("\n")
-    .filter((line) => /error TS/.test(line) && !line.startsWith("release/"));
+    .filter((line) => /error TS/.test(line) && !line.startsWith("src/"));
   return errors.map((error) => {
     const [, path, line] = /^tests\/(.+?)\((\d+),/.exec(error) ?? [];
     if (path === undefined) return error;
@@ -121,23 +118,31 @@ export async function runClientTests(
 ): Promise<{ passed: number; failures: Map<string, string> }> {
   // Other system tests run at the same time, so this one uses a single worker.
   const args = ["run", "--reporter=tap-flat", "--maxWorkers=1"];
-  const output = await run(folder, "vitest/vitest.mjs", args);
+  const { output, failure } = await run(folder, "vitest/vitest.mjs", args);
   const failures = new Map<string, string>();
   for (const [, title = "", details = ""] of output.matchAll(
     /^not ok \d+ - tests\/(.*?)(?: # time=.*)?\n((?: .*\n)*)/gm,
   )) {
     failures.set(title, details);
   }
+  // An unhandled error or a crashed worker fails the run without failing a test.
+  if (failure !== undefined && failures.size === 0) failures.set("the test run", failure);
   return { passed: output.match(/^ok \d+/gm)?.length ?? 0, failures };
 }
 
-function currentSource(path: string): string | undefined {
-  const file = join(ROOT, "packages", "client", "src", path);
-  return existsSync(file) ? readFileSync(file, "utf8") : undefined;
+/** Returns the path and the source of each test file below `folder`. */
+function readTests(folder: string): [path: string, source: string][] {
+  return readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .filter((path) => path.endsWith(".test.ts"))
+    .map((path) => [path, readFileSync(join(folder, path), "utf8")]);
 }
 
-function usesOnlyPublicApi(release: string, path: string): boolean {
-  const imports = readFileSync(join(release, path), "utf8").matchAll(/from "(\.[^"]*)"/g);
+function withoutImports(source: string): string {
+  return source.replaceAll(/^import [^;]*;\n/gm, "");
+}
+
+function usesOnlyPublicApi(path: string, source: string): boolean {
+  const imports = source.matchAll(/from "(\.[^"]*)"/g);
   const modules = [...imports].map(([, relative = ""]) => join(path, "..", relative));
   return modules.length > 0 && modules.every((name) => name in PUBLIC_MODULES);
 }
@@ -146,14 +151,6 @@ function usesOnlyPublicApi(release: string, path: string): boolean {
 function withTestData(source: string): string {
   const folder = new URL("../../../packages/server/testdata/", import.meta.url);
   return source.replaceAll("../../../server/testdata/", folder.href);
-}
-
-/** Error codes are stable but their messages are not, so this removes the expected phrases from assertions. */
-function withoutErrorWording(source: string): string {
-  const assertion = /\b(toThrow|toContain|stringContaining)\(\s*"[^"\n]* [^"\n]*",?\s*\)/g;
-  return source.replace(assertion, (_all, name: string) =>
-    name === "toThrow" ? "toThrow()" : `${name}("")`,
-  );
 }
 
 /**
@@ -172,20 +169,27 @@ function doublesProgram(release: string): string {
   });
   return [
     'import type * as New from "@kqueuey/client";',
-    'import type * as Old from "../release/index.ts";',
+    'import type * as Old from "../src/index.ts";',
     ...uses,
   ].join("\n");
 }
 
 /** Runs an installed script and returns its output. A failing exit code is expected, unless there is no output. */
-function run(folder: string, script: string, args: readonly string[]): Promise<string> {
+function run(
+  folder: string,
+  script: string,
+  args: readonly string[],
+): Promise<{ output: string; failure: string | undefined }> {
   const options = { cwd: folder, maxBuffer: OUTPUT_BYTES_MAX };
   return new Promise((resolve, reject) => {
     execFile(
       process.execPath,
       [join(ROOT, "node_modules", script), ...args],
       options,
-      (error, stdout) => (error !== null && stdout === "" ? reject(error) : resolve(stdout)),
+      (error, stdout) =>
+        error !== null && stdout === ""
+          ? reject(error)
+          : resolve({ output: stdout, failure: error?.message }),
     );
   });
 }
