@@ -47,6 +47,8 @@ export interface Status {
   /** The id of the leader of group 0, or 0 if there is none. The term and the nodes also describe group 0. */
   readonly leader: number;
   readonly term: number;
+  /** The feature level, or 0 if the node runs a release that reports none. */
+  readonly level: number;
   readonly nodes: readonly {
     readonly id: number;
     readonly role: string;
@@ -205,6 +207,7 @@ export class Cluster {
     return {
       leader: numberAt(response, "leader"),
       term: numberAt(response, "term"),
+      level: numberAt(response, "level"),
       nodes: listAt(response, "nodes").map((node) => ({
         id: numberAt(node, "id"),
         role: textAt(node, "role"),

@@ -1,8 +1,8 @@
 /** Runs the `kqueuey` program as a child process, captures its output and sends it signals. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { extname } from "node:path";
 import { fileURLToPath } from "node:url";
-import { until } from "./until.ts";
 
 const PACKAGE = new URL("../../../packages/cli/", import.meta.url);
 
@@ -110,14 +110,30 @@ export class Program {
     this.#child.kill(signal);
   }
 
+  /** Resolves as soon as the standard output matches `pattern`. Throws if the process exits first. */
+  waitForOutput(pattern: RegExp): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const check = (): void => {
+        if (!pattern.test(this.#stdout)) return;
+        this.#child.stdout?.off("data", check);
+        resolve();
+      };
+      this.#child.stdout?.on("data", check);
+      check();
+      void this.#exit.then(() =>
+        reject(new Error(`process ${this.pid} exited without printing ${pattern}`)),
+      );
+    });
+  }
+
   /** Waits for the process to exit. Kills it and throws if that takes longer than `timeoutMs`. */
   async ended(timeoutMs = 120_000): Promise<ExitStatus> {
-    await until(() => !this.running, { what: `process ${this.pid} to exit`, timeoutMs }).catch(
-      (error: unknown) => {
-        this.signal("SIGKILL");
-        throw error;
-      },
-    );
+    try {
+      if (this.running) await once(this.#child, "exit", { signal: AbortSignal.timeout(timeoutMs) });
+    } catch (cause) {
+      this.signal("SIGKILL");
+      throw new Error(`process ${this.pid} did not exit within ${timeoutMs} ms`, { cause });
+    }
     return await this.#exit;
   }
 

@@ -151,12 +151,13 @@ export class SecureSite {
   }
 
   /** Starts a node on machine `id`, by default with the command of the systemd unit. */
-  start(id: number, command = "kqueuey serve --config /etc/kqueuey.yaml"): void {
+  start(id: number, command = "kqueuey serve --config /etc/kqueuey.yaml"): Program {
     const [, ...words] = this.toLoopback(command).trim().split(/\s+/);
     const args = words.map((word) => (word.startsWith("/") ? this.pathOn(id, word) : word));
     // Use the smallest WAL segments, so that tests do not wait for their preallocation.
     const env = { KQUEUEY_WAL_SEGMENT_BYTES: "16MiB" };
     this.#nodes.set(id, new Program(args, { env, cwd: this.folder, program: this.#program }));
+    return this.node(id);
   }
 
   /** Issues the certificate of a new node, and runs on its machine the join command that an invitation printed. */
