@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { startCluster } from "../harness/fixture.ts";
 import { listAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
+import { CURRENT_LEVEL } from "../versions/releases.ts";
 
 test("one follower serves every administration call, also while the leader is replaced", async () => {
   const cluster = await startCluster();
@@ -12,7 +13,7 @@ test("one follower serves every administration call, also while the leader is re
   const endpoints = [cluster.url(follower)];
   const accessKey = { id: "admin", secret: "s".repeat(40) };
   const admin = createAdminClient({ endpoints, accessKey });
-  await until(async () => (await admin.upgradeCluster()).level > 1, { what: "feature level 2" });
+  expect(await admin.upgradeCluster()).toMatchObject({ level: CURRENT_LEVEL });
   expect(await admin.secureCluster("admin", { secret: accessKey.secret })).toMatchObject({
     allow: ["all"],
     auth: "all",

@@ -1,7 +1,7 @@
 /**
  * Follows the operating manual through the life of a cluster that has TLS, access keys and a sealing key, behind one
- * nginx address and under load: an upgrade from release 0.2.0, the replacement of a dead node, a certificate renewal, a
- * backup and a restore. No confirmed message may be lost.
+ * nginx address and under load: a rolling upgrade, the replacement of a dead node, a certificate renewal, a backup
+ * and a restore. No confirmed message may be lost.
  */
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
@@ -16,8 +16,8 @@ import { CLUSTER_FOLDER, SecureSite } from "../harness/secure-site.ts";
 import { until } from "../harness/until.ts";
 import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
-import { buildProgram, findCommit } from "../versions/earlier-program.ts";
-import { RELEASES } from "../versions/releases.ts";
+import { buildRelease } from "../versions/earlier-program.ts";
+import { PREVIOUS_RELEASE } from "../versions/releases.ts";
 import { Applications } from "./applications.ts";
 import { startNginx } from "./nginx.ts";
 
@@ -31,18 +31,15 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
   timeout: 900_000,
 }, async ({ skip }) => {
   const tool = requireTool(TOOLS.nginx, skip);
-  const commit = findCommit(RELEASES.find(({ version }) => version === "0.2.0")?.commit ?? "");
-  if (commit === undefined) return skip("release 0.2.0 is not in this clone's history");
+  const previous = await buildRelease(PREVIOUS_RELEASE, skip);
 
   const site = await SecureSite.create();
   await site.init();
-  site.install(await buildProgram(commit));
+  site.install(previous.program);
   const adminKey = await setUpCluster(site);
 
   // The proxy's certificate has a CA of its own. Clients trust only that CA, so they cannot bypass the proxy.
-  await site.shell(
-    `kqueuey certs 1 --out proxy; cat proxy/ca.crt ${CLUSTER_FOLDER}/ca.crt > both-cas.crt`,
-  );
+  await site.shell("kqueuey certs 1 --out proxy");
   const [port = 0] = await freePorts(1);
   const endpoint = `https://127.0.0.1:${port}`;
   const startProxy = (ids: readonly number[]) =>
@@ -55,22 +52,17 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
       upstreamCa: join(site.folder, CLUSTER_FOLDER, "ca.crt"),
     });
   const proxy = await startProxy(FIRST_NODES);
-  const administrator =
-    (caFile: string): Administrator =>
-    async (command) => {
-      const variables = {
-        KQUEUEY_ENDPOINT: endpoint,
-        KQUEUEY_ACCESS_KEY: adminKey,
-        NODE_EXTRA_CA_CERTS: caFile,
-      };
-      return JSON.parse(await site.shell(`kqueuey ${command} --json`, variables));
+  const admin: Administrator = async (command) => {
+    const variables = {
+      KQUEUEY_ENDPOINT: endpoint,
+      KQUEUEY_ACCESS_KEY: adminKey,
+      NODE_EXTRA_CA_CERTS: "proxy/ca.crt",
     };
-  const admin = administrator("proxy/ca.crt");
-  // Administrative commands must reach the nodes of release 0.2.0 at their own addresses.
-  const directAdmin = administrator("both-cas.crt");
+    return JSON.parse(await site.shell(`kqueuey ${command} --json`, variables));
+  };
 
-  await directAdmin("queue create invoices --visibility-timeout 10s");
-  const key = await directAdmin("key create apps --allow send,receive");
+  await admin("queue create invoices --visibility-timeout 10s");
+  const key = await admin("key create apps --allow send,receive");
   const applications = new Applications({
     endpoint,
     ca: readFileSync(join(site.folder, "proxy", "ca.crt")),
@@ -80,8 +72,8 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
   applications.start();
   await applications.waitForProgress();
 
-  await directAdmin("backup backups/");
-  await upgrade(site, numberAt(await directAdmin("cluster status"), "leader"));
+  await admin("backup backups/");
+  await upgrade(site, numberAt(await admin("cluster status"), "leader"));
   await admin("cluster upgrade");
   await applications.waitForProgress();
   // The documented configuration must not give up on all nodes when they restart in quick succession.
@@ -96,7 +88,7 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
   await renewCertificates(site);
   await applications.waitForProgress();
 
-  // This backup reuses the repository of release 0.2.0.
+  // This backup reuses the repository of the previous release.
   await admin("backup backups/ --retain 48");
   await admin("verify backups/");
 
@@ -115,10 +107,7 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
 async function setUpCluster(site: SecureSite): Promise<string> {
   for (const id of FIRST_NODES) site.start(id);
   await site.waitUntilReady(...FIRST_NODES);
-  // Release 0.2.0 does not read the CA from a context.
-  const output = await site.shell("kqueuey cluster secure; kqueuey queue create orders", {
-    NODE_EXTRA_CA_CERTS: `${CLUSTER_FOLDER}/ca.crt`,
-  });
+  const output = await site.shell("kqueuey cluster secure; kqueuey queue create orders");
   return /KQUEUEY_ACCESS_KEY=(admin:\S+)/.exec(output)?.[1] ?? "";
 }
 

@@ -67,6 +67,7 @@ export async function populate(client: Client, checkpoint: () => Promise<void>):
   await orders.tombstone(deleted);
   const held = await orders.receive({ maxMessages: IN_FLIGHT });
   const step = await populateFifo(client);
+  await client.createQueue("bulk");
   await checkpoint();
   const later = Array.from({ length: AFTER_CHECKPOINT }, (_, i) => order(MESSAGES + i));
   await orders.sendBatch(later);
@@ -102,10 +103,15 @@ function order(number: number): { body: string; attributes: Record<string, strin
   };
 }
 
-/** Throws unless everything that `populate` stored is present and unchanged. */
-export async function checkContents(client: JobClient, notes: Notes): Promise<void> {
+/** Throws unless everything that `populate` stored is present and unchanged. `otherQueues` must exist too. */
+export async function checkContents(
+  client: JobClient,
+  notes: Notes,
+  otherQueues: readonly string[] = [],
+): Promise<void> {
   const { deadLetterId, heldInPartition, resultId } = notes;
   const described = await checkQueues(client, [
+    ...otherQueues,
     ...(resultId === undefined ? [] : [JOBS_QUEUE]),
     ...(deadLetterId === undefined ? [] : ["failed", "failing"]),
     ...(heldInPartition === undefined ? [] : [LOGGED_QUEUE, ...PARTITIONED_QUEUES]),

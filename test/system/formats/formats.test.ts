@@ -1,25 +1,18 @@
-/** Starts the current version on data directories and backups that earlier versions wrote. */
-import { readdirSync, readFileSync } from "node:fs";
+/** Starts the current version on data directories and backups of earlier versions, which it must migrate. */
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { createClient } from "@kqueuey/client";
 import { describe, expect, test } from "vitest";
-import type { Cluster } from "../harness/cluster.ts";
 import { identityFlags } from "../harness/commands.ts";
-import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
-import { listAt, numberAt } from "../harness/rpc.ts";
+import { listAt } from "../harness/rpc.ts";
+import { expectCurrentLevel } from "../versions/cluster-checks.ts";
 import { checkContents, checkRestoredContents, notesOf } from "./contents.ts";
-import {
-  BACKUP_FILE,
-  BACKUP_FOLDER,
-  CLUSTER_ID,
-  DATA_FOLDER,
-  RESTORED_FOLDER,
-} from "./directories.ts";
+import { BACKUP_FILE, BACKUP_FOLDER, DATA_FOLDER, RESTORED_FOLDER } from "./directories.ts";
 import { checkFeatures } from "./features/catalogue.ts";
 import { checkArrivals } from "./features/transit.ts";
-import { unpack } from "./packed-folders.ts";
-import { clockOf, setClock } from "./shifted-clock.ts";
+import { type Fixture, prepareFixture } from "./recorded-cluster.ts";
+import { clockOf } from "./shifted-clock.ts";
 
 describe("disk format compatibility", () => {
   const files = readdirSync(DATA_FOLDER);
@@ -41,7 +34,7 @@ describe("disk format compatibility", () => {
     const restore = new Program(args, { env: clockOf(cluster.folder) });
     expect((await restore.ended()).code, restore.output).toBe(0);
     cluster.startAll();
-    await cluster.leader();
+    await expectCurrentLevel(cluster);
     await using client = createClient({ endpoints: cluster.endpoints });
     const features = listAt(notes, "features");
     if (features.length > 0) await checkFeatures(client, features, true);
@@ -62,28 +55,10 @@ describe("disk format compatibility", () => {
   );
 });
 
-interface Fixture {
-  readonly cluster: Cluster;
-  readonly notes: unknown;
-}
-
 /** Starts a cluster on a fixture's directories. */
 async function startFixture(file: URL, defaultNodes: number): Promise<Fixture> {
   const fixture = await prepareFixture(file, defaultNodes);
   fixture.cluster.startAll();
-  await fixture.cluster.leader();
+  await expectCurrentLevel(fixture.cluster);
   return fixture;
-}
-
-/**
- * Unpacks a fixture into the folder of a new cluster, whose clocks are shifted to one minute after it was written.
- * `defaultNodes` is the cluster's size unless the fixture names one.
- */
-async function prepareFixture(file: URL, defaultNodes: number): Promise<Fixture> {
-  const { notes, writeTo } = unpack(readFileSync(file));
-  const nodes = numberAt(notes, "nodes") || defaultNodes;
-  const cluster = await prepareCluster({ id: CLUSTER_ID, nodes, env: clockOf });
-  writeTo(cluster.folder);
-  setClock(cluster.folder, numberAt(notes, "writtenAtMs") + 60_000);
-  return { cluster, notes };
 }

@@ -215,7 +215,6 @@ async function placeReplicas(factors: readonly number[]): Promise<void> {
 
 /** A node that serves a backup writes a checkpoint of each of its replicas. */
 async function checkpointAll(): Promise<void> {
-  await client.createQueue("bulk");
   for (const url of cluster.endpoints) {
     const isServed = async (): Promise<boolean> => {
       const response = await fetch(`${url}/backup`);

@@ -1,17 +1,20 @@
-/** Tests backups across versions: an earlier release's backup restores, and that release refuses a newer backup. */
+/**
+ * Tests backups across versions. An earlier release's backup restores at the current feature level. The previous
+ * release restores a current backup, and older releases refuse it.
+ */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { createClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import { identityFlags, run } from "../harness/commands.ts";
 import { prepareCluster } from "../harness/fixture.ts";
-import { until } from "../harness/until.ts";
+import { expectCurrentLevel, waitForGroups } from "./cluster-checks.ts";
 import { buildRelease, GROUPS_LEVEL } from "./earlier-program.ts";
-import { TESTED_RELEASES } from "./releases.ts";
+import { CURRENT_LEVEL, TESTED_RELEASES } from "./releases.ts";
 import { startWith, stopNode } from "./rolling-restart.ts";
 
 test.for(TESTED_RELEASES.filter(({ hasBackups }) => hasBackups))(
-  "a backup of release $version restores with its message ids, and the release refuses to restore a backup of a higher feature level",
+  "a backup of release $version restores with its message ids, and the release restores a current backup only if it supports the feature level",
   async (release, { skip }) => {
     const earlier = await buildRelease(release, skip);
     const source = await prepareCluster({ nodes: 1 });
@@ -35,13 +38,8 @@ test.for(TESTED_RELEASES.filter(({ hasBackups }) => hasBackups))(
     await target.leader();
     await using client = createClient({ endpoints: target.endpoints, timeoutMs: 60_000 });
     const at = ["--endpoint", target.url(1)];
-    // A restored cluster keeps the backup's feature level, so the earlier release can still back it up.
-    await earlier.run(["backup", file, ...at]);
-    await run(["cluster", "upgrade", ...at]);
-    await until(
-      async () => (await client.clusterStatus()).groups?.some((g) => g.id > 0 && !g.isFounding),
-      { what: "an active data group" },
-    );
+    await expectCurrentLevel(target);
+    await waitForGroups(client, 2);
     await client.createQueue("new");
     expect((await client.describeQueue("new")).raftGroup).toBeGreaterThan(0);
     const received = await client.queue("orders").receive({ maxMessages: 10 });
@@ -59,16 +57,21 @@ test.for(TESTED_RELEASES.filter(({ hasBackups }) => hasBackups))(
       await run(["backup", file, ...at]);
       expect((await earlier.run(["verify", file], 2)).output).toMatch(refusal);
     }
-    const refused = await prepareCluster({ nodes: 1 });
-    const restore = await earlier.run(["restore", file, ...identityFlags(refused, 1)], 2);
-    expect(restore.output).toMatch(refusal);
-    const { directory } = refused.node(1);
-    expect(existsSync(directory) ? readdirSync(directory) : []).toEqual([]);
-
-    await run(["restore", readsFile ? file : repository, ...identityFlags(refused, 1)]);
-    refused.startAll();
-    await refused.leader();
-    const { stdout } = await run(["receive", "orders", "--json", "--endpoint", refused.url(1)]);
+    const last = await prepareCluster({ nodes: 1 });
+    const restore = ["restore", file, ...identityFlags(last, 1)];
+    const isSupported = release.level === CURRENT_LEVEL;
+    if (isSupported) {
+      await run(["backup", file, ...at]);
+      await earlier.run(restore);
+    } else {
+      expect((await earlier.run(restore, 2)).output).toMatch(refusal);
+      const { directory } = last.node(1);
+      expect(existsSync(directory) ? readdirSync(directory) : []).toEqual([]);
+      await run(["restore", readsFile ? file : repository, ...identityFlags(last, 1)]);
+    }
+    startWith(last, 1, isSupported ? earlier.program : undefined);
+    await last.leader();
+    const { stdout } = await run(["receive", "orders", "--json", "--endpoint", last.url(1)]);
     expect(stdout).toContain(messageId);
   },
 );

@@ -8,7 +8,7 @@ import type { Cluster } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { until } from "../harness/until.ts";
 import { buildRelease } from "./earlier-program.ts";
-import { TESTED_RELEASES } from "./releases.ts";
+import { CURRENT_LEVEL, TESTED_RELEASES } from "./releases.ts";
 
 const sharedCluster = shareCluster({ nodes: 4 });
 
@@ -16,7 +16,7 @@ test.for(TESTED_RELEASES)(
   "the client library of release $version sends, receives, dead-letters and runs a worker through a node without a replica, with and without partitions",
   async (release, { skip }) => {
     const library = await (await buildRelease(release, skip)).loadClient();
-    const name = `library-${release.level}`;
+    const name = `library-${release.commit}`;
     const endpoints = [await createQueues(await sharedCluster(), name)];
     const use = async (discover: boolean): Promise<void> => {
       const client = library.createClient({ endpoints, discover, timeoutMs: 60_000 });
@@ -35,7 +35,7 @@ test.for(TESTED_RELEASES)(
   "the command line of release $version manages queues and messages through a node without a replica",
   async (release, { skip }) => {
     const earlier = await buildRelease(release, skip);
-    const name = `commands-${release.level}`;
+    const name = `commands-${release.commit}`;
     const endpoint = await createQueues(await sharedCluster(), name);
     const kqueuey = async (line: string): Promise<string> =>
       (await earlier.run([...line.split(" "), "--endpoint", endpoint])).stdout;
@@ -52,7 +52,9 @@ test.for(TESTED_RELEASES)(
       expect(await kqueuey("top --json")).toContain(name);
       expect(await kqueuey("dlq list")).toContain(`${name}-dead`);
       expect(JSON.parse(await kqueuey("cluster lost --json"))).toMatchObject({ count: 0 });
-      expect(JSON.parse(await kqueuey("cluster nodes --json"))).toMatchObject({ level: 6 });
+      expect(JSON.parse(await kqueuey("cluster nodes --json"))).toMatchObject({
+        level: CURRENT_LEVEL,
+      });
       await kqueuey(`queue pause ${name}`);
       await kqueuey(`queue resume ${name}`);
     }
