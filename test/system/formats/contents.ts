@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type { Client, JobClient, Message, QueueDescription } from "@kqueuey/client";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
+import { take } from "./features/feature.ts";
 import { checkJobs, JOBS_QUEUE } from "./job-contents.ts";
 import {
   checkLoggedPartitions,
@@ -58,14 +59,14 @@ export function notesOf(value: unknown): Notes {
 }
 
 /** Writes the fixture's queues and messages. `checkpoint` must resolve once all data so far is checkpointed. */
-export async function populate(client: Client, checkpoint: () => Promise<void>): Promise<Notes> {
+export async function populate(client: JobClient, checkpoint: () => Promise<void>): Promise<Notes> {
   await client.createQueue("dead", { attributes: { retentionMs: RETENTION_MS } });
   await client.createQueue("orders", { attributes: ATTRIBUTES, tags: { team: "a" } });
   const orders = client.queue("orders");
   await orders.sendBatch(Array.from({ length: MESSAGES }, (_, i) => order(i)));
-  const deleted = await orders.receive({ maxMessages: DELETED });
-  await orders.tombstone(deleted);
-  const held = await orders.receive({ maxMessages: IN_FLIGHT });
+  // These are long polls, because a new leader of an early release may answer a short poll before it has caught up.
+  await orders.tombstone(await take(orders, DELETED));
+  const held = await take(orders, IN_FLIGHT);
   const step = await populateFifo(client);
   await client.createQueue("bulk");
   await checkpoint();
@@ -91,7 +92,7 @@ async function populateFifo(client: Client): Promise<string> {
       await steps.send({ body: `${groupId}${i}`, groupId, deduplicationId: `${groupId}-${i}` });
     }
   }
-  const [first] = await steps.receive();
+  const [first] = await steps.receive({ waitMs: 20_000 });
   assert.equal(first?.text, "a0");
   return first?.receiptHandle ?? "";
 }

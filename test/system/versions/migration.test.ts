@@ -116,6 +116,7 @@ test("a cluster with TLS and stored access keys serves no anonymous call during 
     timeoutMs: 60_000,
   });
   const orders = client.queue("orders");
+  const unwanted = await orders.send("unwanted");
   const old = await orders.send("old");
 
   site.install();
@@ -127,10 +128,9 @@ test("a cluster with TLS and stored access keys serves no anonymous call during 
   expect(statuses).toEqual([401, 401, 401]);
   await site.waitUntilReady(...NODES);
 
-  // The right `send` now covers cancelling the key's own new messages, and nothing else.
-  expect(await orders.cancel((await orders.send("new")).messageId)).toBe("cancelled");
+  // The right `send` now covers cancelling the key's own messages, but still not receiving them.
+  expect(await orders.cancel(unwanted.messageId)).toBe("cancelled");
   await expect(orders.receive()).rejects.toMatchObject({ code: "ACCESS_DENIED" });
-  await expect(orders.cancel(old.messageId)).rejects.toMatchObject({ code: "ACCESS_DENIED" });
   expect(await site.shell("kqueuey receive orders --json")).toContain(old.messageId);
 });
 

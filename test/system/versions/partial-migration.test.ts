@@ -6,9 +6,9 @@ import { DATA_FOLDER } from "../formats/directories.ts";
 import { prepareFixture } from "../formats/recorded-cluster.ts";
 import type { Cluster } from "../harness/cluster.ts";
 import { until } from "../harness/until.ts";
-import { BOTH_WAYS_FORWARD, expectCurrentLevel } from "./cluster-checks.ts";
+import { BOTH_WAYS_FORWARD, expectCurrentLevel, waitForGroups } from "./cluster-checks.ts";
 import { buildRelease, JOBS_LEVEL } from "./earlier-program.ts";
-import { expectFanOut } from "./queue-checks.ts";
+import { expectFanOut, expectJobControl } from "./queue-checks.ts";
 import { PREVIOUS_RELEASE, releaseOf } from "./releases.ts";
 import { startWith, stopNode } from "./rolling-restart.ts";
 
@@ -24,13 +24,14 @@ test.for([
     const { cluster, notes } = await prepareFixture(new URL(file, DATA_FOLDER), 3);
     const survivors = cluster.nodes.map(({ id }) => id).filter((id) => id !== DEAD_NODE);
     // One node has no quorum, so the first crash is always before the level rises. The second comes as soon as one node
-    // has raised it in group 0, which is when the founding of data groups and the handover of schedules begin.
+    // has raised it in group 0, which is when the data groups begin to follow and to hand over their schedules.
     await crashAt(cluster, [1], /migration\.started/);
     await crashAt(cluster, survivors, /migration\.finished/);
     for (const id of survivors) cluster.start(id);
     await expectCurrentLevel(cluster);
     await using client = createClient({
       endpoints: survivors.map((id) => cluster.url(id)),
+      discover: false,
       timeoutMs: 60_000,
     });
     await checkContents(client, notesOf(notes));
@@ -41,12 +42,14 @@ test.for([
     await startWith(cluster, DEAD_NODE, earlier.program).waitForOutput(/node\.started/);
     await cluster.start(1).waitForOutput(BOTH_WAYS_FORWARD);
     await cluster.leader({ ids: survivors });
-    await expectFanOut(client, ["orders", "new"]);
+    for (const queue of ["orders", "new"]) await expectJobControl(client, queue);
     expect(await cluster.ready(DEAD_NODE)).toBe(false);
 
     await cluster.kill(DEAD_NODE);
     startWith(cluster, DEAD_NODE, undefined);
     await expectCurrentLevel(cluster);
+    // A data group is founded with all its replicas, so the first groups of three nodes had to wait for this member.
+    await waitForGroups(client, cluster.nodes.length);
     await until(async () => (await client.clusterStatus()).failuresTolerated === 1, {
       what: "every Raft group to tolerate a failure",
     });

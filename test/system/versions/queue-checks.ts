@@ -81,8 +81,8 @@ export async function expectCurrentFeatures(client: Required<JobClient>): Promis
   await expectDeadLetter(client, "new", "old-dead");
 }
 
-/** Expects that a queue of the earlier release delivers by priority and keeps results. */
-async function expectJobControl(client: JobClient, name: string): Promise<void> {
+/** Expects that an empty queue delivers by priority and keeps results. */
+export async function expectJobControl(client: JobClient, name: string): Promise<void> {
   const queue = client.queue(name);
   const plain = await queue.send("plain");
   const { messageId } = await queue.send({
