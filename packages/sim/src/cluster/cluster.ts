@@ -4,7 +4,7 @@
  */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert, groupId, must, nodeId, Prng } from "@kqueuey/base";
-import { type DrainWindows, GROUPS_LEVEL, type QueueMachine } from "@kqueuey/queue";
+import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
 import type { Entry, Membership } from "@kqueuey/raft";
 import type { Layout, NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";
 import { type CrashKind, type DiskImage, SimulatedDisk } from "../disk/disk.ts";
@@ -60,6 +60,9 @@ export interface DataGroupOptions {
 
 /** Raft group 0, which holds the metadata. In a cluster without data groups it also holds all messages. */
 export const GROUP: GroupId = groupId(0);
+
+/** Old data has data groups from this feature level on. */
+const GROUPS_LEVEL = 3;
 
 interface SimNode {
   readonly id: NodeId;

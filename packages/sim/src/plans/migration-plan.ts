@@ -3,12 +3,11 @@
  * begin when the old nodes stop, and further faults are aimed at the restart and at the entries that raise the level.
  */
 import type { Prng } from "@kqueuey/base";
-import { JOBS_LEVEL } from "@kqueuey/queue";
 import type { Fault } from "../faults/fault.ts";
 import type { Plan } from "../plan.ts";
 import { stream } from "../random-streams.ts";
 import { drawFounderCrash } from "./group-plan.ts";
-import { oldLevelOf, roundOf } from "./run-kind.ts";
+import { JOBS_LEVEL, oldLevelOf, roundOf } from "./run-kind.ts";
 
 /** The time that the restart and the elections take from the fault phase, in ms. */
 const MIGRATION_MS = 4_000;

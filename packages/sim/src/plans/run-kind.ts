@@ -4,7 +4,7 @@
  */
 
 import { must } from "@kqueuey/base";
-import { JOBS_LEVEL, LEVEL_MIN } from "@kqueuey/queue";
+import { LEVEL_MIN } from "@kqueuey/queue";
 
 /** The optional parts of a run. */
 export interface RunKind {
@@ -22,6 +22,9 @@ export type KindChoices = { readonly [Part in keyof RunKind]?: boolean | undefin
 
 /** The parts that only a cluster with data groups can have. */
 export const PARTS_WITH_GROUPS = ["partitions", "jobs", "topics", "migration"] as const;
+
+/** Old data can have jobs from this feature level on. */
+export const JOBS_LEVEL = 5;
 
 /** The parts of each last digit, starting with 0. `npm test` runs the seeds 1 to 4. */
 const KINDS: readonly (readonly (keyof RunKind)[])[] = [
