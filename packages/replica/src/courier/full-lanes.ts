@@ -7,7 +7,7 @@ import type { Lane } from "@kqueuey/queue";
 /** The pause after the first refusal, and after one of a shipment that was partly stored. */
 const PAUSE_MS_MIN = 100;
 /** The pause doubles up to this limit, because every attempt writes its bodies to the target's log. */
-export const PAUSE_MS_MAX = 3_200;
+const PAUSE_MS_MAX = 3_200;
 /** The number of copies with which a lane tests for room after its queue has stored none. */
 const PROBE_COPIES = 8;
 

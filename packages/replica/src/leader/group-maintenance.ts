@@ -75,7 +75,7 @@ export class GroupMaintenance {
     this.#deps = deps;
   }
 
-  /** Proposes the secret and the feature level if they are missing. No other task runs before the group has the level. */
+  /** Proposes the secret and the feature level if they are missing. The other tasks wait for the level. */
   initialize(nowMs: MonotonicMs): void {
     const machine = this.#deps.machine();
     const { newCluster } = this.#deps;

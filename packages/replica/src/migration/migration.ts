@@ -1,7 +1,7 @@
 /**
  * A node's part in the migration of older data. The node replays its log by the rules of the level at which it was
- * written, and each group's leader then raises the level (see group-maintenance.ts). Until this node has applied that change
- * in group 0, its calls wait and it is not ready. A new cluster starts at level 1, and takes the same path.
+ * written, and each group's leader then raises the level (see group-maintenance.ts). Until this node has applied that
+ * change in group 0, its calls wait and it is not ready. A new cluster starts at level 1, and takes the same path.
  */
 import { ByteWriter, type MonotonicMs } from "@kqueuey/base";
 import { encodeRaiseLevel, NO_REQUEST_ID, type QueueMachine } from "@kqueuey/queue";
