@@ -3,7 +3,7 @@
  * of the run.
  */
 import type { GroupId, Prng } from "@kqueuey/base";
-import { LEVEL_MAX, LEVEL_MIN, PARTITIONS_LEVEL, type QueueId } from "@kqueuey/queue";
+import { LEVEL_MAX, LEVEL_MIN, type QueueId } from "@kqueuey/queue";
 import type { SimCluster } from "../cluster/cluster.ts";
 import type { NewQueue } from "./admin-requests.ts";
 import type { CallResult, CallSpec, ClientDriver } from "./client-driver.ts";
@@ -18,6 +18,8 @@ export function labelOf({ name, generation }: CataloguedName): string {
 
 /** The number of old receipts that are kept so that workers can present them again. */
 const USED_RECEIPTS_MAX = 64;
+/** Old data can have partitions from this feature level on. */
+const PARTITIONS_LEVEL = 4;
 
 /** A deduplication id and the group of the message that was first sent under it. */
 export interface UsedId {
@@ -87,6 +89,10 @@ export class WorkloadContext {
   /** True until a run that starts from old data has migrated. Until then, clients send only the older commands. */
   get writesOldData(): boolean {
     return this.level < LEVEL_MIN;
+  }
+
+  get allowsPartitions(): boolean {
+    return this.level >= PARTITIONS_LEVEL;
   }
 
   /** The plan's queues except its dead-letter queues. */
@@ -183,7 +189,7 @@ export class WorkloadContext {
     fifo: FifoPlan | undefined,
   ): Pick<NewQueue, "candidates" | "partitions"> {
     const isPossible =
-      this.level >= PARTITIONS_LEVEL &&
+      this.allowsPartitions &&
       this.cluster.activeGroups.length > 1 &&
       fifo?.deduplicationScope !== "queue";
     if (partitions === undefined || partitions < 2 || !isPossible)

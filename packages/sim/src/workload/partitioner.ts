@@ -1,4 +1,3 @@
-import { PARTITIONS_LEVEL } from "@kqueuey/queue";
 import { partitionRequest } from "./admin-requests.ts";
 import type { Client, WorkloadContext } from "./context.ts";
 import type { PartitionsPlan } from "./plan.ts";
@@ -30,7 +29,7 @@ export class Partitioner {
     const { random, ids } = this.#client;
     if (!context.isSending) return;
     const candidates = context.drawPartitionCandidates();
-    if (candidates.length === 0 || context.level < PARTITIONS_LEVEL) {
+    if (candidates.length === 0 || !context.allowsPartitions) {
       context.later(POLL_INTERVAL_MS, () => this.#act());
       return;
     }
