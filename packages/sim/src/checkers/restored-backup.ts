@@ -39,6 +39,8 @@ interface Expected {
   readonly counts: ReadonlyMap<GroupId, number>;
   /** The number of messages once all transfers have completed. */
   readonly total: number;
+  /** How many of those are dead letters in transit that neither queue can take, so that they may be dropped. */
+  readonly undeliverable: number;
   /** The number of messages that are still in an outbox although they have arrived, plus that of the waiting copies. */
   readonly unsettled: number;
   readonly copies: RestoredCopies;
@@ -71,6 +73,8 @@ export class RestoredBackup implements Checker {
 
   #expectedOf({ indexes, contents: backup }: TakenBackup): Expected | undefined {
     if (backup === undefined) return undefined;
+    const deleted = this.#deletedQueuesAt(indexes.get(GROUP) ?? 0);
+    let undeliverable = 0;
     const counts = new Map<GroupId, number>();
     /** The last queue that each message had reached. */
     const latest = new Map<MessageId, { readonly atMs: number; readonly isPresent: boolean }>();
@@ -82,6 +86,9 @@ export class RestoredBackup implements Checker {
       );
       counts.set(group, arrived.filter(isPresent).length);
       for (const message of arrived) {
+        const last = message.departures.at(-1);
+        if (isPresent(message) && last?.isSurvivor === true && deleted.has(last.target))
+          undeliverable += 1;
         const atMs = log.timeOf(message.arrivedAt);
         if (atMs < (latest.get(message.id)?.atMs ?? 0)) continue;
         latest.set(message.id, { atMs, isPresent: isPresent(message) });
@@ -90,10 +97,18 @@ export class RestoredBackup implements Checker {
     const total = [...latest.values()].filter(({ isPresent }) => isPresent).length;
     const copies = new RestoredCopies(this.#groups.audits, indexes);
     const unsettled = sum([...counts.values()]) - total + copies.waiting;
-    return { backup, counts, total, unsettled, copies };
+    return { backup, counts, total, undeliverable, unsettled, copies };
   }
 
-  #check({ backup, counts, total, copies }: Expected): string | undefined {
+  #deletedQueuesAt(index: number): Set<number> {
+    const { catalogue } = must(this.#groups.audits.get(GROUP), "the model of group 0").auditor;
+    const changes = [...catalogue.changes.values()].flat();
+    return new Set(
+      changes.filter((each) => !each.isActive && each.index <= index).map(({ id }) => id),
+    );
+  }
+
+  #check({ backup, counts, total, undeliverable, copies }: Expected): string | undefined {
     const { random, world } = this.#groups.cluster;
     const nodes = random.pick(NODE_COUNTS);
     const first = new FirstStates();
@@ -119,7 +134,7 @@ export class RestoredBackup implements Checker {
       if (found !== count) return `group ${group} starts with ${found} messages, not ${count}`;
     }
     const found = sum(leadingMachines(cluster).map((machine) => messagesOf(machine)));
-    const isRight = found === total || (found < total && first.mayShrink);
+    const isRight = found <= total && (found >= total - undeliverable || first.mayShrink);
     if (!isRight) return `the restored cluster has ${found} messages, not ${total}`;
     return copies.findDifference(leadingMachines(cluster), first.hasPendingChanges);
   }
