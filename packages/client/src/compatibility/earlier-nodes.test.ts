@@ -1,27 +1,32 @@
-/** Tests job control against a node that introduces itself as release 0.4.0, and would ignore unknown fields. */
+/** Tests the client against a node that introduces itself as an earlier release, and would ignore unknown fields. */
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { decodeFrame, FRAME_KIND, StreamWelcomeSchema } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
 import { type JobCluster, startJobCluster, textsIn } from "../../test/job-cluster.ts";
-import { createClient, RetryLater, type Transport } from "../index.ts";
+import { createClient, Postpone, RetryLater, type Transport } from "../index.ts";
 
-function asEarlierRelease(bytes: Uint8Array): Uint8Array {
+const RELEASES = {
+  "0.4.0": { protocolVersion: 15, featureLevel: 4 },
+  "0.5.0": { protocolVersion: 16, featureLevel: 5 },
+};
+type Release = keyof typeof RELEASES;
+
+function asEarlierRelease(bytes: Uint8Array, release: Release): Uint8Array {
   const { kind, payloadStart } = decodeFrame(bytes);
   if (kind !== FRAME_KIND.welcome) return bytes;
   const welcome = fromBinary(StreamWelcomeSchema, bytes.subarray(payloadStart));
-  welcome.protocolVersion = 15;
-  welcome.featureLevel = 4;
+  Object.assign(welcome, RELEASES[release]);
   return Buffer.concat([bytes.subarray(0, payloadStart), toBinary(StreamWelcomeSchema, welcome)]);
 }
 
-async function startEarlierCluster(): Promise<JobCluster> {
+async function startEarlierCluster(release: Release): Promise<JobCluster> {
   const { kq } = await startJobCluster();
   const transport: Transport = {
     ...kq.transport,
     connect: (url, events, authorization) =>
       kq.transport.connect(
         url,
-        { ...events, received: (bytes) => events.received(asEarlierRelease(bytes)) },
+        { ...events, received: (bytes) => events.received(asEarlierRelease(bytes, release)) },
         authorization,
       ),
   };
@@ -36,7 +41,7 @@ const UNSUPPORTED = {
 };
 
 test("calls about topics fail with UNSUPPORTED on an earlier node", async () => {
-  const { client, queue } = await startEarlierCluster();
+  const { client, queue } = await startEarlierCluster("0.4.0");
   const calls = [
     client.topic("t").publish("a"),
     client.topic("t").publishBatch(["a"]),
@@ -49,7 +54,7 @@ test("calls about topics fail with UNSUPPORTED on an earlier node", async () => 
 });
 
 test("job control calls fail with UNSUPPORTED on an earlier node, and other sends of their batch succeed", async () => {
-  const { client, queue } = await startEarlierCluster();
+  const { client, queue } = await startEarlierCluster("0.4.0");
   const plain = queue.send("plain");
   const calls = [
     queue.send({ body: "a", ttlMs: 5 }),
@@ -70,7 +75,7 @@ test("job control calls fail with UNSUPPORTED on an earlier node, and other send
 });
 
 test("a worker on an earlier cluster reports a hold and a long delay, and retries after 15 minutes", async () => {
-  const { kq, client, queue } = await startEarlierCluster();
+  const { kq, client, queue } = await startEarlierCluster("0.4.0");
   const { messageId } = await queue.send({ body: "a", groupId: "g" });
   const errors: unknown[] = [];
   const later = new RetryLater("busy", { delayMs: 86_400_000, holdGroupMs: 5_000 });
@@ -83,4 +88,39 @@ test("a worker on an earlier cluster reports a hold and a long delay, and retrie
   ]);
   const { remainingMs = 0 } = await client.explainMessage("q", messageId);
   expect(Math.round(remainingMs / 60_000)).toBe(15);
+});
+
+test("a node of release 0.5.0 receives job control calls, but no call with a later option", async () => {
+  const { client, queue } = await startEarlierCluster("0.5.0");
+  const { messageId } = await queue.send({ body: "a", priority: "high" });
+  const calls = [
+    client.listTopics(),
+    client.setQueueAttributes("q", { attempts: 3 }),
+    client.setQueueAttributes("q", { historyMs: 3_600_000 }),
+    client.peekMessages("q", { state: "finished" }),
+    queue.cancel({ key: "k" }),
+    queue.release(["handle"], { postpone: true }),
+  ];
+  await Promise.all(calls.map((call) => expect(call).rejects.toMatchObject(UNSUPPORTED)));
+  expect(await queue.cancel(messageId)).toBe("cancelled");
+});
+
+test("a worker on release 0.5.0 reports a postponement, which then counts as an attempt", async () => {
+  const { kq, queue } = await startEarlierCluster("0.5.0");
+  await queue.send("a");
+  const errors: unknown[] = [];
+  const deliveries: unknown[] = [];
+  queue.work(
+    ({ receiveCount, isLastAttempt }) => {
+      if (deliveries.push([receiveCount, isLastAttempt]) === 1)
+        throw new Postpone({ delayMs: 100 });
+    },
+    { onError: (error) => void errors.push(error) },
+  );
+  await kq.until(() => deliveries.length === 2, "1m");
+  expect(deliveries).toEqual([
+    [1, undefined],
+    [2, undefined],
+  ]);
+  expect(errors).toMatchObject([UNSUPPORTED]);
 });
