@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { pathOf } from "./args/reorder.ts";
 import { buildFullProgram } from "./program.ts";
-import { cliContext, setUp } from "./testing/command-line.ts";
+import { cliContext, runCommand } from "./testing/command-line.ts";
 
 const program = await buildFullProgram(cliContext());
 const commands = [program, ...program.commands.flatMap((each) => [each, ...each.commands])];
@@ -11,7 +11,7 @@ describe("every command", () => {
   it.each(commands.map((each) => [pathOf(each).join(" ")]))(
     "the help of `kqueuey %s` has examples",
     async (path) => {
-      const { code, out } = await setUp().run(...path.split(" ").filter(Boolean), "--help");
+      const { code, out } = await runCommand([...path.split(" ").filter(Boolean), "--help"]);
       expect(code).toBe(0);
       expect(out).toContain(`Examples:\n  $ kqueuey ${path}`);
     },
@@ -44,12 +44,12 @@ describe("every command", () => {
 
 describe("lazily loaded server commands", () => {
   it("shell completion offers the options of a lazily loaded server command", async () => {
-    const { out } = await setUp().run("complete", "bash", "--", "kqueuey restore f --conf");
+    const { out } = await runCommand(["complete", "bash", "--", "kqueuey restore f --conf"]);
     expect(out).toBe("--config\n");
   });
 
   it("the options of a lazily loaded server command are accepted before the command name", async () => {
-    const { code, out, err } = await setUp().run("--node-id", "7", "--print-config", "serve");
+    const { code, out, err } = await runCommand(["--node-id", "7", "--print-config", "serve"]);
     expect({ code, err }).toEqual({ code: 0, err: "" });
     expect(out).toContain("nodeId: 7");
   });

@@ -1,7 +1,7 @@
 /** Pins the help of every command, so that a change to a flag or its description shows in a review. */
 import { expect, test } from "vitest";
 import { commandPaths } from "./manual.ts";
-import { setUp } from "./testing/command-line.ts";
+import { runCommand } from "./testing/command-line.ts";
 
 const PATHS = [[], ...(await commandPaths())];
 const nameOf = (path: readonly string[]): string => path[0] ?? "kqueuey";
@@ -9,10 +9,9 @@ const nameOf = (path: readonly string[]): string => path[0] ?? "kqueuey";
 test.each([...new Set(PATHS.map(nameOf))])(
   "the help of %s equals the recorded text, which `vitest --update` rewrites",
   async (name) => {
-    const cli = setUp();
     const pages: string[] = [];
     for (const path of PATHS.filter((each) => nameOf(each) === name)) {
-      const { code, out } = await cli.run(...path, "--help");
+      const { code, out } = await runCommand([...path, "--help"]);
       expect(code).toBe(0);
       pages.push(out);
     }

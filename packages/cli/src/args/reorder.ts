@@ -67,12 +67,16 @@ function flagOf(word: string): string {
  * value either in all commands or in none.
  */
 export function optionsByFlag(command: Command): ReadonlyMap<string, Option> {
-  const flags = command.options.flatMap((option) =>
-    [option.short, option.long].flatMap((flag) =>
-      flag === undefined ? [] : [[flag, option] as const],
-    ),
-  );
-  return new Map([...command.commands.flatMap((each) => [...optionsByFlag(each)]), ...flags]);
+  const byFlag = new Map<string, Option>();
+  const collect = ({ commands, options }: Command): void => {
+    for (const each of commands) collect(each);
+    for (const option of options) {
+      if (option.short !== undefined) byFlag.set(option.short, option);
+      if (option.long !== undefined) byFlag.set(option.long, option);
+    }
+  };
+  collect(command);
+  return byFlag;
 }
 
 /** Returns the words that invoke a command, without `kqueuey`. */

@@ -29,11 +29,15 @@ import {
 } from "./state-file.ts";
 import { welcomeText } from "./welcome.ts";
 
+const { execArgv } = process;
 let directory = "";
 beforeEach(() => {
+  // Nodes inherit these flags, which would make each stub node load the TypeScript loader.
+  process.execArgv = [];
   directory = mkdtempSync(join(tmpdir(), "kqueuey dev-"));
 });
 afterEach(() => {
+  process.execArgv = execArgv;
   rmSync(directory, { recursive: true, force: true });
 });
 

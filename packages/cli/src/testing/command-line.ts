@@ -60,15 +60,7 @@ export function setUp(
   };
   const run = async (...args: string[]): Promise<CommandResult> => {
     const running = await cluster();
-    let out = "";
-    let err = "";
-    const context = cliContext({
-      out: (text) => {
-        out += text;
-      },
-      err: (text) => {
-        err += text;
-      },
+    return runCommand(args, {
       connect: (endpoints, { accessKey }) => {
         connected.push(endpoints);
         accessKeys.push(accessKey);
@@ -77,10 +69,28 @@ export function setUp(
       signal: stop.signal,
       ...changes,
     });
-    const code = await runCli(args, context);
-    return { code, out, err };
   };
   return { run, cluster, client, spy, stop, connected, accessKeys };
+}
+
+/** Runs one command line without starting a cluster. `changes` override parts of its environment. */
+export async function runCommand(
+  args: readonly string[],
+  changes: Partial<CliContext> = {},
+): Promise<CommandResult> {
+  let out = "";
+  let err = "";
+  const context = cliContext({
+    out: (text) => {
+      out += text;
+    },
+    err: (text) => {
+      err += text;
+    },
+    ...changes,
+  });
+  const code = await runCli(args, context);
+  return { code, out, err };
 }
 
 /** Returns an environment without I/O or a cluster, except for what `changes` provides. */

@@ -30,8 +30,8 @@ class Reader {
 
 /** Returns receipts whose size and content are derived from the id. */
 function runOf(id: number): Readonly<Record<"head" | "parts" | "tail", Uint8Array>> {
-  const bytes = (count: number): Uint8Array =>
-    Uint8Array.from({ length: count }, (_, at) => (id * 31 + at * 7) % 256);
+  const pattern = Uint8Array.from({ length: 256 }, (_, at) => (id * 31 + at * 7) % 256);
+  const bytes = (count: number): Uint8Array => Buffer.alloc(count, pattern);
   return { head: bytes(17), parts: bytes(8 * (1 + ((id * 7_919) % 4_000))), tail: bytes(9) };
 }
 

@@ -3,26 +3,24 @@ import type { Timers } from "../api/transport.ts";
 
 interface Timer {
   readonly atMs: number;
-  readonly order: number;
   readonly callback: () => void;
 }
 
 /** A clock whose timers fire only during {@link ManualTime.advance}. */
 export class ManualTime implements Timers {
   #nowMs = 1_000;
-  #order = 0;
-  #timers: Timer[] = [];
+  /** The timers in the order of their creation, which decides between those that are due together. */
+  readonly #timers = new Set<Timer>();
 
   nowMs(): number {
     return this.#nowMs;
   }
 
   schedule(delayMs: number, callback: () => void): () => void {
-    this.#order += 1;
-    const timer = { atMs: this.#nowMs + Math.max(0, delayMs), order: this.#order, callback };
-    this.#timers.push(timer);
+    const timer = { atMs: this.#nowMs + Math.max(0, delayMs), callback };
+    this.#timers.add(timer);
     return () => {
-      this.#timers = this.#timers.filter((other) => other !== timer);
+      this.#timers.delete(timer);
     };
   }
 
@@ -39,7 +37,7 @@ export class ManualTime implements Timers {
     for (;;) {
       const next = this.#nextBy(untilMs);
       if (next === undefined) break;
-      this.#timers = this.#timers.filter((other) => other !== next);
+      this.#timers.delete(next);
       this.#nowMs = Math.max(this.#nowMs, next.atMs);
       next.callback();
       await this.settle();
@@ -58,11 +56,7 @@ export class ManualTime implements Timers {
     let first: Timer | undefined;
     for (const timer of this.#timers) {
       if (timer.atMs > untilMs) continue;
-      const earlier =
-        first === undefined ||
-        timer.atMs < first.atMs ||
-        (timer.atMs === first.atMs && timer.order < first.order);
-      if (earlier) first = timer;
+      if (first === undefined || timer.atMs < first.atMs) first = timer;
     }
     return first;
   }

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { backUpTo, listBackups } from "@kqueuey/server";
 import { expect, onTestFinished, test } from "vitest";
 import { FolderStore } from "../../backups/folder-store.ts";
-import { setUp } from "../../testing/command-line.ts";
+import { runCommand } from "../../testing/command-line.ts";
 
 const BACKUP_FILE = fileURLToPath(
   new URL("../../../../server/testdata/backup-version-1.kq", import.meta.url),
@@ -19,7 +19,11 @@ function newFolder(): string {
 }
 
 async function restore(...args: readonly string[]): Promise<string> {
-  const { code, out } = await setUp().run("restore", ...args, "--storage-directory", newFolder());
+  // A restore fills its WAL segments with zeros, so the test uses the smallest size.
+  const env = { KQUEUEY_WAL_SEGMENT_BYTES: "16MiB" };
+  const { code, out } = await runCommand(["restore", ...args, "--storage-directory", newFolder()], {
+    env,
+  });
   expect(code).toBe(0);
   return out;
 }
