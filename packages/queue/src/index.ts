@@ -71,7 +71,6 @@ export {
   encodeForgetQueue,
   encodeInitCluster,
   encodeMarkDeleting,
-  encodeOpenSession,
   encodePackedSend,
   encodePackedTombstone,
   encodePurgeQueue,
@@ -111,7 +110,6 @@ export type {
   RejectionReason,
   ReservedOutcome,
   SentOutcome,
-  SessionOutcome,
   SettledOutcome,
   StoredMessage,
 } from "./format/commands/outcome.ts";
@@ -141,7 +139,6 @@ export {
   commandLevel,
   commandSpec,
   commandVersion,
-  requiredLevel,
   storesBodies,
 } from "./format/entries/command-spec.ts";
 export type { ValidateResult } from "./format/entries/command-validation.ts";
@@ -169,8 +166,8 @@ export {
 } from "./format/history/history-commands.ts";
 export { FINISH_OUTCOMES, type FinishOutcome } from "./format/history/history-record.ts";
 export { withoutWorker, workerOfReceive } from "./format/history/receive-worker.ts";
-export type { FencingToken, QueueId, Sequence, SessionId } from "./format/ids.ts";
-export { fencingToken, ID_END, queueId, sequence, sessionId, TASK_ID_BYTES } from "./format/ids.ts";
+export type { FencingToken, QueueId, Sequence } from "./format/ids.ts";
+export { fencingToken, ID_END, queueId, sequence, TASK_ID_BYTES } from "./format/ids.ts";
 export { KEY_BYTES } from "./format/keys.ts";
 export { encodeHoldGroups } from "./format/limits/hold-groups-command.ts";
 export { encodeLimitMemory, type MemoryLimit } from "./format/limits/limit-memory-command.ts";
@@ -196,7 +193,6 @@ export {
   PARTITIONS_LEVEL,
   PARTITIONS_MAX,
   PUBLISH_COPIES_MAX,
-  SESSION_WINDOW,
   SHIPMENT_ITEMS_MAX,
   SHIPMENT_MESSAGES_MAX,
   UNIFORM_LEVEL,
@@ -282,7 +278,6 @@ export {
   type GroupOverride,
   hasGroupLimits,
   hasLimits,
-  hasLongRatePeriod,
   type JobAttributes,
   type Limit,
   type Rate,

@@ -3,6 +3,7 @@
  * or need an upgrade, access keys or a shortage of memory. Released versions have written these checkpoints, so an
  * existing row must never change.
  */
+
 import { crc32 } from "node:zlib";
 import { assert, groupId } from "@kqueuey/base";
 import { expect, test } from "vitest";
@@ -14,7 +15,14 @@ import { parseTable } from "./command-forms.ts";
 import { keyOf } from "./commands.ts";
 import { checkpoint, Driver, entryOf, restore, type UnitStore } from "./driver.ts";
 import { encoded, syncQueue } from "./group-commands.ts";
-import { atOnce, encodeJobCommand, FIFO_QUEUE, JobDriver, perSecond } from "./job-driver.ts";
+import {
+  atOnce,
+  encodeJobCommand,
+  FIFO_QUEUE,
+  type JobDriver,
+  Level5Driver,
+  perSecond,
+} from "./job-driver.ts";
 import { adoptSchedules, dropSchedules } from "./schedule-commands.ts";
 import { arriving, deliver } from "./transfer-commands.ts";
 
@@ -93,7 +101,7 @@ const STATES: Readonly<Record<string, () => Driver>> = {
     return driver;
   },
   "data group after a handover"() {
-    const driver = new Driver(groupId(1));
+    const driver = new Driver(groupId(1), { level: 1 });
     driver.run([{ op: "raise", level: 5 }]);
     apply(driver, syncQueue(1, 1, {}), PUT_SCHEDULE).run([RAISE]);
     return apply(driver, dropSchedules(driver.machine.jobs.registry.localSchedules()));
@@ -115,14 +123,14 @@ test("every pinned state keeps the bytes of its checkpoint, and loads from them"
 });
 
 function withQueue(attributes: QueueAttributeChanges): JobDriver {
-  const driver = new JobDriver(attributes);
+  const driver = new Level5Driver(attributes);
   driver.run([RAISE]);
   return driver;
 }
 
 /** Returns group 0 just after its upgrade from level 5, at which it stored a queue with a schedule. */
 function awaitingSchedules(): Driver {
-  const driver = new JobDriver();
+  const driver = new Level5Driver();
   driver.run([
     { op: "reserve", name: "q" },
     { op: "create", queue: 1, attributes: {} },

@@ -28,11 +28,9 @@ const FORMS = `
 form                            bytes  CRC-32    entry version  operations  body offsets  level afterwards
 send                            96     d64f3ec1  1              2           [34 74]       3
 send, request hash              112    8667f928  1              2           [50 90]       3
-send, session                   112    5132fd5c  1              2           [50 90]       3
 sendBatch                       71     59774009  7              2           [38]          6
 receive                         22     c6fbe90f  1              3           []            3
 receive, request hash           38     00523b61  1              3           []            3
-receive, session                38     45517f48  1              3           []            3
 receive, in-flight limit        26     3652e448  2              3           []            3
 receive, attempt id             38     656fdd0c  2              3           []            3
 tombstone                       38     effb7e17  1              2           []            3
@@ -65,7 +63,6 @@ reserveQueue, partitions, jobs  66     ce881608  6              1           []  
 confirmQueue                    12     9cb84dc8  1              1           []            3
 markDeleting                    12     071d01a7  1              1           []            3
 forgetQueue                     12     7083d357  1              1           []            3
-openSession                     12     207a4c9d  1              1           []            3
 initCluster                     44     77afaf14  1              1           []            3
 startMove                       38     c4d3c508  2              1           []            3
 startMove, shares               40     e089b963  5              1           []            3
@@ -170,7 +167,6 @@ reserveQueue      11             reserved            yes
 confirmQueue      12             done                yes
 markDeleting      13             done                yes
 forgetQueue       14             done                yes
-openSession       15             session             yes
 initCluster       16             done                yes
 startMove         19             move                yes
 cancelMove        20             move                yes

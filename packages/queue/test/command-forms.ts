@@ -53,7 +53,6 @@ import { arriving, deliver, itemsOf, recall, settle, ship } from "./transfer-com
 
 const queue = 1;
 const address = { requestId: NO_REQUEST_ID, queueId: queueId(queue) };
-const session = { session: 3, count: 4 };
 const texts = { extra: new Map([["e", "1"]]), tags: new Map([["t", "2"]]) };
 const messages = [{ size: 3 }, { size: 5, delayMs: 7 }];
 const grouped = messages.map(({ size }) => ({ size, group: "g", deduplicationId: `d${size}` }));
@@ -74,11 +73,9 @@ const tick = { op: "fireSchedule", queue, name: "n", version: 1, tickMs: 2, next
 export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   send: command({ op: "send", queue, messages }),
   "send, request hash": command({ op: "send", queue, messages, id: "a" }),
-  "send, session": command({ op: "send", queue, messages, id: session }),
   sendBatch: command({ op: "send", queue, messages: [{ size: 3 }, { size: 5 }], isBatch: true }),
   receive: command({ op: "receive", queue, limit: 3 }),
   "receive, request hash": command({ op: "receive", queue, limit: 3, id: "a" }),
-  "receive, session": command({ op: "receive", queue, limit: 3, id: session }),
   "receive, in-flight limit": command({ op: "receive", queue, limit: 3, inFlightMax: 5 }),
   "receive, attempt id": command({ op: "receive", queue, limit: 3, attempt: "a" }),
   tombstone: command({ op: "tombstone", queue, leases }),
@@ -116,7 +113,6 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   confirmQueue: command({ op: "confirm", queue }),
   markDeleting: command({ op: "mark", queue }),
   forgetQueue: command({ op: "forget", queue }),
-  openSession: command({ op: "openSession" }),
   initCluster: command({ op: "init", secret: 7 }),
   startMove: command({ op: "startMove", queue, task: 1, destination: 2, perSecond: 3 }),
   "startMove, shares": encoded((writer) =>

@@ -1,4 +1,5 @@
 /** Test support: describes queue commands as plain values and encodes them. */
+
 import { ByteWriter, encodeUtf8, groupId, wallTime } from "@kqueuey/base";
 import { encodeSendBatch } from "../src/format/commands/stored-batch.ts";
 import {
@@ -13,7 +14,6 @@ import {
   encodeForgetQueue,
   encodeInitCluster,
   encodeMarkDeleting,
-  encodeOpenSession,
   encodePurgeQueue,
   encodeRaiseLevel,
   encodeReceive,
@@ -34,15 +34,14 @@ import {
   type RequestId,
   type SendMessage,
   sequence,
-  sessionId,
   TASK_ID_BYTES,
   type TextChanges,
   type Texts,
 } from "../src/index.ts";
 import { encodeTransfer, type TransferCommand } from "./transfer-commands.ts";
 
-/** A request id: either a string, which is padded to form the hash, or a session with a sequence number. */
-export type TestRequest = string | { readonly session: number; readonly count: number } | undefined;
+/** A request id, which is padded to form the hash. */
+export type TestRequest = string | undefined;
 
 /** A lease: sequence number, token and, for extend, release and fail, a duration in ms. */
 export type TestLease = readonly [sequence: number, token: number, ms?: number];
@@ -117,7 +116,6 @@ export type TestCommand = { readonly id?: TestRequest } & (
     }
   | { readonly op: "cancelMove"; readonly queue: number; readonly task: number }
   | { readonly op: "reserve"; readonly name: string; readonly group?: number }
-  | { readonly op: "openSession" }
   | { readonly op: "init"; readonly secret: number }
   | { readonly op: "raise"; readonly level: number }
   | TransferCommand
@@ -157,9 +155,6 @@ function encodeBatch({ id, queue, messages }: Extract<TestCommand, { op: "send" 
 
 export function requestIdOf(id: TestRequest): RequestId {
   if (id === undefined) return NO_REQUEST_ID;
-  if (typeof id !== "string") {
-    return { kind: "session", session: sessionId(id.session), sequence: id.count };
-  }
   const hash = new Uint8Array(16);
   hash.set(encodeUtf8(id).subarray(0, 16));
   return { kind: "hash", hash };
@@ -306,7 +301,6 @@ type Administration = Extract<
       | "mark"
       | "forget"
       | "reserve"
-      | "openSession"
       | "init"
       | "raise";
   }
@@ -345,9 +339,6 @@ function encodeAdministration(command: Administration, requestId: RequestId): vo
         extra: none,
         tags: none,
       });
-      return;
-    case "openSession":
-      encodeOpenSession(writer, { requestId });
       return;
     case "raise":
       encodeRaiseLevel(writer, { requestId, level: command.level });

@@ -4,6 +4,8 @@
 
 import type { GroupId, LogIndex } from "@kqueuey/base";
 import { ByteReader, ByteWriter, clusterTime, groupId, logIndex, wallTime } from "@kqueuey/base";
+import { rulesOf } from "../src/format/level-rules.ts";
+import { LEVEL_MAX } from "../src/format/limits.ts";
 import {
   EntryBuilder,
   type MatchVector,
@@ -17,6 +19,7 @@ import type { MachineTuning } from "../src/state/core.ts";
 import { Core } from "../src/state/core.ts";
 import { decodeQueue } from "../src/state/queue.ts";
 import { UNIT_KIND, unitKey } from "../src/state/units/units.ts";
+import { HeaderUnit } from "../src/views/checkpoints/header-unit.ts";
 import { encodeCommand, type TestCommand } from "./commands.ts";
 
 /** An outcome with plain arrays instead of typed arrays, for printing and comparing. */
@@ -87,6 +90,31 @@ export function applyEntry(
   return outcomes.map(plain);
 }
 
+/** The settings of a test machine. Only tests of replay start below `LEVEL_MAX`. */
+export interface MachineOptions extends MachineTuning {
+  readonly level?: number;
+}
+
+/** Returns an empty machine at a feature level. The level comes from a checkpoint, so it uses up no log index. */
+export function newMachine(
+  group: GroupId = groupId(0),
+  { level = LEVEL_MAX, ...tuning }: MachineOptions = {},
+): QueueMachine {
+  const machine = new QueueMachine({ group, ...tuning });
+  if (level === machine.level) return machine;
+  const core = new Core(group);
+  core.rules = rulesOf(level);
+  const header = new HeaderUnit(core);
+  const error = machine.loadUnit(header.key, core.units.bytesOf(header)) ?? machine.finishLoad();
+  if (error !== undefined) throw new Error(error);
+  return machine;
+}
+
+/** Returns a driver for group 0 at an earlier feature level, for tests of replay. */
+export function driverAtLevel(level: number): Driver {
+  return new Driver(groupId(0), { level });
+}
+
 /** A machine together with its log position and clock. */
 export class Driver {
   machine: QueueMachine;
@@ -95,8 +123,8 @@ export class Driver {
   /** The number of live bodies per entry, computed from the added and released bodies that the machine reports. */
   readonly bodies: Map<number, number> = new Map();
 
-  constructor(group: GroupId = groupId(0), tuning: MachineTuning = {}) {
-    this.machine = new QueueMachine({ group, ...tuning });
+  constructor(group: GroupId = groupId(0), options: MachineOptions = {}) {
+    this.machine = newMachine(group, options);
   }
 
   /** Applies one entry with these commands at `timeMs`. */

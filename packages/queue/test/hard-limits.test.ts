@@ -1,6 +1,6 @@
 /** Tests follow-up messages at the hard limits of the state machine, which are lowered so that it can reach them. */
+
 import { expect, test, vi } from "vitest";
-import { UNIFORM_LEVEL } from "../src/index.ts";
 import { JobDriver } from "./job-driver.ts";
 
 vi.mock("../src/format/limits.ts", async (importOriginal) => ({
@@ -18,7 +18,6 @@ test("follow-up messages for a local queue without a free slot wait in order, up
     return outcome["result"] ?? outcome["reason"];
   };
   expect([followUp("a"), followUp("b")]).toEqual(["completed", "limit-reached"]);
-  driver.run([{ op: "raise", level: UNIFORM_LEVEL }]);
   expect(followUp("b")).toBe("completed");
   driver.run([{ op: "purge", queue: 2 }]);
   expect([followUp("b"), followUp("b")]).toEqual(["completed", "limit-reached"]);

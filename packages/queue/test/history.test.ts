@@ -29,7 +29,6 @@ const WORKER = { text: "mailer", isName: true };
 
 function start(queues = 1): JobDriver {
   const driver = new JobDriver(...Array.from({ length: queues }, () => ({})));
-  driver.run([{ op: "raise", level: 6 }]);
   for (let queue = 1; queue <= queues; queue++) setPeriod(driver, 8_000, queue);
   return driver;
 }

@@ -1,4 +1,5 @@
 /** Tests that purges, deletions and full targets have the same results for a target in another Raft group. */
+
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { PLAIN_JOB } from "../src/format/messages/job-record.ts";
@@ -9,7 +10,6 @@ import {
   type OutboxMessage,
   type QueueAttributeChanges,
   queueId,
-  UNIFORM_LEVEL,
 } from "../src/index.ts";
 import { ROOMS_MAX } from "../src/state/moves/move-tasks.ts";
 import { keyOf } from "./commands.ts";
@@ -23,7 +23,7 @@ import {
   type UnitStore,
 } from "./driver.ts";
 import { encoded } from "./group-commands.ts";
-import { deadLettersTo, FIFO_QUEUE, JobDriver, type TestJob } from "./job-driver.ts";
+import { deadLettersTo, FIFO_QUEUE, JobDriver, Level5Driver, type TestJob } from "./job-driver.ts";
 import { arriving, deliver, recall, settle, ship } from "./transfer-commands.ts";
 
 const SOURCE = queueId(1);
@@ -33,7 +33,6 @@ const { stored, queueFull, noQueue } = DELIVERY;
 
 function driverWith(...queues: readonly QueueAttributeChanges[]): JobDriver {
   const driver = new JobDriver(...queues);
-  driver.run([{ op: "raise", level: UNIFORM_LEVEL }]);
   return driver;
 }
 
@@ -49,7 +48,7 @@ function transfer(driver: Driver, ...results: readonly number[]): void {
 
 /** Returns a level 5 machine with a dead letter, a follow-up message and a retry in transit among other messages. */
 function withMessagesInTransit(isFifo: boolean): JobDriver {
-  const driver = new JobDriver({ ...deadLettersTo(REMOTE, 1, 7), ...(isFifo && FIFO_QUEUE) });
+  const driver = new Level5Driver({ ...deadLettersTo(REMOTE, 1, 7), ...(isFifo && FIFO_QUEUE) });
   const jobOf = (group: string): TestJob => ({
     group,
     ttlMs: 60_000,
@@ -77,7 +76,7 @@ describe.each([
   { op: "delete", isFifo: true },
 ] as const)("$op of a source queue (FIFO: $isFifo)", ({ op, isFifo }) => {
   const upgradeAndRemove = [
-    { op: "raise", level: UNIFORM_LEVEL },
+    { op: "raise", level: 6 },
     { op, queue: 1 },
   ] as const;
 
@@ -202,8 +201,8 @@ describe("a redrive to a full queue in another Raft group", () => {
   it("a task with more destinations than it can remember asks again about the first", () => {
     const driver = driverWith({});
     const targets = Array.from({ length: ROOMS_MAX + 1 }, (_, i) => REMOTE + i);
-    for (const [i, sourceQueue] of [...targets, REMOTE + 1, REMOTE].entries())
-      driver.run([deliver(i + 1, arriving(1, { sourceQueue }))]);
+    const sources = [...targets, REMOTE + 1, REMOTE];
+    driver.run(sources.map((sourceQueue, i) => deliver(i + 1, arriving(1, { sourceQueue }))));
     driver.run([{ op: "startMove", queue: 1, task: 1 }]);
     driver.advance(200);
     for (const target of targets) report(driver, 9, target);
@@ -349,11 +348,11 @@ describe("the maximum length", () => {
   });
 
   it("a dead letter in transit takes no room in its source from feature level 6", () => {
-    const driver = new JobDriver({ jobs: { maxMessages: 1 }, ...deadLettersTo(REMOTE, 1, 7) });
+    const driver = new Level5Driver({ jobs: { maxMessages: 1 }, ...deadLettersTo(REMOTE, 1, 7) });
     driver.send({});
     driver.job({ op: "releaseJobs", queue: 1, lease: driver.leaseOne() });
     expect(driver.send({})).toMatchObject({ reason: "queue-full" });
-    driver.run([{ op: "raise", level: UNIFORM_LEVEL }]);
+    driver.run([{ op: "raise", level: 6 }]);
     expect(driver.send({})).toMatchObject({ kind: "sent" });
   });
 });

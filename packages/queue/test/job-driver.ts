@@ -1,6 +1,8 @@
 /** Test support: encodes the commands of job control from plain values, and applies them one entry at a time. */
+
 import { ByteWriter, encodeUtf8, groupId, wallTime } from "@kqueuey/base";
 import type { JobRelease, MessageChange } from "../src/format/commands/job-commands.ts";
+import { LEVEL_MAX } from "../src/format/limits.ts";
 import type { ScheduleChange, Tick } from "../src/format/schedules/schedule-commands.ts";
 import {
   encodeChangeMessage,
@@ -172,15 +174,20 @@ export const JOB_COMMANDS: readonly (readonly [JobCommand, number])[] = [
   [{ op: "fireSchedule", queue: 1, name: "n", mode: "send", version: 1, tickMs: 2, nextMs: 3 }, 1],
 ];
 
-/** A machine at feature level 5. Every entry is followed by a check of the invariants. */
+/** A machine with a cluster secret and some queues. Every entry is followed by a check of the invariants. */
 export class JobDriver extends Driver {
+  protected static readonly level: number = LEVEL_MAX;
+
   /** Creates the queues 1, 2 and so on with these attributes. */
   constructor(...queues: readonly QueueAttributeChanges[]) {
-    super();
+    super(groupId(0), { level: 1 });
     const creations = queues.map(
       (attributes, i) => ({ op: "create", queue: i + 1, attributes }) as const,
     );
-    this.run([{ op: "init", secret: 1 }, { op: "raise", level: 5 }, ...creations], 1_000);
+    this.run(
+      [{ op: "init", secret: 1 }, { op: "raise", level: new.target.level }, ...creations],
+      1_000,
+    );
   }
 
   override apply(data: Uint8Array): readonly PlainOutcome[] {
@@ -234,4 +241,9 @@ export class JobDriver extends Driver {
     const view = this.machine.describe(queueId(queue));
     return [view?.available, view?.inFlight, view?.delayed];
   }
+}
+
+/** A `JobDriver` at feature level 5, for tests of replay and of the upgrade. */
+export class Level5Driver extends JobDriver {
+  protected static override readonly level: number = 5;
 }

@@ -40,7 +40,6 @@ function measure(jobOf: (i: number) => TestJob): { heap: number; estimate: numbe
 function cap(driver: JobDriver, queue: number, isCapped = true): void {
   const writer = new ByteWriter();
   encodeLimitMemory(writer, queueId(queue), { isCapped, evictBytes: 0 });
-  driver.run([{ op: "raise", level: 6 }]);
   driver.apply(entryOf(writer.take(), driver.timeMs));
   driver.replace(resumed(driver).machine);
 }

@@ -1,11 +1,12 @@
 /** Tests the job features that concern single messages: cancellation, slots, retries, expiry, length and results. */
+
 import { decodeUtf8, logIndex } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { ATTEMPT_LISTS_MAX, HOUSEKEEPING_STEPS_MAX } from "../src/format/limits.ts";
 import { DEAD_LETTER_NOW, queueId } from "../src/index.ts";
 import { Driver, resumed } from "./driver.ts";
 import { HOUR, leasesOf, send } from "./fixtures.ts";
-import { deadLettersTo, FIFO_QUEUE, JobDriver } from "./job-driver.ts";
+import { deadLettersTo, FIFO_QUEUE, JobDriver, Level5Driver } from "./job-driver.ts";
 
 const ONE = queueId(1);
 const retry = { initialMs: 1_000, maxMs: 24 * HOUR, factorPercent: 1_000, jitterPercent: 0 };
@@ -124,13 +125,19 @@ describe("slots", () => {
     expect(driver.take()).toEqual([10]);
   });
 
-  it("an available message keeps its place in a backlog, and gets the new body", () => {
-    const driver = new JobDriver({});
-    driver.send({ slot: "s" }, {});
-    expect(driver.send({ slot: "s" })).toMatchObject({ firstSequence: 1 });
-    expect(peekAll(driver).map(({ entry }) => entry)).toEqual([driver.index, driver.index - 1]);
-    expect([...driver.bodies.values()]).toEqual([1, 1]);
-  });
+  it.each([
+    [6, JobDriver, 3],
+    [5, Level5Driver, 1],
+  ])(
+    "at level %i, a replacement keeps the place in a backlog, and has the new body",
+    (_, Machine, firstSequence) => {
+      const driver = new Machine({});
+      driver.send({ slot: "s" }, {});
+      expect(driver.send({ slot: "s" })).toMatchObject({ firstSequence });
+      expect(peekAll(driver).map(({ entry }) => entry)).toEqual([driver.index, driver.index - 1]);
+      expect([...driver.bodies.values()]).toEqual([1, 1]);
+    },
+  );
 
   it("after a restore, storage still finds every body of a page in which a body was replaced", () => {
     const driver = new JobDriver({ ...deadLettersTo(9, 1, 7), jobs: { deadLetterExpired: true } });
@@ -198,7 +205,7 @@ describe("retries", () => {
     const creations = [deadLettersTo(2, 1), {}].map(
       (attributes, i) => ({ op: "create", queue: i + 1, attributes }) as const,
     );
-    driver.run([{ op: "raise", level: 5 }, ...creations]);
+    driver.run(creations);
     for (let failed = 0; failed <= ATTEMPT_LISTS_MAX; failed += 1_000) {
       driver.run([send(1, 1_000)]);
       driver.run([
@@ -377,8 +384,8 @@ describe("acknowledge and send", () => {
     ]);
   });
 
-  it("a message that cannot be stored fails the whole command", () => {
-    const driver = new JobDriver({}, {}, { jobs: { maxMessages: 1 } });
+  it("in a log of level 5, a message for a full queue fails the whole command", () => {
+    const driver = new Level5Driver({}, {}, { jobs: { maxMessages: 1 } });
     driver.send({});
     const messages = [{ target: 2 }, { target: 3 }, { target: 3 }];
     const outcome = driver.job({ op: "complete", queue: 1, lease: driver.leaseOne(), messages });

@@ -1,10 +1,11 @@
 /** Tests the job features that decide when messages are delivered: limits, priorities and schedules. */
+
 import { describe, expect, it } from "vitest";
 import { type JobAttributes, queueId } from "../src/index.ts";
 import { keyOf } from "./commands.ts";
 import { resumed, WALL_AHEAD_MS } from "./driver.ts";
 import { HOUR, send } from "./fixtures.ts";
-import { atOnce, FIFO_QUEUE, JobDriver, perSecond } from "./job-driver.ts";
+import { atOnce, FIFO_QUEUE, JobDriver, Level5Driver, perSecond } from "./job-driver.ts";
 
 const ONE = queueId(1);
 
@@ -176,11 +177,11 @@ describe("priorities", () => {
   });
 });
 
-describe("schedules", () => {
+describe("replaying the schedules of feature level 5", () => {
   const TICK = WALL_AHEAD_MS + 5_000;
 
   function planned(attributes: { overlap?: "skip" } = {}, jobs: JobAttributes = {}): JobDriver {
-    const driver = new JobDriver({ jobs });
+    const driver = new Level5Driver({ jobs });
     driver.job({ op: "putSchedule", queue: 1, name: "n", ...attributes });
     expect(driver.machine.jobs.dueSchedules(0, 9)).toMatchObject([{ name: "n", nextTickMs: 0 }]);
     fire(driver, 0, { mode: "advance", nextMs: TICK });
@@ -259,7 +260,7 @@ describe("schedules", () => {
   });
 
   it("schedules are listed by name in pages, survive a purge, and are deleted with their queue", () => {
-    const driver = new JobDriver({});
+    const driver = new Level5Driver({});
     for (const name of "hcfadgbe") driver.job({ op: "putSchedule", queue: 1, name });
     driver.run([{ op: "purge", queue: 1 }]);
     const page = driver.machine.jobs.schedules(ONE, { after: "b", limit: 2 });

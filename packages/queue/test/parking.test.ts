@@ -1,10 +1,11 @@
 /** Tests that an entry handles a bounded number of limited message groups, and that replicas agree on which ones. */
+
 import { describe, expect, it } from "vitest";
 import { GROUP_STEPS_MAX } from "../src/format/limits.ts";
 import { type JobAttributes, type Limit, queueId } from "../src/index.ts";
 import { keyOf, type TestCommand } from "./commands.ts";
 import { type PlainOutcome, resumed } from "./driver.ts";
-import { atOnce, FIFO_QUEUE, JobDriver, perSecond } from "./job-driver.ts";
+import { atOnce, FIFO_QUEUE, type JobDriver, Level5Driver, perSecond } from "./job-driver.ts";
 
 const ONE = queueId(1);
 const GROUPS = GROUP_STEPS_MAX + 100;
@@ -38,7 +39,7 @@ describe.each(["standard", "FIFO"])("many limited groups in a %s queue", (type) 
 
   /** Each group has used one token, and has another message waiting. */
   function waiting(groupLimit: Limit, level = 6): JobDriver {
-    const driver = new JobDriver({ jobs: { groupLimit }, ...(type === "FIFO" && FIFO_QUEUE) });
+    const driver = new Level5Driver({ jobs: { groupLimit }, ...(type === "FIFO" && FIFO_QUEUE) });
     driver.run([{ op: "raise", level }]);
     sendTo(driver, NAMES);
     driver.run([{ op: "tombstone", queue: 1, leases: driver.lease(GROUPS) }]);
@@ -46,8 +47,8 @@ describe.each(["standard", "FIFO"])("many limited groups in a %s queue", (type) 
     return driver;
   }
 
-  function allParked(level = 6): JobDriver {
-    const driver = waiting(perSecond(1), level);
+  function allParked(): JobDriver {
+    const driver = waiting(perSecond(1));
     expect([driver.take(1), driver.take(1), parked(driver)]).toEqual([[], [], GROUPS]);
     return driver;
   }
@@ -86,7 +87,8 @@ describe.each(["standard", "FIFO"])("many limited groups in a %s queue", (type) 
   });
 
   it("groups that were parked at level 5 stay parked through the upgrade, and return on time", () => {
-    const driver = allParked(5);
+    const driver = waiting(perSecond(1), 5);
+    expect([driver.take(1), driver.take(1)]).toEqual([[], []]);
     step(driver, [{ op: "raise", level: 6 }]);
     expect([parked(driver), driver.machine.nextDue()]).toEqual([GROUPS, 2_000]);
     step(driver, [], 1_000);

@@ -1,4 +1,5 @@
 /** Tests how group 0 and the data groups take a queue through a change of its partitions, across checkpoints. */
+
 import { clusterTime, groupId, logIndex, must, wallTime } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { encodeSyncQueue } from "../src/format/catalogue/sync-commands.ts";
@@ -6,18 +7,21 @@ import type { Outcome } from "../src/format/commands/outcome.ts";
 import { commandVersion } from "../src/format/entries/command-spec.ts";
 import { EntryBuilder } from "../src/format/entries/entry.ts";
 import { queueId } from "../src/format/ids.ts";
+import { LEVEL_MAX } from "../src/format/limits.ts";
 import { QueueMachine } from "../src/machine.ts";
 import { encodeCommand } from "./commands.ts";
+import { newMachine } from "./driver.ts";
 import { advancePartition, confirmSync, encoded, partitionQueue } from "./group-commands.ts";
 
 const QUEUE = queueId(1);
 
 /** Groups 0 to 2. Each is reloaded from a checkpoint after every command. */
 class Groups {
-  readonly #machines = [0, 1, 2].map((id) => new QueueMachine({ group: groupId(id) }));
+  readonly #machines: QueueMachine[];
 
-  /** Starts with one queue in group 0, which has one message. */
-  constructor() {
+  /** Starts with one queue in group 0, which has one message. Lower levels raise group 0 to level 4 after that. */
+  constructor(level: number = LEVEL_MAX) {
+    this.#machines = [0, 1, 2].map((id) => newMachine(groupId(id), { level }));
     const commands = [
       { op: "reserve", name: "q" },
       { op: "create", queue: 1, attributes: {} },
@@ -155,7 +159,7 @@ test("an open partition cannot be finished", () => {
 });
 
 test("a partition with messages from before level 4 is kept as if they had deduplication keys", () => {
-  const groups = new Groups();
+  const groups = new Groups(1);
   groups.partition();
   groups.apply(0, encodeCommand({ op: "purge", queue: 1 }));
   groups.sync(1, 0);
@@ -177,7 +181,7 @@ test("the name of a deleted queue is free only when every partition is deleted",
 });
 
 test("the commands for partitions need entry version 5, and raise the level of their data group", () => {
-  const groups = new Groups();
+  const groups = new Groups(1);
   groups.partition();
   const commands = [partitionQueue(1, 2), advancePartition(1, "quiet"), groups.syncOf(2)];
   expect([...commands.map(commandVersion), groups.machine(1).level]).toEqual([5, 5, 5, 4]);

@@ -18,7 +18,7 @@ class Pair {
   readonly #separate = new Driver(groupId(0), { usesRanges: false });
   readonly withRanges = new Driver();
 
-  range(...entry: Parameters<Driver["range"]>): ReturnType<Driver["range"]> {
+  run(...entry: Parameters<Driver["run"]>): ReturnType<Driver["run"]> {
     const [commands, ...times] = entry;
     // Ranges change the length of a command, and thus the offsets of any bodies after it.
     const plain = commands.map((each, at) =>

@@ -1,16 +1,17 @@
 /** Tests the options of redriven messages, move tasks for one source, and late renewals, across checkpoints. */
+
 import { groupId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { type QueueAttributeChanges, queueId } from "../src/index.ts";
 import { resumed } from "./driver.ts";
-import { JobDriver, type TestJob } from "./job-driver.ts";
+import { Level5Driver, type TestJob } from "./job-driver.ts";
 
 const DEAD = 3;
 const SOURCE = { deadLetter: { queueId: queueId(DEAD), group: groupId(0), maximumReceives: 1 } };
 const IN_SLOT = { slot: "s", keepResultMs: 600_000 };
 
 /** Queues 1 and 2 share a dead-letter queue. */
-class RedriveDriver extends JobDriver {
+class RedriveDriver extends Level5Driver {
   constructor(level = 6, first: QueueAttributeChanges = SOURCE) {
     super(first, SOURCE, {});
     this.run([{ op: "raise", level }]);

@@ -1,13 +1,13 @@
 /** Tests which earlier requests a machine recognises, and for how long. */
+
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
-import { SESSIONS_MAX } from "../src/format/limits.ts";
 import { QueueMachine, queueId } from "../src/index.ts";
 import { RequestLedger } from "../src/state/dedup/request-ledger.ts";
 import { UnitTracker } from "../src/state/units/units.ts";
 import { encodeCommand, keyOf, requestIdOf, type TestCommand } from "./commands.ts";
 import { Driver } from "./driver.ts";
-import { FIFO, filled, PLAIN, populatedDriver, send } from "./fixtures.ts";
+import { FIFO, PLAIN, populatedDriver, send } from "./fixtures.ts";
 
 describe("request ids", () => {
   it("the deduplication window shrinks when the size limit is reached, and windowMs reports it", () => {
@@ -22,31 +22,12 @@ describe("request ids", () => {
       expect(ledger.find(id)).toBeUndefined();
       ledger.record(id, new Uint8Array(30_000), {
         hasNarrowWindow: true,
-        index: i,
         now: 1_000 + i,
       });
     }
     expect(ledger.windowMs).toBeLessThan(2_000);
     expect(ledger.bytes).toBeLessThan(2 * 17 * 1024 * 1024);
     expect(ledger.find(id)?.length).toBe(30_000);
-  });
-
-  it("at the session limit, the least recently used session is evicted", () => {
-    const driver = filled(1);
-    driver.run(Array.from({ length: SESSIONS_MAX }, () => ({ op: "openSession" as const })));
-    driver.run([{ op: "purge", queue: 1, id: { session: 1, count: 1 } }]);
-    driver.run([{ op: "openSession" }]);
-    expect(driver.machine.sessions).toBe(SESSIONS_MAX);
-    const retried = driver.run([
-      { op: "purge", queue: 1, id: { session: 1, count: 1 } },
-      { op: "purge", queue: 1, id: { session: 2, count: 1 } },
-      { op: "purge", queue: 1, id: { session: 3, count: 1 } },
-    ]);
-    expect(retried).toMatchObject([
-      { replayed: true },
-      { reason: "session-expired" },
-      { kind: "done", replayed: false },
-    ]);
   });
 });
 

@@ -1,9 +1,10 @@
 /** Tests which results are evicted when the queues of a Raft group have filled the memory for results. */
+
 import { expect, test } from "vitest";
 import { RESULT_BYTES_MAX, RESULTS_BYTES_MAX } from "../src/format/limits.ts";
 import { queueId } from "../src/index.ts";
 import { HOUR } from "./fixtures.ts";
-import { JobDriver } from "./job-driver.ts";
+import { type JobDriver, Level5Driver } from "./job-driver.ts";
 
 const result = "r".repeat(RESULT_BYTES_MAX - 256);
 const CAPACITY = RESULTS_BYTES_MAX / RESULT_BYTES_MAX;
@@ -16,7 +17,7 @@ function complete(driver: JobDriver, queue: number, count: number): void {
 }
 
 test("from feature level 6, the queue with the most results makes room for those of another queue", () => {
-  const driver = new JobDriver({}, {});
+  const driver = new Level5Driver({}, {});
   const { jobs } = driver.machine;
   const statuses = (queue: number): unknown[] =>
     [1, 2, 3, 4].map((number) => jobs.result(queueId(queue), driver.idOf(number, queue))?.status);

@@ -57,13 +57,7 @@ const op: fc.Arbitrary<TestCommand["op"]> = fc.oneof(
   { weight: 1, arbitrary: fc.constant<TestCommand["op"]>("cancelMove") },
   {
     weight: 1,
-    arbitrary: fc.constantFrom<TestCommand["op"]>(
-      "purge",
-      "set",
-      "openSession",
-      "delete",
-      "create",
-    ),
+    arbitrary: fc.constantFrom<TestCommand["op"]>("purge", "set", "delete", "create"),
   },
 );
 
@@ -200,12 +194,11 @@ function isSettleKind(drawn: TestCommand["op"]): drawn is SettleKind {
   return ["tombstone", "undelivered", "extend", "release", "fail"].includes(drawn);
 }
 
-/** Turns draws into commands, using the leases and sessions from earlier outcomes. */
+/** Turns draws into commands, using the leases from earlier outcomes. */
 export class Scenario {
   timeMs = 1_000;
   readonly #leases: { queue: number; lease: TestLease }[] = [];
   readonly #requests: { id: TestRequest; command: TestCommand }[] = [];
-  readonly #sessions: number[] = [];
   #requestCount = 0;
   #lastTask = 0;
   #shipments = 0;
@@ -239,11 +232,10 @@ export class Scenario {
     return this.#ids[(entry.draws[0]?.queue ?? 0) % this.#ids.length] ?? 1;
   }
 
-  /** Records the sessions and leases from an entry's outcomes, as a client would. */
+  /** Records the leases from an entry's outcomes, as a client would. */
   learn(outcomes: readonly PlainOutcome[]): void {
     for (const [at, outcome] of outcomes.entries()) {
       if (this.#commands[at]?.op === "ship" && outcome["changed"] === true) this.#shipments += 1;
-      if (outcome["kind"] === "session") this.#sessions.push(Number(outcome["sessionId"]));
       if (outcome["kind"] !== "granted") continue;
       const sequences = outcome["sequences"] as number[];
       const tokens = outcome["tokens"] as number[];
@@ -268,11 +260,7 @@ export class Scenario {
     if (request === 53 && known !== undefined) return { ...command, id: known.id };
     if (request < 25) return command;
     this.#requestCount += 1;
-    const session = this.#sessions[request % 3];
-    const id: TestRequest =
-      request % 2 === 0 && session !== undefined
-        ? { session, count: this.#requestCount }
-        : `request ${this.#requestCount}`;
+    const id = `request ${this.#requestCount}`;
     this.#requests.push({ id, command });
     return { ...command, id };
   }
@@ -328,7 +316,7 @@ export class Scenario {
       case "cancelMove":
         return { op: "cancelMove", queue, task: (this.#lastTask + (b % 5 === 0 ? 1 : 0)) % 256 };
       default:
-        return { op: "openSession" };
+        throw new Error(`no scenario draws ${draw.op}`);
     }
   }
 

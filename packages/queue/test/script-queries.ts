@@ -2,8 +2,6 @@
  * The read-only commands of the script language in testdata/:
  *
  *     counters · due · window · woken
- *     state    prints the chain hash and the state hash. They must not change while the outcomes stay the same,
- *              because a cluster may run replicas of two versions.
  *     queue Q · stats · loads [after=Q] [max=] · oldest Q · backlog Q
  *     peek Q [order=all] [after=] [limit=] · explain Q SEQUENCE [of=Q]    (of: the queue where it was first enqueued)
  *     granted Q SEQUENCE/TOKEN …    prints when each lease was granted
@@ -53,8 +51,6 @@ export function runQuery(command: ScriptCommand, context: QueryContext): string 
         .drainWoken()
         .map((id) => nameOf(id))
         .join(" ");
-    case "state":
-      return `${machine.chainHash} ${machine.stateHash()}`;
     case "peek":
       return showPeek(command, context);
     case "explain":

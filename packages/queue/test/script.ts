@@ -11,18 +11,21 @@
  *     receive Q [limit=10] [lease=] [bytes=] [attempt=] [in-flight=]
  *     tombstone|undelivered Q SEQUENCE/TOKEN …    extend|release Q SEQUENCE/TOKEN … [ms=0] [revives]
  *     fail Q SEQUENCE/TOKEN … [ms=0] [dead-letter] [why=TEXT]
- *     purge Q [interval=] · delete Q · time · init secret=N · session · raise LEVEL
+ *     purge Q [interval=] · delete Q · time · init secret=N · raise LEVEL
  *     reserve NAME · confirm|mark|forget N
  *     move Q task=N [to=Q] [rate=] · cancel Q task=N
+ *     level LEVEL    as the first command, replays the script at an earlier feature level
+ *     state    prints the chain hash and the state hash, also for a replay at level 1. They must not change, because
+ *              a cluster may run replicas of two versions.
  *     restore    continues with a machine loaded from the checkpoints so far
  *     restore-backup    acts as after restoring a backup: undoes all leases and advances the counters
  *
- * `id=TEXT` gives a command a request id, and `id=S:N` the sequence number N of session S. The read-only commands are
- * in script-queries.ts.
+ * `id=TEXT` gives a command a request id. The read-only commands are in script-queries.ts.
  *
  * After each entry the interpreter takes an incremental checkpoint. A machine restored from the checkpoints and a
  * follower without an outcome sink must both have the same state, and every body reference must point to a record.
  */
+
 import { groupId, logIndex } from "@kqueuey/base";
 import type { ScriptCommand } from "@kqueuey/base/testing";
 import {
@@ -30,17 +33,18 @@ import {
   DEAD_LETTER_NOW,
   type QueueAttributeChanges,
   type QueueAttributes,
-  QueueMachine,
   queueId,
   SETTING_TEXT,
   type TextChanges,
   type Texts,
 } from "../src/index.ts";
-import type { TestCommand, TestLease, TestRequest } from "./commands.ts";
+import type { TestCommand, TestLease } from "./commands.ts";
 import {
   checkpoint,
   Driver,
+  driverAtLevel,
   encodeEntry,
+  newMachine,
   type PlainOutcome,
   restore,
   type UnitStore,
@@ -59,7 +63,7 @@ const UNITS: Readonly<Record<string, number>> = {
 /** Above this number of messages, the full state comparison after each entry is skipped. */
 const MESSAGES_COMPARED = 200;
 
-function parseMs(text: string): number {
+export function parseMs(text: string): number {
   const match = /^([\d.]+)([smhd]?)$/.exec(text);
   if (match === null) throw new Error(`not a time: ${text}`);
   return Math.round(Number(match[1]) * (UNITS[match[2] ?? ""] ?? 1));
@@ -87,9 +91,11 @@ function texts({ values }: ScriptCommand): {
 
 /** Runs the commands of one script on its own machine. */
 export class Script {
-  readonly #driver = new Driver();
+  #driver = new Driver();
   /** Applies the same entries without an outcome sink. */
-  readonly #follower = new QueueMachine({ group: groupId(0) });
+  #follower = newMachine();
+  /** Replays the same entries as a log of feature level 1. */
+  readonly #earliest = newMachine(groupId(0), { level: 1 });
   /** The accumulated checkpoints, one per entry. */
   readonly #store: UnitStore = new Map();
   /** The offsets of the body records in each entry. */
@@ -101,6 +107,8 @@ export class Script {
     const at = command.values.get("at");
     if (at !== undefined) this.#driver.timeMs = parseMs(at);
     const { machine } = this.#driver;
+    if (command.name === "level") return this.#startAt(Number(command.words[0]));
+    if (command.name === "state") return this.#hashes();
     if (command.name === "restore") return this.#restore();
     if (command.name === "restore-backup") return this.#restoreBackup();
     const result = runQuery(command, {
@@ -117,10 +125,24 @@ export class Script {
     return outcomes.map((outcome) => show(outcome)).join("\n");
   }
 
+  #startAt(level: number): string {
+    this.#driver = driverAtLevel(level);
+    this.#follower = newMachine(groupId(0), { level });
+    return "done";
+  }
+
+  #hashes(): string {
+    const lines = [this.#earliest, this.#driver.machine].map(
+      (machine) => `level ${machine.level}: ${machine.chainHash} ${machine.stateHash()}`,
+    );
+    return [...new Set(lines)].join("\n");
+  }
+
   #apply(commands: readonly TestCommand[]): readonly PlainOutcome[] {
     const data = encodeEntry(commands, this.#driver.timeMs);
     const outcomes = this.#driver.apply(data);
-    this.#follower.apply(logIndex(this.#driver.index), data, undefined);
+    for (const machine of [this.#follower, this.#earliest])
+      machine.apply(logIndex(this.#driver.index), data, undefined);
     this.#records.set(this.#driver.index, new Set(bodyRecordsOf(data)));
     return outcomes;
   }
@@ -186,7 +208,7 @@ export class Script {
   }
 
   #restoreBackup(): string {
-    for (const machine of [this.#driver.machine, this.#follower]) {
+    for (const machine of [this.#driver.machine, this.#follower, this.#earliest]) {
       machine.markRestored("backup");
       machine.endLeases();
     }
@@ -199,7 +221,7 @@ export class Script {
     if (command.name === "create" && words[0] !== undefined && !this.#names.includes(words[0])) {
       this.#names.push(words[0]);
     }
-    const id = readRequest(command.values.get("id"));
+    const id = command.values.get("id");
     const test = this.#readOperation(command, this.#id(words[0]));
     return test === undefined ? undefined : { ...test, id };
   }
@@ -327,8 +349,6 @@ function readOther({ name, words, values }: ScriptCommand, queue: number): TestC
       return { op: name, queue: Number(words[0]) };
     case "reserve":
       return { op: name, name: words[0] ?? "" };
-    case "session":
-      return { op: "openSession" };
     case "init":
       return { op: name, secret: Number(values.get("secret") ?? 1) };
     case "raise":
@@ -338,13 +358,7 @@ function readOther({ name, words, values }: ScriptCommand, queue: number): TestC
   }
 }
 
-function readRequest(text: string | undefined): TestRequest {
-  const session = /^(\d+):(\d+)$/.exec(text ?? "");
-  if (session === null) return text;
-  return { session: Number(session[1]), count: Number(session[2]) };
-}
-
-function readLeases(words: readonly string[], ms: number): TestLease[] {
+export function readLeases(words: readonly string[], ms: number): TestLease[] {
   const leases = words.filter((word) => word.includes("/"));
   return leases.map((word) => {
     const [sequence, token] = word.split("/");
@@ -354,7 +368,7 @@ function readLeases(words: readonly string[], ms: number): TestLease[] {
 
 const RESULTS = ["ok", "gone", "stale", "not in flight", "too long"];
 
-function show(outcome: PlainOutcome): string {
+export function show(outcome: PlainOutcome): string {
   const replayed = outcome["replayed"] === true ? " (replayed)" : "";
   switch (outcome["kind"]) {
     case "rejected":
@@ -376,8 +390,8 @@ function show(outcome: PlainOutcome): string {
       return `${outcome["created"] === true ? "reserved" : "taken"} ${outcome["queueId"]} ${outcome["state"]}${replayed}`;
     case "move":
       return `task ${(outcome["taskId"] as number[])[0]} moved ${outcome["moved"]}${replayed}`;
-    case "session":
-      return `session ${outcome["sessionId"]}${replayed}`;
+    case "job":
+      return `${outcome["result"]}${replayed}`;
     default:
       return JSON.stringify(outcome);
   }

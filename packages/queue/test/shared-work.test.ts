@@ -12,7 +12,6 @@ afterEach(() => {
 });
 
 function atLevel6(driver: JobDriver): JobDriver {
-  driver.run([{ op: "raise", level: 6 }]);
   return driver;
 }
 
@@ -42,7 +41,6 @@ test("the deduplication records of an idle FIFO queue are freed over several ent
 
 test("a queue with as many schedules as it may have leaves room for those of another", () => {
   const driver = new Driver();
-  driver.run([{ op: "raise", level: 6 }]);
   const put = (queue: number, name: string): unknown =>
     driver.apply(entryOf(encodeJobCommand({ op: "putSchedule", queue, name }), driver.timeMs))[0]?.[
       "result"

@@ -6,7 +6,6 @@ import { JobDriver } from "./job-driver.ts";
 /** Sends message 1 to a slot, message 2 after 20 s, and message 3 to the slot after another 20 s. */
 function afterReplacement(): JobDriver {
   const driver = new JobDriver({ retentionMs: 60_000 });
-  driver.run([{ op: "raise", level: 6 }]);
   driver.send({ slot: "s", keepResultMs: 600_000 });
   driver.advance(20_000);
   driver.send({});

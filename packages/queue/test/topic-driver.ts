@@ -25,7 +25,7 @@ export class TopicDriver extends Driver {
   readonly #store: UnitStore = new Map();
 
   constructor(topic: TestTopic = {}) {
-    super(TOPIC_GROUP);
+    super(TOPIC_GROUP, { level: 1 });
     this.do({ op: "raise", level: 6 });
     this.do(syncTopic(topic));
   }

@@ -1,6 +1,9 @@
 /** Tests transfers between two Raft groups step by step: repeated and delayed deliveries, refusals, and move tasks. */
+
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
+import { LEVEL_MAX } from "../src/format/limits.ts";
+import { encodeReportRoom } from "../src/format/transfers/transfer-commands.ts";
 import {
   bodyRecordsOf,
   DEAD_LETTER_NOW,
@@ -10,8 +13,16 @@ import {
   queueId,
 } from "../src/index.ts";
 import { recordBytes, type TestCommand, type TestLease } from "./commands.ts";
-import { Driver, encodeEntry, resumed, WALL_AHEAD_MS } from "./driver.ts";
+import {
+  type Driver,
+  driverAtLevel,
+  encodeEntry,
+  entryOf,
+  resumed,
+  WALL_AHEAD_MS,
+} from "./driver.ts";
 import { HOUR, leasesOf, send } from "./fixtures.ts";
+import { encoded } from "./group-commands.ts";
 import { arriving, deliver, itemsOf, recall, settle, ship } from "./transfer-commands.ts";
 
 const SOURCE = 1;
@@ -21,15 +32,13 @@ const FIFO = { deduplicationScope: "queue", contentBasedDeduplication: false } a
 const POLICY = { queueId: queueId(TARGET), group: groupId(7), maximumReceives: 1 };
 const UNEXPECTED = [{ kind: "rejected", reason: "not-as-expected" }];
 
-function withQueue(queue: number, attributes: QueueAttributeChanges = {}): Driver {
-  const driver = new Driver();
-  driver.run(
-    [
-      { op: "raise", level: 3 },
-      { op: "create", queue, attributes },
-    ],
-    1_000,
-  );
+function withQueue(
+  queue: number,
+  attributes: QueueAttributeChanges = {},
+  level: number = LEVEL_MAX,
+): Driver {
+  const driver = driverAtLevel(level);
+  driver.run([{ op: "create", queue, attributes }], 1_000);
   return driver;
 }
 
@@ -151,7 +160,7 @@ describe("a stream between two Raft groups", () => {
     shipped(source, 1, 1);
     source.run([{ op: "purge", queue: SOURCE }, send(SOURCE, 1)]);
     deadLetter(source, 1);
-    expect(source.machine.transfers.shipment(groupId(7))).toEqual([undefined]);
+    expect(source.machine.transfers.shipment(groupId(7))).toMatchObject([{ sequence: 1 }]);
     source.run([settle(1, stored)]);
     expect(outboxOf(resumed(source))).toMatchObject([{ sequence: 2, isShipped: false }]);
   });
@@ -203,13 +212,13 @@ describe("a stream between two Raft groups", () => {
   });
 });
 
-describe("a move task to another Raft group", () => {
+describe.each([LEVEL_MAX, 3])("a move task to another Raft group at level %i", (level) => {
   const start = (task: number): TestCommand => {
     return { op: "startMove", queue: SOURCE, task, destination: TARGET, perSecond: 100_000 };
   };
 
   function moving(count: number): Driver {
-    const source = withQueue(SOURCE);
+    const source = withQueue(SOURCE, {}, level);
     for (let left = count; left > 0; left -= 1_000)
       source.run([send(SOURCE, Math.min(left, 1_000))]);
     source.run([start(1)]);
@@ -218,6 +227,11 @@ describe("a move task to another Raft group", () => {
 
   function step(source: Driver): Driver {
     source.run([], source.timeMs + 100);
+    for (const request of source.machine.transfers.roomRequests()) {
+      const report = encoded((writer) => encodeReportRoom(writer, { room: 10_000, ...request }));
+      source.apply(entryOf(report, source.timeMs));
+      source.run([], source.timeMs + 100);
+    }
     return resumed(source);
   }
 
@@ -276,7 +290,7 @@ describe("a move task to another Raft group", () => {
   });
 
   it("a task that returns messages to their source fails at one without a source, after the earlier ones arrived", () => {
-    const source = withQueue(SOURCE);
+    const source = withQueue(SOURCE, {}, level);
     source.run([deliver(1, arriving(SOURCE, { sourceQueue: TARGET })), send(SOURCE, 1)]);
     source.run([{ op: "startMove", queue: SOURCE, task: 1 }]);
     expect(tasksOf(step(source))).toEqual(["running none 0"]);

@@ -67,7 +67,7 @@ test("the tests that import a file are listed closest first", () => {
     "packages/raft/src/log.test.ts": 'import { b } from "./index.ts";',
     "packages/raft/src/entry.test.ts": 'import { a } from "./log.ts";',
     "packages/raft/test/all.property.test.ts": 'import { a } from "../src/log.ts";',
-    "packages/replica/src/node.test.ts": 'import { a } from "@kqueuey/raft";',
+    "packages/replica/src/node/node.test.ts": 'import { a } from "@kqueuey/raft";',
     "packages/queue/src/other.test.ts": 'import { test } from "vitest";',
   };
   const imports = new ImportGraph(Object.keys(texts), (file) => texts[file] ?? "");
@@ -75,7 +75,7 @@ test("the tests that import a file are listed closest first", () => {
     "packages/raft/src/log.test.ts",
     "packages/raft/src/entry.test.ts",
     "packages/raft/test/all.property.test.ts",
-    "packages/replica/src/node.test.ts",
+    "packages/replica/src/node/node.test.ts",
   ]);
 });
 

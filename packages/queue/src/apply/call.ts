@@ -2,12 +2,7 @@
 
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { CommandKind } from "../format/commands/command.ts";
-import {
-  COMMAND_HEADER_BYTES,
-  REQUEST_HASH,
-  REQUEST_NONE,
-  REQUEST_SESSION,
-} from "../format/commands/command.ts";
+import { COMMAND_HEADER_BYTES, REQUEST_HASH, REQUEST_NONE } from "../format/commands/command.ts";
 import {
   JOB_RESULTS,
   type JobResult,
@@ -81,8 +76,7 @@ export class Call {
     this.leased.clear();
     const tagAt = start + COMMAND_HEADER_BYTES;
     const tag = this.data[tagAt];
-    let length = 1;
-    if (tag === REQUEST_HASH || tag === REQUEST_SESSION) length = 17;
+    const length = tag === REQUEST_HASH ? 17 : 1;
     this.requestId = tag === REQUEST_NONE ? undefined : this.data.subarray(tagAt, tagAt + length);
     this.at = tagAt + length;
     this.#end = start + COMMAND_HEADER_BYTES + this.view.getUint32(start + 1, true);

@@ -1,12 +1,12 @@
 /** Tests the range checks of the identifier constructors. */
+
 import { describe, expect, it } from "vitest";
-import { fencingToken, queueId, sequence, sessionId } from "./ids.ts";
+import { fencingToken, queueId, sequence } from "./ids.ts";
 
 describe.each([
   ["a queue id", queueId],
   ["a sequence", sequence],
   ["a fencing token", fencingToken],
-  ["a session id", sessionId],
 ])("%s", (_, make) => {
   it("an identifier must be a non-zero 48-bit integer", () => {
     for (const value of [1, 2 ** 48 - 1]) expect(make(value)).toBe(value);

@@ -10,8 +10,6 @@ export type Sequence = Brand<number, "Sequence">;
  * The value of a queue's lease counter when a lease was granted: 1 to 2^48 - 1. It only increases; 0 means no lease.
  */
 export type FencingToken = Brand<number, "FencingToken">;
-/** The id of a session, assigned by `openSession`: 1 to 2^48 - 1. It is never reused. */
-export type SessionId = Brand<number, "SessionId">;
 
 /** One more than the largest identifier. */
 export const ID_END = 0x1_0000_0000_0000;
@@ -36,12 +34,6 @@ export function sequence(value: number): Sequence {
 export function fencingToken(value: number): FencingToken {
   assert(inRange(value), "fencing token must be 1 to 2^48 - 1");
   return value as FencingToken;
-}
-
-/** Brands a number as a `SessionId`, asserting its range. */
-export function sessionId(value: number): SessionId {
-  assert(inRange(value), "session id must be 1 to 2^48 - 1");
-  return value as SessionId;
 }
 
 /** The size of a move task id. */

@@ -73,10 +73,6 @@ export const HOUSEKEEPING_STEPS_MAX = 1_024;
 export const GROUP_STEPS_MAX = 512;
 /** A log entry stops freeing the expired records of FIFO queues after this many bytes. */
 export const FIFO_EXPIRY_BYTES_MAX: number = 256 * 1024;
-/** The maximum number of sessions. Opening another evicts the least recently used one. */
-export const SESSIONS_MAX = 2_048;
-/** How many sequence numbers, counting back from a session's highest, keep their outcomes. */
-export const SESSION_WINDOW = 64;
 /** The minimum time for which a request id is kept, unless the size limit is reached first. */
 export const IDEMPOTENCY_WINDOW_MS = 60_000;
 /** The size limit of one minute of stored request ids, per Raft group. It is enough for 25,000 sends per second. */

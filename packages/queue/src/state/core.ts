@@ -68,7 +68,6 @@ export const STEP = {
   reject: 12,
   deliver: 13,
   leaveOutbox: 14,
-  session: 15,
   redrive: 16,
   task: 17,
   layout: 18,

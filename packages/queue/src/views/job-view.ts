@@ -8,8 +8,6 @@ import type { QueueId } from "../format/ids.ts";
 import { hasLimits } from "../format/queues/job-attributes.ts";
 import type { Core } from "../state/core.ts";
 import { idOfMoved } from "../state/message-location.ts";
-import { NO_REFERENCE } from "../state/pages/page-pool.ts";
-import type { QueueState } from "../state/queue.ts";
 import type { EndedMessage } from "../state/queue-jobs.ts";
 import type { JobEventCounts } from "../state/statistics/job-events.ts";
 import { growsSchedules, type JobMemory, measureJobMemory } from "./queues/job-memory.ts";
@@ -94,7 +92,7 @@ export class JobsView {
     const schedules = schedulesOf(this.#core, queueId)?.schedules.size ?? 0;
     if (queue === undefined) return schedules === 0 ? undefined : { ...NO_JOB_COUNTS, schedules };
     const { fair, fifo, jobs } = queue;
-    const limitedGroups = fair?.parked.size ?? parkedFifoGroups(queue);
+    const limitedGroups = fair?.parked.size ?? fifo?.groups.parkedCount ?? 0;
     return {
       availableHigh: fair?.readyWith("high") ?? 0,
       availableLow: fair?.readyWith("low") ?? 0,
@@ -190,13 +188,4 @@ export class JobsView {
   dueSchedules(wallMs: number, limit: number): readonly ScheduleView[] {
     return dueSchedules(this.#core, wallMs, limit);
   }
-}
-
-function parkedFifoGroups({ fifo, jobs }: QueueState): number {
-  let count = fifo?.groups.parkedCount ?? 0;
-  for (const group of jobs?.wakeupOf.keys() ?? []) {
-    if (group === 0 || fifo?.groups.has(group) !== true) continue;
-    if (fifo.groups.ticket(group) === 0 && fifo.groups.first(group) !== NO_REFERENCE) count += 1;
-  }
-  return count;
 }

@@ -142,11 +142,6 @@ export class MachineQueries {
     return this.#core.requests.windowMs;
   }
 
-  /** The number of open sessions. */
-  get sessions(): number {
-    return this.#core.requests.sessions;
-  }
-
   /** The running hash over all transitions, as 16 hex digits. It is equal on replicas with the same `appliedIndex`. */
   get chainHash(): string {
     return this.#core.chain.text;

@@ -3,6 +3,7 @@
  * mixes in everything that the model leaves out, and compares a machine with one that is often restored from
  * checkpoints.
  */
+
 import { must, Prng } from "@kqueuey/base";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
@@ -14,7 +15,8 @@ import {
   deadLettersTo,
   FIFO_QUEUE,
   type JobCommand,
-  JobDriver,
+  type JobDriver,
+  Level5Driver,
   perSecond,
   type TestJob,
 } from "../job-driver.ts";
@@ -137,11 +139,11 @@ function compareWithModel(seed: number, deviation: Deviation = {}): void {
   const draw = new Draws(seed);
   const jobs = draw.attributes();
   const attributes = { ...deadLettersTo(2, 3), jobs: { ...jobs, ...deviation.attributes } };
-  const driver = new JobDriver(attributes, {});
+  const driver = new Level5Driver(attributes, {});
   const level = 5 + (seed % 2);
   driver.run([{ op: "raise", level }]);
   const model = new JobModel(
-    new JobDriver({ jobs }).machine.attributes(queueId(1))?.jobs ?? {},
+    new Level5Driver({ jobs }).machine.attributes(queueId(1))?.jobs ?? {},
     3,
     level,
   );
@@ -252,7 +254,7 @@ function compareWithRestored(seed: number): void {
     FIFO_QUEUE,
     deadLettersTo(98, 2, 7),
   ];
-  const [original, copy] = [new JobDriver(...queues), new JobDriver(...queues)];
+  const [original, copy] = [new Level5Driver(...queues), new Level5Driver(...queues)];
   const store: UnitStore = new Map();
   for (let step = 0; step < 2 * STEPS; step++) {
     if (step === STEPS) for (const each of [original, copy]) each.run([{ op: "raise", level: 6 }]);

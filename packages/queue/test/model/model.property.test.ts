@@ -2,10 +2,12 @@
  * Compares the machine with the reference model after every entry of random histories, and checks that the comparison
  * detects injected deviations.
  */
+
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { LEVEL_MAX } from "../../src/format/limits.ts";
 import type { TestCommand } from "../commands.ts";
-import { Driver, type PlainOutcome, withMoreTokens } from "../driver.ts";
+import { type Driver, driverAtLevel, type PlainOutcome, withMoreTokens } from "../driver.ts";
 import { type DrawnEntry, histories, runs, Scenario } from "../scenario.ts";
 import { Model } from "./model.ts";
 
@@ -28,10 +30,11 @@ interface EntryInput {
 function firstDifference(
   history: readonly DrawnEntry[],
   mutate: (input: EntryInput) => EntryInput = (input) => input,
+  level: number = LEVEL_MAX,
 ): string | undefined {
   const scenario = new Scenario();
-  const driver = new Driver();
-  const model = new Model();
+  const driver = driverAtLevel(level);
+  const model = new Model(level);
   for (let i = -1; i < history.length; i++) {
     const entry = history[i];
     const commands = entry === undefined ? scenario.begin() : scenario.read(entry);
@@ -111,6 +114,15 @@ describe("the machine compared with the reference model", () => {
         expect(firstDifference(history)).toBeUndefined();
       }),
       { numRuns: runs(150) },
+    );
+  });
+
+  it("the machine replays a log of feature level 1 as the model does", () => {
+    fc.assert(
+      fc.property(histories(60), (history) => {
+        expect(firstDifference(history, undefined, 1)).toBeUndefined();
+      }),
+      { numRuns: runs(40) },
     );
   });
 

@@ -5,12 +5,13 @@
 
 import { sizeClassOf, sizeOfClass } from "../../src/format/messages/size-class.ts";
 import type { QueueAttributes } from "../../src/index.ts";
-import { DEAD_LETTER_NOW, DEFAULT_ATTRIBUTES } from "../../src/index.ts";
+import { DEAD_LETTER_NOW } from "../../src/index.ts";
 import { failureOf, recordBytes, type TestCommand } from "../commands.ts";
 import type { PlainOutcome } from "../driver.ts";
 import type { TestMessage } from "../transfer-commands.ts";
-import { FifoModel } from "./fifo-model.ts";
+import type { FifoModel } from "./fifo-model.ts";
 import { accrueCredit, cancelMove, firstMovable, isDue, startMove } from "./move-model.ts";
+import type { ModelGrant } from "./queue-model.ts";
 import {
   type Counters,
   countersOf,
@@ -20,6 +21,8 @@ import {
   type Message,
   type ModelQueue,
   type ModelTask,
+  newQueue,
+  purge,
   remove,
   updateRound,
 } from "./queue-model.ts";
@@ -36,8 +39,16 @@ export class Model {
   readonly deleted: Set<number> = new Set();
   #retentionSecond = -1;
   readonly #requests = new RequestsModel();
-  readonly #transfers = new TransferModel(this.queues);
+  /** All queues that were ever created. A deleted one keeps its messages in transit. */
+  readonly #owners = new Map<number, ModelQueue>();
+  readonly #transfers = new TransferModel(this.queues, this.#owners);
+  readonly #isLevel1: boolean;
   #record: RetryRecord | undefined = undefined;
+
+  /** The model has the rules of the first feature level and those of the current one. */
+  constructor(level: number) {
+    this.#isLevel1 = level === 1;
+  }
 
   /** Applies one entry. */
   apply(commands: readonly TestCommand[], timeMs: number, wallMs: number): PlainOutcome[] {
@@ -64,7 +75,7 @@ export class Model {
   /** Returns the number of live bodies per entry. */
   bodies(): Map<number, number> {
     const bodies = new Map<number, number>();
-    for (const queue of this.queues.values()) {
+    for (const queue of this.#owners.values()) {
       for (const { entry } of queue.messages) bodies.set(entry, (bodies.get(entry) ?? 0) + 1);
     }
     return bodies;
@@ -90,6 +101,7 @@ export class Model {
         if (message === undefined) task.status = "completed";
         if (message === undefined || left === 0 || task.credit < 1_000) break;
         const failure = this.#moveByTask(queue, task, message);
+        if (failure === "no-room") break;
         if (failure !== undefined) task.status = `failed ${failure}`;
         else left -= 1;
       }
@@ -100,7 +112,8 @@ export class Model {
     const to = task.destination ?? message.origin?.source ?? 0;
     if (to === 0) return "no-source";
     const target = this.queues.get(to);
-    if (target === undefined) return "queue-gone";
+    // The destination may be in another Raft group, and no scenario reports room there.
+    if (target === undefined) return this.#isLevel1 ? "queue-gone" : "no-room";
     if ((target.fifo === undefined) !== (queue.fifo === undefined)) return "queue-gone";
     remove(queue, message);
     const { entry, size, group } = message;
@@ -216,6 +229,7 @@ export class Model {
       origin: undefined,
       countOnArrival: 0,
       isShipped: false,
+      isSurvivor: false,
       target: 0,
       group: "",
       reissued: false,
@@ -228,7 +242,6 @@ export class Model {
   #execute(command: TestCommand): PlainOutcome {
     this.#record = undefined;
     const known = this.#requests.find(command.id);
-    if (known === "expired") return rejected("session-expired");
     if (known !== undefined) return this.#replay(command, known);
     const outcome = this.#dispatch(command);
     if (outcome["kind"] !== "rejected") {
@@ -253,7 +266,7 @@ export class Model {
           message.token === grant.first + i,
       ),
     );
-    return granted(queue, this.now, held, {
+    return this.#granted(queue, held, {
       first: grant.first,
       count: grant.sequences.length,
       leaseMs: grant.leaseMs,
@@ -263,13 +276,11 @@ export class Model {
 
   #dispatch(command: TestCommand): PlainOutcome {
     switch (command.op) {
-      case "openSession": {
-        const sessionId = this.#requests.openSession();
-        return { kind: "session", sessionId, replayed: false };
-      }
       case "create":
         return this.#create(command);
       case "delete": {
+        const queue = this.queues.get(command.queue);
+        if (queue !== undefined) purge(queue, !this.#isLevel1);
         const changed = this.queues.delete(command.queue);
         if (changed) this.deleted.add(command.queue);
         return { kind: "done", changed, replayed: false };
@@ -297,21 +308,18 @@ export class Model {
     const { queue: id } = command;
     if (this.deleted.has(id)) return rejected("queue-deleted");
     const changed = !this.queues.has(id);
-    const { fifo } = command.attributes;
     if (changed) {
-      this.queues.set(id, {
-        id,
-        attributes: { ...DEFAULT_ATTRIBUTES, ...command.attributes },
-        messages: [],
-        nextSequence: 1,
-        nextToken: 1,
-        purgedAt: Number.NEGATIVE_INFINITY,
-        goneTarget: 0,
-        tasks: [],
-        fifo: fifo === undefined ? undefined : new FifoModel(fifo.deduplicationScope),
-      });
+      const queue = newQueue(id, command.attributes);
+      this.queues.set(id, queue);
+      this.#owners.set(id, queue);
     }
     return { kind: "done", changed, replayed: false };
+  }
+
+  #granted(queue: ModelQueue, messages: readonly Message[], grant: ModelGrant): PlainOutcome {
+    const outcome = granted(queue, this.now, messages, grant);
+    const isLastAttempt = messages.map((message) => Number(this.#exhausted(queue, message)));
+    return !this.#isLevel1 && isLastAttempt.includes(1) ? { isLastAttempt, ...outcome } : outcome;
   }
 
   #onQueue(
@@ -336,8 +344,7 @@ export class Model {
           queue.purgedAt = this.now;
         }
         const changed = queue.messages.length > 0;
-        queue.messages = [];
-        queue.fifo?.purge();
+        purge(queue, !this.#isLevel1);
         return { kind: "done", changed, replayed: false };
       }
       case "sendFifo":
@@ -427,7 +434,7 @@ export class Model {
       queue.fifo?.attempted(command.attempt, { at: this.now, deadline, first, leaseMs, sequences });
     }
     const grant = { first: count > 0 ? first : 0, count, leaseMs, replayed: false };
-    const outcome = granted(queue, this.now, chosen, grant);
+    const outcome = this.#granted(queue, chosen, grant);
     if (leaseMs === 0) for (const message of chosen) this.#requeue(queue, message);
     this.#record =
       count > 0 ? { command, outcome, grant: { sequences, first, leaseMs } } : undefined;
@@ -461,7 +468,7 @@ export class Model {
     }
     queue.fifo?.attempted(id, { ...attempt, at: this.now, deadline });
     const count = held.length;
-    const outcome = granted(queue, this.now, held, { first, count, leaseMs, replayed: true });
+    const outcome = this.#granted(queue, held, { first, count, leaseMs, replayed: true });
     this.#record = { command, outcome, grant: { sequences: [...sequences], first, leaseMs } };
     return outcome;
   }

@@ -59,7 +59,6 @@ class World {
 
   constructor() {
     const fifo = { deduplicationScope: "messageGroup", contentBasedDeduplication: false } as const;
-    this.#run(0, { op: "raise", level: 4 });
     this.#run(0, { op: "reserve", name: "q1" });
     this.#run(0, { op: "create", queue: 1, attributes: { fifo } });
     this.#run(0, { op: "confirm", queue: 1 });

@@ -1,7 +1,10 @@
 /** The queues and messages of the reference model, with the operations that involve only one queue. */
+
+import type { QueueAttributeChanges } from "../../src/format/queues/attributes.ts";
+import { DEFAULT_ATTRIBUTES } from "../../src/format/queues/attributes.ts";
 import type { QueueAttributes } from "../../src/index.ts";
 import type { PlainOutcome } from "../driver.ts";
-import type { FifoModel } from "./fifo-model.ts";
+import { FifoModel } from "./fifo-model.ts";
 
 export interface Message {
   readonly sequence: number;
@@ -17,6 +20,8 @@ export interface Message {
   origin: { queue: number; sequence: number; source: number } | undefined;
   countOnArrival: number;
   isShipped: boolean;
+  /** Whether the message was in the outbox when its queue was purged or deleted. */
+  isSurvivor: boolean;
   target: number;
   /** "" for a message without a group in a standard queue. */
   group: string;
@@ -50,6 +55,27 @@ export interface ModelQueue {
   goneTarget: number;
   readonly fifo: FifoModel | undefined;
   tasks: ModelTask[];
+}
+
+export function newQueue(id: number, attributes: QueueAttributeChanges): ModelQueue {
+  const { fifo } = attributes;
+  return {
+    id,
+    attributes: { ...DEFAULT_ATTRIBUTES, ...attributes },
+    messages: [],
+    nextSequence: 1,
+    nextToken: 1,
+    purgedAt: Number.NEGATIVE_INFINITY,
+    goneTarget: 0,
+    tasks: [],
+    fifo: fifo === undefined ? undefined : new FifoModel(fifo.deduplicationScope),
+  };
+}
+
+export function purge(queue: ModelQueue, keepsOutbox: boolean): void {
+  queue.messages = queue.messages.filter(({ state }) => keepsOutbox && state === "outbox");
+  for (const message of queue.messages) message.isSurvivor = true;
+  queue.fifo?.purge();
 }
 
 export function remove(queue: ModelQueue, message: Message): void {
@@ -114,12 +140,19 @@ export function countersOf(queue: ModelQueue): Counters {
   };
 }
 
+export interface ModelGrant {
+  first: number;
+  count: number;
+  leaseMs: number;
+  replayed: boolean;
+}
+
 /** Builds the outcome of a grant of these messages. */
 export function granted(
   queue: ModelQueue,
   now: number,
   messages: readonly Message[],
-  grant: { first: number; count: number; leaseMs: number; replayed: boolean },
+  grant: ModelGrant,
 ): PlainOutcome {
   const moved = messages.some((message) => message.origin !== undefined);
   const column = (value: (message: Message) => number): number[] => messages.map(value);

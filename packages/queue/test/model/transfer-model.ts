@@ -10,10 +10,13 @@ const done = (changed: boolean): PlainOutcome => ({ kind: "done", changed, repla
 
 export class TransferModel {
   readonly #queues: ReadonlyMap<number, ModelQueue>;
+  readonly #owners: ReadonlyMap<number, ModelQueue>;
   readonly #outgoing = new Map<number, { number: number; items: OutboxItem[] }>();
   readonly #incoming = new Map<number, { number: number; results: number[] }>();
 
-  constructor(queues: ReadonlyMap<number, ModelQueue>) {
+  /** `owners` also has the deleted queues. */
+  constructor(queues: ReadonlyMap<number, ModelQueue>, owners: ReadonlyMap<number, ModelQueue>) {
+    this.#owners = owners;
     this.#queues = queues;
   }
 
@@ -59,7 +62,7 @@ export class TransferModel {
   }
 
   #find({ queue, sequence, target }: OutboxItem): Message | undefined {
-    return this.#queues
+    return this.#owners
       .get(queue)
       ?.messages.find(
         (m) => m.sequence === sequence && m.state === "outbox" && m.target === target,
@@ -74,11 +77,11 @@ export class TransferModel {
   }
 
   #settle(item: OutboxItem, result: number): boolean {
-    const [queue, message] = [this.#queues.get(item.queue), this.#find(item)];
+    const [queue, message] = [this.#owners.get(item.queue), this.#find(item)];
     if (queue === undefined || message === undefined) return false;
     message.isShipped = false;
-    if (result === 0) remove(queue, message);
-    if (result === 2) {
+    if (result === 0 || (result === 2 && message.isSurvivor)) remove(queue, message);
+    else if (result === 2) {
       queue.goneTarget = item.target;
       message.state = "ready";
       message.token = 0;

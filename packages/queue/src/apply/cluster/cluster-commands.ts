@@ -1,18 +1,9 @@
 /** Applies the commands that set the cluster secret and the feature level. */
 
-import { type Core, STEP } from "../../state/core.ts";
+import type { Core } from "../../state/core.ts";
 import { type Call, finish, hashQueueCommand } from "../call.ts";
 import { raiseLevel } from "../levels/raise-level.ts";
 import { beginHandover } from "../schedules/handover.ts";
-
-/** Applies `openSession`. */
-export function applyOpenSession(core: Core, call: Call): void {
-  const sessionId = core.requests.openSession(call.index);
-  core.chain.mix(STEP.session);
-  core.chain.number(sessionId);
-  call.beginRecord()?.u48(sessionId);
-  if (call.needsOutcome) call.outcome = { kind: "session", sessionId, replayed: false };
-}
 
 /** Applies `initCluster`. Only the first such command sets the secret. */
 export function applyInit(core: Core, call: Call): void {

@@ -44,7 +44,6 @@ export function recordCancellation(core: Core, { page, slot }: Located): void {
   record.u16(0);
   const id = Uint8Array.of(REQUEST_HASH, ...markHashOf("cancelled", message));
   core.requests.record(id, record.view(), {
-    index: core.appliedIndex,
     now: core.now,
     hasNarrowWindow: false,
   });

@@ -85,19 +85,23 @@ const COMMANDS: readonly [TestCommand, PlainOutcome, "once" | "harmless"][] = [
     "once",
   ],
   [
-    { op: "reserve", name: "orders", group: 6 },
-    { kind: "reserved", queueId: 1, group: 6, placement: 1, state: "reserved", created: true },
+    { op: "reserve", name: "orders", group: 0 },
+    { kind: "reserved", queueId: 1, group: 0, placement: 1, state: "reserved", created: true },
     "once",
   ],
   [{ op: "confirm", queue: 1 }, { kind: "done", changed: true }, "once"],
   [
     { op: "reserve", name: "orders", group: 9 },
-    { kind: "reserved", queueId: 1, group: 6, placement: 1, state: "active", created: false },
+    { kind: "reserved", queueId: 1, group: 0, placement: 1, state: "active", created: false },
+    "once",
+  ],
+  [
+    { op: "reserve", name: "remote", group: 6 },
+    { kind: "reserved", queueId: 2, group: 6, placement: 1, state: "reserved", created: true },
     "once",
   ],
   [{ op: "mark", queue: 1 }, { kind: "done", changed: true }, "once"],
   [{ op: "forget", queue: 1 }, { kind: "done", changed: true }, "once"],
-  [{ op: "openSession" }, { kind: "session", sessionId: 1 }, "once"],
   [
     { op: "startMove", queue: 3, task: 7 },
     { kind: "move", taskId: Array(16).fill(7), moved: 0 },
@@ -113,7 +117,7 @@ const COMMANDS: readonly [TestCommand, PlainOutcome, "once" | "harmless"][] = [
   [{ op: "purge", queue: 5 }, { kind: "done", changed: false }, "once"],
   [{ op: "delete", queue: 5 }, { kind: "done", changed: true }, "once"],
   [{ op: "init", secret: 1 }, { kind: "done", changed: true }, "once"],
-  [{ op: "raise", level: 2 }, { kind: "done", changed: true }, "once"],
+  [{ op: "raise", level: 2 }, { kind: "done", changed: false }, "once"],
 ];
 
 /**

@@ -17,7 +17,7 @@ import {
 import { decodeOriginals } from "../../format/dedup/originals.ts";
 import { decodeReplacements, HAS_REPLACEMENTS } from "../../format/dedup/replacements.ts";
 import { type CommandSpec, specOfKind } from "../../format/entries/command-spec.ts";
-import type { QueueId, Sequence, SessionId } from "../../format/ids.ts";
+import type { QueueId, Sequence } from "../../format/ids.ts";
 import { TASK_ID_BYTES } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
@@ -83,8 +83,6 @@ function outcomeOf(
       return readJobOutcome(reader);
     case "reserved":
       return readReserved(reader);
-    case "session":
-      return { kind: "session", sessionId: reader.u48() as SessionId, replayed: true };
     case "move": {
       const taskId = reader.raw(TASK_ID_BYTES).slice();
       return { kind: "move", taskId, moved: reader.u48(), replayed: true };

@@ -45,18 +45,14 @@ function execute(core: Core, call: Call): void {
     return;
   }
   const known = core.requests.find(id);
-  if (known === "expired") {
-    reject(core, call, "session-expired");
-    return;
-  }
   if (known !== undefined) {
     replay(core, call, known);
     return;
   }
   dispatch(core, call);
   if (call.record.length > 0) {
-    const { index, hasNarrowWindow } = call;
-    core.requests.record(id, call.record.view(), { index, now: core.now, hasNarrowWindow });
+    const { hasNarrowWindow } = call;
+    core.requests.record(id, call.record.view(), { now: core.now, hasNarrowWindow });
     // The tag precedes the hash.
     if (call.spec.replay === "sent" && isBatchHash(id, 1))
       keepForBatchKey(core, core.queues.get(call.queueId));

@@ -14,7 +14,7 @@ import {
   applyRemoveSubscription,
 } from "../catalogue/topic-admin.ts";
 import { applyChangeMessage } from "../changes/change-message.ts";
-import { applyInit, applyOpenSession, applyRaiseLevel } from "../cluster/cluster-commands.ts";
+import { applyInit, applyRaiseLevel } from "../cluster/cluster-commands.ts";
 import { applyEndFreeze, applyFreeze } from "../cluster/freeze.ts";
 import { applySetLayout } from "../cluster/layout.ts";
 import { applyRecoverGroup } from "../cluster/recover-group.ts";
@@ -76,7 +76,6 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   confirmSync: applyConfirmSync,
   partitionQueue: applyPartitionQueue,
   advancePartition: applyAdvancePartition,
-  openSession: applyOpenSession,
   initCluster: applyInit,
   raiseLevel: applyRaiseLevel,
   setLayout: applySetLayout,

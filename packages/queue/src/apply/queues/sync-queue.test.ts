@@ -1,4 +1,5 @@
 /** Tests queues in data groups: their definitions in group 0, and how a data group applies the versions. */
+
 import { clusterTime, groupId, logIndex, must, wallTime } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { confirmSync, encoded, syncQueue } from "../../../test/group-commands.ts";
@@ -11,7 +12,7 @@ import { commandVersion } from "../../format/entries/command-spec.ts";
 import { validateCommand } from "../../format/entries/command-validation.ts";
 import { EntryBuilder } from "../../format/entries/entry.ts";
 import { queueId } from "../../format/ids.ts";
-import { DELETED_QUEUES_MAX } from "../../format/limits.ts";
+import { DELETED_QUEUES_MAX, LEVEL_MAX } from "../../format/limits.ts";
 import { DEFAULT_ATTRIBUTES, type QueueAttributes } from "../../format/queues/attributes.ts";
 import { QueueMachine } from "../../machine.ts";
 
@@ -19,16 +20,16 @@ const Q = queueId(1);
 const TARGET = { requestId: NO_REQUEST_ID, queueId: Q };
 const TEXTS = { extra: new Map<string, string>(), tags: new Map<string, string>() };
 
-/** A Raft group at feature level 3. */
+/** A Raft group. */
 class Group {
   machine: QueueMachine;
   readonly #id: number;
   #index = 0;
 
-  constructor(id: number) {
+  constructor(id: number, level: number = LEVEL_MAX) {
     this.#id = id;
     this.machine = new QueueMachine({ group: groupId(id) });
-    this.write(encoded((to) => encoders.encodeRaiseLevel(to, { ...TARGET, level: 3 })));
+    this.write(encoded((to) => encoders.encodeRaiseLevel(to, { ...TARGET, level })));
   }
 
   /** Applies one entry and returns the outcome of its last command. */
@@ -201,7 +202,7 @@ describe("a data group", () => {
 });
 
 test("a data group still knows after a restart that it has handed over a schedule", () => {
-  const [metadata, data] = [new Group(0), new Group(1)];
+  const [metadata, data] = [new Group(0, 3), new Group(1, 3)];
   const raise = (level: number): Uint8Array =>
     encoded((to) => encoders.encodeRaiseLevel(to, { ...TARGET, level }));
   metadata.write(raise(5), reserve("a", [1]), CREATE, confirmSync(1, 1));

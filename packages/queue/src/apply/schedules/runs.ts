@@ -221,6 +221,6 @@ function recordForRetries(core: Core, call: Call, run: Run, result: number): voi
   record.u8(JOB_RESULTS.indexOf("sent"));
   record.u48(run.partition);
   record.u48(result);
-  const { index, hasNarrowWindow } = call;
-  core.requests.record(run.requestId, record.view(), { index, now: core.now, hasNarrowWindow });
+  const { hasNarrowWindow } = call;
+  core.requests.record(run.requestId, record.view(), { now: core.now, hasNarrowWindow });
 }

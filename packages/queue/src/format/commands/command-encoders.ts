@@ -45,7 +45,6 @@ import {
   RECEIVE_WORKER,
   REQUEST_HASH,
   REQUEST_NONE,
-  REQUEST_SESSION,
 } from "./command.ts";
 import { writeSubscribedQueues } from "./subscribed-queues.ts";
 
@@ -67,11 +66,6 @@ export function begin(
       assert(requestId.hash.length === 16, "a request id hash must have 16 bytes");
       writer.u8(REQUEST_HASH);
       writer.raw(requestId.hash);
-      break;
-    case "session":
-      writer.u8(REQUEST_SESSION);
-      writer.u53(requestId.session);
-      writer.u53(requestId.sequence);
       break;
   }
   writer.u48(queueId);
@@ -333,14 +327,6 @@ export function encodeMarkDeleting(writer: ByteWriter, command: QueueCommand): v
 /** Appends a `forgetQueue`, which frees the name in the catalogue after the queue was deleted in its Raft group. */
 export function encodeForgetQueue(writer: ByteWriter, command: QueueCommand): void {
   encodePlain(writer, COMMAND.forgetQueue, command);
-}
-
-/** Appends an `openSession`. No API proposes this command, but it is part of the log format. */
-export function encodeOpenSession(
-  writer: ByteWriter,
-  command: { readonly requestId: RequestId },
-): void {
-  end(writer, begin(writer, COMMAND.openSession, command.requestId, 0));
 }
 
 /**

@@ -4,13 +4,13 @@
  * is self-delimiting and little-endian:
  *
  *     u8 kind · u32 length of what follows · request id · u48 queue id · fields of the kind
- *     request id: u8 0 | u8 1, 16 bytes of hash | u8 2, u64 session, u64 sequence
+ *     request id: u8 0 | u8 1, 16 bytes of hash
  *
  * The format version is stored in the entry (see entry.ts). command-table.ts declares the properties of each kind.
  */
 
 import type { GroupId, WallTimeMs } from "@kqueuey/base";
-import type { FencingToken, QueueId, Sequence, SessionId } from "../ids.ts";
+import type { FencingToken, QueueId, Sequence } from "../ids.ts";
 import { KEY_BYTES } from "../keys.ts";
 import type { BodyRecord } from "../messages/body-record.ts";
 import type {
@@ -37,9 +37,8 @@ export const COMMAND = {
   confirmQueue: 12,
   markDeleting: 13,
   forgetQueue: 14,
-  openSession: 15,
   initCluster: 16,
-  // 17 and 18 are reserved. Earlier versions define them, but never wrote them.
+  // 15, 17 and 18 are reserved. Earlier versions define them, but never wrote them.
   startMove: 19,
   cancelMove: 20,
   sendFifo: 21,
@@ -113,11 +112,9 @@ export const PAUSE_FLAG = { pause: 1, resume: 2 } as const;
 export const COMMAND_HEADER_BYTES = 5;
 /** The request id tag for a command without an id. */
 export const REQUEST_NONE = 0;
-/** The request id tag for a 16-byte hash. */
+/** The request id tag for a 16-byte hash. The tag 2 is reserved, and no release wrote it. */
 export const REQUEST_HASH = 1;
-/** The request id tag for a session id and a sequence number. */
-export const REQUEST_SESSION = 2;
-/** The size of a hash or session request id, including its tag. */
+/** The size of a hashed request id, including its tag. */
 const REQUEST_ID_BYTES = 17;
 const QUEUE_ID_BYTES = 6;
 
@@ -125,12 +122,7 @@ const QUEUE_ID_BYTES = 6;
 export type RequestId =
   | { readonly kind: "none" }
   /** A 16-byte hash of (principal, action, queue, request id), kept for the deduplication window. */
-  | { readonly kind: "hash"; readonly hash: Uint8Array }
-  /**
-   * A session id and a counter that starts at 1. A retry is recognised without a time limit, as long as its counter is
-   * within 64 of the session's highest counter.
-   */
-  | { readonly kind: "session"; readonly session: SessionId; readonly sequence: number };
+  | { readonly kind: "hash"; readonly hash: Uint8Array };
 
 /** The request id of a command that is never deduplicated. */
 export const NO_REQUEST_ID: RequestId = { kind: "none" };
@@ -138,7 +130,7 @@ export const NO_REQUEST_ID: RequestId = { kind: "none" };
 /** Returns a view of a validated command's request id, including its tag, or undefined if it has none. */
 export function requestIdBytes(command: Uint8Array): Uint8Array | undefined {
   const tag = command[COMMAND_HEADER_BYTES];
-  if (tag !== REQUEST_HASH && tag !== REQUEST_SESSION) return undefined;
+  if (tag !== REQUEST_HASH) return undefined;
   return command.subarray(COMMAND_HEADER_BYTES, COMMAND_HEADER_BYTES + REQUEST_ID_BYTES);
 }
 

@@ -5,13 +5,13 @@
 
 import type { ClusterTimeMs, DurationMs, GroupId, LogIndex } from "@kqueuey/base";
 import type { EnvelopeOrigin } from "../envelopes/shown-record.ts";
-import type { QueueId, Sequence, SessionId } from "../ids.ts";
+import type { QueueId, Sequence } from "../ids.ts";
 
 /** Why a command was rejected. A rejected command changes nothing. */
 export type RejectionReason =
   /** The queue does not exist in this Raft group or in the catalogue. */
   | "queue-not-found"
-  /** The session was evicted or the sequence number is too old, so it is unknown whether the command already ran. */
+  /** No command gives this reason, but it keeps its number in the peer protocol. */
   | "session-expired"
   /** The request id was already used for a different kind of command or a different queue. */
   | "request-id-reused"
@@ -184,13 +184,6 @@ interface HeldOutcome {
   readonly index: LogIndex;
 }
 
-/** The outcome of `openSession`. */
-export interface SessionOutcome {
-  readonly kind: "session";
-  readonly sessionId: SessionId;
-  readonly replayed: boolean;
-}
-
 /** The outcome of `deliver`, which is the same for every copy of a shipment. */
 export interface DeliveredOutcome {
   readonly kind: "delivered";
@@ -266,7 +259,6 @@ export type Outcome =
   | SettledOutcome
   | DoneOutcome
   | ReservedOutcome
-  | SessionOutcome
   | HeldOutcome
   | DeliveredOutcome
   | MoveOutcome

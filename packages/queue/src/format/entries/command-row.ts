@@ -23,16 +23,7 @@ export interface CommandRow {
   /** The message bodies that stay in the log. Storage checks them for corruption, and they need free disk space. */
   readonly bodies: CommandBodies | "none";
   /** The kind of outcome that the command's retry record holds, or "none" if it stores no such record. */
-  readonly replay:
-    | "sent"
-    | "granted"
-    | "settled"
-    | "job"
-    | "reserved"
-    | "session"
-    | "move"
-    | "done"
-    | "none";
+  readonly replay: "sent" | "granted" | "settled" | "job" | "reserved" | "move" | "done" | "none";
   /** The kind under which the retry record is stored, if a retry may arrive as either kind. */
   readonly recordedAs?: CommandKind;
   /** True if a late retry is harmless, so that the request archive omits the retry records of this kind. */
@@ -42,19 +33,22 @@ export interface CommandRow {
    * router rejects a command without this column, except for a receive.
    */
   readonly partitionBy?: "route" | "messageGroup";
-  /** The forms that a leader admits below the feature level that their entry version requires. */
-  readonly admittedEarly?: readonly EarlyAdmission[];
-  /** The feature level to which a group raises itself before it applies any form of the command. */
+  /** For replay: the level to which a group raises itself first, because earlier releases admitted the command early. */
   readonly raisesLevel?: number;
 }
 
-/**
- * An exception to the level check. It is safe only if every proposer has checked the level of group 0, which a data
- * group follows with a delay. It names one entry version, so that a later form of the command does not inherit it.
- */
-export interface EarlyAdmission {
-  readonly version: number;
-  /** The feature level that is sufficient for the forms with this entry version. */
-  readonly fromLevel: number;
-  readonly groups: "data" | "all";
+/** The rows of some kinds of command. */
+export type CommandRows<Kind extends CommandKind> = Readonly<Record<Kind, CommandRow>>;
+
+/** Returns the walker of a command that counts as one operation, and whose decoder validates its fields. */
+export function one(read: (reader: ByteReader) => unknown): CommandRow["walk"] {
+  return (reader) => {
+    read(reader);
+    return 1;
+  };
+}
+
+/** Returns the walker of a command that counts as one operation, and whose fields are any bytes of a fixed size. */
+export function fixed(bytes: number): CommandRow["walk"] {
+  return one((reader) => reader.skip(bytes));
 }

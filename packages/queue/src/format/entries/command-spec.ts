@@ -3,7 +3,7 @@
  * shape that are indexed by kind byte, so that a lookup allocates nothing and property access stays monomorphic.
  */
 
-import { ByteReader, type GroupId, must } from "@kqueuey/base";
+import { ByteReader, must } from "@kqueuey/base";
 import { COMMAND, type CommandKind, fieldsOffset } from "../commands/command.ts";
 import { levelOfEntryVersion } from "../level-rules.ts";
 import type { CommandRow } from "./command-row.ts";
@@ -42,19 +42,6 @@ export function commandVersion(command: Uint8Array): number {
 }
 
 /**
- * Returns the feature level from which the leader of `group` may propose a validated command. Level 1 has entry
- * versions 1 and 2, and each later level adds one version. A row may state exceptions.
- */
-export function requiredLevel(spec: CommandSpec, command: Uint8Array, group: GroupId): number {
-  const version = versionOf(spec, command);
-  for (const early of spec.admittedEarly) {
-    const coversGroup = early.groups === "all" || group !== 0;
-    if (early.version === version && coversGroup) return early.fromLevel;
-  }
-  return Math.max(1, version - 1);
-}
-
-/**
  * Returns the feature level from which a leader may propose a validated command. Level 1 has entry versions 1 and 2,
  * and each later level adds one version.
  */
@@ -87,7 +74,6 @@ function resolveRows(): (CommandSpec | undefined)[] {
       recordedKind: COMMAND[row.recordedAs ?? kind],
       isSafeToRepeat: row.isSafeToRepeat ?? false,
       partitionBy: row.partitionBy,
-      admittedEarly: row.admittedEarly ?? [],
       raisesLevel: row.raisesLevel ?? 1,
     };
   }

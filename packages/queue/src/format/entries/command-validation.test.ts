@@ -33,7 +33,7 @@ const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } a
 const COMMANDS: readonly TestCommand[] = [
   { op: "send", queue: 1, messages: [{ size: 0 }, { size: 100, delayMs: 5 }], id: "request" },
   { op: "receive", queue: 2, limit: 10, visibilityMs: 0 },
-  { op: "tombstone", queue: 3, leases: [[1, 1]], id: { session: 4, count: 9 } },
+  { op: "tombstone", queue: 3, leases: [[1, 1]], id: "request" },
   { op: "extend", queue: 3, leases: [[1, 1, 43_200_000]] },
   { op: "release", queue: 3, leases: [[2 ** 48 - 1, 2 ** 48 - 1, 0]] },
   {
@@ -70,7 +70,6 @@ const COMMANDS: readonly TestCommand[] = [
   { op: "confirm", queue: 1 },
   { op: "mark", queue: 1 },
   { op: "forget", queue: 1 },
-  { op: "openSession" },
   { op: "init", secret: 1 },
   { op: "raise", level: 2 },
   { op: "startMove", queue: 1, task: 1, destination: 2 ** 48 - 1, perSecond: 100_000 },
@@ -95,16 +94,14 @@ const COMMANDS: readonly TestCommand[] = [
 
 /** The CRC-32 of each encoded command in `COMMANDS`. */
 const CHECKSUMS = `
-  send 1cee41e, receive cd9d56d4, tombstone 1b995b74, extend cac3156f, release 3c0b727b,
+  send 1cee41e, receive cd9d56d4, tombstone 6076613f, extend cac3156f, release 3c0b727b,
   fail 6ea0ae65, undelivered 7d80036, create 7a7667f9, set fc2874a6, set f1a087f3, delete 41b3ad8,
   purge 7385e828, purge af8fefa6, reserve cec14d5b, confirm 9cb84dc8, mark 71d01a7, forget 7083d357,
-  openSession 207a4c9d, init b6461413, raise 97224e7,
+  init b6461413, raise 97224e7,
   startMove 518e0e64, cancelMove b86ab8bc, sendFifo ebafd34c, send 555a6ee2, receive 69a2b6f8,
   receive 6b4bacb1, extend 277b964f`;
 
 const TWELVE_HOURS = 43_200_000;
-
-const ofSession: TestCommand = { op: "purge", queue: 1, id: { session: 1, count: 1 } };
 
 function revived(ms: number): TestCommand {
   return { op: "extend", queue: 1, leases: [[1, 1, ms]], revives: true };
@@ -279,11 +276,10 @@ describe("validateCommand", () => {
     ["a delivery with origin sequence 0", deliver(1, arriving(1)), 35, 0],
     ["an unknown delivery result", settle(1, 3), 22, 6],
     ["an unknown reason for a recall", recall(itemsOf(1, 2, 3)), 12, 4],
+    ["the reserved kind 15", { op: "init", secret: 1 }, 0, 15],
+    ["the reserved request id tag 2", { op: "purge", queue: 1, id: "a" }, 5, 2],
     ["the reserved kind 17", { op: "purge", queue: 1 }, 0, 17],
     ["the reserved kind 18", { op: "purge", queue: 1 }, 0, 18],
-    ["session id 0", ofSession, 6, 0],
-    ["a session id over 48 bits", ofSession, 12, 1],
-    ["session sequence 0", ofSession, 14, 0],
     ["an unknown request id tag", { op: "purge", queue: 1 }, 5, 3],
   ])("validation rejects %s", (_what, command, at, value) => {
     const bytes = encodeCommand(command);
@@ -441,7 +437,7 @@ describe("entries", () => {
     ["a fail command", { op: "fail", queue: 1, leases: [[1, 1]] }, 3],
     ["a raise to feature level 2", { op: "raise", level: 2 }, 3],
   ])("an entry with %s gets the version that the command requires", (_, command, version) => {
-    for (const id of [undefined, "request", { session: 1, count: 1 }]) {
+    for (const id of [undefined, "request"]) {
       const purge: TestCommand = { op: "purge", queue: 1 };
       for (const commands of [
         [purge, { ...command, id }],
@@ -483,7 +479,6 @@ describe("attemptKeyBytes", () => {
   it.each<[string, Extract<TestCommand, { readonly op: "receive" }>]>([
     ["alone", receive],
     ["after a hashed request id", { ...receive, id: "request" }],
-    ["after a session request id", { ...receive, id: { session: 1, count: 2 } }],
     ["after an in-flight limit", { ...receive, inFlightMax: 5 }],
     ["after a request id and an in-flight limit", { ...receive, inFlightMax: 5, id: "request" }],
   ])("the attempt id of a receive is found %s", (_, command) => {

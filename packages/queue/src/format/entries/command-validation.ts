@@ -11,7 +11,6 @@ import {
   QUEUE_DEFAULT,
   REQUEST_HASH,
   REQUEST_NONE,
-  REQUEST_SESSION,
 } from "../commands/command.ts";
 import { readSendJobs } from "../commands/job-commands.ts";
 import { durationMs } from "../duration.ts";
@@ -73,11 +72,6 @@ function walkRequestId(reader: ByteReader): boolean {
     case REQUEST_HASH:
       reader.skip(16);
       return reader.ok;
-    case REQUEST_SESSION: {
-      const session = reader.u53();
-      const sequence = reader.u53();
-      return reader.ok && session > 0 && session < 0x1_0000_0000_0000 && sequence > 0;
-    }
     default:
       return false;
   }

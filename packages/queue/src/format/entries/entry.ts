@@ -38,7 +38,7 @@ export const ENTRY_HEADER_BYTES = 16;
 export const FLAG_MATCH_VECTOR = 1;
 /**
  * Entry flag: the request ledger (the table of recent request ids) uses its larger size limit. Older versions ignore
- * the flag and use the smaller limit, so the leader does not set the flag while any member runs such a version.
+ * the flag and use the smaller limit, so entries that were written beside such a version lack it.
  */
 export const FLAG_WIDE_WINDOW = 2;
 const MATCH_BYTES = 18;
@@ -65,7 +65,7 @@ export interface EntryStamp {
   readonly clusterTimeMs: ClusterTimeMs;
   readonly wallTimeMs: WallTimeMs;
   readonly matchVector?: MatchVector | undefined;
-  /** True if a member runs a version older than `FLAG_WIDE_WINDOW`, so that the flag must not be set. */
+  /** Omits `FLAG_WIDE_WINDOW`, as the oldest logs do. Tests of replay use it. */
   readonly hasNarrowWindow?: boolean;
 }
 

@@ -127,7 +127,7 @@ export function jobAttributesLevel(jobs: JobAttributes): number {
 const EARLIER_RATE_PERIOD_MS_MAX = 86_400_000;
 
 /** Whether a rate limit has a period that needs feature level 6. */
-export function hasLongRatePeriod({
+function hasLongRatePeriod({
   limit,
   groupLimit,
   groupOverrides = [],

@@ -1,16 +1,15 @@
 /**
  * Tests the request ledger, the replicated table of recent request ids: its rotation every minute, its size limits,
- * sessions, and loading it from a checkpoint.
+ * and loading it from a checkpoint.
  */
+
 import { ByteReader, ByteWriter, must, Prng, toHex } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { COMMAND, REQUEST_HASH, REQUEST_SESSION } from "../../format/commands/command.ts";
-import { sessionId } from "../../format/ids.ts";
-import { SESSIONS_MAX } from "../../format/limits.ts";
-import { type CheckpointUnit, UNIT_KIND, UnitTracker } from "../units/units.ts";
+import { COMMAND, REQUEST_HASH } from "../../format/commands/command.ts";
+import { type CheckpointUnit, UnitTracker } from "../units/units.ts";
 import { RequestLedger } from "./request-ledger.ts";
 
-const AT = { index: 1, now: 0, hasNarrowWindow: true };
+const AT = { now: 0, hasNarrowWindow: true };
 
 function setUp(): RequestLedger {
   let next = 1;
@@ -21,14 +20,6 @@ function setUp(): RequestLedger {
 function hashId(n: number): Uint8Array {
   const words = Uint32Array.of(n % 3 === 0 ? 255 : Math.imul(n, 0x9e37_79b1), 1, 2, n);
   return Uint8Array.of(REQUEST_HASH, ...new Uint8Array(words.buffer));
-}
-
-function sessionRequestId(session: number, count: number): Uint8Array {
-  const writer = new ByteWriter(17);
-  writer.u8(REQUEST_SESSION);
-  writer.u53(session);
-  writer.u53(count);
-  return writer.take();
 }
 
 function unitsOf(ledger: RequestLedger): CheckpointUnit[] {
@@ -56,8 +47,7 @@ function loaded(
   ledger.decodeHeader(new ByteReader(header));
   const isAccepted = units.every(({ key, bytes }) => {
     const number = Math.floor(key / 8);
-    if (key % 8 === UNIT_KIND.requests) return ledger.loadChunk(number, bytes);
-    return ledger.loadSession(sessionId(number), bytes);
+    return ledger.loadChunk(number, bytes);
   });
   return { ledger, isAccepted };
 }
@@ -130,7 +120,7 @@ describe("hashed request ids", () => {
       if (step % 10 !== 0) continue;
       for (let n = 0; n <= next; n++) {
         const found = ledger.find(hashId(n));
-        const text = found === undefined || found === "expired" ? found : found.join();
+        const text = found === undefined ? found : found.join();
         if (text !== (current.get(n) ?? previous.get(n))) expect([step, n]).toBe(text);
       }
     }
@@ -196,68 +186,10 @@ describe("hashed request ids", () => {
   });
 });
 
-describe("sessions", () => {
-  test("a session keeps the outcomes of its last 64 sequence numbers", () => {
-    let ledger = setUp();
-    const session = ledger.openSession(1);
-    const record = (count: number): void =>
-      ledger.record(sessionRequestId(session, count), Uint8Array.of(count), AT);
-    const known = (): number[] => {
-      const counts: number[] = [];
-      for (let count = 0; count < 300; count++) {
-        const found = ledger.find(sessionRequestId(session, count));
-        if (found === "expired") continue;
-        counts.push(count);
-        expect(found?.join()).toBe(found === undefined ? undefined : String(count));
-      }
-      return counts;
-    };
-    for (let count = 1; count <= 100; count++) if (count !== 50) record(count);
-    expect([known().length, known()[0]]).toEqual([263, 37]);
-    expect(ledger.find(sessionRequestId(session, 50))).toBeUndefined();
-    record(50);
-    ledger = reloaded(ledger);
-    expect(ledger.find(sessionRequestId(session, 50))).toEqual(Uint8Array.of(50));
-    record(110);
-    record(90);
-    const unit = must(unitsOf(ledger)[0], "the session's unit").bytes;
-    // The outcome count follows the version, the highest number and the last use. It covers 47 to 100, and 110.
-    expect([unit[1], unit[17]]).toEqual([110, 55]);
-    record(250);
-    expect(must(unitsOf(ledger)[0], "the session's unit").bytes[17]).toBe(1);
-  });
-
-  test("opening a session at the limit evicts the least recently used one", () => {
-    const ledger = setUp();
-    for (let n = 1; n <= SESSIONS_MAX; n++) expect(ledger.openSession(n < 4 ? 5 : 6)).toBe(n);
-    ledger.record(sessionRequestId(1, 1), Uint8Array.of(7), { ...AT, index: 7 });
-    const known = (): boolean[] =>
-      [1, 2, 3, 4].map((n) => ledger.find(sessionRequestId(n, 1)) !== "expired");
-    expect([ledger.sessions, known()]).toEqual([SESSIONS_MAX, [true, true, true, true]]);
-    ledger.openSession(8);
-    expect([ledger.sessions, known()]).toEqual([SESSIONS_MAX, [true, false, true, true]]);
-    const copy = reloaded(ledger);
-    copy.openSession(8);
-    copy.record(sessionRequestId(3, 1), Uint8Array.of(7), AT);
-    expect(copy.find(sessionRequestId(3, 1))).toBe("expired");
-    expect(copy.find(sessionRequestId(4, 1))).toBeUndefined();
-  });
-
-  test("among equally old sessions the lowest id is evicted, regardless of load order", () => {
-    const ledger = setUp();
-    for (let n = 1; n <= SESSIONS_MAX; n++) ledger.openSession(5);
-    const copy = loaded(headerOf(ledger), unitsOf(ledger).reverse()).ledger;
-    copy.openSession(6);
-    expect([1, 2].map((n) => copy.find(sessionRequestId(n, 1)))).toEqual(["expired", undefined]);
-  });
-});
-
 describe("loading ledger units", () => {
   const ledger = setUp();
-  const session = ledger.openSession(1);
   ledger.record(hashId(1), Uint8Array.of(1, 2, 3), AT);
-  ledger.record(sessionRequestId(session, 70), Uint8Array.of(9), AT);
-  const [requests, counts] = unitsOf(ledger);
+  const [requests] = unitsOf(ledger);
 
   function isAccepted(unit: CheckpointUnit | undefined, bytes: readonly number[]): boolean {
     const { key } = must(unit, "a unit");
@@ -277,28 +209,9 @@ describe("loading ledger units", () => {
     expect(isAccepted(requests, [...long.with(17, 239), 0])).toBe(false);
   });
 
-  test("a session unit that is malformed or has a sequence number outside its window is rejected", () => {
-    const whole = [...must(counts, "a unit").bytes];
-    // The layout is: version, highest number, last use, outcome count, sequence number, outcome.
-    expect(isAccepted(counts, whole)).toBe(true);
-    expect(isAccepted(counts, whole.with(19, 7))).toBe(true);
-    for (const bad of [6, 71]) expect(isAccepted(counts, whole.with(19, bad))).toBe(false);
-    expect(isAccepted(counts, whole.with(0, 2))).toBe(false);
-    expect(isAccepted(counts, whole.slice(0, -1))).toBe(false);
-    expect(isAccepted(counts, [...whole, 0])).toBe(false);
-  });
-
-  test("session units with unassigned ids or beyond the session limit are rejected", () => {
-    const bytes = must(counts, "a unit").bytes;
-    const unitOf = (n: number): CheckpointUnit => ({ key: n * 8 + UNIT_KIND.session, bytes });
-    expect(loaded(headerOf(ledger), [unitOf(2)]).isAccepted).toBe(false);
-    const many = setUp();
-    for (let n = 0; n <= SESSIONS_MAX; n++) many.openSession(1);
-    const units = Array.from({ length: SESSIONS_MAX + 1 }, (_, i) => unitOf(i + 1));
-    expect(loaded(headerOf(many), units.slice(1)).isAccepted).toBe(true);
-    expect(loaded(headerOf(many), units).isAccepted).toBe(false);
-    const reader = new ByteReader(headerOf(many).fill(0, 20));
-    many.decodeHeader(reader);
+  test("a header with another value in its reserved field is rejected", () => {
+    const reader = new ByteReader(headerOf(ledger).fill(0, 20));
+    setUp().decodeHeader(reader);
     expect(reader.ok).toBe(false);
   });
 });

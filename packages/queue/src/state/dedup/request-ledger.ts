@@ -4,32 +4,28 @@
  * Hashed request ids are stored in two append-only tables, called periods. The current period accepts records
  * for 60 s or until it is full. It then becomes the previous period, and the period before it is dropped. An id
  * is therefore kept for at least the length of one period; request-archive.ts keeps commands that must not run
- * twice for longer. Session request ids are stored per session, for the session's 64 highest sequence numbers.
+ * twice for longer.
  *
  * A record is: 16 bytes of hash · u16 length · the command's retry record (its encoded outcome; see replay.ts).
  */
 
 import { ByteReader, ByteWriter, must } from "@kqueuey/base";
-import { REQUEST_HASH } from "../../format/commands/command.ts";
 import { markHashOf, messageOfRecord } from "../../format/dedup/key-marks.ts";
 import { isBatchHash, isKeyHash } from "../../format/dedup/request-hash.ts";
-import type { SessionId } from "../../format/ids.ts";
 import { wordAt } from "../../format/keys.ts";
 import {
   IDEMPOTENCY_BYTES_MAX,
   IDEMPOTENCY_BYTES_NARROW,
   IDEMPOTENCY_WINDOW_MS,
-  SESSION_WINDOW,
-  SESSIONS_MAX,
 } from "../../format/limits.ts";
-import { sortedEntries } from "../units/sorted-entries.ts";
 import { TrackedUnit, UNIT_KIND, type Unit, type UnitTracker, unitKey } from "../units/units.ts";
 import { RequestArchive, unlessSafeToRepeat } from "./request-archive.ts";
 
 const CHUNK_BYTES_MAX = 60 * 1024;
 const RECORD_HEADER_BYTES = 18;
 const REQUESTS_UNIT_VERSION = 1;
-const SESSION_UNIT_VERSION = 1;
+/** The value that every release has written to the last of the ledger's fields in the header unit. */
+const RESERVED_HEADER_FIELD = 1;
 const TABLE_SLOTS_MIN = 256;
 /** Exceeds every position within a period. */
 const PERIOD_POSITIONS = 2 ** 32;
@@ -133,36 +129,6 @@ class Period {
   }
 }
 
-/** The retry records of one session, within its window. */
-class Session extends TrackedUnit {
-  readonly id: SessionId;
-  readonly key: number;
-  highest = 0;
-  /** The log index of the last entry that used the session. */
-  usedAt = 0;
-  readonly outcomes: Map<number, Uint8Array> = new Map();
-
-  constructor(id: SessionId) {
-    super();
-    this.id = id;
-    this.key = unitKey(UNIT_KIND.session, id);
-  }
-
-  encode(writer: ByteWriter): void {
-    writer.u8(SESSION_UNIT_VERSION);
-    writer.u53(this.highest);
-    writer.u53(this.usedAt);
-    writer.u16(this.outcomes.size);
-    for (const [sequence, outcome] of sortedEntries(this.outcomes)) {
-      writer.u53(sequence);
-      writer.blob(outcome);
-    }
-  }
-}
-
-/** The result of a lookup: the retry record, undefined for a new id, or "expired" if the id is too old to tell. */
-export type RequestLookup = Uint8Array | undefined | "expired";
-
 /** Maps recent request ids to the retry records of their first execution. */
 export class RequestLedger {
   readonly #units: UnitTracker;
@@ -173,8 +139,6 @@ export class RequestLedger {
   #currentFrom = 0;
   /** Keeps the records of commands that must not run twice after the ledger drops them. */
   readonly archive: RequestArchive = new RequestArchive();
-  readonly #sessions = new Map<number, Session>();
-  #nextSession = 1;
 
   constructor(units: UnitTracker, takeUnit: () => number) {
     this.#units = units;
@@ -195,26 +159,15 @@ export class RequestLedger {
     return records + this.#current.tableBytes + this.#previous.tableBytes + this.archive.bytes;
   }
 
-  get sessions(): number {
-    return this.#sessions.size;
-  }
-
   /** Called for every entry: rotates the periods when the current one is old enough. */
   advance(now: number): void {
     if (now - this.#current.startedAt >= IDEMPOTENCY_WINDOW_MS) this.#rotate(now);
     this.archive.advance(now);
   }
 
-  /** Looks up a hash or session request id. `id` includes the tag. */
-  find(id: Uint8Array): RequestLookup {
-    if (id[0] === REQUEST_HASH) {
-      return this.findHash(id.subarray(1));
-    }
-    const reader = new ByteReader(id, 1);
-    const session = this.#sessions.get(reader.u53());
-    const sequence = reader.u53();
-    if (session === undefined || sequence <= session.highest - SESSION_WINDOW) return "expired";
-    return session.outcomes.get(sequence);
+  /** Returns the retry record of a request id, or undefined if it is new. `id` includes the tag. */
+  find(id: Uint8Array): Uint8Array | undefined {
+    return this.findHash(id.subarray(1));
   }
 
   findHash(hash: Uint8Array): Uint8Array | undefined {
@@ -258,17 +211,9 @@ export class RequestLedger {
   record(
     id: Uint8Array,
     outcome: Uint8Array,
-    at: { readonly index: number; readonly now: number; readonly hasNarrowWindow: boolean },
-  ): void {
-    if (id[0] === REQUEST_HASH) this.#recordHash(id.subarray(1), outcome, at);
-    else this.#recordSession(id, outcome, at.index);
-  }
-
-  #recordHash(
-    hash: Uint8Array,
-    outcome: Uint8Array,
     { now, hasNarrowWindow }: { readonly now: number; readonly hasNarrowWindow: boolean },
   ): void {
+    const hash = id.subarray(1);
     const bytesMax = hasNarrowWindow ? IDEMPOTENCY_BYTES_NARROW : IDEMPOTENCY_BYTES_MAX;
     if (this.#current.bytes >= bytesMax) this.#rotate(now);
     const period = this.#current;
@@ -290,21 +235,6 @@ export class RequestLedger {
     period.index(period.chunks.length - 1, offset, hash);
   }
 
-  #recordSession(id: Uint8Array, outcome: Uint8Array, index: number): void {
-    const reader = new ByteReader(id, 1);
-    const session = this.#sessions.get(reader.u53());
-    // The command may have evicted its own session by opening a new one, in which case there is nothing to store.
-    if (session === undefined) return;
-    const sequence = reader.u53();
-    this.#units.touch(session);
-    session.usedAt = index;
-    session.outcomes.set(sequence, outcome.slice());
-    const before = session.highest;
-    session.highest = Math.max(before, sequence);
-    const end = Math.min(before, session.highest - SESSION_WINDOW);
-    for (let old = before - SESSION_WINDOW; old <= end; old++) session.outcomes.delete(old);
-  }
-
   #rotate(now: number): void {
     for (const chunk of this.#previous.chunks) this.#units.remove(chunk);
     this.#previous = this.#current;
@@ -314,36 +244,9 @@ export class RequestLedger {
     this.#currentFrom = this.#takeUnit();
   }
 
-  /** Opens a session, evicting the least recently used one at the limit. */
-  openSession(index: number): SessionId {
-    if (this.#sessions.size >= SESSIONS_MAX) this.#evict();
-    const id = this.#nextSession as SessionId;
-    this.#nextSession += 1;
-    const session = new Session(id);
-    session.usedAt = index;
-    this.#sessions.set(id, session);
-    this.#units.add(session);
-    return id;
-  }
-
-  #evict(): void {
-    let oldest: Session | undefined;
-    for (const session of this.#sessions.values()) {
-      const older =
-        oldest === undefined ||
-        session.usedAt < oldest.usedAt ||
-        (session.usedAt === oldest.usedAt && session.id < oldest.id);
-      if (older) oldest = session;
-    }
-    if (oldest === undefined) return;
-    this.#sessions.delete(oldest.id);
-    this.#units.remove(oldest);
-  }
-
   *allUnits(): Iterable<Unit> {
     yield* this.#previous.chunks;
     yield* this.#current.chunks;
-    for (const [, session] of sortedEntries(this.#sessions)) yield session;
   }
 
   /** Writes the ledger's part of the header unit. */
@@ -351,7 +254,7 @@ export class RequestLedger {
     writer.u48(this.#previous.startedAt);
     writer.u48(this.#current.startedAt);
     writer.u53(this.#currentFrom);
-    writer.u53(this.#nextSession);
+    writer.u53(RESERVED_HEADER_FIELD);
   }
 
   /** Reads the output of `encodeHeader`. It must be called before any chunk is loaded. */
@@ -359,10 +262,9 @@ export class RequestLedger {
     this.#previous.startedAt = reader.u48();
     this.#current.startedAt = reader.u48();
     this.#currentFrom = reader.u53();
-    this.#nextSession = reader.u53();
+    if (reader.u53() !== RESERVED_HEADER_FIELD) reader.fail();
     this.#previous.endedAt = this.#current.startedAt;
     this.archive.beginArchiving(this.#previous);
-    if (this.#nextSession === 0) reader.fail();
   }
 
   /**
@@ -385,26 +287,6 @@ export class RequestLedger {
     if (!reader.ok) return false;
     chunk.saved = true;
     period.bytes += records.length;
-    return true;
-  }
-
-  /** Loads a session. Returns false if the unit is malformed. */
-  loadSession(id: SessionId, bytes: Uint8Array): boolean {
-    const reader = new ByteReader(bytes);
-    const session = new Session(id);
-    if (reader.u8() !== SESSION_UNIT_VERSION) return false;
-    session.highest = reader.u53();
-    session.usedAt = reader.u53();
-    if (this.#sessions.size >= SESSIONS_MAX) return false;
-    for (let left = reader.u16(); left > 0; left--) {
-      const sequence = reader.u53();
-      const isKept = sequence <= session.highest && sequence > session.highest - SESSION_WINDOW;
-      if (!isKept) return false;
-      session.outcomes.set(sequence, reader.blob().slice());
-    }
-    if (!reader.ok || reader.remaining > 0 || id >= this.#nextSession) return false;
-    session.saved = true;
-    this.#sessions.set(id, session);
     return true;
   }
 }

@@ -1,8 +1,9 @@
 /** New pages reuse the memory of purged pages without clearing it. Tests that stale slots never appear as messages. */
+
 import { groupId, logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { TestCommand } from "../../../test/commands.ts";
-import { Driver, resumed } from "../../../test/driver.ts";
+import { Driver, driverAtLevel, resumed } from "../../../test/driver.ts";
 import { FIFO, HOUR, MOVED, PLAIN, populatedDriver, send } from "../../../test/fixtures.ts";
 import { queueId } from "../../format/ids.ts";
 import type { QueueMachine } from "../../machine.ts";
@@ -19,7 +20,8 @@ function withRecycledMemory(
   attributes: object,
   fill: (queue: number) => readonly TestCommand[],
 ): Driver {
-  const driver = new Driver();
+  // Only the replay of an earlier level frees a page whose messages are still dead letters in the outbox.
+  const driver = "deadLetter" in attributes ? driverAtLevel(5) : new Driver();
   driver.run(QUEUES.map((queue) => ({ op: "create", queue, attributes })));
   driver.run(QUEUES.flatMap(fill));
   driver.run(QUEUES.map((queue) => ({ op: "delete", queue })));

@@ -23,7 +23,7 @@ class Registry extends Driver {
   readonly #units = new Map<number, Uint8Array>();
 
   constructor(level: number) {
-    super();
+    super(groupId(0), { level });
     this.run(
       [
         { op: "init", secret: 1 },

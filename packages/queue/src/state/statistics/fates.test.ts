@@ -1,7 +1,6 @@
 /** Tests the bounded archive of the fates of removed partitions. */
 
 import { expect, test } from "vitest";
-import { runs } from "../../../test/scenario.ts";
 import { ARCHIVED_RANGES_MAX, archiveFates, decodeFates, encodeFates } from "./fates.ts";
 
 test("an archive that has to drop an expiry no longer rules out that a message has expired", () => {

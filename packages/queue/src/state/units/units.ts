@@ -60,7 +60,7 @@ export const UNIT_KIND = {
   catalogue: 2,
   page: 3,
   requests: 4,
-  session: 5,
+  // 5 is reserved. No release wrote it.
   moves: 6,
   fifo: 7,
 } as const;

@@ -1,11 +1,19 @@
 /** Tests that a restored machine behaves like the original, and that the loader rejects invalid checkpoints. */
+
 import { groupId, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import type { TestCommand } from "../../../test/commands.ts";
-import { checkpoint, Driver, restore, restored, type UnitStore } from "../../../test/driver.ts";
+import {
+  checkpoint,
+  Driver,
+  driverAtLevel,
+  restore,
+  restored,
+  type UnitStore,
+} from "../../../test/driver.ts";
 import { arriving, deliver, itemsOf, settle, ship } from "../../../test/transfer-commands.ts";
 import { ID_END, queueId } from "../../format/ids.ts";
-import { SESSIONS_MAX } from "../../format/limits.ts";
+import { LEVEL_MAX } from "../../format/limits.ts";
 import { QueueMachine } from "../../machine.ts";
 import { UNIT_KIND, unitKey } from "../../state/units/units.ts";
 
@@ -18,8 +26,9 @@ function storeOf(driver: Driver): UnitStore {
   return store;
 }
 
+/** Returns a checkpoint of feature level 1, to whose layout the byte offsets in these tests refer. */
 function stateOf(...entries: readonly (readonly TestCommand[])[]): UnitStore {
-  const driver = new Driver();
+  const driver = driverAtLevel(1);
   for (const commands of entries) driver.run(commands, driver.timeMs + 1);
   return storeOf(driver);
 }
@@ -40,9 +49,7 @@ function busyDriver(): Driver {
   const deadLetter = { queueId: queueId(99), group: groupId(7), maximumReceives: 1 };
   const first: readonly TestCommand[] = [
     { op: "init", secret: 3 },
-    { op: "raise", level: 2 },
     { op: "reserve", name: "orders" },
-    { op: "openSession" },
     { op: "create", queue: 1, attributes: { visibilityTimeoutMs: 10_000, deadLetter } },
     { op: "create", queue: 2, attributes: { fifo: FIFO } },
     { op: "create", queue: 3, attributes: {} },
@@ -63,7 +70,7 @@ function busyDriver(): Driver {
       op: "send",
       queue: 3,
       messages: [{ size: 1, delayMs: 20_000 }],
-      id: { session: 1, count: 1 },
+      id: "delayed",
     },
     { op: "receive", queue: 1, limit: 2 },
     { op: "receive", queue: 1, limit: 1, visibilityMs: 5_000 },
@@ -87,7 +94,7 @@ const LATER: readonly (readonly [number, readonly TestCommand[]])[] = [
     12_500,
     [
       { op: "send", queue: 1, messages: Array(4).fill({ size: 1 }), id: "a" },
-      { op: "send", queue: 3, messages: [{ size: 1 }], id: { session: 1, count: 1 } },
+      { op: "send", queue: 3, messages: [{ size: 1 }], id: "delayed" },
       ...[settle(1, 2, 0), deliver(1, undefined)],
       { op: "receive", queue: 2, limit: 9, attempt: "t" },
       { op: "receive", queue: 1, limit: 1 },
@@ -149,15 +156,6 @@ describe("a restored machine", () => {
     expect(planes).toEqual([16 * 24, 16 * 24]);
   });
 
-  test("an evicted session is removed by the next incremental checkpoint", () => {
-    const driver = new Driver();
-    driver.run(Array(SESSIONS_MAX).fill({ op: "openSession" }));
-    const store = storeOf(driver);
-    driver.run([{ op: "openSession" }]);
-    checkpoint(driver.machine, store, { mode: "changed" });
-    expect(restored(store).sessions).toBe(SESSIONS_MAX);
-  });
-
   test("the restored state does not depend on the order of the units", () => {
     const driver = busyDriver();
     driver.run([{ op: "send", queue: 1, messages: Array(600).fill({ size: 1 }), id: "b" }], 70_000);
@@ -187,10 +185,10 @@ describe("a restored machine", () => {
   });
 
   test("a restored machine has the original's cluster secret, feature level and recorded match indexes", () => {
-    const none = copyOf(new Driver()).copy.machine;
+    const none = copyOf(driverAtLevel(1)).copy.machine;
     expect([none.secret, none.level, none.matchVector]).toEqual([undefined, 1, undefined]);
     const { machine } = copyOf(busyDriver()).copy;
-    expect([machine.secret, machine.level]).toEqual([new Uint8Array(32).fill(3), 2]);
+    expect([machine.secret, machine.level]).toEqual([new Uint8Array(32).fill(3), LEVEL_MAX]);
   });
 });
 
@@ -406,8 +404,8 @@ describe("invalid checkpoints", () => {
     );
   });
 
-  test("checkpoint units with unassigned numbers, and malformed request id or session units, are rejected", () => {
-    const named = stateOf([{ op: "openSession", id: "a" }]);
+  test("checkpoint units with unassigned numbers, and malformed request id units, are rejected", () => {
+    const named = stateOf([{ op: "init", secret: 1, id: "a" }]);
     const fifo = stateOf([
       { op: "create", queue: 1, attributes: { fifo: FIFO } },
       { op: "sendFifo", queue: 1, messages: [{ size: 1, group: "a", deduplicationId: "1" }] },
@@ -420,9 +418,6 @@ describe("invalid checkpoints", () => {
     }
     expect(loadResult(named, keyOf(named, "requests"), put(0, 2))).toBe(
       "a request ledger unit is malformed",
-    );
-    expect(loadResult(named, keyOf(named, "session"), put(0, 2))).toBe(
-      "a session unit is malformed",
     );
   });
 

@@ -7,7 +7,7 @@
 import { ByteReader } from "@kqueuey/base";
 import { linkToLane } from "../../apply/outbox/outbox.ts";
 import { updateBacklogMemory } from "../../apply/topics/backlog-limits.ts";
-import { ID_END, type QueueId, type SessionId } from "../../format/ids.ts";
+import { ID_END, type QueueId } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
 import { decodeFifoUnit, FIFO_UNIT } from "../../state/dedup/window-log.ts";
 import type { Located } from "../../state/message-location.ts";
@@ -36,7 +36,6 @@ export class CheckpointLoader {
    * tables each chunk belongs to.
    */
   readonly #requests = new Map<number, Uint8Array>();
-  readonly #sessions = new Map<number, Uint8Array>();
   readonly #queues = new Map<number, QueueState>();
   readonly #pages = new Map<number, QueuePage[]>();
   /** Group chunks and window log chunks are buffered until their queues are loaded. */
@@ -81,9 +80,6 @@ export class CheckpointLoader {
       case UNIT_KIND.fifo:
         this.#fifo.set(number, bytes.slice());
         return numbered;
-      case UNIT_KIND.session:
-        this.#sessions.set(number, bytes.slice());
-        return numbered;
       default:
         return false;
     }
@@ -125,10 +121,6 @@ export class CheckpointLoader {
     if (pageError !== undefined) return pageError;
     for (const [number, bytes] of sortedEntries(this.#requests)) {
       if (!core.requests.loadChunk(number, bytes)) return "a request ledger unit is malformed";
-    }
-    for (const [number, bytes] of this.#sessions) {
-      if (!core.requests.loadSession(number as SessionId, bytes))
-        return "a session unit is malformed";
     }
     for (const key of this.#keys) {
       const kind = key % 8;

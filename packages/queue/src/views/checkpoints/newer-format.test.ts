@@ -14,7 +14,6 @@ test("entries and units above the supported version are reported as newer", () =
     catalogue: 16,
     page: 5,
     requests: 1,
-    session: 1,
     moves: 5,
     fifo: 2,
   };

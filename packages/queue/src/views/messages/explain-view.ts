@@ -128,11 +128,6 @@ function explainGone(
   if (has(queue, "ttlExpired")) return { ...NOT_FOUND, fate: "ttl-expired" };
   if (has(queue, "expired") || has(deadLetterQueue, "expired"))
     return { ...NOT_FOUND, fate: "expired" };
-  const hasRemoteDeadLetters =
-    (queue.attributes.deadLetter?.group ?? core.group) !== core.group ||
-    deadLetterQueue?.partition !== undefined;
-  // The brokers of earlier releases do not search a dead-letter queue in another Raft group once they have a fate.
-  if (hasRemoteDeadLetters && !core.rules.reportsForeignIds) return NOT_FOUND;
   const wasSent = own === undefined ? has(queue, "sent") : own >= queue.observedFrom;
   const wasHere = has(queue, "arrived") || (wasSent && !has(queue, "forwarded"));
   const records = [queue.expiries, deadLetterQueue?.expiries, queue.ttlExpiries];

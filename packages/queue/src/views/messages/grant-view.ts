@@ -71,7 +71,7 @@ function fieldsOf(command: Uint8Array): ByteReader {
 export function grantOfRequest(core: Core, command: Uint8Array): GrantOfRequest | undefined {
   const id = requestIdBytes(command);
   const known = id === undefined ? undefined : core.requests.find(id);
-  if (known === undefined || known === "expired") return undefined;
+  if (known === undefined) return undefined;
   const reader = new ByteReader(known);
   if (reader.u8() !== COMMAND.receive) return undefined;
   reader.skip(QUEUE_ID_BYTES);

@@ -85,10 +85,10 @@ export class PartitionView {
     return queue === undefined ? "" : encodeFates(observedFates(queue));
   }
 
-  /** Whether a partition may store new messages even while it is empty. It is always false below feature level 6. */
+  /** Whether a partition may store new messages even while it is empty. */
   isAccepting(queueId: QueueId): boolean {
     const queue = this.#core.queues.get(queueId);
-    if (queue === undefined || !this.#core.rules.sealKeepsSlots) return false;
+    if (queue === undefined) return false;
     return queue.sealedAtMs === undefined || keepsAnyKey(this.#core, queue);
   }
 

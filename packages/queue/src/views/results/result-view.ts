@@ -44,7 +44,6 @@ export function viewResult(core: Core, queueId: QueueId, id: Uint8Array): Result
   const queue = core.queues.get(queueId);
   if (queue === undefined) return undefined;
   const own = ownSequence(core, queue, id);
-  if (own === undefined && !core.rules.reportsForeignIds) return UNKNOWN;
   const record = queue.jobs?.results.get(own ?? toHex(id));
   const kept = record && { sequence: own ?? 0, keepsResult: true, ...record.result };
   // A message with any other result may have become a dead letter, which can come back.
@@ -53,7 +52,7 @@ export function viewResult(core: Core, queueId: QueueId, id: Uint8Array): Result
   const state = found?.page.state(found.slot);
   const sequence = found === undefined ? 0 : firstSequenceOf(core, found.page, found.slot);
   // The id of a follow-up message comes from its source, so it may belong to a message in any other partition.
-  const mayBeElsewhere = core.rules.reportsForeignIds && (queue.jobs?.followUps ?? 0) > 0;
+  const mayBeElsewhere = (queue.jobs?.followUps ?? 0) > 0;
   if (found === undefined || sequence === 0 || state === STATE.outbox)
     return kept ?? (mayBeElsewhere ? UNKNOWN : { ...UNKNOWN, sequence: own ?? 0 });
   const job = found.page.job(found.slot);

@@ -1,0 +1,270 @@
+/** The part of the command table for the commands that send, lease, change and record messages. */
+
+import {
+  readChangeMessage,
+  readComplete,
+  readExtendJobs,
+  readReleaseJobs,
+  readSendJobs,
+} from "../commands/job-commands.ts";
+import { walkSendBatch } from "../commands/stored-batch.ts";
+import { walkTombstoneRanges } from "../commands/tombstone-ranges.ts";
+import { readStoreTraces, walkStoreExcerpts } from "../history/history-commands.ts";
+import { TASK_ID_BYTES } from "../ids.ts";
+import { KEY_BYTES } from "../keys.ts";
+import { firstLevelWith } from "../level-rules.ts";
+import { readHoldGroups } from "../limits/hold-groups-command.ts";
+import { readLimitMemory } from "../limits/limit-memory-command.ts";
+import {
+  BATCH_BODIES,
+  FIFO_BODIES,
+  FOLLOW_UP_BODIES,
+  GROUPED_BODIES,
+  JOB_BODIES,
+  SEND_BODIES,
+} from "./command-bodies.ts";
+import {
+  walkLeases,
+  walkReceive,
+  walkSend,
+  walkSendFifo,
+  walkStartMove,
+} from "./command-fields.ts";
+import type { CommandRows } from "./command-row.ts";
+import { fixed, one } from "./command-row.ts";
+import {
+  changeMessageVersion,
+  completeVersion,
+  extendJobsVersion,
+  extendVersion,
+  receiveVersion,
+  releaseJobsVersion,
+  sendJobsVersion,
+  startMoveVersion,
+} from "./form-versions.ts";
+
+/** See command-table.ts for the rules that every row must follow. */
+export const MESSAGE_ROWS: CommandRows<
+  | "send"
+  | "sendBatch"
+  | "sendGrouped"
+  | "sendFifo"
+  | "receive"
+  | "tombstone"
+  | "tombstoneRanges"
+  | "extend"
+  | "release"
+  | "undelivered"
+  | "fail"
+  | "startMove"
+  | "cancelMove"
+  | "sendJobs"
+  | "sendFifoJobs"
+  | "extendJobs"
+  | "releaseJobs"
+  | "complete"
+  | "changeMessage"
+  | "claimKey"
+  | "holdGroups"
+  | "limitMemory"
+  | "storeExcerpts"
+  | "storeTraces"
+> = {
+  send: {
+    version: 1,
+    target: "queue",
+    walk: (reader) => walkSend(reader, 0),
+    bodies: SEND_BODIES,
+    replay: "sent",
+    partitionBy: "route",
+  },
+  sendBatch: {
+    version: 7,
+    target: "queue",
+    walk: walkSendBatch,
+    bodies: BATCH_BODIES,
+    replay: "sent",
+    recordedAs: "send",
+    partitionBy: "route",
+    raisesLevel: firstLevelWith("hasStoredBatches"),
+  },
+  sendGrouped: {
+    version: 2,
+    target: "queue",
+    walk: (reader) => walkSend(reader, KEY_BYTES),
+    bodies: GROUPED_BODIES,
+    replay: "sent",
+    recordedAs: "send",
+    partitionBy: "route",
+  },
+  sendFifo: {
+    version: 2,
+    target: "queue",
+    walk: walkSendFifo,
+    bodies: FIFO_BODIES,
+    replay: "sent",
+    isSafeToRepeat: true,
+    partitionBy: "messageGroup",
+  },
+  receive: {
+    version: receiveVersion,
+    target: "queue",
+    walk: walkReceive,
+    bodies: "none",
+    replay: "granted",
+    isSafeToRepeat: true,
+  },
+  tombstone: {
+    version: 1,
+    target: "queue",
+    walk: (reader) => walkLeases("tombstone", reader),
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
+  },
+  tombstoneRanges: {
+    version: 7,
+    target: "queue",
+    walk: walkTombstoneRanges,
+    bodies: "none",
+    replay: "settled",
+    recordedAs: "tombstone",
+  },
+  extend: {
+    version: extendVersion,
+    target: "queue",
+    walk: (reader) => walkLeases("extend", reader),
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
+  },
+  release: {
+    version: 1,
+    target: "queue",
+    walk: (reader) => walkLeases("release", reader),
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
+  },
+  undelivered: {
+    version: 1,
+    target: "queue",
+    walk: (reader) => walkLeases("undelivered", reader),
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
+  },
+  fail: {
+    version: 3,
+    target: "queue",
+    walk: (reader) => walkLeases("fail", reader),
+    bodies: "none",
+    replay: "settled",
+  },
+  startMove: {
+    version: startMoveVersion,
+    target: "queue",
+    walk: walkStartMove,
+    bodies: "none",
+    replay: "move",
+  },
+  cancelMove: {
+    version: 2,
+    target: "queue",
+    walk: fixed(TASK_ID_BYTES),
+    bodies: "none",
+    replay: "move",
+  },
+
+  sendJobs: {
+    version: sendJobsVersion,
+    target: "queue",
+    walk: (reader) => readSendJobs(reader, false).length,
+    bodies: JOB_BODIES,
+    replay: "sent",
+    recordedAs: "send",
+    partitionBy: "route",
+    raisesLevel: firstLevelWith("hasJobRecords"),
+  },
+  sendFifoJobs: {
+    version: sendJobsVersion,
+    target: "queue",
+    walk: (reader) => readSendJobs(reader, true).length,
+    bodies: JOB_BODIES,
+    replay: "sent",
+    recordedAs: "sendFifo",
+    partitionBy: "messageGroup",
+    raisesLevel: firstLevelWith("hasJobRecords"),
+  },
+  extendJobs: {
+    version: extendJobsVersion,
+    target: "queue",
+    walk: (reader) => readExtendJobs(reader).length,
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
+    raisesLevel: firstLevelWith("hasJobRecords"),
+  },
+  releaseJobs: {
+    version: releaseJobsVersion,
+    target: "queue",
+    walk: (reader) => readReleaseJobs(reader).length,
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
+    raisesLevel: firstLevelWith("hasJobRecords"),
+  },
+  complete: {
+    version: completeVersion,
+    target: "queue",
+    walk: (reader) => 1 + readComplete(reader).messages.length,
+    bodies: FOLLOW_UP_BODIES,
+    replay: "job",
+    raisesLevel: firstLevelWith("hasJobRecords"),
+  },
+  changeMessage: {
+    version: changeMessageVersion,
+    target: "queue",
+    walk: one(readChangeMessage),
+    bodies: "none",
+    replay: "job",
+    raisesLevel: firstLevelWith("hasJobRecords"),
+  },
+  claimKey: {
+    version: 7,
+    target: "queue",
+    walk: one((reader) => reader.u32()),
+    bodies: "none",
+    replay: "sent",
+    recordedAs: "send",
+  },
+  holdGroups: {
+    version: 7,
+    target: "queue",
+    walk: (reader) => readHoldGroups(reader).length,
+    bodies: "none",
+    replay: "done",
+  },
+  limitMemory: {
+    version: 7,
+    target: "queue",
+    walk: one(readLimitMemory),
+    bodies: "none",
+    replay: "done",
+  },
+  storeExcerpts: {
+    version: 7,
+    target: "queue",
+    walk: walkStoreExcerpts,
+    bodies: "none",
+    replay: "done",
+  },
+  storeTraces: {
+    version: 7,
+    target: "queue",
+    walk: (reader) => readStoreTraces(reader).length,
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
+  },
+};

@@ -1,0 +1,60 @@
+/** The part of the command table for the commands that transfer messages between Raft groups. */
+
+import {
+  countShipped,
+  readRecall,
+  readResults,
+  readRoomReport,
+  readShip,
+  walkDeliver,
+} from "../transfers/transfer-commands.ts";
+import { DELIVERED_BODIES } from "./command-bodies.ts";
+import type { CommandRows } from "./command-row.ts";
+import { one } from "./command-row.ts";
+import {
+  deliverVersion,
+  recallVersion,
+  settleShipmentVersion,
+  shipVersion,
+} from "./form-versions.ts";
+
+/** See command-table.ts for the rules that every row must follow. */
+export const TRANSFER_ROWS: CommandRows<
+  "ship" | "deliver" | "settleShipment" | "recall" | "reportRoom"
+> = {
+  ship: {
+    version: shipVersion,
+    target: "group",
+    walk: (reader) => countShipped(readShip(reader)),
+    bodies: "none",
+    replay: "done",
+  },
+  deliver: {
+    version: deliverVersion,
+    target: "group",
+    walk: walkDeliver,
+    bodies: DELIVERED_BODIES,
+    replay: "none",
+  },
+  settleShipment: {
+    version: settleShipmentVersion,
+    target: "group",
+    walk: (reader) => readResults(reader).results.length,
+    bodies: "none",
+    replay: "done",
+  },
+  recall: {
+    version: recallVersion,
+    target: "group",
+    walk: (reader) => readRecall(reader).items.length,
+    bodies: "none",
+    replay: "done",
+  },
+  reportRoom: {
+    version: 7,
+    target: "group",
+    walk: one(readRoomReport),
+    bodies: "none",
+    replay: "done",
+  },
+};
