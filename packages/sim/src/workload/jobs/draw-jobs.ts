@@ -80,7 +80,7 @@ function drawJobWorkload(random: Prng, { partitions }: WorkloadPlan): WorkloadPl
         owned: random.pick([5_000, 10_000]),
       },
     },
-    managedQueues: 4_000,
+    managedQueues: 6_500,
     batchKeys: drawBatchKeys(random),
     ...(partitions !== undefined && { partitions: { ...partitions, anonymous: 0 } }),
   };
