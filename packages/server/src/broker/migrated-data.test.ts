@@ -158,12 +158,13 @@ test("a queue that is created while a migration waits for its quorum does not go
   expect(bench.groupOf("q")).not.toBe(METADATA_GROUP);
 });
 
-test("a backup that is requested before a migration can be restored", async () => {
+test("a backup is refused during a migration, and the first one after it can be restored", async () => {
   const bench = new JobBench(BEFORE_GROUPS);
   const { cluster } = bench;
   await bench.create("old");
   await bench.sendOne("old", "a");
   restartAll(cluster);
+  await expect(openLiveBackup(cluster.node.engine)).rejects.toThrow("migrating its data");
   const backup = await retrying(cluster, () => bench.finish(openLiveBackup(cluster.node.engine)));
   const file = await bench.finish(buffer(backup.stream()));
   backup.release();

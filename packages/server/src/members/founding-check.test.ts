@@ -6,19 +6,12 @@ import path from "node:path";
 import tls from "node:tls";
 import { incarnation, nodeId } from "@kqueuey/base";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { freePort } from "../../test/free-port.ts";
 import { loadConfig } from "../config/load.ts";
 import { encodeHello, PEER_PROTOCOL_VERSION } from "../transport/handshake.ts";
 import { checkFounding } from "./founding-check.ts";
 
 const host = "127.0.0.1";
-
-async function freePort(): Promise<number> {
-  const server = net.createServer();
-  await new Promise<void>((resolve) => server.listen(0, host, resolve));
-  const address = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  return typeof address === "object" ? (address?.port ?? 0) : 0;
-}
 
 const hello = encodeHello({
   protocol: PEER_PROTOCOL_VERSION,

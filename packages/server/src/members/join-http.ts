@@ -1,5 +1,5 @@
 /**
- * Sends the join request. A cluster with a private CA is trusted through the `ca.crt` in the joining node's own
+ * Sends join requests. A cluster with a private CA is trusted through the `ca.crt` in the joining node's own
  * certificate directories, which `fetch` cannot be told to use. Any other cluster is verified with the default CAs.
  */
 import { request } from "node:https";
@@ -15,8 +15,9 @@ export interface HttpResponse {
 }
 
 /** A JSON request body and how to send it. */
-export interface PostOptions {
-  readonly body: string;
+export interface RequestOptions {
+  /** Null for a GET request. */
+  readonly body: string | null;
   /** The PEM files of private CAs to trust. */
   readonly authorities: readonly string[];
   readonly timeoutMs: number;
@@ -33,11 +34,11 @@ export function ownAuthorities(
   );
 }
 
-/** Posts JSON. Rejects with the underlying network or TLS error. */
-export async function postJson(url: URL, options: PostOptions): Promise<HttpResponse> {
+/** Posts JSON, or gets it if there is no body. Rejects with the underlying network or TLS error. */
+export async function requestJson(url: URL, options: RequestOptions): Promise<HttpResponse> {
   if (url.protocol === "https:" && options.authorities.length > 0) {
     try {
-      return await postWithAuthorities(url, options);
+      return await requestWithAuthorities(url, options);
     } catch (error) {
       // The address may be a load balancer with a certificate from another CA.
       if (!isCertificateError(error) || codeOf(error) === WRONG_NAME) throw error;
@@ -46,11 +47,15 @@ export async function postJson(url: URL, options: PostOptions): Promise<HttpResp
   const { body, timeoutMs } = options;
   try {
     const signal = AbortSignal.timeout(timeoutMs);
-    const response = await fetch(url, { method: "POST", headers: HEADERS, body, signal });
+    const response = await fetch(url, { method: methodFor(body), headers: HEADERS, body, signal });
     return { status: response.status, text: await response.text() };
   } catch (error) {
     throw error instanceof Error && error.cause instanceof Error ? error.cause : error;
   }
+}
+
+function methodFor(body: string | null): string {
+  return body === null ? "GET" : "POST";
 }
 
 const WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID";
@@ -64,15 +69,21 @@ function codeOf(error: unknown): string {
   return error instanceof Error && "code" in error ? String(error.code) : "";
 }
 
-function postWithAuthorities(url: URL, options: PostOptions): Promise<HttpResponse> {
+function requestWithAuthorities(url: URL, options: RequestOptions): Promise<HttpResponse> {
   const { authorities, body, timeoutMs } = options;
   const signal = AbortSignal.timeout(timeoutMs);
-  const settings = { method: "POST", headers: HEADERS, ca: [...authorities], agent: false, signal };
+  const settings = {
+    method: methodFor(body),
+    headers: HEADERS,
+    ca: [...authorities],
+    agent: false,
+    signal,
+  };
   return new Promise((resolve, reject) => {
     const call = request(url, settings, (response) => {
       const status = response.statusCode ?? 0;
       text(response).then((content) => resolve({ status, text: content }), reject);
     });
-    call.on("error", reject).end(body);
+    call.on("error", reject).end(body ?? undefined);
   });
 }

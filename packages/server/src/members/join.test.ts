@@ -3,6 +3,7 @@ import fs from "node:fs";
 import net from "node:net";
 import os from "node:os";
 import path from "node:path";
+import { LEVEL_MIN } from "@kqueuey/queue";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { loadConfig } from "../config/load.ts";
 import { joinCluster } from "./join.ts";
@@ -19,6 +20,23 @@ function emptyDirectory(): string {
   return directory;
 }
 
+/** Stubs a cluster that reports `level`, and answers join requests with `join`. */
+function stubCluster(join: (url: URL) => Promise<Response>, level: number = LEVEL_MIN): void {
+  vi.stubGlobal("fetch", async (url: URL, { method }: RequestInit) =>
+    url.pathname === "/members" && method === "GET" ? Response.json({ level }) : join(url),
+  );
+}
+
+test("a node does not ask to join a cluster below the lowest level that it serves", async () => {
+  const join = vi.fn(async () => Response.json({ clusterId: "orders", nodeId: 4, members: [] }));
+  stubCluster(join, LEVEL_MIN - 1);
+  await expect(joinCluster(configWith({ join: "http://first.example" }))).rejects.toMatchObject({
+    code: "CONFIG_INVALID",
+    message: expect.stringContaining("kqueuey cluster upgrade"),
+  });
+  expect(join).not.toHaveBeenCalled();
+});
+
 test("a joining node retries after 429, 502 and 504 responses, and during an election", async () => {
   const flags = {
     join: "http://balancer.example",
@@ -32,7 +50,7 @@ test("a joining node retries after 429, 502 and 504 responses, and during an ele
     responses.push(Response.json({ code, message: "no leader" }, { status: 503 }));
   }
   const welcome = { clusterId: "orders", nodeId: 4, members: [] };
-  vi.stubGlobal("fetch", async () => responses.shift() ?? Response.json(welcome));
+  stubCluster(async () => responses.shift() ?? Response.json(welcome));
   expect(await joinCluster(config)).toMatchObject({ clusterId: "orders", nodeId: 4 });
 });
 
@@ -44,7 +62,7 @@ test("a joining node tries the next address when the first one times out", async
     { id: 1, peerAddress: "127.0.0.1:2" },
     { id: 4, peerAddress: "127.0.0.1:9325" },
   ];
-  vi.stubGlobal("fetch", async (url: URL) => {
+  stubCluster(async (url: URL) => {
     if (url.host === "leader.example") {
       return Response.json({ clusterId: "orders", nodeId: 4, members });
     }
@@ -93,7 +111,7 @@ test("a token without a join address does not bootstrap a new cluster", async ()
 test("a joining node does not follow https to http, and gives up on an untrusted certificate", async () => {
   const cause = Object.assign(new Error("self-signed"), { code: "SELF_SIGNED_CERT_IN_CHAIN" });
   const origins: string[] = [];
-  vi.stubGlobal("fetch", async (url: URL) => {
+  stubCluster(async (url: URL) => {
     if (origins.push(url.origin) > 1) throw new TypeError("fetch failed", { cause });
     return Response.json({ leader: "http://leader.example" }, { status: 421 });
   });
@@ -103,7 +121,7 @@ test("a joining node does not follow https to http, and gives up on an untrusted
 });
 
 test("a rejected token or setting is a configuration error", async () => {
-  vi.stubGlobal("fetch", async () => Response.json({ message: "it has expired" }, { status: 403 }));
+  stubCluster(async () => Response.json({ message: "it has expired" }, { status: 403 }));
   await expect(joinCluster(configWith({ join: "http://first.example" }))).rejects.toMatchObject({
     code: "CONFIG_INVALID",
     message: expect.stringContaining("it has expired"),

@@ -6,7 +6,7 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { KQueueyError } from "@kqueuey/contract";
-import { LEVEL_MAX } from "@kqueuey/queue";
+import { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
 import * as z from "zod";
 import { formatAddress, isWildcard, type PeerConfig, parseAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
@@ -18,8 +18,8 @@ import {
   type HttpResponse,
   isCertificateError,
   ownAuthorities,
-  type PostOptions,
-  postJson,
+  type RequestOptions,
+  requestJson,
 } from "./join-http.ts";
 import { preflight } from "./join-preflight.ts";
 
@@ -36,6 +36,11 @@ interface JoinRecord {
   readonly peerListen?: string | undefined;
   /** The cluster's response. Undefined until the join has been accepted. */
   readonly welcome?: JoinResponse | undefined;
+}
+
+interface JoinOptions extends RequestOptions {
+  /** False for a secured cluster, which shows its feature level only to an access key. */
+  readonly checksLevel: boolean;
 }
 
 const welcomeSchema: z.ZodType<JoinResponse> = z.object({
@@ -110,6 +115,7 @@ export async function joinCluster(config: ServerConfig): Promise<ServerConfig | 
     }),
     authorities: ownAuthorities(config),
     timeoutMs: JOIN_TIMEOUT_MS,
+    checksLevel: config.auth === "off" && config.sealingKeyFile === undefined,
   });
   write(path, { ...draft, welcome });
   return configFor(config, welcome);
@@ -131,7 +137,7 @@ function configFor(
   return { ...config, clusterId, nodeId, peers };
 }
 
-async function requestJoin(urls: readonly string[], request: PostOptions): Promise<JoinResponse> {
+async function requestJoin(urls: readonly string[], request: JoinOptions): Promise<JoinResponse> {
   const untilMs = performance.now() + JOIN_TIMEOUT_MS;
   const tried = new Set<string>();
   const untrusted = new Set<string>();
@@ -180,10 +186,12 @@ type JoinResult =
       readonly isUntrusted?: boolean;
     };
 
-async function post(url: URL, request: PostOptions): Promise<JoinResult> {
+async function post(url: URL, request: JoinOptions): Promise<JoinResult> {
   let response: HttpResponse;
   try {
-    response = await postJson(url, request);
+    const why = request.checksLevel ? await whyTooOld(url, request) : undefined;
+    if (why !== undefined) return { kind: "rejected", why, code: "CONFIG_INVALID" };
+    response = await requestJson(url, request);
   } catch (error) {
     const isUntrusted = isCertificateError(error);
     const why = isUntrusted
@@ -207,6 +215,17 @@ async function post(url: URL, request: PostOptions): Promise<JoinResult> {
         why: message,
         code: MISCONFIGURED_STATUSES.has(status) ? "CONFIG_INVALID" : "UNAVAILABLE",
       };
+}
+
+/**
+ * Returns advice if the cluster reports a feature level that this node does not serve. Such a cluster would admit the
+ * node, and could then be left with a member that does not replicate.
+ */
+async function whyTooOld(url: URL, request: RequestOptions): Promise<string | undefined> {
+  const { text } = await requestJson(new URL("/members", url), { ...request, body: null });
+  const level = z.object({ level: z.number() }).safeParse(parse(text)).data?.level;
+  if (level === undefined || level >= LEVEL_MIN) return undefined;
+  return `it is at feature level ${level}, and this release needs level ${LEVEL_MIN}: first stop all its nodes and start them on this release, or do a rolling upgrade to 0.6.0 and run kqueuey cluster upgrade. The node has not joined, and the token is still valid`;
 }
 
 const errorSchema: z.ZodType<{

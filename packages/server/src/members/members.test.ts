@@ -2,7 +2,7 @@
 import { monotonic, must, nodeId } from "@kqueuey/base";
 import { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
 import { LEAVING, REMOVED } from "@kqueuey/replica";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { BEFORE_GROUPS, migrate } from "../../test/old-data.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { groupsOn } from "./group-members.ts";
@@ -129,14 +129,11 @@ test.each(["follower", "leader"] as const)(
     const logger = { info: () => undefined, warn: () => undefined };
     migrate(cluster);
     await expect
-      .poll(
-        async () => {
-          await new Replacements(membersOf(cluster), logger).check();
-          cluster.advance(5_000);
-          return cluster.leader.settings.get(REMOVED + replaces);
-        },
-        { timeout: 20_000 },
-      )
+      .poll(async () => {
+        await new Replacements(membersOf(cluster), logger).check();
+        cluster.advance(5_000);
+        return cluster.leader.settings.get(REMOVED + replaces);
+      })
       .toBe("yes");
   },
 );
@@ -230,4 +227,14 @@ test("a node below the lowest served level is refused, even before the cluster h
       admissions.join({ token, directory: "a", peerAddress: "127.0.0.4:9325", level }),
     ).rejects.toThrow(`feature level ${LEVEL_MIN}: upgrade it`);
   }
+});
+
+test("an upgrade names the members that lack the next level", async () => {
+  const cluster = new MemoryCluster({ nodes: 3, pinnedLevel: LEVEL_MAX - 1 });
+  const { id } = cluster.follower;
+  const members = membersOf(cluster);
+  const understands = vi.spyOn(cluster.leader.engine, "understands").mockReturnValue(true);
+  expect(members.level()).toEqual({ level: LEVEL_MAX - 1, next: LEVEL_MAX, missing: [] });
+  understands.mockImplementation((peer) => peer !== id);
+  await expect(members.upgrade()).rejects.toThrow(`node ${id} runs an older version`);
 });
