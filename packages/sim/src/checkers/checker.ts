@@ -1,3 +1,7 @@
+/**
+ * The interface of all checkers. A checker observes a run, keeps its own model of what is allowed, and reports
+ * violations of one property. It never modifies what it observes and does not know which faults were injected.
+ */
 import type { NodeView, Observer } from "../cluster/observer.ts";
 import type { History } from "../history/history.ts";
 

@@ -51,7 +51,7 @@ export class WorkloadContext {
   readonly managedQueues: Map<KnownQueue, KnownQueue> = new Map();
   /** How many managed dead-letter queues have had each name. */
   readonly managedGenerations: Map<string, number> = new Map();
-  /** The FIFO queues and topics that were sent a batch key, and whose sealed partitions may therefore stay for a day. */
+  /** The FIFO queues and topics that were sent a batch key. Their sealed partitions may stay for a day. */
   readonly keptForBatchKeys: Set<QueueId> = new Set();
   /** The "owner" attribute of each queue, as last written successfully. */
   readonly owners: Map<string, string> = new Map();

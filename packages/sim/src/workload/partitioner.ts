@@ -1,3 +1,4 @@
+/** A simulated client that keeps changing the number of partitions of the queues, including those of group 0. */
 import { partitionRequest } from "./admin-requests.ts";
 import type { Client, WorkloadContext } from "./context.ts";
 import type { PartitionsPlan } from "./plan.ts";

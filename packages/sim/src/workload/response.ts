@@ -134,10 +134,6 @@ function messagesOf(grant: GrantedOutcome, records: readonly Uint8Array[]): Gran
 }
 
 /** Returns the text of an intact body record, without its padding. A trace header must repeat that text. */
-export function bodyOf(bytes: Uint8Array | undefined): string {
-  return textOf(bytes && decodeBodyRecord(bytes, crc32));
-}
-
 function textOf(record: BodyRecord | undefined): string {
   const text = record === undefined ? undefined : decodeUtf8(record.body);
   if (text === undefined) return CORRUPT_BODY;

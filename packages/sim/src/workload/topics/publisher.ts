@@ -83,7 +83,7 @@ export class Publisher {
     return { messages, ...call };
   }
 
-  /** As in the broker, a keyed message is a command of its own, whose request id depends only on the topic and the key. */
+  /** As in the broker, a keyed message has its own command, whose request id depends only on the topic and key. */
   #drawKeyed({ topic }: TopicCache): Batch {
     const { usedKeys, cluster } = this.#context;
     const { random } = this.#client;
