@@ -1,6 +1,6 @@
 /** Valid commands that use every feature of job control. They seed the fuzzer's corpus. */
 import { encodeCommand, keyOf } from "../../../packages/queue/test/commands.ts";
-import { Driver, entryOf } from "../../../packages/queue/test/driver.ts";
+import { type Driver, driverAtLevel, entryOf } from "../../../packages/queue/test/driver.ts";
 import {
   atOnce,
   deadLettersTo,
@@ -35,7 +35,7 @@ export function jobControl(): { commands: Uint8Array[]; driver: Driver } {
     encodeCommand({ op: "receive", queue: 2, limit: 2 }),
     ...JOB_COMMANDS.map(([command]) => encodeJobCommand(command)),
   ];
-  const driver = new Driver();
+  const driver = driverAtLevel(1);
   for (const command of commands) driver.apply(entryOf(command, 1_000));
   return { commands, driver };
 }

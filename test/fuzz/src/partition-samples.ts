@@ -2,7 +2,7 @@
 import { must } from "@kqueuey/base";
 import { encodeSyncQueue, queueId } from "@kqueuey/queue";
 import { encodeCommand } from "../../../packages/queue/test/commands.ts";
-import { Driver, entryOf } from "../../../packages/queue/test/driver.ts";
+import { type Driver, driverAtLevel, entryOf } from "../../../packages/queue/test/driver.ts";
 import {
   advancePartition,
   confirmSync,
@@ -15,7 +15,7 @@ import {
  * sealed. If `removes` is true, its first partition is then removed.
  */
 export function partitioning(removes: boolean): { commands: Uint8Array[]; driver: Driver } {
-  const driver = new Driver();
+  const driver = driverAtLevel(1);
   const commands: Uint8Array[] = [];
   const apply = (command: Uint8Array): void => {
     commands.push(command);

@@ -3,7 +3,8 @@ import { groupId, logIndex } from "@kqueuey/base";
 import { QueueMachine } from "@kqueuey/queue";
 import {
   checkpoint,
-  Driver,
+  type Driver,
+  driverAtLevel,
   encodeEntry,
   type UnitStore,
 } from "../../../../packages/queue/test/driver.ts";
@@ -47,9 +48,9 @@ function run(input: Uint8Array): void {
 }
 
 function samples(): readonly Uint8Array[] {
-  const empty = new Driver();
+  const empty = driverAtLevel(1);
   empty.run([{ op: "init", secret: 1 }], 1_000);
-  const full = new Driver();
+  const full = driverAtLevel(1);
   const one = { size: 10 } as const;
   full.run([{ op: "init", secret: 1 }], 1_000);
   full.run([{ op: "create", queue: 1, attributes: {} }]);
@@ -62,7 +63,7 @@ function samples(): readonly Uint8Array[] {
 
 /** Builds a FIFO queue with in-flight messages, a receive attempt id and a deduplicated send. */
 function fifoState(): Driver {
-  const driver = new Driver();
+  const driver = driverAtLevel(1);
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
   const [a, b, c] = ["x", "y", "x"].map((group, i) => ({
     size: 10,
