@@ -3,7 +3,12 @@
  * message by its *label*, which is its unique body, and the caller translates in both directions.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import type { JobClient, JobQueue } from "../../../../packages/client/src/index.ts";
+import type {
+  JobClient,
+  JobQueue,
+  Message,
+  ReceiveOptions,
+} from "../../../../packages/client/src/index.ts";
 import { type Deployment, SqsFailure } from "./deployment.ts";
 import { ROUND_MS, START_MS } from "./timing.ts";
 import { CopyLedger } from "./topics/copy-ledger.ts";
@@ -34,6 +39,13 @@ export class Caller {
   readonly waiting: Promise<unknown>[] = [];
   /** The copies that the queues of a topic program must have. */
   readonly copies: CopyLedger = new CopyLedger();
+  /**
+   * The queues that have had a limit. No node fails during their receives, because an undone lease has still used its
+   * share of a rate and its turn among the priorities, which changes the messages that later receives get.
+   */
+  readonly limitedQueues: Set<string> = new Set();
+  /** The queues whose histories may show the known difference `superseded-slots`. */
+  readonly moveDestinations: Set<string> = new Set();
   readonly #labels = new Map<string, string>();
 
   constructor(deployment: Deployment) {
@@ -46,6 +58,24 @@ export class Caller {
 
   queue(name: string): JobQueue {
     return this.client.queue(name);
+  }
+
+  /** Makes a native short poll whose empty result means that no message is available. */
+  receive(queue: string, options: ReceiveOptions): Promise<readonly Message[]> {
+    return this.poll(queue, () => this.queue(queue).receive(options));
+  }
+
+  /**
+   * Repeats a short poll once if it returns nothing during a failover, as the guarantees allow. A poll skips the
+   * partitions that have no leader, and its retry is empty if the leader has undone the leases of the first attempt.
+   */
+  async poll<T>(queue: string, receive: () => Promise<readonly T[]>): Promise<readonly T[]> {
+    const { failures, elapsedMs: startMs } = this.deployment;
+    if (this.limitedQueues.has(queue)) failures.disarm();
+    const messages = await receive();
+    if (messages.length > 0 || failures.recoveredAtMs <= startMs) return messages;
+    await this.deployment.awaitLeaders();
+    return receive();
   }
 
   /** Records the id of a message. An id that two sends return keeps the label of the first. */

@@ -1,7 +1,7 @@
 /** Runs the equivalence test on fixed seeds until every operation has had an effect. */
 import { BatchRecord } from "@kqueuey/queue";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { PARTITIONED } from "./deployment.ts";
+import { PARTITIONED } from "./layouts.ts";
 import { checkOnClusters, checkProgram, generateProgram, PROGRAM_KINDS } from "./program.ts";
 import { formatFinding, shrink } from "./shrink.ts";
 

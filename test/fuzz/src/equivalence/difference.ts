@@ -1,7 +1,15 @@
 /** Finds the first difference between two results that no freedom allows. */
 
-/** Whether a field may have these values on the reference and on a cluster. */
-export type Tolerance = (field: string, expected: unknown, actual: unknown) => boolean;
+/** Whether a field may have these values on the reference and on a cluster. `owner` has the field on the reference. */
+export type Tolerance = (
+  field: string,
+  expected: unknown,
+  actual: unknown,
+  owner: Fields,
+) => boolean;
+
+/** An object or a list in a result. */
+export type Fields = Readonly<Record<string, unknown>>;
 
 /** A place at which two results differ. */
 export interface Difference {
@@ -18,18 +26,21 @@ export function findDifference(
   mayDiffer: Tolerance,
   path: readonly string[] = [],
 ): Difference | undefined {
-  const field = path.findLast((key) => Number.isNaN(Number(key))) ?? "";
-  if (expected === actual || mayDiffer(field, expected, actual)) return undefined;
+  if (expected === actual) return undefined;
   if (!isObject(expected) || !isObject(actual) || shapeOf(expected) !== shapeOf(actual))
     return { path, expected: summarize(expected), actual: summarize(actual) };
   for (const key of new Set([...Object.keys(expected), ...Object.keys(actual)])) {
-    const difference = findDifference(expected[key], actual[key], mayDiffer, [...path, key]);
+    const inner = [...path, key];
+    const field = inner.findLast((each) => Number.isNaN(Number(each))) ?? "";
+    if (expected[key] === actual[key] || mayDiffer(field, expected[key], actual[key], expected))
+      continue;
+    const difference = findDifference(expected[key], actual[key], mayDiffer, inner);
     if (difference !== undefined) return difference;
   }
   return undefined;
 }
 
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+function isObject(value: unknown): value is Fields {
   return typeof value === "object" && value !== null;
 }
 

@@ -3,45 +3,58 @@
  * not listed here must be equal, so a new field is compared without a change to the test.
  * docs/internals/equivalence.md lists them.
  */
-import { DRIFT_MS_MAX } from "./timing.ts";
+import type { Fields, Tolerance } from "./difference.ts";
+import type { Layout } from "./layouts.ts";
+import { RECOVERY_MS, SLEEP_STEP_MS } from "./timing.ts";
+
+/** The facts about a run that decide how far its latest result may differ. */
+export interface RunConditions {
+  readonly layout: Layout;
+  /** The longest time by which the calls of one round have been delayed so far. */
+  readonly delayMs: number;
+  /** Whether the step ran during a failover, so that a response may be that of a retry. */
+  readonly mayHaveRetried: boolean;
+}
 
 /** Opaque values. Message ids are not among them, because `Caller.observe` replaces those with labels. */
 const IDENTIFIERS = /^(sequence|sequenceNumber|receiptHandle|taskHandle)$/i;
-/** The fields whose purpose is to describe the layout. */
-const LAYOUT = /^(raftGroup|partitions|isRepartitioning)$/i;
-/** A change of partitions is a change of attributes, which the reference does not make. */
-const MODIFICATION_TIMES = /^(modifiedAtMs|LastModifiedTimestamp)$/;
+/** The fields that describe partitions. A partitioned queue has no single Raft group. */
+const PARTITIONING = /^(raftGroup|partitions|isRepartitioning)$/i;
+/**
+ * The times that a change of partitions moves forward. It is a change of attributes, which the reference does not make.
+ * Once an empty partition is removed, a history is known to be complete only since its successors were created.
+ */
+const LATER_WITH_PARTITIONS = /^(modifiedAtMs|LastModifiedTimestamp|sinceMs)$/;
 /** Estimates from samples, which each leader takes at its own times. */
 const ESTIMATES = /^((sent|received|deleted|failed|published|delivered)PerSecond|workers)$/;
-/** Timestamps and remaining times, in milliseconds. */
+/** Timestamps and durations, in milliseconds. */
 const TIMES =
-  /AtMs$|^(sinceMs|remainingMs|expiresInMs|nextRunsMs|lastRunMs|kqueuey\.tick)$|(Sent|Receive|Started)Timestamp$/;
-/** The cluster stores the age of a message in whole seconds, and each Raft group rounds it by its own clock. */
-const AGE_ERROR_MS_MAX = 2_000 + DRIFT_MS_MAX;
-/** The fields that depend on that age. A message in the history may have finished with its retention period. */
-const AGES = /^(oldestMs|lastExpiredAtMs|finishedAtMs|waitMs|runMs)$/;
+  /AtMs$|^(since|remaining|expiresIn|nextRuns|lastRun|oldestAge|wait|run)Ms$|^kqueuey\.tick$|(Sent|Receive|Started)Timestamp$/;
+/** The fields that depend on the stored age of a message. */
+const AGES = /^(oldestMs|lastExpiredAtMs)$/;
+/** The times in a history, which depend on that age only if the message may have ended with its retention period. */
+const FINISH_TIMES = /^(finishedAtMs|waitMs|runMs)$/;
+/** An age is stored in whole seconds. Each Raft group that a message passes through rounds it by its own clock. */
+const AGE_ERROR_MS_MAX = 2_000;
+/** Covers the delays of the reference itself, and the engine's tick. */
+const SLACK_MS = 50;
 
-/** Whether a field may have different values on the reference and on a cluster. */
-export function mayDiffer(field: string, expected: unknown, actual: unknown): boolean {
-  if (IDENTIFIERS.test(field)) return typeof expected === typeof actual;
-  if (LAYOUT.test(field) || ESTIMATES.test(field)) return true;
-  const distance = Math.abs(Number(expected) - Number(actual));
-  if (AGES.test(field)) return distance <= AGE_ERROR_MS_MAX;
-  if (TIMES.test(field)) return distance <= DRIFT_MS_MAX;
-  // The other timestamps of SQS are in seconds.
-  return field.endsWith("Timestamp") && distance <= 1;
-}
-
-/** Like `mayDiffer`, for a cluster whose partitions change. */
-export function mayDifferWithPartitions(
-  field: string,
-  expected: unknown,
-  actual: unknown,
-): boolean {
-  // Once an empty partition is removed, a history is known to be complete only since its successors were created.
-  return (
-    field === "sinceMs" || MODIFICATION_TIMES.test(field) || mayDiffer(field, expected, actual)
-  );
+/** Returns the function that says whether a field may have different values on the reference and in a run. */
+export function toleranceOf({ layout, delayMs, mayHaveRetried }: RunConditions): Tolerance {
+  const driftMs = delayMs + SLEEP_STEP_MS + SLACK_MS + (layout.hasFailures ? RECOVERY_MS : 0);
+  return (field, expected, actual, owner) => {
+    if (layout.hasPartitions && PARTITIONING.test(field)) return true;
+    if (IDENTIFIERS.test(field) || field === "raftGroup") return typeof expected === typeof actual;
+    if (ESTIMATES.test(field)) return isEstimate(field, actual);
+    if (mayHaveRetried && omitsDuplicates(field, expected, actual)) return true;
+    if (typeof expected !== typeof actual) return false;
+    const excess = Number(actual) - Number(expected);
+    if (layout.hasPartitions && LATER_WITH_PARTITIONS.test(field) && excess > 0) return true;
+    if (dependsOnAge(field, owner)) return Math.abs(excess) <= driftMs + AGE_ERROR_MS_MAX;
+    if (TIMES.test(field)) return Math.abs(excess) <= driftMs;
+    // The other timestamps of SQS are in seconds.
+    return field.endsWith("Timestamp") && Math.abs(excess) <= 1;
+  };
 }
 
 /** Sorts messages so that only the promised order remains: that within each message group of a FIFO queue. */
@@ -65,4 +78,19 @@ export function withoutPosition<T extends { reason: string; text: string }>(expl
           "#",
         ),
       };
+}
+
+function isEstimate(field: string, value: unknown): boolean {
+  // The client omits these two if they are 0.
+  if (value === undefined) return field === "failedPerSecond" || field === "workers";
+  return typeof value === "number" && value >= 0;
+}
+
+/** The retry of an executed send cannot tell which call stored a deduplication key, so it reports fewer duplicates. */
+function omitsDuplicates(field: string, expected: unknown, actual: unknown): boolean {
+  return /^duplicates?$/.test(field) && Number(actual ?? 0) < Number(expected);
+}
+
+function dependsOnAge(field: string, owner: Fields): boolean {
+  return AGES.test(field) || (FINISH_TIMES.test(field) && owner["outcome"] === "expired");
 }

@@ -1,19 +1,28 @@
 /** The entry point of `npm run equivalence`, which compares clusters with one node on random programs. */
+import { execFileSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { tuneCompiler } from "../../../../packages/sim/src/campaign/v8-settings.ts";
 import { exitWithUsageError, integerFlag, readFlags } from "../../../../scripts/flags.ts";
+import { FailureCounts } from "./failures/failure-counts.ts";
 import { FEATURES, KNOWN_DIFFERENCES } from "./generators/choices.ts";
+import { FAILING, PARTITIONED, PLAIN } from "./layouts.ts";
 import { checkOnClusters, generateProgram, PROGRAM_KINDS } from "./program.ts";
 import { formatFinding, shrink } from "./shrink.ts";
 
+const LAYOUTS = { plain: PLAIN, partitions: PARTITIONED, failures: FAILING };
+/** The size of the seed range that is reserved for each commit. */
+const SEEDS_PER_COMMIT = 1_000;
+
 const HELP = `npm run equivalence -- [flags]
 
-Runs random programs on one node, on five nodes, and on five nodes with changing partitions. It stops at the first
-program whose results differ, shrinks it and prints it.
+Runs random programs on one node and on five nodes, also with changing partitions and with node failures. It stops at
+the first program whose results differ, shrinks it and prints it.
 
-  --seed SEED       the first seed (default random)
+  --first SEED      the first seed (default random); "commit" derives it from the current commit
+  --seed SEED       like --first, but runs one seed by default
   --seeds COUNT     the number of seeds (default 1 with --seed, and otherwise 100)
   --kind NAME       queues or topics (default: that of the focus, or else topics for every fourth seed)
+  --layouts NAMES   the clusters to compare with one node: ${Object.keys(LAYOUTS).join(", ")} (default all)
   --without NAMES   features to leave out, separated by commas: ${FEATURES.join(", ")}
   --focus NAMES     operations, SQS or SNS actions, or scenarios to use much more often
   --known NAMES     known differences to include: ${KNOWN_DIFFERENCES.join(", ")}
@@ -22,6 +31,8 @@ program whose results differ, shrinks it and prints it.
 
 const { values: flags } = readFlags(HELP, {
   options: {
+    first: { type: "string" },
+    layouts: { type: "string" },
     seed: { type: "string" },
     seeds: { type: "string" },
     kind: { type: "string" },
@@ -32,7 +43,9 @@ const { values: flags } = readFlags(HELP, {
     "keep-going": { type: "boolean", default: false },
   },
 });
-const first = flags.seed === undefined ? randomInt(2 ** 31) : integerFlag("seed", flags.seed);
+if (flags.first !== undefined && flags.seed !== undefined)
+  exitWithUsageError("--first and --seed cannot be combined");
+const first = flags.seed === undefined ? firstSeed(flags.first) : integerFlag("seed", flags.seed);
 const count = integerFlag("seeds", flags.seeds ?? (flags.seed === undefined ? "100" : "1"), 1);
 const attemptsMax = flags.shrink === undefined ? undefined : integerFlag("shrink", flags.shrink);
 const [kindName] = parseNames(
@@ -44,6 +57,10 @@ const focus = parseNames(
   flags.focus,
   PROGRAM_KINDS.flatMap(({ generators }) => Object.keys(generators)),
 );
+const layoutNames = parseNames(flags.layouts, Object.keys(LAYOUTS));
+const layouts = Object.entries(LAYOUTS)
+  .filter(([name]) => flags.layouts === undefined || layoutNames.includes(name))
+  .map(([, layout]) => layout);
 const known = parseNames(flags.known, KNOWN_DIFFERENCES);
 const without = [
   ...parseNames(flags.without, FEATURES),
@@ -53,18 +70,37 @@ const without = [
 tuneCompiler();
 let passed = 0;
 let failed = 0;
+const counts = new FailureCounts();
+process.on("uncaughtExceptionMonitor", () =>
+  console.log(`Seed ${first + passed + failed} crashed:`),
+);
 console.log(`Seeds ${first} to ${first + count - 1}`);
 for (let seed = first; seed < first + count && (failed === 0 || flags["keep-going"]); seed++) {
-  const finding = await checkOnClusters(await generateProgram(seed, { kind, without, focus }));
+  const program = await generateProgram(seed, { kind, without, focus });
+  const finding = await checkOnClusters(program, layouts, counts);
   if (finding === undefined) {
     passed += 1;
   } else {
-    failed += 1;
     console.log(formatFinding(await shrink(finding, attemptsMax)));
+    failed += 1;
   }
 }
+console.log(counts.format());
 console.log(`${passed} passed, ${failed} failed`);
 process.exitCode = failed === 0 ? 0 : 1;
+
+function firstSeed(text: string | undefined): number {
+  if (text === undefined) return randomInt(2 ** 31);
+  if (text !== "commit") return integerFlag("first", text);
+  try {
+    const commit = execFileSync("git", ["rev-parse", "HEAD"], { encoding: "utf8", stdio: "pipe" });
+    // Ten hex digits keep the seeds within the safe integer range.
+    return Number.parseInt(commit.slice(0, 10), 16) * SEEDS_PER_COMMIT;
+  } catch {
+    // A source archive has no commit. Like the simulator, it runs the first range of seeds.
+    return 0;
+  }
+}
 
 function parseNames<Name extends string>(text: string | undefined, names: readonly Name[]): Name[] {
   return (text?.split(",") ?? []).map(

@@ -15,17 +15,19 @@ export interface EquivalenceBug {
   readonly focus: string;
   /** The seed at which the search starts. It caught the bug when it was chosen, which keeps the search short. */
   readonly seed: number;
+  /** Whether only a node failure triggers the bug. */
+  readonly needsFailure?: boolean;
 }
 
-/** At least one bug for each rule that a healthy cluster can break. The partial-failure tests have the others. */
+/** At least one bug for each rule. The partial-failure tests have the bugs that need a cut link or a lost quorum. */
 export const PLANTED_BUGS: readonly EquivalenceBug[] = [
   {
     name: "purge-drops-messages-in-transit",
     rule: "A confirmed message is always somewhere visible.",
     patches: [
       {
-        file: "queue/src/transfer/purge-survivors.ts",
-        find: "core.level >= UNIFORM_LEVEL && lane.retain(isKept) > 0",
+        file: "queue/src/apply/queues/purge-survivors.ts",
+        find: "core.rules.transitSurvivesPurge && lane.retain(isKept) > 0",
         replace: "false",
       },
     ],
@@ -37,7 +39,7 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
     rule: "A confirmed effect is seen by the next call.",
     patches: [
       {
-        file: "replica/src/courier/delivery-barrier.ts",
+        file: "replica/src/courier/reply-waits.ts",
         find: "STALLED_AFTER_MS = 2_000",
         replace: "STALLED_AFTER_MS = 0",
       },
@@ -63,9 +65,9 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
     rule: "One rule holds wherever the queues are.",
     patches: [
       {
-        file: "queue/src/jobs/complete.ts",
-        find: "core.level < UNIFORM_LEVEL && exceedsLength",
-        replace: "exceedsLength",
+        file: "queue/src/apply/follow-ups/complete.ts",
+        find: "!core.rules.followUpsIgnoreLength &&",
+        replace: "",
       },
     ],
     focus: "complete",
@@ -76,12 +78,39 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
     rule: "Partitioning removes no feature.",
     patches: [
       {
-        file: "queue/src/partitions/key-routes.ts",
+        file: "queue/src/format/routing/key-routes.ts",
         find: "slot === undefined ? undefined : routeOfSlot(slot)",
         replace: "undefined",
       },
     ],
     focus: "send",
     seed: 16,
+  },
+  {
+    name: "forwarded-run-time-is-a-second-too-long",
+    rule: "Every node reports the same times.",
+    patches: [
+      {
+        file: "replica/src/wire/finished.ts",
+        find: "runMs: optional(u48)",
+        replace: "runMs: optional({ ...u48, read: (reader) => u48.read(reader) + 1_000 })",
+      },
+    ],
+    focus: "history",
+    seed: 2,
+  },
+  {
+    name: "retried-send-has-new-request-id",
+    rule: "A call takes effect once, even if a node fails during it.",
+    patches: [
+      {
+        file: "client/src/producer/sender.ts",
+        find: "attemptFailed: this.#checkPartitions,",
+        replace: "attemptFailed: () => { head.requestId = this.#ids.next(); },",
+      },
+    ],
+    focus: "send",
+    seed: 66,
+    needsFailure: true,
   },
 ];

@@ -2,10 +2,14 @@
  * Generates and runs programs. A program is generated while it runs on the reference, so that its steps refer to
  * messages and receipts that exist. The finished list of steps can then run on any layout.
  */
+
+import { Prng } from "@kqueuey/base";
 import { Caller, describeFailure } from "./caller.ts";
-import { CLUSTERS, Deployment, type Layout, NODES, REFERENCE } from "./deployment.ts";
+import { Deployment } from "./deployment.ts";
 import { type Difference, findDifference } from "./difference.ts";
-import { mayDiffer, mayDifferWithPartitions } from "./freedoms.ts";
+import { drawFailure, type Failure } from "./failures/failure.ts";
+import { FailureCounts } from "./failures/failure-counts.ts";
+import { toleranceOf } from "./freedoms.ts";
 import {
   Choices,
   type Feature,
@@ -13,8 +17,9 @@ import {
   type ProgramKind,
 } from "./generators/choices.ts";
 import { QUEUE_PROGRAMS } from "./generators/table.ts";
+import { CLUSTERS, type Layout, NODES, REFERENCE } from "./layouts.ts";
 import type { Outcome, Step } from "./step.ts";
-import { DRIFT_MS_MAX, ROUND_MS } from "./timing.ts";
+import { DRIFT_MS_MAX, FAILOVER_DELAY_MS_MAX, ROUND_MS, STALL_MS } from "./timing.ts";
 import { TOPIC_PROGRAMS } from "./topics/table.ts";
 
 /** A step, and how a cluster runs it. */
@@ -24,6 +29,8 @@ export interface Line {
   readonly node: number;
   /** The node that gets its peer frames late, or 0 for none. */
   readonly slowNode: number;
+  /** Only a layout with failures injects it, and only if the cluster has recovered from the previous one. */
+  readonly failure?: Failure | undefined;
 }
 
 /** A program, with its results on the reference. */
@@ -68,6 +75,8 @@ export async function generateProgram(
   const caller = new Caller(new Deployment(REFERENCE, seed));
   const choices = new Choices(seed, caller, without);
   const { random } = choices;
+  // Failures have their own random numbers, so that a change to them leaves the steps of every seed as they are.
+  const failureRandom = new Prng(seed).fork();
   const lines: Line[] = [];
   const results: unknown[] = [];
   const effective = new Set<string>();
@@ -75,8 +84,10 @@ export async function generateProgram(
     const slowNode = random.between(0, NODES);
     for (const step of steps) {
       const line = { step, slowNode, node: random.between(0, NODES) };
+      const round = roundOf(caller.deployment);
       const { result, hasEffect } = await runLine(caller, line);
-      lines.push(line);
+      const failure = drawFailure(failureRandom, NODES, roundOf(caller.deployment) > round);
+      lines.push({ failure, ...line });
       results.push(result);
       if (hasEffect && caller.deployment.called.has(name)) effective.add(name);
     }
@@ -109,17 +120,30 @@ export async function recordProgram(
 }
 
 /** Runs a program on a layout, up to the first result that differs from the reference's. */
-export async function checkProgram(program: Program, layout: Layout): Promise<Finding | undefined> {
+export async function checkProgram(
+  program: Program,
+  layout: Layout,
+  counts: FailureCounts = new FailureCounts(),
+): Promise<Finding | undefined> {
   const { seed, lines, results } = program;
-  const caller = new Caller(new Deployment(layout, seed));
+  const deployment = new Deployment(layout, seed, counts);
+  const caller = new Caller(deployment);
   try {
     for (const [at, line] of lines.entries()) {
-      const { result } = await runLine(caller, line);
-      const difference = findDifference(
-        results[at],
-        result,
-        layout.hasPartitions ? mayDifferWithPartitions : mayDiffer,
-      );
+      const startMs = deployment.elapsedMs;
+      // A failed assertion is a difference, so that its program is shrunk and printed too.
+      const { result } = await runLine(caller, line).catch((error: unknown) => ({
+        result: { error },
+      }));
+      const delayMs = deployment.delayMsMax;
+      const { recoveredAtMs } = deployment.failures;
+      const hadFailover = recoveredAtMs > startMs - (startMs % ROUND_MS);
+      if (hadFailover && delayMs > FAILOVER_DELAY_MS_MAX && delayMs < STALL_MS) {
+        counts.shortenedRuns += 1;
+        return undefined;
+      }
+      const tolerance = toleranceOf({ layout, delayMs, mayHaveRetried: recoveredAtMs > startMs });
+      const difference = findDifference(results[at], result, tolerance);
       if (difference === undefined) continue;
       const prefix = {
         ...program,
@@ -130,14 +154,19 @@ export async function checkProgram(program: Program, layout: Layout): Promise<Fi
     }
     return undefined;
   } finally {
-    await caller.deployment.stop();
+    await deployment.stop();
   }
 }
 
-/** Runs a program on every cluster layout, and returns the first finding. */
-export async function checkOnClusters(program: Program): Promise<Finding | undefined> {
-  for (const layout of CLUSTERS) {
-    const finding = await checkProgram(program, layout);
+/** Runs a program on each of the layouts, and returns the first finding. */
+export async function checkOnClusters(
+  program: Program,
+  layouts: readonly Layout[] = CLUSTERS,
+  counts?: FailureCounts,
+): Promise<Finding | undefined> {
+  for (const layout of layouts) {
+    if (layout.hasFailures && program.lines.every(({ failure }) => failure === undefined)) continue;
+    const finding = await checkProgram(program, layout, counts);
     if (finding !== undefined) return finding;
   }
   return undefined;
@@ -148,17 +177,30 @@ function defaultKind(seed: number, [focus]: readonly string[]): ProgramKind {
   return usesTopics ? TOPIC_PROGRAMS : QUEUE_PROGRAMS;
 }
 
-async function runLine(caller: Caller, { step, node, slowNode }: Line): Promise<Outcome> {
+async function runLine(caller: Caller, { step, node, slowNode, failure }: Line): Promise<Outcome> {
   const { deployment } = caller;
   caller.node = node;
   deployment.network.slowNode = slowNode;
   deployment.called.clear();
   deployment.tick();
+  // The retry of a call that waits in the background would race with the later steps of the round.
+  if (deployment.layout.hasFailures && caller.waiting.length === 0) {
+    await deployment.closeMovedClients();
+    if (failure !== undefined) deployment.failures.arm(failure, node);
+  }
   const { result, hasEffect } = await deployment.drive(
     step.run(caller).catch((error) => ({ result: describeFailure(error), hasEffect: false })),
   );
-  // A call that stalls on a healthy cluster is a difference too.
-  const round = Math.floor(deployment.elapsedMs / ROUND_MS);
-  const isLate = deployment.elapsedMs % ROUND_MS > DRIFT_MS_MAX;
-  return { hasEffect, result: { round, isLate, result: caller.observe(result) } };
+  deployment.failures.endLine();
+  // A call that stalls is a difference too.
+  const isLate =
+    deployment.elapsedMs % ROUND_MS > DRIFT_MS_MAX || deployment.delayMsMax > DRIFT_MS_MAX;
+  return {
+    hasEffect,
+    result: { round: roundOf(deployment), isLate, result: caller.observe(result) },
+  };
+}
+
+function roundOf({ elapsedMs }: Deployment): number {
+  return Math.floor(elapsedMs / ROUND_MS);
 }

@@ -124,3 +124,32 @@ test("a prefetched job can be cancelled or expires after about a second on every
   const finding = await checkOnClusters(program);
   expect(finding && formatFinding(finding)).toBeUndefined();
 });
+
+// When this test fails, the known difference `superseded-slots` has been fixed, and programs must stop ignoring it.
+test.each([
+  { order: ["old", "new"], slot: "s" },
+  { order: ["new", "old"], slot: null },
+])(
+  "dead letters that return in the order $order leave a record with the slot $slot",
+  async ({ order, slot }) => {
+    const attributes = { attempts: 1, historyMs: 60_000 };
+    const steps = [
+      step("createQueue('q')", ({ client }) => client.createQueue("q", { attributes })),
+      ...["old", "new"].flatMap((body) => [
+        send("q", [{ body, slot: "s" }]),
+        receiveAll("q"),
+        release("q", [body], { error: "failed" }),
+      ]),
+      step("retryAndReadSlots()", async (caller) => {
+        for (const label of order) await caller.queue("q").retry(caller.id(label));
+        const { messages } = await caller.client.peekMessages("q", { state: "finished" });
+        return messages
+          .filter(({ finished }) => finished?.outcome === "cancelled")
+          .map(({ job }) => job?.slot);
+      }),
+    ];
+    const lines = steps.map((each) => ({ step: each, node: 0, slowNode: 0 }));
+    const { results } = await recordProgram({ seed: 1, without: [] }, lines);
+    expect(results.at(-1)).toMatchObject({ result: [slot] });
+  },
+);

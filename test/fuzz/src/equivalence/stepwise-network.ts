@@ -8,6 +8,7 @@ const SLOW_HOPS = 40;
 
 interface Frame {
   readonly deliver: () => void;
+  readonly from: number;
   readonly to: number;
   readonly sentAtHop: number;
 }
@@ -20,8 +21,13 @@ export class StepwiseNetwork {
   #hops = 0;
 
   /** Takes a frame from its sender. */
-  carry(deliver: () => void, to: number): void {
-    this.#frames.push({ deliver, to, sentAtHop: this.#hops });
+  carry(deliver: () => void, from: number, to: number): void {
+    this.#frames.push({ deliver, from, to, sentAtHop: this.#hops });
+  }
+
+  /** Loses the frames of a node that was killed, because no frame can arrive after its connection has closed. */
+  dropFramesFrom(node: number): void {
+    this.#frames = this.#frames.filter(({ from }) => from !== node);
   }
 
   /** Delivers the frames that are due, or all frames if none is due. Returns false if no frame was in flight. */

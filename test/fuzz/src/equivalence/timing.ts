@@ -9,8 +9,16 @@
 
 /** The length of a round. */
 export const ROUND_MS = 8_000;
-/** The calls of a round must end within this time, and timestamps may differ by this much. */
+/** The calls of a round must end within this time. */
 export const DRIFT_MS_MAX = 900;
+/** If a failover delays the calls of a round by more than this, they could race with timers, and the run ends. */
+export const FAILOVER_DELAY_MS_MAX = 750;
+/** No failover explains a delay of this length, so it is a difference. */
+export const STALL_MS = 4_000;
+/** The step of the clock while a program sleeps, and thus the time by which a timer may fire late. */
+export const SLEEP_STEP_MS = 250;
+/** The time that elections, reconnections and retries take after a node has failed or returned. */
+export const RECOVERY_MS = 300;
 /** The time within a round at which schedules tick. A cron schedule also ticks half a round later. */
 export const TICK_OFFSET_MS = 1_500;
 /** The wall-clock time at which a program starts. A full minute begins at the tick offset of its third round. */

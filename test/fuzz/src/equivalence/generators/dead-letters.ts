@@ -103,7 +103,7 @@ export function lateRenewal(): Step {
     const name = "late";
     await create(caller, name, { retry: { initialMs: 60_000 } });
     await client.queue(name).send("slow");
-    const [message] = await client.queue(name).receive({ visibilityTimeoutMs: DURATIONS.lease[0] });
+    const [message] = await caller.receive(name, { visibilityTimeoutMs: DURATIONS.lease[0] });
     await caller.sleepUntil(ROUND_MS);
     const renewal = {
       QueueUrl: name,
@@ -128,9 +128,9 @@ async function create(
   });
 }
 
-async function failAll({ client }: Caller, name: string): Promise<void> {
+async function failAll(caller: Caller, name: string): Promise<void> {
   for (;;) {
-    const [message] = await client.queue(name).receive({ maxMessages: 1, waitMs: 0 });
+    const [message] = await caller.receive(name, { maxMessages: 1, waitMs: 0 });
     if (message === undefined) return;
     await message.release({ error: "failed" });
   }

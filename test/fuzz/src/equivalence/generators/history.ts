@@ -34,25 +34,37 @@ function cancelAndFind(queue: string, label: string): Step {
     const { record, history } = await client.explainMessage(queue, id);
     if (outcome === "cancelled" && reason !== "dead_letter" && history !== undefined)
       assert.deepEqual([record?.id, record?.finished?.outcome], [id, "cancelled"]);
-    return record;
+    return comparableRecord(caller, queue, record);
   });
 }
 
 /** Reads a history in small pages. Ids are left out, because the caller may never have seen the message. */
-export async function readHistory({ client }: Caller, queue: string): Promise<object[]> {
+export async function readHistory(caller: Caller, queue: string): Promise<object[]> {
   const records: PeekedMessage[] = [];
   for (let after: number | undefined = 0; after !== undefined; ) {
     const options = { state: "finished", limit: 5 } as const;
-    const page: PeekedPage = await client.peekMessages(queue, { after, ...options });
+    const page: PeekedPage = await caller.client.peekMessages(queue, { after, ...options });
     records.push(...page.messages);
     after = page.nextAfter;
   }
   return records
     .map(({ id: _, ...record }) => ({
       label: `${record.text} ${record.finished?.outcome} ${record.receiveCount}`,
-      ...record,
+      ...comparableRecord(caller, queue, record),
+      sentAtMs: record.sentAtMs,
     }))
     .sort(
       (one, other) => one.label.localeCompare(other.label, "en") || one.sentAtMs - other.sentAtMs,
     );
+}
+
+/** Removes the slot from a record that may show the known difference `superseded-slots`. */
+export function comparableRecord(
+  caller: Caller,
+  queue: string,
+  record: Omit<PeekedMessage, "id"> | undefined,
+): object | undefined {
+  if (record?.finished?.outcome !== "cancelled" || !caller.moveDestinations.has(queue))
+    return record;
+  return { ...record, job: record.job && { ...record.job, slot: undefined } };
 }

@@ -145,6 +145,7 @@ function result({ queue, label }: Target): Step {
 /** A step that starts a wait for a result, which later steps of the round may end. */
 function awaitResult({ queue, label }: Target): Step {
   const run = async (caller: Caller): Promise<void> => {
+    await caller.deployment.avoidFailures();
     const wait = caller.queue(queue).result(caller.id(label), { waitMs: ROUND_MS - 1_000 });
     caller.waiting.push(wait.catch(describeFailure));
     // The wait must have reached its leader before the next step can end the message.

@@ -17,7 +17,8 @@ export const LIMITED_GROUPS: Generator = {
   },
 };
 
-async function receiveAroundLimits({ client, deployment }: Caller, name: string, count: number) {
+async function receiveAroundLimits(caller: Caller, name: string, count: number) {
+  const { client, deployment } = caller;
   const fifo = name.endsWith(".fifo");
   const layout = deployment.layout.hasPartitions && { partitions: 2 };
   await client.createQueue(name, {
@@ -29,6 +30,7 @@ async function receiveAroundLimits({ client, deployment }: Caller, name: string,
       ...layout,
     },
   });
+  caller.limitedQueues.add(name);
   const queue = client.queue(name);
   const send = (groups: readonly string[], body: string) =>
     queue.sendBatch(
@@ -39,7 +41,7 @@ async function receiveAroundLimits({ client, deployment }: Caller, name: string,
       })),
     );
   const work = async (): Promise<string[]> => {
-    const messages = await queue.receive({ maxMessages: 100 });
+    const messages = await caller.receive(name, { maxMessages: 100 });
     if (messages.length === 0) return [];
     await queue.tombstone(messages);
     return [...messages.map(({ groupId = "" }) => groupId), ...(await work())].sort();

@@ -22,6 +22,8 @@ export const LIST_MESSAGE_GROUPS: Generator = {
 };
 
 async function listAndSearch(caller: Caller, queue: string) {
+  // These calls bypass the client, so nothing would retry them.
+  await caller.deployment.avoidFailures();
   const all = await search(caller, queue, { limit: 100 });
   const list = await caller.deployment.operation(caller.node, "listMessageGroups")(
     CONTEXT,

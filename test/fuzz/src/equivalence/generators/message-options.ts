@@ -22,6 +22,8 @@ export const OPTION_GENERATORS = {
           const queue = caller.queue(name);
           await queue.send({ body: first, ...options });
           const outcome = await queue.cancel({ key: options.key });
+          // The response to a retry would not say whether the message is a duplicate.
+          await caller.deployment.avoidFailures();
           const { duplicate = false } = await queue.send({ body: second, ...options });
           strictEqual(duplicate, outcome !== "cancelled");
           return outcome;

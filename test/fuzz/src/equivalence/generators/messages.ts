@@ -53,7 +53,7 @@ export const MESSAGE_GENERATORS = {
       if (kind !== "bounded") return [receiveAll(name, options)];
       // Without partitions, even the order of a standard queue is the same.
       const run = async (caller: Caller) =>
-        (await caller.queue(name).receive(options)).map((each) => observeDelivery(caller, each));
+        (await caller.receive(name, options)).map((each) => observeDelivery(caller, each));
       return [step(callText("receive", name, options), run, isNotEmpty)];
     },
   },
@@ -162,7 +162,7 @@ export function tombstone(queue: string, labels: readonly string[]): Step {
 export async function drain(caller: Caller, queue: string, options: ReceiveOptions = {}) {
   const all: Message[] = [];
   for (;;) {
-    const messages = await caller.queue(queue).receive({ maxMessages: 1_000, ...options });
+    const messages = await caller.receive(queue, { maxMessages: 1_000, ...options });
     if (messages.length === 0) break;
     all.push(...messages);
   }

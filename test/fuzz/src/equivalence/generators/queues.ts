@@ -105,7 +105,8 @@ export function createQueue(choices: Choices, queue: QueueRole): Step {
     (given) =>
       step(
         callText("createQueue", name, given),
-        async ({ client, deployment, fencingTokens, waiting }) => {
+        async ({ client, deployment, fencingTokens, waiting, limitedQueues }) => {
+          if (kind === "bounded" || given.groupLimit !== undefined) limitedQueues.add(name);
           // A wait for a result in a deleted queue ends at the leader's next tick. The creation must follow it.
           if (waiting.length > 0) {
             await deployment.sleep(TICK_MS);
@@ -129,9 +130,10 @@ export function createQueue(choices: Choices, queue: QueueRole): Step {
 /** A step that changes the attributes of a queue. */
 export function setAttributes(queue: string, given: QueueAttributeChanges): Step {
   return shrinkable(given, withoutOneOption, (changes) =>
-    step(callText("setQueueAttributes", queue, changes), ({ client }) =>
-      client.setQueueAttributes(queue, changes),
-    ),
+    step(callText("setQueueAttributes", queue, changes), ({ client, limitedQueues }) => {
+      if (changes.groupLimit) limitedQueues.add(queue);
+      return client.setQueueAttributes(queue, changes);
+    }),
   );
 }
 

@@ -107,6 +107,7 @@ export const SCENARIO_GENERATORS = {
 function longPoll(queue: string, message: LabelledMessage): Step {
   return step(callText("receiveAllThenSendDuringLongPoll", queue, message), async (caller) => {
     const before = await drain(caller, queue);
+    await caller.deployment.avoidFailures();
     const sending = caller.deployment
       .sleep(1)
       .then(() => caller.deployment.client(0).queue(queue).send(message));
@@ -125,7 +126,7 @@ function receiveWithAttemptIds(queue: string, prefix: string): Step {
     const all: Message[] = [];
     for (;;) {
       const attemptId = `${prefix}-${all.length}`;
-      const [message] = await caller.queue(queue).receive({ maxMessages: 1, attemptId });
+      const [message] = await caller.receive(queue, { maxMessages: 1, attemptId });
       if (message === undefined) break;
       all.push(message);
     }
@@ -139,6 +140,7 @@ function receiveWithAttemptIds(queue: string, prefix: string): Step {
 /** A step that starts a `call`, whose job the later steps of the round may end. */
 function startCall(queue: string, message: LabelledMessage): Step {
   return step(callText("startCall", queue, message), async (caller) => {
+    await caller.deployment.avoidFailures();
     const call = caller.queue(queue).call(message, { timeoutMs: ROUND_MS - 1_000 });
     caller.waiting.push(call.catch(describeFailure));
     // The message must be stored, and the wait must have reached its leader, before the next step starts.

@@ -110,13 +110,12 @@ async function receiveAll(caller: Caller, queue: string) {
   };
   const all: Message[] = [];
   for (;;) {
-    const { Messages = [] } = await callSqs<{ Messages?: Message[] }>(
-      caller,
-      "ReceiveMessage",
-      input,
-    );
-    if (Messages.length === 0) break;
-    all.push(...Messages);
+    const messages = await caller.poll(queue, async () => {
+      const output = await callSqs<{ Messages?: Message[] }>(caller, "ReceiveMessage", input);
+      return output.Messages ?? [];
+    });
+    if (messages.length === 0) break;
+    all.push(...messages);
   }
   const labelled = all.map((message) => {
     const {

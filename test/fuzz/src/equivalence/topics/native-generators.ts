@@ -19,7 +19,6 @@ import {
   createTopic,
   deleteTopic,
   describeTopic,
-  describing,
   discardBacklog,
   publish,
   publishAsFollowUp,
@@ -57,9 +56,7 @@ export const NATIVE_GENERATORS = {
   describeTopic: onRoute(6, (_, { topic }) => [describeTopic(topic)]),
   listTopics: onRoute(2, ({ random }) => {
     const options = { prefix: random.pick(["", "", "e"]), limit: random.between(1, 4) };
-    return [
-      describing(callText("listTopics", options), ({ client }) => client.listTopics(options)),
-    ];
+    return [step(callText("listTopics", options), ({ client }) => client.listTopics(options))];
   }),
   setTopicAttributes: onRoute(1, ({ random }, { topic }) => {
     const changes = { tags: { team: random.pick(["shop", null]) } };
@@ -114,7 +111,7 @@ export const SCENARIO_GENERATORS = {
   fullSubscriber: withBacklog(4, ({ random }, route) => {
     const { topic, queue } = route;
     return random.pick([
-      [describing(callText("describeQueue", queue), ({ client }) => client.describeQueue(queue))],
+      [step(callText("describeQueue", queue), ({ client }) => client.describeQueue(queue))],
       [consume(queue)],
       [unsubscribe(route)],
       [deleteQueue(queue), createQueue(queue)],

@@ -3,9 +3,8 @@ import { strictEqual } from "node:assert";
 import { must } from "@kqueuey/base";
 import { isFifoQueueName } from "@kqueuey/contract";
 import type { Caller } from "../caller.ts";
-import { REFERENCE } from "../deployment.ts";
+import { REFERENCE } from "../layouts.ts";
 import { callText, type Step, shrinkable, simplerLists, step, withoutOneOption } from "../step.ts";
-import { ROUND_MS } from "../timing.ts";
 import { type Route, SOURCE } from "./draws.ts";
 import { FILTERS, messageOf, type Publication, type Settings } from "./publications.ts";
 import { awaitBacklogs, awaitTimers } from "./subscribers.ts";
@@ -108,7 +107,7 @@ export function publishAsFollowUp(topic: string, batch: readonly Publication[]):
     step(callText("publishAsFollowUp", topic, ...publications), async (caller) => {
       const source = caller.queue(SOURCE);
       await source.send("job");
-      const [job] = await source.receive({ visibilityTimeoutMs: 3_600_000 });
+      const [job] = await caller.receive(SOURCE, { visibilityTimeoutMs: 3_600_000 });
       const followUps = publications.map((each) => ({ topic, message: messageOf(each) }));
       const isEffective = await source.complete(must(job, "the job"), { publish: followUps });
       for (const publication of publications) caller.copies.publish(topic, publication);
@@ -119,16 +118,5 @@ export function publishAsFollowUp(topic: string, batch: readonly Publication[]):
 
 /** A step that describes a topic. */
 export function describeTopic(topic: string): Step {
-  return describing(callText("describeTopic", topic), ({ client }) => client.describeTopic(topic));
-}
-
-/** A step that reads a description. The age of a backlog is a time, and is compared in whole rounds. */
-export function describing(text: string, read: (caller: Caller) => Promise<object>): Step {
-  return step(
-    text,
-    async (caller): Promise<unknown> =>
-      JSON.parse(JSON.stringify(await read(caller)), (field, value: unknown) =>
-        field === "oldestAgeMs" ? Math.round(Number(value) / ROUND_MS) : value,
-      ),
-  );
+  return step(callText("describeTopic", topic), ({ client }) => client.describeTopic(topic));
 }

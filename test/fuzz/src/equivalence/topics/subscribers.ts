@@ -3,9 +3,9 @@ import { deepStrictEqual } from "node:assert";
 import { isFifoQueueName } from "@kqueuey/contract";
 import type { Message } from "../../../../../packages/client/src/index.ts";
 import type { Caller } from "../caller.ts";
-import { REFERENCE } from "../deployment.ts";
 import { inPromisedOrder } from "../freedoms.ts";
 import { observeDelivery } from "../generators/messages.ts";
+import { REFERENCE } from "../layouts.ts";
 import { callText, type Step, step } from "../step.ts";
 import { ROUND_MS } from "../timing.ts";
 import type { Copy } from "./copy-ledger.ts";
@@ -97,7 +97,7 @@ export async function awaitTimers(
 async function receiveAll(caller: Caller, queue: string): Promise<Message[]> {
   const all: Message[] = [];
   for (;;) {
-    const messages = await caller.queue(queue).receive({ maxMessages: 1_000 });
+    const messages = await caller.receive(queue, { maxMessages: 1_000 });
     if (messages.length === 0) return all;
     await caller.queue(queue).tombstone(messages);
     all.push(...messages);

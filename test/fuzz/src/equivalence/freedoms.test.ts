@@ -1,0 +1,77 @@
+/** Checks both sides of each freedom: a difference that it allows, and one that it must report. */
+import { expect, test } from "vitest";
+import { findDifference } from "./difference.ts";
+import { inPromisedOrder, type RunConditions, toleranceOf } from "./freedoms.ts";
+import { FAILING, PARTITIONED, PLAIN } from "./layouts.ts";
+
+function differenceOf(
+  expected: object,
+  actual: object,
+  conditions: Partial<RunConditions> = {},
+): string | undefined {
+  const tolerance = toleranceOf({
+    layout: PLAIN,
+    delayMs: 0,
+    mayHaveRetried: false,
+    ...conditions,
+  });
+  return findDifference(expected, actual, tolerance)?.path.join(".");
+}
+
+test.each([
+  [{ sequence: 1, raftGroup: 1 }, { sequence: 9, raftGroup: 2 }, undefined],
+  [{ sequence: 1 }, {}, "sequence"],
+  [{ raftGroup: 1 }, {}, "raftGroup"],
+  [{ partitions: 1 }, { partitions: 2 }, "partitions"],
+  [{ nextRunsMs: [1_000] }, { nextRunsMs: [1_020] }, undefined],
+  [{ nextRunsMs: [1_000] }, { nextRunsMs: [2_000] }, "nextRunsMs.0"],
+  [{ pausedAtMs: 1_000 }, {}, "pausedAtMs"],
+  [{ runMs: 3 }, { runMs: null }, "runMs"],
+  [{ sentPerSecond: 1, failedPerSecond: 1 }, { sentPerSecond: 7 }, undefined],
+  [{ sentPerSecond: 1 }, { sentPerSecond: -1 }, "sentPerSecond"],
+  [{ sentPerSecond: 1 }, {}, "sentPerSecond"],
+  [{}, { newField: 0 }, "newField"],
+  [{ messages: [] }, { messages: [{ label: "m1" }] }, "messages"],
+])("%j and %j differ in %s", (expected, actual, path) => {
+  expect(differenceOf(expected, actual)).toBe(path);
+});
+
+test.each([
+  { field: "runMs", limit: 300 },
+  { field: "waitMs", limit: 300 },
+  { field: "finishedAtMs", limit: 300 },
+  { field: "oldestAgeMs", limit: 300 },
+  { field: "sinceMs", limit: 300 },
+  { field: "SentTimestamp", limit: 300 },
+  { field: "CreatedTimestamp", limit: 1 },
+  { field: "oldestMs", limit: 2_300 },
+  { field: "waitMs", limit: 2_300, outcome: "expired" },
+  { field: "runMs", limit: 700, conditions: { layout: FAILING, delayMs: 100 } },
+])("$field may differ by $limit and no more", ({ field, limit, outcome = "done", conditions }) => {
+  const differences = [-limit - 1, -limit, limit, limit + 1].map((excess) =>
+    differenceOf({ outcome, [field]: 8_000 }, { outcome, [field]: 8_000 + excess }, conditions),
+  );
+  expect(differences).toEqual([field, undefined, undefined, field]);
+});
+
+test.each(["sinceMs", "modifiedAtMs"])("partitions may make %s later, but not earlier", (field) => {
+  const differences = [90_000, 7_000, undefined].map((actual) =>
+    differenceOf({ [field]: 8_000 }, { [field]: actual }, { layout: PARTITIONED }),
+  );
+  expect(differences).toEqual([undefined, field, field]);
+});
+
+test("only a retry may omit a duplicate, and it may not invent one", () => {
+  const retried = { layout: FAILING, mayHaveRetried: true };
+  expect(differenceOf({ duplicate: true }, {}, retried)).toBeUndefined();
+  expect(differenceOf({ duplicate: true }, {}, { layout: FAILING })).toBe("duplicate");
+  expect(differenceOf({}, { duplicate: true }, retried)).toBe("duplicate");
+  expect(differenceOf({ duplicates: 1 }, { duplicates: 2 }, retried)).toBe("duplicates");
+});
+
+test("the order of messages counts only within a message group of a FIFO queue", () => {
+  const messages = ["b1", "a2", "a1"].map((label) => ({ label, groupId: label[0] }));
+  const labelsIn = (queue: string) => inPromisedOrder(queue, messages).map(({ label }) => label);
+  expect(labelsIn("q")).toEqual(["a1", "a2", "b1"]);
+  expect(labelsIn("q.fifo")).toEqual(["a2", "a1", "b1"]);
+});
