@@ -22,7 +22,7 @@ export interface ForwardingDeps {
   leader(): number;
 }
 
-/** Forwards a request to the leader if this node is not the leader. If the leader is unreachable, the rejection stands. */
+/** Forwards a request to the leader if this node is not the leader. If that fails, the rejection stands. */
 export function forwardToLeader(
   path: string,
   handler: PlainHandler,

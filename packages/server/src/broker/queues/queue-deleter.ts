@@ -1,3 +1,8 @@
+/**
+ * Deletes a queue in steps: it marks the name, deletes the messages and then frees the name. If the caller stops
+ * halfway, the leader completes the deletion.
+ */
+
 import { KQueueyError, managedQueueNameOf } from "@kqueuey/contract";
 import { SETTING_PREFIX } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";

@@ -1,3 +1,5 @@
+/** Builds a queue's description from its definition in group 0 and the counts of the groups that hold its messages. */
+
 import { attemptsOf } from "@kqueuey/contract";
 import type { QueueView } from "@kqueuey/queue";
 import { usablePartitions } from "@kqueuey/queue";
