@@ -19,11 +19,7 @@ function newFolder(): string {
 }
 
 async function restore(...args: readonly string[]): Promise<string> {
-  // A restore fills its WAL segments with zeros, so the test uses the smallest size.
-  const env = { KQUEUEY_WAL_SEGMENT_BYTES: "16MiB" };
-  const { code, out } = await runCommand(["restore", ...args, "--storage-directory", newFolder()], {
-    env,
-  });
+  const { code, out } = await runCommand(["restore", ...args, "--storage-directory", newFolder()]);
   expect(code).toBe(0);
   return out;
 }
