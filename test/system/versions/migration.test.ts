@@ -132,6 +132,8 @@ test("a cluster with TLS and stored access keys serves no anonymous call during 
   expect(await orders.cancel(unwanted.messageId)).toBe("cancelled");
   await expect(orders.receive()).rejects.toMatchObject({ code: "ACCESS_DENIED" });
   expect(await site.shell("kqueuey receive orders --json")).toContain(old.messageId);
+  // This backup reuses the repository of release 0.2.0.
+  await site.shell("kqueuey backup backups/ --retain 48; kqueuey verify backups/");
 });
 
 /** Stores those contents of the format fixtures that a release of this level supports. */
@@ -167,11 +169,14 @@ async function joinNode(cluster: Cluster): Promise<string> {
   return url;
 }
 
-/** Secures the cluster, creates the queue `orders`, and returns an access key that may only send. */
+/** Secures the cluster, creates the queue `orders`, takes a backup, and returns an access key that may only send. */
 async function secure(site: SecureSite): Promise<{ id: string; secret: string }> {
   // Release 0.2.0 does not read the CA from a context.
   const env = { NODE_EXTRA_CA_CERTS: `${CLUSTER_FOLDER}/ca.crt` };
-  await site.shell("kqueuey cluster secure; kqueuey queue create orders", env);
+  await site.shell(
+    "kqueuey cluster secure; kqueuey queue create orders; kqueuey backup backups/",
+    env,
+  );
   const created = await site.shell("kqueuey key create shop --allow send --json", env);
   return { id: "shop", secret: textAt(JSON.parse(created), "secret") };
 }
