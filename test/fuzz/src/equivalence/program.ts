@@ -5,7 +5,7 @@
 
 import { Prng } from "@kqueuey/base";
 import { Caller, describeFailure } from "./caller.ts";
-import { Deployment } from "./deployment.ts";
+import { Deployment, TICK_MS } from "./deployment.ts";
 import { type Difference, findDifference } from "./difference.ts";
 import { drawFailure, type Failure } from "./failures/failure.ts";
 import { FailureCounts } from "./failures/failure-counts.ts";
@@ -192,6 +192,11 @@ async function runLine(caller: Caller, { step, node, slowNode, failure }: Line):
     step.run(caller).catch((error) => ({ result: describeFailure(error), hasEffect: false })),
   );
   deployment.failures.endLine();
+  // A purge ends the waits for results at the leader's next tick, which must not race with a deletion of the queue.
+  if (caller.waiting.length > 0 && deployment.called.has("purgeQueue")) {
+    await deployment.drive(deployment.sleep(TICK_MS));
+    await deployment.drive(deployment.sleep(1));
+  }
   // A call that stalls is a difference too.
   const isLate =
     deployment.elapsedMs % ROUND_MS > DRIFT_MS_MAX || deployment.delayMsMax > DRIFT_MS_MAX;

@@ -25,6 +25,7 @@ import {
   repartitionTopic,
   subscribe,
   unsubscribe,
+  withTopicCounts,
 } from "./native-steps.ts";
 import { consume, createQueue, deleteQueue, fill, send } from "./subscribers.ts";
 
@@ -56,7 +57,9 @@ export const NATIVE_GENERATORS = {
   describeTopic: onRoute(6, (_, { topic }) => [describeTopic(topic)]),
   listTopics: onRoute(2, ({ random }) => {
     const options = { prefix: random.pick(["", "", "e"]), limit: random.between(1, 4) };
-    return [step(callText("listTopics", options), ({ client }) => client.listTopics(options))];
+    return [
+      withTopicCounts(callText("listTopics", options), ({ client }) => client.listTopics(options)),
+    ];
   }),
   setTopicAttributes: onRoute(1, ({ random }, { topic }) => {
     const changes = { tags: { team: random.pick(["shop", null]) } };
@@ -111,7 +114,11 @@ export const SCENARIO_GENERATORS = {
   fullSubscriber: withBacklog(4, ({ random }, route) => {
     const { topic, queue } = route;
     return random.pick([
-      [step(callText("describeQueue", queue), ({ client }) => client.describeQueue(queue))],
+      [
+        withTopicCounts(callText("describeQueue", queue), ({ client }) =>
+          client.describeQueue(queue),
+        ),
+      ],
       [consume(queue)],
       [unsubscribe(route)],
       [deleteQueue(queue), createQueue(queue)],

@@ -118,5 +118,15 @@ export function publishAsFollowUp(topic: string, batch: readonly Publication[]):
 
 /** A step that describes a topic. */
 export function describeTopic(topic: string): Step {
-  return step(callText("describeTopic", topic), ({ client }) => client.describeTopic(topic));
+  return withTopicCounts(callText("describeTopic", topic), ({ client }) =>
+    client.describeTopic(topic),
+  );
+}
+
+/** A step that reads the counts of topics. During a failover, a description omits them instead of failing. */
+export function withTopicCounts(text: string, read: (caller: Caller) => Promise<object>): Step {
+  return step(text, async (caller) => {
+    await caller.deployment.avoidFailures();
+    return read(caller);
+  });
 }
