@@ -10,6 +10,9 @@ import { comparableRecord, readHistory } from "./history.ts";
 import { LIST_MESSAGE_GROUPS } from "./message-groups.ts";
 import { isNotEmpty } from "./messages.ts";
 
+/** A replica has its first sample of statistics within this time after it has started. */
+const FIRST_SAMPLE_MS_MAX = 4 * ROUND_MS;
+
 const STATES: readonly PeekState[] = [
   "next",
   "ready",
@@ -60,7 +63,11 @@ export const INSPECTION_GENERATORS = {
       const queue = choices.queue().name;
       const run = async (caller: Caller) => {
         await caller.sleepUntil(3 * ROUND_MS);
-        return isNotEmpty(await caller.client.queueHistory({ queue }));
+        const samples = await caller.client.queueHistory({ queue });
+        // A restart discards a replica's samples. Before the first sample is due, no layout has any.
+        const { elapsedMs, failures } = caller.deployment;
+        const isAfterFailure = elapsedMs - failures.recoveredAtMs < FIRST_SAMPLE_MS_MAX;
+        return isNotEmpty(samples) || (isAfterFailure && elapsedMs >= FIRST_SAMPLE_MS_MAX);
       };
       return [step(callText("waitForHistory", queue), run, (hasSamples) => hasSamples)];
     },
