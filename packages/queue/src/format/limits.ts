@@ -28,14 +28,6 @@ export const FAILURE_BYTES_MAX = 256;
 export const LEVEL_MIN = 6;
 /** The highest feature level that this build supports. See `QueueMachine.level`. */
 export const LEVEL_MAX = 6;
-/** The feature level from which messages live in data groups. */
-export const GROUPS_LEVEL = 3;
-/** The feature level from which a queue can have partitions. */
-export const PARTITIONS_LEVEL = 4;
-/** The feature level from which job control is available. */
-export const JOBS_LEVEL = 5;
-/** The feature level from which the rules for a queue are the same wherever it is stored, and with any partitions. */
-export const UNIFORM_LEVEL = 6;
 /** The maximum number of partitions in one generation. */
 export const PARTITIONS_MAX = 64;
 /** The maximum number of generations of partitions that a queue has at one time. */
