@@ -31,7 +31,6 @@ test.for([
     await expectCurrentLevel(cluster);
     await using client = createClient({
       endpoints: survivors.map((id) => cluster.url(id)),
-      discover: false,
       timeoutMs: 60_000,
     });
     await checkContents(client, notesOf(notes));

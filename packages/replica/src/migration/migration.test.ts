@@ -90,6 +90,9 @@ test.each([
   cluster.kill(node);
   cluster.start(node);
   expect(cluster.call(leader, sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
+  expect(
+    cluster.pass(1_000, () => node.engine.peerReports(cluster.now).some(({ healthy }) => healthy)),
+  ).toBe(false);
   expect(cluster.call(node, sendOf(QUEUE))).toMatchObject({ code: "UNAVAILABLE" });
   cluster.pass(2_000);
   expect(node.engine.unreadyReason()).toMatch(BOTH_WAYS);

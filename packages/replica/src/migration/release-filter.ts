@@ -63,6 +63,8 @@ export class ReleaseFilter {
       const statuses = (this.#statuses.get(peer) ?? 0) + 1;
       this.#statuses.set(peer, statuses);
       if (statuses >= STATUSES_WITHOUT_FEATURES) this.#record(peer, false);
+      // A status would make the peer look healthy, and lead clients to its address.
+      return false;
     }
     return !this.#older.has(peer) && !isReplicationFrame(bytes);
   }
