@@ -57,6 +57,8 @@ const FOLDERS = {
     "api wire layout clock proposals dedup membership migration health budgets repair snapshot courier receives results history inspect partitions metadata schedules startup apply leader group routing placement recovery backup offline node",
   "server/src":
     "host config transport broker observe members backup http auth api declared edge lifecycle",
+  "server/src/broker":
+    "messages settings calls status partitions results leases message-changes send topics attributes schedules moves publish queues follow-ups inspect",
   "client/src":
     "gen api async validation compatibility failures tracing connections rpc admin cluster producer consumer leases results schedules follow-ups topics handles worker",
   "cli/src":

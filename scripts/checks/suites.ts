@@ -58,6 +58,8 @@ const FIRST_FIXED_SEEDS = check("simulation, seeds 1 to 4", [
   "--seeds",
   "4",
   "--twice",
+  "--workers",
+  "1",
 ]);
 const OTHER_FIXED_SEEDS = live(
   check("simulation, seeds 5 to 60", [...SIM, "--first", "5", "--seeds", "56", "--twice"]),
@@ -67,6 +69,16 @@ const OTHER_FIXED_SEEDS = live(
 const FRESH_SEEDS = live(
   check("simulation, fresh seeds", [...SIM, "--first", "commit", "--seeds", "200"]),
 );
+
+/** Each program runs on every layout, one of which kills and pauses nodes. */
+const FRESH_PROGRAMS = check("equivalence, fresh seeds", [
+  ...TSX,
+  "test/fuzz/src/equivalence/main.ts",
+  "--first",
+  "commit",
+  "--seeds",
+  "4",
+]);
 
 const DOCS_SITE = check("docs site", ["scripts/site.mjs"]);
 
@@ -117,7 +129,7 @@ export function suites(
       [
         [BUILD],
         // The installation often waits for downloads, so the campaigns run beside it.
-        [campaigns, tools, DOCS_SITE, FUZZ_SMOKE, MUTANT_SAMPLE],
+        [campaigns, tools, DOCS_SITE, FUZZ_SMOKE, MUTANT_SAMPLE, FRESH_PROGRAMS],
         // Checks without limits in real time run in the gaps that the system tests leave.
         [extended, ...[FRESH_SEEDS, OTHER_FIXED_SEEDS, ...STATIC].map(lowPriority)],
       ],

@@ -7,8 +7,6 @@
 export const CORE_SYSTEM_TESTS: readonly string[] = [
   "test/system/cluster/crash.test.ts",
   "test/system/client/ensure-queue.test.ts",
-  "test/system/cluster/admin-client.test.ts",
-  "test/system/cluster/long-poll.test.ts",
   "test/system/harness/",
   "test/system/sqs/aws-sdk.test.ts",
 ];
@@ -39,6 +37,8 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/sim/test/requests/",
   "packages/sim/test/storage/",
   "test/fuzz/src/equivalence/campaign.test.ts",
+  "test/fuzz/src/equivalence/equivalence.test.ts",
+  "test/fuzz/src/equivalence/failures/failure-injector.test.ts",
   "test/fuzz/src/equivalence/planted-bugs.test.ts",
   "test/fuzz/src/equivalence/regressions.test.ts",
   // These repeat their cases on many clusters.
