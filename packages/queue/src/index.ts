@@ -23,10 +23,10 @@ export { type DrainWindows, MOVED_SEQUENCE } from "./apply/partitions/sealed.ts"
 export { followUpTargets } from "./apply/topics/publish-follow-up.ts";
 export { encodeConfirmSync, encodeSyncQueue } from "./format/catalogue/sync-commands.ts";
 export {
-  attemptOfEndHold,
-  endHoldCommand,
-  holdCommand,
-  readHold,
+  attemptOfEndFreeze,
+  endFreezeCommand,
+  freezeCommand,
+  readFreeze,
 } from "./format/cluster/freeze-commands.ts";
 export { encodeRecoverGroup } from "./format/cluster/recover-command.ts";
 export type {
@@ -217,7 +217,7 @@ export type { Attempt } from "./format/messages/job-record.ts";
 export {
   MESSAGE_ID_BYTES,
   messageId,
-  messageIdRun,
+  messageIdRange,
   writeMessageId,
 } from "./format/messages/message-id.ts";
 export { messageIdBytes } from "./format/messages/message-id-inverse.ts";
@@ -359,14 +359,14 @@ export {
   encodeReportRoom,
   encodeSettleShipment,
   encodeShip,
-  type LaneRun,
+  type LaneRange,
   type OutboxItem,
   slotToJoin,
 } from "./format/transfers/transfer-commands.ts";
 export { QueueMachine } from "./machine.ts";
 export type { CatalogueEntry, Creation } from "./state/catalogue/catalogue.ts";
 export type { SubscriptionLimit } from "./state/catalogue/subscription-table.ts";
-export type { ArchivedGeneration } from "./state/dedup/archived-period.ts";
+export type { ArchivedPeriod } from "./state/dedup/archived-period.ts";
 export { KEY_WINDOW_MS } from "./state/dedup/dedup-key-archive.ts";
 export { RETRY_WINDOW_MS } from "./state/dedup/request-archive.ts";
 export {

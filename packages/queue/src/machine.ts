@@ -16,7 +16,7 @@ import type { StoredLayout } from "./format/commands/command.ts";
 import type { OutcomeSink } from "./format/commands/outcome.ts";
 import type { QueueId } from "./format/ids.ts";
 import { Core, type MachineTuning } from "./state/core.ts";
-import type { ArchivedGeneration } from "./state/dedup/archived-period.ts";
+import type { ArchivedPeriod } from "./state/dedup/archived-period.ts";
 import type { CheckpointPart } from "./state/units/units.ts";
 import { CheckpointLoader } from "./views/checkpoints/checkpoint-loader.ts";
 import { HeaderUnit } from "./views/checkpoints/header-unit.ts";
@@ -73,7 +73,7 @@ export class QueueMachine extends MachineQueries {
   }
 
   /** Adds an archived period from disk or from a peer. Returns false if it is malformed. */
-  restoreGeneration(period: ArchivedGeneration): boolean {
+  restorePeriod(period: ArchivedPeriod): boolean {
     return this.#core.requests.archive.restore(period);
   }
 

@@ -107,8 +107,8 @@ deliver, copies                 174    e89e6bc3  7              2           [81 
 deliver, notification           106    aea5c1e5  7              1           [88]          6
 settleShipment, unsuitable      23     56ee8fed  7              1           []            3
 recall, forbidden               33     94eff589  7              1           []            3
-hold                            20     f0055a1b  4              1           []            3
-endHold                         24     1409c8d4  4              1           []            3
+freeze                          20     f0055a1b  4              1           []            3
+endFreeze                       24     1409c8d4  4              1           []            3
 recoverGroup                    32     25fa1660  4              1           []            3
 partitionQueue                  20     2ddd52fb  5              1           []            3
 advancePartition                13     dcc81aab  5              1           []            3
@@ -145,7 +145,7 @@ changeMessage, by id            36     b9aa59b5  7              1           []  
 deliver, owner                  131    9c8633f8  7              1           [113]         5
 deliver, moved slot             137    116ce667  7              1           [119]         6
 deliver, long delay             141    b6c576e7  7              1           [123]         5
-ship, runs                      38     609f9626  7              501         []            3
+ship, ranges                    38     609f9626  7              501         []            3
 settleShipment, 501 items       523    8ea448bf  7              501         []            3
 `;
 
@@ -192,8 +192,8 @@ storeTraces       71             settled             no
 publish           110            sent                yes
 publishFifo       111            sent                yes
 discardCopies     112            done                yes
-hold              32             done                yes
-endHold           33             done                yes
+freeze            32             done                yes
+endFreeze         33             done                yes
 recoverGroup      34             done                yes
 partitionQueue    35             done                yes
 advancePartition  36             done                yes

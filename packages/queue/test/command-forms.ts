@@ -21,8 +21,8 @@ import {
   encodeStoreExcerpts,
   encodeStoreTraces,
   encodeSyncQueue,
-  endHoldCommand,
-  holdCommand,
+  endFreezeCommand,
+  freezeCommand,
   keyClaimOf,
   NO_REQUEST_ID,
   queueId,
@@ -188,8 +188,8 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   ),
   "settleShipment, unsuitable": command(settle(1, DELIVERY.unsuitable)),
   "recall, forbidden": command(recall(itemsOf(queue, 2, 3), "forbidden")),
-  hold: holdCommand(5, 250),
-  endHold: endHoldCommand(5, logIndex(9)),
+  freeze: freezeCommand(5, 250),
+  endFreeze: endFreezeCommand(5, logIndex(9)),
   recoverGroup: encoded((writer) =>
     encodeRecoverGroup(writer, { shipmentFloor: 7, targets: [groupId(2)], queueIds: [queue] }),
   ),
@@ -259,12 +259,12 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
       arriving(queue, { job: { ...PLAIN_JOB, followUp: { isFifo: false, options: longDelay } } }),
     ),
   ),
-  "ship, runs": encoded((writer) =>
+  "ship, ranges": encoded((writer) =>
     encodeShip(writer, {
       group: groupId(7),
       number: 1,
       items: [],
-      runs: [{ queue, target: 10, count: 501 }],
+      ranges: [{ queue, target: 10, count: 501 }],
     }),
   ),
   "settleShipment, 501 items": command(

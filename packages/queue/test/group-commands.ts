@@ -2,7 +2,7 @@
 import { ByteWriter, groupId, logIndex } from "@kqueuey/base";
 import type { QueueDefinition } from "../src/format/catalogue/remote-queue.ts";
 import { encodeConfirmSync, encodeSyncQueue } from "../src/format/catalogue/sync-commands.ts";
-import { endHoldCommand, holdCommand } from "../src/format/cluster/freeze-commands.ts";
+import { endFreezeCommand, freezeCommand } from "../src/format/cluster/freeze-commands.ts";
 import { encodeRecoverGroup } from "../src/format/cluster/recover-command.ts";
 import { NO_REQUEST_ID } from "../src/format/commands/command.ts";
 import { encodeSetLayout } from "../src/format/commands/command-encoders.ts";
@@ -80,8 +80,8 @@ export const GROUP_COMMANDS: readonly Uint8Array[] = [
   confirmSync(1, 1),
   partitionQueue(1, 3),
   advancePartition(1, "quiet"),
-  holdCommand(5, 250),
-  endHoldCommand(5, logIndex(9)),
+  freezeCommand(5, 250),
+  endFreezeCommand(5, logIndex(9)),
   encoded((writer) =>
     encodeRecoverGroup(writer, { shipmentFloor: 7, targets: [groupId(2)], queueIds: [queueId(1)] }),
   ),

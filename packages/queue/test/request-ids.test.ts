@@ -60,9 +60,9 @@ describe("recognising retries", () => {
     });
     expect(machine.archivedOutcome(encodeCommand(send(1, 1)), summary)).toBeUndefined();
     const other = new QueueMachine({ group: groupId(0) });
-    const periods = [...machine.archivedGenerations()];
+    const periods = [...machine.archivedPeriods()];
     expect(periods.length).toBeGreaterThan(0);
-    for (const period of periods) expect(other.restoreGeneration(period)).toBe(true);
+    for (const period of periods) expect(other.restorePeriod(period)).toBe(true);
     expect(other.archivedOutcome(encodeCommand(sent), summary)).toMatchObject({ kind: "sent" });
   });
 

@@ -20,8 +20,7 @@ export type {
 export type {
   ActiveLimit,
   Expired,
-  GroupHistory,
-  HistorySample,
+  GroupSamples,
   InspectedMessage,
   InspectQuery,
   InspectResult,
@@ -29,12 +28,13 @@ export type {
   PartitionStatsRow,
   QueueActivity,
   QueueStatsRow,
+  StatsSample,
 } from "./api/inspect-query.ts";
 export {
-  HISTORY_INTERVAL_MS,
   QUEUE_STATS_SORTS,
   type QueueStatsSortKey,
   RESULT_IDS_MAX,
+  SAMPLE_INTERVAL_MS,
 } from "./api/inspect-query.ts";
 export type { NodeConfig, NodeEvents, ReplicaLimits } from "./api/node-config.ts";
 export type { Calendar, Channel, CopyPermission, EnginePorts, Net, Urgency } from "./api/ports.ts";
@@ -47,7 +47,7 @@ export {
 export type { Instant } from "./backup/backup-coordinator.ts";
 export { type GroupSnapshot, groupSnapshotOf } from "./backup/group-snapshot.ts";
 export { LARGE_RESPONSE_BYTES } from "./budgets/response-budget.ts";
-export { encodeGeneration, generationPath } from "./dedup/dedup-store.ts";
+export { encodePeriod, periodPath } from "./dedup/dedup-store.ts";
 export type { Replica } from "./group/replica.ts";
 export type { NodeReport } from "./health/peer-status.ts";
 export type { GroupPlacement, Layout } from "./layout/layout.ts";

@@ -1,5 +1,5 @@
 /**
- * The messages that one receive has leased, in grant order. They are kept as ranges, so a follower does no work here for
+ * The messages that one receive has leased, in grant order. They are kept as ranges, so a follower does no work for
  * each message of a batch. A range consists of consecutive slots of one page whose fencing tokens are consecutive and
  * whose leases are otherwise equal.
  */
@@ -67,8 +67,8 @@ export class LeasedMessages {
   }
 
   /**
-   * Writes the sequence numbers of one or more messages as pairs of (first, length). Adjacent ranges are merged, because
-   * the bytes are replicated state, whereas the boundaries between ranges may differ between replicas.
+   * Writes the sequence numbers of one or more messages as pairs of (first, length). Adjacent ranges are merged,
+   * because the bytes are replicated state, whereas the boundaries between ranges may differ between replicas.
    */
   writeSequences(record: ByteWriter): void {
     let first = -1;

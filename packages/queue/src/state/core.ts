@@ -106,7 +106,7 @@ export class Core {
   /** The index of the entry that completed a restore, if this process applied it, or 0. Not replicated. */
   restoreCompletedIndex = 0;
   /** The last backup freeze whose end this process applied. Not replicated. */
-  endedHold: EndedFreeze | undefined = undefined;
+  endedFreeze: EndedFreeze | undefined = undefined;
   matchVector: MatchVector | undefined = undefined;
   /** The last cluster second for which retention was fully enforced. */
   retentionSecond = -1;

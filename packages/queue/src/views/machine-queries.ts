@@ -18,7 +18,7 @@ import type { Detail } from "../format/messages/job-record.ts";
 import type { QueueAttributes } from "../format/queues/attributes.ts";
 import type { CatalogueEntry, Creation } from "../state/catalogue/catalogue.ts";
 import type { Core } from "../state/core.ts";
-import type { ArchivedGeneration } from "../state/dedup/archived-period.ts";
+import type { ArchivedPeriod } from "../state/dedup/archived-period.ts";
 import { findSetting } from "../state/settings.ts";
 import { findQueueMismatch } from "./catalogue/queue-mismatch.ts";
 import { RemoteQueuesView } from "./catalogue/remote-view.ts";
@@ -118,8 +118,8 @@ export class MachineQueries {
   }
 
   /** The last backup freeze that ended without anything being logged during it, if this machine applied its end. */
-  get endedHold(): EndedFreeze | undefined {
-    return this.#core.endedHold;
+  get endedFreeze(): EndedFreeze | undefined {
+    return this.#core.endedFreeze;
   }
 
   /** The cluster's feature level, initially 1: every node can read the formats of this level. */
@@ -228,7 +228,7 @@ export class MachineQueries {
    * Yields the complete periods (about one minute of requests each) of the request archive, oldest first. They are
    * identical on all replicas.
    */
-  archivedGenerations(): Iterable<ArchivedGeneration> {
+  archivedPeriods(): Iterable<ArchivedPeriod> {
     return this.#core.requests.archive.periods();
   }
 

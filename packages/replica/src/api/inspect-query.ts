@@ -202,10 +202,10 @@ export interface GroupActivity {
 }
 
 /** The time between two samples of a history. Nodes of one cluster must agree on it. */
-export const HISTORY_INTERVAL_MS = 30_000;
+export const SAMPLE_INTERVAL_MS = 30_000;
 
 /** The message counts at one time, and the rates since the previous sample in thousandths per second. */
-export interface HistorySample {
+export interface StatsSample {
   readonly available: number;
   readonly inFlight: number;
   readonly delayed: number;
@@ -217,11 +217,11 @@ export interface HistorySample {
 }
 
 /** The samples that one replica has of a queue or of its whole group. */
-export interface GroupHistory {
+export interface GroupSamples {
   /** The age of the newest sample. */
   readonly ageMs: number;
-  /** Oldest first, `HISTORY_INTERVAL_MS` apart. */
-  readonly samples: readonly HistorySample[];
+  /** Oldest first, `SAMPLE_INTERVAL_MS` apart. */
+  readonly samples: readonly StatsSample[];
 }
 
 /** The result of an inspection query. */
@@ -264,4 +264,4 @@ export type InspectResult =
   | { readonly kind: "fates"; readonly fates: string }
   // The queries `cancelled` and `keyed` have this result too.
   | { readonly kind: "results"; readonly messages: readonly StoredMessage[] }
-  | ({ readonly kind: "history" } & GroupHistory);
+  | ({ readonly kind: "history" } & GroupSamples);

@@ -183,14 +183,14 @@ describe("Applier", () => {
       endedAt: 2,
       chunks: [new Uint8Array(0)],
     } as const;
-    machine.restoreGeneration(period);
+    machine.restorePeriod(period);
     commit([undefined, undefined]);
     applier.isInstalling = true;
     expect(run()).toBeUndefined();
     const installed = new QueueMachine({ group: groupId(0) });
     installed.skip(logIndex(10));
     applier.replaceMachine(installed, term(7));
-    expect([...installed.archivedGenerations()]).toEqual([period]);
+    expect([...installed.archivedPeriods()]).toEqual([period]);
     expect(applier.machine).toBe(installed);
     expect(applier.lastTerm).toBe(7);
     last = 10;

@@ -106,7 +106,7 @@ export class Applier {
 
   /** Switches to the state machine of an installed snapshot, carrying over the archived deduplication records. */
   replaceMachine(machine: QueueMachine, lastTerm: Term): void {
-    for (const period of this.#machine.archivedGenerations()) machine.restoreGeneration(period);
+    for (const period of this.#machine.archivedPeriods()) machine.restorePeriod(period);
     this.#machine = machine;
     this.#lastTerm = lastTerm;
     this.#committed.clear();
@@ -155,7 +155,7 @@ export class Applier {
       this.#apply(entry);
       last = entry.index;
       // A backup may need a snapshot of exactly this state.
-      if (this.#machine.endedHold?.index === last) break;
+      if (this.#machine.endedFreeze?.index === last) break;
     }
     if (last === undefined) return undefined;
     if (this.#committed.isEmpty) {

@@ -12,7 +12,7 @@
  */
 import type { GroupId, LogIndex, MonotonicMs, WallTimeMs } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
-import { endHoldCommand, holdCommand } from "@kqueuey/queue";
+import { endFreezeCommand, freezeCommand } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { GroupSnapshot } from "./group-snapshot.ts";
 import type { SnapshotFetcher } from "./snapshot-fetcher.ts";
@@ -119,15 +119,15 @@ export class FreezeAttempt {
   #requestOf(step: Step, group: GroupId): EngineRequest {
     const { attempt, patienceMs } = this.#options;
     if (step === "probe") return PROBE;
-    if (step === "freeze") return { kind: "command", command: holdCommand(attempt, patienceMs) };
+    if (step === "freeze") return { kind: "command", command: freezeCommand(attempt, patienceMs) };
     const freezeIndex = must(this.#freezeIndexes.get(group), "every group has logged its freeze");
-    return { kind: "command", command: endHoldCommand(attempt, freezeIndex) };
+    return { kind: "command", command: endFreezeCommand(attempt, freezeIndex) };
   }
 
   #onReply(step: Step, group: GroupId, reply: EngineReply): void {
     if (this.#isStopped) return;
     const outcome = reply.kind === "outcome" ? reply.outcome : undefined;
-    if (outcome?.kind === "held") this.#freezeIndexes.set(group, outcome.index);
+    if (outcome?.kind === "frozen") this.#freezeIndexes.set(group, outcome.index);
     else if (reply.kind !== "found" && outcome?.kind !== "done") {
       this.#failure ??= { kind: step === "end" ? "freeze" : "leader", group };
       return;

@@ -5,7 +5,7 @@
  *     u48 cluster time before the period's first record · u48 cluster time after its last record · the records
  */
 import { ByteWriter, type ClusterTimeMs, type GroupId } from "@kqueuey/base";
-import type { ArchivedGeneration } from "@kqueuey/queue";
+import type { ArchivedPeriod } from "@kqueuey/queue";
 import type { SnapshotSender, StoreDone } from "@kqueuey/storage";
 import type { SnapshotOffer } from "../wire/backup-message.ts";
 
@@ -25,7 +25,7 @@ export interface GroupSnapshot extends SnapshotOffer {
 export function groupSnapshotOf(
   group: GroupId,
   { sender, time }: { readonly sender: SnapshotSender; readonly time: ClusterTimeMs },
-  periods: Iterable<ArchivedGeneration>,
+  periods: Iterable<ArchivedPeriod>,
 ): GroupSnapshot {
   const keys = [...periods]
     .filter(({ of, endedAt }) => of === "keys" && endedAt <= time)

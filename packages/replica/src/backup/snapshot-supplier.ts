@@ -17,7 +17,7 @@ const KEEP_ALIVE_EVERY_MS = 20_000;
 
 /** The parts of a replica that the supplier uses. */
 export interface SupplyingReplica {
-  readonly machine: Pick<QueueMachine, "archivedGenerations">;
+  readonly machine: Pick<QueueMachine, "archivedPeriods">;
   readonly freezeSnapshot: Pick<FreezeSnapshot, "abort" | "progress" | "request">;
 }
 
@@ -97,7 +97,7 @@ export class SnapshotSupplier {
         this.#end(supply);
         return;
       }
-      const snapshot = groupSnapshotOf(group, captured, replica.machine.archivedGenerations());
+      const snapshot = groupSnapshotOf(group, captured, replica.machine.archivedPeriods());
       supply.taken = { sender: captured.sender, snapshot };
     });
   }

@@ -1,11 +1,11 @@
-/** Tests which copies a shipment takes, and how the state machine applies the runs of a `ship`. */
+/** Tests which copies a shipment takes, and how the state machine applies the ranges of a `ship`. */
 import { must } from "@kqueuey/base";
 import {
   commandLevel,
   commandSpec,
   encodeRaiseLevel,
   encodeShip,
-  type LaneRun,
+  type LaneRange,
   LEVEL_MIN,
   NO_REQUEST_ID,
   SHIPMENT_ITEMS_MAX,
@@ -57,16 +57,16 @@ class PlanBench extends CourierHarness {
   }
 
   counts(...args: Parameters<PlanBench["plan"]>): number[] {
-    return this.plan(...args).runs.map(({ count }) => count);
+    return this.plan(...args).ranges.map(({ count }) => count);
   }
 }
 
 /** Encodes a `ship` with a run for each of the first lanes. */
 function shipOf(counts: readonly number[], group = TOPIC_GROUP): Uint8Array {
-  const runs = counts.map(
-    (count, at): LaneRun => ({ queue: TOPIC, target: must(LANES[at], "a lane"), count }),
+  const ranges = counts.map(
+    (count, at): LaneRange => ({ queue: TOPIC, target: must(LANES[at], "a lane"), count }),
   );
-  return encoded(encodeShip, { group, number: 1, items: [], runs });
+  return encoded(encodeShip, { group, number: 1, items: [], ranges });
 }
 
 describe("a plan", () => {
@@ -108,7 +108,7 @@ describe("a plan", () => {
       bench.publish(1, { to: [2], group, key: `${at}`, size: at + 1 });
     bench.lost.set(1, "lost").set(4, "discarded");
     expect(bench.plan()).toMatchObject({
-      runs: [],
+      ranges: [],
       items: [{ sequence: 6 }],
       discarded: [{ sequence: 8 }],
     });

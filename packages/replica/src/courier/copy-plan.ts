@@ -6,7 +6,7 @@
 import type {
   Lane,
   LaneCursor,
-  LaneRun,
+  LaneRange,
   OutboxItem,
   OutboxMessage,
   TransferView,
@@ -56,7 +56,7 @@ export interface CopyPlanOptions {
 
 /** The copies to ship, and the discarded copies that were found on the way. */
 export interface CopyPlan {
-  readonly runs: readonly LaneRun[];
+  readonly ranges: readonly LaneRange[];
   /** The copies of the lanes in which others were skipped. */
   readonly items: readonly OutboxItem[];
   readonly count: number;
@@ -87,16 +87,16 @@ export function planCopies(
   const takesExpected =
     selection.count + expected <= copiesMax &&
     selection.bodies.bytes + expectedBytes <= SHIPMENT_BYTES_MAX;
-  const runs: LaneRun[] = [];
+  const ranges: LaneRange[] = [];
   const items: OutboxItem[] = [];
   for (const reader of readers) {
     const { source: queue, target } = reader.lane;
     const count = reader.taken.length + (takesExpected ? reader.expected : 0);
     if (!reader.isRun) for (const sequence of reader.taken) items.push({ queue, sequence, target });
-    else if (count > 0) runs.push({ queue, target, count });
+    else if (count > 0) ranges.push({ queue, target, count });
   }
   const count = selection.count + (takesExpected ? expected : 0);
-  return { runs, items, count, discarded: scan.discarded };
+  return { ranges, items, count, discarded: scan.discarded };
 }
 
 /** What the lanes of one plan share. */

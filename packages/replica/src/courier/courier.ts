@@ -296,7 +296,7 @@ export class Courier implements LeaderTask {
     this.#settling.delete(group);
     const writer = new ByteWriter();
     const items = [...messages, ...(copies?.items ?? [])];
-    encodeShip(writer, { group, number, items, runs: copies?.runs });
+    encodeShip(writer, { group, number, items, ranges: copies?.ranges });
     this.#addresses.begin(group, number);
     if (messages.length > 0) this.#shipsPending += 1;
     this.#propose(writer.take(), count, () => {

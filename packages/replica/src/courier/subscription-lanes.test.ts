@@ -1,5 +1,5 @@
 /** Tests the delivery of a topic's copies, and the replies that wait for it, on a cluster of engines. */
-import { holdCommand } from "@kqueuey/queue";
+import { freezeCommand } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { GROUP, receiveOf } from "../../test/engine-cluster.ts";
 import { FIFO, numbered, TopicCluster } from "../../test/topic-cluster.ts";
@@ -51,7 +51,7 @@ describe("a publish", () => {
   test("waits for the end of a backup's hold", () => {
     const cluster = new TopicCluster();
     const queue = cluster.subscriber("remote");
-    cluster.execute(holdCommand(1, 250), cluster.home);
+    cluster.execute(freezeCommand(1, 250), cluster.home);
     expect(cluster.durationOf(() => cluster.publish(["a"]))).toBeGreaterThanOrEqual(250);
     expect(cluster.drain(queue)).toEqual(["a"]);
   });

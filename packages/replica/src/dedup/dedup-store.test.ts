@@ -4,27 +4,27 @@
  */
 import { crc32 } from "node:zlib";
 import { groupId, toHex } from "@kqueuey/base";
-import { type ArchivedGeneration, encodePurgeQueue, QueueMachine, queueId } from "@kqueuey/queue";
+import { type ArchivedPeriod, encodePurgeQueue, QueueMachine, queueId } from "@kqueuey/queue";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import { describe, expect, test } from "vitest";
 import { creationOf, encoded, ManualLog } from "../testing/manual-log.ts";
-import { DedupStore, encodeGeneration } from "./dedup-store.ts";
+import { DedupStore, encodePeriod } from "./dedup-store.ts";
 
 /** Builds a period whose chunks hold one record each. */
 function periodOf(
   startedAt: number,
   chunks: number,
-  of: ArchivedGeneration["of"] = "calls",
-): ArchivedGeneration {
+  of: ArchivedPeriod["of"] = "calls",
+): ArchivedPeriod {
   const record = (n: number): Uint8Array =>
     Uint8Array.of(n, startedAt, ...new Array(10).fill(5), 1, 9);
   const endedAt = startedAt + 60_000;
   return { of, startedAt, endedAt, chunks: Array.from({ length: chunks }, (_, n) => record(n)) };
 }
 
-function machineWith(...periods: readonly ArchivedGeneration[]): QueueMachine {
+function machineWith(...periods: readonly ArchivedPeriod[]): QueueMachine {
   const machine = new QueueMachine({ group: groupId(0) });
-  for (const period of periods) machine.restoreGeneration(period);
+  for (const period of periods) machine.restorePeriod(period);
   return machine;
 }
 
@@ -39,7 +39,7 @@ function persistAll(store: DedupStore, disk: MemoryDisk, machine: QueueMachine):
 
 /** Simulates a restart. Returns the loaded periods and the new store. */
 function restart(disk: MemoryDisk): {
-  readonly known: ArchivedGeneration[];
+  readonly known: ArchivedPeriod[];
   readonly store: DedupStore;
 } {
   const machine = machineWith();
@@ -50,7 +50,7 @@ function restart(disk: MemoryDisk): {
   });
   disk.run();
   expect(isDone).toBe(true);
-  return { known: [...machine.archivedGenerations()], store };
+  return { known: [...machine.archivedPeriods()], store };
 }
 
 function namesOn(disk: MemoryDisk): string[] {
@@ -180,13 +180,13 @@ describe("DedupStore", () => {
   test("a partial file left by a crash is removed at startup", () => {
     const disk = new MemoryDisk();
     put(disk, "requests-0-1.tmp", new Uint8Array(1_000));
-    put(disk, "requests-0-2", ...encodeGeneration(two, crc32));
+    put(disk, "requests-0-2", ...encodePeriod(two, crc32));
     expect(restart(disk).known).toEqual([two]);
     expect(namesOn(disk)).toEqual(["requests-0-2"]);
   });
 
   test("a corrupt or truncated file is loaded up to its last intact chunk", () => {
-    const bytes = Buffer.concat(encodeGeneration(one, crc32));
+    const bytes = Buffer.concat(encodePeriod(one, crc32));
     const first = 21 + 8 + 14;
     expect(bytes).toHaveLength(first + 8 + 14);
     const knownFrom = (changed: Uint8Array): number => {
@@ -215,24 +215,24 @@ describe("DedupStore", () => {
   test("a corrupt file is rewritten once the complete period arrives from a peer", () => {
     for (const period of [one, periodOf(1, 2, "keys")]) {
       const disk = new MemoryDisk();
-      const bytes = Buffer.concat(encodeGeneration(period, crc32));
+      const bytes = Buffer.concat(encodePeriod(period, crc32));
       bytes[bytes.length - 1] = 0;
       put(disk, `${period.of === "keys" ? "keys" : "requests"}-0-1`, bytes);
       const machine = machineWith();
       const store = new DedupStore({ disk, crc32 }, groupId(0));
       store.load(machine, () => undefined);
       disk.run();
-      const chunks = [...machine.archivedGenerations()].flatMap((known) => known.chunks);
+      const chunks = [...machine.archivedPeriods()].flatMap((known) => known.chunks);
       expect(chunks, "the intact chunks are used meanwhile").toEqual(period.chunks.slice(0, 1));
-      machine.restoreGeneration(period);
-      expect([...machine.archivedGenerations()]).toContainEqual(period);
+      machine.restorePeriod(period);
+      expect([...machine.archivedPeriods()]).toContainEqual(period);
       persistAll(store, disk, machine);
       expect(restart(disk).known).toContainEqual(period);
     }
   });
 
   test("the period file's encoding is stable across versions", () => {
-    expect(encodeGeneration(periodOf(3, 1), crc32).map(toHex)).toEqual([
+    expect(encodePeriod(periodOf(3, 1), crc32).map(toHex)).toEqual([
       "4b5152510103000000000063ea00000000110f059d",
       "0e0000006cc41cfa",
       "0003050505050505050505050109",

@@ -10,7 +10,7 @@
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { ByteReader, ByteWriter } from "@kqueuey/base";
-import type { ArchivedGeneration, QueueMachine } from "@kqueuey/queue";
+import type { ArchivedPeriod, QueueMachine } from "@kqueuey/queue";
 import type { Disk, StepDone } from "@kqueuey/storage";
 import {
   FileAppender,
@@ -77,7 +77,7 @@ export class DedupStore {
             // A period is identified by its start time. Load a partial one under a different time, so that the
             // complete one is still fetched from a peer.
             const knownAs = isWhole ? startedAt : startedAt + 1;
-            machine.restoreGeneration({ of, startedAt: knownAs, endedAt, chunks });
+            machine.restorePeriod({ of, startedAt: knownAs, endedAt, chunks });
           }
           this.#files.set(path, period?.isWhole === true ? sizeOf(period) : undefined);
           next();
@@ -91,8 +91,8 @@ export class DedupStore {
   persist(machine: QueueMachine): void {
     if (this.#isBusy) return;
     const expired = new Set(this.#files.keys());
-    for (const period of machine.archivedGenerations()) {
-      const path = generationPath(this.#group, period);
+    for (const period of machine.archivedPeriods()) {
+      const path = periodPath(this.#group, period);
       if (!expired.delete(path) || this.#files.get(path) !== sizeOf(period)) {
         this.#write(period);
         return;
@@ -108,10 +108,10 @@ export class DedupStore {
     }
   }
 
-  #write(period: ArchivedGeneration): void {
+  #write(period: ArchivedPeriod): void {
     this.#isBusy = true;
     const { disk, crc32 } = this.#ports;
-    const path = generationPath(this.#group, period);
+    const path = periodPath(this.#group, period);
     const temporary = `${path}${TEMP_SUFFIX}`;
     const file = new FileAppender(disk, temporary);
     const finish: StepDone = (failure) => {
@@ -140,7 +140,7 @@ export class DedupStore {
     runSteps(steps, finish);
   }
 
-  #kindOf(name: string): ArchivedGeneration["of"] | undefined {
+  #kindOf(name: string): ArchivedPeriod["of"] | undefined {
     const [prefix, group, startedAt = ""] = name.split("-");
     if (group !== String(this.#group) || !/^\d{1,15}$/.test(startedAt)) return undefined;
     if (prefix === PREFIXES.calls) return "calls";
@@ -149,20 +149,20 @@ export class DedupStore {
 }
 
 /** Returns the path of a period's file in the data directory. */
-export function generationPath(group: GroupId, { of, startedAt }: ArchivedGeneration): string {
+export function periodPath(group: GroupId, { of, startedAt }: ArchivedPeriod): string {
   return replicaFile(group, `${PREFIXES[of]}-${group}-${startedAt}`);
 }
 
 /** Encodes the complete file of a period. */
-export function encodeGeneration(period: ArchivedGeneration, crc32: Crc32): readonly Uint8Array[] {
+export function encodePeriod(period: ArchivedPeriod, crc32: Crc32): readonly Uint8Array[] {
   return [encodeHeader(period, crc32), ...framed(period.chunks, crc32)];
 }
 
-function sizeOf({ chunks }: Pick<ArchivedGeneration, "chunks">): number {
+function sizeOf({ chunks }: Pick<ArchivedPeriod, "chunks">): number {
   return chunks.reduce((sum, chunk) => sum + chunk.length, 0);
 }
 
-function encodeHeader(period: ArchivedGeneration, crc32: Crc32): Uint8Array {
+function encodeHeader(period: ArchivedPeriod, crc32: Crc32): Uint8Array {
   const writer = new ByteWriter();
   writer.u32(MAGIC);
   writer.u8(VERSION);
@@ -185,7 +185,7 @@ function framed(chunks: readonly Uint8Array[], crc32: Crc32): Uint8Array[] {
 function decodePeriod(
   bytes: Uint8Array,
   crc32: Crc32,
-): (Omit<ArchivedGeneration, "of"> & { readonly isWhole: boolean }) | undefined {
+): (Omit<ArchivedPeriod, "of"> & { readonly isWhole: boolean }) | undefined {
   const reader = new ByteReader(bytes);
   const isKnown = reader.u32() === MAGIC && reader.u8() === VERSION;
   const startedAt = reader.u48();

@@ -3,7 +3,7 @@
  * each of which consists of chunks.
  */
 import { groupId, monotonic, must, type NodeId, nodeId } from "@kqueuey/base";
-import { type ArchivedGeneration, QueueMachine } from "@kqueuey/queue";
+import { type ArchivedPeriod, QueueMachine } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
 import {
   type DedupMessage,
@@ -16,8 +16,8 @@ import { DedupSync } from "./dedup-sync.ts";
 function periodOf(
   startedAt: number,
   chunks: number,
-  of: ArchivedGeneration["of"] = "calls",
-): ArchivedGeneration {
+  of: ArchivedPeriod["of"] = "calls",
+): ArchivedPeriod {
   const record = (n: number): Uint8Array => {
     const bytes = new Uint8Array(14).fill(startedAt % 251);
     bytes.set([n, of === "keys" ? 1 : 0], 0);
@@ -55,12 +55,12 @@ class Nodes {
     this.#exchanges.get(id)?.restart();
   }
 
-  seed(id: number, ...periods: readonly ArchivedGeneration[]): void {
-    for (const period of periods) this.#machine(nodeId(id)).restoreGeneration(period);
+  seed(id: number, ...periods: readonly ArchivedPeriod[]): void {
+    for (const period of periods) this.#machine(nodeId(id)).restorePeriod(period);
   }
 
-  known(id: number): ArchivedGeneration[] {
-    return [...this.#machine(nodeId(id)).archivedGenerations()];
+  known(id: number): ArchivedPeriod[] {
+    return [...this.#machine(nodeId(id)).archivedPeriods()];
   }
 
   /** Ticks node 1 at `nowMs`, delivers all resulting messages and returns a description of each. */

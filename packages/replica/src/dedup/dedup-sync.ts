@@ -98,7 +98,7 @@ export class DedupSync {
   }
 
   #localPeriods(): PeriodSummary[] {
-    return Array.from(this.#machine().archivedGenerations(), ({ chunks, ...period }) => ({
+    return Array.from(this.#machine().archivedPeriods(), ({ chunks, ...period }) => ({
       ...period,
       chunks: chunks.length,
     }));
@@ -122,7 +122,7 @@ export class DedupSync {
 
   #sendChunk(to: NodeId, { period, chunk }: Extract<DedupMessage, { kind: "want" }>): void {
     let records = new Uint8Array(0);
-    for (const known of this.#machine().archivedGenerations()) {
+    for (const known of this.#machine().archivedPeriods()) {
       if (keyOf(known) === keyOf(period)) records = new Uint8Array(known.chunks[chunk] ?? records);
     }
     this.#deps.sendDedup(to, { kind: "chunk", period, chunk, records });
@@ -145,7 +145,7 @@ export class DedupSync {
     if (isGone || fetch.chunks.length === fetch.period.chunks) {
       this.#fetches.shift();
       if (isGone) this.#queryOthers(from);
-      else this.#machine().restoreGeneration({ ...fetch.period, chunks: fetch.chunks });
+      else this.#machine().restorePeriod({ ...fetch.period, chunks: fetch.chunks });
     }
     this.#requestChunk();
   }

@@ -2,7 +2,7 @@
 import { monotonic } from "@kqueuey/base";
 import { encodeInitCluster, NO_REQUEST_ID, type QueueId, queueId } from "@kqueuey/queue";
 import { describe, expect, test, vi } from "vitest";
-import { HISTORY_INTERVAL_MS, type HistorySample } from "../api/inspect-query.ts";
+import { SAMPLE_INTERVAL_MS, type StatsSample } from "../api/inspect-query.ts";
 import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
 import { QUEUES_PER_TICK, QueueSamples, SAMPLED_QUEUES_MAX } from "./queue-samples.ts";
 import { SAMPLES_MAX } from "./sample-series.ts";
@@ -28,14 +28,14 @@ class Sampled {
 
   /** Ticks once a second. */
   run(intervals: number): this {
-    for (const endMs = this.nowMs + intervals * HISTORY_INTERVAL_MS; this.nowMs < endMs; ) {
+    for (const endMs = this.nowMs + intervals * SAMPLE_INTERVAL_MS; this.nowMs < endMs; ) {
       this.nowMs += 1_000;
       this.samples.tick(monotonic(this.nowMs));
     }
     return this;
   }
 
-  column(field: keyof HistorySample, queue: QueueId | 0 = QUEUE): readonly number[] {
+  column(field: keyof StatsSample, queue: QueueId | 0 = QUEUE): readonly number[] {
     return this.samples.read(queue, monotonic(this.nowMs)).samples.map((sample) => sample[field]);
   }
 }
@@ -60,7 +60,7 @@ describe("QueueSamples", () => {
     }
     const expected = Array.from({ length: SAMPLES_MAX }, (_, at) => 300 - SAMPLES_MAX + 1 + at);
     expect(replica.column("available")).toEqual(expected);
-    expect((SAMPLES_MAX - 1) * HISTORY_INTERVAL_MS).toBe(3_600_000);
+    expect((SAMPLES_MAX - 1) * SAMPLE_INTERVAL_MS).toBe(3_600_000);
   });
 
   test("an idle replica visits no queue, and the next rate covers only its own interval", () => {
@@ -85,7 +85,7 @@ describe("QueueSamples", () => {
   test("after a suspension, the average rate fills the samples that were missed", () => {
     const replica = new Sampled().run(1);
     replica.log.write(sendOf(QUEUE, ["a", "b", "c"]));
-    replica.nowMs += 3 * HISTORY_INTERVAL_MS;
+    replica.nowMs += 3 * SAMPLE_INTERVAL_MS;
     replica.samples.tick(monotonic(replica.nowMs));
     expect(replica.run(1).column("sent")).toEqual([0, 33, 33, 33, 0]);
   });

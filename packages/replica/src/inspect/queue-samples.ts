@@ -5,7 +5,7 @@
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import type { QueueId, QueueMachine } from "@kqueuey/queue";
-import { type GroupHistory, HISTORY_INTERVAL_MS } from "../api/inspect-query.ts";
+import { type GroupSamples, SAMPLE_INTERVAL_MS } from "../api/inspect-query.ts";
 import { increase, type QueueCounters, toRate, withEvents } from "./queue-rates.ts";
 import {
   areEqual,
@@ -96,7 +96,7 @@ export class QueueSamples {
   }
 
   /** Returns the samples of a queue or partition, or those of the whole group if `queue` is 0. */
-  read(queue: QueueId | 0, nowMs: MonotonicMs): GroupHistory {
+  read(queue: QueueId | 0, nowMs: MonotonicMs): GroupSamples {
     const last = this.#last;
     const series = queue === 0 ? this.#total : this.#queues.get(queue)?.series;
     const isLeftOut = series === undefined && this.#seriesCount >= SAMPLED_QUEUES_MAX;
@@ -105,10 +105,10 @@ export class QueueSamples {
     const samples = Array.from({ length }, (_, at) => {
       const back = length - 1 - at;
       const { oldest, ...values } = series?.valuesOf(last.number - back) ?? EMPTY_VALUES;
-      const ageMs = last.clusterMs - back * HISTORY_INTERVAL_MS - (oldest - 1) * 1_000;
+      const ageMs = last.clusterMs - back * SAMPLE_INTERVAL_MS - (oldest - 1) * 1_000;
       return { oldestMs: oldest === 0 ? 0 : Math.max(0, Math.round(ageMs)), ...values };
     });
-    return { ageMs: Math.max(0, Math.round(nowMs - last.number * HISTORY_INTERVAL_MS)), samples };
+    return { ageMs: Math.max(0, Math.round(nowMs - last.number * SAMPLE_INTERVAL_MS)), samples };
   }
 
   #isSettled(nowMs: MonotonicMs): boolean {
@@ -128,7 +128,7 @@ export class QueueSamples {
 
   #newPass(nowMs: MonotonicMs): Pass {
     const number = numberAt(nowMs);
-    const clusterMs = this.#deps.clusterNow(nowMs) - (nowMs - number * HISTORY_INTERVAL_MS);
+    const clusterMs = this.#deps.clusterNow(nowMs) - (nowMs - number * SAMPLE_INTERVAL_MS);
     const { appliedIndex } = this.#deps.machine;
     return { number, clusterMs, appliedIndex, after: 0, total: EMPTY_VALUES };
   }
@@ -160,7 +160,7 @@ export class QueueSamples {
     const last = this.#last;
     if (last === undefined) return;
     // Dividing by whole intervals keeps the area under a chart equal to the count, even if a sample is taken late.
-    const elapsedMs = (pass.number - last.number) * HISTORY_INTERVAL_MS;
+    const elapsedMs = (pass.number - last.number) * SAMPLE_INTERVAL_MS;
     const values = valuesOf(this.#deps.machine, counters, before, elapsedMs);
     pass.total = add(pass.total, values);
     if (tracked.series?.isEmptySince(last.number - SAMPLES_MAX + 1) === true) {
@@ -178,7 +178,7 @@ export class QueueSamples {
 }
 
 function numberAt(nowMs: MonotonicMs): number {
-  return Math.floor(nowMs / HISTORY_INTERVAL_MS);
+  return Math.floor(nowMs / SAMPLE_INTERVAL_MS);
 }
 
 function valuesOf(

@@ -2,13 +2,13 @@
  * The recent samples of one queue. A sample that equals the one before it is not stored, so a queue that does not
  * change takes the memory of a single sample.
  */
-import type { HistorySample } from "../api/inspect-query.ts";
+import type { StatsSample } from "../api/inspect-query.ts";
 
 /** The number of samples that a series keeps. */
 export const SAMPLES_MAX = 121;
 
 /** The values of a sample. Instead of an age it has a time, which stays the same while the queue does not change. */
-export interface SampleValues extends Omit<HistorySample, "oldestMs"> {
+export interface SampleValues extends Omit<StatsSample, "oldestMs"> {
   /** The cluster second in which the oldest message was sent, plus 1, or 0 if the queue is empty. */
   readonly oldest: number;
 }

@@ -91,8 +91,8 @@ deliver, copies                 6        STORAGE_FULL     direct
 deliver, notification           6        STORAGE_FULL     direct
 settleShipment, unsuitable      6        admitted         direct
 recall, forbidden               6        admitted         direct
-hold                            3        admitted         direct
-endHold                         3        admitted         direct
+freeze                          3        admitted         direct
+endFreeze                       3        admitted         direct
 recoverGroup                    3        admitted         direct
 partitionQueue                  4        admitted         reconciled
 advancePartition                4        admitted         direct
@@ -129,7 +129,7 @@ changeMessage, by id            6        admitted         direct
 deliver, owner                  6        STORAGE_FULL     direct
 deliver, moved slot             6        STORAGE_FULL     direct
 deliver, long delay             6        STORAGE_FULL     direct
-ship, runs                      6        admitted         direct
+ship, ranges                    6        admitted         direct
 settleShipment, 501 items       6        admitted         direct
 `;
 

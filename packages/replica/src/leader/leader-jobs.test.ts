@@ -6,7 +6,7 @@ import {
   encodeDeleteQueue,
   encodePurgeQueue,
   encodeReserveQueue,
-  holdCommand,
+  freezeCommand,
   LEVEL_MAX,
   NO_REQUEST_ID,
   type QueueMachine,
@@ -292,7 +292,7 @@ describe("job control at a single leader", () => {
   test("a tick waits for the end of a backup's freeze", () => {
     const harness = leaderWith(...scheduledQueue(1_000));
     harness.pass(900);
-    harness.submit(commandOf(holdCommand(1, 500)));
+    harness.submit(commandOf(freezeCommand(1, 500)));
     const { lastIndex } = harness;
     harness.pass(300);
     expect(harness.lastIndex).toBe(lastIndex);

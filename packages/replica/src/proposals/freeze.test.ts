@@ -1,10 +1,10 @@
 /** Tests how a leader queues commands during a backup's freeze. */
 import { logIndex, monotonic } from "@kqueuey/base";
-import { COMMAND, endHoldCommand, holdCommand } from "@kqueuey/queue";
+import { COMMAND, endFreezeCommand, freezeCommand } from "@kqueuey/queue";
 import { describe, expect, test, vi } from "vitest";
 import { Freeze } from "./freeze.ts";
 
-const [FREEZE, END] = [COMMAND.hold, COMMAND.endHold];
+const [FREEZE, END] = [COMMAND.freeze, COMMAND.endFreeze];
 const { send: SEND, tombstone: ACK } = COMMAND;
 
 /** A freeze that began at time 1,000 after one send, and the kinds of the commands in the leader's entries. */
@@ -19,7 +19,7 @@ function frozen() {
   });
   const propose = (command: Uint8Array): void => freeze.propose(command, 1, undefined);
   propose(Uint8Array.of(SEND));
-  propose(holdCommand(7, 250));
+  propose(freezeCommand(7, 250));
   return { freeze, log, propose };
 }
 
@@ -30,7 +30,7 @@ describe("Freeze", () => {
     propose(reused);
     propose(reused.fill(ACK));
     expect(freeze.queuedBytes).toBe(2);
-    propose(endHoldCommand(7, logIndex(1)));
+    propose(endFreezeCommand(7, logIndex(1)));
     expect(log).toEqual({ entries: [[SEND, FREEZE], [END]], open: [SEND, ACK] });
     expect([freeze.isActive, freeze.queuedBytes]).toEqual([false, 0]);
   });
@@ -41,17 +41,17 @@ describe("Freeze", () => {
     freeze.tick(monotonic(1_249));
     expect(log.open).toEqual([]);
     freeze.tick(monotonic(1_250));
-    propose(endHoldCommand(7, logIndex(1)));
+    propose(endFreezeCommand(7, logIndex(1)));
     expect(log.entries).toEqual([[SEND, FREEZE], [ACK], [END]]);
   });
 
   test("the freeze and the end of another attempt wait for the current freeze", () => {
     const { freeze, log, propose } = frozen();
-    propose(endHoldCommand(6, logIndex(1)));
-    propose(holdCommand(8, 250));
+    propose(endFreezeCommand(6, logIndex(1)));
+    propose(freezeCommand(8, 250));
     propose(Uint8Array.of(ACK));
     expect(log.entries).toHaveLength(1);
-    propose(endHoldCommand(7, logIndex(1)));
+    propose(endFreezeCommand(7, logIndex(1)));
     expect(log).toEqual({ entries: [[SEND, FREEZE], [END], [END], [FREEZE]], open: [] });
     expect(freeze.isActive).toBe(true);
   });

@@ -1,10 +1,10 @@
 /**
- * The leader's part of a backup's freeze. Once it has proposed a `hold`, the leader queues all other commands until the
- * matching `endHold` arrives or the freeze expires. The backup's correctness does not depend on this class, because the
- * state machine rejects an `endHold` that does not directly follow its freeze.
+ * The leader's part of a backup's freeze. Once it has proposed a `freeze`, the leader queues all other commands until the
+ * matching `endFreeze` arrives or the freeze expires. The backup's correctness does not depend on this class, because the
+ * state machine rejects an `endFreeze` that does not directly follow its freeze.
  */
 import type { MonotonicMs } from "@kqueuey/base";
-import { attemptOfEndHold, COMMAND, readHold } from "@kqueuey/queue";
+import { attemptOfEndFreeze, COMMAND, readFreeze } from "@kqueuey/queue";
 import type { PendingCommand } from "./proposals.ts";
 
 /** The leader's operations on the entry that is being batched. */
@@ -47,7 +47,7 @@ export class Freeze {
     const deps = this.#deps;
     const active = this.#active;
     const kind = command[0];
-    if (kind === COMMAND.endHold && (!active || active.attempt === attemptOfEndHold(command))) {
+    if (kind === COMMAND.endFreeze && (!active || active.attempt === attemptOfEndFreeze(command))) {
       deps.flush();
       deps.add(command, operations, pending);
       deps.flush();
@@ -57,8 +57,8 @@ export class Freeze {
       this.#queuedBytes += command.length;
     } else {
       deps.add(command, operations, pending);
-      if (kind !== COMMAND.hold) return;
-      const { attempt, patienceMs } = readHold(command);
+      if (kind !== COMMAND.freeze) return;
+      const { attempt, patienceMs } = readFreeze(command);
       this.#active = { attempt, untilMs: deps.nowMs() + patienceMs };
       deps.flush();
     }

@@ -9,7 +9,7 @@ import type { GroupStore, SnapshotSender, StoreFailure } from "@kqueuey/storage"
 /** The collaborators of {@link FreezeSnapshot}. */
 export interface FreezeSnapshotDeps {
   readonly store: Pick<GroupStore, "createSnapshot" | "stats">;
-  machine(): Pick<QueueMachine, "appliedIndex" | "endedHold" | "now">;
+  machine(): Pick<QueueMachine, "appliedIndex" | "endedFreeze" | "now">;
   /** Starts a checkpoint of the current state, or returns false. `done` is called within an engine run. */
   checkpoint(done: (failure: StoreFailure | undefined) => void): boolean;
   later(task: () => void): void;
@@ -62,8 +62,8 @@ export class FreezeSnapshot {
   onApplied(): void {
     const request = this.#request;
     if (request === undefined || request.isCapturing) return;
-    const { appliedIndex, endedHold, now: time } = this.#deps.machine();
-    if (endedHold?.attempt !== request.attempt || endedHold.index !== appliedIndex) return;
+    const { appliedIndex, endedFreeze, now: time } = this.#deps.machine();
+    if (endedFreeze?.attempt !== request.attempt || endedFreeze.index !== appliedIndex) return;
     request.isCapturing = true;
     const isStarted = this.#deps.checkpoint((failure) => {
       if (failure !== undefined || this.#request !== request) {

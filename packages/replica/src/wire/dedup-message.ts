@@ -15,10 +15,10 @@ import {
   u48,
   union,
 } from "@kqueuey/base";
-import type { ArchivedGeneration } from "@kqueuey/queue";
+import type { ArchivedPeriod } from "@kqueuey/queue";
 
 /** Identifies an archived period. */
-export type PeriodId = Pick<ArchivedGeneration, "of" | "startedAt">;
+export type PeriodId = Pick<ArchivedPeriod, "of" | "startedAt">;
 
 /** Describes an archived period without its records. */
 export interface PeriodSummary extends PeriodId {

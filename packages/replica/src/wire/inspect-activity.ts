@@ -4,10 +4,10 @@ import { list, oneOf, struct, u16, u32, u48 } from "@kqueuey/base";
 import {
   ACTIVE_LIMITS,
   type GroupActivity,
-  type GroupHistory,
-  type HistorySample,
+  type GroupSamples,
   type PartitionedWorkers,
   type QueueActivity,
+  type StatsSample,
 } from "../api/inspect-query.ts";
 import { QUEUE_ID } from "./field-codecs.ts";
 
@@ -27,7 +27,7 @@ export const ACTIVITY: Codec<GroupActivity> = struct<GroupActivity>({
   partitions: list(u32, PARTITIONED),
 });
 
-const SAMPLE = struct<HistorySample>({
+const SAMPLE = struct<StatsSample>({
   available: u32,
   inFlight: u32,
   delayed: u32,
@@ -39,4 +39,4 @@ const SAMPLE = struct<HistorySample>({
 });
 
 /** The fields of a history. */
-export const HISTORY_FIELDS: FieldCodecs<GroupHistory> = { ageMs: u48, samples: list(u16, SAMPLE) };
+export const HISTORY_FIELDS: FieldCodecs<GroupSamples> = { ageMs: u48, samples: list(u16, SAMPLE) };

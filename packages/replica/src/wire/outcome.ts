@@ -98,7 +98,7 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
       writer.u8(outcome.created ? 1 : 0);
       writer.u8(outcome.replayed ? 1 : 0);
       return;
-    case "held":
+    case "frozen":
       writer.u8(HELD);
       writer.u48(outcome.index);
       return;
@@ -169,7 +169,7 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
     case RESERVED:
       return decodeReserved(reader);
     case HELD:
-      return { kind: "held", index: logIndex(reader.u48()) };
+      return { kind: "frozen", index: logIndex(reader.u48()) };
     case DELIVERED:
       return { kind: "delivered", results: reader.blob() };
     case DELIVERED_DUPLICATES:

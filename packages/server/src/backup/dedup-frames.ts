@@ -9,7 +9,7 @@
  *     terminator: a length of 0
  */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
-import type { ArchivedGeneration } from "@kqueuey/queue";
+import type { ArchivedPeriod } from "@kqueuey/queue";
 import { nodeCrc32 } from "../host/crc32.ts";
 
 /** The size of a frame's header: length and checksum. */
@@ -42,7 +42,7 @@ export function isValidKeyFrame(frame: Uint8Array): boolean {
 
 /** Reassembles the frames of a backup into archived periods. */
 export class KeyFrameCollector {
-  readonly #periods = new Map<number, ArchivedGeneration & { readonly chunks: Uint8Array[] }>();
+  readonly #periods = new Map<number, ArchivedPeriod & { readonly chunks: Uint8Array[] }>();
 
   add(frame: Uint8Array): void {
     if (keysLength(frame) === 0) return;
@@ -58,7 +58,7 @@ export class KeyFrameCollector {
     this.#periods.set(startedAt, period);
   }
 
-  get periods(): Iterable<ArchivedGeneration> {
+  get periods(): Iterable<ArchivedPeriod> {
     return this.#periods.values();
   }
 }

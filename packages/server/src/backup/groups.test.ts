@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { decodeUtf8, type GroupId, must } from "@kqueuey/base";
-import { COMMAND, holdCommand, readHold } from "@kqueuey/queue";
+import { COMMAND, freezeCommand, readFreeze } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { describe, expect, test, vi } from "vitest";
 import type { ReceivedMessage } from "../broker/broker.ts";
@@ -76,7 +76,7 @@ describe("the instant of a backup", () => {
       await user.acknowledge("from", job);
     });
     delayCommands(user.node, (group, [kind]) =>
-      group === from && kind === COMMAND.endHold ? forward() : undefined,
+      group === from && kind === COMMAND.endFreeze ? forward() : undefined,
     );
     const copy = await restored(user, await backUp(user.cluster, user.node));
     expect([await copy.texts("from"), await copy.texts("to")]).toEqual([[], ["job"]]);
@@ -88,8 +88,8 @@ describe("the instant of a backup", () => {
     const patience: number[] = [];
     const sends: Promise<string>[] = [];
     delayCommands(user.node, (group, command) => {
-      if (group !== METADATA_GROUP || command[0] !== COMMAND.hold) return undefined;
-      patience.push(readHold(command).patienceMs);
+      if (group !== METADATA_GROUP || command[0] !== COMMAND.freeze) return undefined;
+      patience.push(readFreeze(command).patienceMs);
       sends.push(nextTurn().then(() => user.send("busy", "during")));
       return new Promise((resolve) => user.cluster.time.after(700, () => resolve(busy)));
     });
@@ -112,7 +112,7 @@ describe("the instant of a backup", () => {
     const receiptHandle = must((await user.receive("work"))[0], "a message").receiptHandle;
     const ship = once(async () => {
       // A short hold of the test's own keeps the delivery waiting until the source holds too.
-      const command = holdCommand(1, 100);
+      const command = freezeCommand(1, 100);
       if (stored > 0) engine.call(target, { kind: "command", command }, () => undefined);
       // The release returns only after the delivery, which the backup must interrupt.
       void broker.release(CALL, "work", [{ receiptHandle, delayMs: 0 }]);
@@ -121,9 +121,9 @@ describe("the instant of a backup", () => {
     });
     let atInstant: unknown;
     delayCommands(user.node, (group, command) => {
-      if (command[0] === COMMAND.endHold)
+      if (command[0] === COMMAND.endFreeze)
         atInstant = [user.view("work")?.outbox, user.view("dead")?.available];
-      const isOfBackup = command[0] === COMMAND.hold && readHold(command).attempt !== 1;
+      const isOfBackup = command[0] === COMMAND.freeze && readFreeze(command).attempt !== 1;
       return isOfBackup && (group === source || stored > 0) ? ship() : undefined;
     });
     const copy = await restored(user, await backUp(user.cluster));

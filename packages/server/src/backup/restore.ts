@@ -5,8 +5,8 @@ import { KQueueyError } from "@kqueuey/contract";
 import {
   DirectoryRestorer,
   type DirectoryRestorerOptions,
-  encodeGeneration,
-  generationPath,
+  encodePeriod,
+  periodPath,
 } from "@kqueuey/replica";
 import { type Disk, type StoreDone, type StoreFailure, writeWholeFile } from "@kqueuey/storage";
 import { clusterIdBytes } from "../config/cluster-id.ts";
@@ -99,8 +99,8 @@ export async function restoreOnto(
     await settled((done) => restoration.finish(done));
     for (const [group, { periods }] of keys) {
       for (const period of periods) {
-        const bytes = Buffer.concat(encodeGeneration(period, nodeCrc32));
-        const path = generationPath(group, period);
+        const bytes = Buffer.concat(encodePeriod(period, nodeCrc32));
+        const path = periodPath(group, period);
         await settled((done) => writeWholeFile(disk, { path, bytes }, done));
       }
     }

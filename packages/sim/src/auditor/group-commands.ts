@@ -56,7 +56,7 @@ export interface OutboxItem {
 }
 
 /** Up to `count` copies from the head of a lane. */
-export interface LaneRun {
+export interface LaneRange {
   readonly topic: number;
   readonly lane: number;
   readonly count: number;
@@ -92,7 +92,7 @@ export type TransferCommand =
   | (ShipmentId & {
       readonly step: "ship";
       readonly items: readonly OutboxItem[];
-      readonly runs: readonly LaneRun[];
+      readonly runs: readonly LaneRange[];
     })
   | (ShipmentId & {
       readonly step: "deliver";
@@ -215,7 +215,7 @@ function readItems(reader: ByteReader): OutboxItem[] {
   }));
 }
 
-function readRuns(reader: ByteReader): LaneRun[] {
+function readRuns(reader: ByteReader): LaneRange[] {
   return Array.from({ length: reader.remaining > 0 ? reader.u16() : 0 }, () => ({
     topic: reader.u48(),
     lane: reader.u48(),

@@ -28,8 +28,8 @@ const LATER_WITH_PARTITIONS = /^(modifiedAtMs|LastModifiedTimestamp|sinceMs)$/;
 /** Estimates from samples, which each leader takes at its own times. */
 const ESTIMATES = /^((sent|received|deleted|failed|published|delivered)PerSecond|workers)$/;
 /** Timestamps and durations, in milliseconds. */
-const TIMES =
-  /AtMs$|^(since|remaining|expiresIn|nextRuns|lastRun|oldestAge|wait|run)Ms$|^kqueuey\.tick$|(Sent|Receive|Started)Timestamp$/;
+const SQS_TIMES = /^kqueuey\.tick$|(Sent|Receive|Started)Timestamp$/;
+const TIMES = /AtMs$|^(since|remaining|expiresIn|nextRuns|lastRun|oldestAge|wait|run)Ms$/;
 /** The fields that depend on the stored age of a message. */
 const AGES = /^(oldestMs|lastExpiredAtMs)$/;
 /** The times in a history, which depend on that age only if the message may have ended with its retention period. */
@@ -51,7 +51,7 @@ export function toleranceOf({ layout, delayMs, mayHaveRetried }: RunConditions):
     const excess = Number(actual) - Number(expected);
     if (layout.hasPartitions && LATER_WITH_PARTITIONS.test(field) && excess > 0) return true;
     if (dependsOnAge(field, owner)) return Math.abs(excess) <= driftMs + AGE_ERROR_MS_MAX;
-    if (TIMES.test(field)) return Math.abs(excess) <= driftMs;
+    if (TIMES.test(field) || SQS_TIMES.test(field)) return Math.abs(excess) <= driftMs;
     // The other timestamps of SQS are in seconds.
     return field.endsWith("Timestamp") && Math.abs(excess) <= 1;
   };

@@ -1,15 +1,15 @@
 /** Tests that the state machine accepts the end of a freeze only if nothing was logged during the freeze. */
 import { clusterTime, groupId, logIndex, wallTime } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { endHoldCommand, holdCommand } from "../../format/cluster/freeze-commands.ts";
+import { endFreezeCommand, freezeCommand } from "../../format/cluster/freeze-commands.ts";
 import type { Outcome } from "../../format/commands/outcome.ts";
 import { EntryBuilder } from "../../format/entries/entry.ts";
 import { QueueMachine } from "../../machine.ts";
 
 const ATTEMPT = 77;
-const HOLD = holdCommand(ATTEMPT, 250);
-const END = endHoldCommand(ATTEMPT, logIndex(1));
-const OTHER = holdCommand(1, 250);
+const HOLD = freezeCommand(ATTEMPT, 250);
+const END = endFreezeCommand(ATTEMPT, logIndex(1));
+const OTHER = freezeCommand(1, 250);
 
 /** Applies one entry for each list of commands, and returns the machine and all outcomes. */
 function applied(...entries: readonly (readonly Uint8Array[])[]) {
@@ -27,8 +27,8 @@ function applied(...entries: readonly (readonly Uint8Array[])[]) {
 describe("the freeze of a backup", () => {
   test("an end that directly follows its freeze marks the entry for the snapshot", () => {
     const { machine, outcomes } = applied([HOLD], [END]);
-    expect(outcomes).toMatchObject([{ kind: "held", index: 1 }, { kind: "done" }]);
-    expect(machine.endedHold).toEqual({ attempt: ATTEMPT, index: 2 });
+    expect(outcomes).toMatchObject([{ kind: "frozen", index: 1 }, { kind: "done" }]);
+    expect(machine.endedFreeze).toEqual({ attempt: ATTEMPT, index: 2 });
   });
 
   test.each([
@@ -38,6 +38,6 @@ describe("the freeze of a backup", () => {
   ])("an end is rejected after %s", (_, entries) => {
     const { machine, outcomes } = applied(...entries);
     expect(outcomes.at(-1)).toEqual({ kind: "rejected", reason: "not-as-expected" });
-    expect(machine.endedHold).toBeUndefined();
+    expect(machine.endedFreeze).toBeUndefined();
   });
 });

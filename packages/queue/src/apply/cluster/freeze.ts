@@ -6,12 +6,12 @@ import type { LogIndex } from "@kqueuey/base";
 import type { Core } from "../../state/core.ts";
 import { type Call, finish, reject } from "../call.ts";
 
-/** Applies `hold`, whose outcome tells the caller where in the log it is. */
+/** Applies `freeze`, whose outcome tells the caller where in the log it is. */
 export function applyFreeze(call: Call): void {
-  if (call.needsOutcome) call.outcome = { kind: "held", index: call.index as LogIndex };
+  if (call.needsOutcome) call.outcome = { kind: "frozen", index: call.index as LogIndex };
 }
 
-/** Applies `endHold`, which is accepted only as the sole command of the entry that directly follows its freeze. */
+/** Applies `endFreeze`, which is accepted only as the sole command of the entry that directly follows its freeze. */
 export function applyEndFreeze(core: Core, call: Call): void {
   const attempt = call.u48();
   const freezeIndex = call.u48();
@@ -20,6 +20,6 @@ export function applyEndFreeze(core: Core, call: Call): void {
     reject(core, call, "not-as-expected");
     return;
   }
-  core.endedHold = { attempt, index: call.index };
+  core.endedFreeze = { attempt, index: call.index };
   finish(call, true);
 }

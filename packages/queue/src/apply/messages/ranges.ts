@@ -1,5 +1,5 @@
 /**
- * Sends, leases and acknowledges a range of consecutive messages of one page in a single step. The first message of a range
+ * Sends, leases and acknowledges a range of consecutive messages of one page in one step. The first message of a range
  * takes the general path in state-transitions.ts. The functions here handle the messages after it: they copy its rows,
  * and update the counters and the timing wheel once. A range ends at the first message that needs different treatment.
  *

@@ -4,7 +4,7 @@ import { toHex } from "@kqueuey/base";
 import type { StoredMessage } from "../../format/commands/outcome.ts";
 import { sequence as asSequence, queueId } from "../../format/ids.ts";
 import { RESULTS_BYTES_MAX } from "../../format/limits.ts";
-import { messageIdRun } from "../../format/messages/message-id.ts";
+import { messageIdRange } from "../../format/messages/message-id.ts";
 import type { Core } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
 import type { QueuePage } from "../../state/queue.ts";
@@ -32,7 +32,7 @@ export function resultKeyOf(
 ): ResultKey | undefined {
   if (id.queueId === queue.id) return id.sequence;
   const range = { first: id.sequence, count: 1 };
-  return core.secret && toHex(messageIdRun(core.secret, id.queueId, range));
+  return core.secret && toHex(messageIdRange(core.secret, id.queueId, range));
 }
 
 /**

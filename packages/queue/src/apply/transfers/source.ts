@@ -7,7 +7,7 @@ import { must } from "@kqueuey/base";
 import {
   DELIVERY,
   isOnlyForCopies,
-  type LaneRun,
+  type LaneRange,
   readRecall,
   readResults,
   readShip,
@@ -38,7 +38,7 @@ import { CopyDepartures } from "../topics/copy-lanes.ts";
 
 /** Applies `ship`. Items that are no longer waiting, for example after a purge, are left out. */
 export function applyShip(core: Core, call: Call): void {
-  const { group, number, items: wanted, runs = [] } = readShip(call.reader());
+  const { group, number, items: wanted, ranges = [] } = readShip(call.reader());
   const last = core.transfers.outgoing.get(group)?.number ?? 0;
   if (core.transfers.inFlight.has(group) || number !== last + 1) {
     reject(core, call, "not-as-expected");
@@ -51,7 +51,7 @@ export function applyShip(core: Core, call: Call): void {
     setShipped(core, message, true);
     items.push(describe(message));
   }
-  for (const run of runs) shipRange(core, run, items);
+  for (const range of ranges) shipRange(core, range, items);
   if (items.length > 0) core.transfers.setOutgoing(group, { number, items });
   core.chain.mix(STEP.ship);
   core.chain.mix(group);
@@ -59,7 +59,7 @@ export function applyShip(core: Core, call: Call): void {
   finish(call, items.length > 0);
 }
 
-function shipRange(core: Core, { queue, target, count }: LaneRun, items: ShippedItem[]): void {
+function shipRange(core: Core, { queue, target, count }: LaneRange, items: ShippedItem[]): void {
   const topic = core.outboxOwner(queue);
   const lane = topic?.lanes?.get(target);
   if (topic?.topic === undefined || lane === undefined) return;

@@ -1,17 +1,17 @@
 /**
  * Encodes and reads the commands of a backup's freeze. They have no request id and no queue.
  *
- *     hold     u48 attempt · u16 patience in ms
- *     endHold  u48 attempt · u48 index of the freeze's entry
+ *     freeze     u48 attempt · u16 patience in ms
+ *     endFreeze  u48 attempt · u48 index of the freeze's entry
  */
 import { ByteReader, ByteWriter, type LogIndex } from "@kqueuey/base";
 import { COMMAND, COMMAND_HEADER_BYTES, REQUEST_NONE } from "../commands/command.ts";
 
 /** The size of the empty request id and the queue id, which precede the fields. */
 const PREFIX_BYTES = 7;
-/** The size of the fields of a `hold`. */
+/** The size of the fields of a `freeze`. */
 export const FREEZE_BYTES = 8;
-/** The size of the fields of an `endHold`. */
+/** The size of the fields of an `endFreeze`. */
 export const END_FREEZE_BYTES = 12;
 
 /** The most recent freeze that ended without anything being logged during it. */
@@ -21,28 +21,28 @@ export interface EndedFreeze {
   readonly index: number;
 }
 
-/** Encodes a `hold`, after which the leader proposes nothing until the freeze ends or `patienceMs` have passed. */
-export function holdCommand(attempt: number, patienceMs: number): Uint8Array {
-  const writer = begin(COMMAND.hold, FREEZE_BYTES, attempt);
+/** Encodes a `freeze`, after which the leader proposes nothing until the freeze ends or `patienceMs` have passed. */
+export function freezeCommand(attempt: number, patienceMs: number): Uint8Array {
+  const writer = begin(COMMAND.freeze, FREEZE_BYTES, attempt);
   writer.u16(patienceMs);
   return writer.take();
 }
 
-/** Encodes the `endHold` for the freeze at `holdIndex`. */
-export function endHoldCommand(attempt: number, freezeIndex: LogIndex): Uint8Array {
-  const writer = begin(COMMAND.endHold, END_FREEZE_BYTES, attempt);
+/** Encodes the `endFreeze` for the freeze at `holdIndex`. */
+export function endFreezeCommand(attempt: number, freezeIndex: LogIndex): Uint8Array {
+  const writer = begin(COMMAND.endFreeze, END_FREEZE_BYTES, attempt);
   writer.u48(freezeIndex);
   return writer.take();
 }
 
-/** Returns the fields of a validated `hold`. */
-export function readHold(command: Uint8Array): { attempt: number; patienceMs: number } {
+/** Returns the fields of a validated `freeze`. */
+export function readFreeze(command: Uint8Array): { attempt: number; patienceMs: number } {
   const reader = new ByteReader(command, command.length - FREEZE_BYTES);
   return { attempt: reader.u48(), patienceMs: reader.u16() };
 }
 
-/** Returns the attempt of a validated `endHold`. */
-export function attemptOfEndHold(command: Uint8Array): number {
+/** Returns the attempt of a validated `endFreeze`. */
+export function attemptOfEndFreeze(command: Uint8Array): number {
   return new ByteReader(command, command.length - END_FREEZE_BYTES).u48();
 }
 

@@ -177,9 +177,9 @@ export interface ReservedOutcome {
 /** The progress of a catalogue entry through the two-step creation and deletion of its queue. */
 export type CatalogueState = "reserved" | "active" | "deleting";
 
-/** The outcome of `hold`. */
-interface HeldOutcome {
-  readonly kind: "held";
+/** The outcome of `freeze`. */
+interface FrozenOutcome {
+  readonly kind: "frozen";
   /** The entry that contains the command. */
   readonly index: LogIndex;
 }
@@ -259,7 +259,7 @@ export type Outcome =
   | SettledOutcome
   | DoneOutcome
   | ReservedOutcome
-  | HeldOutcome
+  | FrozenOutcome
   | DeliveredOutcome
   | MoveOutcome
   | JobOutcome;

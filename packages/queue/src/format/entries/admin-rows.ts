@@ -42,8 +42,8 @@ export const ADMIN_ROWS: CommandRows<
   | "initCluster"
   | "raiseLevel"
   | "setLayout"
-  | "hold"
-  | "endHold"
+  | "freeze"
+  | "endFreeze"
   | "recoverGroup"
 > = {
   reserveQueue: {
@@ -116,8 +116,14 @@ export const ADMIN_ROWS: CommandRows<
     replay: "done",
   },
   setLayout: { version: 4, target: "group", walk: walkLayout, bodies: "none", replay: "done" },
-  hold: { version: 4, target: "group", walk: fixed(FREEZE_BYTES), bodies: "none", replay: "done" },
-  endHold: {
+  freeze: {
+    version: 4,
+    target: "group",
+    walk: fixed(FREEZE_BYTES),
+    bodies: "none",
+    replay: "done",
+  },
+  endFreeze: {
     version: 4,
     target: "group",
     walk: fixed(END_FREEZE_BYTES),

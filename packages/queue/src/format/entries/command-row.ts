@@ -33,7 +33,7 @@ export interface CommandRow {
    * router rejects a command without this column, except for a receive.
    */
   readonly partitionBy?: "route" | "messageGroup";
-  /** For replay: the level to which a group raises itself first, because earlier releases admitted the command early. */
+  /** For replay: the level to which a group raises itself first, because old releases admitted the command early. */
   readonly raisesLevel?: number;
 }
 

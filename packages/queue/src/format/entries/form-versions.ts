@@ -165,10 +165,10 @@ export function settleShipmentVersion(command: Uint8Array, fields: number): numb
   return results.includes(DELIVERY.queueFull) ? 6 : 4;
 }
 
-/** A `ship` needs version 7 if it has runs or more than 500 items. */
+/** A `ship` needs version 7 if it has ranges or more than 500 items. */
 export function shipVersion(command: Uint8Array, fields: number): number {
-  const { items, runs } = readShip(new ByteReader(command, fields));
-  return runs !== undefined || items.length > SHIPMENT_MESSAGES_MAX ? 7 : 4;
+  const { items, ranges } = readShip(new ByteReader(command, fields));
+  return ranges !== undefined || items.length > SHIPMENT_MESSAGES_MAX ? 7 : 4;
 }
 
 /** A `recall` needs version 7 if it has more than 500 items, or a form that only applies to copies. */

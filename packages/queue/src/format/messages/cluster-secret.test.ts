@@ -3,7 +3,7 @@ import { toHex } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { queueId, sequence } from "../ids.ts";
 import { CLUSTER_SECRET_BYTES, messageIdKey } from "./cluster-secret.ts";
-import { messageId, messageIdRun } from "./message-id.ts";
+import { messageId, messageIdRange } from "./message-id.ts";
 
 const SECRET = Uint8Array.from({ length: CLUSTER_SECRET_BYTES }, (_, at) => at * 37 + 11);
 const QUEUE = queueId(3);
@@ -12,13 +12,13 @@ const FIRST = sequence(1);
 test("message ids depend on the first 16 bytes of the secret and on none of the last 16", () => {
   const idsOf = (secret: Uint8Array): string =>
     messageId(secret, QUEUE, FIRST) +
-    toHex(messageIdRun(secret, QUEUE, { first: FIRST, count: 9 }));
+    toHex(messageIdRange(secret, QUEUE, { first: FIRST, count: 9 }));
   const isUsed = Array.from(SECRET, (byte, at) => idsOf(SECRET.with(at, ~byte)) !== idsOf(SECRET));
   expect(isUsed).toEqual(Array.from({ length: 32 }, (_, at) => at < 16));
 });
 
 test("two ids with known queue and sequence numbers determine the key of message ids", () => {
-  const first = messageIdRun(SECRET, QUEUE, { first: FIRST, count: 1 });
+  const first = messageIdRange(SECRET, QUEUE, { first: FIRST, count: 1 });
   const second = messageId(SECRET, QUEUE, sequence(2));
   const candidates = Array.from({ length: 64 }, (_, lostBits) => keyOfFirstId(first, lostBits));
   const matching = candidates.filter((key) => messageId(key, QUEUE, sequence(2)) === second);

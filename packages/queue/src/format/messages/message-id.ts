@@ -29,7 +29,7 @@ export function messageId(key: Uint8Array, queue: QueueId, sequence: Sequence): 
 }
 
 /** Returns the concatenated 16-byte ids of `count` messages with consecutive sequence numbers from `first`. */
-export function messageIdRun(
+export function messageIdRange(
   key: Uint8Array,
   queue: QueueId,
   range: { readonly first: Sequence; readonly count: number },

@@ -12,7 +12,7 @@ import {
 } from "../commands/command-encoders.ts";
 import { fencingToken, queueId, sequence } from "../ids.ts";
 import { encodeBodyRecord, PLAIN_SENDER_START, readPlainRecord } from "./body-record.ts";
-import { messageId, messageIdRun } from "./message-id.ts";
+import { messageId, messageIdRange } from "./message-id.ts";
 import {
   decodeReceipt,
   decodeReceiptRun,
@@ -109,7 +109,7 @@ describe("packed ids", () => {
         fc.integer({ min: 0, max: 9 }),
         (first, n) => {
           const key = Uint8Array.from({ length: 32 }, (_, i) => i * 7);
-          const ids = messageIdRun(key, queueId(70_000), { first: sequence(first), count: n });
+          const ids = messageIdRange(key, queueId(70_000), { first: sequence(first), count: n });
           const texts = Array.from({ length: n }, (_, i) =>
             messageId(key, queueId(70_000), sequence(first + i)).replaceAll("-", ""),
           );

@@ -2,14 +2,14 @@
  * The commands that transfer messages between Raft groups. They address no queue and need no request id, because a
  * shipment's number makes them idempotent. See docs/internals/groups/courier.md.
  *
- *     ship            u16 target group · u48 number · u16 count · items · [u16 count · runs]
+ *     ship            u16 target group · u48 number · u16 count · items · [u16 count · ranges]
  *     deliver         u16 source group · u48 number · u16 count · one message per item · [table of copies]
  *     settleShipment  u16 target group · u48 number · u16 count · one result byte per item of the shipment
  *     recall          u8 reason, plus 128 to dead-letter copies · u16 count · items
  *     reportRoom      u48 source queue · u48 target queue · u32 room
  *
  *     item     u48 source queue · u48 sequence · u48 target queue
- *     run      u48 topic · u48 lane · u16 number of copies
+ *     range    u48 topic · u48 lane · u16 number of copies
  *     message  u8 flags, and nothing more if they are 0 · u48 target queue · u48 origin queue · u48 origin sequence
  *              u48 source queue · u32 receive count · u48 first receive · u48 age · [16 bytes group key]
  *              text failure reason · [job record] · [notification] · [u48 topic version · matches] · body record
@@ -72,7 +72,7 @@ export interface ShipmentId {
 }
 
 /** Selects up to `count` copies at the head of a topic's lane, and none from the first shipped copy on. */
-export interface LaneRun extends Pick<OutboxItem, "queue" | "target"> {
+export interface LaneRange extends Pick<OutboxItem, "queue" | "target"> {
   readonly count: number;
 }
 
@@ -80,7 +80,7 @@ export interface LaneRun extends Pick<OutboxItem, "queue" | "target"> {
 export interface ShipCommand extends ShipmentId {
   readonly items: readonly OutboxItem[];
   /** They follow the items, and need feature level 6. */
-  readonly runs?: readonly LaneRun[] | undefined;
+  readonly ranges?: readonly LaneRange[] | undefined;
 }
 
 /** What a message takes along to its target queue, apart from its body record. */
@@ -176,7 +176,7 @@ export function encodeShip(writer: ByteWriter, command: ShipCommand): void {
   encode(writer, COMMAND.ship, () => {
     writeShipmentId(writer, command);
     writeItems(writer, command.items);
-    writeRanges(writer, command.runs ?? []);
+    writeRanges(writer, command.ranges ?? []);
   });
 }
 
@@ -219,15 +219,19 @@ export function encodeReportRoom(writer: ByteWriter, report: RoomReport): void {
 
 /** Reads the fields of a `ship`. In this and the other readers, invalid fields fail the reader. */
 export function readShip(reader: ByteReader): ShipCommand {
-  const ship = { ...readShipmentId(reader), items: readItems(reader, 0), runs: readRanges(reader) };
+  const ship = {
+    ...readShipmentId(reader),
+    items: readItems(reader, 0),
+    ranges: readRanges(reader),
+  };
   const count = countShipped(ship);
   if (count === 0 || count > SHIPMENT_ITEMS_MAX) reader.fail();
   return ship;
 }
 
 /** Returns the maximum number of messages that a `ship` selects. */
-export function countShipped({ items, runs = [] }: ShipCommand): number {
-  return runs.reduce((sum, { count }) => sum + count, items.length);
+export function countShipped({ items, ranges = [] }: ShipCommand): number {
+  return ranges.reduce((sum, { count }) => sum + count, items.length);
 }
 
 /** Reads the fields of a `deliver`, with which the reader must end. The message at a copy's position is undefined. */
@@ -315,16 +319,16 @@ function writeItems(writer: ByteWriter, items: readonly OutboxItem[]): void {
   }
 }
 
-function writeRanges(writer: ByteWriter, runs: readonly LaneRun[]): void {
-  if (runs.length > 0) writer.u16(runs.length);
-  for (const { queue, target, count } of runs) {
+function writeRanges(writer: ByteWriter, ranges: readonly LaneRange[]): void {
+  if (ranges.length > 0) writer.u16(ranges.length);
+  for (const { queue, target, count } of ranges) {
     writer.u48(queue);
     writer.u48(target);
     writer.u16(count);
   }
 }
 
-function readRanges(reader: ByteReader): LaneRun[] | undefined {
+function readRanges(reader: ByteReader): LaneRange[] | undefined {
   if (reader.remaining === 0) return undefined;
   return Array.from({ length: readCount(reader) }, () => ({
     queue: readPositive(reader),

@@ -1,5 +1,5 @@
 /** A segment of the request archive: periods that share an index, expire together and are compacted together. */
-import { type ArchivedGeneration, IndexedRecords, type RecordFilter } from "./archived-period.ts";
+import { type ArchivedPeriod, IndexedRecords, type RecordFilter } from "./archived-period.ts";
 
 /**
  * A segment with this many chunks, at most 40 MiB, takes no further period. Smaller segments would be cheaper to
@@ -17,7 +17,7 @@ export interface Lifetime {
 export class ArchiveSegment {
   readonly lifetime: Lifetime;
   /** The complete periods. */
-  readonly periods: ArchivedGeneration[] = [];
+  readonly periods: ArchivedPeriod[] = [];
   /** There is a second index only if a period has filled the first. */
   readonly indexes: IndexedRecords[] = [];
   /** The number of periods that are still being added. */
@@ -63,7 +63,7 @@ export class ArchiveSegment {
   }
 
   /** Completes a period that `PeriodStore.begin` has started, after all of its chunks are indexed. */
-  end(period: ArchivedGeneration): void {
+  end(period: ArchivedPeriod): void {
     this.periods.push(period);
     this.writers -= 1;
   }

@@ -26,7 +26,7 @@ export const INDEX_ENTRY_BYTES = 7;
  * The archived records of one period (about one minute of requests). Replicas archive the same records, store them
  * on disk and fetch missing periods from each other. At the size limit, each replica evicts records on its own.
  */
-export interface ArchivedGeneration {
+export interface ArchivedPeriod {
   /** `calls` holds request ids, kept for the retry window. `keys` holds deduplication keys, kept for a day. */
   readonly of: "calls" | "keys";
   /** With `endedAt`, the range of cluster time that contains its records. */

@@ -2,7 +2,7 @@
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { COMMAND } from "../../format/commands/command.ts";
-import { type ArchivedGeneration, RecordChunker } from "./archived-period.ts";
+import { type ArchivedPeriod, RecordChunker } from "./archived-period.ts";
 import { createKeyArchive, KEY_BYTES_MAX } from "./dedup-key-archive.ts";
 import { CHUNKS_MAX } from "./record-index.ts";
 
@@ -21,7 +21,7 @@ function minute(
   from: number,
   end: number,
   queueOf = (_: number): number => 0,
-): ArchivedGeneration {
+): ArchivedPeriod {
   const chunks: Uint8Array[] = [];
   const chunker = new RecordChunker((chunk) => chunks.push(chunk));
   const outcome = new Uint8Array(15);

@@ -8,7 +8,7 @@
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { ArchiveSegment, type Lifetime } from "./archive-segment.ts";
 import {
-  type ArchivedGeneration,
+  type ArchivedPeriod,
   INDEX_ENTRY_BYTES,
   type RecordFilter,
   skipRecord,
@@ -24,7 +24,7 @@ export const STEP_BYTES: number = 8 * 1024;
 /** An eviction shrinks the store to this fraction of its limit, so that the next one does not follow at once. */
 const LOW_WATERMARK = 15 / 16;
 
-type TimeRange = Pick<ArchivedGeneration, "startedAt" | "endedAt">;
+type TimeRange = Pick<ArchivedPeriod, "startedAt" | "endedAt">;
 /** The bytes that each queue has yet to give up. All values are positive. */
 type Quotas = Map<number, number>;
 /** Work that pauses after each step. */
@@ -56,7 +56,7 @@ export class PeriodStore {
   }
 
   /** Yields the complete periods, oldest segment first. */
-  *periods(): Iterable<ArchivedGeneration> {
+  *periods(): Iterable<ArchivedPeriod> {
     for (const { periods } of this.#segments) yield* periods;
   }
 
@@ -76,7 +76,7 @@ export class PeriodStore {
   }
 
   /** Adds a period, unless it is already present. Returns false if it is malformed. */
-  add(period: ArchivedGeneration): boolean {
+  add(period: ArchivedPeriod): boolean {
     if (this.has(period.startedAt)) return true;
     const segment = this.#segmentFor(period);
     if (!period.chunks.every((chunk) => segment.openIndex().add(chunk))) return false;

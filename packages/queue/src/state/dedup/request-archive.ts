@@ -15,7 +15,7 @@ import { isBatchHash, isKeyHash } from "../../format/dedup/request-hash.ts";
 import { findCommandSpec } from "../../format/entries/command-spec.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../format/limits.ts";
 import type { ArchiveSegment } from "./archive-segment.ts";
-import { type ArchivedGeneration, RecordChunker, type RecordFilter } from "./archived-period.ts";
+import { type ArchivedPeriod, RecordChunker, type RecordFilter } from "./archived-period.ts";
 import { createKeyArchive } from "./dedup-key-archive.ts";
 import { PeriodStore, STEP_BYTES } from "./period-store.ts";
 
@@ -46,7 +46,7 @@ export interface ClosedPeriod {
 
 /** The part of a pending period that goes to one store. */
 interface Destination {
-  readonly of: ArchivedGeneration["of"];
+  readonly of: ArchivedPeriod["of"];
   readonly chunks: Uint8Array[];
   /** It is undefined for deduplication keys until there are any. */
   segment: ArchiveSegment | undefined;
@@ -87,7 +87,7 @@ export class RequestArchive {
   }
 
   /** The numbers of records that were evicted because of a size limit, including that of the ledger. */
-  get evicted(): Readonly<Record<ArchivedGeneration["of"], number>> {
+  get evicted(): Readonly<Record<ArchivedPeriod["of"], number>> {
     return { calls: this.#calls.evicted + this.#skippedEvicted, keys: this.#keys.evicted };
   }
 
@@ -105,7 +105,7 @@ export class RequestArchive {
    * Yields the completely archived periods, oldest first. Each call also archives some records, so polling
    * makes progress.
    */
-  *periods(): Iterable<ArchivedGeneration> {
+  *periods(): Iterable<ArchivedPeriod> {
     this.archiveStep();
     yield* this.#calls.periods();
     yield* this.#keys.periods();
@@ -115,7 +115,7 @@ export class RequestArchive {
    * Adds a period that this or another replica archived, unless it is already present. Returns false if it is
    * malformed.
    */
-  restore(period: ArchivedGeneration): boolean {
+  restore(period: ArchivedPeriod): boolean {
     // A period that is still being archived will be complete soon, so it is not added.
     if (this.#pending.some(({ from }) => from.startedAt === period.startedAt)) return true;
     return (period.of === "keys" ? this.#keys : this.#calls).add(period);

@@ -1,6 +1,6 @@
 /**
- * Writes rows of a page's base plane (see page-layout.ts) to a checkpoint. Each is stored as its slot number and its six
- * words, with zero in place of the link in word 4, which differs between replicas.
+ * Writes rows of a page's base plane (see page-layout.ts) to a checkpoint. Each is stored as its slot number and its
+ * six words, with zero in place of the link in word 4, which differs between replicas.
  */
 import type { ByteWriter } from "@kqueuey/base";
 

@@ -5,10 +5,10 @@
 import type { GroupId, MonotonicMs } from "@kqueuey/base";
 import type { QueueId } from "@kqueuey/queue";
 import {
-  type GroupHistory,
-  HISTORY_INTERVAL_MS,
-  type HistorySample,
+  type GroupSamples,
   METADATA_GROUP,
+  SAMPLE_INTERVAL_MS,
+  type StatsSample,
 } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
@@ -52,7 +52,7 @@ export async function getQueueHistory(
   const length = Math.min(...histories.map(({ samples }) => samples.length));
   return Array.from({ length }, (_, at) => {
     const parts = histories.flatMap(({ samples }) => samples.at(at - length) ?? []);
-    return sumOf(parts, newestAtMs - (length - 1 - at) * HISTORY_INTERVAL_MS);
+    return sumOf(parts, newestAtMs - (length - 1 - at) * SAMPLE_INTERVAL_MS);
   });
 }
 
@@ -61,7 +61,7 @@ async function readSamples(
   clocks: SampleClocks,
   { group, queueId }: Source,
   signal: CallContext["signal"],
-): Promise<GroupHistory> {
+): Promise<GroupSamples> {
   const local = engine.replica(group)?.history.read(queueId, clocks.monotonicMs());
   if (local !== undefined) return local;
   const query = { kind: "history", queueId } as const;
@@ -70,8 +70,8 @@ async function readSamples(
   return reply.result;
 }
 
-function sumOf(parts: readonly HistorySample[], atMs: number): QueueSample {
-  const sum = (field: keyof HistorySample): number =>
+function sumOf(parts: readonly StatsSample[], atMs: number): QueueSample {
+  const sum = (field: keyof StatsSample): number =>
     parts.reduce((total, part) => total + part[field], 0);
   return {
     atMs,

@@ -3,7 +3,7 @@
  * or one of a FIFO queue, is found by a bounded search of the stored messages.
  */
 import { isFifoQueueName, isTextId, KQueueyError, TEXT_ID_FORM } from "@kqueuey/contract";
-import { messageIdRun, readBodyRecord, type StoredMessage } from "@kqueuey/queue";
+import { messageIdRange, readBodyRecord, type StoredMessage } from "@kqueuey/queue";
 import { holdersOf } from "../calls/holders.ts";
 import { inspect, type QueueCall, unexpectedResponse } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
@@ -28,7 +28,7 @@ export async function findIdOfKey(
   const found = remembered ?? (await search(calls, call, key));
   return (
     found &&
-    messageIdRun(calls.secret.get().bytes, found.queueId, { first: found.sequence, count: 1 })
+    messageIdRange(calls.secret.get().bytes, found.queueId, { first: found.sequence, count: 1 })
   );
 }
 

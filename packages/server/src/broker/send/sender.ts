@@ -8,7 +8,13 @@ import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
 import { failWholeBatch, isBatchKey, KQueueyError } from "@kqueuey/contract";
 import type { QueueAttributes, SentOutcome, StoredMessage } from "@kqueuey/queue";
-import { isReplacement, messageId, messageIdRun, sequence, sequenceNumberOf } from "@kqueuey/queue";
+import {
+  isReplacement,
+  messageId,
+  messageIdRange,
+  sequence,
+  sequenceNumberOf,
+} from "@kqueuey/queue";
 import { type SentMessage, sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
 import { unpackBodies } from "../broker.ts";
@@ -137,7 +143,7 @@ export class Sender {
       const { firstSequence, count, queueId } = outcome;
       if (count !== lengths.length) throw partiallyStoredError(queue);
       const run = { first: firstSequence, count };
-      return { firstSequence, count, messageIds: () => messageIdRun(secret, queueId, run) };
+      return { firstSequence, count, messageIds: () => messageIdRange(secret, queueId, run) };
     });
   }
 

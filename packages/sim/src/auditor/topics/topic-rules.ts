@@ -5,7 +5,7 @@ import { messageIdOf } from "../../workload/response.ts";
 import { LIMITS_ATTRIBUTE } from "../../workload/topics/topic-plan.ts";
 import type { TextsByName } from "../attribute-reader.ts";
 import { MOVED } from "../fifo-rules.ts";
-import type { Envelope, LaneRun } from "../group-commands.ts";
+import type { Envelope, LaneRange } from "../group-commands.ts";
 import { NO_OPTIONS, type SendOptions } from "../jobs/job-commands.ts";
 import { JobStore } from "../jobs/job-store.ts";
 import type { Message, Moment, Queue } from "../model.ts";
@@ -67,7 +67,7 @@ export class TopicRules {
   }
 
   /** Returns the copies at the head of a lane, up to the first one that is shipped. */
-  findRun({ topic, lane, count }: LaneRun): Copy[] {
+  findRun({ topic, lane, count }: LaneRange): Copy[] {
     const head = this.all.get(topic)?.lane(lane).slice(0, count) ?? [];
     const shipped = head.findIndex(({ state }) => state === "shipped");
     return shipped < 0 ? head : head.slice(0, shipped);

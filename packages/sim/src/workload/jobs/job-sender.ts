@@ -1,5 +1,5 @@
 /** A simulated client that sends messages with job options, and waits for the results of those that keep one. */
-import { messageIdRun, PARTITIONED, queueId, sequence } from "@kqueuey/queue";
+import { messageIdRange, PARTITIONED, queueId, sequence } from "@kqueuey/queue";
 import type { MessageId } from "../../history/event.ts";
 import { type KnownQueue, type Request, sendFifoRequest } from "../commands.ts";
 import { type Client, happens, type WorkloadContext } from "../context.ts";
@@ -108,7 +108,7 @@ export class JobSender {
     const secret = context.cluster.leadingReplica()?.machine.secret;
     if (pauseMs === undefined || secret === undefined) return;
     const [partition = 0, number = 0] = String(messageId).split("/").map(Number);
-    const id = messageIdRun(secret, queueId(partition), { first: sequence(number), count: 1 });
+    const id = messageIdRange(secret, queueId(partition), { first: sequence(number), count: 1 });
     const waitMs = this.#client.random.pick(RESULT_WAITS_MS);
     const request: Request = {
       operation: { kind: "result", queue: queue.name, messageId, waitMs },
