@@ -101,7 +101,8 @@ export class Model {
         if (message === undefined) task.status = "completed";
         if (message === undefined || left === 0 || task.credit < 1_000) break;
         const failure = this.#moveByTask(queue, task, message);
-        if (failure === "no-room") break;
+        task.awaitsRoom = failure === "no-room";
+        if (task.awaitsRoom) break;
         if (failure !== undefined) task.status = `failed ${failure}`;
         else left -= 1;
       }

@@ -21,6 +21,7 @@ export function startMove(
     moved: 0,
     steppedAt: now,
     credit: 0,
+    awaitsRoom: false,
   };
   queue.tasks.push(task);
   if (queue.tasks.length > 10) queue.tasks.shift();
@@ -36,6 +37,7 @@ export function cancelMove(tasks: readonly ModelTask[], id: number): PlainOutcom
 
 /** Whether the task takes a step at `now`. */
 export function isDue(task: ModelTask, now: number): boolean {
+  if (task.awaitsRoom) return isRunning(task) && task.steppedAt + 100 <= now;
   const wait = Math.max(100, Math.ceil((1_000 - task.credit) / task.perSecond));
   const at = task.credit >= 1_000 ? task.steppedAt : task.steppedAt + wait;
   return isRunning(task) && at <= now;
@@ -46,6 +48,7 @@ export function accrueCredit(task: ModelTask, now: number): void {
   const saved = task.credit + (now - task.steppedAt) * task.perSecond;
   task.credit = Math.min(saved, Math.max(1_000, 200 * task.perSecond));
   task.steppedAt = now;
+  task.awaitsRoom = false;
   if (now - task.startedAt > 129_600_000) task.status = "failed too-long";
 }
 

@@ -41,6 +41,8 @@ export interface ModelTask {
   steppedAt: number;
   /** In thousandths of a message. */
   credit: number;
+  /** Whether the last step stopped to ask for room in the destination. */
+  awaitsRoom: boolean;
 }
 
 export interface ModelQueue {
