@@ -64,12 +64,17 @@ describe("a FIFO queue with many groups", () => {
     }
     expect(driver.machine.describe(queueId(1))).toMatchObject({ available: 0, inFlight: 0 });
     expect(driver.machine.memory().tableBytes).toBeLessThan(before);
-    // Five minutes later the deduplication records have expired too.
-    driver.run([], 400_000);
-    const store: UnitStore = new Map();
-    checkpoint(driver.machine, store, { mode: "full" });
-    // Only the header and the queue remain.
-    expect(store.size).toBe(2);
+    const unitsAt = (timeMs: number): number => {
+      driver.run([], timeMs);
+      while (driver.machine.pending()) driver.run([]);
+      const store: UnitStore = new Map();
+      checkpoint(driver.machine, store, { mode: "full" });
+      return store.size;
+    };
+    // After five minutes, one chunk of expired records is kept for follow-up messages that are still in transit.
+    expect(unitsAt(400_000)).toBe(3);
+    // A day later, only the header and the queue remain.
+    expect(unitsAt(400_000 + 86_400_000)).toBe(2);
     expect(driver.machine.checkInvariants()).toBeUndefined();
   });
 });

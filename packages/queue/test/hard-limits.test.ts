@@ -1,7 +1,7 @@
 /** Tests follow-up messages at the hard limits of the state machine, which are lowered so that it can reach them. */
 
 import { expect, test, vi } from "vitest";
-import { JobDriver } from "./job-driver.ts";
+import { Level5Driver } from "./job-driver.ts";
 
 vi.mock("../src/format/limits.ts", async (importOriginal) => ({
   ...(await importOriginal<object>()),
@@ -10,7 +10,7 @@ vi.mock("../src/format/limits.ts", async (importOriginal) => ({
 }));
 
 test("follow-up messages for a local queue without a free slot wait in order, up to the limit of the outbox", () => {
-  const driver = new JobDriver({}, {});
+  const driver = new Level5Driver({}, {});
   driver.send({}, {}, {}, {}, {});
   const followUp = (slot: string): unknown => {
     const messages = [{ target: 2, slot }];
@@ -18,6 +18,7 @@ test("follow-up messages for a local queue without a free slot wait in order, up
     return outcome["result"] ?? outcome["reason"];
   };
   expect([followUp("a"), followUp("b")]).toEqual(["completed", "limit-reached"]);
+  driver.run([{ op: "raise", level: 6 }]);
   expect(followUp("b")).toBe("completed");
   driver.run([{ op: "purge", queue: 2 }]);
   expect([followUp("b"), followUp("b")]).toEqual(["completed", "limit-reached"]);

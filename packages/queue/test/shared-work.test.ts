@@ -11,12 +11,8 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-function atLevel6(driver: JobDriver): JobDriver {
-  return driver;
-}
-
 test("a fast move task leaves steps for the task of a later queue", () => {
-  const driver = atLevel6(new JobDriver({}, {}, {}));
+  const driver = new JobDriver({}, {}, {});
   driver.run([send(1, 1_000), send(1, 1_000), send(2, 10)]);
   for (const queue of [1, 2])
     driver.run([{ op: "startMove", queue, task: 1, destination: 3, perSecond: 100_000 }]);
@@ -25,7 +21,7 @@ test("a fast move task leaves steps for the task of a later queue", () => {
 });
 
 test("the deduplication records of an idle FIFO queue are freed over several entries", () => {
-  const driver = atLevel6(new JobDriver(FIFO_QUEUE));
+  const driver = new JobDriver(FIFO_QUEUE);
   for (let batch = 0; batch < 14; batch++) {
     const ids = Array.from({ length: 1_000 }, (_, i) => `${batch}-${i}`);
     const messages = ids.map((deduplicationId) => ({ size: 0, group: "g", deduplicationId }));
