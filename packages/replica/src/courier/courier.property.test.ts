@@ -83,10 +83,13 @@ class World {
     harness.run();
   }
 
+  #exists(queue: number): boolean {
+    return this.harness.homeOf(queue).machine.describe(queueId(queue)) !== undefined;
+  }
+
   #deadLetter(a: number, b: number): void {
     const source = must(this.sources[a % 2], "a source");
-    const isThere = this.harness.homeOf(source).machine.describe(queueId(source)) !== undefined;
-    for (let i = 0; i <= b % 3 && isThere; i++) {
+    for (let i = 0; i <= b % 3 && this.#exists(source); i++) {
       const group = `${source}/${(a + i * b) % 2}`;
       this.sent.set(this.harness.send(source, group), group);
     }
@@ -103,6 +106,7 @@ class World {
 
   #remove(a: number, deletes: boolean): void {
     const queue = must(this.queues[a % 4], "a queue");
+    if (!this.#exists(queue)) return;
     for (const id of this.harness.contents(queue)) this.removed.add(id);
     if (deletes) this.harness.delete(queue);
     else this.harness.execute({ op: "purge", queue });

@@ -351,11 +351,13 @@ test("a leader logs an error if a peer has applied more than its log contains, w
     const frame = controlFrame({ kind: "status", applied: logIndex(applied), ...about });
     return new Uint8Array(Buffer.concat(frame));
   };
+  const features = controlFrame({ kind: "features", names: FEATURES, members: [], nodeInfo: "" });
   for (const isEarly of [true, false]) {
     const cluster = new EngineCluster(1);
     const [node] = cluster.nodes as [EngineNode];
     cluster.start(node);
     if (!isEarly) expect(cluster.pass(5_000, () => cluster.leader === node)).toBe(true);
+    node.engine.onFrame(nodeId(2), "main", new Uint8Array(Buffer.concat(features)));
     node.engine.onFrame(nodeId(2), "main", status(1_000));
     expect(cluster.pass(5_000, () => cluster.leader === node)).toBe(true);
     expect(node.take("error raft.entries_lost")).toHaveLength(1);
