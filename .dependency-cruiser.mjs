@@ -63,6 +63,8 @@ const FOLDERS = {
     "gen api async validation compatibility failures tracing connections rpc admin cluster producer consumer leases results schedules follow-ups topics handles worker",
   "cli/src":
     "args process render contexts errors cluster certificates completion backups dev doctor init outbox statefulset work commands",
+  "sim/src":
+    "disk faults history cluster workload auditor checkers plans report nemesis shrink traffic campaign",
   "console/src": "text api stats health components attributes messages shell pages",
   "console/src/pages": "cluster dead-letters message queues schedules topics overview queue",
 };
