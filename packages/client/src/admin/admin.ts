@@ -161,7 +161,8 @@ export class Admin {
 
   /** Pauses or resumes a queue. Resolves to false if it was already in that state. */
   async pauseQueue(queue: string, isPaused: boolean, options: CallOptions): Promise<boolean> {
-    const result = await this.exchange(isPaused ? "pauseQueue" : "resumeQueue", { queue }, options);
+    const request = { queue, requestId: this.#ids.next() };
+    const result = await this.exchange(isPaused ? "pauseQueue" : "resumeQueue", request, options);
     return result.changed;
   }
 

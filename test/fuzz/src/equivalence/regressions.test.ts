@@ -19,7 +19,7 @@ const DEAD_LETTERING = [
   receiveAll("q"),
 ];
 
-function change(method: "deleteQueue" | "pauseQueue", queue: string): Step {
+function change(method: "deleteQueue" | "pauseQueue" | "resumeQueue", queue: string): Step {
   return step(`${method}('${queue}')`, async ({ client }) => client[method](queue));
 }
 
@@ -153,3 +153,21 @@ test.each([
     expect(results.at(-1)).toMatchObject({ result: [slot] });
   },
 );
+
+test("a pause and a resumption report their change if the called node dies before it responds", async () => {
+  const failure = { kind: "kill", victim: "the called node", offsetMs: 0, duration: 20 } as const;
+  const at = { node: 3, slowNode: 0 };
+  const wait = step("wait()", ({ deployment }) =>
+    deployment.sleep(ROUND_MS - (deployment.elapsedMs % ROUND_MS)),
+  );
+  const changes = [4, 6, 8].flatMap((hops) =>
+    (["pauseQueue", "resumeQueue"] as const).flatMap((method) => [
+      { step: wait, ...at },
+      { step: change(method, "q"), failure: { hops, ...failure }, ...at },
+    ]),
+  );
+  const create = step("createQueue('q')", ({ client }) => client.createQueue("q"));
+  const lines = [{ step: create, ...at }, ...changes];
+  const finding = await checkOnClusters(await recordProgram({ seed: 1, without: [] }, lines));
+  expect(finding && formatFinding(finding)).toBeUndefined();
+});

@@ -59,11 +59,13 @@ export const ADMINISTRATION_HANDLERS: Handlers<keyof typeof QueueService.method 
       const { moved } = await broker.cancelMoveTask(context, queue, taskId);
       return { moved: BigInt(moved) };
     },
-    async pauseQueue(broker, caller, { queue }) {
-      return { changed: await broker.pauseQueue(contextFor(caller, queue, ""), queue, true) };
+    async pauseQueue(broker, caller, { queue, requestId }) {
+      const context = contextFor(caller, queue, requestId);
+      return { changed: await broker.pauseQueue(context, queue, true) };
     },
-    async resumeQueue(broker, caller, { queue }) {
-      return { changed: await broker.pauseQueue(contextFor(caller, queue, ""), queue, false) };
+    async resumeQueue(broker, caller, { queue, requestId }) {
+      const context = contextFor(caller, queue, requestId);
+      return { changed: await broker.pauseQueue(context, queue, false) };
     },
     async clusterStatus(broker, caller) {
       return toStatusResponse(await broker.clusterStatus(caller));
