@@ -9,7 +9,14 @@
 import type { NodeId } from "@kqueuey/base";
 
 /** The features of the levels from 2 up, in order. Each says that the node reads that level's formats. */
-const LEVELS: readonly string[] = ["level-2", "level-3", "level-4", "level-5", "level-6"];
+const LEVELS: readonly string[] = [
+  "level-2",
+  "level-3",
+  "level-4",
+  "level-5",
+  "level-6",
+  "level-7",
+];
 
 /**
  * The features of this version. A name is added together with the code that implements it, and is never reused. Every
