@@ -89,6 +89,10 @@ const RULES = {
   // Stored batches
   /** A send can be stored as batch records. */
   hasStoredBatches: [0, 0, 0, 0, 0, 1, 1],
+
+  // Limited resources and outages
+  /** Retention periods do not count the time before an entry that is marked as the end of an outage. */
+  retentionSkipsOutages: [0, 0, 0, 0, 0, 0, 1],
 } as const;
 
 /** For each level, the oldest version of the checkpoint header. A new version makes older releases refuse the data. */
