@@ -93,6 +93,12 @@ const RULES = {
   // Limited resources and outages
   /** Retention periods do not count the time before an entry that is marked as the end of an outage. */
   retentionSkipsOutages: [0, 0, 0, 0, 0, 0, 1],
+  /** The history record of a moved message that finds a newer one in its slot names that slot. */
+  recordsSupersededSlot: [0, 0, 0, 0, 0, 0, 1],
+  /** A change of a FIFO queue's delay reaches its delayed messages over several entries. */
+  dividesDelayChanges: [0, 0, 0, 0, 0, 0, 1],
+  /** Generations whose partitions are all quiet do not count against the limit, and a FIFO partition can be quiet. */
+  exemptsQuietGenerations: [0, 0, 0, 0, 0, 0, 1],
 } as const;
 
 /** For each level, the oldest version of the checkpoint header. A new version makes older releases refuse the data. */
