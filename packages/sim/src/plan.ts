@@ -60,6 +60,14 @@ export interface OldDataPlan {
   readonly deadMember?: number;
 }
 
+/** An operator's upgrade from the lowest served feature level to the highest. */
+export interface UpgradePlan {
+  /** When the upgrade begins, in ms after the start of the fault phase. */
+  readonly atMs: number;
+  /** The time between two restarts, and between two requests for the new level, in ms. */
+  readonly pauseMs: number;
+}
+
 /** Everything that determines a run. */
 export interface Plan {
   readonly seed: number;
@@ -82,8 +90,10 @@ export interface Plan {
   readonly bootstrap?: boolean;
   /** Whether idle nodes sleep, as servers do. The nodes of in-process test clusters do not. */
   readonly sleeps: boolean;
-  /** If set, the fault phase begins with a migration. Otherwise the cluster is new and has the highest level. */
+  /** If set, the fault phase begins with a migration to the lowest served level. */
   readonly oldData?: OldDataPlan;
+  /** If set, a cluster without old data starts on the previous release. Otherwise it starts at the highest level. */
+  readonly upgrade?: UpgradePlan;
   /** If absent, the planner is disabled and the cluster has only group 0. */
   readonly groups?: GroupsPlan;
   /** A second workload, which uses job control. It requires data groups. */

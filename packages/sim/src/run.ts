@@ -5,7 +5,7 @@
  */
 
 import type { GroupId, NodeId } from "@kqueuey/base";
-import { LEVEL_MAX } from "@kqueuey/queue";
+import { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
 import type { Violation } from "./checkers/checker.ts";
 import { featuresUsed } from "./checkers/feature-use.ts";
 import { GROUP, SimCluster } from "./cluster/cluster.ts";
@@ -17,7 +17,7 @@ import { MigrationAudit } from "./migration-audit.ts";
 import { Nemesis } from "./nemesis/nemesis.ts";
 import type { OldDataPlan, Plan } from "./plan.ts";
 import { stream } from "./random-streams.ts";
-import { featuresOfRun } from "./report/mix.ts";
+import { featuresOfRun, RAISE_UNDER_FAULTS } from "./report/mix.ts";
 import { TopicWorkload } from "./workload/topics/topic-workload.ts";
 import { Workload } from "./workload/workload.ts";
 
@@ -128,7 +128,7 @@ class Run {
         },
       }),
     });
-    this.#cluster.pinnedLevel = plan.oldData?.level;
+    this.#cluster.pinnedLevel = plan.oldData?.level ?? (plan.upgrade && LEVEL_MIN);
     this.#nemesis = new Nemesis(this.#cluster, plan.network);
     this.#workload = new Workload(this.#cluster, plan.workload);
     this.#jobWorkload = plan.jobs && new Workload(this.#cluster, plan.jobs);
@@ -143,11 +143,13 @@ class Run {
     for (const workload of this.#workloads) workload.start();
     const migration = this.#plan.oldData && this.#beginMigration(this.#plan.oldData);
     this.#nemesis.begin(this.#plan.faults);
+    if (this.#plan.upgrade !== undefined) this.#nemesis.upgrade.begin(this.#plan.upgrade);
     const seen = scenario?.(cluster) ?? [];
     if (scenario === undefined) cluster.world.runFor(this.#plan.faultyMs);
     const drained = this.#heal();
     const violations = [...seen, ...this.#check(drained), ...(migration?.end() ?? [])];
     const used = [...featuresUsed(this.#audits.audits), ...(migration?.features ?? [])];
+    if (this.#nemesis.upgrade.wasRaisedUnderFaults) used.push(RAISE_UNDER_FAULTS);
     const ofTopics =
       this.#topicWorkload && this.#audits.topics?.end(drained, this.#topicWorkload.history);
     return {
@@ -297,6 +299,7 @@ class Run {
     const states = cluster.ids.map((id) => `${id}=${this.#stateOf(id)}`).join(" ");
     return (
       (unsettled === undefined ? "" : `${unsettled}, `) +
+      (this.#nemesis.upgrade.isPending ? "a group lacks the highest feature level, " : "") +
       `leader ${leader ?? "none"}, ${pending.join(", ")}, ${states}, ` +
       `${this.#nemesis.recoveries} awaiting readmission`
     );

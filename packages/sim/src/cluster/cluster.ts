@@ -117,7 +117,8 @@ export class SimCluster {
   readonly #nodes = new Map<NodeId, SimNode>();
   readonly #initialMembers: readonly NodeId[];
   readonly #retired = new Set<NodeId>();
-  /** If set, the processes that start from now on write data of this earlier feature level. */
+  readonly #withOlderRelease = new Set<NodeId>();
+  /** If set, the initial members that start from now on act as the release of this earlier feature level. */
   pinnedLevel: number | undefined;
   readonly #dataGroups = new Map<GroupId, DataGroupObservers>();
   #layout: Layout | undefined;
@@ -173,6 +174,11 @@ export class SimCluster {
     return this.#node(id).process !== undefined;
   }
 
+  /** Whether the node's current or last process was pinned to an earlier feature level. */
+  hasOlderRelease(id: NodeId): boolean {
+    return this.#withOlderRelease.has(id);
+  }
+
   isPaused(id: NodeId): boolean {
     return this.#node(id).process?.isPaused === true;
   }
@@ -186,6 +192,8 @@ export class SimCluster {
     const node = this.#node(id);
     assert(node.process === undefined, "the node is already running");
     this.log(id, "start");
+    if (this.pinnedLevel === undefined) this.#withOlderRelease.delete(id);
+    else if (this.#initialMembers.includes(id)) this.#withOlderRelease.add(id);
     const { disk, clocks } = node;
     const process: NodeProcess = new NodeProcess({
       pool: this.#options.pooling && new OverwritingPool(),
@@ -370,7 +378,7 @@ export class SimCluster {
       clusterId: new Uint8Array(16).fill(7),
       initialMembers: this.#initialMembers,
       joins: !this.#initialMembers.includes(id),
-      ...(this.pinnedLevel !== undefined && { pinnedLevel: this.pinnedLevel }),
+      ...(this.hasOlderRelease(id) && { pinnedLevel: this.pinnedLevel }),
       ...(options.namesMembers === true && {
         addresses: this.#initialMembers.map((each) => ({ id: each, address: `sim://${each}` })),
       }),

@@ -45,9 +45,12 @@ export function roundOf(seed: number): number {
   return Math.floor(seed / KINDS.length);
 }
 
-/** Returns the feature level of a seed's old data. Consecutive migrations rotate through all earlier levels. */
+/**
+ * Returns the feature level at which a seed with old data starts. Such seeds rotate through all earlier levels. The
+ * previous release has two turns, because most upgrades start there.
+ */
 export function oldLevelOf(seed: number): number {
-  return 1 + (roundOf(seed) % (LEVEL_MIN - 1));
+  return roundOf(seed) % (LEVEL_MIN + 1) || LEVEL_MIN;
 }
 
 /** Returns the kind of a seed's run. */
@@ -59,12 +62,13 @@ export function kindOfSeed(seed: number, choices: KindChoices = {}): RunKind {
     groups && (choices[part] ?? byDefault);
   const migration = has("migration");
   const partitions = has("partitions", (seed + roundOf(seed)) % 2 === 0);
-  const hasOldJobs = migration && !partitions && oldLevelOf(seed) >= JOBS_LEVEL;
+  const isServed = oldLevelOf(seed) >= LEVEL_MIN;
+  const hasOldJobs = migration && (isServed || (!partitions && oldLevelOf(seed) >= JOBS_LEVEL));
   const jobs = has("jobs", parts.includes("jobs") || hasOldJobs);
   return {
     groups,
     // The job workload uses features that partitioned queues lack in old data.
-    partitions: partitions && !(jobs && migration),
+    partitions: partitions && !(jobs && migration && !isServed),
     jobs,
     topics: has("topics", parts.includes("topics") || (migration && roundOf(seed) % 3 === 0)),
     migration,
