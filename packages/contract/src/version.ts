@@ -4,7 +4,7 @@
  */
 
 /** The protocol version that this code implements. */
-export const PROTOCOL_VERSION = 17;
+export const PROTOCOL_VERSION = 18;
 
 /** The oldest protocol version that this code still supports. */
 export const PROTOCOL_VERSION_MIN = 1;
@@ -105,5 +105,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
     schemas: "a04d04ea4d45057d",
     summary:
       "Messages in transit in queue descriptions, the history of finished messages, topics, packed metadata.",
+  },
+  {
+    version: 18,
+    schemas: "34b7d2b36d1e74d6",
+    summary: "Request ids for pausing and resuming a queue.",
   },
 ];
