@@ -54,7 +54,7 @@ const FOLDERS = {
   "queue/src": "format state apply views",
   "storage/src": "io wal api bodies checkpoint repair snapshot group node",
   "replica/src":
-    "api wire layout clock proposals dedup membership migration health budgets repair snapshot courier receives results history inspect partitions metadata schedules startup apply leader group routing placement recovery backup offline node",
+    "api wire links layout clock proposals dedup membership migration health budgets repair snapshot courier receives results history inspect partitions metadata schedules startup apply leader group routing placement recovery backup offline node",
   "server/src":
     "host config transport broker observe members backup http auth api declared edge lifecycle",
   "server/src/broker":

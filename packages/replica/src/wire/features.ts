@@ -20,7 +20,7 @@ const LEVELS: readonly string[] = [
 
 /**
  * The features of this version. A name is added together with the code that implements it, and is never reused. Every
- * supported peer has all of these, but they must stay in the list because release 0.6.0 checks them.
+ * supported peer has those up to `lineage`, but they must stay in the list because release 0.6.0 checks them.
  */
 export const FEATURES: readonly string[] = [
   "admin-relay",
@@ -33,6 +33,7 @@ export const FEATURES: readonly string[] = [
   "request-ages",
   "wide-window",
   "lineage",
+  "fragments",
   ...LEVELS,
 ];
 
