@@ -85,7 +85,8 @@ export class MemoryGuard implements LeaderTask {
   }
 
   /** Returns the error for a validated command that there is no memory for, or undefined if it may be proposed. */
-  check(spec: CommandSpec, queueId: QueueId, command: Uint8Array): Failure | undefined {
+  check(spec: CommandSpec, queueId: QueueId | 0, command: Uint8Array): Failure | undefined {
+    if (queueId === 0) return undefined;
     const monitor = this.#deps.monitor();
     const machine = this.#deps.machine();
     const addsState =
