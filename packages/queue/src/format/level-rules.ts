@@ -99,6 +99,8 @@ const RULES = {
   dividesDelayChanges: [0, 0, 0, 0, 0, 0, 1],
   /** Generations whose partitions are all quiet do not count against the limit, and a FIFO partition can be quiet. */
   exemptsQuietGenerations: [0, 0, 0, 0, 0, 0, 1],
+  /** The memory budget of the nodes replaces the capacities of a group, and `limitMemory` also evicts history. */
+  hasNodeBudget: [0, 0, 0, 0, 0, 0, 1],
 } as const;
 
 /** For each level, the oldest version of the checkpoint header. A new version makes older releases refuse the data. */
