@@ -375,6 +375,7 @@ export {
   type MoveFailure,
   type MoveStatus,
 } from "./state/moves/move-tasks.ts";
+export { OUTAGE_MS_MIN } from "./state/retention-clock.ts";
 export type { RunLane } from "./state/schedules/schedule-registry.ts";
 export { PAUSE_SETTING_PREFIX, SETTING_TEXT } from "./state/settings.ts";
 export { archiveFates, FATE_ARCHIVE_ATTRIBUTE } from "./state/statistics/fates.ts";

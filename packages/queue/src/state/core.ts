@@ -19,6 +19,7 @@ import { TimingWheel } from "./order/timing-wheel.ts";
 import { PagePool } from "./pages/page-pool.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
 import { GroupJobs } from "./queue-jobs.ts";
+import { RetentionClock } from "./retention-clock.ts";
 import { ScheduleRegistry } from "./schedules/schedule-registry.ts";
 import type { BacklogMemory } from "./topics/topic-state.ts";
 import { UndeliverableTally } from "./topics/undeliverable-tally.ts";
@@ -108,6 +109,7 @@ export class Core {
   /** The last backup freeze whose end this process applied. Not replicated. */
   endedFreeze: EndedFreeze | undefined = undefined;
   matchVector: MatchVector | undefined = undefined;
+  readonly retentionClock: RetentionClock = new RetentionClock();
   /** The last cluster second for which retention was fully enforced. */
   retentionSecond = -1;
   /** A lower bound of the second in which the next message outlives its retention period. Not replicated. */

@@ -97,6 +97,16 @@ export class MachineQueries {
     return nextDueTime(this.#core);
   }
 
+  /** Whether the group's feature level can exclude an outage from retention periods. */
+  get retentionSkipsOutages(): boolean {
+    return this.#core.rules.retentionSkipsOutages;
+  }
+
+  /** A lower bound of the cluster time at which retention next deletes a message, or infinity. */
+  get retentionDueMs(): number {
+    return this.#core.stored > 0 ? this.#core.retentionDue * 1_000 : Number.POSITIVE_INFINITY;
+  }
+
   /** Whether work that is already due was deferred to the next entry. */
   pending(): boolean {
     return isHousekeepingPending(this.#core);

@@ -73,6 +73,8 @@ export interface ReplicaLimits {
   readonly checkpointEveryBytes: number;
   /** If a write takes longer than this, the leader transfers leadership, provided that its followers are faster. */
   readonly slowSyncMs: number;
+  /** True if the host has a virtual clock that skips idle time. A gap between log entries is then no outage. */
+  readonly skipsIdleTime?: boolean;
   /** How long a sealed partition recognises repeated sends. Only tests shorten the times that the guarantees state. */
   readonly drainWindows?: DrainWindows | undefined;
 }

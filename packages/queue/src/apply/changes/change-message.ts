@@ -87,7 +87,7 @@ function reschedule(
   const { page, slot } = message;
   // Many messages can expire at once, and this one may be waiting for its turn to be removed.
   if (hasExpired(core, page, slot)) return "gone";
-  if (!retainsFromDue && dueAt > core.now && outlivesRetention(page, slot, dueAt))
+  if (!retainsFromDue && dueAt > core.now && outlivesRetention(core, page, slot, dueAt))
     return "too-late";
   core.touch(page);
   core.chain.number(dueAt);

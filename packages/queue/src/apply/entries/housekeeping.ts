@@ -165,11 +165,11 @@ function enforceRetention(core: Core, steps: number): number {
       const queue = must(core.queues.get(id), "a queue for each listed id");
       if (queue.topic !== undefined) continue;
       left = enforceQueueRetention(core, queue, {
-        before: second - queue.retentionSeconds,
+        before: core.retentionClock.add(second, -queue.retentionSeconds),
         steps: left,
       });
       if (left < 0) return 0;
-      due = Math.min(due, queue.oldestSecond + queue.retentionSeconds + 1);
+      due = Math.min(due, core.retentionClock.add(queue.oldestSecond, queue.retentionSeconds + 1));
     }
     core.retentionDue = due;
   }
