@@ -64,7 +64,7 @@ const FOLDERS = {
   "cli/src":
     "args process render contexts errors cluster certificates completion backups dev doctor init outbox statefulset work commands",
   "sim/src":
-    "disk faults history cluster workload auditor checkers plans report nemesis shrink traffic campaign",
+    "disk faults history cluster workload auditor checkers outages plans report nemesis shrink traffic campaign",
   "console/src": "text api stats health components attributes messages shell pages",
   "console/src/pages": "cluster dead-letters message queues schedules topics overview queue",
 };
