@@ -368,6 +368,7 @@ export type { CatalogueEntry, Creation } from "./state/catalogue/catalogue.ts";
 export type { SubscriptionLimit } from "./state/catalogue/subscription-table.ts";
 export type { ArchivedPeriod } from "./state/dedup/archived-period.ts";
 export { KEY_WINDOW_MS } from "./state/dedup/dedup-key-archive.ts";
+export { bytesToEvict } from "./state/dedup/fair-share.ts";
 export { RETRY_WINDOW_MS } from "./state/dedup/request-archive.ts";
 export {
   MOVE_FAILURES,

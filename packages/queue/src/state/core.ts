@@ -158,6 +158,8 @@ export class Core {
   woken: QueueState[] = [];
   /** Counts creations, updates and deletions of queues, for cache invalidation. Not replicated. */
   queueChanges = 0;
+  /** The queues that commands have named since the memory meter last ran, if it runs at all. Not replicated. */
+  unmeasured: Set<QueueId> | undefined = undefined;
 
   constructor(group: GroupId, { sparseSlots, usesRanges = true }: MachineTuning = {}) {
     this.group = group;
