@@ -10,6 +10,7 @@ import type { LatencyMs } from "./disk/disk-faults.ts";
 import { drawFaults } from "./faults/draw.ts";
 import { drawCompoundFaults } from "./faults/draw-compound.ts";
 import type { Fault } from "./faults/fault.ts";
+import type { OutagePlan } from "./outages/outage-plan.ts";
 import { stream } from "./random-streams.ts";
 import { drawFairQueues } from "./workload/fair-plan.ts";
 import { drawFifoQueues } from "./workload/fifo-plan.ts";
@@ -94,6 +95,8 @@ export interface Plan {
   readonly oldData?: OldDataPlan;
   /** If set, a cluster without old data starts on the previous release. Otherwise it starts at the highest level. */
   readonly upgrade?: UpgradePlan;
+  /** Outages of up to 400 days, which a second cluster goes through after the run. */
+  readonly longOutages?: OutagePlan;
   /** If absent, the planner is disabled and the cluster has only group 0. */
   readonly groups?: GroupsPlan;
   /** A second workload, which uses job control. It requires data groups. */

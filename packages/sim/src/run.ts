@@ -15,9 +15,10 @@ import type { Fault } from "./faults/fault.ts";
 import { GroupAudits } from "./group-audits.ts";
 import { MigrationAudit } from "./migration-audit.ts";
 import { Nemesis } from "./nemesis/nemesis.ts";
+import { runLongOutages } from "./outages/outage-run.ts";
 import type { OldDataPlan, Plan } from "./plan.ts";
 import { stream } from "./random-streams.ts";
-import { featuresOfRun, RAISE_UNDER_FAULTS } from "./report/mix.ts";
+import { featuresOfRun, LONG_OUTAGES, RAISE_UNDER_FAULTS } from "./report/mix.ts";
 import { TopicWorkload } from "./workload/topics/topic-workload.ts";
 import { Workload } from "./workload/workload.ts";
 
@@ -74,7 +75,11 @@ export interface RunOptions {
 
 /** Runs a plan deterministically to its end. */
 export function execute(plan: Plan, scenario?: Scenario, options: RunOptions = {}): RunResult {
-  return new Run(plan, options).execute(scenario);
+  const result = new Run(plan, options).execute(scenario);
+  if (plan.longOutages === undefined || result.violations.length > 0) return result;
+  const { violations, trace } = runLongOutages(plan, plan.longOutages);
+  const features = [...result.features, LONG_OUTAGES];
+  return { ...result, features, ...(violations.length > 0 && { violations, trace }) };
 }
 
 class Run {

@@ -5,6 +5,7 @@
  * messages. Occasional long or busy runs cover bugs that need time or volume.
  */
 
+import { drawLongOutages } from "../outages/outage-plan.ts";
 import { type Plan, planOf } from "../plan.ts";
 import { stream } from "../random-streams.ts";
 import { nodesWithJobs, withJobs } from "../workload/jobs/draw-jobs.ts";
@@ -23,6 +24,8 @@ const RATE_MAX = 40;
  * it when it computes the pause.
  */
 const RESPONSE_MS = 15;
+/** The last digit of the seeds with long outages. Their first cluster has one Raft group, and is therefore cheap. */
+const LONG_OUTAGES_DIGIT = 5;
 
 /** Generates the plan of a seed. With `fixedMs`, the fault phase has that length and the load is not throttled. */
 export function planOfSeed(seed: number, choices: KindChoices = {}, fixedMs?: number): Plan {
@@ -31,6 +34,7 @@ export function planOfSeed(seed: number, choices: KindChoices = {}, fixedMs?: nu
   const faultyMs = fixedMs ?? random.pick(FAULTY_MS);
   const isBusy = fixedMs !== undefined || random.chance(1, 6);
   let plan = planOf(seed, { faultyMs });
+  if (seed % 10 === LONG_OUTAGES_DIGIT) plan = { ...plan, longOutages: drawLongOutages(seed) };
   if (kind.groups) plan = withDataGroups(plan, faultyMs, nodesOf(seed, kind));
   if (kind.partitions) plan = withPartitions(plan);
   if (!isBusy) plan = { ...plan, workload: throttle(plan.workload) };

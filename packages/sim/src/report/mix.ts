@@ -10,6 +10,8 @@ import type { Tally } from "./progress.ts";
 export const DEAD_MEMBER_MIGRATION = "migration while a member is down";
 /** The row of the runs in which an operator raised the feature level during the fault phase. */
 export const RAISE_UNDER_FAULTS = "feature level raised under faults";
+/** The row of the runs whose second cluster went through long outages. */
+export const LONG_OUTAGES = "long outages";
 const PREVIOUS_RELEASE = "rolling upgrade from the previous release";
 const HIGHEST_LEVEL = "highest feature level from the start";
 const ONE_GROUP = "one Raft group";
@@ -31,6 +33,7 @@ export const MIX_FEATURES: readonly string[] = [
   DATA_GROUPS,
   JOBS_OR_TOPICS,
   JOBS_AND_TOPICS,
+  LONG_OUTAGES,
   ...USED_FEATURES,
 ];
 
