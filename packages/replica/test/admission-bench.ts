@@ -91,6 +91,7 @@ export class AdmissionBench {
             ticket.reply(reply);
           },
         },
+        later: (task) => task(),
         role: () => this.role,
         isReady: () => this.isReady,
         machine: () => this.log.machine,

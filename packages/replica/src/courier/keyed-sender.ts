@@ -28,6 +28,7 @@ interface KeyedSenderDeps {
     readonly readResponseBodies: BudgetedRead;
     released(records: readonly Uint8Array[]): void;
     later(task: () => void): void;
+    metadata(): { readonly level: number } | undefined;
   };
   readonly duplicates: DroppedDuplicates;
   readonly followUps: TopicFollowUps | undefined;
@@ -100,6 +101,7 @@ export class KeyedSender {
     records: readonly Uint8Array[],
   ): void {
     const delivered: OutboxMessage[] = [];
+    const level = this.#deps.node.metadata()?.level;
     let left = messages.length;
     for (const [position, message] of messages.entries()) {
       const { envelope, target } = message;
@@ -117,7 +119,11 @@ export class KeyedSender {
       if (record === LOST_BODY) onSent(undefined);
       else if (this.#deps.followUps?.isForTopic(message))
         this.#publish(group, message, record, onSent);
-      else this.#send({ group, target, command: encodeKeyedFollowUp(envelope, record) }, onSent);
+      else
+        this.#send(
+          { group, target, command: encodeKeyedFollowUp(envelope, record, level) },
+          onSent,
+        );
     }
   }
 

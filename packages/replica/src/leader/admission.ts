@@ -50,6 +50,7 @@ export interface RequestAdmissionDeps extends QueryHandlerDeps {
   isStorageFull(): boolean;
   /** Returns the highest feature level that all members support. */
   supportedLevel(): number;
+  later(task: () => void): void;
 }
 
 const STORAGE_FULL = failure(
@@ -172,7 +173,7 @@ export class RequestAdmission {
     // A retry stores nothing. It gets the outcome of the first attempt.
     const stores = storesBodies(spec, command) && !this.#deps.machine().isKnownRequest(command);
     if (stores && this.#lacksDiskSpace(ticket)) return;
-    if (queueId !== 0 && this.#lacksMemory(ticket, queueId, command)) return;
+    if (this.#lacksMemory(ticket, queueId, command)) return;
     if (request.isRetry === true) this.#markRetry(command);
     if (stores) this.#sendsInFlight += 1;
     const pending: PendingCommand = {
@@ -221,7 +222,7 @@ export class RequestAdmission {
     return true;
   }
 
-  #lacksMemory(ticket: Ticket, queueId: QueueId, command: Uint8Array): boolean {
+  #lacksMemory(ticket: Ticket, queueId: QueueId | 0, command: Uint8Array): boolean {
     const { memory } = this.#deps;
     const reply = memory.check(commandSpec(command), queueId, command);
     if (reply !== undefined) memory.refuse({ ticket, command, reply }, this.#sendsInFlight);

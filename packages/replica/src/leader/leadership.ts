@@ -12,6 +12,7 @@ import type { Applier } from "../apply/applier.ts";
 import { MemoryGuard } from "../budgets/memory-guard.ts";
 import type { LeaderUsage } from "../budgets/shared-budgets.ts";
 import type { ClusterClock } from "../clock/cluster-clock.ts";
+import { catchUpLimit, endsOutage } from "../clock/outages.ts";
 import { Courier } from "../courier/courier.ts";
 import { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 import { PublishBarrier } from "../courier/publish-barrier.ts";
@@ -189,6 +190,7 @@ export class Leadership {
       memory: this.#memory,
       holdCopier: this.#holdCopier,
       role: () => deps.role(),
+      later: (task) => node.later(task),
       isReady: () => this.#isReady,
       clusterNow: () => clock.now(deps.nowMs()),
       proposedBytes: () => node.budgets.bytesChargedTo(this.#usage, limits.proposedBytesMax),
@@ -326,7 +328,7 @@ export class Leadership {
     if (applier.lastTerm < this.#deps.role().term) return false;
     const others = otherVoters(raft.status());
     if (!clock.canSynchronize(others, nowMs)) return false;
-    clock.synchronize(others, nowMs);
+    clock.synchronize(others, nowMs, catchUpLimit(applier.machine));
     // This entry tells the followers that the clock is synchronized.
     this.#flush();
     return true;
@@ -334,11 +336,14 @@ export class Leadership {
 
   /** Finishes the entry that is being batched and proposes it to Raft. */
   #flush(): void {
-    const { clock, raft } = this.#deps;
+    const { applier, clock, limits, raft } = this.#deps;
     const nowMs = this.#deps.nowMs();
     const vector = this.#takeMatchVector(nowMs);
+    const clusterTimeMs = clock.now(nowMs);
     const closed = this.proposals.close({
-      clusterTimeMs: clock.now(nowMs),
+      clusterTimeMs,
+      endsOutage:
+        limits.skipsIdleTime !== true && endsOutage(applier.machine, clusterTimeMs, this.#isReady),
       wallTimeMs: this.#deps.wallMs(),
       matchVector: vector,
     });
