@@ -26,7 +26,12 @@ import {
   publishedBytes,
   queueTextBytes,
 } from "./limits/sent-bytes.ts";
-import { authorizeRedrive, authorizeSource, authorizeTarget } from "./move-authorization.ts";
+import {
+  authorizeAttempts,
+  authorizeRedrive,
+  authorizeSource,
+  authorizeTarget,
+} from "./move-authorization.ts";
 import { scanQueueNames } from "./queue-scan.ts";
 import { listVisibleQueueStats } from "./visible-queue-stats.ts";
 
@@ -35,6 +40,12 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
   const charged: ChargedRequests = new WeakSet();
   const guarded = createCallGuard(authorizer, charged);
   const { createQueue, setQueueAttributes } = withinQuota(broker, authorizer);
+  const changeQueue: Broker["setQueueAttributes"] = async (context, queue, changes) => {
+    const { attributes } = changes;
+    const rejection = await authorizeAttempts({ broker, authorizer }, context, queue, attributes);
+    if (rejection !== undefined) throw rejection;
+    return setQueueAttributes(context, queue, changes);
+  };
   return {
     ...mapControlOperations((name) =>
       guarded(name, (context, ...args: [string, ...unknown[]]) =>
@@ -48,7 +59,7 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
       movesTo: ({ attributes }) => [attributes.deadLetter?.queue],
       sizeOf: queueTextBytes,
     }),
-    setQueueAttributes: guarded("setQueueAttributes", setQueueAttributes, {
+    setQueueAttributes: guarded("setQueueAttributes", changeQueue, {
       movesTo: ({ attributes }) => [attributes.deadLetter?.queue],
       sizeOf: queueTextBytes,
     }),
@@ -165,7 +176,8 @@ function guardTopicLists(
     listSubscriptions: async (context, options) => {
       await admitList(authorizer, charged, context, "listSubscriptions");
       // The manager of a queue may remove its subscriptions, and therefore has to be able to find them.
-      const isManager = options.queue !== undefined && authorizer.manages(context, options.queue);
+      const isManager =
+        options.queue !== undefined && authorizer.hasRight(context, "manage", options.queue);
       const isVisible = isManager ? () => true : authorizer.topicFilter(context);
       return broker.listSubscriptions(context, { ...options, isVisible });
     },

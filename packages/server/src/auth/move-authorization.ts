@@ -3,8 +3,13 @@
  * delete messages in one queue and write them to another. The checks run when the move is configured or started,
  * because the state machine, which moves the messages later, knows no callers.
  */
-import { KQueueyError } from "@kqueuey/contract";
-import { type Broker, type CallContext, OMIT_COUNTS } from "../broker/broker.ts";
+import { KQueueyError, managedQueueNameOf } from "@kqueuey/contract";
+import {
+  type Broker,
+  type CallContext,
+  OMIT_COUNTS,
+  type QueueAttributeChanges,
+} from "../broker/broker.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { scanQueueNames } from "./queue-scan.ts";
 
@@ -24,6 +29,25 @@ export function authorizeTarget(
 }
 
 /**
+ * Authorizes setting `attempts` on `queue`. That changes which messages its current dead-letter queue receives, so it
+ * needs the same permission as naming that queue.
+ */
+export async function authorizeAttempts(
+  { broker, authorizer }: { readonly broker: Broker; readonly authorizer: Authorizer },
+  context: CallContext,
+  queue: string,
+  changes: QueueAttributeChanges,
+): Promise<KQueueyError | undefined> {
+  const attempts = changes.jobs?.attempts ?? 0;
+  if (attempts === 0 || "deadLetter" in changes) return undefined;
+  if (authorizer.visibilityFilter(context) === undefined) return undefined;
+  const { deadLetter } = (await broker.describeQueue(context, queue, OMIT_COUNTS)).attributes;
+  if (deadLetter === undefined || deadLetter.maximumReceives === attempts) return undefined;
+  if (deadLetter.queue === managedQueueNameOf(queue)) return undefined;
+  return authorizeTarget(authorizer, context, deadLetter.queue);
+}
+
+/**
  * Authorizes taking the messages out of `queue`. A caller that chooses the destination can read them there, so it must
  * manage `queue` or be allowed to receive and delete. In every case, no Deny of these two actions may apply.
  */
@@ -32,7 +56,7 @@ export function authorizeSource(
   context: CallContext,
   { queue, destination }: { readonly queue: string; readonly destination: string | undefined },
 ): KQueueyError | undefined {
-  const needsRights = destination !== undefined && !authorizer.manages(context, queue);
+  const needsRights = destination !== undefined && !authorizer.hasRight(context, "manage", queue);
   const check = (call: keyof Broker): KQueueyError | undefined =>
     needsRights
       ? authorizer.authorize(context, call, queue)
