@@ -1,4 +1,5 @@
 /** Narrows the loaded dead letters by a search and by their failure reason. */
+import { escapeDisplayControls } from "@kqueuey/contract";
 import { type ReactNode, useDeferredValue, useMemo, useState } from "react";
 import { Empty } from "../../components/notice.tsx";
 import { SearchField } from "../../components/search-field.tsx";
@@ -75,10 +76,11 @@ function Reasons({ groups, chosen, onChoose }: ReasonsProps): ReactNode {
           <button
             type="button"
             aria-pressed={group === chosen}
-            title={group.reason}
+            title={escapeDisplayControls(group.reason)}
             onClick={() => onChoose(group === chosen ? undefined : group.reason)}
           >
-            <strong>{count(group.letters.length)}</strong> <span>{group.reason}</span>
+            <strong>{count(group.letters.length)}</strong>{" "}
+            <span>{escapeDisplayControls(group.reason)}</span>
           </button>
         </li>
       ))}

@@ -1,4 +1,5 @@
 /** The console's page for one message. */
+import { escapeDisplayControls } from "@kqueuey/contract";
 import { type ReactNode, useCallback } from "react";
 import { usePolling } from "../../api/live.ts";
 import { Link } from "../../components/link.tsx";
@@ -54,7 +55,7 @@ export function Message({ queue, id }: MessageProps): ReactNode {
             {timelineOf(message, explained, receivesMax).map(({ title, text, when }) => (
               <li key={title} className={`life__step life__step--${when}`}>
                 <p className="life__title">{title}</p>
-                <p className="quiet">{text}</p>
+                <p className="quiet">{escapeDisplayControls(text)}</p>
               </li>
             ))}
           </ol>

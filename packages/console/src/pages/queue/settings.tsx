@@ -12,6 +12,7 @@ import {
 import { jobFactsOf } from "../../attributes/job-attributes.ts";
 import { scalarFact } from "../../attributes/scalar-attribute.tsx";
 import { Dialog } from "../../components/dialog.tsx";
+import { Fact } from "../../components/fact.tsx";
 import { Form } from "../../components/form.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
@@ -34,10 +35,9 @@ export function Settings({ description, onChange }: SettingsProps): ReactNode {
     <section className="panel" aria-label="Settings">
       <dl className="facts">
         {factsOf(description).map(([name, value]) => (
-          <div key={name}>
-            <dt>{name}</dt>
-            <dd>{value}</dd>
-          </div>
+          <Fact key={name} name={name}>
+            {value}
+          </Fact>
         ))}
       </dl>
       <div className="buttons">
