@@ -15,6 +15,7 @@ import type {
   ReleaseRequest,
 } from "@kqueuey/contract";
 import {
+  checkBatchKey,
   describeOutOfRange,
   failWholeBatch,
   isBatchKey,
@@ -104,6 +105,7 @@ function storeValidMessages(
   messages: readonly NewMessage[],
   store: (valid: readonly NewMessage[]) => Promise<readonly SendResult[]>,
 ): Promise<readonly SendResult[]> {
+  checkBatchKey(requestId);
   checkBatchCount(messages.length);
   const bytes = totalBytes(messages);
   if (bytes > LIMITS.batchBytes.max) {
@@ -143,6 +145,7 @@ export async function sendPacked(
     return send(broker, caller, { queue, messages: unpackBodies(packed), requestId });
   }
   const context = contextFor(caller, queue, requestId);
+  checkBatchKey(requestId);
   checkBatchCount(packed.lengths.length);
   return broker.sendPacked(context, queue, packed);
 }
