@@ -14,8 +14,7 @@ import { RequestLedger } from "./dedup/request-ledger.ts";
 import { EntryBudget } from "./entry-budget.ts";
 import { GroupHistories } from "./history/message-history.ts";
 import { MoveTaskTable } from "./moves/move-tasks.ts";
-import { DelayIndex } from "./order/delay-index.ts";
-import { TimingWheel } from "./order/timing-wheel.ts";
+import { DeadlineIndex } from "./order/deadline-index.ts";
 import { PagePool } from "./pages/page-pool.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
 import { GroupJobs } from "./queue-jobs.ts";
@@ -133,8 +132,9 @@ export class Core {
   createdBelow = 0;
   readonly chain: ChainHash = new ChainHash();
   readonly pool: PagePool<QueueState>;
-  readonly wheel: TimingWheel;
-  readonly delays: DelayIndex = new DelayIndex();
+  readonly deadlines: DeadlineIndex = new DeadlineIndex();
+  /** The FIFO queues that have unfinished changes of their delay. The order is not replicated. */
+  readonly changingDelays: Set<QueueState> = new Set();
   readonly units: UnitTracker = new UnitTracker();
   readonly requests: RequestLedger = new RequestLedger(this.units, () => this.takeUnit());
   readonly catalogue: Catalogue = new Catalogue(this.units, (id) => this.schedules.drop(id));
@@ -165,7 +165,6 @@ export class Core {
     this.group = group;
     this.usesRanges = usesRanges;
     this.pool = new PagePool(sparseSlots);
-    this.wheel = new TimingWheel(this.pool);
   }
 
   takeUnit(): number {

@@ -22,6 +22,7 @@ import { detach, putDue } from "../messages/state-transitions.ts";
 import { canTakeFrom, moveAsNew } from "../moves/move.ts";
 import { putOutbox } from "../outbox/outbox.ts";
 import { restartRetryWindow } from "../partitions/sealed.ts";
+import { exemptFromDelayChanges } from "../queues/fifo-delay.ts";
 import { removeWaiting } from "../sends/store-message.ts";
 
 /** Applies `changeMessage`. */
@@ -99,6 +100,7 @@ function reschedule(
   detach(core, page, slot);
   if (page.receivesHere(slot) === 0) startTimeToLive(core, message, dueAt);
   putDue(core, page, slot, dueAt);
+  exemptFromDelayChanges(core, page, slot);
   return "rescheduled";
 }
 

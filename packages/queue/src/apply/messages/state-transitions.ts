@@ -1,6 +1,6 @@
 /**
  * The state transitions of a message. Every transition goes through this file, which keeps the counters, ready sets,
- * delay index, timing wheel and checkpoint marks consistent with the slot states.
+ * deadline index and checkpoint marks consistent with the slot states.
  *
  *     (new) --> delayed --due--> ready <--> leased --> dead
  *     (new) --> ready                      leased --> delayed (release with delay)
@@ -20,7 +20,6 @@ import {
   PAGE_SLOTS_MIN,
   STATE,
 } from "../../state/pages/page-layout.ts";
-import { referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { takeSequence } from "../../state/queue.ts";
 import { afterLeaseEnded, parkEarly } from "../limits/parking.ts";
@@ -135,7 +134,7 @@ export function putDelayed(core: Core, page: QueuePage, slot: number, time: numb
   core.pool.ensureLeasePlane(page);
   page.setState(slot, STATE.delayed);
   page.setVisibleAt(slot, time);
-  core.delays.insert(page, slot);
+  core.deadlines.insert(page, slot);
   page.queue.delayed += 1;
 }
 
@@ -149,7 +148,7 @@ export function putDue(core: Core, page: QueuePage, slot: number, time: number):
 export function putLeased(core: Core, page: QueuePage, slot: number, time: number): void {
   page.setState(slot, STATE.leased);
   page.setVisibleAt(slot, time);
-  core.wheel.insert(referenceTo(page, slot), time);
+  core.deadlines.insert(page, slot);
   page.queue.inFlight += 1;
   if (isOfTenant(page, slot)) page.queue.fair?.changeInFlight(page.group(slot), 1);
 }
@@ -168,12 +167,12 @@ export function detach(core: Core, page: QueuePage, slot: number): void {
       break;
     }
     case STATE.delayed:
-      core.delays.remove(page, slot);
+      core.deadlines.remove(page, slot);
       queue.delayed -= 1;
       page.clearFlag(slot, FLAG_BACKOFF);
       break;
     case STATE.leased:
-      core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));
+      core.deadlines.remove(page, slot);
       queue.inFlight -= 1;
       if (isOfTenant(page, slot)) queue.fair?.changeInFlight(page.group(slot), -1);
       if (queue.fifo !== undefined && queue.inFlight === FIFO_IN_FLIGHT_MAX - 1) core.wake(queue);

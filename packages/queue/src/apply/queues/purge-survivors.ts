@@ -10,11 +10,17 @@
 import type { Core } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
 import type { GroupTable } from "../../state/order/group-table.ts";
-import { markSurvivor, purposeOf } from "../../state/outbox-messages.ts";
+import {
+  countInOutbox,
+  markSurvivor,
+  movesIn,
+  positionIn,
+  purposeOf,
+} from "../../state/outbox-messages.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
-import { referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { NOT_SET } from "../../state/timers/timer-heap.ts";
+import type { OutboxLane } from "../../state/transfers/outbox-lane.ts";
 import { attachJob } from "../messages/job-index.ts";
 import { trackEnqueueSecond } from "../messages/state-transitions.ts";
 import { joinTenant } from "../order/fair.ts";
@@ -22,21 +28,29 @@ import { closeLane } from "../outbox/outbox.ts";
 
 /** Takes all messages but the survivors out of the queue's lanes, and returns the pages that hold a survivor. */
 export function purgeLanes(core: Core, queue: QueueState): ReadonlySet<QueuePage> {
-  const pages = new Set<QueuePage>();
-  const isKept = (sequence: number): boolean => {
-    const page = queue.find(sequence);
-    if (page === undefined || !survives({ page, slot: sequence - page.firstSequence }))
-      return false;
-    pages.add(page);
-    return true;
-  };
   queue.outbox = 0;
   queue.outboxMoves = 0;
   for (const lane of queue.lanes?.values() ?? []) {
-    if (core.rules.transitSurvivesPurge && lane.retain(isKept) > 0) queue.outbox += lane.length;
+    const isKept = core.rules.transitSurvivesPurge && lane.target !== queue.publicId;
+    if (isKept) removeMoves(queue, lane);
+    if (isKept && lane.length > 0) queue.outbox += lane.length;
     else closeLane(core, queue, lane);
   }
-  return pages;
+  const pages = queue.outbox === 0 ? [] : queue.pages.all();
+  return new Set(pages.filter((page) => hasSurvivor(core, page)));
+}
+
+function removeMoves(queue: QueueState, lane: OutboxLane): void {
+  const positions = movesIn(queue, lane).map((message) => positionIn(lane, message));
+  lane.moveToFront(positions);
+  lane.removeFirst(positions.length);
+  lane.moves = undefined;
+}
+
+function hasSurvivor(core: Core, page: QueuePage): boolean {
+  if (countInOutbox(core, page) === 0) return false;
+  for (let slot = 0; slot < page.used; slot++) if (survives({ page, slot })) return true;
+  return false;
 }
 
 /**
@@ -49,6 +63,7 @@ export function keepSurvivors(
   formerGroups: GroupTable | undefined,
 ): void {
   core.touch(page);
+  core.deadlines.removePage(page);
   page.ready.fill(0);
   page.freshCount = 0;
   page.redeliveredCount = 0;
@@ -92,9 +107,6 @@ function reindex(core: Core, message: Located, formerGroups: GroupTable | undefi
 
 /** Deletes a purged message, which the counters and indexes of its queue no longer include. */
 function erase(core: Core, page: QueuePage, slot: number): void {
-  const state = page.state(slot);
-  if (state === STATE.delayed) core.delays.remove(page, slot);
-  if (state === STATE.leased) core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));
   core.releasedBodies.add(page.entry(slot), 1);
   page.queue.countsInTable.delete(page.firstSequence + slot);
   page.queue.failures.delete(page.firstSequence + slot);

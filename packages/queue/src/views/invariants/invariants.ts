@@ -33,10 +33,10 @@ export function findViolation(core: Core): string | undefined {
   if (core.queues.size !== core.queueOrder.length)
     return "the id list does not contain every queue";
   if (core.stored !== stored) return `${core.stored} messages in total, counted ${stored}`;
-  // Purged messages stay in the timing wheel and the delay index until their pages are swept.
-  const indexed = core.wheel.size + core.delays.size;
+  // Purged messages stay in the deadline index until their pages are swept.
+  const indexed = core.deadlines.size;
   if (core.purgedPages.length === 0 && indexed !== timed) {
-    return `the timing wheel and the delay index hold ${indexed} messages, but ${timed} are leased or delayed`;
+    return `the deadline index holds ${indexed} messages, but ${timed} are leased or delayed`;
   }
   const moving =
     checkMoves(core) ??
@@ -44,8 +44,8 @@ export function findViolation(core: Core): string | undefined {
     checkTopics(core) ??
     checkSubscriptions(core.catalogue);
   if (moving !== undefined) return moving;
-  const next = core.wheel.nextDeadline();
-  if (next !== undefined && core.wheel.size === 0) return "the empty timing wheel has a deadline";
+  if (indexed === 0 && Number.isFinite(core.deadlines.dueAt))
+    return "the empty deadline index has a deadline";
   return undefined;
 }
 
@@ -100,6 +100,8 @@ function checkQueue(core: Core, queue: QueueState): string | undefined {
     if (found !== undefined) return found;
   }
   if (end > queue.nextSequence) return "a page includes unassigned sequence numbers";
+  if (queue.delayChanges?.some(({ atMs, below }) => atMs > core.now || below > queue.nextSequence))
+    return "a change of the delay is from the future";
   // Purged messages stay in these tables until their pages are swept.
   if (core.purgedPages.length === 0 && queue.countsInTable.size !== count.inTable) {
     return `${queue.countsInTable.size} receive counts in the table, counted ${count.inTable}`;
