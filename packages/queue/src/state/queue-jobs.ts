@@ -16,6 +16,7 @@ import { decodeScheduleRecord } from "./schedules/schedule-record.ts";
 import type { TimerColumn } from "./timers/timer-column.ts";
 import { type DueBound, type NumberedTimer, TimerHeap } from "./timers/timer-heap.ts";
 import { type ByteTotal, RecordTable } from "./units/record-table.ts";
+import { ShardedMap } from "./units/sharded-map.ts";
 import type { Unit, UnitDeps } from "./units/units.ts";
 
 /** The content bytes of the tables' checkpoint units. They continue those of `FIFO_UNIT`. */
@@ -74,9 +75,9 @@ export class QueueJobs {
   readonly wakeups: TimerHeap<NumberedTimer>;
   readonly wakeupOf: Map<number, NumberedTimer> = new Map();
   /** The sequence numbers of each slot's messages. If there are two, the first is in flight and the second waits. */
-  slots: Map<string, number[]> = new Map();
+  slots: ShardedMap<string, number[]> = new ShardedMap();
   /** The positions of the messages that have replaced another in place, by the sequence numbers of their ids. */
-  positions: Map<number, number> = new Map();
+  positions: ShardedMap<number, number> = new ShardedMap();
   #overrides: readonly GroupOverride[] | undefined = undefined;
   #limits: Map<string, Limit> = new Map();
 

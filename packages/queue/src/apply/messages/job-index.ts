@@ -11,6 +11,7 @@ import { FairState } from "../../state/order/fair-state.ts";
 import { jobsOf, type QueuePage, type QueueState } from "../../state/queue.ts";
 import type { QueueJobs } from "../../state/queue-jobs.ts";
 import { successorOf } from "../../state/slots/slot-order.ts";
+import { ShardedMap } from "../../state/units/sharded-map.ts";
 import { dropsDetail } from "../limits/memory-cap.ts";
 import { firstSequenceOf } from "../results/results.ts";
 
@@ -103,8 +104,8 @@ export function clearJobIndexes(core: Core, queue: QueueState): void {
   queue.jobRecordBytes = 0;
   if (jobs === undefined) return;
   jobs.expiries.clear();
-  jobs.slots = new Map();
-  jobs.positions = new Map();
+  jobs.slots = new ShardedMap();
+  jobs.positions = new ShardedMap();
   jobs.waitingFollowUps = 0;
   jobs.attemptLists = 0;
   core.jobs.ended.push({ queueId: queue.id, sequence: 0 });

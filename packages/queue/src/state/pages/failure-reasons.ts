@@ -1,4 +1,5 @@
 /** The last failure reason of each failed message in a queue, and the memory that those reasons use. */
+import { ShardedMap } from "../units/sharded-map.ts";
 import { textBytes } from "./page-jobs.ts";
 
 /** The estimated memory of a map entry and of a string's header. */
@@ -6,7 +7,7 @@ const ENTRY_BYTES = 80;
 
 /** Failure reasons by sequence number. */
 export class FailureReasons {
-  readonly #reasons = new Map<number, string>();
+  readonly #reasons = new ShardedMap<number, string>();
   #bytes = 0;
 
   get size(): number {

@@ -5,6 +5,7 @@
 
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
+import { ShardedMap } from "./sharded-map.ts";
 import type { UnitDeps } from "./units.ts";
 import { TrackedUnit, UNIT_KIND, type Unit, unitKey } from "./units.ts";
 
@@ -60,11 +61,11 @@ export class RecordChunk extends TrackedUnit {
 }
 
 /** The records of one kind in one queue. */
-export class RecordTable<Key, Item extends TableRecord<Key>> {
+export class RecordTable<Key extends string | number, Item extends TableRecord<Key>> {
   readonly #deps: UnitDeps;
   readonly #id: TableId;
   readonly #total: ByteTotal;
-  readonly #records: Map<Key, Item> = new Map();
+  readonly #records: ShardedMap<Key, Item> = new ShardedMap();
   /** In the order of their unit numbers. */
   readonly #chunks: RecordChunk[] = [];
   #bytes = 0;
