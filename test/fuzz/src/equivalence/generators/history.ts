@@ -1,6 +1,6 @@
 /** Generates the steps that turn a queue's history on and check it. Every later round then compares that history. */
 import assert from "node:assert/strict";
-import type { PeekedMessage, PeekedPage } from "../../../../../packages/client/src/index.ts";
+import type { PeekedPage } from "../../../../../packages/client/src/index.ts";
 import type { Caller } from "../caller.ts";
 import { callText, type Step, step } from "../step.ts";
 import type { Generator } from "./choices.ts";
@@ -34,7 +34,7 @@ function cancelAndFind(queue: string, label: string): Step {
     const { record, history } = await client.explainMessage(queue, id);
     if (outcome === "cancelled" && reason !== "dead_letter" && history !== undefined)
       assert.deepEqual([record?.id, record?.finished?.outcome], [id, "cancelled"]);
-    return comparableRecord(caller, queue, record);
+    return record;
   });
 }
 
@@ -50,21 +50,10 @@ export async function readHistory(caller: Caller, queue: string): Promise<object
   return records
     .map(({ id: _, ...record }) => ({
       label: `${record.text} ${record.finished?.outcome} ${record.receiveCount}`,
-      ...comparableRecord(caller, queue, record),
+      ...record,
       sentAtMs: record.sentAtMs,
     }))
     .sort(
       (one, other) => one.label.localeCompare(other.label, "en") || one.sentAtMs - other.sentAtMs,
     );
-}
-
-/** Removes the slot from a record that may show the known difference `superseded-slots`. */
-export function comparableRecord(
-  caller: Caller,
-  queue: string,
-  record: Omit<PeekedMessage, "id"> | undefined,
-): object | undefined {
-  if (record?.finished?.outcome !== "cancelled" || !caller.moveDestinations.has(queue))
-    return record;
-  return { ...record, job: record.job && { ...record.job, slot: undefined } };
 }
