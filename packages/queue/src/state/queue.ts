@@ -126,6 +126,8 @@ export class QueueState implements Unit {
   readonly failures: FailureReasons = new FailureReasons();
   /** The estimated memory of the job records in the pages. Not replicated. */
   jobRecordBytes = 0;
+  /** The size of the bodies of the stored messages, each rounded up to its size class. Derived from the pages. */
+  bodyBytes = 0;
   /** Set for a topic, all of whose messages are copies in the outbox. */
   topic: TopicState | undefined = undefined;
   /** Set for a FIFO queue. */

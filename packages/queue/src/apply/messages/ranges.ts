@@ -77,7 +77,9 @@ export function appendRange(
     base[row] = entryLow;
     base[row + 1] = (call.at << 8) | STATE.fresh;
     base[row + 2] = 0;
-    base[row + 3] = passMessage(call, isBatch);
+    const sizeClass = passMessage(call, isBatch);
+    base[row + 3] = sizeClass;
+    queue.bodyBytes += sizeOfClass(sizeClass);
     base[row + 4] = 0;
     base[row + 5] = entryHighAndTime;
   }
@@ -165,6 +167,7 @@ export function deleteRange(
     if (lease[(slot - 1) * LEASE_WORDS + NEXT_WORD] !== slot) break;
     if (lease[slot * LEASE_WORDS + TOKEN_WORD] !== firstToken + (slot - first)) break;
     base[slot * BASE_WORDS + 1] = offsetAndFlags & ~STATE_MASK;
+    queue.bodyBytes -= sizeOfClass((base[slot * BASE_WORDS + 3] ?? 0) & 0xff);
   }
   const count = slot - first - 1;
   if (count === 0) return 0;

@@ -12,6 +12,7 @@
 
 import { assert, unreachable } from "@kqueuey/base";
 import { FIFO_IN_FLIGHT_MAX } from "../../format/limits.ts";
+import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
 import {
   FLAG_BACKOFF,
@@ -199,6 +200,7 @@ export function removeMessage(core: Core, page: QueuePage, slot: number): void {
   page.setState(slot, STATE.dead);
   if (queue.countsInTable.size > 0) queue.countsInTable.delete(page.firstSequence + slot);
   queue.failures.delete(page.firstSequence + slot);
+  queue.bodyBytes -= sizeOfClass(page.sizeClass(slot));
   page.live -= 1;
   core.stored -= 1;
   if (page.live > 0) {

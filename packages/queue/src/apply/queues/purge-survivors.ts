@@ -7,6 +7,7 @@
  * proportional to the number of pages that hold a survivor. All other pages are left to the incremental sweep.
  */
 
+import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
 import type { GroupTable } from "../../state/order/group-table.ts";
@@ -92,6 +93,7 @@ function survives(message: Located): boolean {
 function reindex(core: Core, message: Located, formerGroups: GroupTable | undefined): void {
   const { page, slot } = message;
   markSurvivor(message);
+  page.queue.bodyBytes += sizeOfClass(page.sizeClass(slot));
   const job = page.job(slot);
   if (job !== undefined) attachJob(core, page, slot, job);
   if (formerGroups === undefined || page.group(slot) === 0) return;
