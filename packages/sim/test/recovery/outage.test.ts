@@ -140,7 +140,7 @@ test("the age of a restored backup counts toward delays, but not toward retentio
   sim.createQueue({ retentionMs: 14 * DAY_MS });
   sim.send(sim.leader, "due", { delayMs: 10 * DAY_MS });
   const restored = clusterFromBackup(backupOf(sim.cluster, sim.leader), 200 * DAY_MS);
-  expect(restored.receive(restored.leader).count).toBe(1);
+  expect(restored.receive(restored.leader, { waitMs: 1_000 }).count).toBe(1);
 });
 
 test("when all wall clocks jump back during an outage, cluster time does not go back", () => {
