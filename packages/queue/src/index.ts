@@ -169,6 +169,7 @@ export { withoutWorker, workerOfReceive } from "./format/history/receive-worker.
 export type { FencingToken, QueueId, Sequence } from "./format/ids.ts";
 export { fencingToken, ID_END, queueId, sequence, TASK_ID_BYTES } from "./format/ids.ts";
 export { KEY_BYTES } from "./format/keys.ts";
+export { firstLevelWith } from "./format/level-rules.ts";
 export { encodeHoldGroups } from "./format/limits/hold-groups-command.ts";
 export { encodeLimitMemory, type MemoryLimit } from "./format/limits/limit-memory-command.ts";
 export {
@@ -185,6 +186,7 @@ export {
   LEVEL_MAX,
   LEVEL_MIN,
   MOVE_RATE_MAX,
+  MOVE_SHARES_MAX,
   MOVE_STEP_MS,
   MOVE_TASKS_MAX,
   MOVES_RUNNING_MAX,
@@ -242,6 +244,7 @@ export {
   decodePartitions,
   encodePartitions,
   generationsOf,
+  LISTED_PARTITIONS_MAX,
   PARTITIONED,
   type Partition,
   type PartitionStage,
@@ -391,6 +394,7 @@ export {
   readQueueCounts,
 } from "./views/checkpoints/queue-counts.ts";
 export { type JobCounts, NO_JOB_COUNTS } from "./views/job-view.ts";
+export type { MemoryMeter } from "./views/memory/memory-meter.ts";
 export type { ExplainView } from "./views/messages/explain-view.ts";
 export type { GrantOfRequest } from "./views/messages/grant-view.ts";
 export { earliestDeadline, endsAnyLease, leasesOf } from "./views/messages/grant-view.ts";
@@ -405,7 +409,6 @@ export type {
 export { MESSAGE_STATES, PEEK_ORDERS } from "./views/messages/peek-view.ts";
 export type { QueueExpiries } from "./views/queues/expiry-view.ts";
 export { type GroupBacklog, LISTED_GROUPS_MAX } from "./views/queues/group-view.ts";
-export type { JobMemory } from "./views/queues/job-memory.ts";
 export type { Backlog, QueueLoad, QueueStats } from "./views/queues/load-view.ts";
 export type { MemoryView } from "./views/queues/memory.ts";
 export type { QueueView } from "./views/queues/queue-view.ts";

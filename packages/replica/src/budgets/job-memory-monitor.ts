@@ -1,21 +1,42 @@
 /**
- * Adds up the job state of all replicas on this node, and derives the *share* of memory that one queue may use.
+ * Adds up the memory of all replicas on this node, and derives the *share* of the budget that one queue may use.
  *
  * The share is a multiple of the memory that is still free. One queue can therefore use most of the budget but never
  * all of it, and as memory fills up, the share falls below the largest queues first. Followers store the same state as
- * their leader, so the nodes report their free memory to each other, and the fullest member of a Raft group decides.
+ * their leader, so the nodes report their use to each other, and the fullest member of a Raft group decides.
+ * docs/internals/budgets.md describes the classes of memory.
  */
 import type { GroupId, NodeId } from "@kqueuey/base";
-import type { JobMemory, QueueId } from "@kqueuey/queue";
+import { bytesToEvict, type MemoryMeter, type QueueId } from "@kqueuey/queue";
 import { STATUS_EVERY_MS } from "../health/peer-status.ts";
+import { ArchiveEvictor, archivedBytes } from "./archive-evictor.ts";
 
 const MEASURE_EVERY_MS = 100;
 /** The ratio of the share to the free memory. A single queue gets four fifths of the budget. */
 export const SHARE_FACTOR = 4;
-/** When no memory is free, the queues still divide this part of the budget, so that small ones keep working. */
-const RESERVE = 1 / 32;
+/** Parts of the budget. */
+const PART = {
+  /** When no memory is free, the queues still divide this much, so that small ones keep working. */
+  reserve: 1 / 32,
+  /** Results and history are evicted to keep this much free. The share is then the whole budget. */
+  keptFree: 1 / SHARE_FACTOR,
+  /** Results and history always keep this much. */
+  evictableMin: 1 / 16,
+  /** Archived ids always keep this much, because a full node must still recognise retries. */
+  archivedMin: 1 / 8,
+  /** State that draining cannot free counts as at most this much, so that a drained node accepts sends. */
+  fixedMax: 3 / 4,
+  /** Above this much, the request ledgers are limited to their smaller size. */
+  ledgers: 1 / 4,
+  /** Once a node has exceeded its budget by this much, all queues refuse sends. */
+  overdraft: 1 / 4,
+} as const;
+/** Archives below this size are not worth the loss of any id. */
+const ARCHIVED_BYTES_MIN = 1_048_576;
+/** A peer that has not reported for this long limits only the Raft groups of which it is a member. */
+const REPORT_VALID_MS = 10_000;
 
-/** The memory for job state on one node. */
+/** The memory budget of one node, and what counts against it. */
 export interface NodeUsage {
   readonly budgetBytes: number;
   readonly usedBytes: number;
@@ -23,61 +44,79 @@ export interface NodeUsage {
 
 /** The collaborators of {@link JobMemoryMonitor}. */
 export interface JobMemoryMonitorDeps {
-  /** Returns the job state of each replica on this node. */
-  measure(): ReadonlyMap<GroupId, readonly JobMemory[]>;
+  /** Updates and returns the meter of each replica on this node. */
+  measure(): ReadonlyMap<GroupId, MemoryMeter>;
   otherMembers(group: GroupId): readonly NodeId[];
   /** Sends this node's budget and use to its peers. */
   report(usage: NodeUsage): void;
 }
 
-/** The job state of a queue, summed over its partitions and schedules on this node. */
-export type QueueUsage = Readonly<Record<"bytes" | "resultBytes" | "fullLaneBytes", number>>;
-
-/** The memory that the members of a Raft group have for job state, in bytes. */
+/** The memory of the fullest member of a Raft group, in bytes. */
 export interface Headroom {
-  /** The smallest budget of any member. */
   readonly budget: number;
-  /** The free memory of the fullest member. It is negative if that node has exceeded its budget. */
+  /** It is negative if the node has exceeded its budget. */
   readonly free: number;
-  /** What one queue may use. */
+  /** What the backlog of one queue may use. */
   readonly share: number;
+  /** Undefined if this node is the fullest. */
+  readonly peer?: NodeId | undefined;
 }
 
-const UNUSED: QueueUsage = { bytes: 0, resultBytes: 0, fullLaneBytes: 0 };
+/** The last report of a peer. It is kept while the peer is down, because that peer will catch up. */
+interface PeerReport extends NodeUsage {
+  /** How much more the peer used than this node. The difference stays valid while both apply the same entries. */
+  readonly extraBytes: number;
+  readonly atMs: number;
+}
 
-/** The job memory of one node, as of its last measurement. */
+/** The memory of one node, as of its last measurement. */
 export class JobMemoryMonitor {
-  readonly budgetBytes: number;
+  /** It is below the configured budget if the heap would fill first with the present mix of state. */
+  budgetBytes: number;
   usedBytes = 0;
+  /** The memory that eviction cannot free. */
+  retainedBytes = 0;
+  definitionBytes = 0;
+  /** Whether the leaders on this node must keep fewer recent request ids. */
+  hasLargeLedgers = false;
+  /** Whether any node is far above its budget. Small queues can cause that through dead letters and follow-ups. */
+  isOverdrawn = false;
   /** The number of measurements so far. */
   measurements = 0;
+  readonly #bytesMax: number;
+  readonly #heapBytesMax: number;
   readonly #deps: JobMemoryMonitorDeps;
-  #groups: ReadonlyMap<GroupId, readonly JobMemory[]> = new Map();
-  #queues = new Map<QueueId, QueueUsage>();
-  /**
-   * How much less each peer had free than this node when it last reported. Unlike the reported figure, the difference
-   * stays valid while both apply the same entries. It is kept while a peer is down, because that peer will catch up.
-   */
-  readonly #deficits = new Map<NodeId, number>();
-  readonly #peerBudgets = new Map<NodeId, number>();
+  readonly #evictor = new ArchiveEvictor();
+  readonly #peers = new Map<NodeId, PeerReport>();
+  #meters: ReadonlyMap<GroupId, MemoryMeter> = new Map();
+  #nowMs = 0;
   #measureAtMs = 0;
   #reportAtMs = 0;
 
-  constructor(budgetBytes: number | undefined, deps: JobMemoryMonitorDeps) {
-    this.budgetBytes = budgetBytes ?? Number.POSITIVE_INFINITY;
+  constructor(bytesMax: number | undefined, deps: JobMemoryMonitorDeps, heapBytesMax?: number) {
+    this.#bytesMax = bytesMax ?? Number.POSITIVE_INFINITY;
+    this.#heapBytesMax = heapBytesMax ?? this.#bytesMax;
+    this.budgetBytes = this.#bytesMax;
     this.#deps = deps;
   }
 
-  /** Measures and reports, if either is due. A node without a budget does neither. */
+  /** Measures, evicts archived ids and reports, as far as each is due. A node without a budget does none of that. */
   tick(nowMs: number): void {
-    if (!Number.isFinite(this.budgetBytes)) return;
+    if (!Number.isFinite(this.#bytesMax)) return;
+    this.#nowMs = nowMs;
     if (nowMs >= this.#measureAtMs) {
       this.#measureAtMs = nowMs + MEASURE_EVERY_MS;
       this.#measure();
     }
+    this.#evictor.tick();
     if (nowMs < this.#reportAtMs) return;
     this.#reportAtMs = nowMs + STATUS_EVERY_MS;
     this.#deps.report({ budgetBytes: this.budgetBytes, usedBytes: this.usedBytes });
+  }
+
+  /** The monotonic time of the last tick. */
+  get nowMs(): number {
+    return this.#nowMs;
   }
 
   /** Makes the next tick measure. */
@@ -86,46 +125,90 @@ export class JobMemoryMonitor {
   }
 
   onReport(from: NodeId, { budgetBytes, usedBytes }: NodeUsage): void {
-    if (!Number.isFinite(this.budgetBytes)) return;
-    this.#peerBudgets.set(from, budgetBytes);
-    this.#deficits.set(from, this.budgetBytes - this.usedBytes - (budgetBytes - usedBytes));
+    if (this.measurements === 0) return;
+    const extraBytes = usedBytes - this.usedBytes;
+    this.#peers.set(from, { budgetBytes, usedBytes, extraBytes, atMs: this.#nowMs });
   }
 
-  queuesOf(group: GroupId): readonly JobMemory[] {
-    return this.#groups.get(group) ?? [];
-  }
-
-  usageOf(publicId: QueueId): QueueUsage {
-    return this.#queues.get(publicId) ?? UNUSED;
+  /** Returns one figure of a queue, summed over its partitions and schedules on this node. */
+  bytesOf(publicId: QueueId, part: "backlog" | "fullLanes"): number {
+    let bytes = 0;
+    for (const meter of this.#meters.values()) bytes += meter.bytesOf(publicId, part);
+    return bytes;
   }
 
   headroomOf(group: GroupId): Headroom {
-    const peers = this.#deps.otherMembers(group);
-    const deficit = Math.max(0, ...peers.map((peer) => this.#deficits.get(peer) ?? 0));
-    const budget = Math.min(
-      this.budgetBytes,
-      ...peers.flatMap((peer) => this.#peerBudgets.get(peer) ?? []),
+    let budget = this.budgetBytes;
+    let free = budget - this.usedBytes;
+    let peer: NodeId | undefined;
+    for (const member of this.#deps.otherMembers(group)) {
+      const report = this.#peers.get(member);
+      if (report === undefined) continue;
+      const left = report.budgetBytes - this.usedBytes - report.extraBytes;
+      if (left < free) [budget, free, peer] = [report.budgetBytes, left, member];
+    }
+    const holders = this.#sum((meter) => meter.holders.size);
+    const reserved = (budget * PART.reserve) / Math.max(1, holders);
+    return { budget, free, peer, share: Math.max(SHARE_FACTOR * free, reserved) };
+  }
+
+  /** Returns the evictable bytes that each queue must give up for the fullest member. Each leader does its own part. */
+  evictionsFor({ budget, free, peer }: Headroom): ReadonlyMap<number, number> {
+    const sizes = new Map<number, number>();
+    const shortage = budget * PART.keptFree - free;
+    if (shortage <= 0) return sizes;
+    const meters = [...this.#meters].flatMap(([group, meter]) =>
+      peer === undefined || this.#deps.otherMembers(group).includes(peer) ? [meter] : [],
     );
-    const free = this.budgetBytes - this.usedBytes - deficit;
-    const reserved = (budget * RESERVE) / Math.max(1, this.#queues.size);
-    return { budget, free, share: Math.max(SHARE_FACTOR * free, reserved) };
+    const evictable = meters.reduce((sum, { totals }) => sum + totals.evictable, 0);
+    const excess = Math.min(shortage, evictable - budget * PART.evictableMin);
+    if (excess <= 0) return sizes;
+    for (const { holders } of meters)
+      for (const queue of holders.values())
+        if (queue.evictable > 0) sizes.set(queue.queueId, queue.evictable);
+    return bytesToEvict(sizes, excess);
   }
 
   #measure(): void {
     this.measurements += 1;
-    this.#groups = this.#deps.measure();
-    this.#queues = new Map();
-    this.usedBytes = 0;
-    for (const queues of this.#groups.values()) {
-      for (const { publicId, bytes, resultBytes, fullLaneBytes = 0 } of queues) {
-        const sum = this.usageOf(publicId);
-        this.#queues.set(publicId, {
-          bytes: sum.bytes + bytes,
-          resultBytes: sum.resultBytes + resultBytes,
-          fullLaneBytes: sum.fullLaneBytes + fullLaneBytes,
-        });
-        this.usedBytes += bytes;
-      }
-    }
+    this.#meters = this.#deps.measure();
+    const archives = [...this.#meters.values()].flatMap((meter) => meter.archives);
+    const archived = archivedBytes(archives);
+    const ledgers = this.#sum((meter) => meter.ledgerBytes);
+    const backlog = this.#sum(({ totals }) => totals.backlog);
+    const evictable = this.#sum(({ totals }) => totals.evictable);
+    this.definitionBytes = this.#sum(({ totals }) => totals.definitions);
+    const fixed = this.definitionBytes + ledgers;
+    const budget = this.#budgetFor(backlog + evictable + fixed + archived);
+    const required = backlog + Math.min(fixed, budget * PART.fixedMax);
+    const archivedMin = budget * PART.archivedMin;
+    // Archived ids may use all free memory, but they displace results and history only from half of the room.
+    const claimed = Math.max(archivedMin, (budget * (1 - PART.keptFree) - required) / 2);
+    this.budgetBytes = budget;
+    this.usedBytes = Math.ceil(required + evictable + Math.min(archived, claimed));
+    const kept = Math.min(evictable, budget * PART.evictableMin) + Math.min(archived, archivedMin);
+    this.retainedBytes = Math.ceil(backlog + fixed + kept);
+    this.hasLargeLedgers = ledgers > budget * PART.ledgers;
+    const peers = [...this.#peers.values()].filter(
+      ({ atMs }) => this.#nowMs - atMs < REPORT_VALID_MS,
+    );
+    this.isOverdrawn = [this, ...peers].some(
+      ({ usedBytes, budgetBytes }) => usedBytes > budgetBytes * (1 + PART.overdraft),
+    );
+    const unused = budget - backlog - fixed - evictable;
+    this.#evictor.limit(archives, Math.max(ARCHIVED_BYTES_MIN, claimed, unused));
+  }
+
+  /** Returns the size that the state can reach with its present proportion of heap objects to typed arrays. */
+  #budgetFor(totalBytes: number): number {
+    const heap = this.#sum(({ totals }) => totals.heap);
+    const ratio = heap === 0 ? 1 : totalBytes / heap;
+    return Math.floor(Math.min(this.#bytesMax, this.#heapBytesMax * ratio));
+  }
+
+  #sum(figure: (meter: MemoryMeter) => number): number {
+    let sum = 0;
+    for (const meter of this.#meters.values()) sum += figure(meter);
+    return sum;
   }
 }

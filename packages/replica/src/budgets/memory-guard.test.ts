@@ -1,4 +1,4 @@
-/** Tests the limits on job memory in a cluster of three engines. Every call goes through a follower. */
+/** Tests the memory budget in a cluster of three engines. Every call goes through a follower. */
 import { ByteWriter, must, wallTime } from "@kqueuey/base";
 import {
   commandSpec,
@@ -28,7 +28,7 @@ import { creationOf, ManualLog } from "../testing/manual-log.ts";
 import { JobMemoryMonitor } from "./job-memory-monitor.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 
-const BUDGET = 50_000;
+const BUDGET = 80_000;
 const OTHER = queueId(2);
 const REFUSED = { kind: "failed", code: "LIMIT_REACHED" };
 const SENT = { outcome: { kind: "sent" } };
@@ -55,7 +55,7 @@ class Bench {
   }
 
   get usedBytes(): number {
-    return this.machine.jobs.memory().reduce((sum, { bytes }) => sum + bytes, 0);
+    return this.machine.meter.totals.total;
   }
 
   /** Makes a call, and waits until the nodes have measured its effect. */
@@ -83,7 +83,7 @@ class Bench {
 test("the largest queue refuses sends until workers catch up, while another queue accepts them", () => {
   const bench = new Bench();
   bench.fill();
-  expect(bench.usedBytes / BUDGET).toBeCloseTo(0.82, 1);
+  expect(bench.usedBytes / BUDGET).toBeCloseTo(0.86, 1);
   expect([bench.sendSlots(), bench.sendSlots(OTHER)]).toMatchObject([REFUSED, SENT]);
   for (let left = 30; left > 0; left -= 10) {
     const grant = grantOf(bench.call(receiveOf(QUEUE)));
@@ -175,7 +175,7 @@ test("a topic whose waiting copies exceed its share is throttled", () => {
   const command = writer.take();
   log.write(creationOf(QUEUE, storedTopicName("orders")), command);
   const monitor = new JobMemoryMonitor(1_000, {
-    measure: () => new Map([[GROUP, log.machine.jobs.memory()]]),
+    measure: () => new Map([[GROUP, log.machine.meter.update()]]),
     otherMembers: () => [],
     report: () => undefined,
   });
@@ -209,3 +209,15 @@ test.each([20, 300])(
     cluster.until(() => !isCapped());
   },
 );
+
+test("a subscriber without workers throttles its topic instead of filling the node, and loses no copy", () => {
+  const cluster = new TopicCluster({}, { limits: { ...LIMITS, jobBytesMax: 150_000 } });
+  const stalled = cluster.subscriber("stalled");
+  let sent = 0;
+  for (; sent < 5_000 && cluster.publish(numbered(100)).kind === "outcome"; sent += 100)
+    cluster.pass(250);
+  expect(cluster.depths(stalled)[0]).toBeLessThan(sent);
+  expect(sent).toBeLessThan(5_000);
+  const drained = cluster.drain(stalled).length;
+  cluster.until(() => drained + (cluster.depths(stalled)[0] ?? 0) === sent);
+});

@@ -89,17 +89,21 @@ export class ReplicaSet {
       net: ports.net,
       heartbeatSent: (to) => deps.peers.onHeartbeatSent(to, deps.nowMs()),
     });
-    this.jobMemory = new JobMemoryMonitor(config.limits.jobBytesMax, {
-      measure: () => {
-        const replicas = [...this.values(), ...this.superseded()];
-        return new Map(replicas.map(({ group, machine }) => [group, machine.jobs.memory()]));
+    this.jobMemory = new JobMemoryMonitor(
+      config.limits.jobBytesMax,
+      {
+        measure: () => {
+          const replicas = [...this.values(), ...this.superseded()];
+          return new Map(replicas.map(({ group, machine }) => [group, machine.meter.update()]));
+        },
+        otherMembers: (group) => this.otherMembers(group),
+        report: (usage) => {
+          const frame = controlFrame({ kind: "memory", ...usage });
+          for (const peer of deps.otherNodes()) ports.net.send(peer, "main", frame);
+        },
       },
-      otherMembers: (group) => this.otherMembers(group),
-      report: (usage) => {
-        const frame = controlFrame({ kind: "memory", ...usage });
-        for (const peer of deps.otherNodes()) ports.net.send(peer, "main", frame);
-      },
-    });
+      config.limits.heapBytesMax,
+    );
     this.#ticks = new TickSource({
       calendar: ports.calendar,
       crc32: ports.crc32,

@@ -26,6 +26,7 @@ export function applyCommands(
     if (command?.ok) {
       call.begin(at);
       execute(core, call);
+      if (command.queueId !== 0) core.unmeasured?.add(command.queueId);
       at += command.length;
       operations += command.operations;
     } else {

@@ -1,0 +1,135 @@
+/**
+ * Keeps a running estimate of the memory of one state machine. It is not replicated, so no command may depend on it.
+ *
+ * An update measures the queues that commands have named, and those that had changed when they were last measured.
+ * Timers and deliveries change other queues too, so a sweep visits all of them in small steps. The sweep stops once it
+ * has seen every queue since the last log entry, and an idle group then costs nothing.
+ */
+
+import type { CommandKind } from "../../format/commands/command.ts";
+import type { QueueId } from "../../format/ids.ts";
+import type { Core } from "../../state/core.ts";
+import type { PeriodStore } from "../../state/dedup/period-store.ts";
+import { growsDefinitions } from "./definition-sizes.ts";
+import { MemoryUsage, QueueMemory } from "./queue-memory.ts";
+
+/** The maximum numbers of changed queues and of other queues that one update measures. */
+const CHANGED_MAX = 2_048;
+const SWEPT_MAX = 256;
+/** A large definition takes longer to measure, so each part of this size counts as one more queue. */
+const DEFINITION_BYTES_PER_STEP = 16_384;
+
+/** The memory of one Raft group's replica, as of the last update. */
+export class MemoryMeter {
+  readonly totals: MemoryUsage = new MemoryUsage();
+  /** The queues that have a backlog or evictable records, or are capped. */
+  readonly holders: Map<number, QueueMemory> = new Map();
+  readonly #core: Core;
+  readonly #queues = new Map<QueueId, QueueMemory>();
+  /** The sums over the partitions that have ids of their own, by the id of their queue. */
+  readonly #partitioned = new Map<QueueId, MemoryUsage>();
+  #sweep: Iterator<QueueId> | undefined;
+  #unswept = 0;
+  #steps = 0;
+  #appliedIndex = 0;
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  /** The archived request ids and deduplication ids, which each node evicts on its own. */
+  get archives(): readonly PeriodStore[] {
+    return this.#core.requests.archive.stores;
+  }
+
+  /** The memory of the request ids of the last two minutes, which are replicated state. */
+  get ledgerBytes(): number {
+    const { requests } = this.#core;
+    const [chunk] = requests.allUnits();
+    return chunk === undefined ? 0 : requests.bytes - requests.archive.bytes;
+  }
+
+  /** Returns one figure of a queue, summed over its partitions in this Raft group. */
+  bytesOf(publicId: QueueId, part: "backlog" | "fullLanes"): number {
+    const own = this.holders.get(publicId)?.[part] ?? 0;
+    return own + (this.#partitioned.get(publicId)?.[part] ?? 0);
+  }
+
+  /** Whether a validated command would add a queue, topic, partition or subscription, or enlarge one. */
+  growsDefinitions(kind: CommandKind, id: QueueId | 0, command: Uint8Array): boolean {
+    return growsDefinitions(this.#core, kind, id, command);
+  }
+
+  /** Measures a bounded number of queues. */
+  update(): this {
+    const core = this.#core;
+    core.unmeasured ??= allQueueIds(core);
+    const { unmeasured } = core;
+    if (core.appliedIndex !== this.#appliedIndex) this.#unswept = this.#queues.size;
+    this.#appliedIndex = core.appliedIndex;
+    let left = unmeasured.size;
+    this.#steps = 0;
+    for (const id of unmeasured) {
+      if (left-- === 0 || this.#steps >= CHANGED_MAX) break;
+      unmeasured.delete(id);
+      if (this.#measure(id)) unmeasured.add(id);
+    }
+    this.#steps = 0;
+    while (this.#steps < SWEPT_MAX && this.#unswept > 0) {
+      const id = this.#nextOfSweep();
+      if (id !== undefined && this.#measure(id)) unmeasured.add(id);
+      this.#unswept -= 1;
+    }
+    return this;
+  }
+
+  #nextOfSweep(): QueueId | undefined {
+    const next = this.#sweep?.next();
+    if (next?.done === false) return next.value;
+    const sweep = this.#queues.keys();
+    this.#sweep = sweep;
+    return sweep.next().value;
+  }
+
+  /** Returns true if the queue has changed since an earlier measurement. */
+  #measure(id: QueueId): boolean {
+    const before = this.#queues.get(id);
+    const after = new QueueMemory(this.#core, id);
+    this.#steps += 1 + Math.floor(after.definitions / DEFINITION_BYTES_PER_STEP);
+    if (before !== undefined && isSame(before, after)) return false;
+    if (before === undefined) this.#unswept += 1;
+    else this.#count(before, -1);
+    this.#count(after, 1);
+    if (after.total > 0) this.#queues.set(id, after);
+    else this.#queues.delete(id);
+    if (after.total > after.definitions || after.isCapped === true) this.holders.set(id, after);
+    else this.holders.delete(id);
+    return before !== undefined;
+  }
+
+  #count(queue: QueueMemory, sign: 1 | -1): void {
+    this.totals.add(queue, sign);
+    if (queue.publicId === queue.queueId) return;
+    const sum = this.#partitioned.get(queue.publicId) ?? new MemoryUsage();
+    sum.add(queue, sign);
+    if (sum.total > 0) this.#partitioned.set(queue.publicId, sum);
+    else this.#partitioned.delete(queue.publicId);
+  }
+}
+
+function allQueueIds({ queueOrder, remnants, catalogue }: Core): Set<QueueId> {
+  const ids = new Set(queueOrder);
+  for (const { id } of remnants.values()) ids.add(id);
+  for (const { queueId } of catalogue.units()) ids.add(queueId);
+  return ids;
+}
+
+function isSame(a: QueueMemory, b: QueueMemory): boolean {
+  return (
+    a.backlog === b.backlog &&
+    a.evictable === b.evictable &&
+    a.definitions === b.definitions &&
+    a.fullLanes === b.fullLanes &&
+    a.isCapped === b.isCapped
+  );
+}
