@@ -2,6 +2,7 @@
 
 import { assert, type ByteWriter } from "@kqueuey/base";
 import type { Job } from "../../format/messages/job-record.ts";
+import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../units/units.ts";
 import type { FailureReasons } from "./failure-reasons.ts";
 import {
@@ -43,6 +44,7 @@ export interface PageOwner {
   /** The last failure reason of each failed message, by sequence number. */
   readonly failures: FailureReasons;
   jobRecordBytes: number;
+  bodyBytes: number;
 }
 
 /** The fixed properties of a new page. */
@@ -247,6 +249,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     base[at + 5] = (Math.floor(entry / HIGH) << 24) | (rest.second - this.baseSecond);
     this.used = slot + 1;
     this.live += 1;
+    this.queue.bodyBytes += sizeOfClass(rest.sizeClass);
     if (rest.second < this.oldestSecond) this.oldestSecond = rest.second;
     return slot;
   }
@@ -256,6 +259,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     const at = this.row(slot) * BASE_WORDS;
     const { base } = this;
     this.isInLogOrder = false;
+    this.queue.bodyBytes += sizeOfClass(sizeClass) - sizeOfClass(this.sizeClass(slot));
     base[at] = entry;
     base[at + 1] = (offset << 8) | this.flags(slot);
     base[at + 3] = (this.group(slot) << 8) | sizeClass;

@@ -1,0 +1,115 @@
+/**
+ * The disk space that the messages of each queue take, and the queues to which a command would add. The leader uses
+ * these figures for admission control when the disks run low. A body that several messages share counts for each.
+ */
+
+import { ByteReader } from "@kqueuey/base";
+import { fieldsOffset } from "../../format/commands/command.ts";
+import { readComplete } from "../../format/commands/job-commands.ts";
+import {
+  type FencingToken,
+  fencingToken,
+  type Sequence,
+  sequence as toSequence,
+} from "../../format/ids.ts";
+import { sizeOfClass } from "../../format/messages/size-class.ts";
+import { MATCH_BYTES, readPublish, subscriptionAt } from "../../format/topics/publish-commands.ts";
+import { CopyRow } from "../../format/transfers/copy-table.ts";
+import { readDeliver } from "../../format/transfers/transfer-commands.ts";
+import type { Core } from "../../state/core.ts";
+import { locate } from "../../state/message-location.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
+
+/** What a `complete` would free and store. */
+export interface CompletionSize {
+  /** The size of the acknowledged message, or 0 if that is no longer known. */
+  readonly freedBytes: number;
+  readonly resultBytes: number;
+  /** The bytes of the follow-up messages by target. */
+  readonly targets: ReadonlyMap<number, number>;
+  /** The number of messages that already wait in the queue's outbox for those targets. */
+  readonly inTransit: number;
+  /** The caller's lease, if it still holds one. It ends at a cluster time. */
+  readonly lease:
+    | { readonly sequence: Sequence; readonly token: FencingToken; readonly endsAtMs: number }
+    | undefined;
+}
+
+/** The disk usage of the queues, topics and partitions of one Raft group. */
+export class DiskUsageView {
+  readonly #core: Core;
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  /** Returns the bytes of the bodies that this group stores for a queue, a topic or a partition. */
+  bytesOf(id: number): number {
+    return this.#core.queues.get(id)?.bodyBytes ?? 0;
+  }
+
+  /** Visits everything that stores bodies, including deleted queues with messages in transit. */
+  visit(each: (storedName: string, bytes: number) => void): void {
+    for (const queues of [this.#core.queues, this.#core.remnants])
+      for (const { name, bodyBytes } of queues.values()) if (bodyBytes > 0) each(name, bodyBytes);
+  }
+
+  /** Returns a queue's dead-letter queue, and the number of dead letters since this replica loaded its state. */
+  deadLettersOf(id: number): { readonly target: number; readonly count: number } | undefined {
+    const queue = this.#core.queues.get(id);
+    const policy = queue?.attributes.deadLetter;
+    return policy && { target: policy.queueId, count: queue?.events?.deadLettered ?? 0 };
+  }
+
+  /** Measures a validated `complete` for a queue or partition. */
+  measureCompletion(id: number, command: Uint8Array): CompletionSize {
+    const { sequence, token, result, messages } = readComplete(fieldsOf(command));
+    const queue = this.#core.queues.get(id);
+    const found = queue && locate(queue, sequence);
+    const targets = new Map<number, number>();
+    for (const { target, length } of messages) add(targets, target, length);
+    let inTransit = 0;
+    for (const target of targets.keys()) inTransit += queue?.lanes?.get(target)?.length ?? 0;
+    const isHeld =
+      found?.page.state(found.slot) === STATE.leased && found.page.token(found.slot) === token;
+    return {
+      freedBytes: found === undefined ? 0 : sizeOfClass(found.page.sizeClass(found.slot)),
+      resultBytes: result.length,
+      targets,
+      inTransit,
+      lease: isHeld
+        ? {
+            sequence: toSequence(sequence),
+            token: fencingToken(token),
+            endsAtMs: found.page.visibleAt(found.slot),
+          }
+        : undefined,
+    };
+  }
+
+  /** Returns the bytes of a validated publish by the id of each subscription that it matches. */
+  measurePublish(command: Uint8Array): ReadonlyMap<number, number> {
+    const subscriptions = new Map<number, number>();
+    for (const { matches, length } of readPublish(fieldsOf(command)))
+      for (let at = 0; at < matches.length; at += MATCH_BYTES)
+        add(subscriptions, subscriptionAt(matches, at), length);
+    return subscriptions;
+  }
+
+  /** Returns the queues, topics and partitions for which a validated `deliver` has messages. */
+  targetsOfDelivery(command: Uint8Array): readonly number[] {
+    const { messages, copies } = readDeliver(fieldsOf(command));
+    const targets = new Set(messages.flatMap((message) => message?.envelope.target ?? []));
+    const row = copies && new CopyRow(copies);
+    while (row?.next() === true) targets.add(row.target);
+    return [...targets];
+  }
+}
+
+function fieldsOf(command: Uint8Array): ByteReader {
+  return new ByteReader(command, fieldsOffset(command));
+}
+
+function add(sums: Map<number, number>, key: number, bytes: number): void {
+  sums.set(key, (sums.get(key) ?? 0) + bytes);
+}
