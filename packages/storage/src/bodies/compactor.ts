@@ -184,7 +184,13 @@ export class Compactor {
    */
   #closeUnusedTarget(): void {
     const { writing } = this;
-    if (writing === undefined || this.#deps.map.ledger.bodyEntries(writing) > 0) return;
+    if (writing !== undefined && this.#deps.map.ledger.bodyEntries(writing) === 0)
+      this.closeTarget();
+  }
+
+  /** Closes the target body segment between two compactions, so that it can be compacted or removed itself. */
+  closeTarget(): void {
+    if (this.running) return;
     this.#target?.appender.close(() => undefined);
     this.#target = undefined;
   }

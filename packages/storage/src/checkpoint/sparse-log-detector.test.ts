@@ -24,12 +24,13 @@ describe("SparseLogDetector", () => {
     times: readonly number[],
     { live, isFull, covered } = few,
   ) {
-    const detector = new SparseLogDetector(
-      { segments: () => [{ ...segment, ...changes }], isFull },
-      GROUP,
-    );
+    const detector = new SparseLogDetector({ segments: () => [{ ...segment, ...changes }] }, GROUP);
     return times.map((nowMs) =>
-      detector.isCheckpointWorthwhile({ liveBytes: () => live }, { covered, applied: 20, nowMs }),
+      detector.isCheckpointWorthwhile(
+        { liveBytes: () => live },
+        { covered, applied: 20, nowMs },
+        isFull,
+      ),
     );
   }
 
