@@ -51,6 +51,8 @@ interface Send {
 /** Gets the message that has the key now, or undefined if the send has failed. */
 type OnSent = (stored: StoredMessage | undefined) => void;
 
+/** Below this feature level, a node may be unable to decode a request that is marked as a transfer. */
+const TRANSFER_MARK_LEVEL = 7;
 const NO_CALL = new Uint8Array(KEY_BYTES);
 
 /** The keyed sends of one period of leadership. */
@@ -135,7 +137,8 @@ export class KeyedSender {
   }
 
   #send(send: Send, done: OnSent, mayReuseKey = true): void {
-    this.#deps.call(send.group, { kind: "command", command: send.command }, (reply) => {
+    const isTransfer = (this.#deps.node.metadata()?.level ?? 0) >= TRANSFER_MARK_LEVEL;
+    this.#deps.call(send.group, { kind: "command", command: send.command, isTransfer }, (reply) => {
       const sent =
         reply.kind === "outcome" && reply.outcome.kind === "sent" ? reply.outcome : undefined;
       const stored =

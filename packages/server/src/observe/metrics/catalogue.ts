@@ -212,6 +212,11 @@ export const METRICS = {
     type: "gauge",
     help: "Bytes of the write-ahead log not covered by the last checkpoint, which a restart must replay.",
   },
+  kqueuey_largest_stored_bytes: {
+    type: "gauge",
+    help: "Bytes of message bodies that each of the ten largest queues and topics holds on this node. Sizes are rounded up by at most an eighth, and a body that several copies share counts for each.",
+    labels: ["kind", "name"],
+  },
   kqueuey_bodies_bytes: {
     type: "gauge",
     help: "Bytes of message bodies stored on disk outside the write-ahead log.",
