@@ -8,6 +8,7 @@ import type {
 } from "../api/inspect-query.ts";
 import type { WorkerCounts } from "../receives/worker-estimates.ts";
 import type { QueueCounters } from "./queue-rates.ts";
+import { forEachSlice, type Sliced } from "./sliced-work.ts";
 
 /** The data from which the activity is built. */
 export interface ActivitySources {
@@ -22,26 +23,30 @@ export interface ActivitySources {
 const SLOW_RATE_INTERVAL_MS = 2_500;
 
 /** Returns the totals of a Raft group, and the activity of those `listed` queues and partitions that have any. */
-export function groupActivity(
+export function* groupActivity(
   sources: ActivitySources,
   listed: readonly { readonly id: QueueId }[],
-): GroupActivity {
+): Sliced<GroupActivity> {
   const ids = new Set(listed.map(({ id }) => id));
   const queues: QueueActivity[] = [];
   const partitions: PartitionedWorkers[] = [];
   let totalWorkers = 0;
-  for (const queue of sources.all) {
+  let totalFailed = 0;
+  const visit = (queue: QueueCounters): void => {
     const { id, parent } = queue;
     const { recent: workers, watching: waiting } = sources.workersOf(id);
     if (parent === undefined) totalWorkers += workers;
     else if (workers > 0) partitions.push({ parent, workers, waiting });
-    if (!ids.has(id)) continue;
+    if (!ids.has(id)) return;
     const failed = sources.rateOf("failures", [queue]);
     const limit = activeLimitOf(queue, sources);
     if (failed + workers > 0 || limit !== undefined) queues.push({ id, failed, workers, limit });
-  }
-  const failed = sources.rateOf("failures", sources.all);
-  return { queues, failed, workers: totalWorkers, partitions };
+  };
+  yield* forEachSlice(sources.all, (slice) => {
+    for (const queue of slice) visit(queue);
+    totalFailed += sources.rateOf("failures", slice);
+  });
+  return { queues, failed: totalFailed, workers: totalWorkers, partitions };
 }
 
 /**
