@@ -1,0 +1,61 @@
+/** The entry point of `npm run capacity`, which fills the memory of real nodes. */
+import { integerFlag, readFlags } from "../../../scripts/flags.ts";
+import { type PhaseReport, runCapacityTest } from "./capacity-run.ts";
+import { STATE_KINDS } from "./state-kinds.ts";
+
+const LONG_STALL_MS = 50;
+const KINDS = Object.keys(STATE_KINDS);
+
+const HELP = `npm run capacity -- [flags]
+
+Fills three real nodes until each kind of state is refused or evicted. Checks that no node dies or exceeds its memory,
+that all restart, and that draining restores service. Reports the peak memory and the stalls of each phase.
+
+  --kinds LIST      the runs, separated by commas; "+" joins kinds, and "all" joins every kind (default: each, then all)
+                    ${KINDS.join(", ")}
+  --memory MIB      the memory of each node (default 1024)
+  --drain PERCENT   how much of the state is drained (default 100)
+  --cgroup FOLDER   a writable memory cgroup, under which each node gets its own; without it, the nodes are told
+                    their limit and their peak resident memory is checked
+
+Examples:
+  npm run capacity -- --kinds all
+  npm run capacity -- --kinds topics,keys+history --memory 512`;
+
+const { values } = readFlags(HELP, {
+  options: {
+    kinds: { type: "string", default: [...KINDS, "all"].join() },
+    memory: { type: "string", default: "1024" },
+    drain: { type: "string", default: "100" },
+    cgroup: { type: "string" },
+  },
+});
+const memoryMiB = integerFlag("memory", values.memory, 1);
+const drainPercent = Math.min(100, integerFlag("drain", values.drain, 1));
+
+function print(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
+function printPhase({ name, peakMiB, stallsMs }: PhaseReport): void {
+  const longestMs = stallsMs.reduce((longest, each) => Math.max(longest, each), 0);
+  const count = stallsMs.filter((each) => each > LONG_STALL_MS).length;
+  print(
+    `  ${name}: peak ${peakMiB} MiB, longest stall ${longestMs} ms, ${count} over ${LONG_STALL_MS} ms`,
+  );
+}
+
+for (const run of values.kinds.split(",")) {
+  print(`${run}, with ${memoryMiB} MiB per node`);
+  await runCapacityTest({
+    kinds: run === "all" ? KINDS : run.split("+"),
+    memoryMiB,
+    drainPercent,
+    cgroup: values.cgroup,
+    onFull: (kind, items, reason) => print(`  ${kind} after ${items} items: ${reason}`),
+    onPhase: printPhase,
+  }).catch((error: unknown) => {
+    print(String(error));
+    process.exitCode = 1;
+  });
+}
