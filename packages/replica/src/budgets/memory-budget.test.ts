@@ -201,7 +201,9 @@ test("an empty FIFO queue that is full of ids accepts sends once they expire, wi
       ...BATCH.map((text) => jobOf(text, { groupKey: keyOf(0), deduplicationKey: keyOf(sent++) })),
     );
   node.fill(() => {
-    node.logOf(C).write(purgeOf(C));
+    const log = node.logOf(C);
+    for (let left = sent === 0 ? 0 : BATCH.length; left > 0; left--)
+      log.write(completeOf(log.receive(C, 1)));
     return send();
   });
   node.pass(10_000, 28);

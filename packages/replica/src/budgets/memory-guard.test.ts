@@ -194,14 +194,14 @@ test("a topic whose waiting copies exceed its share is throttled", () => {
 test.each([20, 300])(
   "with batches of %i, a full subscriber overflows and does not throttle its topic",
   (size) => {
-    const cluster = new TopicCluster({}, { limits: LIMITS });
+    const cluster = new TopicCluster({}, { limits: { ...LIMITS, jobBytesMax: 100_000 } });
     const full = cluster.subscriber("full", { jobs: { maxMessages: 1 } });
     const healthy = cluster.subscriber("healthy");
     for (let sent = 0; sent < 600; sent += size) {
       expect(cluster.publish(numbered(size))).toMatchObject(SENT);
-      cluster.pass(250);
+      expect(cluster.drain(healthy)).toHaveLength(size);
+      cluster.pass(600);
     }
-    expect(cluster.depths(healthy)).toEqual([600]);
     expect(cluster.counts.dropped).toBeGreaterThanOrEqual(300);
     const isCapped = () => cluster.machine(cluster.home).jobs.memory()[0]?.isCapped === true;
     expect(isCapped()).toBe(true);
