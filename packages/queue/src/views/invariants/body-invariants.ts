@@ -1,0 +1,14 @@
+/** Checks the count of body bytes, from which a queue's share of the disks is enforced. */
+
+import { sizeOfClass } from "../../format/messages/size-class.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
+import type { QueueState } from "../../state/queue.ts";
+
+/** Returns a description of the violation, or undefined if the count agrees with the queue's messages. */
+export function checkBodyBytes(queue: QueueState): string | undefined {
+  let bytes = 0;
+  for (const page of queue.pages.all())
+    for (let slot = 0; slot < page.used; slot++)
+      if (page.state(slot) !== STATE.dead) bytes += sizeOfClass(page.sizeClass(slot));
+  return bytes === queue.bodyBytes ? undefined : `${queue.bodyBytes} body bytes, counted ${bytes}`;
+}
