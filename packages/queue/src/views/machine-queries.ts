@@ -34,6 +34,7 @@ import { HistoryView } from "./messages/history-view.ts";
 import { forEachLiveBody, visitLiveBodies } from "./messages/live-bodies.ts";
 import type { PeekOptions, PeekView } from "./messages/peek-view.ts";
 import { peek } from "./messages/peek-view.ts";
+import { DiskUsageView } from "./queues/disk-usage-view.ts";
 import type { QueueExpiries } from "./queues/expiry-view.ts";
 import { viewExpiries } from "./queues/expiry-view.ts";
 import { MessageGroupsView } from "./queues/group-view.ts";
@@ -69,6 +70,8 @@ export class MachineQueries {
   readonly jobs: JobsView;
   /** The records of finished messages. */
   readonly history: HistoryView;
+  /** The disk space that the queues take. */
+  readonly disk: DiskUsageView;
   readonly #core: Core;
 
   constructor(core: Core) {
@@ -81,6 +84,7 @@ export class MachineQueries {
     this.partitions = new PartitionView(core);
     this.jobs = new JobsView(core);
     this.history = new HistoryView(core);
+    this.disk = new DiskUsageView(core);
   }
 
   get appliedIndex(): LogIndex {

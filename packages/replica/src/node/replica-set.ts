@@ -335,6 +335,7 @@ export class ReplicaSet {
       slowDisk: () => this.#slowDisk.warn(node.nowMs(), events),
       isStorageFull: () => node.isStorageFull(),
       fullPeers: peers.full,
+      diskSpace: peers.diskSpace,
       randomBytes: (count) => ports.randomBytes(count),
       roleChanged: (state) => node.roleChanged(group, state),
       checkpointing: (running) => events.checkpointing?.(group, running),
