@@ -37,4 +37,9 @@ export type ScenarioName =
   | "recovered-configuration"
   | "recovered-topic"
   | "shared-body"
+  | "large-messages"
+  | "unpaced-frames"
+  | "slow-snapshot"
+  | "slow-catch-up"
+  | "slow-repair"
   | "grant-without-replica";

@@ -18,7 +18,7 @@ import type { MemberAddress } from "@kqueuey/storage";
 import type { EngineReply, Failure, RequestHandle, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
 import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
-import type { Channel, EnginePorts, Net } from "../api/ports.ts";
+import type { Channel, EnginePorts } from "../api/ports.ts";
 import { BackupCoordinator } from "../backup/backup-coordinator.ts";
 import { ResponseBudget } from "../budgets/response-budget.ts";
 import type { Replica } from "../group/replica.ts";
@@ -34,6 +34,7 @@ import type { Plan } from "../placement/plan.ts";
 import type { PlannerSettings } from "../placement/planner-settings.ts";
 import { PausedQueues } from "../receives/paused-queues.ts";
 import type { PeerRepair } from "../repair/peer-repair.ts";
+import { CommandStager } from "../routing/command-stager.ts";
 import { FrameDispatcher } from "../routing/frame-dispatcher.ts";
 import { createPeerRepair } from "../routing/group-senders.ts";
 import { GroupTable } from "../routing/group-table.ts";
@@ -65,6 +66,7 @@ export class NodeEngine {
   readonly #events: NodeEvents;
   readonly #errors: FatalErrors;
   readonly #router: Router;
+  readonly #stager: CommandStager;
   readonly #responseBudget = new ResponseBudget();
   readonly #peers: NodePeers;
   readonly #readiness: NodeReadiness;
@@ -90,16 +92,25 @@ export class NodeEngine {
     this.#config = config;
     this.#events = events;
     this.#errors = new FatalErrors(events);
-    this.#peers = this.#createPeers(hostPorts.net);
+    this.#peers = this.#createPeers(hostPorts);
     this.health = this.#peers.health;
     this.#migration = this.#createMigration();
     const ports = { ...hostPorts, net: this.#peers.net };
     this.#ports = ports;
     this.#replicas = this.#createReplicaSet();
+    const { links } = this.#peers;
+    this.#stager = new CommandStager({
+      links,
+      id: config.id,
+      bytesMax: config.limits.proposedBytesMax,
+      replica: (group) => this.#replicas.get(group),
+    });
     this.#router = new Router(
       { timeoutMs: config.requestTimeoutMs, callsMax: config.callsMax },
       {
         id: config.id,
+        links,
+        stager: this.#stager,
         random: ports.random,
         replica: (group) => this.#replicas.get(group),
         isMetadataCurrent: () => this.isMetadataCurrent,
@@ -117,6 +128,7 @@ export class NodeEngine {
     this.partitions = createPartitionRouter(config, this, this.#replicas.budgets, ports);
     this.#dispatcher = this.#createDispatcher();
     this.#repair = createPeerRepair(ports, {
+      links,
       peers: (group) => this.#replicas.otherMembers(group),
       isAbandoned: (group) => isAbandoned(this.layout, group),
       hasIntactLog: (group, entry) => {
@@ -145,10 +157,12 @@ export class NodeEngine {
 
   /** Queues a frame from an authenticated peer. If the frame is pooled, the engine takes over its reference. */
   onFrame(from: NodeId, channel: Channel, bytes: Uint8Array): void {
-    this.#enqueue(() => {
-      const frame = this.#peers.accept(from, bytes);
-      if (frame !== undefined) this.#dispatcher.dispatch({ from, channel }, frame, this.#nowMs);
-    });
+    this.#enqueue(() => this.#peers.links.onFrame(from, channel, bytes));
+  }
+
+  /** Reports that a frame on the main channel has been arriving for another 100 ms and is still incomplete. */
+  onPartialFrame(from: NodeId): void {
+    this.#later(() => this.#peers.onPartialFrame(from));
   }
 
   /** Reports a new connection to a peer. Only the main channel matters. */
@@ -256,11 +270,13 @@ export class NodeEngine {
     const tasks = this.#inbox;
     this.#inbox = [];
     for (const task of tasks) task();
+    this.#peers.links.run(nowMs);
     this.#replicas.followEras(this.#startup.storage?.boot);
     this.#timers.run(nowMs, wallMs);
     this.#responseBudget.tick(nowMs);
     this.partitions.run(nowMs);
     this.#router.run(nowMs);
+    this.#stager.run(nowMs);
     const more = this.#replicas.run(nowMs, wallMs, this.#idle.isQuiescent);
     if (more) this.#idle.endQuiescence();
     if (more || this.#inbox.length > 0 || this.#router.hasUnstartedCalls) this.#ports.wake();
@@ -409,9 +425,10 @@ export class NodeEngine {
     return this.#config.pinnedLevel ?? LEVEL_MIN;
   }
 
-  #createPeers(net: Net): NodePeers {
+  #createPeers(ports: EnginePorts): NodePeers {
     return new NodePeers(this.#config, {
-      net,
+      ports,
+      dispatch: (source, frame) => this.#dispatcher.dispatch(source, frame, this.#nowMs),
       events: this.#events,
       groups: this.groups,
       idle: this.#idle,
@@ -422,6 +439,7 @@ export class NodeEngine {
       isGreeting: () => this.phase === "greeting",
       hasFailed: () => this.#errors.hasFailed,
       nowMs: () => this.#nowMs,
+      wallMs: () => this.#wallMs,
     });
   }
 

@@ -26,6 +26,7 @@
  *     memory      u8 17 · u53 budget · u53 used          the bytes of job state
  *
  * Kinds 64 and 65 are reserved for the server's peer-relay.ts, which takes them before they reach the engine.
+ * Kind 66 carries other frames over a slow link; see link-message.ts.
  *
  * The decoder accepts any bytes and returns undefined if they are malformed. A kind above those in the table is from a
  * newer version. Such frames are ignored, so that later versions can add kinds.
@@ -348,6 +349,27 @@ export function decodeFrame(bytes: Uint8Array): Frame | undefined {
 /** Returns true if the frame that starts with `bytes` is a features frame. */
 export function isFeaturesFrame(bytes: Uint8Array | undefined): boolean {
   return bytes?.[0] === FEATURES;
+}
+
+/** Returns true if the frame that starts with `bytes` holds Raft messages. */
+export function isRaftFrame(bytes: Uint8Array): boolean {
+  return bytes[0] === RAFT;
+}
+
+/** Returns true if the frame that starts with `bytes` is a forwarded request or its response. */
+export function isCallFrame(bytes: Uint8Array | undefined): boolean {
+  const kind = bytes?.[0];
+  return kind === REQUEST || kind === TRACED_REQUEST || kind === REPLY;
+}
+
+/** Returns true if the frame that starts with `bytes` is the response to a forwarded request. */
+export function isReplyFrame(bytes: Uint8Array): boolean {
+  return bytes[0] === REPLY;
+}
+
+/** Returns true if the frame that starts with `bytes` holds a repair message. */
+export function isRepairFrame(bytes: Uint8Array): boolean {
+  return bytes[0] === REPAIR;
 }
 
 /** Returns true if the frame that starts with `bytes` is a status frame. */

@@ -27,6 +27,9 @@ const QUIESCENT_KEEPALIVE_INTERVAL_MS = 900;
 /** The keepalive: one byte sent back to the dialling node. Older versions ignore it. */
 const KEEPALIVE: Uint8Array = new Uint8Array(1);
 
+/** The interval at which a frame that is still arriving is reported. */
+const PARTIAL_FRAME_MS = 100;
+
 /** A peer's id and the address at which it is dialled. */
 export interface PeerAddress {
   readonly id: NodeId;
@@ -75,6 +78,8 @@ export interface PeerRejection {
 /** The callbacks of the transport. */
 export interface TransportEvents {
   onFrame(from: NodeId, channel: Channel, frame: Uint8Array): void;
+  /** Bytes keep arriving on the main channel, and for some time every read has ended within a frame. */
+  onPartialFrame?(from: NodeId): void;
   onPeerUp(peer: NodeId, channel: Channel): void;
   /** The outbound or the inbound connection of a peer was lost. */
   onPeerDown(peer: NodeId, channel: Channel): void;
@@ -369,9 +374,15 @@ export class Transport implements Net {
     const reader = new FrameReader(frameBytesMax, hello.channel === "main" ? buffers : undefined);
     const onFrame = (frame: Uint8Array): void =>
       this.#events.onFrame(hello.from, hello.channel, frame);
+    let reportedMs = incoming.lastHeardMs;
     const afterRead = (isValid: boolean): void => {
       incoming.lastHeardMs = performance.now();
       if (!isValid) socket.destroy();
+      else if (!reader.isWithinFrame) reportedMs = incoming.lastHeardMs;
+      else if (hello.channel === "main" && incoming.lastHeardMs - reportedMs >= PARTIAL_FRAME_MS) {
+        reportedMs = incoming.lastHeardMs;
+        this.#events.onPartialFrame?.(hello.from);
+      }
     };
     const feed = (chunk: Uint8Array): void => afterRead(reader.push(chunk, onFrame));
     socket.on("data", feed);

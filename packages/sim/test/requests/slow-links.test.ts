@@ -1,0 +1,41 @@
+/** Runs the scenarios of slow links, and checks which links the nodes report as cut. */
+import { nodeId } from "@kqueuey/base";
+import { describe, expect, test } from "vitest";
+import {
+  largeMessages,
+  slowCatchUp,
+  slowRepair,
+  slowSnapshot,
+  unpacedFrames,
+} from "../../planted/scenarios/slow-links.ts";
+import { ScriptedCluster } from "../harness/scripted-cluster.ts";
+
+describe("slow links", () => {
+  test.each([
+    [
+      "large messages cross each link once and do not delay another queue of their group",
+      largeMessages,
+    ],
+    ["large frames that are not paced cause no election", unpacedFrames],
+    ["a snapshot crosses the link once, at 80% of its rate or more", slowSnapshot],
+    ["a lagging follower gets each log entry once", slowCatchUp],
+    ["a repair waits for a response that is still arriving", slowRepair],
+  ])("%s", (_, scenario) => {
+    expect(scenario()).toEqual([]);
+  });
+});
+
+describe("cut links", () => {
+  test("both ends report a link that is cut in one direction, and no node reports a stopped peer", () => {
+    const { cluster } = new ScriptedCluster();
+    const reports = () =>
+      cluster.ids.map((id) => cluster.process(id)?.engine.health.cutPeers() ?? []);
+    const heal = cluster.network.cut(nodeId(1), nodeId(3));
+    cluster.world.runFor(5_000);
+    expect(reports()).toEqual([[3], [], [1]]);
+    heal();
+    cluster.world.runFor(1_000);
+    cluster.crash(nodeId(3), "power");
+    expect(cluster.world.runUntil(() => reports().flat().length > 0, 4_000)).toBe(false);
+  });
+});
