@@ -260,11 +260,11 @@ export const METRICS = {
   },
   kqueuey_job_memory_bytes: {
     type: "gauge",
-    help: "Estimated memory of the job state in all replicas of the node, such as slots, failed attempts, results and schedules.",
+    help: "Estimated memory of the messages, job state, ids and definitions on the node, without the records that it can evict.",
   },
   kqueuey_job_memory_limit_bytes: {
     type: "gauge",
-    help: "The node's budget for job state. From four fifths of it, the largest queues lose results or refuse sends.",
+    help: "The node's memory budget for that state. From four fifths of it, the largest queues refuse sends.",
   },
   process_cpu_seconds_total: {
     type: "counter",
