@@ -45,8 +45,8 @@ test("a month of downtime with one wrong clock counts toward delays and times to
     { text: "retained" },
     { text: "due", delayMs: 29 * DAY_MS },
     { text: "not due", delayMs: 31 * DAY_MS },
-    { text: "expired", ttlMs: 29 * DAY_MS },
-    { text: "not expired", ttlMs: 31 * DAY_MS },
+    { text: "expired", job: { ttlMs: 29 * DAY_MS } },
+    { text: "not expired", job: { ttlMs: 31 * DAY_MS } },
   ];
   await call(url, "QueueService/Send", { queue, messages });
   const anchor = `clock-${await testbed.cluster.groupOf(queue)}`;
