@@ -365,6 +365,11 @@ export class NodeEngine {
     return this.#startup.storage?.isLogFull === true;
   }
 
+  /** The node's memory budget, and the use that eviction cannot reduce. */
+  get memory(): { readonly budgetBytes: number; readonly retainedBytes: number } {
+    return this.#replicas.jobMemory;
+  }
+
   /** Runs `task` in the engine's next run. Replicas may only be accessed from within a run. */
   schedule(task: () => void): void {
     this.#later(task);

@@ -6,7 +6,7 @@ import type { NodeEngine, Replica } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { lastBackup } from "../../broker/settings/last-backup.ts";
 import { clusterHealth, knowledgeOf, UNREADY } from "../../broker/status/group-health.ts";
-import { memoryLimits, stateBudget } from "../../host/memory.ts";
+import { memoryLimits } from "../../host/memory.ts";
 import { CONDITION_NAMES, LOG_BLOCKED } from "../conditions.ts";
 import type { CallMetrics } from "./call-metrics.ts";
 import { Exposition } from "./exposition.ts";
@@ -83,9 +83,12 @@ export async function renderNodeMetrics(
   exposition.add("kqueuey_loop_iteration_max_seconds", longestIteration);
   exposition.add("kqueuey_longest_turn_seconds", longestIteration);
   exposition.add("kqueuey_memory_budget_bytes", sources.memoryBudgetBytes);
-  const queues = [...sources.engine.replicas()].flatMap(({ machine }) => machine.jobs.memory());
-  const jobBytes = queues.reduce((sum, { bytes }) => sum + bytes, 0);
-  exposition.add("kqueuey_job_memory_bytes", jobBytes);
+  const { retainedBytes, budgetBytes } = sources.engine.memory;
+  exposition.add("kqueuey_job_memory_bytes", retainedBytes);
+  exposition.add(
+    "kqueuey_job_memory_limit_bytes",
+    Math.min(budgetBytes, memoryLimits().processBytes),
+  );
   addProcessMetrics(exposition, sources.edges);
   return exposition.bytes();
 }
@@ -171,10 +174,6 @@ function addProcessMetrics(exposition: Exposition, edges: EdgeUsage | undefined)
   exposition.add("kqueuey_memory_limit_bytes", processBytes);
   exposition.add("kqueuey_heap_limit_bytes", heapBytes);
   exposition.add("kqueuey_heap_used_bytes", getHeapStatistics().used_heap_size);
-  exposition.add(
-    "kqueuey_job_memory_limit_bytes",
-    stateBudget({ processBytes, heapBytes }).totalBytes,
-  );
   const { active, idle } = performance.eventLoopUtilization();
   exposition.add("kqueuey_loop_seconds_total", active / 1_000, { state: "active" });
   exposition.add("kqueuey_loop_seconds_total", idle / 1_000, { state: "idle" });
