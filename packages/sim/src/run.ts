@@ -18,7 +18,7 @@ import { Nemesis } from "./nemesis/nemesis.ts";
 import { runLongOutages } from "./outages/outage-run.ts";
 import type { OldDataPlan, Plan } from "./plan.ts";
 import { stream } from "./random-streams.ts";
-import { featuresOfRun, LONG_OUTAGES, RAISE_UNDER_FAULTS } from "./report/mix.ts";
+import { featuresOfRun, LIMITED_BANDWIDTH, LONG_OUTAGES, RAISE_UNDER_FAULTS } from "./report/mix.ts";
 import { TopicWorkload } from "./workload/topics/topic-workload.ts";
 import { Workload } from "./workload/workload.ts";
 
@@ -155,6 +155,7 @@ class Run {
     const violations = [...seen, ...this.#check(drained), ...(migration?.end() ?? [])];
     const used = [...featuresUsed(this.#audits.audits), ...(migration?.features ?? [])];
     if (this.#nemesis.upgrade.wasRaisedUnderFaults) used.push(RAISE_UNDER_FAULTS);
+    if (cluster.network.faults.bandwidth !== undefined) used.push(LIMITED_BANDWIDTH);
     const ofTopics =
       this.#topicWorkload && this.#audits.topics?.end(drained, this.#topicWorkload.history);
     return {

@@ -5,6 +5,7 @@
  * messages. Occasional long or busy runs cover bugs that need time or volume.
  */
 
+import { withBandwidth } from "../cluster/bandwidth.ts";
 import { drawLongOutages } from "../outages/outage-plan.ts";
 import { type Plan, planOf } from "../plan.ts";
 import { stream } from "../random-streams.ts";
@@ -35,6 +36,7 @@ export function planOfSeed(seed: number, choices: KindChoices = {}, fixedMs?: nu
   const isBusy = fixedMs !== undefined || random.chance(1, 6);
   let plan = planOf(seed, { faultyMs });
   if (seed % 10 === LONG_OUTAGES_DIGIT) plan = { ...plan, longOutages: drawLongOutages(seed) };
+  plan = { ...plan, network: withBandwidth(seed, plan.network) };
   if (kind.groups) plan = withDataGroups(plan, faultyMs, nodesOf(seed, kind));
   if (kind.partitions) plan = withPartitions(plan);
   if (!isBusy) plan = { ...plan, workload: throttle(plan.workload) };

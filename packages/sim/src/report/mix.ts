@@ -12,6 +12,8 @@ export const DEAD_MEMBER_MIGRATION = "migration while a member is down";
 export const RAISE_UNDER_FAULTS = "feature level raised under faults";
 /** The row of the runs whose second cluster went through long outages. */
 export const LONG_OUTAGES = "long outages";
+/** The row of the runs whose links had a limited bandwidth. */
+export const LIMITED_BANDWIDTH = "limited bandwidth";
 const PREVIOUS_RELEASE = "rolling upgrade from the previous release";
 const HIGHEST_LEVEL = "highest feature level from the start";
 const ONE_GROUP = "one Raft group";
@@ -31,6 +33,7 @@ export const MIX_FEATURES: readonly string[] = [
   RAISE_UNDER_FAULTS,
   ONE_GROUP,
   DATA_GROUPS,
+  LIMITED_BANDWIDTH,
   JOBS_OR_TOPICS,
   JOBS_AND_TOPICS,
   LONG_OUTAGES,
