@@ -26,12 +26,7 @@ import {
   publishedBytes,
   queueTextBytes,
 } from "./limits/sent-bytes.ts";
-import {
-  authorizeAttempts,
-  authorizeRedrive,
-  authorizeSource,
-  authorizeTarget,
-} from "./move-authorization.ts";
+import { authorizeRedrive, authorizeSource, authorizeTarget } from "./move-authorization.ts";
 import { scanQueueNames } from "./queue-scan.ts";
 import { listVisibleQueueStats } from "./visible-queue-stats.ts";
 
@@ -40,12 +35,6 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
   const charged: ChargedRequests = new WeakSet();
   const guarded = createCallGuard(authorizer, charged);
   const { createQueue, setQueueAttributes } = withinQuota(broker, authorizer);
-  const changeQueue: Broker["setQueueAttributes"] = async (context, queue, changes) => {
-    const { attributes } = changes;
-    const rejection = await authorizeAttempts({ broker, authorizer }, context, queue, attributes);
-    if (rejection !== undefined) throw rejection;
-    return setQueueAttributes(context, queue, changes);
-  };
   return {
     ...mapControlOperations((name) =>
       guarded(name, (context, ...args: [string, ...unknown[]]) =>
@@ -59,7 +48,7 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
       movesTo: ({ attributes }) => [attributes.deadLetter?.queue],
       sizeOf: queueTextBytes,
     }),
-    setQueueAttributes: guarded("setQueueAttributes", changeQueue, {
+    setQueueAttributes: guarded("setQueueAttributes", setQueueAttributes, {
       movesTo: ({ attributes }) => [attributes.deadLetter?.queue],
       sizeOf: queueTextBytes,
     }),

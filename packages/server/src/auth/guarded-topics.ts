@@ -14,7 +14,8 @@ import type { GuardCall } from "./call-guard.ts";
 import { CallSerializer } from "./limits/call-serializer.ts";
 import { checkPartitionQuota, checkQueueQuota } from "./limits/queue-quota.ts";
 import { topicTextBytes } from "./limits/sent-bytes.ts";
-import { authorizeCopies, type SubscriptionCall, subscriberRights } from "./subscriber-rights.ts";
+import { authorizeTarget } from "./move-authorization.ts";
+import { type SubscriptionCall, subscriberRights } from "./subscriber-rights.ts";
 
 /** Returns the topic calls of `broker` that have checks of their own. */
 export function guardTopicCalls(
@@ -138,7 +139,7 @@ class TopicGuard {
     for (const role of ["queue", "deadLetterQueue"] as const) {
       const queue = options[role] ?? "";
       const rejection =
-        queue === "" ? undefined : authorizeCopies(this.#authorizer, context, queue);
+        queue === "" ? undefined : authorizeTarget(this.#authorizer, context, queue);
       if (rejection === undefined || this.#authorizer.policyAllowsCopies(queue, topic)) continue;
       const existing = await this.#find(context, topic, { queue: options.queue });
       if (existing?.[role] !== queue) throw rejection;

@@ -3,13 +3,8 @@
  * delete messages in one queue and write them to another. The checks run when the move is configured or started,
  * because the state machine, which moves the messages later, knows no callers.
  */
-import { KQueueyError, managedQueueNameOf } from "@kqueuey/contract";
-import {
-  type Broker,
-  type CallContext,
-  OMIT_COUNTS,
-  type QueueAttributeChanges,
-} from "../broker/broker.ts";
+import { KQueueyError } from "@kqueuey/contract";
+import { type Broker, type CallContext, OMIT_COUNTS } from "../broker/broker.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { scanQueueNames } from "./queue-scan.ts";
 
@@ -26,25 +21,6 @@ export function authorizeTarget(
   if (rejection === undefined) return undefined;
   const isManager = authorizer.authorize(context, "setQueueAttributes", queue) === undefined;
   return isManager ? authorizer.findDenial(context, "send", queue) : rejection;
-}
-
-/**
- * Authorizes setting `attempts` on `queue`. That changes which messages its current dead-letter queue receives, so it
- * needs the same permission as naming that queue.
- */
-export async function authorizeAttempts(
-  { broker, authorizer }: { readonly broker: Broker; readonly authorizer: Authorizer },
-  context: CallContext,
-  queue: string,
-  changes: QueueAttributeChanges,
-): Promise<KQueueyError | undefined> {
-  const attempts = changes.jobs?.attempts ?? 0;
-  if (attempts === 0 || "deadLetter" in changes) return undefined;
-  if (authorizer.visibilityFilter(context) === undefined) return undefined;
-  const { deadLetter } = (await broker.describeQueue(context, queue, OMIT_COUNTS)).attributes;
-  if (deadLetter === undefined || deadLetter.maximumReceives === attempts) return undefined;
-  if (deadLetter.queue === managedQueueNameOf(queue)) return undefined;
-  return authorizeTarget(authorizer, context, deadLetter.queue);
 }
 
 /**

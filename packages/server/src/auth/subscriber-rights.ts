@@ -24,7 +24,7 @@ export function subscriberRights(
 ): SubscriberRights {
   const manages = (queue: string): boolean => authorizer.hasRight(context, "manage", queue);
   const checkQueue = (queue: string): void => {
-    const rejection = manages(queue) ? undefined : authorizeCopies(authorizer, context, queue);
+    const rejection = manages(queue) ? undefined : authorizeTarget(authorizer, context, queue);
     if (rejection !== undefined) throw rejection;
   };
   const checkChange = (before: SubscriptionSettings, after?: SubscriptionSettings): void => {
@@ -42,25 +42,8 @@ export function subscriberRights(
   };
   return {
     hasQuota: authorizer.queueQuotaOf(context) !== undefined,
-    maySendTo: (queue) => authorizeCopies(authorizer, context, queue) === undefined,
+    maySendTo: (queue) => authorizeTarget(authorizer, context, queue) === undefined,
     policyAllowsCopies: (queue) => authorizer.policyAllowsCopies(queue, topic),
     checkChange,
   };
-}
-
-/**
- * Authorizes a trusted subscription for `queue`. A policy that allows the caller to send is not enough, because the
- * subscription would outlast that policy, and even the queue.
- */
-export function authorizeCopies(
-  authorizer: Authorizer,
-  context: CallContext,
-  queue: string,
-): KQueueyError | undefined {
-  const rejection = authorizeTarget(authorizer, context, queue);
-  if (rejection !== undefined) return rejection;
-  if (authorizer.hasRight(context, "send", queue) || authorizer.hasRight(context, "manage", queue))
-    return undefined;
-  const text = `The access key ${context.principal} lacks the right send on queue ${queue}. The queue's policy allows the key's own sends, but that does not extend to its subscriptions.`;
-  return new KQueueyError("ACCESS_DENIED", text, { details: { right: "send", queue } });
 }

@@ -240,19 +240,6 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
     );
   },
 
-  "changing the attempts needs a right on the chosen dead-letter queue": async (fixture) => {
-    const queue = "other-1";
-    await fixture.call("CreateQueue", "owner", { queue });
-    const attributes = { deadLetter: { queue: "q", maximumReceives: 5 } };
-    await fixture.call("SetQueueAttributes", "owner", { queue, attributes });
-    const set = (attempts: number): Promise<AccessOutcome> =>
-      fixture.callAs(
-        connect("setQueueAttributes", { queue, attributes: { jobs: { attempts } } }),
-        "another",
-      );
-    assert.deepEqual([await set(1), await set(5)], ["denied", "allowed"]);
-  },
-
   "a policy's Deny overrides a key's rights": async (fixture) => {
     const Policy = JSON.stringify({
       Statement: [{ Effect: "Deny", Principal: "*", Action: "sqs:SendMessage" }],

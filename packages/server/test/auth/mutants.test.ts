@@ -157,20 +157,6 @@ const MUTANTS: readonly NamedMutant[] = [
       "a queue's subscriber inherits nothing from an earlier key without rights on the queue",
   },
   {
-    name: "a policy's Allow makes a subscription trusted",
-    file: "auth/subscriber-rights.ts",
-    guard: 'authorizer.hasRight(context, "send", queue)',
-    replacement: "true",
-    detectedBy: "a subscription does not outlast the policy that let its key send to the queue",
-  },
-  {
-    name: "a change of attempts ignores the dead-letter queue",
-    file: "auth/move-authorization.ts",
-    guard: "attempts === 0",
-    replacement: "true",
-    detectedBy: "changing the attempts needs a right on the chosen dead-letter queue",
-  },
-  {
     name: "Deny statements are ignored",
     file: "auth/access-control.ts",
     guard: "policy?.denies(context, actions) === true",

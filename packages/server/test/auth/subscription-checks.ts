@@ -130,23 +130,19 @@ export const SUBSCRIPTION_CHECKS: Readonly<Record<string, (fixture: Fixture) => 
       }
     },
 
-  "a subscription does not outlast the policy that let its key send to the queue": async (
-    fixture,
-  ) => {
-    const { names, check, subscribe, allowSends } = await setUp(fixture);
-    const { topic, queue } = names;
-    await fixture.makeKey("guest", ["subscribe", "publish"]);
-    await allowSends({ AWS: "arn:aws:iam::000000000000:user/guest" });
-    await check("guest", "allowed", subscribe());
-    await check(
-      "owner",
-      "allowed",
-      connect("deleteQueue", { queue }),
-      connect("createQueue", { queue }),
-    );
-    const { subscriptions } = await fixture.node.broker.describeTopic(CONTEXT, topic, {
-      withStats: true,
-    });
-    assert.equal(subscriptions[0]?.stats?.target, "forbidden");
-  },
+  "a key that a policy lets send loses control of its subscription when the queue is recreated":
+    async (fixture) => {
+      const { names, check, subscribe, set, allowSends, changes, removals } = await setUp(fixture);
+      const { queue } = names;
+      await fixture.makeKey("guest", ["subscribe"]);
+      await allowSends({ AWS: "arn:aws:iam::000000000000:user/guest" });
+      await check("guest", "allowed", subscribe(), set("FilterPolicy", FILTER));
+      await check(
+        "owner",
+        "allowed",
+        connect("deleteQueue", { queue }),
+        connect("createQueue", { queue }),
+      );
+      await check("guest", "denied", ...changes, ...removals);
+    },
 };
