@@ -26,6 +26,8 @@ const PART = {
   archivedMin: 1 / 8,
   /** State that draining cannot free counts as at most this much, so that a drained node accepts sends. */
   fixedMax: 3 / 4,
+  /** The other Raft groups of a silent peer count as at most this much, because they may have been drained. */
+  silentExtraMax: 1 / 2,
   /** Above this much, the request ledgers are limited to their smaller size. */
   ledgers: 1 / 4,
   /** Once a node has exceeded its budget by this much, all queues refuse sends. */
@@ -144,7 +146,9 @@ export class JobMemoryMonitor {
     for (const member of this.#deps.otherMembers(group)) {
       const report = this.#peers.get(member);
       if (report === undefined) continue;
-      const left = report.budgetBytes - this.usedBytes - report.extraBytes;
+      const isSilent = this.#nowMs - report.atMs >= REPORT_VALID_MS;
+      const extraMax = isSilent ? report.budgetBytes * PART.silentExtraMax : Infinity;
+      const left = report.budgetBytes - this.usedBytes - Math.min(report.extraBytes, extraMax);
       if (left < free) [budget, free, peer] = [report.budgetBytes, left, member];
     }
     const holders = this.#sum((meter) => meter.holders.size);

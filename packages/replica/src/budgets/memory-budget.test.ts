@@ -38,7 +38,7 @@ class Node {
   constructor(bytesMax = BUDGET, heapBytesMax?: number) {
     const measure = () =>
       new Map(this.logs.map(({ machine }, at) => [groupId(at), machine.meter.update()]));
-    const deps = { measure, otherMembers: () => [], report: () => undefined };
+    const deps = { measure, otherMembers: () => [nodeId(2)], report: () => undefined };
     this.monitor = new JobMemoryMonitor(bytesMax, deps, heapBytesMax);
     this.#guards = this.logs.map(
       (log, at) =>
@@ -136,6 +136,15 @@ test("an overdrawn node of other Raft groups stops sends only while it reports",
   expect(node.accepts(sendOf(A, ["a"]))).toBe(true);
 });
 
+test("a member that was full when it stopped does not keep a drained cluster full", () => {
+  const node = new Node();
+  node.pass();
+  node.monitor.onReport(nodeId(2), { budgetBytes: BUDGET, usedBytes: BUDGET });
+  expect(node.accepts(reservationOf("new"))).toBe(false);
+  node.pass(10_000);
+  expect(node.accepts(reservationOf("new"))).toBe(true);
+});
+
 test("too many definitions block new and larger ones, but no sends, settings or existing names", () => {
   const node = new Node();
   const ids = Array.from({ length: 300 }, (_, at) => queueId(at + 1));
@@ -149,7 +158,7 @@ test("too many definitions block new and larger ones, but no sends, settings or 
       encoded(encodeSetQueue, { requestId, queueId: C, attributes: {}, ...texts }),
     );
   };
-  expect([tag(1_000), tag(10), node.accepts(sendOf(A, BATCH))]).toEqual([false, true, true]);
+  expect([tag(3_000), tag(10), node.accepts(sendOf(A, BATCH))]).toEqual([false, true, true]);
 });
 
 test("a deleted queue no longer counts", () => {

@@ -9,6 +9,7 @@ import { clusterHealth, knowledgeOf, UNREADY } from "../../broker/status/group-h
 import { memoryLimits } from "../../host/memory.ts";
 import { CONDITION_NAMES, LOG_BLOCKED } from "../conditions.ts";
 import type { CallMetrics } from "./call-metrics.ts";
+import { addDiskMetrics } from "./disk-metrics.ts";
 import { Exposition } from "./exposition.ts";
 import type { Histogram } from "./histogram.ts";
 import { addLedQueueMetrics } from "./queue-metrics.ts";
@@ -78,6 +79,7 @@ export async function renderNodeMetrics(
   exposition.addHistogram("kqueuey_log_sync_seconds", sources.syncTimes);
   exposition.addHistogram("kqueuey_commit_seconds", sources.commitTimes);
   if (freeBytes !== undefined) exposition.add("kqueuey_disk_free_bytes", freeBytes);
+  addDiskMetrics(exposition, sources.engine);
   exposition.add("kqueuey_connections", sources.connections());
   const longestIteration = sources.longestIterationMs() / 1_000;
   exposition.add("kqueuey_loop_iteration_max_seconds", longestIteration);
