@@ -25,6 +25,7 @@ import { ResponseBudget } from "../src/budgets/response-budget.ts";
 import { SharedBudgets } from "../src/budgets/shared-budgets.ts";
 import { Replica } from "../src/group/replica.ts";
 import type { ReplicaDeps } from "../src/group/replica-deps.ts";
+import { DiskSpace } from "../src/health/disk-space.ts";
 import { initialMembership } from "../src/membership/bootstrap.ts";
 import { PausedQueues } from "../src/receives/paused-queues.ts";
 import { TickSource } from "../src/schedules/tick-source.ts";
@@ -284,6 +285,7 @@ export class ReplicaHarness {
       slowDisk: () => this.log.push("slow disk"),
       isStorageFull: () => this.isStorageFull,
       fullPeers: new Set(),
+      diskSpace: new DiskSpace(),
       jobMemory: new JobMemoryMonitor(undefined, {
         measure: () => new Map(),
         otherMembers: () => [],

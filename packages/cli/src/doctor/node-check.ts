@@ -5,6 +5,7 @@ import { formatShortDuration } from "../render/progress.ts";
 import { checkDiskSpace } from "./disk-check.ts";
 import { type Finding, findingOf } from "./finding.ts";
 import {
+  checkLinks,
   checkMemory,
   checkRoundTrips,
   checkTransit,
@@ -159,6 +160,7 @@ function checkMetrics(
     checkEventLoop(value, where),
     checkMemory(value, where),
     checkRoundTrips(text, where),
+    ...checkLinks(text, where),
     checkTransit(text, where),
   ];
   const version = /^kqueuey_build_info\{version="([^"]*)"/m.exec(text)?.[1];

@@ -35,7 +35,7 @@ export interface ReplicaDeps
   isStorageFull(): boolean;
   /** The peers that report a full disk. */
   readonly fullPeers: ReadonlySet<NodeId>;
-  readonly diskSpace?: DiskSpace;
+  readonly diskSpace: DiskSpace;
   /** Reports a change of role, leader or term. */
   roleChanged(state: SoftState): void;
   /** Reports that a checkpoint started, or that it ended, successfully or not. */

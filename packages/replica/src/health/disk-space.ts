@@ -81,7 +81,8 @@ export class DiskSpace {
     if (now === undefined || before === undefined) return now !== before;
     const step = URGENT_CHANGE * Math.max(before.roomBytes, before.segmentBytes);
     if (Math.abs(now.roomBytes - before.roomBytes) > step) return true;
-    return now.oversized.size !== before.oversized.size;
+    if (now.oversized.size !== before.oversized.size) return true;
+    return [...now.oversized.keys()].some((queue) => !before.oversized.has(queue));
   }
 
   /** Returns the report to send to the peers, if there is anything to report. */

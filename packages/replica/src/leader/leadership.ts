@@ -13,11 +13,11 @@ import { MemoryGuard } from "../budgets/memory-guard.ts";
 import type { LeaderUsage } from "../budgets/shared-budgets.ts";
 import type { ClusterClock } from "../clock/cluster-clock.ts";
 import { catchUpLimit, endsOutage } from "../clock/outages.ts";
-import { Courier } from "../courier/courier.ts";
+import { Courier, type CourierDeps } from "../courier/courier.ts";
 import { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 import { PublishBarrier } from "../courier/publish-barrier.ts";
 import { TopicFollowUps } from "../courier/topic-follow-ups.ts";
-import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
+import type { DiskSpaceView } from "../health/full-disk-policy.ts";
 import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
 import type { WriteMonitor } from "../health/write-monitor.ts";
 import { ExcerptCopier } from "../history/excerpt-copier.ts";
@@ -35,6 +35,7 @@ import { ResultWaits } from "../results/result-waits.ts";
 import { ScheduleTasks } from "../schedules/schedule-tasks.ts";
 import { highestLevel } from "../wire/features.ts";
 import { RequestAdmission } from "./admission.ts";
+import { DiskGuard, type DiskGuardDeps } from "./disk-guard.ts";
 import {
   GroupMaintenance,
   type NewClusterPeriod,
@@ -47,11 +48,11 @@ import { PendingReads } from "./pending-reads.ts";
 export interface LeadershipDeps {
   readonly group: GroupId;
   readonly limits: ReplicaLimits;
-  readonly node: LeaderNode;
+  readonly node: LeaderNode & Pick<DiskSpaceView, "diskSpace">;
   readonly raft: Raft;
   readonly applier: Pick<Applier, "machine" | "lastTerm">;
   readonly clock: ClusterClock;
-  readonly fullDisks: Pick<FullDiskPolicy, "acceptsSends">;
+  readonly fullDisks: DiskGuardDeps["disks"];
   readonly writes: Pick<WriteMonitor, "isIdle">;
   readonly lost: Pick<LostBodies, "tick" | "withholdLost" | "statuses">;
   readonly samples: QueueSamples;
@@ -148,20 +149,12 @@ export class Leadership {
     this.receives = this.#createReceiveHandler({ machine, propose });
     const metadataDeps = { machine, propose, call: node.call, later: node.later };
     const reconciler = new Reconciler(metadataDeps);
-    this.#courier = new Courier({
-      clusterNow: () => clock.now(deps.nowMs()),
-      duplicates: this.#barrier.duplicates,
-      followUps: this.#barrier.followUps,
-      machine,
-      propose,
-      node,
-      group: deps.group,
-      bodyStatuses: () => deps.lost.statuses(),
-      failed: (failure) => deps.storeFailed(failure),
-    });
+    this.#courier = this.#createCourier({ machine, propose });
     const isSuspended = (): boolean => this.#freeze.isActive || !deps.fullDisks.acceptsSends;
     const schedules = new ScheduleTasks({ isSuspended, node, group: deps.group, ...metadataDeps });
+    const disk = this.#createDiskGuard();
     this.#tasks = [
+      disk.oversized,
       this.#barrier,
       this.#publishes,
       { run: (nowMs) => this.receives.wake(nowMs) },
@@ -194,7 +187,7 @@ export class Leadership {
       isReady: () => this.#isReady,
       clusterNow: () => clock.now(deps.nowMs()),
       proposedBytes: () => node.budgets.bytesChargedTo(this.#usage, limits.proposedBytesMax),
-      isStorageFull: () => !deps.fullDisks.acceptsSends,
+      disk,
     });
     this.#maintenance = new GroupMaintenance({
       machine,
@@ -211,6 +204,33 @@ export class Leadership {
   /** True once this leader serves requests. */
   get isReady(): boolean {
     return this.#isReady;
+  }
+
+  #createDiskGuard(): DiskGuard {
+    const { applier, fullDisks, node } = this.#deps;
+    return new DiskGuard({
+      space: node.diskSpace,
+      disks: fullDisks,
+      machine: () => applier.machine,
+      metadata: () => node.metadata(),
+      proposedBytes: () => this.#usage.proposedBytes(),
+    });
+  }
+
+  #createCourier({ machine, propose }: Pick<CourierDeps, "machine" | "propose">): Courier {
+    const deps = this.#deps;
+    const { clock, node } = deps;
+    return new Courier({
+      clusterNow: () => clock.now(deps.nowMs()),
+      duplicates: this.#barrier.duplicates,
+      followUps: this.#barrier.followUps,
+      machine,
+      propose,
+      node,
+      group: deps.group,
+      bodyStatuses: () => deps.lost.statuses(),
+      failed: (failure) => deps.storeFailed(failure),
+    });
   }
 
   #createReceiveHandler({
@@ -260,6 +280,7 @@ export class Leadership {
     if (!this.#isReady && !this.#becomeReady(nowMs)) return;
     const clusterNow = clock.now(nowMs);
     const wallMs = this.#deps.wallMs();
+    this.admission.completions.run(nowMs);
     for (const task of this.#tasks) task.run(nowMs, wallMs, clusterNow);
     const wantsTimeEntry = this.#maintenance.run(nowMs, clusterNow, this.proposals.inFlight);
     if (this.#freeze.isActive) return;
@@ -346,6 +367,7 @@ export class Leadership {
         limits.skipsIdleTime !== true && endsOutage(applier.machine, clusterTimeMs, this.#isReady),
       wallTimeMs: this.#deps.wallMs(),
       matchVector: vector,
+      hasNarrowWindow: this.#deps.node.jobMemory.hasLargeLedgers,
     });
     const result = raft.propose([closed.data]);
     if (!result.ok) {

@@ -7,6 +7,7 @@ import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
 import type { Channel, EnginePorts, Net } from "../api/ports.ts";
 import { ClusterHealth } from "../health/cluster-health.ts";
+import { DiskSpace } from "../health/disk-space.ts";
 import { PeerStatusTracker } from "../health/peer-status.ts";
 import { StatusReporter } from "../health/status-reporter.ts";
 import { PeerLinks } from "../links/peer-links.ts";
@@ -46,7 +47,13 @@ export class NodePeers {
   readonly addressBook: AddressBook;
   readonly features: PeerFeatures;
   readonly lineage: LineageFilter;
-  readonly statuses: PeerStatusTracker = new PeerStatusTracker();
+  readonly statuses: PeerStatusTracker = new PeerStatusTracker(
+    new DiskSpace({
+      room: () => this.#deps.storage()?.room,
+      partitionsOf: (queue) => this.#deps.metadata()?.machine.transfers.target(queue)?.partitions,
+      replicas: () => this.#deps.replicas().values(),
+    }),
+  );
   readonly health: ClusterHealth;
   readonly statusReporter: StatusReporter;
   readonly groupReporter: GroupReporter;
@@ -89,6 +96,7 @@ export class NodePeers {
       status: () => deps.metadata()?.raft.status(),
       isDead: () => deps.hasFailed(),
       isStorageFull: () => deps.storage()?.isLogFull === true,
+      diskSpace: this.statuses.diskSpace,
       members: () => this.addressBook.members,
       lineage: () => this.lineage.own,
       sent: (peers) => this.groupReporter.sendTo(peers),

@@ -142,6 +142,7 @@ function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
     peers: {
       onStatus: (from, { role }, nowMs) => record("status", from, role, nowMs),
       onConditions: (from, names) => record("conditions", from, names),
+      diskSpace: { onReport: () => undefined },
       onNodeInfo: (from, text) => record("nodeInfo", from, text),
       trips: { responded: (from, nowMs) => record("answered", from, nowMs) },
     },

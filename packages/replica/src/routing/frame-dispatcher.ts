@@ -27,6 +27,7 @@ export interface FrameDispatcherDeps {
   };
   readonly features: Pick<PeerFeatures, "record" | "hasReported">;
   readonly peers: Pick<PeerStatusTracker, "onStatus" | "onConditions" | "onNodeInfo"> & {
+    readonly diskSpace: Pick<PeerStatusTracker["diskSpace"], "onReport">;
     readonly trips: Pick<PeerStatusTracker["trips"], "responded">;
   };
   readonly health: Pick<ClusterHealth, "recordFrame" | "onReport">;
@@ -153,6 +154,7 @@ export class FrameDispatcher {
     features.record(from, frame.names);
     addressBook.recordAddresses(from, frame.members);
     peers.onNodeInfo(from, frame.nodeInfo);
+    peers.diskSpace.onReport(from, frame.space);
     if (isFirstReport) repair().peerAvailable(from);
   }
 }

@@ -11,7 +11,8 @@
  *     snapshot    u8 6 · u16 group · snapshot message    on the bulk channel
  *     hash        u8 7 · u16 group · u53 index · text    the sender's state hash at that index
  *     status      u8 8 · u8 role · u53 term · u53 applied index · text client URL    of group 0, twice a second
- *     features    u8 9 · u16 count · texts · members · text · text lineage    see features.ts
+ *     features    u8 9 · u16 count · texts · members · text · text lineage · space report
+ *                   see features.ts and space-report.ts
  *                   members: u16 count · { u16 node · text address }
  *                   text: node information for operators
  *                   lineage: omitted if the data was never restored; see lineage-filter.ts
@@ -45,6 +46,7 @@ import type { MemberAddress } from "@kqueuey/storage";
 import { FEATURES_MAX } from "./features.ts";
 import { type GroupsReport, readGroupsReport, writeGroupsReport } from "./group-report.ts";
 import { type HealthReport, readHealthReport, writeHealthReport } from "./health-report.ts";
+import { readSpaceReport, type SpaceReport, writeSpaceReport } from "./space-report.ts";
 
 /** One group's Raft message within a frame. Messages of several groups can share a frame. */
 export interface RaftPacket {
@@ -111,6 +113,8 @@ export type Frame =
       readonly nodeInfo: string;
       /** The lineage of the sender's data. Absent if the data was never restored. */
       readonly lineage?: string;
+      /** Absent while the sender has ample disk space. */
+      readonly space?: SpaceReport;
     }
   | { readonly kind: "health"; readonly report: HealthReport }
   | { readonly kind: "memory"; readonly budgetBytes: number; readonly usedBytes: number }
@@ -267,7 +271,8 @@ function writeFeatures(frame: Extract<Frame, { kind: "features" }>): void {
     head.text(address);
   }
   head.text(frame.nodeInfo);
-  if (frame.lineage !== undefined) head.text(frame.lineage);
+  if (frame.lineage !== undefined || frame.space !== undefined) head.text(frame.lineage ?? "");
+  if (frame.space !== undefined) writeSpaceReport(head, frame.space);
 }
 
 function writeGroups(frame: Extract<Frame, { kind: "groups" }>): void {
@@ -436,7 +441,9 @@ function decodeFeatures(reader: ByteReader): Frame | undefined {
   const members = decodeMembers(reader);
   const nodeInfo = reader.text();
   const lineage = reader.text();
-  return { kind: "features", names, members, nodeInfo, ...(lineage === "" ? {} : { lineage }) };
+  const space = reader.remaining > 0 ? readSpaceReport(reader) : undefined;
+  const optional = { ...(lineage === "" ? {} : { lineage }), ...(space && { space }) };
+  return { kind: "features", names, members, nodeInfo, ...optional };
 }
 
 /** Decodes the member list. Returns an empty list if it is absent or malformed. */

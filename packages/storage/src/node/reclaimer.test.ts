@@ -10,7 +10,13 @@ const GROUP = groupId(0);
 const IDLE_GROUP = { isCompacting: false, idleBodySegments: () => [] };
 const AMPLE = { room: undefined, isExhausted: false, compactionBytes: 4_096 };
 const NO_SPARE_SEGMENT = {
-  space: () => ({ segmentBytes: 4_096, fileBytes: 4_096, unwrittenBytes: 0, spareBytes: 0 }),
+  space: () => ({
+    segmentBytes: 4_096,
+    fileBytes: 4_096,
+    unwrittenBytes: 0,
+    paddingBytes: 0,
+    spareBytes: 0,
+  }),
   surrenderSegment: () => undefined,
 };
 

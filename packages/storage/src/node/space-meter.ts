@@ -52,7 +52,7 @@ export class SpaceMeter {
   /** Updates the room, and starts a measurement if one is due. */
   tick(nowMs: number): void {
     const { wal, reserve } = this.#deps;
-    const { segmentBytes, fileBytes, unwrittenBytes } = wal.space();
+    const { segmentBytes, fileBytes, unwrittenBytes, paddingBytes } = wal.space();
     const { atMs, isFull, walBytes } = this.#measured;
     const intervalMs = this.room === undefined ? AMPLE_INTERVAL_MS : LOW_INTERVAL_MS;
     const hasChanged = isFull !== wal.isFull || fileBytes - walBytes >= segmentBytes;
@@ -63,9 +63,10 @@ export class SpaceMeter {
     const freeBytes = Math.max(0, this.#capacityBytes - fileBytes - withheld);
     // Free space that is too small for a segment helps compaction, but not a WAL that is about to run out.
     const isWalExhausted = wal.isFull && unwrittenBytes < segmentBytes / 2;
+    // The padding returns only after further writes have sealed its segment, so it must not block them.
     const roomBytes = Math.min(
       Number.MAX_SAFE_INTEGER,
-      unwrittenBytes + (isWalExhausted ? 0 : freeBytes),
+      unwrittenBytes + (isWalExhausted ? 0 : freeBytes + paddingBytes),
     );
     const room = { roomBytes, segmentBytes };
     const isLow = diskShareOf(room) < LOW_FACTOR * (fileBytes + this.#bodySegmentBytes);

@@ -185,6 +185,8 @@ export interface WalSpace {
   readonly unwrittenBytes: number;
   /** The part of `unwrittenBytes` that `surrenderSegment` can give back. */
   readonly spareBytes: number;
+  /** The written part of the active segment that holds no entry data. */
+  readonly paddingBytes: number;
 }
 
 /** A byte position within a segment. */

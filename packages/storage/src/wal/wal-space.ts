@@ -31,6 +31,7 @@ export function measureSpace(
     segmentBytes,
     fileBytes: usedBytes + ahead,
     unwrittenBytes: Math.max(0, ahead + left),
+    paddingBytes: Math.max(0, (active?.position ?? 0) - (active?.segment.dataBytes ?? 0)),
     spareBytes: Math.max(0, allocator.bytes - (left >= LEFT_BYTES_MIN ? 0 : segmentBytes)),
   };
 }

@@ -190,6 +190,11 @@ export const METRICS = {
     help: "Number of Raft log entries by which the peer lags (reported by the Raft group's leader only).",
     labels: ["peer", "group"],
   },
+  kqueuey_peer_link_cut: {
+    type: "gauge",
+    help: "1 if this node cannot reach the peer, although another node reaches both.",
+    labels: ["peer"],
+  },
   kqueuey_peer_round_trip_seconds: {
     type: "gauge",
     help: "Minimum round-trip time to the peer in the last minute (reported by the cluster leader only).",

@@ -1,0 +1,23 @@
+/** Pins the encodings that admission control on full disks adds to the peer protocol. */
+import { expect, test } from "vitest";
+import { controlFrame, decodeFrame } from "./frame.ts";
+import { decodeRequest, encodeRequest } from "./request.ts";
+
+test("a space report follows the fields of a features frame that earlier releases read", () => {
+  const plain = { kind: "features", names: [], members: [], nodeInfo: "", lineage: "a" } as const;
+  const space = { roomBytes: 1, segmentBytes: 2, oversized: new Map([[3, 4]]) };
+  const bytes = Buffer.concat(controlFrame({ space, ...plain }));
+  const report = ["0100000000000000", "02000000", "0100", "030000000000", "0400000000000000"];
+  expect(bytes.toString("hex")).toBe(
+    Buffer.concat(controlFrame(plain)).toString("hex") + report.join(""),
+  );
+  expect(decodeFrame(bytes)).toEqual({ space, ...plain });
+  expect(decodeFrame(bytes.subarray(0, -1))).toEqual(plain);
+});
+
+test("a forwarded command keeps its mark as a transfer", () => {
+  const request = { kind: "command", command: Uint8Array.of(9), isTransfer: true } as const;
+  const bytes = encodeRequest(request);
+  expect([...bytes]).toEqual([23, 4, 0, 0, 0, 0, 1, 9]);
+  expect(decodeRequest(bytes)).toEqual(request);
+});
