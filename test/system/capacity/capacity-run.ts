@@ -7,7 +7,7 @@ import { type Cluster, createCluster } from "../harness/cluster.ts";
 import { httpRequest } from "../harness/http-request.ts";
 import { call, listAt, textAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
-import { LimitedCluster, type MemoryOptions } from "./limited-cluster.ts";
+import { LimitedCluster, type MemoryOptions, type Stall } from "./limited-cluster.ts";
 import { isRefusal, STATE_KINDS, type StateKind, type Target } from "./state-kinds.ts";
 
 const CALL_TIMEOUT_MS = 60_000;
@@ -31,7 +31,7 @@ export interface CapacityOptions extends MemoryOptions {
 export interface PhaseReport {
   readonly name: "start" | "fill" | "inspect" | "restart" | "drain";
   readonly peakMiB: number;
-  readonly stallsMs: readonly number[];
+  readonly stalls: readonly Stall[];
 }
 
 /** The progress of one kind of state. */
@@ -52,7 +52,7 @@ export async function runCapacityTest(options: CapacityOptions): Promise<void> {
     throw new Error(`a node used ${peakMiB} MiB, but it has only ${options.memoryMiB} MiB`);
   };
   const endPhase = (name: PhaseReport["name"]): void =>
-    options.onPhase({ name, peakMiB: checkNodes(), stallsMs: nodes.takeStalls() });
+    options.onPhase({ name, peakMiB: checkNodes(), stalls: nodes.takeStalls() });
   try {
     const loads = options.kinds.map(
       (name): Load => ({ name, client, kind: kindOf(name), batches: 0 }),

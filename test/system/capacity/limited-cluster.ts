@@ -17,6 +17,13 @@ export interface MemoryOptions {
   readonly cgroup?: string | undefined;
 }
 
+/** The CPU time for which a node's event loop was blocked. */
+export interface Stall {
+  readonly totalMs: number;
+  /** The estimated part outside the garbage collector. */
+  readonly workMs: number;
+}
+
 /** The processes of one cluster. The caller must call `stop`. */
 export class LimitedCluster {
   readonly #cluster: Cluster;
@@ -56,11 +63,14 @@ export class LimitedCluster {
     return Math.ceil(Math.max(...peaks) / 1_024);
   }
 
-  /** Returns the stalls of all nodes since the previous call, in ms. */
-  takeStalls(): readonly number[] {
-    const stalls = readFileSync(this.#stallsFile, "utf8").match(/\d+/g) ?? [];
+  /** Returns the stalls of all nodes since the previous call. */
+  takeStalls(): readonly Stall[] {
+    const stalls = readFileSync(this.#stallsFile, "utf8").matchAll(/(\d+) (\d+)/g);
     writeFileSync(this.#stallsFile, "");
-    return stalls.map(Number);
+    return Array.from(stalls, ([, total, work]) => ({
+      totalMs: Number(total),
+      workMs: Number(work),
+    }));
   }
 
   /** Kills the nodes, and removes their data and their cgroups. */

@@ -37,11 +37,15 @@ function print(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-function printPhase({ name, peakMiB, stallsMs }: PhaseReport): void {
-  const longestMs = stallsMs.reduce((longest, each) => Math.max(longest, each), 0);
-  const count = stallsMs.filter((each) => each > LONG_STALL_MS).length;
+function printPhase({ name, peakMiB, stalls }: PhaseReport): void {
+  const describe = (part: "totalMs" | "workMs"): string => {
+    const longestMs = stalls.reduce((longest, each) => Math.max(longest, each[part]), 0);
+    const count = stalls.filter((each) => each[part] > LONG_STALL_MS).length;
+    return `${longestMs} ms (${count} over ${LONG_STALL_MS} ms)`;
+  };
+  const [total, work] = [describe("totalMs"), describe("workMs")];
   print(
-    `  ${name}: peak ${peakMiB} MiB, longest stall ${longestMs} ms, ${count} over ${LONG_STALL_MS} ms`,
+    `  ${name}: peak ${peakMiB} MiB, longest stall ${total}, without garbage collection ${work}`,
   );
 }
 
