@@ -10,6 +10,8 @@ import { until } from "../harness/until.ts";
 import { LimitedCluster, type MemoryOptions, type Stall } from "./limited-cluster.ts";
 import { isRefusal, STATE_KINDS, type StateKind, type Target } from "./state-kinds.ts";
 
+/** The three nodes and their load share one machine, which the default election timeout does not allow for. */
+const FLAGS = ["--log-level", "warn", "--election-timeout-ms", "4000"];
 const CALL_TIMEOUT_MS = 60_000;
 /** The deduplication ids of a FIFO queue use memory for five minutes after their messages were sent. */
 const RECOVERY_TIMEOUT_MS = 420_000;
@@ -43,7 +45,7 @@ interface Load extends Target {
 
 /** Performs a run. It rejects if a node dies or exceeds its memory, or if draining does not restore service. */
 export async function runCapacityTest(options: CapacityOptions): Promise<void> {
-  const cluster = await createCluster({ flags: ["--log-level", "warn"] });
+  const cluster = await createCluster({ flags: FLAGS });
   const nodes = new LimitedCluster(cluster, options);
   const client = createClient({ endpoints: cluster.endpoints, timeoutMs: CALL_TIMEOUT_MS });
   const checkNodes = (): number => {

@@ -7,6 +7,7 @@ import {
 } from "@kqueuey/client";
 
 const DAY_MS = 86_400_000;
+const LEASE_MS = 600_000;
 const RECEIVE_MAX = 1_000;
 const SUBSCRIBERS = 100;
 
@@ -123,7 +124,8 @@ function backlog(optionsOf: (item: number) => MessageOptions): StateKind {
 }
 
 function queueWith(attributes: NewQueueAttributes): StateKind["setUp"] {
-  return ({ client, name }) => client.createQueue(name, { attributes });
+  return ({ client, name }) =>
+    client.createQueue(name, { attributes: { visibilityTimeoutMs: LEASE_MS, ...attributes } });
 }
 
 async function send(
@@ -162,7 +164,7 @@ async function addResults(target: Target, items: readonly number[]): Promise<voi
     };
     const worker = target.client
       .queue(target.name)
-      .work(handle, { concurrency: left, onError: reject });
+      .work(handle, { concurrency: left, visibilityTimeoutMs: LEASE_MS, onError: reject });
   });
 }
 
