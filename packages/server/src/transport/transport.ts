@@ -29,6 +29,8 @@ const KEEPALIVE: Uint8Array = new Uint8Array(1);
 
 /** The interval at which a frame that is still arriving is reported. */
 const PARTIAL_FRAME_MS = 100;
+/** While frames of this size get through, heartbeats do too, so large frames are not reported. */
+const SMALL_FRAME_BYTES_MAX = 1_024;
 
 /** A peer's id and the address at which it is dialled. */
 export interface PeerAddress {
@@ -78,7 +80,7 @@ export interface PeerRejection {
 /** The callbacks of the transport. */
 export interface TransportEvents {
   onFrame(from: NodeId, channel: Channel, frame: Uint8Array): void;
-  /** Bytes keep arriving on the main channel, and for some time every read has ended within a frame. */
+  /** A large frame is arriving on the main channel, and no small frame has arrived for some time. */
   onPartialFrame?(from: NodeId): void;
   onPeerUp(peer: NodeId, channel: Channel): void;
   /** The outbound or the inbound connection of a peer was lost. */
@@ -372,9 +374,11 @@ export class Transport implements Net {
     }
     const { frameBytesMax, buffers } = this.#options;
     const reader = new FrameReader(frameBytesMax, hello.channel === "main" ? buffers : undefined);
-    const onFrame = (frame: Uint8Array): void =>
-      this.#events.onFrame(hello.from, hello.channel, frame);
     let reportedMs = incoming.lastHeardMs;
+    const onFrame = (frame: Uint8Array): void => {
+      if (frame.length <= SMALL_FRAME_BYTES_MAX) reportedMs = incoming.lastHeardMs;
+      this.#events.onFrame(hello.from, hello.channel, frame);
+    };
     const afterRead = (isValid: boolean): void => {
       incoming.lastHeardMs = performance.now();
       if (!isValid) socket.destroy();
