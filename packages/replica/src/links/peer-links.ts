@@ -3,7 +3,8 @@
  * Large appends, requests, responses and bulk frames are fragmented and paced, so that a small frame waits behind only
  * a few fragments. Frames to a peer on a fast link, or of an earlier release, are passed on unchanged.
  *
- * - The appends of one group keep their order. Any other frame may overtake a large one.
+ * - The appends of one group keep their order, and so do the forwarded sends to one queue. Any other frame may
+ *   overtake a large one.
  * - A bulk frame is not sent while an equal one is in transit. Snapshots, backups, repairs and the exchange of
  *   deduplication records can therefore repeat an overdue request without knowing the speed of the link.
  * - Queued frames are lost only when a connection closes, like the frames in a socket's buffer.
@@ -11,7 +12,7 @@
 import type { NodeId } from "@kqueuey/base";
 import type { Channel, EnginePorts, Net, Urgency } from "../api/ports.ts";
 import { isCallFrame } from "../wire/frame.ts";
-import { appendRangeOf } from "../wire/frame-traffic.ts";
+import { appendRangeOf, orderKeyOfFrame } from "../wire/frame-traffic.ts";
 import {
   decodeLinkFrame,
   encodeLinkFrame,
@@ -81,13 +82,15 @@ export class PeerLinks implements Net {
       return isSent;
     }
     const append = appendRangeOf(frame);
+    const orderKey = orderKeyOfFrame(frame);
     const isPaced =
-      append !== undefined || (isLarge && (channel === "bulk" || isCallFrame(frame[0])));
+      (append ?? orderKey) !== undefined ||
+      (isLarge && (channel === "bulk" || isCallFrame(frame[0])));
     if (!isPaced) return net.send(to, channel, frame, urgency);
     if (sender.queuedBytes + length > QUEUED_BYTES_MAX[urgency ?? "urgent"]) return false;
     if (append !== undefined) staged.sendAppend(frame, append);
     else if (channel === "main")
-      sender.enqueue(`call ${frame[0]?.[0]} ${sizeClassOf(length)}`, "main", frame);
+      sender.enqueue(orderKey ?? `call ${frame[0]?.[0]} ${sizeClassOf(length)}`, "main", frame);
     // The first chunk of a bulk frame consists of its kind and its group.
     else if (!sender.isInTransit(frame)) sender.enqueue(`bulk ${frame[0]?.join()}`, "bulk", frame);
     return true;

@@ -8,14 +8,14 @@
  * is staged is durable or counts toward a commit. The sends to one queue keep their order.
  */
 import type { GroupId, NodeId } from "@kqueuey/base";
-import { commandSpec, storesBodies, validateCommand } from "@kqueuey/queue";
 import { majoritySize } from "@kqueuey/raft";
 import type { EngineRequest } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { Replica } from "../group/replica.ts";
 import type { OutgoingLink, PeerLinks } from "../links/peer-links.ts";
 import { STAGED_BYTES_MAX, type StagedCommand } from "../links/staged-commands.ts";
-import { BUSY, isDelivery } from "./router-replies.ts";
+import { orderKeyOf } from "../wire/frame-traffic.ts";
+import { BUSY } from "./router-replies.ts";
 
 /** The collaborators of {@link CommandStager}. */
 export interface CommandStagerDeps {
@@ -69,11 +69,9 @@ export class CommandStager {
     const isSlow =
       command.length > this.#deps.links.smallBytesMax && this.#wouldDelayLog(group, command.length);
     if (!isSlow && this.#backlogs.size === 0) return false;
-    const valid = validateCommand(command);
-    if (!valid.ok || !(storesBodies(commandSpec(command), command) || isDelivery(request)))
-      return false;
-    // A completion ends a lease, so it does not wait behind the sends to its queue.
-    const key = `${group} ${valid.queueId} ${valid.kind === "complete"}`;
+    const orderKey = orderKeyOf(command);
+    if (orderKey === undefined) return false;
+    const key = `${group} ${orderKey}`;
     const known = this.#backlogs.get(key);
     if (known === undefined && (!isSlow || this.#bytes + command.length > this.#deps.bytesMax))
       return false;

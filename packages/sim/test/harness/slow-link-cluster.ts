@@ -50,8 +50,13 @@ export class SlowLinkCluster {
 
   /** Sends `count` messages through a node at once, and waits for their outcomes. They are named `large-0` and so on. */
   sendLarge(node: NodeId, count: number, bytes: number): void {
-    let open = count;
-    for (let i = 0; i < count; i++) {
+    this.sendSizes(node, new Array<number>(count).fill(bytes));
+  }
+
+  /** Like `sendLarge`, with one message of each size. */
+  sendSizes(node: NodeId, sizes: readonly number[]): void {
+    let open = sizes.length;
+    for (const bytes of sizes) {
       const body = new Uint8Array(bytes).fill(0x2e);
       body.set(encodeUtf8(`<large-${this.#sent++}>`));
       this.#send(node, LARGE_QUEUE, body, () => {

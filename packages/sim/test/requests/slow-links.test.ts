@@ -9,6 +9,7 @@ import {
   unpacedFrames,
 } from "../../planted/scenarios/slow-links.ts";
 import { ScriptedCluster } from "../harness/scripted-cluster.ts";
+import { SlowLinkCluster } from "../harness/slow-link-cluster.ts";
 
 describe("slow links", () => {
   test.each([
@@ -22,6 +23,12 @@ describe("slow links", () => {
     ["a repair waits for a response that is still arriving", slowRepair],
   ])("%s", (_, scenario) => {
     expect(scenario()).toEqual([]);
+  });
+
+  test("sends of different sizes to one queue keep their order through a follower", () => {
+    const links = new SlowLinkCluster({ bytesPerMs: 250, fragmentBytesMin: 512 });
+    links.sendSizes(links.fixture.aFollower(), [70_000, 20, 5_000, 20]);
+    expect(links.fixture.drain()).toEqual(["large-0", "large-1", "large-2", "large-3"]);
   });
 });
 
