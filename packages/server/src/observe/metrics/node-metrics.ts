@@ -112,8 +112,10 @@ function addClusterMetrics(exposition: Exposition, sources: MetricSources): void
   const replica = engine.replica(METADATA_GROUP);
   if (replica === undefined) return;
   exposition.add("kqueuey_leader", replica.isLeader ? 1 : 0);
+  const cutPeers = new Set<number>(engine.health.cutPeers());
   for (const peer of sources.peers) {
     exposition.add("kqueuey_peer_up", sources.isPeerUp(peer) ? 1 : 0, { peer: String(peer) });
+    exposition.add("kqueuey_peer_link_cut", cutPeers.has(peer) ? 1 : 0, { peer: String(peer) });
   }
   const stores = [...engine.replicas()].map(({ storeStats }) => storeStats);
   const sumOf = (name: "uncheckpointedBytes" | "bodySegmentBytes"): number =>
