@@ -143,6 +143,7 @@ export {
 } from "./format/entries/command-spec.ts";
 export type { ValidateResult } from "./format/entries/command-validation.ts";
 export { countUndelayedMessages, validateCommand } from "./format/entries/command-validation.ts";
+export { workOf } from "./format/entries/command-work.ts";
 export type { EntryHeader, EntryStamp, Match, MatchVector } from "./format/entries/entry.ts";
 export {
   ENTRY_BYTES_FULL,

@@ -20,6 +20,7 @@ import type { QueuePage, QueueState } from "./queue.ts";
 import { GroupJobs } from "./queue-jobs.ts";
 import { RetentionClock } from "./retention-clock.ts";
 import { ScheduleRegistry } from "./schedules/schedule-registry.ts";
+import { DueQueues } from "./timers/due-queues.ts";
 import type { BacklogMemory } from "./topics/topic-state.ts";
 import { UndeliverableTally } from "./topics/undeliverable-tally.ts";
 import { TransferState } from "./transfers/transfer-state.ts";
@@ -111,8 +112,10 @@ export class Core {
   readonly retentionClock: RetentionClock = new RetentionClock();
   /** The last cluster second for which retention was fully enforced. */
   retentionSecond = -1;
-  /** A lower bound of the second in which the next message outlives its retention period. Not replicated. */
-  retentionDue: number = Number.POSITIVE_INFINITY;
+  /** The second in which the next message of each queue outlives its retention period. Not replicated. */
+  readonly retentionTimers: DueQueues = new DueQueues();
+  /** The cluster time at which each FIFO queue may have expired records. Not replicated. */
+  readonly fifoTimers: DueQueues = new DueQueues();
   /** The number of messages that have outlived their retention period since the state was loaded. Not replicated. */
   expired = 0;
   /** The number of messages in all queues. */
@@ -167,6 +170,11 @@ export class Core {
     this.pool = new PagePool(sparseSlots);
   }
 
+  /** A lower bound of the second in which the next message outlives its retention period. */
+  get retentionDue(): number {
+    return this.retentionTimers.dueAt;
+  }
+
   takeUnit(): number {
     const unit = this.nextUnit;
     this.nextUnit += 1;
@@ -203,6 +211,8 @@ export class Core {
   addQueue(queue: QueueState): void {
     this.queueChanges += 1;
     this.queues.set(queue.id, queue);
+    if (queue.fifo !== undefined)
+      this.fifoTimers.lower(queue.id, queue.fifo.nextExpiryAt(queue.id, this.now));
     const before = this.queueOrder.findLastIndex((id) => id < queue.id);
     this.queueOrder.splice(before + 1, 0, queue.id);
   }
@@ -211,6 +221,8 @@ export class Core {
     this.queueChanges += 1;
     this.queues.delete(queue.id);
     this.moves.remove(queue.id);
+    for (const timers of [this.retentionTimers, this.fifoTimers, this.jobs.timers])
+      timers.forget(queue.id);
     this.transfers.goneTargets.delete(queue.id);
     this.queueOrder.splice(this.queueOrder.indexOf(queue.id), 1);
   }

@@ -17,7 +17,9 @@ import { PURPOSES } from "./transfers/transfer-state.ts";
 
 const SHIPPED = 1;
 const PURPOSE_MASK = 14;
-const SURVIVOR = 256;
+const MOVE = PURPOSES.indexOf("move") * 2;
+/** The bit of a tag that says that the message has survived a purge. */
+export const SURVIVOR = 256;
 
 /** Returns the item's message if it is in the outbox and addressed to the item's target. */
 export function findInOutbox(core: Core, item: OutboxItem): Located | undefined {
@@ -87,7 +89,7 @@ export function isSurvivor({ page, slot }: Located): boolean {
   return (page.leaseMs(slot) & SURVIVOR) !== 0;
 }
 
-/** Records that an outbox message has survived a purge. The caller must have touched the page. */
-export function markSurvivor({ page, slot }: Located): void {
-  page.setLeaseMs(slot, page.leaseMs(slot) | SURVIVOR);
+/** Whether a tag is that of a move task's message. */
+export function isMoveTag(tag: number): boolean {
+  return (tag & PURPOSE_MASK) === MOVE;
 }

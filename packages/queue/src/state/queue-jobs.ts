@@ -13,6 +13,7 @@ import { decodeResultRecord, type ResultKey, type ResultRecord } from "./results
 import { decodeRunDecision, type RunDecision } from "./schedules/run-records.ts";
 import type { ScheduleRecord } from "./schedules/schedule-record.ts";
 import { decodeScheduleRecord } from "./schedules/schedule-record.ts";
+import { DueQueues, QueueBound } from "./timers/due-queues.ts";
 import type { TimerColumn } from "./timers/timer-column.ts";
 import { type DueBound, type NumberedTimer, TimerHeap } from "./timers/timer-heap.ts";
 import { type ByteTotal, RecordTable } from "./units/record-table.ts";
@@ -31,7 +32,7 @@ export interface EndedMessage {
 /** What the queues of one Raft group share. All of it is derived or not replicated. */
 export class GroupJobs {
   /** In cluster time. */
-  readonly timers: DueBound = { dueAt: Number.POSITIVE_INFINITY };
+  readonly timers: DueQueues = new DueQueues();
   /** In wall-clock time. */
   readonly ticks: DueBound = { dueAt: Number.POSITIVE_INFINITY };
   readonly results: ResultBudget = new ResultBudget();
@@ -82,7 +83,8 @@ export class QueueJobs {
   #limits: Map<string, Limit> = new Map();
 
   constructor(deps: JobDeps, queueId: number) {
-    const { timers, ticks, results, schedules } = deps.jobs;
+    const timers = new QueueBound(deps.jobs.timers, queueId);
+    const { ticks, results, schedules } = deps.jobs;
     this.buckets = new RecordTable(deps, { content: TABLE.buckets, queueId }, { bytes: 0 });
     this.results = new RecordTable(deps, { content: TABLE.results, queueId }, results);
     this.schedules = new RecordTable(deps, { content: TABLE.schedules, queueId }, schedules);

@@ -93,18 +93,18 @@ function enforceRetention(core: Core, steps: number): number {
   let left = steps;
   if (core.retentionSecond >= second) return left;
   if (core.retentionDue <= second) {
-    let due = Number.POSITIVE_INFINITY;
-    for (const id of core.queueOrder) {
-      const queue = must(core.queues.get(id), "a queue for each listed id");
-      if (queue.topic !== undefined) continue;
+    core.retentionTimers.visitDue(second, (id) => {
+      if (left < 0) return second;
+      const queue = core.queues.get(id);
+      if (queue === undefined || queue.topic !== undefined) return Number.POSITIVE_INFINITY;
       left = enforceQueueRetention(core, queue, {
         before: core.retentionClock.add(second, -queue.retentionSeconds),
         steps: left,
       });
-      if (left < 0) return 0;
-      due = Math.min(due, core.retentionClock.add(queue.oldestSecond, queue.retentionSeconds + 1));
-    }
-    core.retentionDue = due;
+      if (left < 0) return second;
+      return core.retentionClock.add(queue.oldestSecond, queue.retentionSeconds + 1);
+    });
+    if (left < 0) return 0;
   }
   if (expireFifoRecords(core)) core.retentionSecond = second;
   return left;
@@ -113,12 +113,14 @@ function enforceRetention(core: Core, steps: number): number {
 /** Frees expired deduplication and receive attempt records. Returns false if the next entry has to continue. */
 function expireFifoRecords(core: Core): boolean {
   let left = core.rules.boundsFifoExpiry ? FIFO_EXPIRY_BYTES_MAX : Number.POSITIVE_INFINITY;
-  for (const id of core.queueOrder) {
+  core.fifoTimers.visitDue(core.now, (id) => {
+    if (left <= 0) return core.now;
     const queue = core.queues.get(id);
-    if (queue?.fifo === undefined) continue;
+    if (queue?.fifo === undefined) return Number.POSITIVE_INFINITY;
     left -= expireDeduplications(core, queue, left);
     left -= queue.fifo.attempts.expire(core.now, Number.POSITIVE_INFINITY, left);
-  }
+    return queue.fifo.nextExpiryAt(id, core.now);
+  });
   return left > 0;
 }
 
@@ -182,7 +184,7 @@ function enforcePageRetention(
 
 /**
  * Frees up to `pages` pages of purged messages, and stops at a page that a running checkpoint still needs. Returns
- * whether more pages remain.
+ * whether more pages remain. It also packs some of the pages that a purge has left sparse.
  */
 export function sweepPurgedPages(core: Core, pages: number): boolean {
   for (let i = 0; i < pages; i++) {
@@ -191,6 +193,7 @@ export function sweepPurgedPages(core: Core, pages: number): boolean {
     core.purgedPages.pop();
     sweepPage(core, page);
   }
+  if (pages > 0) core.pool.packSparse();
   return core.purgedPages.length > 0;
 }
 

@@ -23,18 +23,27 @@ export function attachJob(core: Core, page: QueuePage, slot: number, job: Job): 
   // Only a message from another queue can arrive with attempts.
   page.setJob(slot, dropsAttempts ? carriedJob({ ...job, attempts: [] }) : job);
   if (dropsAttempts) core.jobs.dropped.attempt += job.attempts.length;
-  if (job.attempts.length > 0 && !dropsAttempts) jobs.attemptLists += 1;
-  if (job.priority !== "normal") {
-    jobs.isPrioritized = true;
-    queue.fair ??= new FairState(core, queue.id);
-  }
-  if (job.followUp !== undefined) jobs.waitingFollowUps += 1;
+  countJob(core, queue, dropsAttempts ? { ...job, attempts: [] } : job);
   if (job.expiresAt > 0) updateExpiryTimer(jobs, page);
   if (job.slot === "") return;
   if (page.originQueue(slot) === queue.id)
     jobs.positions.set(page.originSequence(slot), page.firstSequence + slot);
   // An array that is built with a spread has room for 17 elements, whereas `concat` allocates the exact size.
   jobs.slots.set(job.slot, (jobs.slots.get(job.slot) ?? []).concat(page.firstSequence + slot));
+}
+
+/** Adds a job record to the counts of its queue. */
+export function countJob(
+  core: Core,
+  queue: QueueState,
+  job: Pick<Job, "attempts" | "priority" | "followUp">,
+): void {
+  const jobs = jobsOf(core, queue);
+  if (job.attempts.length > 0) jobs.attemptLists += 1;
+  if (job.followUp !== undefined) jobs.waitingFollowUps += 1;
+  if (job.priority === "normal") return;
+  jobs.isPrioritized = true;
+  queue.fair ??= new FairState(core, queue.id);
 }
 
 /** Starts a message's time to live, if it has one, from the time at which the message becomes available. */

@@ -114,7 +114,7 @@ export function skipPosition(core: Core, queue: QueueState, expected: number): n
 export function trackEnqueueSecond(core: Core, queue: QueueState, second: number): void {
   if (second < queue.oldestSecond) queue.oldestSecond = second;
   const due = second + queue.retentionSeconds + 1;
-  if (due < core.retentionDue) core.retentionDue = due;
+  core.retentionTimers.lower(queue.id, due);
 }
 
 /** Makes a detached message ready: as redelivered if it was received in this queue before, otherwise as fresh. */
