@@ -59,7 +59,7 @@ function withMessagesInTransit(): Driver {
     ),
   );
   driver.advance(200);
-  expect(driver.machine.describe(queueId(1))?.outbox).toBe(3_010);
+  expect([...driver.machine.transfers.messages(room)]).toHaveLength(3_010);
   return resumed(driver);
 }
 
@@ -101,7 +101,7 @@ test("a message that is rescheduled during a change of the delay keeps its new d
 
 test.each(["purge", "delete"] as const)("a %s ends an unfinished change of the delay", (op) => {
   const driver = withDelayedMessages(7);
-  driver.run([setDelay(0), { op, queue: 1 }]);
+  driver.run([setDelay(20_000), { op, queue: 1 }]);
   expect(driver.machine.pending()).toBe(false);
 });
 

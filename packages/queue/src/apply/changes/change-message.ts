@@ -22,7 +22,7 @@ import { detach, putDue } from "../messages/state-transitions.ts";
 import { canTakeFrom, moveAsNew } from "../moves/move.ts";
 import { putOutbox } from "../outbox/outbox.ts";
 import { restartRetryWindow } from "../partitions/sealed.ts";
-import { exemptFromDelayChanges } from "../queues/fifo-delay.ts";
+import { awaitsDelayChange, exemptFromDelayChanges } from "../queues/fifo-delay.ts";
 import { removeWaiting } from "../sends/store-message.ts";
 
 /** Applies `changeMessage`. */
@@ -87,7 +87,7 @@ function reschedule(
 ): JobResult {
   const { page, slot } = message;
   // Many messages can expire at once, and this one may be waiting for its turn to be removed.
-  if (hasExpired(core, page, slot)) return "gone";
+  if (hasExpired(core, page, slot) && !awaitsDelayChange(page, slot)) return "gone";
   if (!retainsFromDue && dueAt > core.now && outlivesRetention(core, page, slot, dueAt))
     return "too-late";
   core.touch(page);

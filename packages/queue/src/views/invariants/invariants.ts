@@ -12,6 +12,7 @@ import type { Core } from "../../state/core.ts";
 import { COUNT_IN_TABLE } from "../../state/pages/lease-plane.ts";
 import { FLAG_LEASE, FLAG_ORIGIN, STATE } from "../../state/pages/page-layout.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
+import { checkBodyBytes } from "./body-invariants.ts";
 import { checkFair } from "./fair-invariants.ts";
 import { checkFifo } from "./fifo-invariants.ts";
 import { checkJobs } from "./job-invariants.ts";
@@ -109,10 +110,23 @@ function checkQueue(core: Core, queue: QueueState): string | undefined {
   if (core.purgedPages.length === 0 && queue.failures.size !== count.failed) {
     return `${queue.failures.size} failure reasons in the table, counted ${count.failed}`;
   }
-  const found = checkCounters(queue, count) ?? checkJobs(core, queue);
+  const found =
+    checkCounters(queue, count) ??
+    checkJobs(core, queue) ??
+    checkBodyBytes(queue) ??
+    checkTimerBound(core, queue);
   if (found !== undefined) return found;
   if (queue.fair !== undefined) return checkFair(queue, queue.fair);
   return queue.fifo === undefined ? undefined : checkFifo(core, queue, queue.fifo);
+}
+
+/** Housekeeping would skip a queue whose bound is too late. */
+function checkTimerBound(core: Core, { id, jobs, groups }: QueueState): string | undefined {
+  if (jobs === undefined) return undefined;
+  const dueAt = Math.min(jobs.dueAt, groups?.parkedDueAt ?? Number.POSITIVE_INFINITY);
+  return dueAt < core.jobs.timers.dueAtOf(id)
+    ? "a timer is due before its queue's bound"
+    : undefined;
 }
 
 function checkCounters(queue: QueueState, count: Count): string | undefined {

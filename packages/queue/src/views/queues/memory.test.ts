@@ -68,7 +68,7 @@ describe("measureMemory", () => {
       chainBytes: 0,
     };
     // One entry in the pool's table, and a page list of one page.
-    const tables = { tableBytes: 8 + 32, spareBytes: 0 };
+    const tables = { tableBytes: 8 + 16, spareBytes: 0 };
     const expected = { ...plain, objectBytes: OBJECTS, ...tables, ...more };
     expect(measureMemory(core)).toMatchObject(expected);
   });
