@@ -158,7 +158,7 @@ test("too many definitions block new and larger ones, but no sends, settings or 
       encoded(encodeSetQueue, { requestId, queueId: C, attributes: {}, ...texts }),
     );
   };
-  expect([tag(3_000), tag(10), node.accepts(sendOf(A, BATCH))]).toEqual([false, true, true]);
+  expect([tag(3_000), tag(1_000), node.accepts(sendOf(A, BATCH))]).toEqual([false, true, true]);
 });
 
 test("a deleted queue no longer counts", () => {

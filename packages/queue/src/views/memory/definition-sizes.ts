@@ -4,7 +4,13 @@ import { ByteReader } from "@kqueuey/base";
 import { type CommandKind, fieldsOffset } from "../../format/commands/command.ts";
 import type { QueueId } from "../../format/ids.ts";
 import { readPartitionQueue } from "../../format/partitions/partition-commands.ts";
-import { decodeAttributes, decodeTexts, type Texts } from "../../format/queues/attributes.ts";
+import {
+  changeAttributes,
+  changeTexts,
+  decodeAttributes,
+  decodeTexts,
+  type Texts,
+} from "../../format/queues/attributes.ts";
 import { SETTING_PREFIX } from "../../format/queues/setting-prefix.ts";
 import type { SubscriptionSettings } from "../../format/topics/subscription.ts";
 import { readPutSubscription } from "../../format/topics/subscription-commands.ts";
@@ -25,8 +31,8 @@ const BYTES = {
   text: 100,
   groupOverride: 500,
 } as const;
-/** A change may always add this much to a definition, so that an operator can correct a setting on a full node. */
-const SMALL_CHANGE_BYTES = 512;
+/** Settings may always grow to this size, so that an operator can add a policy or a filter on a full node. */
+const SMALL_SETTINGS_BYTES = 3_072;
 
 /** Returns the size of a queue or partition in the Raft group that stores it. */
 export function queueDefinitionBytes(queue: QueueState): number {
@@ -73,20 +79,17 @@ export function growsDefinitions(
     const { settings } = readPutSubscription(reader);
     const known = settings && catalogue.subscriptions.find(id, settings.queue);
     if (settings === undefined || known === undefined) return true;
-    return subscriptionBytes(settings) - subscriptionBytes(known) > SMALL_CHANGE_BYTES;
+    return subscriptionBytes(settings) > Math.max(subscriptionBytes(known), SMALL_SETTINGS_BYTES);
   }
   const known = record.remote?.definition ?? core.queues.get(id);
   if (kind !== "setQueue" || known === undefined) return false;
-  decodeAttributes(reader);
-  return readGrowth(reader, known.extra) + readGrowth(reader, known.tags) > SMALL_CHANGE_BYTES;
-}
-
-/** Reads changes to a text map, and returns by how much they would enlarge it. */
-function readGrowth(reader: ByteReader, known: Texts): number {
-  let growth = 0;
-  for (const [name, value] of decodeTexts(reader))
-    growth += textBytes(name, value) - textBytes(name, known.get(name));
-  return growth;
+  const attributes = changeAttributes(known.attributes, decodeAttributes(reader));
+  const extra = changeTexts(known.extra, decodeTexts(reader)) ?? known.extra;
+  const tags = changeTexts(known.tags, decodeTexts(reader)) ?? known.tags;
+  return (
+    settingsBytes({ attributes, extra, tags }) >
+    Math.max(settingsBytes(known), SMALL_SETTINGS_BYTES)
+  );
 }
 
 function settingsBytes({ attributes, extra, tags }: Creation): number {
@@ -100,10 +103,6 @@ function subscriptionBytes({ filter, extra }: SubscriptionSettings): number {
 
 function textsBytes(texts: Texts): number {
   let bytes = 0;
-  for (const [name, value] of texts) bytes += textBytes(name, value);
+  for (const [name, value] of texts) bytes += BYTES.text + 2 * (name.length + value.length);
   return bytes;
-}
-
-function textBytes(name: string, value: string | undefined): number {
-  return value === undefined ? 0 : BYTES.text + 2 * (name.length + value.length);
 }
