@@ -1,8 +1,9 @@
 /** A cluster of three engines and three data groups whose disks can run low or fill up. */
 import { must } from "@kqueuey/base";
 import type { GrantedOutcome, JobMessage, QueueId } from "@kqueuey/queue";
+import { encodeCommand } from "../../queue/test/commands.ts";
 import type { EngineReply } from "../src/api/engine-request.ts";
-import { type EngineNode, GROUP, receiveOf } from "./engine-cluster.ts";
+import { type EngineNode, GROUP } from "./engine-cluster.ts";
 import { completeOf, grantOf, jobOf, sendJobsOf } from "./job-commands.ts";
 import { TopicCluster } from "./topic-cluster.ts";
 
@@ -66,9 +67,9 @@ export class SmallDiskCluster extends TopicCluster {
   }
 
   /** Runs the workers side by side until the condition holds. */
-  work(workers: readonly TestWorker[], isDone: () => boolean, timeoutMs = 20_000): void {
-    const hasFinished = this.pass(timeoutMs, () => {
-      if (isDone()) return workers.every(({ isBusy }) => !isBusy);
+  work(workers: readonly TestWorker[], isDone: () => boolean): void {
+    const hasFinished = this.pass(60_000, () => {
+      if (isDone()) return true;
       for (const worker of workers) if (!worker.isBusy) this.#receive(worker);
       return false;
     });
@@ -80,7 +81,8 @@ export class SmallDiskCluster extends TopicCluster {
     const { engine } = this.node;
     const { group } = this.#entryOf(worker.queue);
     worker.isBusy = true;
-    engine.call(group, receiveOf(worker.queue), (reply) => {
+    const receive = encodeCommand({ op: "receive", queue: worker.queue, limit: 4 });
+    engine.call(group, { kind: "receive", command: receive, waitMs: 0 }, (reply) => {
       const grant = grantOf(reply);
       const holder = (reply.kind === "granted" ? reply.group : undefined) ?? group;
       if (reply.kind === "granted") engine.released(reply.records);

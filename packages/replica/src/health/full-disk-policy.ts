@@ -150,7 +150,7 @@ export class FullDiskPolicy {
       .map(({ id }) => diskSpace.roomOf(id) ?? (fullPeers.has(id) ? NO_ROOM : AMPLE_ROOM))
       .concat(own)
       .sort((a, b) => segmentsOf(b) - segmentsOf(a));
-    const quorum = rooms[majoritySize(voters.length + 1) - 1] ?? own;
+    const quorum = rooms[majoritySize(voters.length + 1) - 1] ?? rooms.at(-1) ?? own;
     return { quorum, leader: segmentsOf(own) < segmentsOf(quorum) ? own : quorum };
   }
 

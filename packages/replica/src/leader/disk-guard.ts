@@ -95,8 +95,15 @@ export class DiskGuard {
       return this.#checkCompletion(storing, disk.measureCompletion(id, command));
     if (kind === "deliver") return this.#checkDelivery(command, disk.targetsOfDelivery(command));
     if (storing.isTransfer) return this.#checkDelivery(command, [id]);
-    if (!this.#deps.disks.acceptsSends) return DISKS_FULL;
+    if (this.#isFullForSends) return DISKS_FULL;
     return id === 0 ? undefined : this.#checkShare(storing);
+  }
+
+  /** A node with enough room also reports a full disk for a moment, if a compaction has raced with its preallocation. */
+  get #isFullForSends(): boolean {
+    const { acceptsSends, leaderRoom } = this.#deps.disks;
+    const roomBytes = leaderRoom.roomBytes - this.#deps.proposedBytes();
+    return !acceptsSends && roomBytes < WAL_SEGMENTS * leaderRoom.segmentBytes;
   }
 
   #checkShare(send: StoringCommand): Failure | undefined {
