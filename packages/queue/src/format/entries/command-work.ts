@@ -13,9 +13,9 @@ const QUEUE_COMMANDS: ReadonlySet<number> = new Set<number>([
 ]);
 const QUEUE_COMMAND_OPERATIONS = 32;
 
-/** Returns how many operations a command counts for when the leader fills an entry. Replicas need not agree on it. */
-export function workOf(command: Uint8Array, operations: number): number {
-  return QUEUE_COMMANDS.has(command[0] ?? 0)
+/** Returns how many operations the command at `start` counts for. Replicas need not agree on it. */
+export function workOf(command: Uint8Array, operations: number, start = 0): number {
+  return QUEUE_COMMANDS.has(command[start] ?? 0)
     ? Math.max(operations, QUEUE_COMMAND_OPERATIONS)
     : operations;
 }
