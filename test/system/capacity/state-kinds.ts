@@ -36,7 +36,7 @@ export const STATE_KINDS: Readonly<Record<string, StateKind>> = {
   "ordered.fifo": backlog((item) => ({ groupId: `group-${item}`, key: `key-${item}` })),
   jobs: backlog((item) => ({ slot: `slot-${item}`, ttlMs: DAY_MS })),
   keys: {
-    batchSize: 20_000,
+    batchSize: 1_000,
     evictedAs: "deduplication",
     setUp: queueWith({}),
     async add(target, items) {
