@@ -58,7 +58,7 @@ export const STATE_KINDS: Readonly<Record<string, StateKind>> = {
     batchSize: 100,
     setUp: queueWith({}),
     add: forEachItem(({ client, name }, own) =>
-      client.queue(name).putSchedule(own, { everyMs: 300 * DAY_MS, message: "x".repeat(8_000) }),
+      client.queue(name).putSchedule(own, { everyMs: 40 * DAY_MS, message: "x".repeat(8_000) }),
     ),
     drain: forEachItem(({ client, name }, own) => client.queue(name).deleteSchedule(own)),
   },
