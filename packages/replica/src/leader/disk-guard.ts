@@ -28,6 +28,10 @@ const FLOOR = {
   /** It frees twice what it stores, or its targets are almost empty and their workers may be waiting for it. */
   draining: 1,
 } as const;
+/** The same for a send to a queue that is within its share. */
+const SEND_FLOOR = WAL_SEGMENTS - 0.5;
+/** The room that a growing transfer to an oversized queue must leave while the disks are not full. */
+const OVERSIZED_FLOOR = WAL_SEGMENTS + 0.5;
 /** A target that holds less than this part of a segment is almost empty. */
 const ALMOST_EMPTY = 1 / 64;
 /** The room does not reflect commands in flight, so on full disks a leader has at most this part of a segment. */
@@ -103,7 +107,7 @@ export class DiskGuard {
   get #isFullForSends(): boolean {
     const { acceptsSends, leaderRoom } = this.#deps.disks;
     const roomBytes = leaderRoom.roomBytes - this.#deps.proposedBytes();
-    return !acceptsSends && roomBytes < WAL_SEGMENTS * leaderRoom.segmentBytes;
+    return !acceptsSends && roomBytes < SEND_FLOOR * leaderRoom.segmentBytes;
   }
 
   #checkShare(send: StoringCommand): Failure | undefined {
@@ -159,8 +163,7 @@ export class DiskGuard {
     } else if (isGrowing) {
       // Larger follow-up messages must not make an oversized queue fill the disks for the others.
       const { roomBytes, segmentBytes } = disks.quorumRoom;
-      const isAlmostFull =
-        roomBytes - this.#deps.proposedBytes() < (WAL_SEGMENTS + 0.5) * segmentBytes;
+      const isAlmostFull = roomBytes - this.#deps.proposedBytes() < OVERSIZED_FLOOR * segmentBytes;
       if (isAlmostFull && others.some(([target]) => space.exceededShareOf(target) !== undefined))
         return NO_ROOM_FOR_OUTPUTS;
     }

@@ -51,7 +51,7 @@ describe("SparseLogDetector", () => {
 
   test("the five-second delay restarts when the segment stops being sparse", () => {
     let live = 0;
-    const detector = new SparseLogDetector({ segments: () => [segment], isFull: false }, GROUP);
+    const detector = new SparseLogDetector({ segments: () => [segment] }, GROUP);
     const check = (nowMs: number): boolean =>
       detector.isCheckpointWorthwhile({ liveBytes: () => live }, { ...state, nowMs });
     const before = check(0);

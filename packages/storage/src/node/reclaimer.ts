@@ -33,6 +33,10 @@ type SegmentUser = Pick<
   | "idleBodySegments"
 >;
 
+interface SegmentUses extends CompactionCandidate {
+  readonly bodyEntries: number;
+}
+
 /** The latest observation of a segment that is less than half live. */
 interface Observation {
   readonly liveBytes: number;
@@ -79,7 +83,8 @@ export class Reclaimer {
         : undefined;
       retainedBytes -= segment.dataBytes;
       if (uses === undefined) continue;
-      if (uses.groups.length === 0) this.#reclaim(segment.id);
+      const { bodyEntries } = uses;
+      if (bodyEntries === 0) this.#reclaim(segment.id);
       else if (isLow) candidates.push(uses);
       else if (
         uses.liveBytes * 2 < segment.dataBytes &&
@@ -115,16 +120,18 @@ export class Reclaimer {
   }
 
   /** Adds up the uses of a segment. Returns undefined while some group must keep it as it is. */
-  #usesOf({ id, bytes }: SegmentInfo): CompactionCandidate | undefined {
+  #usesOf({ id, bytes }: SegmentInfo): SegmentUses | undefined {
     const groups: SegmentUser[] = [];
+    let bodyEntries = 0;
     let liveBytes = 0;
     for (const engine of this.#groups.values()) {
       const uses = engine.usesOf(id);
       if (uses === undefined) return undefined;
       if (uses.bodyEntries > 0) groups.push(engine);
+      bodyEntries += uses.bodyEntries;
       liveBytes += uses.liveBytes;
     }
-    return { ref: id, bytes, liveBytes, groups };
+    return { ref: id, bytes, bodyEntries, liveBytes, groups };
   }
 
   /** Whether the live data of a mostly unused segment has stopped shrinking. */

@@ -345,7 +345,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.origin?.[this.row(slot) * ORIGIN_WORDS + 6] ?? 0;
   }
 
-  /** Writes the lease words except the wheel links, and sets `FLAG_LEASE`. The lease plane must exist. */
+  /** Writes the lease words except the deadline links, and sets `FLAG_LEASE`. The lease plane must exist. */
   setLease(slot: number, value: Lease): void {
     const lease = this.lease;
     assert(lease !== undefined, "setting a lease requires a lease plane");
@@ -450,7 +450,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     if (origin.enqueuedSecond < this.oldestSecond) this.oldestSecond = origin.enqueuedSecond;
   }
 
-  /** Stores the tag and the target queue of an outbox message, overwriting the lease duration and the wheel links. */
+  /** Stores the tag and the target queue of an outbox message, over the lease duration and the deadline links. */
   setTarget(slot: number, tag: number, queue: number): void {
     const lease = this.lease;
     assert(lease !== undefined, "an outbox message requires a lease plane");
