@@ -39,7 +39,7 @@ export function* messagesOf(core: Core, lane: OutboxLane): Iterable<Located> {
   }
 }
 
-/** Returns the messages that move tasks have put in a lane, oldest first, without visiting the lane's other messages. */
+/** Returns the messages that move tasks have put in a lane, oldest first, without visiting the others. */
 export function movesIn(queue: QueueState, lane: OutboxLane): Located[] {
   return Array.from(lane.moves ?? [], (sequence) => locateInLane(queue, sequence));
 }

@@ -1,5 +1,5 @@
 /**
- * Finds the queues that have work of one kind, in the order of their ids and without visiting the others. Each queue has
+ * Finds the queues that have work of one kind, in id order and without visiting the others. Each queue has
  * a lower bound of the time of its next work, and each block of consecutive ids has the least of these. The bounds
  * differ between replicas, so visiting a queue that has no work must change nothing.
  */

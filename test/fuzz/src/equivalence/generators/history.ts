@@ -1,6 +1,6 @@
 /** Generates the steps that turn a queue's history on and check it. Every later round then compares that history. */
 import assert from "node:assert/strict";
-import type { PeekedPage } from "../../../../../packages/client/src/index.ts";
+import type { PeekedMessage, PeekedPage } from "../../../../../packages/client/src/index.ts";
 import type { Caller } from "../caller.ts";
 import { callText, type Step, step } from "../step.ts";
 import type { Generator } from "./choices.ts";
