@@ -62,6 +62,7 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/queue/test/fair.test.ts",
   "packages/queue/test/fifo.test.ts",
   "packages/queue/test/memory.test.ts",
+  "packages/replica/src/node/full-disks.test.ts",
   "packages/replica/src/receives/waiters.test.ts",
   // These start compilers or other processes, or wait in real time.
   "packages/client/src/snippets.test.ts",
