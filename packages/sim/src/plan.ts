@@ -16,6 +16,7 @@ import { drawFairQueues } from "./workload/fair-plan.ts";
 import { drawFifoQueues } from "./workload/fifo-plan.ts";
 import { drawWorkload, type WorkloadPlan } from "./workload/plan.ts";
 import { drawRare } from "./workload/rare-plan.ts";
+import type { ShortagePlan } from "./workload/shortage/shortage-plan.ts";
 import type { TopicsPlan } from "./workload/topics/topic-plan.ts";
 
 /** The latencies of a healthy disk. */
@@ -34,6 +35,8 @@ export interface SizePlan {
   readonly checkpointEveryBytes: number;
   readonly retainedBytesMax: number;
   readonly cacheBytesMax: number;
+  /** The size of the reserve file. The default is that of the product. */
+  readonly reserveBytes?: number;
   /** If set, the nodes reuse buffers. Raft then caches only this much, so that entries are released in short runs. */
   readonly pooling?: { readonly tailBytesMax: number };
 }
@@ -103,6 +106,8 @@ export interface Plan {
   readonly jobs?: WorkloadPlan;
   /** A further workload, which publishes to topics. It requires data groups. */
   readonly topics?: TopicsPlan;
+  /** If set, a further workload uses up the disk space or the memory before the fault phase. */
+  readonly shortage?: ShortagePlan;
 }
 
 /** The parameters that the caller chooses. Everything else is drawn from the seed. */

@@ -18,7 +18,14 @@ import { Nemesis } from "./nemesis/nemesis.ts";
 import { runLongOutages } from "./outages/outage-run.ts";
 import type { OldDataPlan, Plan } from "./plan.ts";
 import { stream } from "./random-streams.ts";
-import { featuresOfRun, LIMITED_BANDWIDTH, LONG_OUTAGES, RAISE_UNDER_FAULTS } from "./report/mix.ts";
+import {
+  featuresOfRun,
+  LIMITED_BANDWIDTH,
+  LONG_OUTAGES,
+  RAISE_UNDER_FAULTS,
+} from "./report/mix.ts";
+import { ShortageAudit } from "./shortage-audit.ts";
+import type { ShortageWorkload } from "./workload/shortage/shortage-workload.ts";
 import { TopicWorkload } from "./workload/topics/topic-workload.ts";
 import { Workload } from "./workload/workload.ts";
 
@@ -89,13 +96,14 @@ class Run {
   readonly #workload: Workload;
   readonly #jobWorkload: Workload | undefined;
   readonly #topicWorkload: TopicWorkload | undefined;
-  readonly #workloads: readonly (Workload | TopicWorkload)[];
+  readonly #shortage: ShortageAudit | undefined;
+  readonly #workloads: readonly (Workload | TopicWorkload | ShortageWorkload)[];
   readonly #audits: GroupAudits;
   #stable = { version: 0, sinceMs: 0 };
 
   constructor(plan: Plan, { onViolation }: RunOptions) {
     this.#plan = plan;
-    const { groups } = plan;
+    const { groups, shortage } = plan;
     const { partitions } = plan.workload;
     const keepsTime = !plan.faults.some(({ kind }) => TIME_LOSING_FAULTS.has(kind));
     this.#audits = new GroupAudits(
@@ -105,7 +113,9 @@ class Run {
         hasPartitions: partitions !== undefined,
         hasJobs: plan.jobs !== undefined,
         hasTopics: plan.topics !== undefined,
-        hasFullDisks: plan.faults.some(({ kind }) => kind.startsWith("full-disk")),
+        hasFullDisks:
+          shortage?.kind.endsWith("disks") === true ||
+          plan.faults.some(({ kind }) => kind.startsWith("full-disk")),
       },
       {
         cluster: () => this.#cluster,
@@ -122,6 +132,7 @@ class Run {
       network: plan.network,
       diskFaults: plan.disk,
       ...plan.sizes,
+      ...(shortage?.kind === "small memory" && { memoryBytes: shortage.bytes }),
       drainWindows: partitions?.drainWindows,
       bootstrap: plan.bootstrap === true,
       sleeps: plan.sleeps,
@@ -138,13 +149,16 @@ class Run {
     this.#workload = new Workload(this.#cluster, plan.workload);
     this.#jobWorkload = plan.jobs && new Workload(this.#cluster, plan.jobs);
     this.#topicWorkload = plan.topics && new TopicWorkload(this.#cluster, plan.topics, partitions);
-    this.#workloads = [this.#workload, this.#jobWorkload ?? [], this.#topicWorkload ?? []].flat();
+    this.#shortage = shortage && new ShortageAudit(this.#cluster, shortage);
+    const further = [this.#jobWorkload, this.#topicWorkload, this.#shortage?.workload];
+    this.#workloads = [this.#workload, ...further.flatMap((each) => each ?? [])];
   }
 
   execute(scenario: Scenario | undefined): RunResult {
     const cluster = this.#cluster;
     const level = this.#startCluster();
     for (const workload of this.#workloads) workload.createQueues();
+    this.#shortage?.fill();
     for (const workload of this.#workloads) workload.start();
     const migration = this.#plan.oldData && this.#beginMigration(this.#plan.oldData);
     this.#nemesis.begin(this.#plan.faults);
@@ -152,8 +166,9 @@ class Run {
     const seen = scenario?.(cluster) ?? [];
     if (scenario === undefined) cluster.world.runFor(this.#plan.faultyMs);
     const drained = this.#heal();
-    const violations = [...seen, ...this.#check(drained), ...(migration?.end() ?? [])];
-    const used = [...featuresUsed(this.#audits.audits), ...(migration?.features ?? [])];
+    const parts = [migration, this.#shortage].flatMap((each) => each ?? []);
+    const violations = [...seen, ...this.#check(drained), ...parts.flatMap((each) => each.end())];
+    const used = [...featuresUsed(this.#audits.audits), ...parts.flatMap((each) => each.features)];
     if (this.#nemesis.upgrade.wasRaisedUnderFaults) used.push(RAISE_UNDER_FAULTS);
     if (cluster.network.faults.bandwidth !== undefined) used.push(LIMITED_BANDWIDTH);
     const ofTopics =
@@ -203,6 +218,7 @@ class Run {
     for (const workload of this.#workloads) workload.drain();
     const drained = this.#runUntil(() => this.#isDrained(), limitMs);
     this.#nemesis.healAll();
+    if (drained) this.#shortage?.awaitRecovery();
     return this.#runUntil(() => this.#isSettled(), limitMs) && drained;
   }
 

@@ -33,6 +33,8 @@ export interface ClusterOptions {
   /** If set, the nodes reuse buffers. Raft then caches only this much, so that entries are released in short runs. */
   readonly pooling?: { readonly tailBytesMax: number };
   readonly reserveBytes?: number;
+  /** The memory budget of each node. By default there is none. */
+  readonly memoryBytes?: number;
   readonly requestTimeoutMs?: number;
   /** Short windows make the nodes retire sealed partitions in short runs. */
   readonly drainWindows?: DrainWindows | undefined;
@@ -389,6 +391,7 @@ export class SimCluster {
         proposedBytesMax: 16 * 1024 * 1024,
         checkpointEveryBytes: options.checkpointEveryBytes ?? 64 * 1024,
         slowSyncMs: 600,
+        ...(options.memoryBytes !== undefined && { jobBytesMax: options.memoryBytes }),
         ...(options.drainWindows !== undefined && { drainWindows: options.drainWindows }),
       },
       store: {

@@ -39,6 +39,16 @@ describe("the plans of a campaign", () => {
     },
   );
 
+  test.each(FIRST_SEEDS)(
+    "forty seeds from %i have every kind of shortage, beside jobs and beside topics",
+    (first) => {
+      const plans = plansFrom(first, 40).filter(({ shortage }) => shortage);
+      expect(new Set(plans.map(({ shortage }) => shortage?.kind)).size).toBe(3);
+      expect(plans.filter(({ jobs }) => jobs)).toHaveLength(2);
+      expect(plans.filter(({ topics }) => topics)).toHaveLength(2);
+    },
+  );
+
   test("a required part is in every plan, and an excluded part is in none", () => {
     for (const plan of plansFrom(1, 10, { topics: true, jobs: false })) {
       expect(plan.groups && plan.topics).toBeDefined();

@@ -12,10 +12,11 @@ import { stream } from "../random-streams.ts";
 import { nodesWithJobs, withJobs } from "../workload/jobs/draw-jobs.ts";
 import type { WorkloadPlan } from "../workload/plan.ts";
 import { nodesWithTopics, withTopics } from "../workload/topics/draw-topics.ts";
+import { withShortage } from "./draw-shortage.ts";
 import { withDataGroups } from "./group-plan.ts";
 import { withMigration } from "./migration-plan.ts";
 import { withPartitions } from "./partition-plan.ts";
-import { type KindChoices, kindOfSeed, type RunKind } from "./run-kind.ts";
+import { type KindChoices, kindOfSeed, type RunKind, shortageOf } from "./run-kind.ts";
 
 const FAULTY_MS = [2_000, 4_000, 4_000, 4_000, 4_000, 8_000];
 /** The maximum send rate of a run that is not busy, in messages per second. */
@@ -43,12 +44,14 @@ export function planOfSeed(seed: number, choices: KindChoices = {}, fixedMs?: nu
   if (kind.jobs) plan = withJobs(plan);
   if (kind.topics) plan = withTopics(plan);
   if (kind.migration) plan = withMigration(plan);
+  if (kind.shortage) plan = withShortage(plan, shortageOf(seed));
   // The seed's parity already decides the kind, and every kind needs both sleeping and waking nodes.
   return { ...withPooling(plan), sleeps: stream(seed, "sleeps").chance(1, 2) };
 }
 
 /** Keeps the clusters of the expensive kinds small. Returns undefined if the cluster may have any size. */
-function nodesOf(seed: number, { jobs, topics, migration }: RunKind): number | undefined {
+function nodesOf(seed: number, { jobs, topics, migration, shortage }: RunKind): number | undefined {
+  if (shortage) return 3;
   if (jobs) return nodesWithJobs(seed);
   if (topics) return nodesWithTopics(seed);
   return migration ? stream(seed, "migration nodes").pick([3, 3, 4, 5]) : undefined;

@@ -4,6 +4,7 @@
  */
 import { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
 import { USED_FEATURES } from "../checkers/feature-use.ts";
+import { SHORTAGE_KINDS } from "../workload/shortage/shortage-plan.ts";
 import type { Tally } from "./progress.ts";
 
 /** The row of the runs in which group 0 was migrated while a node was down. */
@@ -37,6 +38,7 @@ export const MIX_FEATURES: readonly string[] = [
   JOBS_OR_TOPICS,
   JOBS_AND_TOPICS,
   LONG_OUTAGES,
+  ...SHORTAGE_KINDS,
   ...USED_FEATURES,
 ];
 
