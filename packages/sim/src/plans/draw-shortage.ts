@@ -13,6 +13,17 @@ const KIB = 1024;
 const SEGMENT_BYTES = 256 * KIB;
 /** These faults would add or free disk space, as an operator does. */
 const CAPACITY_FAULTS: ReadonlySet<Fault["kind"]> = new Set(["full-disk", "full-disks", "join"]);
+/**
+ * A node that falls behind may have no room for a snapshot, and then counts as failed until the others have drained.
+ * That uses up the fault budget of three nodes, so no other node may lose its data or stay down.
+ */
+const DATA_LOSS_FAULTS: ReadonlySet<Fault["kind"]> = new Set([
+  "wipe",
+  "old-disk",
+  "rolling-disk-replacement",
+  "corruption",
+  "misdirected-write",
+]);
 
 /** Returns the plan with a shortage of the given kind. */
 export function withShortage(plan: Plan, kind: ShortageKind): Plan {
@@ -40,7 +51,10 @@ export function withShortage(plan: Plan, kind: ShortageKind): Plan {
     workload,
     sizes,
     shortage: { kind, bytes: random.between(6, 9) * SEGMENT_BYTES },
-    faults: plan.faults.filter((fault) => !CAPACITY_FAULTS.has(fault.kind)),
+    faults: plan.faults.filter(
+      (fault) => !CAPACITY_FAULTS.has(fault.kind) && !DATA_LOSS_FAULTS.has(fault.kind),
+    ),
+    lastingMinority: [],
   };
 }
 
