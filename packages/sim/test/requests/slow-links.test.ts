@@ -25,6 +25,29 @@ describe("slow links", () => {
     expect(scenario()).toEqual([]);
   });
 
+  test.each(["crashes", "transfers leadership", "loses its connections"])(
+    "sends succeed if the leader %s while it stages them",
+    (event) => {
+      const links = new SlowLinkCluster(
+        { bytesPerMs: 100, fragmentBytesMin: 512 },
+        { pooling: { tailBytesMax: 0 } },
+      );
+      const { cluster, fixture, leader } = links;
+      const follower = fixture.aFollower();
+      // The first message has reached the leader by then, and is on its way to the followers.
+      cluster.world.schedule(900, () => {
+        if (event === "crashes") cluster.crash(leader, "process");
+        else if (event === "loses its connections") cluster.network.breakConnections(leader);
+        else cluster.replica(leader)?.raft.transferLeadership(follower);
+      });
+      const { failedCalls } = links.measure(follower, () => links.sendLarge(follower, 2, 50_000));
+      expect(failedCalls).toBe(0);
+      // The sends have no request ids, so a retry may store one twice.
+      expect(new Set(fixture.drain())).toEqual(new Set(["large-0", "large-1"]));
+      expect(cluster.fatalExits).toEqual([]);
+    },
+  );
+
   test("sends of different sizes to one queue keep their order through a follower", () => {
     const links = new SlowLinkCluster({ bytesPerMs: 250, fragmentBytesMin: 512 });
     links.sendSizes(links.fixture.aFollower(), [70_000, 20, 5_000, 20]);
