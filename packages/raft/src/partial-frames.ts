@@ -6,7 +6,7 @@ import type { NodeId } from "@kqueuey/base";
 import { repeatAcknowledgement } from "./follower.ts";
 import { type RaftCore, recordLeaderContact } from "./state.ts";
 
-/** A former leader may keep sending other frames, so these replace its messages for only this many election timeouts. */
+/** A former leader may keep sending other frames, so they count as contact for only this many election timeouts. */
 const TIMEOUTS_MAX = 25;
 
 /** Counts a part of a frame as contact. `leaderMessageMs` is when the last heartbeat or append arrived. */

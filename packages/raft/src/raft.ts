@@ -129,7 +129,7 @@ export class Raft {
     handlePartialFrame(this.#core, id, this.#leaderMessageMs);
   }
 
-  /** Reports that other traffic of this group arrived from `id`, such as a snapshot chunk. It shows that a leader is alive. */
+  /** Reports that other traffic of this group, such as a snapshot chunk, arrived from `id`, which is thus alive. */
   heardFrom(nowMs: MonotonicMs, id: NodeId): void {
     this.#advanceClock(nowMs);
     if (this.#core.leader === id && this.#core.role.kind === "follower")

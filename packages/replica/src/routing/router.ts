@@ -349,7 +349,7 @@ export class Router {
     return leader !== 0 && leader !== state.node;
   }
 
-  /** Returns true if a call may just be waiting for a slow link. A timeout would make the caller send its data again. */
+  /** Returns true if a call may be waiting for a slow link. A timeout would make the caller send its data again. */
   #isTransferring({ request, state, deadlineMs }: Call): boolean {
     const { links } = this.#deps;
     if (links?.isBusy !== true || state.kind === "waiting") return false;

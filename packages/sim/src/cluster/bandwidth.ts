@@ -1,5 +1,5 @@
 /**
- * Gives the links of some seeds a limited bandwidth. The workloads' messages are small, so the fragments are scaled down
+ * Gives some seeds' links a limited bandwidth. The workloads' messages are small, so the fragments are scaled down
  * with them, and ordinary sends are fragmented, paced and staged under every kind of fault. The links stay fast enough
  * for the checkers' promises about time. The scenarios in planted/scenarios/slow-links.ts saturate them.
  */
