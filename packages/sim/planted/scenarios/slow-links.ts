@@ -5,7 +5,7 @@ import {
   ROUND_TRIP_MS,
   SlowLinkCluster,
 } from "../../test/harness/slow-link-cluster.ts";
-import { violationOf } from "./operations.ts";
+import { statusOf, violationOf } from "./operations.ts";
 
 const BYTES_PER_MS = 250;
 const FAST_BYTES_PER_MS = 1_000_000;
@@ -57,7 +57,7 @@ export function unpacedFrames(): readonly Violation[] {
 
 /** Lets a follower catch up from a snapshot, each of whose chunks takes longer than the follower waits for it. */
 export function slowSnapshot(): readonly Violation[] {
-  return catchUp(new SlowLinkCluster(PACED), "wiped");
+  return catchUp(new SlowLinkCluster(PACED, { walSegmentBytes: 1_048_576 }), "wiped");
 }
 
 /** Lets a follower catch up from the log, which the leader has to probe first. */
@@ -75,8 +75,10 @@ function catchUp(links: SlowLinkCluster, disk: "wiped" | "intact"): readonly Vio
   cluster.crash(follower, "process");
   if (disk === "wiped") cluster.wipe(follower);
   links.setRate(FAST_BYTES_PER_MS);
-  links.sendLarge(leader, count, MESSAGE_BYTES);
+  links.sendLarge(leader, 10 * count, MESSAGE_BYTES / 10);
   links.setRate(BYTES_PER_MS);
+  // The follower needs a snapshot only once the leader has compacted its log.
+  if (disk === "wiped") links.await(() => (statusOf(cluster, leader)?.firstIndex ?? 0) > 1);
   cluster.world.runFor(1_000);
   const index = cluster.replica(leader)?.machine.appliedIndex ?? 0;
   const measured = links.measure(leader, () => {

@@ -11,6 +11,8 @@ export const ROUND_TRIP_MS = 30;
 const LARGE_QUEUE = 5;
 const SMALL_QUEUE = 6;
 const SMALL_EVERY_MS = 100;
+/** Heartbeats and status reports stay well below this. */
+const IDLE_BYTES_PER_SECOND_MAX = 50_000;
 const TIMEOUT_MS = 60_000;
 
 /** What happened while the cluster did some work. */
@@ -93,7 +95,11 @@ export class SlowLinkCluster {
     isWorking = false;
     const tookMs = world.nowMs - before.ms;
     // Duplicates that are still on their way count too.
-    world.runFor(1_000);
+    for (let seen = before.bytes; network.deliveredBytes - seen > IDLE_BYTES_PER_SECOND_MAX; ) {
+      seen = network.deliveredBytes;
+      world.runFor(1_000);
+      if (world.nowMs > before.ms + TIMEOUT_MS) break;
+    }
     this.await(() => open === 0 && network.lastArrivalMs <= world.nowMs + ROUND_TRIP_MS);
     const bytes = network.deliveredBytes - before.bytes;
     const elections = this.#term() - before.term;
