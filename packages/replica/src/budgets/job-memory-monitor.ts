@@ -139,6 +139,10 @@ export class JobMemoryMonitor {
     return bytes;
   }
 
+  isTopic(publicId: QueueId): boolean {
+    return [...this.#meters.values()].some((meter) => meter.listsTopic(publicId));
+  }
+
   headroomOf(group: GroupId): Headroom {
     let budget = this.budgetBytes;
     let free = budget - this.usedBytes;

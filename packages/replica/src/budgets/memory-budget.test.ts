@@ -127,6 +127,19 @@ test("a node that starts far above its budget refuses all sends, but completes j
   expect(node.accepts(sendOf(B, ["a"]))).toBe(true);
 });
 
+test("far above the budget, a fan-out waits for a larger target, which can itself be drained", () => {
+  const node = new Node();
+  for (let i = 0; i < 100; i++) node.logOf(A).write(sendOf(A, BATCH));
+  node.logOf(B).write(sendOf(B, BATCH));
+  const completes = (source: QueueId, ...targets: QueueId[]): boolean => {
+    const followUps = targets.map((target) => ({ target, isFifo: false, ...jobOf("next") }));
+    return node.accepts(completeOf(node.logOf(source).receive(source, 1), "", followUps));
+  };
+  expect([completes(B, A, A), completes(B, A), completes(A, A, B)]).toEqual([false, true, true]);
+  node.accepts(purgeOf(A));
+  expect(completes(B, A, A)).toBe(true);
+});
+
 test("an overdrawn node of other Raft groups stops sends only while it reports", () => {
   const node = new Node();
   node.pass();

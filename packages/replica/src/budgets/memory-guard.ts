@@ -6,7 +6,8 @@
  * 3. If a queue grows further, it is capped. It drops the details that receives and releases would add, and copies
  *    from topics wait.
  *
- * Receives, releases and acknowledgements are never refused, so the queues can always be drained.
+ * Receives, releases and acknowledgements continue, so the queues can always be drained. Only an acknowledgement that
+ * multiplies messages may have to wait for the workers of its target.
  *
  * A topic is capped once its copies for full queues use more memory than is still free. Those lanes then overflow, so
  * only its other copies count towards the share at which publishes are refused.
@@ -43,6 +44,10 @@ const RETRY = failure("THROTTLED", "a node's memory is almost full: retry shortl
 const DEFINITIONS_FULL = failure(
   "LIMIT_REACHED",
   "a node has no memory for more queues, topics or subscriptions: delete unused ones, let workers catch up, or give the nodes more memory",
+);
+const NO_ROOM_FOR_FOLLOW_UPS = failure(
+  "LIMIT_REACHED",
+  "a node has no memory yet for the follow-up messages: keep the lease and repeat this call, while workers drain the target queues",
 );
 const BACKLOG_FULL = failure(
   "THROTTLED",
@@ -106,6 +111,7 @@ export class MemoryGuard implements LeaderTask {
     if (queueId === 0) return this.#checkDefinition(spec, queueId, command);
     const monitor = this.#deps.monitor();
     const machine = this.#deps.machine();
+    if (monitor.isOverdrawn && spec.kind === "complete") return this.#checkFanOut(queueId, command);
     const isSend = spec.partitionBy !== undefined;
     const addsSchedule =
       spec.kind === "putSchedule" && machine.jobs.growsSchedules(queueId, command);
@@ -167,6 +173,21 @@ export class MemoryGuard implements LeaderTask {
     const machine = this.#deps.machine();
     const grows = machine.meter.growsDefinitions(kind, queueId, command);
     return grows && !machine.isKnownRequest(command) ? DEFINITIONS_FULL : undefined;
+  }
+
+  /** A queue waits only for a larger one, so queues that send follow-up messages to each other cannot deadlock. */
+  #checkFanOut(queueId: QueueId, command: Uint8Array): Failure | undefined {
+    const monitor = this.#deps.monitor();
+    const machine = this.#deps.machine();
+    const publicIdOf = (id: QueueId): QueueId => machine.partitions.parentOf(id) ?? id;
+    const targets = machine.meter.targetsOfCompletion(command).map(publicIdOf);
+    if (targets.length <= 1 && !targets.some((id) => monitor.isTopic(id))) return undefined;
+    const bytesMax = Math.max(
+      this.#headroom.share,
+      monitor.bytesOf(publicIdOf(queueId), "backlog"),
+    );
+    const waits = targets.some((id) => monitor.bytesOf(id, "backlog") > bytesMax);
+    return waits && !machine.isKnownRequest(command) ? NO_ROOM_FOR_FOLLOW_UPS : undefined;
   }
 
   #review({ holders, totals }: MemoryMeter): void {

@@ -6,8 +6,11 @@
  * has seen every queue since the last log entry, and an idle group then costs nothing.
  */
 
-import type { CommandKind } from "../../format/commands/command.ts";
-import type { QueueId } from "../../format/ids.ts";
+import { ByteReader } from "@kqueuey/base";
+import { type CommandKind, fieldsOffset } from "../../format/commands/command.ts";
+import { readComplete } from "../../format/commands/job-commands.ts";
+import { queueId as asQueueId, type QueueId } from "../../format/ids.ts";
+import { isTopicName } from "../../format/queues/topic-names.ts";
 import type { Core } from "../../state/core.ts";
 import type { PeriodStore } from "../../state/dedup/period-store.ts";
 import { growsDefinitions } from "./definition-sizes.ts";
@@ -58,6 +61,17 @@ export class MemoryMeter {
   /** Whether a validated command would add a queue, topic, partition or subscription, or enlarge one. */
   growsDefinitions(kind: CommandKind, id: QueueId | 0, command: Uint8Array): boolean {
     return growsDefinitions(this.#core, kind, id, command);
+  }
+
+  /** Returns the target of each follow-up message of a validated `complete`. */
+  targetsOfCompletion(command: Uint8Array): QueueId[] {
+    const { messages } = readComplete(new ByteReader(command, fieldsOffset(command)));
+    return messages.map(({ target }) => asQueueId(target));
+  }
+
+  /** Whether the catalogue, which only group 0 has, lists a topic with this id. */
+  listsTopic(id: QueueId): boolean {
+    return isTopicName(this.#core.catalogue.byId(id)?.name ?? "");
   }
 
   /** Measures a bounded number of queues. */
