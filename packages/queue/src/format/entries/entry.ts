@@ -71,7 +71,7 @@ export interface EntryStamp {
   readonly matchVector?: MatchVector | undefined;
   /** Sets `FLAG_ENDS_OUTAGE`, which needs feature level 7. */
   readonly endsOutage?: boolean;
-  /** Omits `FLAG_WIDE_WINDOW`, as the oldest logs do. Tests of replay use it. */
+  /** Omits `FLAG_WIDE_WINDOW`, as the oldest logs do. A leader that is short of memory sets it. */
   readonly hasNarrowWindow?: boolean;
 }
 
