@@ -135,6 +135,8 @@ export class Receiver {
   readonly log: WalFixture;
   readonly installed: LoadedGeneration[] = [];
   readonly failures: StoreFailure[] = [];
+  /** What the receiver has reported to the node without failing its store. */
+  readonly warnings: StoreFailure[] = [];
   readonly snapshotReceiver: SnapshotReceiver;
   isQuiet = true;
   holdsLast = false;
@@ -151,7 +153,8 @@ export class Receiver {
       this.reserveReleases += 1;
       done(this.onReserveRelease());
     };
-    const deps = { ...depsOf(log), reserve: { release } };
+    const failed = (failure: StoreFailure): void => void this.warnings.push(failure);
+    const deps = { ...depsOf(log), reserve: { release }, failed };
     this.snapshotReceiver = new SnapshotReceiver(deps, {
       generationNumber: () => this.generation,
       covered: () => this.covered,
