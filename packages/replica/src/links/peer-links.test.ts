@@ -139,6 +139,23 @@ describe("PeerLinks", () => {
 });
 
 describe("SendWindow", () => {
+  test.each([
+    { own: 0, peer: 0, isFast: false },
+    { own: 400, peer: 0, isFast: true },
+    { own: 0, peer: 400, isFast: true },
+  ])(
+    "a late probe ends a link's fast state only if no process stalled: %j",
+    ({ own, peer, isFast }) => {
+      const window = new SendWindow(8_192);
+      window.sent(1_000_000, 1, 0);
+      window.echoed({ id: 1, arrivedMs: 1, stallMs: 0 }, 2, 0);
+      window.sent(1_000_000, 2, 10);
+      window.recordStall(own, 20 + own);
+      window.echoed({ id: 2, arrivedMs: 430, stallMs: peer }, 431, 0);
+      expect(window.isFast).toBe(isFast);
+    },
+  );
+
   test("a busy peer that confirms everything late but at once does not make a fast link count as slow", () => {
     const window = new SendWindow(8_192);
     let id = 0;
@@ -146,7 +163,7 @@ describe("SendWindow", () => {
       const sentMs = 50 * round;
       while (window.isOpen) window.sent(window.fragmentBytes, ++id, sentMs);
       const arrivedMs = sentMs + (round === 0 ? 1 : 50);
-      window.echoed({ id, arrivedMs }, arrivedMs, 0);
+      window.echoed({ id, arrivedMs, stallMs: 0 }, arrivedMs, 0);
     }
     expect(window.isFast).toBe(true);
   });
@@ -161,7 +178,10 @@ describe("link frames", () => {
       [1, ...id, 2, 3, 0, 0, 0, 1, 0, 0, 0, 9],
     ],
     [{ kind: "probe", id: 7 }, [2, ...id]],
-    [{ kind: "echo", id: 7, arrivedMs: 5 }, [3, ...id, 5, 0, 0, 0, 0, 0, 0, 0]],
+    [
+      { kind: "echo", id: 7, arrivedMs: 5, stallMs: 6 },
+      [3, ...id, 5, 0, 0, 0, 0, 0, 0, 0, 6, 0, 0, 0],
+    ],
     [{ kind: "spliced", splices: [{ offset: 1, id: 7 }], bytes }, [4, 1, 0, 1, 0, 0, 0, ...id, 9]],
     [{ kind: "discard", id: 7 }, [5, ...id]],
   ])("the layout of %j does not change", (message, layout) => {

@@ -34,6 +34,9 @@ const QUEUED_BYTES_MAX: Readonly<Record<Urgency, number>> = {
 const IDS_PER_PROCESS = 2 ** 20;
 /** The links count as busy for this long after a fragment has arrived or has been confirmed. */
 const BUSY_MS = 2_000;
+/** An engine that has work and is not stalled runs at least this often. */
+const RUN_EVERY_MS = 10;
+const STALL_MS_MAX = 60_000;
 
 /** The collaborators of {@link PeerLinks}. */
 export interface PeerLinksDeps {
@@ -62,6 +65,7 @@ export class PeerLinks implements Net {
   readonly #probes = new Map<NodeId, number>();
   #lastId: number | undefined;
   #busyUntilMs = 0;
+  #ranMs = 0;
 
   constructor(deps: PeerLinksDeps) {
     this.#deps = deps;
@@ -141,13 +145,16 @@ export class PeerLinks implements Net {
 
   /** Echoes probes and sends queued frames. Call it in each engine run, after the frames of that run. */
   run(nowMs: number): void {
+    const stallMs = this.#stallMs(nowMs);
+    this.#ranMs = nowMs;
     for (const [peer, id] of this.#probes) {
       this.#probes.delete(peer);
       this.#deps.ports.net.send(peer, "main", [
-        encodeLinkFrame({ kind: "echo", id, arrivedMs: Math.floor(nowMs) }),
+        encodeLinkFrame({ kind: "echo", id, arrivedMs: Math.floor(nowMs), stallMs }),
       ]);
     }
     for (const { sender, staged } of this.#outgoing.values()) {
+      sender.window.recordStall(stallMs, nowMs);
       sender.run(nowMs);
       staged.expire(nowMs);
     }
@@ -169,10 +176,17 @@ export class PeerLinks implements Net {
     this.#outgoing.delete(peer);
   }
 
+  /** Returns for how long before this run the process may have been too busy to read or write its sockets. */
+  #stallMs(nowMs: number): number {
+    return Math.min(STALL_MS_MAX, Math.max(0, Math.floor(nowMs - this.#ranMs) - RUN_EVERY_MS));
+  }
+
   #onEcho(from: NodeId, echo: Extract<LinkMessage, { kind: "echo" }>): void {
     const sender = this.#outgoing.get(from)?.sender;
-    sender?.window.echoed(echo, this.#deps.nowMs(), this.#deps.wallMs());
-    if (sender?.hasBacklog === true) this.#busyUntilMs = this.#deps.nowMs() + BUSY_MS;
+    const nowMs = this.#deps.nowMs();
+    sender?.window.recordStall(this.#stallMs(nowMs), nowMs);
+    sender?.window.echoed(echo, nowMs, this.#deps.wallMs());
+    if (sender?.hasBacklog === true) this.#busyUntilMs = nowMs + BUSY_MS;
   }
 
   #receiverOf(peer: NodeId): LinkReceiver {

@@ -7,6 +7,7 @@
  * a small queueing delay. It also includes twice the bytes that one echo confirms: a busy peer delays probes as a slow
  * link does, but then confirms much at once, and a smaller window would only leave the link idle.
  */
+import type { LinkMessage } from "../wire/link-message.ts";
 
 /** A link that delivers this much, 256 Mbit/s, is fast. It has no window, and its frames are not fragmented. */
 const FAST_BYTES_PER_MS = 32_000;
@@ -28,6 +29,8 @@ interface Probe {
   readonly position: number;
   readonly inFlightBytes: number;
   readonly sentMs: number;
+  /** How long this process stalled after `sentMs`, possibly before it wrote the probe. The next run sets it. */
+  stallMs: number | undefined;
 }
 
 /** Decides how many bytes of large frames may be in flight to a peer. */
@@ -86,12 +89,27 @@ export class SendWindow {
   sent(bytes: number, id: number, nowMs: number): void {
     this.#sentBytes += bytes;
     const inFlightBytes = this.#sentBytes - this.#confirmedBytes;
-    this.#probes.push({ id, position: this.#sentBytes, inFlightBytes, sentMs: nowMs });
+    this.#probes.push({
+      id,
+      position: this.#sentBytes,
+      inFlightBytes,
+      sentMs: nowMs,
+      stallMs: undefined,
+    });
+  }
+
+  /** Records a stall of this process that ended at `nowMs`, for the probes of the run before it. */
+  recordStall(stallMs: number, nowMs: number): void {
+    for (let at = this.#probes.length - 1; at >= 0; at--) {
+      const probe = this.#probes[at];
+      if (probe === undefined || probe.stallMs !== undefined) return;
+      if (probe.sentMs < nowMs) probe.stallMs = stallMs;
+    }
   }
 
   /** Handles an echo, which also confirms all earlier probes. `arrivedMs` is a reading of the peer's clock. */
   echoed(
-    { id, arrivedMs }: { readonly id: number; readonly arrivedMs: number },
+    { id, arrivedMs, stallMs }: Omit<Extract<LinkMessage, { kind: "echo" }>, "kind">,
     nowMs: number,
     wallMs: number,
   ): void {
@@ -108,7 +126,8 @@ export class SendWindow {
     }
     const delayMs = arrivedMs - probe.sentMs;
     this.#delayMs = Math.min(this.#delayMs, delayMs);
-    const queuedMs = delayMs - Math.min(this.#delayMs, this.#previousDelayMs);
+    const excessMs = delayMs - Math.min(this.#delayMs, this.#previousDelayMs);
+    const queuedMs = Math.max(0, excessMs - stallMs - (probe.stallMs ?? 0));
     this.#resize(probe, Math.max(1, nowMs - probe.sentMs), queuedMs);
     this.#confirmedBytes = probe.position;
     if (this.#isFast || this.#probes.length === 0) this.#isDraining = false;

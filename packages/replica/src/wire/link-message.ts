@@ -4,7 +4,7 @@
  *
  *     fragment  u8 66 · u8 1 · u53 id · u8 destination · u32 length · u32 offset · bytes
  *     probe     u8 66 · u8 2 · u53 id
- *     echo      u8 66 · u8 3 · u53 id · u53 time of the probe's arrival
+ *     echo      u8 66 · u8 3 · u53 id · u53 time of the probe's arrival · u32 stall before it, in ms
  *     spliced   u8 66 · u8 4 · u16 count · { u32 offset · u53 id } · bytes
  *     discard   u8 66 · u8 5 · u53 id
  */
@@ -45,7 +45,12 @@ export type LinkMessage =
       readonly bytes: Uint8Array;
     }
   | { readonly kind: "probe"; readonly id: number }
-  | { readonly kind: "echo"; readonly id: number; readonly arrivedMs: number }
+  | {
+      readonly kind: "echo";
+      readonly id: number;
+      readonly arrivedMs: number;
+      readonly stallMs: number;
+    }
   | { readonly kind: "spliced"; readonly splices: readonly Splice[]; readonly bytes: Uint8Array }
   | { readonly kind: "discard"; readonly id: number };
 
@@ -56,7 +61,7 @@ const MESSAGE = union<LinkMessage>({
   ],
   // Asks for an echo, which shows that everything before the probe has left the link.
   probe: [2, { id: u53 }],
-  echo: [3, { id: u53, arrivedMs: u53 }],
+  echo: [3, { id: u53, arrivedMs: u53, stallMs: u32 }],
   // A Raft frame without the commands that the receiver already has.
   spliced: [4, { splices: list(u16, struct<Splice>({ offset: u32, id: u53 })), bytes: raw() }],
   // No frame will refer to this staged command.
