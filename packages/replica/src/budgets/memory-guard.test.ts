@@ -221,3 +221,11 @@ test("a subscriber without workers throttles its topic instead of filling the no
   const drained = cluster.drain(stalled).length;
   cluster.until(() => drained + (cluster.depths(stalled)[0] ?? 0) === sent);
 });
+
+test("a full queue accepts a send that delivers a follow-up message from an outbox", () => {
+  const bench = new Bench();
+  bench.fill();
+  const request = { kind: "command", command: sendJobsOf(QUEUE, jobOf("a")) } as const;
+  const replies = [bench.call(request), bench.call({ isTransfer: true, ...request })];
+  expect(replies).toMatchObject([REFUSED, SENT]);
+});

@@ -175,7 +175,8 @@ export class RequestAdmission {
     // A retry stores nothing. It gets the outcome of the first attempt.
     const stores = storesBodies(spec, command) && !this.#deps.machine().isKnownRequest(command);
     if (this.#lacksDiskSpace(ticket, request, valid, stores)) return;
-    if (this.#lacksMemory(ticket, queueId, command)) return;
+    // A transfer frees its message in the outbox, and draining depends on it.
+    if (request.isTransfer !== true && this.#lacksMemory(ticket, queueId, command)) return;
     if (request.isRetry === true) this.#markRetry(command);
     if (stores) this.#sendsInFlight += 1;
     const pending: PendingCommand = {
