@@ -22,10 +22,12 @@ export async function collectGarbage(): Promise<void> {
  */
 export function heapGrowth(make: () => unknown): number {
   const made: unknown[] = [];
+  let bytes = heapBytes();
   const growths = Array.from({ length: 5 }, () => {
-    const before = heapBytes();
+    const before = bytes;
     made.push(make());
-    return heapBytes() - before;
+    bytes = heapBytes();
+    return bytes - before;
   });
   return must(growths.toSorted((a, b) => a - b)[2], "the median");
 }
