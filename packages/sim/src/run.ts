@@ -149,7 +149,8 @@ class Run {
     this.#workload = new Workload(this.#cluster, plan.workload);
     this.#jobWorkload = plan.jobs && new Workload(this.#cluster, plan.jobs);
     this.#topicWorkload = plan.topics && new TopicWorkload(this.#cluster, plan.topics, partitions);
-    this.#shortage = shortage && new ShortageAudit(this.#cluster, shortage);
+    this.#shortage =
+      shortage && new ShortageAudit(this.#cluster, shortage, (each) => onViolation?.(each));
     const further = [this.#jobWorkload, this.#topicWorkload, this.#shortage?.workload];
     this.#workloads = [this.#workload, ...further.flatMap((each) => each ?? [])];
   }

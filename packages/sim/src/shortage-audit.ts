@@ -5,7 +5,12 @@
 import type { Violation } from "./checkers/checker.ts";
 import type { SimCluster } from "./cluster/cluster.ts";
 import type { ShortagePlan } from "./workload/shortage/shortage-plan.ts";
-import { BATCH_BYTES, ShortageWorkload } from "./workload/shortage/shortage-workload.ts";
+import {
+  BATCH_BYTES,
+  FILLERS,
+  ShortageWorkload,
+  type Target,
+} from "./workload/shortage/shortage-workload.ts";
 
 const PROMISES = {
   refusal: "a queue cannot grow beyond the disks or the memory",
@@ -21,6 +26,7 @@ const FLOOD_SENDS_MAX = 150;
 /** Disks and memory are scaled down, but the intervals at which nodes measure them are not, so the flood is paced. */
 const FLOOD_PAUSE_MS = 25;
 const SMALL_SENDS = 5;
+const COMPACTION_MS = 600;
 const SAMPLE_EVERY_MS = 100;
 /** Receives and acknowledgements are never refused, and may take a node beyond its budget by this part. */
 const OVERDRAFT = 1 / 4;
@@ -39,15 +45,21 @@ export class ShortageAudit {
   readonly #cluster: SimCluster;
   readonly #plan: ShortagePlan;
   readonly #violations = new Map<string, Violation>();
+  readonly #onViolation: (violation: Violation) => void;
   #isFlooding = true;
 
-  constructor(cluster: SimCluster, plan: ShortagePlan) {
+  constructor(
+    cluster: SimCluster,
+    plan: ShortagePlan,
+    onViolation: (violation: Violation) => void,
+  ) {
+    this.#onViolation = onViolation;
     this.workload = new ShortageWorkload(cluster, plan.kind);
     this.#cluster = cluster;
     this.#plan = plan;
   }
 
-  /** Floods the large queue until it is refused, and then tries the small one. Call it before the clients start. */
+  /** Floods the large queue until it is refused, and then sends to the others. Call it before the clients start. */
   fill(): void {
     const { kind, bytes } = this.#plan;
     if (kind === "small memory") this.#watchMemory();
@@ -56,14 +68,34 @@ export class ShortageAudit {
       for (let sent = 0; sent < bytes; sent += BATCH_BYTES) this.#send("large");
       this.#limitDisks(0);
     }
-    if (!this.#flood()) {
+    if (!this.#flood("large")) {
       this.#report("refusal", `none of ${FLOOD_SENDS_MAX} sends to the large queue was refused`);
       return;
     }
     this.#cluster.log(undefined, `${kind}: refused after ${this.workload.acknowledged} messages`);
     this.#isFlooding = false;
-    this.features.push(kind);
-    for (let left = kind === "full disks" ? 0 : SMALL_SENDS; left > 0; left--) {
+    if (kind === "full disks") this.#takeLastSpace();
+    else this.#trySmallQueue();
+  }
+
+  /** The run counts for the mix only if most disks stay full after compaction has freed what it can. */
+  #takeLastSpace(): void {
+    const cluster = this.#cluster;
+    const countFull = (): number =>
+      cluster.ids.filter((id) => cluster.process(id)?.engine.isStorageFull).length;
+    for (let filler = 0; filler < FILLERS; filler++) {
+      this.#flood(filler);
+      cluster.world.runUntil(() => countFull() === 0, COMPACTION_MS);
+      if (2 * countFull() < cluster.ids.length) continue;
+      cluster.log(undefined, `most disks are full after ${filler + 1} filler queues`);
+      this.features.push(this.#plan.kind);
+      return;
+    }
+  }
+
+  #trySmallQueue(): void {
+    this.features.push(this.#plan.kind);
+    for (let left = SMALL_SENDS; left > 0; left--) {
       const outcome = this.#send("small");
       if (outcome !== "sent") this.#report("smallQueue", `its send ended with ${outcome}`);
       this.#send("large");
@@ -89,17 +121,17 @@ export class ShortageAudit {
   }
 
   /** Returns whether a send was refused. */
-  #flood(): boolean {
+  #flood(target: Target): boolean {
     for (let left = FLOOD_SENDS_MAX; left > 0; left--) {
-      if (REFUSALS.has(this.#send("large"))) return true;
+      if (REFUSALS.has(this.#send(target))) return true;
       this.#cluster.world.runFor(FLOOD_PAUSE_MS);
     }
     return false;
   }
 
-  #send(role: "large" | "small"): string {
+  #send(target: Target): string {
     const outcomes: string[] = [];
-    this.workload.send(role, (outcome) => outcomes.push(outcome));
+    this.workload.send(target, (outcome) => outcomes.push(outcome));
     this.#cluster.world.runUntil(() => outcomes.length > 0, CALL_LIMIT_MS);
     return outcomes[0] ?? "no response";
   }
@@ -131,10 +163,8 @@ export class ShortageAudit {
   #report(name: keyof typeof PROMISES, what: string): void {
     if (this.#violations.has(name)) return;
     const when = `at ${this.#cluster.world.nowMs} with ${this.#plan.kind}`;
-    this.#violations.set(name, {
-      checker: "run",
-      promise: PROMISES[name],
-      what: `${when}, ${what}`,
-    });
+    const violation = { checker: "run", promise: PROMISES[name], what: `${when}, ${what}` };
+    this.#violations.set(name, violation);
+    this.#onViolation(violation);
   }
 }

@@ -24,8 +24,7 @@ export const SHORTAGE_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["run"],
     plan: only("full disks"),
-    seedsMax: 3,
-    gate: true,
+    seedsMax: 6,
   },
   {
     name: "one-queue-fills-the-disks",

@@ -50,7 +50,10 @@ export function withShortage(plan: Plan, kind: ShortageKind): Plan {
     ...plan,
     workload,
     sizes,
-    shortage: { kind, bytes: random.between(6, 9) * SEGMENT_BYTES },
+    shortage: {
+      kind,
+      bytes: (kind === "full disks" ? random.between(2, 5) : random.between(6, 9)) * SEGMENT_BYTES,
+    },
     faults: plan.faults.filter(
       (fault) => !CAPACITY_FAULTS.has(fault.kind) && !DATA_LOSS_FAULTS.has(fault.kind),
     ),

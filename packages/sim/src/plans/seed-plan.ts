@@ -19,6 +19,8 @@ import { withPartitions } from "./partition-plan.ts";
 import { type KindChoices, kindOfSeed, type RunKind, shortageOf } from "./run-kind.ts";
 
 const FAULTY_MS = [2_000, 4_000, 4_000, 4_000, 4_000, 8_000];
+/** A shortage takes time to build up, and its backlog is mostly gone after this much of the fault phase. */
+const SHORTAGE_FAULTY_MS = 2_000;
 /** The maximum send rate of a run that is not busy, in messages per second. */
 const RATE_MAX = 40;
 /**
@@ -33,7 +35,7 @@ const LONG_OUTAGES_DIGIT = 5;
 export function planOfSeed(seed: number, choices: KindChoices = {}, fixedMs?: number): Plan {
   const kind = kindOfSeed(seed, choices);
   const random = stream(seed, "size");
-  const faultyMs = fixedMs ?? random.pick(FAULTY_MS);
+  const faultyMs = fixedMs ?? (kind.shortage ? SHORTAGE_FAULTY_MS : random.pick(FAULTY_MS));
   const isBusy = fixedMs !== undefined || random.chance(1, 6);
   let plan = planOf(seed, { faultyMs });
   if (seed % 10 === LONG_OUTAGES_DIGIT) plan = { ...plan, longOutages: drawLongOutages(seed) };

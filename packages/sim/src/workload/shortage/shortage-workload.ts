@@ -1,6 +1,7 @@
 /**
  * The clients that use up the disk space or the memory of a cluster. A producer floods a large queue, whose jobs later
- * end with follow-up messages or as dead letters. A small queue beside it gets single messages.
+ * end with follow-up messages or as dead letters. A small queue beside it gets single messages. A single queue is
+ * refused before the disks are full, so *filler* queues, which each stay within their share, take the last space.
  */
 import { must, type Prng } from "@kqueuey/base";
 import type { Partition, QueueMachine } from "@kqueuey/queue";
@@ -18,6 +19,10 @@ import { SHORTAGE_QUEUE_PREFIX, type ShortageKind } from "./shortage-plan.ts";
 
 const ROLES = ["large", "dead", "next", "small"] as const;
 type Role = (typeof ROLES)[number];
+/** The queue of a send. A number is the position of a filler queue. */
+export type Target = "large" | "small" | number;
+/** Each filler queue gets a quarter of a WAL segment, so together they exceed the segments that a node has ready. */
+export const FILLERS = 16;
 
 const VISIBILITY_TIMEOUT_MS = 3_000;
 /** Only the worker makes dead letters, because it has to limit their number. */
@@ -41,13 +46,15 @@ export class ShortageWorkload {
   readonly #kind: ShortageKind;
   readonly #random: Prng;
   readonly #producer: Client;
-  #workers: readonly BacklogWorker[] = [];
+  #workers: BacklogWorker[] = [];
   #clients = 0;
   #made = 0;
 
   constructor(cluster: SimCluster, kind: ShortageKind) {
     const random = cluster.random.fork();
-    const queues = ROLES.map((role) => ({
+    const length = kind === "full disks" ? FILLERS : 0;
+    const fillers = Array.from({ length }, (_, at) => `filler-${at}`);
+    const queues = [...ROLES, ...fillers].map((role) => ({
       ...plainQueue(SHORTAGE_QUEUE_PREFIX + role, VISIBILITY_TIMEOUT_MS),
       ...(role === "large" && DEAD_LETTER_POLICY),
     }));
@@ -63,9 +70,9 @@ export class ShortageWorkload {
     createPlannedQueues(this.#context, this.#producer);
   }
 
-  /** Sends a batch to the large queue or one message to the small one. `done` gets "sent" or the error. */
-  send(role: "large" | "small", done: (outcome: string) => void): void {
-    this.#context.submit(this.#producer, this.#requestFor(role), ({ response, reply }) => {
+  /** Sends one message to the small queue, or a batch to any other. `done` gets "sent" or the error. */
+  send(target: Target, done: (outcome: string) => void): void {
+    this.#context.submit(this.#producer, this.#requestFor(target), ({ response, reply }) => {
       if (response.kind === "sent") this.acknowledged += response.messageIds.length;
       if (response.kind === "rejected") done(response.reason);
       else done(reply?.kind === "failed" ? reply.code : response.kind);
@@ -88,9 +95,20 @@ export class ShortageWorkload {
     this.#context.isSending = false;
   }
 
-  /** Adds no plain workers, because those would drain the backlog even if follow-up messages were refused. */
+  /** Drains the filler queues after the large one, whose jobs therefore have to finish without that space. */
   drain(): void {
-    this.stopSending();
+    const context = this.#context;
+    const large = this.#queue("large");
+    const machine = context.cluster.leadingReplica(large.group)?.machine;
+    if (machine === undefined || countIn(machine, large) > 0) {
+      context.later(PAUSE_MS, () => this.drain());
+      return;
+    }
+    for (const queue of context.queues.slice(ROLES.length)) {
+      const worker = new BacklogWorker(context, this.#newClient(), queue);
+      this.#workers.push(worker);
+      worker.run();
+    }
   }
 
   get quiet(): boolean {
@@ -128,11 +146,11 @@ export class ShortageWorkload {
     return counts.join(", ");
   }
 
-  #requestFor(role: "large" | "small"): Request {
-    const [queue, id] = [this.#queue(role), this.#producer.ids.next()];
+  #requestFor(target: Target): Request {
+    const [queue, id] = [this.#queue(target), this.#producer.ids.next()];
     this.#made += 1;
-    const name = `${role}-${this.#made}`;
-    if (role === "small") return sendRequest(queue, [{ body: name, bytes: 0 }], id);
+    const name = `${target}-${this.#made}`;
+    if (target === "small") return sendRequest(queue, [{ body: name, bytes: 0 }], id);
     const length = this.#kind === "small memory" ? BATCH_JOBS : BATCH_MESSAGES;
     const bodies = Array.from({ length }, (_, at) => `${name}-${at}`);
     if (this.#kind !== "small memory") {
@@ -144,8 +162,9 @@ export class ShortageWorkload {
     return sendJobsRequest(queue, jobs, id);
   }
 
-  #queue(role: Role): KnownQueue {
-    return must(this.#context.queues[ROLES.indexOf(role)], "a created queue");
+  #queue(which: Role | Target): KnownQueue {
+    const at = typeof which === "number" ? ROLES.length + which : ROLES.indexOf(which);
+    return must(this.#context.queues[at], "a created queue");
   }
 
   #newClient(): Client {
