@@ -20,7 +20,7 @@ import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import type { ReplicaLimits } from "../src/api/node-config.ts";
 import type { Ticket } from "../src/api/ticket.ts";
-import { JobMemoryMonitor } from "../src/budgets/job-memory-monitor.ts";
+import { MemoryMonitor } from "../src/budgets/memory-monitor.ts";
 import { ResponseBudget } from "../src/budgets/response-budget.ts";
 import { SharedBudgets } from "../src/budgets/shared-budgets.ts";
 import { Replica } from "../src/group/replica.ts";
@@ -286,7 +286,7 @@ export class ReplicaHarness {
       isStorageFull: () => this.isStorageFull,
       fullPeers: new Set(),
       diskSpace: new DiskSpace(),
-      jobMemory: new JobMemoryMonitor(undefined, {
+      memoryMonitor: new MemoryMonitor(undefined, {
         measure: () => new Map(),
         otherMembers: () => [],
         report: () => undefined,

@@ -68,7 +68,7 @@ export interface ReplicaLimits {
   /** The maximum bytes of accepted commands that are not yet applied. Beyond it, callers are throttled. */
   readonly proposedBytesMax: number;
   /** The memory budget for the state of all replicas on the node. It is unlimited by default. */
-  readonly jobBytesMax?: number;
+  readonly memoryBytesMax?: number;
   /** The part of that budget that may be on the JavaScript heap. By default, all of it may. */
   readonly heapBytesMax?: number;
   /** A checkpoint is due when this many bytes of entries have been written since the last one. */

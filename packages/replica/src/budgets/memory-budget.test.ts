@@ -21,8 +21,8 @@ import { expect, test } from "vitest";
 import { completeOf, jobOf, sendJobsOf, setJobsOf } from "../../test/job-commands.ts";
 import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
 import { archivedBytes } from "./archive-evictor.ts";
-import { JobMemoryMonitor } from "./job-memory-monitor.ts";
 import { MemoryGuard } from "./memory-guard.ts";
+import { MemoryMonitor } from "./memory-monitor.ts";
 
 const BUDGET = 300_000;
 const [A, B, C] = [queueId(1), queueId(2), queueId(3)];
@@ -32,14 +32,14 @@ const BATCH = Array.from({ length: 200 }, () => "a");
 /** The queues A, B and C are in the Raft groups 1, 2 and 0. */
 class Node {
   readonly logs = [0, 1, 2].map((group) => new ManualLog(groupId(group), LEVEL_MAX));
-  readonly monitor: JobMemoryMonitor;
+  readonly monitor: MemoryMonitor;
   readonly #guards: readonly MemoryGuard[];
 
   constructor(bytesMax = BUDGET, heapBytesMax?: number) {
     const measure = () =>
       new Map(this.logs.map(({ machine }, at) => [groupId(at), machine.meter.update()]));
     const deps = { measure, otherMembers: () => [nodeId(2)], report: () => undefined };
-    this.monitor = new JobMemoryMonitor(bytesMax, deps, heapBytesMax);
+    this.monitor = new MemoryMonitor(bytesMax, deps, heapBytesMax);
     this.#guards = this.logs.map(
       (log, at) =>
         new MemoryGuard({

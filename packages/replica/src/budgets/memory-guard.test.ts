@@ -25,8 +25,8 @@ import { completeOf, grantOf, jobOf, sendJobsOf } from "../../test/job-commands.
 import { numbered, TopicCluster } from "../../test/topic-cluster.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { creationOf, ManualLog } from "../testing/manual-log.ts";
-import { JobMemoryMonitor } from "./job-memory-monitor.ts";
 import { MemoryGuard } from "./memory-guard.ts";
+import { MemoryMonitor } from "./memory-monitor.ts";
 
 const BUDGET = 80_000;
 const OTHER = queueId(2);
@@ -37,7 +37,7 @@ const LIMITS = {
   proposedBytesMax: 1_048_576,
   checkpointEveryBytes: 65_536,
   slowSyncMs: 600,
-  jobBytesMax: BUDGET,
+  memoryBytesMax: BUDGET,
 };
 
 class Bench {
@@ -116,7 +116,7 @@ test("a refusal waits for the sends in flight, one of which could be an earlier 
 test("the follower with the least memory sets the limit", () => {
   const bench = new Bench();
   const { cluster, followers } = bench.nodes;
-  bench.limits.jobBytesMax = BUDGET / 2;
+  bench.limits.memoryBytesMax = BUDGET / 2;
   cluster.kill(followers[1]);
   cluster.start(followers[1]);
   cluster.pass(2_000);
@@ -174,7 +174,7 @@ test("a topic whose waiting copies exceed its share is throttled", () => {
   );
   const command = writer.take();
   log.write(creationOf(QUEUE, storedTopicName("orders")), command);
-  const monitor = new JobMemoryMonitor(1_000, {
+  const monitor = new MemoryMonitor(1_000, {
     measure: () => new Map([[GROUP, log.machine.meter.update()]]),
     otherMembers: () => [],
     report: () => undefined,
@@ -194,7 +194,7 @@ test("a topic whose waiting copies exceed its share is throttled", () => {
 test.each([20, 300])(
   "with batches of %i, a full subscriber overflows and does not throttle its topic",
   (size) => {
-    const cluster = new TopicCluster({}, { limits: { ...LIMITS, jobBytesMax: 100_000 } });
+    const cluster = new TopicCluster({}, { limits: { ...LIMITS, memoryBytesMax: 100_000 } });
     const full = cluster.subscriber("full", { jobs: { maxMessages: 1 } });
     const healthy = cluster.subscriber("healthy");
     for (let sent = 0; sent < 600; sent += size) {
@@ -211,7 +211,7 @@ test.each([20, 300])(
 );
 
 test("a subscriber without workers throttles its topic instead of filling the node, and loses no copy", () => {
-  const cluster = new TopicCluster({}, { limits: { ...LIMITS, jobBytesMax: 150_000 } });
+  const cluster = new TopicCluster({}, { limits: { ...LIMITS, memoryBytesMax: 150_000 } });
   const stalled = cluster.subscriber("stalled");
   let sent = 0;
   for (; sent < 5_000 && cluster.publish(numbered(100)).kind === "outcome"; sent += 100)

@@ -1,5 +1,5 @@
 /**
- * Keeps the queues of one Raft group within the memory budget of its nodes (see job-memory-monitor.ts), in stages:
+ * Keeps the queues of one Raft group within the memory budget of its nodes (see memory-monitor.ts), in stages:
  *
  * 1. The queues with the most results and history lose some.
  * 2. A queue whose backlog is above its share refuses sends and new schedules. Definitions have one share together.
@@ -19,7 +19,7 @@ import { type Failure, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
-import { type Headroom, type JobMemoryMonitor, SHARE_FACTOR } from "./job-memory-monitor.ts";
+import { type Headroom, type MemoryMonitor, SHARE_FACTOR } from "./memory-monitor.ts";
 
 const MIB = 1_048_576;
 /** A queue is capped above this multiple of its share, and stays capped down to half of that. */
@@ -57,7 +57,7 @@ const BACKLOG_FULL = failure(
 /** The collaborators of {@link MemoryGuard}. */
 export interface MemoryGuardDeps {
   group(): GroupId;
-  monitor(): JobMemoryMonitor;
+  monitor(): MemoryMonitor;
   machine(): QueueMachine;
   proposedBytes(): number;
   propose(command: Uint8Array, operations: number, pending: PendingCommand): void;

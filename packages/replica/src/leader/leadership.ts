@@ -110,7 +110,7 @@ export class Leadership {
   });
   readonly #memory = new MemoryGuard({
     group: () => this.#deps.group,
-    monitor: () => this.#deps.node.jobMemory,
+    monitor: () => this.#deps.node.memoryMonitor,
     machine: () => this.#deps.applier.machine,
     proposedBytes: () => this.#usage.proposedBytes(),
     propose: (command, operations, pending) => this.propose(command, operations, pending),
@@ -367,7 +367,7 @@ export class Leadership {
         limits.skipsIdleTime !== true && endsOutage(applier.machine, clusterTimeMs, this.#isReady),
       wallTimeMs: this.#deps.wallMs(),
       matchVector: vector,
-      hasNarrowWindow: this.#deps.node.jobMemory.hasLargeLedgers,
+      hasNarrowWindow: this.#deps.node.memoryMonitor.hasLargeLedgers,
     });
     const result = raft.propose([closed.data]);
     if (!result.ok) {

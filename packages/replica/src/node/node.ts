@@ -367,7 +367,7 @@ export class NodeEngine {
 
   /** The node's memory budget, and the use that eviction cannot reduce. */
   get memory(): { readonly budgetBytes: number; readonly retainedBytes: number } {
-    return this.#replicas.jobMemory;
+    return this.#replicas.memoryMonitor;
   }
 
   /** Runs `task` in the engine's next run. Replicas may only be accessed from within a run. */
@@ -551,7 +551,7 @@ export class NodeEngine {
       buffers: this.#ports.buffers,
       router: this.#router,
       health: this.health,
-      jobMemory: this.#replicas.jobMemory,
+      memoryMonitor: this.#replicas.memoryMonitor,
       features: this.#peers.features,
       peers: this.#peers.statuses,
       addressBook: this.#peers.addressBook,

@@ -7,7 +7,7 @@ import { raftConfig, type SoftState } from "@kqueuey/raft";
 import type { GroupStore, OpenRejection, StoreFailure } from "@kqueuey/storage";
 import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
 import type { EnginePorts, Net } from "../api/ports.ts";
-import { JobMemoryMonitor } from "../budgets/job-memory-monitor.ts";
+import { MemoryMonitor } from "../budgets/memory-monitor.ts";
 import type { ResponseBudget } from "../budgets/response-budget.ts";
 import { SharedBudgets } from "../budgets/shared-budgets.ts";
 import { writeAnchor } from "../clock/clock-anchor.ts";
@@ -59,7 +59,7 @@ export interface ReplicaSetDeps {
 /** The replicas of one node. */
 export class ReplicaSet {
   readonly budgets: SharedBudgets = new SharedBudgets();
-  readonly jobMemory: JobMemoryMonitor;
+  readonly memoryMonitor: MemoryMonitor;
   readonly heartbeats: HeartbeatCoalescer;
   readonly #config: NodeConfig;
   readonly #deps: ReplicaSetDeps;
@@ -89,8 +89,8 @@ export class ReplicaSet {
       net: ports.net,
       heartbeatSent: (to) => deps.peers.onHeartbeatSent(to, deps.nowMs()),
     });
-    this.jobMemory = new JobMemoryMonitor(
-      config.limits.jobBytesMax,
+    this.memoryMonitor = new MemoryMonitor(
+      config.limits.memoryBytesMax,
       {
         measure: () => {
           const replicas = [...this.values(), ...this.superseded()];
@@ -309,7 +309,7 @@ export class ReplicaSet {
       readResponseBodies: responseBudget.reader(store),
       paused: node.paused,
       budgets: this.budgets,
-      jobMemory: this.jobMemory,
+      memoryMonitor: this.memoryMonitor,
       ticks: this.#ticks,
       levelMin: node.levelMin,
       droppedIncarnation: this.#droppedIncarnations.get(group) ?? 0,

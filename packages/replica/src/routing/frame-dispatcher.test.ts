@@ -129,7 +129,7 @@ describe("FrameDispatcher", () => {
 /** Creates a dispatcher that hosts groups 0 to 8 and records every handler call. */
 function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
   return new FrameDispatcher({
-    jobMemory: { onReport: () => undefined },
+    memoryMonitor: { onReport: () => undefined },
     health: { recordFrame: () => undefined, onReport: () => undefined },
     router: {
       onReply: (from, serial, reply) => record("reply", from, serial, reply),

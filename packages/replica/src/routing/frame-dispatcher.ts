@@ -1,7 +1,7 @@
 /** Dispatches each frame from a peer to the engine component that handles its kind. */
 import type { BufferPool, GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { Channel } from "../api/ports.ts";
-import type { JobMemoryMonitor } from "../budgets/job-memory-monitor.ts";
+import type { MemoryMonitor } from "../budgets/memory-monitor.ts";
 import type { Replica } from "../group/replica.ts";
 import type { ClusterHealth } from "../health/cluster-health.ts";
 import type { PeerStatusTracker } from "../health/peer-status.ts";
@@ -31,7 +31,7 @@ export interface FrameDispatcherDeps {
     readonly trips: Pick<PeerStatusTracker["trips"], "responded">;
   };
   readonly health: Pick<ClusterHealth, "recordFrame" | "onReport">;
-  readonly jobMemory: Pick<JobMemoryMonitor, "onReport">;
+  readonly memoryMonitor: Pick<MemoryMonitor, "onReport">;
   readonly addressBook: Pick<AddressBook, "recordAddresses">;
   readonly buffers?: BufferPool | undefined;
   repair(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
@@ -117,7 +117,7 @@ export class FrameDispatcher {
         health.onReport(from, frame.report);
         return;
       case "memory":
-        this.#deps.jobMemory.onReport(from, frame);
+        this.#deps.memoryMonitor.onReport(from, frame);
         return;
       case "groups":
         this.#deps.groupsReported(from, frame);

@@ -38,7 +38,7 @@ export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): Node
     limits: {
       waitingPollsMax: config.waitingPollsMax,
       proposedBytesMax: config.proposedBytesMax,
-      jobBytesMax: budget.totalBytes,
+      memoryBytesMax: budget.totalBytes,
       heapBytesMax: budget.heapBytes,
       // Staggers checkpoints by node id, so that the nodes do not all write one at the same time.
       checkpointEveryBytes: CHECKPOINT_EVERY_BYTES * (1 + (config.nodeId % 4) / 8),

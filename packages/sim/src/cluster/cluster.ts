@@ -391,7 +391,7 @@ export class SimCluster {
         proposedBytesMax: 16 * 1024 * 1024,
         checkpointEveryBytes: options.checkpointEveryBytes ?? 64 * 1024,
         slowSyncMs: 600,
-        ...(options.memoryBytes !== undefined && { jobBytesMax: options.memoryBytes }),
+        ...(options.memoryBytes !== undefined && { memoryBytesMax: options.memoryBytes }),
         ...(options.drainWindows !== undefined && { drainWindows: options.drainWindows }),
       },
       store: {

@@ -44,8 +44,8 @@ export interface NodeUsage {
   readonly usedBytes: number;
 }
 
-/** The collaborators of {@link JobMemoryMonitor}. */
-export interface JobMemoryMonitorDeps {
+/** The collaborators of {@link MemoryMonitor}. */
+export interface MemoryMonitorDeps {
   /** Updates and returns the meter of each replica on this node. */
   measure(): ReadonlyMap<GroupId, MemoryMeter>;
   otherMembers(group: GroupId): readonly NodeId[];
@@ -72,7 +72,7 @@ interface PeerReport extends NodeUsage {
 }
 
 /** The memory of one node, as of its last measurement. */
-export class JobMemoryMonitor {
+export class MemoryMonitor {
   /** It is below the configured budget if the heap would fill first with the present mix of state. */
   budgetBytes: number;
   usedBytes = 0;
@@ -87,7 +87,7 @@ export class JobMemoryMonitor {
   measurements = 0;
   readonly #bytesMax: number;
   readonly #heapBytesMax: number;
-  readonly #deps: JobMemoryMonitorDeps;
+  readonly #deps: MemoryMonitorDeps;
   readonly #evictor = new ArchiveEvictor();
   readonly #peers = new Map<NodeId, PeerReport>();
   #meters: ReadonlyMap<GroupId, MemoryMeter> = new Map();
@@ -95,7 +95,7 @@ export class JobMemoryMonitor {
   #measureAtMs = 0;
   #reportAtMs = 0;
 
-  constructor(bytesMax: number | undefined, deps: JobMemoryMonitorDeps, heapBytesMax?: number) {
+  constructor(bytesMax: number | undefined, deps: MemoryMonitorDeps, heapBytesMax?: number) {
     this.#bytesMax = bytesMax ?? Number.POSITIVE_INFINITY;
     this.#heapBytesMax = heapBytesMax ?? this.#bytesMax;
     this.budgetBytes = this.#bytesMax;
