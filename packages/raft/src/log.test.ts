@@ -39,10 +39,12 @@ function heapBytes(): number {
 /** Returns the median heap growth of five runs, which filters out unrelated allocations. */
 function heapGrowth(make: () => RaftLog): number {
   const made: RaftLog[] = [];
+  let bytes = heapBytes();
   const growths = Array.from({ length: 5 }, () => {
-    const before = heapBytes();
+    const before = bytes;
     made.push(make());
-    return heapBytes() - before;
+    bytes = heapBytes();
+    return bytes - before;
   });
   return must(growths.toSorted((a, b) => a - b)[2], "the median");
 }
