@@ -60,7 +60,9 @@ export class SpaceMeter {
     if (this.#capacityBytes === undefined) return;
     // The allocator leaves this much of a released reserve free.
     const withheld = this.#reserveFileBytes + Math.min(reserve.reserveDeficitBytes, segmentBytes);
-    const freeBytes = Math.max(0, this.#capacityBytes - fileBytes - withheld);
+    const measured = Math.max(0, this.#capacityBytes - fileBytes - withheld);
+    // A full WAL would have taken this much space, so the measurement is out of date or overlooks a quota.
+    const freeBytes = wal.isFull && measured >= 2 * segmentBytes ? 0 : measured;
     // Free space that is too small for a segment helps compaction, but not a WAL that is about to run out.
     const isWalExhausted = wal.isFull && unwrittenBytes < segmentBytes / 2;
     // The padding returns only after further writes have sealed its segment, so it must not block them.
