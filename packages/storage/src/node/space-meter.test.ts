@@ -2,12 +2,12 @@
 import { expect, test } from "vitest";
 import { SpaceMeter } from "./space-meter.ts";
 
-test.each([
+test.for([
   ["a node with ample space reports no room", 10_000, 300, false, undefined],
   ["the room is the free space, the unwritten WAL and its padding", 150, 300, false, 460],
   ["free space that a full WAL could not allocate does not count", 10_000, 300, true, 310],
   ["only the WAL counts once it is about to run out", 90, 49, true, 49],
-])("%s", (_, free, unwrittenBytes, isFull, roomBytes) => {
+] as const)("%s", ([, free, unwrittenBytes, isFull, roomBytes]) => {
   const sizes = { segmentBytes: 100, fileBytes: 1_000, spareBytes: 0, paddingBytes: 10 };
   const meter = new SpaceMeter({
     disk: { freeBytes: (done) => done({ ok: true, value: free }) },
