@@ -141,7 +141,6 @@ test("concurrent CreateQueue calls cannot exceed a key's quota", async () => {
     pending: undefined,
     authorize: () => undefined,
     findDenial: () => undefined,
-    policyAllowsCopies: () => false,
     hasRight: () => true,
     hasClusterWideRight: () => true,
     admitMoveTask: () => Promise.resolve(undefined),
