@@ -25,6 +25,8 @@ export interface CapacityOptions extends MemoryOptions {
   readonly kinds: readonly string[];
   /** The part of each kind that is drained before it must be accepted again. */
   readonly drainPercent: number;
+  /** Stops the nodes at once. */
+  readonly signal?: AbortSignal;
   onFull(kind: string, items: number, reason: string): void;
   onPhase(phase: PhaseReport): void;
 }
@@ -47,6 +49,7 @@ interface Load extends Target {
 export async function runCapacityTest(options: CapacityOptions): Promise<void> {
   const cluster = await createCluster({ flags: FLAGS });
   const nodes = new LimitedCluster(cluster, options);
+  options.signal?.addEventListener("abort", () => void cluster.stop());
   const client = createClient({ endpoints: cluster.endpoints, timeoutMs: CALL_TIMEOUT_MS });
   const checkNodes = (): number => {
     const peakMiB = nodes.peakMiB();
@@ -102,7 +105,7 @@ async function addBatch(
   load: Load,
   memoryMiB: number,
 ): Promise<string | undefined> {
-  const { batchSize, evictedAs } = load.kind;
+  const { batchSize, evictions } = load.kind;
   if (load.batches * batchSize * ITEM_BYTES_MIN > memoryMiB * 2 ** 20)
     throw new Error(`the cluster has neither refused nor evicted any ${load.name}`);
   try {
@@ -112,8 +115,7 @@ async function addBatch(
     throw error;
   }
   load.batches += 1;
-  if (evictedAs === undefined || load.batches % BATCHES_PER_SCRAPE !== 0) return undefined;
-  const evictions = new RegExp(`^kqueuey_early_evictions_total.*kind="${evictedAs}".* [1-9]`, "m");
+  if (evictions === undefined || load.batches % BATCHES_PER_SCRAPE !== 0) return undefined;
   return evictions.test(await scrape(cluster.url(1))) ? "evicted" : undefined;
 }
 

@@ -11,8 +11,8 @@ const START_TIMEOUT_MS = 600_000;
 /** The memory of each node. */
 export interface MemoryOptions {
   readonly memoryMiB: number;
-  /** The size of V8's old generation. Node derives half of the memory, up to 2 GiB. */
-  readonly heapMiB?: number | undefined;
+  /** A lower limit to report to nodes without a cgroup, so that their budget is quick to fill. */
+  readonly reportedMiB?: number;
   /** The cgroup under which each node gets one of its own. Without it, nodes are only told that they have the limit. */
   readonly cgroup?: string | undefined;
 }
@@ -86,15 +86,16 @@ export class LimitedCluster {
   }
 
   #start(id: number): void {
-    const { memoryMiB, cgroup, heapMiB = Math.min(memoryMiB >> 1, 2_048) } = this.#options;
-    const bytes = String(memoryMiB * MIB);
+    const { memoryMiB, cgroup, reportedMiB = memoryMiB } = this.#options;
+    // This is the size of the old generation that Node derives from a limit.
+    const heapMiB = Math.min(memoryMiB >> 1, 2_048);
     const inherited = process.env["NODE_OPTIONS"] ?? "";
     const env = {
       NODE_OPTIONS: `${inherited} --import ${PROBE} --max-old-space-size=${heapMiB}`,
       CAPACITY_STALLS_FILE: this.#stallsFile,
     };
     if (cgroup === undefined) {
-      this.#cluster.start(id, { CAPACITY_MEMORY_BYTES: bytes, ...env });
+      this.#cluster.start(id, { CAPACITY_MEMORY_BYTES: String(reportedMiB * MIB), ...env });
       return;
     }
     const folder = join(cgroup, `kqueuey-capacity-${process.pid}-${id}`);
@@ -105,7 +106,7 @@ export class LimitedCluster {
       .find(existsSync);
     if (limit === undefined)
       throw new Error(`the memory controller is not enabled for the children of ${cgroup}`);
-    writeFileSync(limit, bytes);
+    writeFileSync(limit, String(memoryMiB * MIB));
     // The process must enter the cgroup before Node starts and reads its limit.
     this.#cluster.start(id, env, ["sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', folder]);
   }

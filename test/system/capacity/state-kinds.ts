@@ -21,8 +21,8 @@ export interface Target {
 /** One kind of state. Its items are numbered, and `add` rejects if any of them is refused. */
 export interface StateKind {
   readonly batchSize: number;
-  /** For state that is evicted instead of refused, its `kind` label in `kqueuey_early_evictions_total`. */
-  readonly evictedAs?: string;
+  /** For state that is evicted instead of refused, the line of a scrape that shows an eviction. */
+  readonly evictions?: RegExp;
   setUp(target: Target): Promise<unknown>;
   add(target: Target, items: readonly number[]): Promise<unknown>;
   /** Removes as much as `add` has added for these items. */
@@ -37,7 +37,7 @@ export const STATE_KINDS: Readonly<Record<string, StateKind>> = {
   jobs: backlog((item) => ({ slot: `slot-${item}`, ttlMs: DAY_MS })),
   keys: {
     batchSize: 1_000,
-    evictedAs: "deduplication",
+    evictions: earlyEvictions("deduplication"),
     setUp: queueWith({}),
     async add(target, items) {
       await send(target, items, (item) => ({ key: `key-${item}` }));
@@ -46,14 +46,19 @@ export const STATE_KINDS: Readonly<Record<string, StateKind>> = {
   },
   history: {
     batchSize: 2_000,
-    evictedAs: "history",
+    evictions: earlyEvictions("history"),
     setUp: queueWith({ historyMs: DAY_MS }),
     async add(target, items) {
       await send(target, items, () => ({ body: "x".repeat(1_000) }));
       await acknowledge(target, items);
     },
   },
-  results: { batchSize: 200, evictedAs: "result", setUp: queueWith({}), add: addResults },
+  results: {
+    batchSize: 200,
+    evictions: earlyEvictions("result"),
+    setUp: queueWith({}),
+    add: addResults,
+  },
   schedules: {
     batchSize: 100,
     setUp: queueWith({}),
@@ -63,6 +68,7 @@ export const STATE_KINDS: Readonly<Record<string, StateKind>> = {
     drain: forEachItem(({ client, name }, own) => client.queue(name).deleteSchedule(own)),
   },
   copies: {
+    evictions: /^kqueuey_copies_dropped_total.* [1-9]/m,
     batchSize: 200,
     async setUp({ client, name }) {
       await client.createTopic(name);
@@ -112,6 +118,10 @@ export const STATE_KINDS: Readonly<Record<string, StateKind>> = {
 /** Whether an error says that the cluster has no room for more. */
 export function isRefusal(error: unknown): error is KQueueyError {
   return KQueueyError.is(error) && ["LIMIT_REACHED", "THROTTLED"].includes(error.code);
+}
+
+function earlyEvictions(kind: string): RegExp {
+  return new RegExp(`^kqueuey_early_evictions_total.*kind="${kind}".* [1-9]`, "m");
 }
 
 function backlog(optionsOf: (item: number) => MessageOptions): StateKind {
