@@ -169,7 +169,7 @@ async function addResults(target: Target, items: readonly number[]): Promise<voi
   await new Promise<void>((resolve, reject) => {
     const handle = (): string => {
       left -= 1;
-      if (left === 0) setImmediate(() => worker.stop().then(resolve, reject));
+      if (left === 0) setImmediate(() => void worker.stop().then(resolve, reject));
       return "x".repeat(8_000);
     };
     const worker = target.client
