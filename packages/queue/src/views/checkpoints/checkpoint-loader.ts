@@ -145,7 +145,7 @@ export class CheckpointLoader {
       if (!load(core, this.#queues, number, bytes))
         return "a message group or FIFO unit is malformed";
     }
-    for (const [id, queue] of this.#queues) {
+    for (const [id, queue] of sortedEntries(this.#queues)) {
       queue.saved = true;
       if (queue.deleted) core.remnants.set(id, queue);
       else core.addQueue(queue);
