@@ -103,7 +103,7 @@ export class DiskGuard {
     return id === 0 ? undefined : this.#checkShare(storing);
   }
 
-  /** A node with enough room also reports a full disk for a moment, if a compaction has raced with its preallocation. */
+  /** A node with enough room briefly reports a full disk if a compaction has raced with its preallocation. */
   get #isFullForSends(): boolean {
     const { acceptsSends, leaderRoom } = this.#deps.disks;
     const roomBytes = leaderRoom.roomBytes - this.#deps.proposedBytes();
