@@ -25,6 +25,8 @@ export interface CapacityOptions extends MemoryOptions {
   readonly kinds: readonly string[];
   /** The part of each kind that is drained before it must be accepted again. */
   readonly drainPercent: number;
+  /** Limits the batches, because a node with little CPU time seems unresponsive during a large one. */
+  readonly batchSizeMax?: number;
   /** Stops the nodes at once. */
   readonly signal?: AbortSignal;
   onFull(kind: string, items: number, reason: string): void;
@@ -60,7 +62,7 @@ export async function runCapacityTest(options: CapacityOptions): Promise<void> {
     options.onPhase({ name, peakMiB: checkNodes(), stalls: nodes.takeStalls() });
   try {
     const loads = options.kinds.map(
-      (name): Load => ({ name, client, kind: kindOf(name), batches: 0 }),
+      (name): Load => ({ name, client, kind: kindOf(name, options), batches: 0 }),
     );
     await nodes.restart();
     for (const load of loads) await load.kind.setUp(load);
@@ -89,9 +91,9 @@ export async function runCapacityTest(options: CapacityOptions): Promise<void> {
   }
 }
 
-function kindOf(name: string): StateKind {
+function kindOf(name: string, { batchSizeMax = Infinity }: CapacityOptions): StateKind {
   const kind = STATE_KINDS[name];
-  if (kind !== undefined) return kind;
+  if (kind !== undefined) return { ...kind, batchSize: Math.min(kind.batchSize, batchSizeMax) };
   throw new Error(`${name} is not a kind of state: use ${Object.keys(STATE_KINDS).join(", ")}`);
 }
 

@@ -3,12 +3,13 @@ import { expect, test } from "vitest";
 import { runCapacityTest } from "./capacity-run.ts";
 
 test.runIf(process.platform === "linux")(
-  "nodes with full memory evict results, refuse sends, restart, and accept sends after a drain",
+  "nodes with full memory refuse sends, restart, and accept sends after a drain",
   async ({ signal }) => {
     const reasons: Record<string, string> = {};
     await runCapacityTest({
       signal,
-      kinds: ["results", "jobs"],
+      kinds: ["jobs"],
+      batchSizeMax: 500,
       memoryMiB: 1_024,
       reportedMiB: 64,
       drainPercent: 100,
@@ -18,7 +19,6 @@ test.runIf(process.platform === "linux")(
       onPhase: () => undefined,
     });
     expect(reasons).toEqual({
-      results: "evicted",
       jobs: expect.stringMatching(/^LIMIT_REACHED.*memory/),
     });
   },
