@@ -4,7 +4,8 @@ import { PLANTED_BUGS } from "./catalogue.ts";
 import { hunt } from "./hunt.ts";
 
 const GATE = PLANTED_BUGS.filter((bug) => bug.gate === true);
-const LIMIT_MS = 600_000;
+/** Each run has its own limit for hangs, so this one only has to exceed their sum on a busy machine. */
+const LIMIT_MS = 1_200_000;
 
 test(
   "every planted bug on the short list is caught, and the unmodified code passes the same runs",
