@@ -19,7 +19,7 @@ import {
   storeSchedule,
 } from "./queue-checks.ts";
 import { CURRENT_LEVEL, PREVIOUS_RELEASE } from "./releases.ts";
-import { rollTo, startWith } from "./rolling-restart.ts";
+import { rollTo, startWith, stopNode } from "./rolling-restart.ts";
 
 test("a cluster of the previous release loses no message in a rolling upgrade and a rollback under load", {
   timeout: 600_000,
@@ -71,7 +71,7 @@ test("the feature level rises under load once every node is upgraded, and the pr
   await expectScheduleKept(client);
   await expectMessagesKept(cluster.url(1), kept);
 
-  await cluster.kill(1);
+  await stopNode(cluster, 1);
   await expectRefusal(
     cluster.node(1).directory,
     () => startWith(cluster, 1, previous.program),
