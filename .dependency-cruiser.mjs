@@ -54,7 +54,7 @@ const FOLDERS = {
   "queue/src": "format state apply views",
   "storage/src": "io wal api bodies checkpoint repair snapshot group node",
   "replica/src":
-    "api wire links layout clock proposals dedup membership migration health budgets repair snapshot courier receives results history inspect partitions metadata schedules startup apply leader group routing placement recovery backup offline node",
+    "api wire layout clock proposals dedup membership migration health budgets repair snapshot courier receives results history inspect partitions metadata schedules startup apply leader group routing placement recovery backup offline node",
   "server/src":
     "host config transport broker observe members backup http auth api declared edge lifecycle",
   "server/src/broker":
@@ -64,7 +64,7 @@ const FOLDERS = {
   "cli/src":
     "args process render contexts errors cluster certificates completion backups dev doctor init outbox statefulset work commands",
   "sim/src":
-    "disk faults history cluster workload auditor checkers outages plans report nemesis shrink traffic campaign",
+    "disk faults history cluster workload auditor checkers plans report nemesis shrink traffic campaign",
   "console/src": "text api stats health components attributes messages shell pages",
   "console/src/pages": "cluster dead-letters message queues schedules topics overview queue",
 };

@@ -115,8 +115,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} holds {{ $value | humanize1024 }}B of state, more than 70 % of its memory budget."
-          description: From 80 %, the largest queues refuse sends. Run more workers, remove dead letters, or raise the memory limit.
+          summary: "{{ $labels.instance }} holds {{ $value | humanize1024 }}B of job state, more than 70 % of its budget."
+          description: From 80 %, the largest queues lose results or refuse sends. Run more workers, remove dead letters, or raise the memory limit.
       - alert: KQueueyMemoryLimitLow
         expr: kqueuey_memory_limit_bytes < kqueuey_memory_budget_bytes or kqueuey_memory_limit_bytes < kqueuey_heap_limit_bytes
         for: 5m

@@ -62,7 +62,6 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/queue/test/fair.test.ts",
   "packages/queue/test/fifo.test.ts",
   "packages/queue/test/memory.test.ts",
-  "packages/replica/src/node/full-disks.test.ts",
   "packages/replica/src/receives/waiters.test.ts",
   // These start compilers or other processes, or wait in real time.
   "packages/client/src/snippets.test.ts",
@@ -92,7 +91,8 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/client/test/jobs-guide.test.ts",
   "packages/contract/src/wire/hot.property.test.ts",
   "packages/contract/src/wire/wire.test.ts",
-  "packages/queue/src/state/order/deadline-index.test.ts",
+  "packages/queue/src/state/order/delay-index.test.ts",
+  "packages/queue/src/state/order/timing-wheel.test.ts",
   "packages/queue/test/history.test.ts",
   "packages/queue/test/in-transit.test.ts",
   "packages/queue/test/job-memory.test.ts",

@@ -55,7 +55,6 @@ export {
 } from "./ids.ts";
 export type { NewerFormat } from "./newer-format.ts";
 export { describeNewer } from "./newer-format.ts";
-export { PartialSort } from "./partial-sort.ts";
 export type { Clock, Crc32 } from "./ports.ts";
 export type { Random } from "./prng.ts";
 export { between, Prng } from "./prng.ts";

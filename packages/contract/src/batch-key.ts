@@ -27,13 +27,6 @@ export function isBatchKey(requestId: string | undefined): boolean {
   return timeOfBatchKey(requestId) !== undefined;
 }
 
-/** Throws if a request id starts like a batch key but is not one, because its sender expects a day of protection. */
-export function checkBatchKey(requestId: string): void {
-  if (!requestId.startsWith(PREFIX) || FORM.test(requestId)) return;
-  const text = `request_id ${JSON.stringify(requestId)} is not a valid batch key: use ${PREFIX}TIME.ID, where TIME is in whole epoch milliseconds and ID has 1 to 36 letters, digits, hyphens and underscores, or use an id without that prefix`;
-  throw new KQueueyError("INVALID_ARGUMENT", text);
-}
-
 /**
  * Returns the results for a batch with a key and invalid messages. The valid messages fail too, because the record of
  * a batch says only how many messages were stored, and because they would overtake an invalid one in its FIFO group.

@@ -218,7 +218,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
     http: 507,
     rpc: "resource_exhausted",
     retryable: true,
-    doc: "Disk space is low and the queue or topic has reached its share, or too many disks are full for a quorum to store new messages. Workers can still drain the queues. Drain the largest ones, which `kqueuey doctor` names, or add disk space.",
+    doc: "Too many disks are full for a quorum to store new messages. Receives and acknowledgements still work. Free or add disk space.",
   },
   UNAVAILABLE: {
     http: 503,

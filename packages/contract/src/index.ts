@@ -54,7 +54,6 @@ export {
 } from "./backlog.ts";
 export {
   BATCH_KEY_WINDOW_MS,
-  checkBatchKey,
   failWholeBatch,
   formatBatchKey,
   isBatchKey,
@@ -66,7 +65,6 @@ export { describeCondition, NODE_CONDITIONS } from "./conditions.ts";
 export { accessKeyFromText, contextsFileSegments, splitEndpoints } from "./connection-settings.ts";
 export { decodeMessage } from "./decode-message.ts";
 export { fromDelayFields, toDelayFields } from "./delay-fields.ts";
-export { escapeDisplayControls } from "./display-controls.ts";
 export { editDistance } from "./edit-distance.ts";
 export { decodeErrorPayload, encodeErrorPayload, errorToDetail } from "./error-detail.ts";
 export { errorFromText, errorWithReason, hasReason } from "./error-reasons.ts";

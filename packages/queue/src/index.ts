@@ -143,7 +143,6 @@ export {
 } from "./format/entries/command-spec.ts";
 export type { ValidateResult } from "./format/entries/command-validation.ts";
 export { countUndelayedMessages, validateCommand } from "./format/entries/command-validation.ts";
-export { workOf } from "./format/entries/command-work.ts";
 export type { EntryHeader, EntryStamp, Match, MatchVector } from "./format/entries/entry.ts";
 export {
   ENTRY_BYTES_FULL,
@@ -170,7 +169,6 @@ export { withoutWorker, workerOfReceive } from "./format/history/receive-worker.
 export type { FencingToken, QueueId, Sequence } from "./format/ids.ts";
 export { fencingToken, ID_END, queueId, sequence, TASK_ID_BYTES } from "./format/ids.ts";
 export { KEY_BYTES } from "./format/keys.ts";
-export { firstLevelWith } from "./format/level-rules.ts";
 export { encodeHoldGroups } from "./format/limits/hold-groups-command.ts";
 export { encodeLimitMemory, type MemoryLimit } from "./format/limits/limit-memory-command.ts";
 export {
@@ -187,7 +185,6 @@ export {
   LEVEL_MAX,
   LEVEL_MIN,
   MOVE_RATE_MAX,
-  MOVE_SHARES_MAX,
   MOVE_STEP_MS,
   MOVE_TASKS_MAX,
   MOVES_RUNNING_MAX,
@@ -245,7 +242,6 @@ export {
   decodePartitions,
   encodePartitions,
   generationsOf,
-  LISTED_PARTITIONS_MAX,
   PARTITIONED,
   type Partition,
   type PartitionStage,
@@ -372,7 +368,6 @@ export type { CatalogueEntry, Creation } from "./state/catalogue/catalogue.ts";
 export type { SubscriptionLimit } from "./state/catalogue/subscription-table.ts";
 export type { ArchivedPeriod } from "./state/dedup/archived-period.ts";
 export { KEY_WINDOW_MS } from "./state/dedup/dedup-key-archive.ts";
-export { bytesToEvict } from "./state/dedup/fair-share.ts";
 export { RETRY_WINDOW_MS } from "./state/dedup/request-archive.ts";
 export {
   MOVE_FAILURES,
@@ -380,7 +375,6 @@ export {
   type MoveFailure,
   type MoveStatus,
 } from "./state/moves/move-tasks.ts";
-export { OUTAGE_MS_MIN } from "./state/retention-clock.ts";
 export type { RunLane } from "./state/schedules/schedule-registry.ts";
 export { PAUSE_SETTING_PREFIX, SETTING_TEXT } from "./state/settings.ts";
 export { archiveFates, FATE_ARCHIVE_ATTRIBUTE } from "./state/statistics/fates.ts";
@@ -395,7 +389,6 @@ export {
   readQueueCounts,
 } from "./views/checkpoints/queue-counts.ts";
 export { type JobCounts, NO_JOB_COUNTS } from "./views/job-view.ts";
-export type { MemoryMeter } from "./views/memory/memory-meter.ts";
 export type { ExplainView } from "./views/messages/explain-view.ts";
 export type { GrantOfRequest } from "./views/messages/grant-view.ts";
 export { earliestDeadline, endsAnyLease, leasesOf } from "./views/messages/grant-view.ts";
@@ -410,6 +403,7 @@ export type {
 export { MESSAGE_STATES, PEEK_ORDERS } from "./views/messages/peek-view.ts";
 export type { QueueExpiries } from "./views/queues/expiry-view.ts";
 export { type GroupBacklog, LISTED_GROUPS_MAX } from "./views/queues/group-view.ts";
+export type { JobMemory } from "./views/queues/job-memory.ts";
 export type { Backlog, QueueLoad, QueueStats } from "./views/queues/load-view.ts";
 export type { MemoryView } from "./views/queues/memory.ts";
 export type { QueueView } from "./views/queues/queue-view.ts";

@@ -21,11 +21,9 @@ import type { CheckpointPart } from "./state/units/units.ts";
 import { CheckpointLoader } from "./views/checkpoints/checkpoint-loader.ts";
 import { HeaderUnit } from "./views/checkpoints/header-unit.ts";
 import { MachineQueries } from "./views/machine-queries.ts";
-import { MemoryMeter } from "./views/memory/memory-meter.ts";
 
 /** The replicated state machine of one Raft group. */
 export class QueueMachine extends MachineQueries {
-  readonly meter: MemoryMeter;
   readonly #core: Core;
   readonly #call: Call = new Call();
   readonly #header: HeaderUnit;
@@ -35,7 +33,6 @@ export class QueueMachine extends MachineQueries {
     const core = new Core(options.group, options);
     super(core);
     this.#core = core;
-    this.meter = new MemoryMeter(core);
     this.#header = new HeaderUnit(this.#core);
   }
 

@@ -169,9 +169,7 @@ export function keyOf(text: string): Uint8Array {
   let word = sum32(bytes);
   word = Math.imul(word ^ (word >>> 16), 0x85eb_ca6b);
   word = Math.imul(word ^ (word >>> 13), 0xc2b2_ae35);
-  word ^= word >>> 16;
-  // A DataView would make V8 allocate a separate buffer for each key.
-  for (let at = 0; at < 4; at++) key[at] = word >>> (24 - 8 * at);
+  new DataView(key.buffer).setUint32(0, word ^ (word >>> 16));
   return text === "" ? new Uint8Array(16) : key;
 }
 
@@ -194,9 +192,9 @@ export function encodeCommand(command: TestCommand): Uint8Array {
     }
     case "sendFifo": {
       const messages = command.messages.map(({ size, group, deduplicationId }) => ({
+        ...bodyOf(size),
         groupKey: keyOf(group),
         deduplicationKey: keyOf(deduplicationId),
-        ...bodyOf(size),
       }));
       encodeSendFifo(writer, { requestId, queueId: queueId(command.queue), messages }, sum32);
       break;

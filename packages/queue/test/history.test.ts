@@ -27,12 +27,8 @@ import { JobDriver } from "./job-driver.ts";
 
 const WORKER = { text: "mailer", isName: true };
 
-class Level6Driver extends JobDriver {
-  protected static override readonly level: number = 6;
-}
-
-function start(queues = 1, Machine = JobDriver): JobDriver {
-  const driver = new Machine(...Array.from({ length: queues }, () => ({})));
+function start(queues = 1): JobDriver {
+  const driver = new JobDriver(...Array.from({ length: queues }, () => ({})));
   for (let queue = 1; queue <= queues; queue++) setPeriod(driver, 8_000, queue);
   return driver;
 }
@@ -193,8 +189,8 @@ test("a truncated chunk is refused", () => {
     expect(restore(new Map(store).set(key, bytes.slice(0, length)))).toBeTypeOf("string");
 });
 
-test("at level 6, busy queues lose their oldest records at the size limits, and a quiet queue loses none", () => {
-  const driver = start(4, Level6Driver);
+test("busy queues lose their oldest records at the size limits, and a quiet queue loses none", () => {
+  const driver = start(4);
   const fill = (queue: number, thousands: number): void => {
     for (let round = 0; round < thousands; round++) {
       finish(driver, 1_000, queue);

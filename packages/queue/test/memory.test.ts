@@ -57,7 +57,7 @@ describe("memory use", () => {
     const both = [driver, resumed(driver)];
     for (const each of both) {
       expect(each.machine.memory().messages).toBe(200);
-      // Subtract the size of an empty machine. The planes of an unpacked page take 22,528 bytes.
+      // Subtract the fixed size of the timing wheel. The planes of an unpacked page take 22,528 bytes.
       const bytes = bytesInUse(each) - bytesInUse(new Driver());
       expect(bytes / 200).toBeLessThan(3_000);
     }

@@ -5,7 +5,7 @@
 import { groupId, Prng } from "@kqueuey/base";
 import fc from "fast-check";
 import { afterEach, expect, it, vi } from "vitest";
-import { DeadlineIndex } from "../src/state/order/deadline-index.ts";
+import { TimingWheel } from "../src/state/order/timing-wheel.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
 import { checkpoint, Driver, observableState, restored, type UnitStore } from "./driver.ts";
 import { filled, HOUR, leasesIn, leasesOf } from "./fixtures.ts";
@@ -32,8 +32,8 @@ class Pair {
 }
 
 it("a batch is leased and acknowledged with one range for each page", () => {
-  const inserts = vi.spyOn(DeadlineIndex.prototype, "insert");
-  const removals = vi.spyOn(DeadlineIndex.prototype, "remove");
+  const inserts = vi.spyOn(TimingWheel.prototype, "insert");
+  const removals = vi.spyOn(TimingWheel.prototype, "remove");
   const driver = filled(1_000);
   driver.run([{ op: "tombstone", queue: 1, leases: leasesOf(driver, 1, 1_000, HOUR) }]);
   expect(driver.bodies.size).toBe(0);
@@ -59,7 +59,7 @@ it("moved messages are leased in ranges, and keep their origins", () => {
     0,
   );
   pair.run([], 1_000);
-  const rangeInserts = vi.spyOn(DeadlineIndex.prototype, "insertRange");
+  const rangeInserts = vi.spyOn(TimingWheel.prototype, "insertRange");
   const [grant] = pair.run([{ op: "receive", queue: 2, limit: 80 }], 1_000);
   expect(rangeInserts.mock.calls.reduce((sum, [, , count]) => sum + count + 1, 0)).toBe(80);
   pair.run([{ op: "tombstone", queue: 2, leases: leasesIn(grant) }], 1_000);
@@ -99,7 +99,7 @@ it("ranges change nothing when large batches are split by delays, expiry and wro
         checkpoint(pair.withRanges.machine, store, { mode: "changed" });
       }
       expect(restored(store).stateHash()).toBe(pair.withRanges.machine.stateHash());
-      // Every remaining lease must still be in the deadline index.
+      // Every remaining lease must still be in the timing wheel.
       for (let step = 0; step < 5; step++) pair.run([], timeMs + 2 * HOUR);
     }),
     { numRuns: runs(30) },

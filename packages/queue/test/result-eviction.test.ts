@@ -29,10 +29,4 @@ test("from feature level 6, the queue with the most results makes room for those
   expect(statuses(1)).toEqual(["unknown", "done", "done", "done"]);
   expect(statuses(2)).toEqual(["unknown", "unknown", "done", "done"]);
   expect(driver.machine.earlyEvictions.result).toBe(3);
-  // From level 7, each queue has the size limit to itself.
-  driver.run([{ op: "raise", level: 7 }]);
-  complete(driver, 1, 2);
-  expect(driver.machine.earlyEvictions.result).toBe(3);
-  complete(driver, 2, 4);
-  expect(driver.machine.earlyEvictions.result).toBe(5);
 });

@@ -94,8 +94,8 @@ export class Script {
   #driver = new Driver();
   /** Applies the same entries without an outcome sink. */
   #follower = newMachine();
-  /** Replays the same entries as logs of the first and the last released feature level. */
-  readonly #released = [1, 6].map((level) => newMachine(groupId(0), { level }));
+  /** Replays the same entries as a log of feature level 1. */
+  readonly #earliest = newMachine(groupId(0), { level: 1 });
   /** The accumulated checkpoints, one per entry. */
   readonly #store: UnitStore = new Map();
   /** The offsets of the body records in each entry. */
@@ -131,10 +131,8 @@ export class Script {
     return "done";
   }
 
-  /** Only the hashes of released levels are pinned, because the formats of a new level may still change. */
   #hashes(): string {
-    const machines = this.#released.filter(({ level }) => level <= this.#driver.machine.level);
-    const lines = machines.map(
+    const lines = [this.#earliest, this.#driver.machine].map(
       (machine) => `level ${machine.level}: ${machine.chainHash} ${machine.stateHash()}`,
     );
     return [...new Set(lines)].join("\n");
@@ -143,7 +141,7 @@ export class Script {
   #apply(commands: readonly TestCommand[]): readonly PlainOutcome[] {
     const data = encodeEntry(commands, this.#driver.timeMs);
     const outcomes = this.#driver.apply(data);
-    for (const machine of [this.#follower, ...this.#released])
+    for (const machine of [this.#follower, this.#earliest])
       machine.apply(logIndex(this.#driver.index), data, undefined);
     this.#records.set(this.#driver.index, new Set(bodyRecordsOf(data)));
     return outcomes;
@@ -210,7 +208,7 @@ export class Script {
   }
 
   #restoreBackup(): string {
-    for (const machine of [this.#driver.machine, this.#follower, ...this.#released]) {
+    for (const machine of [this.#driver.machine, this.#follower, this.#earliest]) {
       machine.markRestored("backup");
       machine.endLeases();
     }

@@ -35,8 +35,8 @@ test("the deduplication records of an idle FIFO queue are freed over several ent
   expect(other.machine.stateHash()).toBe(driver.machine.stateHash());
 });
 
-test("at level 6, a queue with as many schedules as it may have leaves room for those of another", () => {
-  const driver = new Driver(undefined, { level: 6 });
+test("a queue with as many schedules as it may have leaves room for those of another", () => {
+  const driver = new Driver();
   const put = (queue: number, name: string): unknown =>
     driver.apply(entryOf(encodeJobCommand({ op: "putSchedule", queue, name }), driver.timeMs))[0]?.[
       "result"

@@ -59,11 +59,6 @@ export function acknowledgeDurable(core: RaftCore): void {
   if (match > core.acknowledged) acknowledge(core, match);
 }
 
-/** Sends the last acknowledgement again, which the leader cannot tell from a duplicate in the network. */
-export function repeatAcknowledgement(core: RaftCore): void {
-  if (core.acknowledged > 0) acknowledge(core, core.acknowledged);
-}
-
 /** Returns the highest index that is both durable and known to match the leader's log. */
 function durableMatch(core: RaftCore): number {
   return Math.min(core.verified, core.unstable.durableTo);

@@ -39,12 +39,10 @@ function heapBytes(): number {
 /** Returns the median heap growth of five runs, which filters out unrelated allocations. */
 function heapGrowth(make: () => RaftLog): number {
   const made: RaftLog[] = [];
-  let bytes = heapBytes();
   const growths = Array.from({ length: 5 }, () => {
-    const before = bytes;
+    const before = heapBytes();
     made.push(make());
-    bytes = heapBytes();
-    return bytes - before;
+    return heapBytes() - before;
   });
   return must(growths.toSorted((a, b) => a - b)[2], "the median");
 }

@@ -27,7 +27,6 @@ import {
   transferToBestSuccessor,
 } from "./leader.ts";
 import type { RaftMessage } from "./message.ts";
-import { handlePartialFrame } from "./partial-frames.ts";
 import type { EntriesRequest, Ready, SoftState } from "./ready.ts";
 import { mayApply, mustWrite, takeCommitted, takeWrite, trimLog } from "./ready-builder.ts";
 import { type Refounding, refound } from "./refound.ts";
@@ -60,8 +59,6 @@ export const RECORDED_BOOT_MAX: number = 2 ** 48 - 1;
 export class Raft {
   readonly #core: RaftCore;
   #softState: SoftState;
-  /** When the last heartbeat or append arrived. */
-  #leaderMessageMs = Number.NEGATIVE_INFINITY;
 
   constructor(config: RaftConfig, initial: RaftInitial, random: Random) {
     this.#core = createCore(config, initial, random);
@@ -118,18 +115,10 @@ export class Raft {
   /** Processes a message from a peer. It never throws, whatever the message contains. */
   step(nowMs: MonotonicMs, message: RaftMessage): void {
     this.#advanceClock(nowMs);
-    if (message.kind === "heartbeat" || message.kind === "append-request")
-      this.#leaderMessageMs = nowMs;
     handleMessage(this.#core, message);
   }
 
-  /** Reports that a large frame of any group is arriving from `id`, whose messages may be waiting behind it. */
-  partialFrame(nowMs: MonotonicMs, id: NodeId): void {
-    this.#advanceClock(nowMs);
-    handlePartialFrame(this.#core, id, this.#leaderMessageMs);
-  }
-
-  /** Reports that other traffic of this group, such as a snapshot chunk, arrived from `id`, which is thus alive. */
+  /** Reports that bytes arrived from `id`, such as part of a snapshot or frame. They show that a leader is alive. */
   heardFrom(nowMs: MonotonicMs, id: NodeId): void {
     this.#advanceClock(nowMs);
     if (this.#core.leader === id && this.#core.role.kind === "follower")

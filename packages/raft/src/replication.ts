@@ -18,9 +18,6 @@ import {
 } from "./tracker/progress.ts";
 import type { Entry, EntryKind } from "./types.ts";
 
-/** A probe is repeated with every heartbeat until it has a response, so it carries no more entry bytes than this. */
-const PROBE_BYTES_MAX = 8 * 1_024;
-
 /** Appends an entry of the current term to the leader's log. */
 export function appendAsLeader(
   core: RaftCore,
@@ -187,16 +184,14 @@ function sendTo(core: RaftCore, progress: Progress): void {
   }
 }
 
-/** Sends one append to test whether the logs match. It includes entries if they are cached and small. */
+/** Sends one append to test whether the logs match. It includes entries if they are cached. */
 function sendProbe(core: RaftCore, progress: Progress): void {
   const { log, config } = core;
   if (progress.next > log.lastIndex || progress.next < log.tailFirst) {
     sendAppend(core, progress, NO_ENTRIES);
     return;
   }
-  const entries = log.slice(progress.next, log.lastIndex, config.frameBytesMax);
-  const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
-  sendAppend(core, progress, bytes <= PROBE_BYTES_MAX ? entries : NO_ENTRIES);
+  sendAppend(core, progress, log.slice(progress.next, log.lastIndex, config.frameBytesMax));
 }
 
 function sendFrame(core: RaftCore, progress: Progress, state: Replicate): void {

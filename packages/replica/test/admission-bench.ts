@@ -3,13 +3,10 @@
 import { groupId, monotonic, nodeId, term } from "@kqueuey/base";
 import { LEVEL_MIN, type QueueId, queueId } from "@kqueuey/queue";
 import type { ReadIndexResult, SoftState } from "@kqueuey/raft";
-import type { DiskRoom } from "@kqueuey/storage";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import type { Ticket } from "../src/api/ticket.ts";
 import { DeliveryBarrier } from "../src/courier/delivery-barrier.ts";
-import { DiskSpace } from "../src/health/disk-space.ts";
 import { RequestAdmission } from "../src/leader/admission.ts";
-import { DiskGuard } from "../src/leader/disk-guard.ts";
 import type { PendingRead } from "../src/leader/pending-reads.ts";
 import type { PendingCommand } from "../src/proposals/proposals.ts";
 import type { ReceiveRequest } from "../src/receives/receive-handler.ts";
@@ -38,23 +35,6 @@ export class AdmissionBench {
   role: SoftState = { role: "leader", leader: nodeId(1), term: term(1) };
   isReady = true;
   isFull = false;
-  /** The room of every node, while space is low. Full disks have none unless this is set. */
-  room: DiskRoom | undefined;
-  readonly space: DiskSpace = new DiskSpace({
-    room: () => this.room,
-    partitionsOf: () => undefined,
-    replicas: () => [this.log],
-  });
-  readonly disk: DiskGuard = new DiskGuard({
-    space: this.space,
-    disks: this,
-    machine: () => this.log.machine,
-    metadata: () => this.log.machine,
-    proposedBytes: () => this.proposedBytes,
-  });
-  clusterNow = 0;
-  /** Every command that was proposed. */
-  readonly commands: Uint8Array[] = [];
   /** The highest feature level that all members support. */
   supportedLevel = 1;
   mayUndo = false;
@@ -111,32 +91,18 @@ export class AdmissionBench {
             ticket.reply(reply);
           },
         },
-        later: (task) => task(),
         role: () => this.role,
         isReady: () => this.isReady,
         machine: () => this.log.machine,
         proposedBytes: () => this.proposedBytes,
-        propose: (command, _operations, pending) => {
-          this.commands.push(command);
+        propose: (_command, _operations, pending) => {
           if (pending !== undefined) this.proposed.push(pending);
         },
-        disk: this.disk,
-        clusterNow: () => this.clusterNow,
+        isStorageFull: () => this.isFull,
+        clusterNow: () => 0,
         supportedLevel: () => this.supportedLevel,
       },
     );
-  }
-
-  get acceptsSends(): boolean {
-    return !this.isFull;
-  }
-
-  get quorumRoom(): DiskRoom {
-    return this.room ?? { roomBytes: 0, segmentBytes: 1 };
-  }
-
-  get leaderRoom(): DiskRoom {
-    return this.quorumRoom;
   }
 
   /** Submits a request and returns its ticket and the array that collects its replies. */

@@ -22,12 +22,10 @@ export async function collectGarbage(): Promise<void> {
  */
 export function heapGrowth(make: () => unknown): number {
   const made: unknown[] = [];
-  let bytes = heapBytes();
   const growths = Array.from({ length: 5 }, () => {
-    const before = bytes;
+    const before = heapBytes();
     made.push(make());
-    bytes = heapBytes();
-    return bytes - before;
+    return heapBytes() - before;
   });
   return must(growths.toSorted((a, b) => a - b)[2], "the median");
 }

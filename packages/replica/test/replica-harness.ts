@@ -20,12 +20,11 @@ import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
 import type { ReplicaLimits } from "../src/api/node-config.ts";
 import type { Ticket } from "../src/api/ticket.ts";
-import { MemoryMonitor } from "../src/budgets/memory-monitor.ts";
+import { JobMemoryMonitor } from "../src/budgets/job-memory-monitor.ts";
 import { ResponseBudget } from "../src/budgets/response-budget.ts";
 import { SharedBudgets } from "../src/budgets/shared-budgets.ts";
 import { Replica } from "../src/group/replica.ts";
 import type { ReplicaDeps } from "../src/group/replica-deps.ts";
-import { DiskSpace } from "../src/health/disk-space.ts";
 import { initialMembership } from "../src/membership/bootstrap.ts";
 import { PausedQueues } from "../src/receives/paused-queues.ts";
 import { TickSource } from "../src/schedules/tick-source.ts";
@@ -285,8 +284,7 @@ export class ReplicaHarness {
       slowDisk: () => this.log.push("slow disk"),
       isStorageFull: () => this.isStorageFull,
       fullPeers: new Set(),
-      diskSpace: new DiskSpace(),
-      memoryMonitor: new MemoryMonitor(undefined, {
+      jobMemory: new JobMemoryMonitor(undefined, {
         measure: () => new Map(),
         otherMembers: () => [],
         report: () => undefined,

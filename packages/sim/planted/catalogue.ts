@@ -19,8 +19,6 @@ import { RARE_BUGS } from "./catalogue/rare.ts";
 import { REPEATED_FAILURE_BUGS } from "./catalogue/repeated-failures.ts";
 import { REPLICA_BUGS } from "./catalogue/replica.ts";
 import { SCHEDULE_BUGS } from "./catalogue/schedules.ts";
-import { SHORTAGE_BUGS } from "./catalogue/shortages.ts";
-import { SLOW_LINK_BUGS } from "./catalogue/slow-links.ts";
 import { STORAGE_BUGS } from "./catalogue/storage.ts";
 import { TIME_BUGS } from "./catalogue/time.ts";
 import { TOPIC_BUGS } from "./catalogue/topics.ts";
@@ -50,6 +48,4 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...TOPIC_BUGS,
   ...PRODUCER_BUGS,
   ...MIGRATION_BUGS,
-  ...SLOW_LINK_BUGS,
-  ...SHORTAGE_BUGS,
 ];

@@ -4,8 +4,7 @@ import { PLANTED_BUGS } from "./catalogue.ts";
 import { hunt } from "./hunt.ts";
 
 const GATE = PLANTED_BUGS.filter((bug) => bug.gate === true);
-/** Each run has its own limit for hangs, so this one only has to exceed their sum on a busy machine. */
-const LIMIT_MS = 1_200_000;
+const LIMIT_MS = 600_000;
 
 test(
   "every planted bug on the short list is caught, and the unmodified code passes the same runs",

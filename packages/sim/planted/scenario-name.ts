@@ -37,9 +37,4 @@ export type ScenarioName =
   | "recovered-configuration"
   | "recovered-topic"
   | "shared-body"
-  | "large-messages"
-  | "unpaced-frames"
-  | "slow-snapshot"
-  | "slow-catch-up"
-  | "slow-repair"
   | "grant-without-replica";

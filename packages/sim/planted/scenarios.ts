@@ -35,13 +35,6 @@ import { repeatedRestores, restoredNode } from "./scenarios/restore.ts";
 import { rollingStaleDisks } from "./scenarios/rolling-stale-disks.ts";
 import { sameId } from "./scenarios/same-id.ts";
 import { sharedBody } from "./scenarios/shared-body.ts";
-import {
-  largeMessages,
-  slowCatchUp,
-  slowRepair,
-  slowSnapshot,
-  unpacedFrames,
-} from "./scenarios/slow-links.ts";
 import { twoCandidates } from "./scenarios/two-candidates.ts";
 import { unevenDisks } from "./scenarios/uneven-disks.ts";
 
@@ -74,11 +67,6 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "recovered-configuration": recoveredConfiguration,
   "recovered-topic": recoveredTopic,
   "shared-body": sharedBody,
-  "large-messages": largeMessages,
-  "unpaced-frames": unpacedFrames,
-  "slow-snapshot": slowSnapshot,
-  "slow-catch-up": slowCatchUp,
-  "slow-repair": slowRepair,
   "old-layout": oldLayout,
   "cut-link": cutLink,
   "killed-leader": killedLeader,

@@ -10,13 +10,11 @@ import type { LatencyMs } from "./disk/disk-faults.ts";
 import { drawFaults } from "./faults/draw.ts";
 import { drawCompoundFaults } from "./faults/draw-compound.ts";
 import type { Fault } from "./faults/fault.ts";
-import type { OutagePlan } from "./outages/outage-plan.ts";
 import { stream } from "./random-streams.ts";
 import { drawFairQueues } from "./workload/fair-plan.ts";
 import { drawFifoQueues } from "./workload/fifo-plan.ts";
 import { drawWorkload, type WorkloadPlan } from "./workload/plan.ts";
 import { drawRare } from "./workload/rare-plan.ts";
-import type { ShortagePlan } from "./workload/shortage/shortage-plan.ts";
 import type { TopicsPlan } from "./workload/topics/topic-plan.ts";
 
 /** The latencies of a healthy disk. */
@@ -35,8 +33,6 @@ export interface SizePlan {
   readonly checkpointEveryBytes: number;
   readonly retainedBytesMax: number;
   readonly cacheBytesMax: number;
-  /** The size of the reserve file. The default is that of the product. */
-  readonly reserveBytes?: number;
   /** If set, the nodes reuse buffers. Raft then caches only this much, so that entries are released in short runs. */
   readonly pooling?: { readonly tailBytesMax: number };
 }
@@ -64,14 +60,6 @@ export interface OldDataPlan {
   readonly deadMember?: number;
 }
 
-/** An operator's upgrade from the lowest served feature level to the highest. */
-export interface UpgradePlan {
-  /** When the upgrade begins, in ms after the start of the fault phase. */
-  readonly atMs: number;
-  /** The time between two restarts, and between two requests for the new level, in ms. */
-  readonly pauseMs: number;
-}
-
 /** Everything that determines a run. */
 export interface Plan {
   readonly seed: number;
@@ -94,20 +82,14 @@ export interface Plan {
   readonly bootstrap?: boolean;
   /** Whether idle nodes sleep, as servers do. The nodes of in-process test clusters do not. */
   readonly sleeps: boolean;
-  /** If set, the fault phase begins with a migration to the lowest served level. */
+  /** If set, the fault phase begins with a migration. Otherwise the cluster is new and has the highest level. */
   readonly oldData?: OldDataPlan;
-  /** If set, a cluster without old data starts on the previous release. Otherwise it starts at the highest level. */
-  readonly upgrade?: UpgradePlan;
-  /** Outages of up to 400 days, which a second cluster goes through after the run. */
-  readonly longOutages?: OutagePlan;
   /** If absent, the planner is disabled and the cluster has only group 0. */
   readonly groups?: GroupsPlan;
   /** A second workload, which uses job control. It requires data groups. */
   readonly jobs?: WorkloadPlan;
   /** A further workload, which publishes to topics. It requires data groups. */
   readonly topics?: TopicsPlan;
-  /** If set, a further workload uses up the disk space or the memory before the fault phase. */
-  readonly shortage?: ShortagePlan;
 }
 
 /** The parameters that the caller chooses. Everything else is drawn from the seed. */

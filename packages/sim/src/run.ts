@@ -5,7 +5,7 @@
  */
 
 import type { GroupId, NodeId } from "@kqueuey/base";
-import { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
+import { LEVEL_MAX } from "@kqueuey/queue";
 import type { Violation } from "./checkers/checker.ts";
 import { featuresUsed } from "./checkers/feature-use.ts";
 import { GROUP, SimCluster } from "./cluster/cluster.ts";
@@ -15,17 +15,9 @@ import type { Fault } from "./faults/fault.ts";
 import { GroupAudits } from "./group-audits.ts";
 import { MigrationAudit } from "./migration-audit.ts";
 import { Nemesis } from "./nemesis/nemesis.ts";
-import { runLongOutages } from "./outages/outage-run.ts";
 import type { OldDataPlan, Plan } from "./plan.ts";
 import { stream } from "./random-streams.ts";
-import {
-  featuresOfRun,
-  LIMITED_BANDWIDTH,
-  LONG_OUTAGES,
-  RAISE_UNDER_FAULTS,
-} from "./report/mix.ts";
-import { ShortageAudit } from "./shortage-audit.ts";
-import type { ShortageWorkload } from "./workload/shortage/shortage-workload.ts";
+import { featuresOfRun } from "./report/mix.ts";
 import { TopicWorkload } from "./workload/topics/topic-workload.ts";
 import { Workload } from "./workload/workload.ts";
 
@@ -82,11 +74,7 @@ export interface RunOptions {
 
 /** Runs a plan deterministically to its end. */
 export function execute(plan: Plan, scenario?: Scenario, options: RunOptions = {}): RunResult {
-  const result = new Run(plan, options).execute(scenario);
-  if (plan.longOutages === undefined || result.violations.length > 0) return result;
-  const { violations, trace } = runLongOutages(plan, plan.longOutages);
-  const features = [...result.features, LONG_OUTAGES];
-  return { ...result, features, ...(violations.length > 0 && { violations, trace }) };
+  return new Run(plan, options).execute(scenario);
 }
 
 class Run {
@@ -96,14 +84,13 @@ class Run {
   readonly #workload: Workload;
   readonly #jobWorkload: Workload | undefined;
   readonly #topicWorkload: TopicWorkload | undefined;
-  readonly #shortage: ShortageAudit | undefined;
-  readonly #workloads: readonly (Workload | TopicWorkload | ShortageWorkload)[];
+  readonly #workloads: readonly (Workload | TopicWorkload)[];
   readonly #audits: GroupAudits;
   #stable = { version: 0, sinceMs: 0 };
 
   constructor(plan: Plan, { onViolation }: RunOptions) {
     this.#plan = plan;
-    const { groups, shortage } = plan;
+    const { groups } = plan;
     const { partitions } = plan.workload;
     const keepsTime = !plan.faults.some(({ kind }) => TIME_LOSING_FAULTS.has(kind));
     this.#audits = new GroupAudits(
@@ -113,9 +100,7 @@ class Run {
         hasPartitions: partitions !== undefined,
         hasJobs: plan.jobs !== undefined,
         hasTopics: plan.topics !== undefined,
-        hasFullDisks:
-          shortage?.kind.endsWith("disks") === true ||
-          plan.faults.some(({ kind }) => kind.startsWith("full-disk")),
+        hasFullDisks: plan.faults.some(({ kind }) => kind.startsWith("full-disk")),
       },
       {
         cluster: () => this.#cluster,
@@ -132,7 +117,6 @@ class Run {
       network: plan.network,
       diskFaults: plan.disk,
       ...plan.sizes,
-      ...(shortage?.kind === "small memory" && { memoryBytes: shortage.bytes }),
       drainWindows: partitions?.drainWindows,
       bootstrap: plan.bootstrap === true,
       sleeps: plan.sleeps,
@@ -144,34 +128,26 @@ class Run {
         },
       }),
     });
-    this.#cluster.pinnedLevel = plan.oldData?.level ?? (plan.upgrade && LEVEL_MIN);
+    this.#cluster.pinnedLevel = plan.oldData?.level;
     this.#nemesis = new Nemesis(this.#cluster, plan.network);
     this.#workload = new Workload(this.#cluster, plan.workload);
     this.#jobWorkload = plan.jobs && new Workload(this.#cluster, plan.jobs);
     this.#topicWorkload = plan.topics && new TopicWorkload(this.#cluster, plan.topics, partitions);
-    this.#shortage =
-      shortage && new ShortageAudit(this.#cluster, shortage, (each) => onViolation?.(each));
-    const further = [this.#jobWorkload, this.#topicWorkload, this.#shortage?.workload];
-    this.#workloads = [this.#workload, ...further.flatMap((each) => each ?? [])];
+    this.#workloads = [this.#workload, this.#jobWorkload ?? [], this.#topicWorkload ?? []].flat();
   }
 
   execute(scenario: Scenario | undefined): RunResult {
     const cluster = this.#cluster;
     const level = this.#startCluster();
     for (const workload of this.#workloads) workload.createQueues();
-    this.#shortage?.fill();
     for (const workload of this.#workloads) workload.start();
     const migration = this.#plan.oldData && this.#beginMigration(this.#plan.oldData);
     this.#nemesis.begin(this.#plan.faults);
-    if (this.#plan.upgrade !== undefined) this.#nemesis.upgrade.begin(this.#plan.upgrade);
     const seen = scenario?.(cluster) ?? [];
     if (scenario === undefined) cluster.world.runFor(this.#plan.faultyMs);
     const drained = this.#heal();
-    const parts = [migration, this.#shortage].flatMap((each) => each ?? []);
-    const violations = [...seen, ...this.#check(drained), ...parts.flatMap((each) => each.end())];
-    const used = [...featuresUsed(this.#audits.audits), ...parts.flatMap((each) => each.features)];
-    if (this.#nemesis.upgrade.wasRaisedUnderFaults) used.push(RAISE_UNDER_FAULTS);
-    if (cluster.network.faults.bandwidth !== undefined) used.push(LIMITED_BANDWIDTH);
+    const violations = [...seen, ...this.#check(drained), ...(migration?.end() ?? [])];
+    const used = [...featuresUsed(this.#audits.audits), ...(migration?.features ?? [])];
     const ofTopics =
       this.#topicWorkload && this.#audits.topics?.end(drained, this.#topicWorkload.history);
     return {
@@ -219,7 +195,6 @@ class Run {
     for (const workload of this.#workloads) workload.drain();
     const drained = this.#runUntil(() => this.#isDrained(), limitMs);
     this.#nemesis.healAll();
-    if (drained) this.#shortage?.awaitRecovery();
     return this.#runUntil(() => this.#isSettled(), limitMs) && drained;
   }
 
@@ -322,7 +297,6 @@ class Run {
     const states = cluster.ids.map((id) => `${id}=${this.#stateOf(id)}`).join(" ");
     return (
       (unsettled === undefined ? "" : `${unsettled}, `) +
-      (this.#nemesis.upgrade.isPending ? "a group lacks the highest feature level, " : "") +
       `leader ${leader ?? "none"}, ${pending.join(", ")}, ${states}, ` +
       `${this.#nemesis.recoveries} awaiting readmission`
     );

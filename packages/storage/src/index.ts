@@ -53,7 +53,6 @@ export {
 } from "./io/files.ts";
 export type { StoreDone, StoreFailure, StoreResult } from "./io/store-result.ts";
 export { newerFailure } from "./io/store-result.ts";
-export { type DiskRoom, diskShareOf, WAL_SEGMENTS } from "./node/disk-room.ts";
 export type { KnownMembers, MemberAddress } from "./node/members-file.ts";
 export { decodeNodeMeta, type NodeMeta, type OpenRejection } from "./node/node-meta.ts";
 export type { NodeStorage, NodeStorageConfig, OpenNodeResult } from "./node/node-storage.ts";

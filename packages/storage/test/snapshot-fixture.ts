@@ -135,8 +135,6 @@ export class Receiver {
   readonly log: WalFixture;
   readonly installed: LoadedGeneration[] = [];
   readonly failures: StoreFailure[] = [];
-  /** What the receiver has reported to the node without failing its store. */
-  readonly warnings: StoreFailure[] = [];
   readonly snapshotReceiver: SnapshotReceiver;
   isQuiet = true;
   holdsLast = false;
@@ -153,8 +151,7 @@ export class Receiver {
       this.reserveReleases += 1;
       done(this.onReserveRelease());
     };
-    const failed = (failure: StoreFailure): void => void this.warnings.push(failure);
-    const deps = { ...depsOf(log), reserve: { release }, failed };
+    const deps = { ...depsOf(log), reserve: { release } };
     this.snapshotReceiver = new SnapshotReceiver(deps, {
       generationNumber: () => this.generation,
       covered: () => this.covered,

@@ -21,18 +21,6 @@ function injectFault({ disk }: Receiver, failing: DiskRequest, error: DiskError,
 }
 
 describe("the reserve during a snapshot transfer", () => {
-  test.each([true, false])(
-    "a snapshot that does not fit is reported unless the reserve frees space (frees: %s)",
-    (frees) => {
-      const receiver = new Receiver();
-      const installer = receiver.begun(snapshot.manifest);
-      receiver.onReserveRelease = (): boolean => frees;
-      injectFault(receiver, "write", FULL);
-      receiver.accept(installer, 0, chunk);
-      expect(receiver.warnings.map(({ code }) => code)).toEqual(frees ? [] : ["no-space"]);
-    },
-  );
-
   test.each([
     [FULL, false, 1],
     [FULL, true, 0],

@@ -86,12 +86,6 @@ test("the scale-down Job has its own annotations, so the nodes' sidecar does not
   expect(kindsWith("team: ops")).toEqual(["Job"]);
 });
 
-test("no pod mounts the token of the default service account", async ({ skip }) => {
-  const rendered = await renderChart(requireTool(TOOLS.helm, skip), CHART, "initialNodes=3");
-  const settings = readFileSync(rendered, "utf8").match(/automountServiceAccountToken: false/g);
-  expect(settings).toHaveLength(2);
-});
-
 test("a misspelled field in the chart fails validation", async ({ skip }) => {
   const validator = requireTool(TOOLS.manifestValidator, skip);
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-chart-"));
@@ -122,17 +116,10 @@ test("promtool accepts the alert rules", async ({ skip }) => {
   expect(output).toContain("SUCCESS");
 });
 
-test("systemd accepts the unit file, and rates its exposure at most 2.5", async ({ skip }) => {
+test("systemd accepts the unit file", async ({ skip }) => {
   const unit = join(DEPLOY, "systemd/kqueuey.service");
   if (!(await succeeds("systemd-analyze", "--version"))) return skip("no systemd-analyze");
   expect(await run("systemd-analyze", ["verify", unit])).toEqual({ ok: true, output: "" });
-  const rating = await run("systemd-analyze", [
-    "security",
-    "--offline=yes",
-    "--threshold=25",
-    unit,
-  ]);
-  expect(rating).toMatchObject({ ok: true });
 });
 
 test.for([

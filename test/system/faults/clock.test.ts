@@ -1,9 +1,7 @@
-/** Injects wall-clock jumps into the leader and a follower of a queue's group under load, and into stopped nodes. */
-import { readdirSync } from "node:fs";
-import { expect, onTestFinished, test } from "vitest";
+/** Injects wall-clock jumps into the leader and a follower of a queue's group under load. */
+import { expect, test } from "vitest";
 import { call, listAt, numberAt } from "../harness/rpc.ts";
 import { startFaultTest } from "../nemesis/fixture.ts";
-import { Testbed } from "../nemesis/testbed.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -32,40 +30,4 @@ test("wall-clock jumps neither change lease deadlines nor lose messages", async 
     return Math.max(0, ...listAt(response, "messages").map((one) => numberAt(one, "sentAtMs")));
   };
   await expect.poll(sentAtMs, { timeout: 10_000 }).toBeGreaterThan(Date.now() + 3_000 * DAY_MS);
-});
-
-test("a month of downtime with one wrong clock counts toward delays and times to live, but not retention", async () => {
-  const testbed = await Testbed.create();
-  onTestFinished(() => testbed.close());
-  await testbed.startAll();
-  const url = testbed.cluster.url(1);
-  const queue = "outage";
-  await call(url, "QueueService/CreateQueue", { queue });
-  const messages = [
-    { text: "retained" },
-    { text: "due", delayMs: 29 * DAY_MS },
-    { text: "not due", delayMs: 31 * DAY_MS },
-    { text: "expired", job: { ttlMs: 29 * DAY_MS } },
-    { text: "not expired", job: { ttlMs: 31 * DAY_MS } },
-  ];
-  await call(url, "QueueService/Send", { queue, messages });
-  const anchor = `clock-${await testbed.cluster.groupOf(queue)}`;
-  const hasAnchor = (id: number): boolean =>
-    readdirSync(testbed.cluster.node(id).directory, { recursive: true, encoding: "utf8" }).some(
-      (path) => path.endsWith(anchor),
-    );
-  await expect.poll(() => testbed.ids.every(hasAnchor), { timeout: 30_000 }).toBe(true);
-  await testbed.kill(testbed.ids);
-  for (const id of testbed.ids) testbed.setClock(id, (id === 1 ? 365 : 30) * DAY_MS);
-  await testbed.startAll();
-  const response = await call(url, "QueueService/Receive", {
-    queue,
-    maxMessages: 10,
-    waitMs: 10_000,
-  });
-  expect(listAt(response, "messages")).toMatchObject([
-    { text: "retained" },
-    { text: "due" },
-    { text: "not expired" },
-  ]);
 });

@@ -18,7 +18,7 @@ async function sendOne(testbed: Testbed, queue = "bulk", groupId?: string): Prom
   const message = {
     text: "x".repeat(BODY_BYTES),
     groupId,
-    deduplicationId: queue.endsWith(".fifo") ? randomUUID() : undefined,
+    deduplicationId: queue === "bulk" ? undefined : randomUUID(),
   };
   try {
     const response = await call(url, "QueueService/Send", { queue, messages: [message] });
@@ -49,23 +49,16 @@ describe("disk faults", () => {
         return reports.every((conditions) => conditions.includes("disk.full"));
       };
       let bytes = 0;
-      for (let queue = "bulk"; ; ) {
-        const result = await sendOne(testbed, queue);
+      for (;;) {
+        const result = await sendOne(testbed);
         // While only one disk is full, that node rejects sends until it has handed over its groups.
         if (result === "STORAGE_FULL" && (await bothAreFull())) break;
-        // One queue is refused at its share, so it takes several to fill the disks.
-        if (result === "STORAGE_FULL") {
-          queue = `bulk-${randomUUID()}`;
-          await call(testbed.cluster.url(leader), "QueueService/CreateQueue", { queue });
-        }
         if (result === "stored") bytes += BODY_BYTES;
         expect(bytes).toBeLessThan(DISK_BYTES);
       }
       expect(await sendOne(testbed, "bulk", "tenant")).toBe("STORAGE_FULL");
       // This queue is in another group, whose leader learns of the full disks with the next status of its peers.
-      await until(async () => (await sendOne(testbed, "bulk.fifo", "tenant")) === "STORAGE_FULL", {
-        what: "a send to another group to be rejected",
-      });
+      await expect.poll(() => sendOne(testbed, "bulk.fifo", "tenant")).toBe("STORAGE_FULL");
       const done = load.histories.native.tombstonedCount;
       await until(() => load.histories.native.tombstonedCount > done, {
         what: "a tombstone while the disk is full",

@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 import { identityFlags } from "../harness/commands.ts";
 import { Program } from "../harness/node-process.ts";
 import { listAt } from "../harness/rpc.ts";
-import { expectLowestLevel } from "../versions/cluster-checks.ts";
+import { expectCurrentLevel } from "../versions/cluster-checks.ts";
 import { checkContents, checkRestoredContents, notesOf } from "./contents.ts";
 import { BACKUP_FILE, BACKUP_FOLDER, DATA_FOLDER, RESTORED_FOLDER } from "./directories.ts";
 import { checkFeatures } from "./features/catalogue.ts";
@@ -34,7 +34,7 @@ describe("disk format compatibility", () => {
     const restore = new Program(args, { env: clockOf(cluster.folder) });
     expect((await restore.ended()).code, restore.output).toBe(0);
     cluster.startAll();
-    await expectLowestLevel(cluster);
+    await expectCurrentLevel(cluster);
     await using client = createClient({ endpoints: cluster.endpoints });
     const features = listAt(notes, "features");
     if (features.length > 0) await checkFeatures(client, features, true);
@@ -59,6 +59,6 @@ describe("disk format compatibility", () => {
 async function startFixture(file: URL, defaultNodes: number): Promise<Fixture> {
   const fixture = await prepareFixture(file, defaultNodes);
   fixture.cluster.startAll();
-  await expectLowestLevel(fixture.cluster);
+  await expectCurrentLevel(fixture.cluster);
   return fixture;
 }

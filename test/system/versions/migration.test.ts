@@ -19,7 +19,7 @@ import { until } from "../harness/until.ts";
 import { startLoad } from "./background-load.ts";
 import {
   BOTH_WAYS_FORWARD,
-  expectLowestLevel,
+  expectCurrentLevel,
   expectRefusal,
   waitForGroups,
 } from "./cluster-checks.ts";
@@ -32,7 +32,7 @@ import {
   storeMessages,
   storeSchedule,
 } from "./queue-checks.ts";
-import { MIGRATED_RELEASES, PREVIOUS_RELEASE, releaseOf } from "./releases.ts";
+import { CURRENT_LEVEL, MIGRATED_RELEASES, releaseOf } from "./releases.ts";
 import { startWith, stopNode } from "./rolling-restart.ts";
 
 const NODES = [1, 2, 3];
@@ -67,9 +67,9 @@ test.for(MIGRATED_RELEASES)(
     for (const id of NODES) startWith(cluster, id, undefined);
     // This call needs the current level. It is made before any node is ready, so it must wait for the migration.
     await client.createTopic("early");
-    await expectLowestLevel(cluster);
+    await expectCurrentLevel(cluster);
     const finished = new RegExp(
-      `migration\\.finished .*from=${level} to=${PREVIOUS_RELEASE.level} .*the right send`,
+      `migration\\.finished .*from=${level} to=${CURRENT_LEVEL} .*the right send`,
     );
     for (const id of NODES) await cluster.program(id).waitForOutput(finished);
     await load.waitForProgress();

@@ -6,7 +6,7 @@ import { DATA_FOLDER } from "../formats/directories.ts";
 import { prepareFixture } from "../formats/recorded-cluster.ts";
 import type { Cluster } from "../harness/cluster.ts";
 import { until } from "../harness/until.ts";
-import { BOTH_WAYS_FORWARD, expectLowestLevel, waitForGroups } from "./cluster-checks.ts";
+import { BOTH_WAYS_FORWARD, expectCurrentLevel, waitForGroups } from "./cluster-checks.ts";
 import { buildRelease, JOBS_LEVEL } from "./earlier-program.ts";
 import { expectFanOut, expectJobControl } from "./queue-checks.ts";
 import { PREVIOUS_RELEASE, releaseOf } from "./releases.ts";
@@ -28,7 +28,7 @@ test.for([
     await crashAt(cluster, [1], /migration\.started/);
     await crashAt(cluster, survivors, /migration\.finished/);
     for (const id of survivors) cluster.start(id);
-    await expectLowestLevel(cluster);
+    await expectCurrentLevel(cluster);
     await using client = createClient({
       endpoints: survivors.map((id) => cluster.url(id)),
       timeoutMs: 60_000,
@@ -46,7 +46,7 @@ test.for([
 
     await cluster.kill(DEAD_NODE);
     startWith(cluster, DEAD_NODE, undefined);
-    await expectLowestLevel(cluster);
+    await expectCurrentLevel(cluster);
     // A data group is founded with all its replicas, so the first groups of three nodes had to wait for this member.
     await waitForGroups(client, cluster.nodes.length);
     await until(async () => (await client.clusterStatus()).failuresTolerated === 1, {
@@ -72,7 +72,7 @@ test("a cluster that runs the previous release at an older level migrates when o
   await using client = createClient({ endpoints, discover: false, timeoutMs: 60_000 });
   await checkContents(client, notesOf(notes));
   await expectFanOut(client, ["orders"]);
-  await expectLowestLevel(cluster);
+  await expectCurrentLevel(cluster);
 });
 
 /** Starts the nodes `ids`, and kills them all as soon as one of them logs `event`. */

@@ -5,7 +5,7 @@
 import { findCommit, type Release } from "./earlier-program.ts";
 
 /** The highest feature level of the current version. */
-export const CURRENT_LEVEL = 7;
+export const CURRENT_LEVEL = 6;
 
 /** The release with which a rolling upgrade and a rollback must work. */
 export const PREVIOUS_RELEASE: Release = {

@@ -1,13 +1,12 @@
 /** Tests clusters in which the current version runs beside the previous release. */
 import { join } from "node:path";
-import { type Client, createAdminClient, createClient } from "@kqueuey/client";
+import { type Client, createClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { prepareCluster, startCluster } from "../harness/fixture.ts";
-import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
 import { startLoad } from "./background-load.ts";
-import { expectLowestLevel, expectRefusal, waitForGroups } from "./cluster-checks.ts";
+import { expectCurrentLevel, waitForGroups } from "./cluster-checks.ts";
 import { type BuiltRelease, buildRelease } from "./earlier-program.ts";
 import {
   expectCurrentFeatures,
@@ -18,8 +17,8 @@ import {
   storeMessages,
   storeSchedule,
 } from "./queue-checks.ts";
-import { CURRENT_LEVEL, PREVIOUS_RELEASE } from "./releases.ts";
-import { rollTo, startWith, stopNode } from "./rolling-restart.ts";
+import { PREVIOUS_RELEASE } from "./releases.ts";
+import { rollTo, startWith } from "./rolling-restart.ts";
 
 test("a cluster of the previous release loses no message in a rolling upgrade and a rollback under load", {
   timeout: 600_000,
@@ -50,35 +49,6 @@ test("a cluster of the previous release loses no message in a rolling upgrade an
   });
 });
 
-test("the feature level rises under load once every node is upgraded, and the previous release then refuses the data", async ({
-  skip,
-}) => {
-  const previous = await buildRelease(PREVIOUS_RELEASE, skip);
-  const cluster = await startCluster({ program: previous.program });
-  const options = { endpoints: cluster.endpoints, timeoutMs: 60_000 };
-  await using client = createClient(options);
-  const kept = await storeMessages(client);
-  await storeSchedule(client);
-  const load = await startLoad(cluster);
-  await rollTo(cluster, undefined, load.waitForProgress);
-  await expectLowestLevel(cluster);
-
-  const admin = createAdminClient(options);
-  await until(() => admin.upgradeCluster(), { what: "the upgrade of the cluster" });
-  await expect.poll(async () => (await cluster.status(1)).level).toBe(CURRENT_LEVEL);
-  await load.waitForProgress();
-  await load.finish();
-  await expectScheduleKept(client);
-  await expectMessagesKept(cluster.url(1), kept);
-
-  await stopNode(cluster, 1);
-  await expectRefusal(
-    cluster.node(1).directory,
-    () => startWith(cluster, 1, previous.program),
-    new RegExp(`format ${CURRENT_LEVEL}.*run (the|a) newer`),
-  );
-});
-
 test.for([{ ids: [1] }, { ids: [2, 3] }])(
   "a new cluster whose nodes $ids run the previous release serves every queue through every node",
   async ({ ids }, { skip }) => {
@@ -87,7 +57,7 @@ test.for([{ ids: [1] }, { ids: [2, 3] }])(
     for (const { id } of cluster.nodes) {
       startWith(cluster, id, ids.includes(id) ? previous.program : undefined);
     }
-    await expectLowestLevel(cluster);
+    await expectCurrentLevel(cluster);
     await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
     await waitForGroups(client, 3);
     await expectForwarding(cluster);

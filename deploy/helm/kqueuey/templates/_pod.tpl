@@ -3,10 +3,6 @@
 {{- define "kqueuey.podSettings" -}}
 # A Service named kqueuey would inject KQUEUEY_* variables, which look like configuration settings.
 enableServiceLinks: false
-{{- if not .Values.serviceAccountName }}
-# KQueuey never calls the Kubernetes API. With serviceAccountName, that account decides, because a sidecar may need it.
-automountServiceAccountToken: false
-{{- end }}
 {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
 {{- with get $.Values $field }}
 {{ $field }}: {{ toJson . }}

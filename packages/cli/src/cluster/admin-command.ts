@@ -1,13 +1,14 @@
 /** The code shared by the commands that use the admin client. */
 import { type AdminClient, createAdminClient } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
+import { accessKeyOf } from "../contexts/access-key.ts";
 import { caOf } from "../contexts/ca-file.ts";
 import { targetOf } from "../contexts/target.ts";
 import type { CliContext } from "../environment.ts";
 import { CommandExit, EXIT_CODE } from "../errors/exit-code.ts";
 import { renderError } from "../errors/render-error.ts";
 import { errorToJson, renderJson } from "../render/json.ts";
-import { type ClusterOptions, reportWaiting, selectAccessKey } from "./cluster-command.ts";
+import { type ClusterOptions, reportWaiting } from "./cluster-command.ts";
 
 /** Creates the admin client for the cluster that the options select. */
 export function adminFor(
@@ -16,7 +17,7 @@ export function adminFor(
   onWaiting: (why: Error) => void = (why) => reportWaiting(context, options, why),
 ): Required<AdminClient> {
   const target = targetOf(context, options);
-  const accessKey = selectAccessKey(context, options);
+  const accessKey = accessKeyOf(context, target);
   const ca = caOf(context, options);
   return createAdminClient({
     endpoints: target.endpoints,

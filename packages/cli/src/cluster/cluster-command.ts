@@ -3,11 +3,11 @@
  * printing the result.
  */
 import type { JobClient } from "@kqueuey/client";
-import { type AccessKey, authorizationOf } from "@kqueuey/contract";
+import { authorizationOf } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { Option } from "commander";
 import { DEFAULT_ENDPOINTS, parseEndpoints, parseTimeout } from "../args/values.ts";
-import { accessKeyOf, describeIgnoredKey } from "../contexts/access-key.ts";
+import { accessKeyOf } from "../contexts/access-key.ts";
 import { caOf } from "../contexts/ca-file.ts";
 import { type TargetOptions, targetOf } from "../contexts/target.ts";
 import type { CliContext } from "../environment.ts";
@@ -20,11 +20,6 @@ export interface ClusterOptions extends TargetOptions {
   readonly json: boolean | undefined;
   readonly timeout: number | undefined;
 }
-
-type KeyOptions = TargetOptions & Partial<Pick<ClusterOptions, "json">>;
-
-/** The invocations that have warned about an ignored access key. One command may open several clients. */
-const warned = new WeakSet<CliContext>();
 
 /** Adds `--endpoint`, `--context`, `--ca-file`, `--timeout` and `--json`, and appends examples to the help. */
 export function addClusterOptions(command: Command, examples: readonly string[]): Command {
@@ -55,7 +50,7 @@ export async function withClient<T>(
 ): Promise<T> {
   const target = targetOf(context, options);
   const client = context.connect(target.endpoints, {
-    accessKey: selectAccessKey(context, options),
+    accessKey: accessKeyOf(context, target),
     ca: caOf(context, options),
     timeoutMs: options.timeout,
     onWaiting: (why) => reportWaiting(context, options, why),
@@ -69,25 +64,10 @@ export async function withClient<T>(
   }
 }
 
-/** Returns the access key of a command, and warns if that is not the one in the environment. */
-export function selectAccessKey(context: CliContext, options: KeyOptions): AccessKey | undefined {
-  const target = targetOf(context, options);
-  const warning = describeIgnoredKey(context, target);
-  if (warning !== undefined && allowsNotices(context, options) && !warned.has(context)) {
-    warned.add(context);
-    context.err(`warning: ${warning}\n`);
-  }
-  return accessKeyOf(context, target);
-}
-
-/** With --json, redirected standard error must hold at most one JSON document. */
-function allowsNotices(context: CliContext, { json }: KeyOptions): boolean {
-  return json !== true || context.errIsTerminal === true;
-}
-
 /** Tells the user why a call is waiting for the cluster. */
 export function reportWaiting(context: CliContext, options: ClusterOptions, why: Error): void {
-  if (!allowsNotices(context, options)) return;
+  // With --json, redirected standard error must hold at most one JSON document.
+  if (options.json === true && context.errIsTerminal !== true) return;
   const clear = context.errIsTerminal === true ? CLEAR_LINE : "";
   context.err(`${clear}kqueuey: ${why.message}; trying again\n`);
 }
@@ -95,9 +75,9 @@ export function reportWaiting(context: CliContext, options: ClusterOptions, why:
 /** Returns the authorization header for plain HTTP requests to a node, if an access key is configured. */
 export function authHeadersFor(
   context: CliContext,
-  options: KeyOptions,
+  options: TargetOptions,
 ): Readonly<Record<string, string>> {
-  const accessKey = selectAccessKey(context, options);
+  const accessKey = accessKeyOf(context, targetOf(context, options));
   return accessKey === undefined ? {} : { authorization: authorizationOf(accessKey) };
 }
 

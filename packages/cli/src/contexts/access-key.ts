@@ -15,16 +15,6 @@ export function accessKeyOf(context: CliContext, target: Target): AccessKey | un
   return text === undefined || text === "" ? undefined : parseAccessKey("KQUEUEY_ACCESS_KEY", text);
 }
 
-/** Returns a warning if the target's context overrides a different key in KQUEUEY_ACCESS_KEY. */
-export function describeIgnoredKey(context: CliContext, target: Target): string | undefined {
-  const { KQUEUEY_ACCESS_KEY: text = "" } = context.env;
-  if (text === "") return undefined;
-  const [given, used] = [accessKeyFromText(text), accessKeyOf(context, target)];
-  if (used === undefined || (used.id === given?.id && used.secret === given.secret))
-    return undefined;
-  return `KQUEUEY_ACCESS_KEY is ignored, because context ${target.context} has the access key ${used.id}. To use the variable, select the cluster with --endpoint or KQUEUEY_ENDPOINT.`;
-}
-
 /** Parses `ID:SECRET`, the line format of `accessKeysFile`. The error never quotes the input, which may be a secret. */
 export function parseAccessKey(source: string, text: string): AccessKey {
   const key = accessKeyFromText(text);

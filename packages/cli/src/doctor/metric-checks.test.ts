@@ -1,12 +1,6 @@
 /** Tests the memory, round-trip and transit checks of `kqueuey doctor`. */
 import { expect, test } from "vitest";
-import {
-  checkLinks,
-  checkMemory,
-  checkRoundTrips,
-  checkTransit,
-  parseMetrics,
-} from "./metric-checks.ts";
+import { checkMemory, checkRoundTrips, checkTransit, parseMetrics } from "./metric-checks.ts";
 
 const MIB = 1_048_576;
 
@@ -58,11 +52,4 @@ test("the round-trip check warns only when the nearest quorum is slow, and ignor
   expect(checkRoundTrips(roundTrips(80, 35).join("\n"), "node 1")?.severity).toBe("warning");
   expect(checkRoundTrips(roundTrips(0.5, 80, 80, 0.5).join("\n"), "node 1")?.severity).toBe("ok");
   expect(checkRoundTrips("", "node 1")).toBeUndefined();
-});
-
-test("doctor names only the links that are cut", () => {
-  const text = 'kqueuey_peer_link_cut{peer="2"} 0\nkqueuey_peer_link_cut{peer="3"} 1\n';
-  expect(checkLinks(text, "node 1").map(({ what }) => what)).toEqual([
-    "its link to node 3 is cut, although both nodes are running",
-  ]);
 });

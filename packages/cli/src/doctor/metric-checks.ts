@@ -67,16 +67,6 @@ export function checkRoundTrips(text: string, where: string): Finding | undefine
   return { severity: "warning", where, what, next };
 }
 
-/** Names the links of a node that are cut while both of their ends are running. */
-export function checkLinks(text: string, where: string): Finding[] {
-  return [...text.matchAll(/^kqueuey_peer_link_cut\{peer="(\d+)"\} 1$/gm)].map(([, peer]) => ({
-    severity: "warning",
-    where,
-    what: `its link to node ${peer} is cut, although both nodes are running`,
-    next: "check the firewalls and routes between their peer addresses, in both directions",
-  }));
-}
-
 /** Reports the queues, including deleted ones, whose messages wait for another queue. */
 export function checkTransit(text: string, where: string): Finding | undefined {
   const value = parseMetrics(text);

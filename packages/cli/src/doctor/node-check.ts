@@ -2,10 +2,8 @@
 import { errorMessage } from "@kqueuey/contract";
 import type { NodeHttp } from "../cluster/node-http.ts";
 import { formatShortDuration } from "../render/progress.ts";
-import { checkDiskSpace } from "./disk-check.ts";
 import { type Finding, findingOf } from "./finding.ts";
 import {
-  checkLinks,
   checkMemory,
   checkRoundTrips,
   checkTransit,
@@ -44,6 +42,7 @@ const SLOW_ITERATION_MS = 500;
 /** How long a node's own address may take to respond before the node is checked through the endpoint instead. */
 const DIRECT_TIMEOUT_MS = 5_000;
 const METRICS_PATH = "/metrics?queues=0";
+const GIB = 1_073_741_824;
 
 /** Checks a node. An unreachable node is a finding, not an error. */
 export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
@@ -155,12 +154,11 @@ function checkMetrics(
   }
   const value = parseMetrics(text);
   const findings = [
-    checkDiskSpace(text, where),
+    checkDiskSpace(value, where),
     checkFsyncLatency(value, where),
     checkEventLoop(value, where),
     checkMemory(value, where),
     checkRoundTrips(text, where),
-    ...checkLinks(text, where),
     checkTransit(text, where),
   ];
   const version = /^kqueuey_build_info\{version="([^"]*)"/m.exec(text)?.[1];
@@ -171,6 +169,19 @@ function checkMetrics(
     version,
     lastBackupMs,
     metrics: text,
+  };
+}
+
+function checkDiskSpace(value: MetricLookup, where: string): Finding | undefined {
+  const free = value("kqueuey_disk_free_bytes");
+  if (free === undefined) return undefined;
+  const what = `${(free / GIB).toFixed(1)} GiB of free disk space`;
+  if (free >= 2 * GIB) return { severity: "ok", where, what };
+  return {
+    severity: "warning",
+    where,
+    what,
+    next: "free disk space or drain queues before the disk is full",
   };
 }
 

@@ -1,6 +1,6 @@
 /** Renders an error for the terminal: its code, its message and the next step. */
 import type { ErrorCode } from "@kqueuey/contract";
-import { ERRORS, escapeDisplayControls, type KQueueyError } from "@kqueuey/contract";
+import { ERRORS, type KQueueyError } from "@kqueuey/contract";
 
 /** Next steps that are specific to the command line. Other codes use the text of the error table. */
 const NEXT_STEPS: Partial<Readonly<Record<ErrorCode, string>>> = {
@@ -40,5 +40,5 @@ export function renderError(error: KQueueyError): string {
   const { requestId } = error.details;
   const logHint =
     requestId === undefined ? "" : `\n  Search the nodes' logs for request ${requestId}.`;
-  return `kqueuey: ${error.code}: ${escapeDisplayControls(error.message)}${next}${logHint}\n`;
+  return `kqueuey: ${error.code}: ${error.message}${next}${logHint}\n`;
 }

@@ -43,30 +43,16 @@ OOMScoreAdjust=-500
 # The node replaces an edge process that the kernel has killed, so that must not stop the unit.
 OOMPolicy=continue
 
-# The node has no capabilities. For a port below 1024, add AmbientCapabilities=CAP_NET_BIND_SERVICE.
-CapabilityBoundingSet=CAP_NET_BIND_SERVICE
-LockPersonality=yes
 NoNewPrivileges=yes
 PrivateDevices=yes
 PrivateTmp=yes
-ProtectClock=yes
 ProtectControlGroups=yes
 ProtectHome=yes
-ProtectHostname=yes
-ProtectKernelLogs=yes
 ProtectKernelModules=yes
 ProtectKernelTunables=yes
 ProtectSystem=strict
-RemoveIPC=yes
 RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX
-RestrictNamespaces=yes
-RestrictRealtime=yes
 RestrictSUIDSGID=yes
-SystemCallArchitectures=native
-# V8 protects its compiled code with memory protection keys. Other calls fail instead of killing the node.
-SystemCallFilter=@system-service pkey_alloc pkey_free pkey_mprotect
-SystemCallErrorNumber=EPERM
-UMask=0077
 
 [Install]
 WantedBy=multi-user.target

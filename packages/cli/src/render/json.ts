@@ -1,15 +1,15 @@
 /** JSON output: one document per command, or one object per line for streams. */
 import type { Message } from "@kqueuey/client";
-import { escapeDisplayControls, type KQueueyError } from "@kqueuey/contract";
+import type { KQueueyError } from "@kqueuey/contract";
 
 /** Renders one document, indented for human readers. */
 export function renderJson(value: unknown): string {
-  return escapeDisplayControls(`${JSON.stringify(value, undefined, 2)}\n`);
+  return `${JSON.stringify(value, undefined, 2)}\n`;
 }
 
 /** Renders one object on one line. */
 export function renderJsonLine(value: unknown): string {
-  return escapeDisplayControls(`${JSON.stringify(value)}\n`);
+  return `${JSON.stringify(value)}\n`;
 }
 
 /** Converts a received message. A UTF-8 body becomes `body`; any other body becomes `bodyBase64`. */

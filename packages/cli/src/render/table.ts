@@ -1,5 +1,5 @@
 /** Formats tables, name-value lists, durations, sizes and counts for the terminal. */
-import { escapeDisplayControls, formatDurationText } from "@kqueuey/contract";
+import { formatDurationText } from "@kqueuey/contract";
 
 /** A table column. It is as wide as its widest cell. */
 export interface Column {
@@ -31,17 +31,19 @@ export function renderTable(
 
 /** Renders aligned names and values, one pair per line. */
 export function renderPairs(pairs: readonly (readonly [name: string, value: string])[]): string {
-  const width = Math.max(...pairs.map(([name]) => escapeControls(name).length));
-  return pairs
-    .map(([name, value]) => `${escapeControls(name).padEnd(width)}  ${escapeControls(value)}\n`)
-    .join("");
+  const width = Math.max(...pairs.map(([name]) => name.length));
+  return pairs.map(([name, value]) => `${name.padEnd(width)}  ${escapeControls(value)}\n`).join("");
 }
 
-/** Escapes control characters, so that untrusted text stays on one line and cannot manipulate the terminal. */
+/** Escapes control characters, so that untrusted text cannot inject terminal escape sequences. */
 export function escapeControls(text: string): string {
-  return escapeDisplayControls(
-    text.replace(/\p{Cc}/gu, (character) => JSON.stringify(character).slice(1, -1)),
-  );
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: matching control characters is the purpose.
+  return text.replace(/[\u0000-\u001f\u007f-\u009f]/g, (character) => {
+    const named = JSON.stringify(character).slice(1, -1);
+    return named === character
+      ? `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`
+      : named;
+  });
 }
 
 /** Formats a duration in the largest unit that divides it: 90s, 4d, 1500ms. */

@@ -47,15 +47,14 @@ describe("follow-up messages and results", () => {
     expect((await textsIn(client, "other")).toSorted()).toEqual(bodies.toSorted());
   });
 
-  const NO_ROOM = ["LIMIT_REACHED", "STORAGE_FULL", "THROTTLED", "DEADLINE_EXCEEDED"] as const;
-  test.for(NO_ROOM)("a job does not run again while its completion fails with %s", async (code) => {
+  test("a job does not run again while too many follow-up messages are in transit", async () => {
     let hasRoom = false;
     const cluster = createTestCluster({
       time: "manual",
       intercept: ({ method }) =>
-        method === "complete" && !hasRoom ? new KQueueyError(code, "no room") : "answer",
+        method === "complete" && !hasRoom ? new KQueueyError("LIMIT_REACHED", "no room") : "answer",
     });
-    const client = createClient({ ...cluster, timeoutMs: 1_000 });
+    const client = createClient(cluster);
     onTestFinished(() => client.close());
     await client.createQueue("q", { attributes: { visibilityTimeoutMs: 2_000 } });
     await client.createQueue("other");
@@ -67,7 +66,7 @@ describe("follow-up messages and results", () => {
         onError: (error) => void errors.push(error),
       });
     await cluster.advance(15_000);
-    expect(errors).toMatchObject([{ code }]);
+    expect(errors).toMatchObject([{ code: "LIMIT_REACHED" }]);
     hasRoom = true;
     await cluster.advance(2_000);
     expect(await textsIn(client, "other")).toEqual(["run 1"]);

@@ -16,13 +16,6 @@ import { invalidValue } from "../validation/arguments.ts";
 
 /** The pause before an acknowledgement is repeated that the cluster had no room for. */
 const NO_ROOM_PAUSE_MS = 1_000;
-/** The errors of such an acknowledgement. The leader lets it wait for disk space, so it may also time out. */
-const NO_ROOM_CODES: ReadonlySet<string> = new Set([
-  "LIMIT_REACHED",
-  "STORAGE_FULL",
-  "THROTTLED",
-  "DEADLINE_EXCEEDED",
-]);
 
 /** The collaborators of `HandlerOutputs`. */
 export interface HandlerOutputsDeps {
@@ -99,8 +92,8 @@ export class HandlerOutputs {
   }
 
   /**
-   * Acknowledges the message of a handler that returned `value`, together with its outputs. While the cluster has no
-   * room for them, it keeps trying until the handler is aborted, so that its work is not repeated.
+   * Acknowledges the message of a handler that returned `value`, together with its outputs. While too many follow-up
+   * messages are in transit, it keeps trying until the handler is aborted, so that its work is not repeated.
    */
   async complete(handler: RunningHandler, value: unknown): Promise<CompletionOutcome> {
     const { message, followUps } = handler;
@@ -110,7 +103,7 @@ export class HandlerOutputs {
       try {
         return await complete(this.#deps.calls, request, {});
       } catch (error) {
-        const hasNoRoom = error instanceof KQueueyError && NO_ROOM_CODES.has(error.code);
+        const hasNoRoom = error instanceof KQueueyError && error.code === "LIMIT_REACHED";
         if (!hasNoRoom || handler.abortReason !== undefined) throw error;
         if (attempt === 1) this.#report(error, message);
       }

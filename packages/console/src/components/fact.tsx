@@ -1,5 +1,4 @@
 /** A labelled value in one of the console's detail panels. */
-import { escapeDisplayControls } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 
 interface FactProps {
@@ -7,12 +6,12 @@ interface FactProps {
   readonly children: ReactNode;
 }
 
-/** A name and its value, for use inside `<dl className="facts">`. Both may be untrusted text. */
+/** A name and its value, for use inside `<dl className="facts">`. */
 export function Fact({ name, children }: FactProps): ReactNode {
   return (
     <div>
-      <dt>{escapeDisplayControls(name)}</dt>
-      <dd>{typeof children === "string" ? escapeDisplayControls(children) : children}</dd>
+      <dt>{name}</dt>
+      <dd>{children}</dd>
     </div>
   );
 }

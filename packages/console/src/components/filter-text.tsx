@@ -1,5 +1,5 @@
 /** Shows the filter of a subscription. */
-import { escapeDisplayControls, isRecord, type Subscription } from "@kqueuey/contract";
+import { isRecord, type Subscription } from "@kqueuey/contract";
 import { type ReactNode, useMemo } from "react";
 
 /** A filter may have 256 KiB. The dialog that edits a subscription shows all of it. */
@@ -15,7 +15,7 @@ export function FilterText({
   return (
     <p className="filter">
       <small>Filter on the {filterScope}</small>
-      <code>{escapeDisplayControls(lines.join("\n"))}</code>
+      <code>{lines.join("\n")}</code>
     </p>
   );
 }

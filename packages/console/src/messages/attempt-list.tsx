@@ -1,5 +1,5 @@
 /** The failed attempts of a message, with their errors and stack traces. */
-import { escapeDisplayControls, type FailedAttempt } from "@kqueuey/contract";
+import type { FailedAttempt } from "@kqueuey/contract";
 import { type ReactNode, useEffect, useState } from "react";
 import { inspectApi } from "../api/clients.ts";
 import { timestamp } from "../text/format.ts";
@@ -25,12 +25,8 @@ export function AttemptList(props: AttemptListProps): ReactNode {
         <li key={`${number} ${failedAtMs}`}>
           <strong>Attempt {number}</strong>
           <span className="quiet">{timestamp(Number(failedAtMs))}</span>
-          <code className="rows__error">
-            {escapeDisplayControls(failure || "No reason was reported")}
-          </code>
-          {stack && (
-            <pre className="stack">{escapeDisplayControls(stack.replace(/^ +at /gm, "at "))}</pre>
-          )}
+          <code className="rows__error">{failure || "No reason was reported"}</code>
+          {stack && <pre className="stack">{stack.replace(/^ +at /gm, "at ")}</pre>}
         </li>
       ))}
     </ol>

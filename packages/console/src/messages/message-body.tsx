@@ -1,7 +1,7 @@
 /** The viewer for a message body. */
 import { Toggle } from "@base-ui/react/toggle";
 import { ToggleGroup } from "@base-ui/react/toggle-group";
-import { escapeDisplayControls, type PeekedMessage } from "@kqueuey/contract";
+import type { PeekedMessage } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { bytes } from "../text/format.ts";
 import { asHex, asJson, type BodyView, bodyOf } from "./body-views.ts";
@@ -44,12 +44,7 @@ export function MessageBody({ message, label = "Body" }: MessageBodyProps): Reac
         </ToggleGroup>
         <span className="quiet">{bytes(message.bodyLength)}</span>
       </div>
-      <textarea
-        className="code body__text"
-        aria-label={label}
-        readOnly
-        value={escapeDisplayControls(shown[view] ?? "")}
-      />
+      <textarea className="code body__text" aria-label={label} readOnly value={shown[view]} />
       {message.bodyLength > body.bytes.length && (
         <p className="quiet">The first {bytes(body.bytes.length)} are shown.</p>
       )}

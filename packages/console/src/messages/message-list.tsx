@@ -1,5 +1,5 @@
 /** The expandable list of peeked messages. */
-import { escapeDisplayControls, type JobDetails, type PeekedMessage } from "@kqueuey/contract";
+import type { JobDetails, PeekedMessage } from "@kqueuey/contract";
 import { type ReactNode, useEffect, useState } from "react";
 import { inspectApi } from "../api/clients.ts";
 import { failureOf, sourceOf } from "../api/dead-letter.ts";
@@ -73,10 +73,8 @@ function Entry({ queue, message, nowMs, controlsOf }: EntryProps): ReactNode {
             {duration(nowMs - Number(finished?.finishedAtMs ?? message.sentAtMs))}{" "}
             {finished === undefined ? <span className="unseen">old</span> : "ago"}
           </span>
-          {meta !== "" && <span className="messages__meta">{escapeDisplayControls(meta)}</span>}
-          {reason !== undefined && (
-            <span className="messages__reason">{escapeDisplayControls(reason)}</span>
-          )}
+          {meta !== "" && <span className="messages__meta">{meta}</span>}
+          {reason !== undefined && <span className="messages__reason">{reason}</span>}
         </summary>
         {isOpen && (
           <div className="messages__all">
@@ -126,8 +124,7 @@ const EXCERPT = 160;
 /** Returns the start of a body as one line. */
 export function excerptOf({ body, isLost }: PeekedMessage): string {
   if (isLost) return "(lost)";
-  if (body.case === "text")
-    return escapeDisplayControls(body.value.slice(0, EXCERPT).replace(/\s+/g, " "));
+  if (body.case === "text") return body.value.slice(0, EXCERPT).replace(/\s+/g, " ");
   return "(binary data)";
 }
 

@@ -1,5 +1,4 @@
 /** Formats numbers, durations, sizes and timestamps for display. */
-import { escapeDisplayControls } from "@kqueuey/contract";
 
 const COUNT = new Intl.NumberFormat("en-US");
 const SHORT = new Intl.NumberFormat("en-US", { notation: "compact", maximumFractionDigits: 1 });
@@ -86,7 +85,7 @@ export function plural(value: number, noun: string): string {
 
 /** Turns a lower-case server message into a sentence. */
 export function sentence(text: string): string {
-  const first = escapeDisplayControls(text.charAt(0).toUpperCase() + text.slice(1));
+  const first = text.charAt(0).toUpperCase() + text.slice(1);
   return /[.!?]$/.test(first) ? first : `${first}.`;
 }
 

@@ -14,13 +14,12 @@ import { RequestLedger } from "./dedup/request-ledger.ts";
 import { EntryBudget } from "./entry-budget.ts";
 import { GroupHistories } from "./history/message-history.ts";
 import { MoveTaskTable } from "./moves/move-tasks.ts";
-import { DeadlineIndex } from "./order/deadline-index.ts";
+import { DelayIndex } from "./order/delay-index.ts";
+import { TimingWheel } from "./order/timing-wheel.ts";
 import { PagePool } from "./pages/page-pool.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
 import { GroupJobs } from "./queue-jobs.ts";
-import { RetentionClock } from "./retention-clock.ts";
 import { ScheduleRegistry } from "./schedules/schedule-registry.ts";
-import { DueQueues } from "./timers/due-queues.ts";
 import type { BacklogMemory } from "./topics/topic-state.ts";
 import { UndeliverableTally } from "./topics/undeliverable-tally.ts";
 import { TransferState } from "./transfers/transfer-state.ts";
@@ -109,13 +108,10 @@ export class Core {
   /** The last backup freeze whose end this process applied. Not replicated. */
   endedFreeze: EndedFreeze | undefined = undefined;
   matchVector: MatchVector | undefined = undefined;
-  readonly retentionClock: RetentionClock = new RetentionClock();
   /** The last cluster second for which retention was fully enforced. */
   retentionSecond = -1;
-  /** The second in which the next message of each queue outlives its retention period. Not replicated. */
-  readonly retentionTimers: DueQueues = new DueQueues();
-  /** The cluster time at which each FIFO queue may have expired records. Not replicated. */
-  readonly fifoTimers: DueQueues = new DueQueues();
+  /** A lower bound of the second in which the next message outlives its retention period. Not replicated. */
+  retentionDue: number = Number.POSITIVE_INFINITY;
   /** The number of messages that have outlived their retention period since the state was loaded. Not replicated. */
   expired = 0;
   /** The number of messages in all queues. */
@@ -135,9 +131,8 @@ export class Core {
   createdBelow = 0;
   readonly chain: ChainHash = new ChainHash();
   readonly pool: PagePool<QueueState>;
-  readonly deadlines: DeadlineIndex = new DeadlineIndex();
-  /** The FIFO queues that have unfinished changes of their delay. The order is not replicated. */
-  readonly changingDelays: Set<QueueState> = new Set();
+  readonly wheel: TimingWheel;
+  readonly delays: DelayIndex = new DelayIndex();
   readonly units: UnitTracker = new UnitTracker();
   readonly requests: RequestLedger = new RequestLedger(this.units, () => this.takeUnit());
   readonly catalogue: Catalogue = new Catalogue(this.units, (id) => this.schedules.drop(id));
@@ -161,18 +156,12 @@ export class Core {
   woken: QueueState[] = [];
   /** Counts creations, updates and deletions of queues, for cache invalidation. Not replicated. */
   queueChanges = 0;
-  /** The queues that commands have named since the memory meter last ran, if it runs at all. Not replicated. */
-  unmeasured: Set<QueueId> | undefined = undefined;
 
   constructor(group: GroupId, { sparseSlots, usesRanges = true }: MachineTuning = {}) {
     this.group = group;
     this.usesRanges = usesRanges;
     this.pool = new PagePool(sparseSlots);
-  }
-
-  /** A lower bound of the second in which the next message outlives its retention period. */
-  get retentionDue(): number {
-    return this.retentionTimers.dueAt;
+    this.wheel = new TimingWheel(this.pool);
   }
 
   takeUnit(): number {
@@ -211,8 +200,6 @@ export class Core {
   addQueue(queue: QueueState): void {
     this.queueChanges += 1;
     this.queues.set(queue.id, queue);
-    if (queue.fifo !== undefined)
-      this.fifoTimers.lower(queue.id, queue.fifo.nextExpiryAt(queue.id, this.now));
     const before = this.queueOrder.findLastIndex((id) => id < queue.id);
     this.queueOrder.splice(before + 1, 0, queue.id);
   }
@@ -221,8 +208,6 @@ export class Core {
     this.queueChanges += 1;
     this.queues.delete(queue.id);
     this.moves.remove(queue.id);
-    for (const timers of [this.retentionTimers, this.fifoTimers, this.jobs.timers])
-      timers.forget(queue.id);
     this.transfers.goneTargets.delete(queue.id);
     this.queueOrder.splice(this.queueOrder.indexOf(queue.id), 1);
   }

@@ -2,7 +2,7 @@
  * The work that one log entry may do on messages and groups that its commands do not name. It applies from feature
  * level 6. Every entry starts with a full budget, so checkpoints do not store it.
  */
-import { ENTRY_OPERATIONS_MAX, GROUP_STEPS_MAX, HOUSEKEEPING_STEPS_MAX } from "../format/limits.ts";
+import { GROUP_STEPS_MAX, HOUSEKEEPING_STEPS_MAX } from "../format/limits.ts";
 
 /** What remains of the budget of the entry that is being applied. */
 export class EntryBudget {
@@ -12,13 +12,10 @@ export class EntryBudget {
   parks = 0;
   /** How many expired or exhausted messages the receives may remove. */
   moves = 0;
-  /** How many messages the changes of FIFO delays may visit, from feature level 7. */
-  shifts = 0;
 
   refill(): void {
     this.reviews = GROUP_STEPS_MAX;
     this.parks = GROUP_STEPS_MAX;
-    this.shifts = ENTRY_OPERATIONS_MAX;
     this.moves = HOUSEKEEPING_STEPS_MAX;
   }
 }

@@ -8,18 +8,15 @@
 import { must } from "@kqueuey/base";
 import type { OutboxItem } from "../format/transfers/transfer-commands.ts";
 import type { Core } from "./core.ts";
-import { type Located, locate } from "./message-location.ts";
+import type { Located } from "./message-location.ts";
 import { STATE } from "./pages/page-layout.ts";
-import type { QueuePage, QueueState } from "./queue.ts";
 import type { OutboxLane } from "./transfers/outbox-lane.ts";
 import type { Purpose } from "./transfers/transfer-state.ts";
 import { PURPOSES } from "./transfers/transfer-state.ts";
 
 const SHIPPED = 1;
 const PURPOSE_MASK = 14;
-const MOVE = PURPOSES.indexOf("move") * 2;
-/** The bit of a tag that says that the message has survived a purge. */
-export const SURVIVOR = 256;
+const SURVIVOR = 256;
 
 /** Returns the item's message if it is in the outbox and addressed to the item's target. */
 export function findInOutbox(core: Core, item: OutboxItem): Located | undefined {
@@ -37,34 +34,6 @@ export function* messagesOf(core: Core, lane: OutboxLane): Iterable<Located> {
     const message = findInOutbox(core, { queue, sequence: lane.at(position), target });
     yield must(message, "an outbox message for each element of a lane");
   }
-}
-
-/** Returns the messages that move tasks have put in a lane, oldest first, without visiting the others. */
-export function movesIn(queue: QueueState, lane: OutboxLane): Located[] {
-  return Array.from(lane.moves ?? [], (sequence) => locateInLane(queue, sequence));
-}
-
-/** Finds a message's position by binary search, because the outbox numbers in a lane ascend. */
-export function positionIn(lane: OutboxLane, { page, slot }: Located): number {
-  const number = page.token(slot);
-  let low = 0;
-  for (let high = lane.length - 1; low < high; ) {
-    const middle = (low + high) >>> 1;
-    const other = locateInLane(page.queue, lane.at(middle));
-    if (other.page.token(other.slot) < number) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
-
-function locateInLane(queue: QueueState, sequence: number): Located {
-  return must(locate(queue, sequence), "an outbox message for each element of a lane");
-}
-
-/** Returns the number of a page's messages that are in the outbox, without visiting them. */
-export function countInOutbox(core: Core, page: QueuePage): number {
-  const ready = page.freshCount + page.redeliveredCount + page.groupedReady;
-  return page.live - ready - core.deadlines.countIn(page);
 }
 
 /** Returns why the message is in the outbox, or undefined if its tag is invalid. */
@@ -89,7 +58,7 @@ export function isSurvivor({ page, slot }: Located): boolean {
   return (page.leaseMs(slot) & SURVIVOR) !== 0;
 }
 
-/** Whether a tag is that of a move task's message. */
-export function isMoveTag(tag: number): boolean {
-  return (tag & PURPOSE_MASK) === MOVE;
+/** Records that an outbox message has survived a purge. The caller must have touched the page. */
+export function markSurvivor({ page, slot }: Located): void {
+  page.setLeaseMs(slot, page.leaseMs(slot) | SURVIVOR);
 }

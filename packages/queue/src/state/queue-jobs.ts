@@ -13,11 +13,9 @@ import { decodeResultRecord, type ResultKey, type ResultRecord } from "./results
 import { decodeRunDecision, type RunDecision } from "./schedules/run-records.ts";
 import type { ScheduleRecord } from "./schedules/schedule-record.ts";
 import { decodeScheduleRecord } from "./schedules/schedule-record.ts";
-import { DueQueues, QueueBound } from "./timers/due-queues.ts";
 import type { TimerColumn } from "./timers/timer-column.ts";
 import { type DueBound, type NumberedTimer, TimerHeap } from "./timers/timer-heap.ts";
 import { type ByteTotal, RecordTable } from "./units/record-table.ts";
-import { ShardedMap } from "./units/sharded-map.ts";
 import type { Unit, UnitDeps } from "./units/units.ts";
 
 /** The content bytes of the tables' checkpoint units. They continue those of `FIFO_UNIT`. */
@@ -32,7 +30,7 @@ export interface EndedMessage {
 /** What the queues of one Raft group share. All of it is derived or not replicated. */
 export class GroupJobs {
   /** In cluster time. */
-  readonly timers: DueQueues = new DueQueues();
+  readonly timers: DueBound = { dueAt: Number.POSITIVE_INFINITY };
   /** In wall-clock time. */
   readonly ticks: DueBound = { dueAt: Number.POSITIVE_INFINITY };
   readonly results: ResultBudget = new ResultBudget();
@@ -76,15 +74,14 @@ export class QueueJobs {
   readonly wakeups: TimerHeap<NumberedTimer>;
   readonly wakeupOf: Map<number, NumberedTimer> = new Map();
   /** The sequence numbers of each slot's messages. If there are two, the first is in flight and the second waits. */
-  slots: ShardedMap<string, number[]> = new ShardedMap();
+  slots: Map<string, number[]> = new Map();
   /** The positions of the messages that have replaced another in place, by the sequence numbers of their ids. */
-  positions: ShardedMap<number, number> = new ShardedMap();
+  positions: Map<number, number> = new Map();
   #overrides: readonly GroupOverride[] | undefined = undefined;
   #limits: Map<string, Limit> = new Map();
 
   constructor(deps: JobDeps, queueId: number) {
-    const timers = new QueueBound(deps.jobs.timers, queueId);
-    const { ticks, results, schedules } = deps.jobs;
+    const { timers, ticks, results, schedules } = deps.jobs;
     this.buckets = new RecordTable(deps, { content: TABLE.buckets, queueId }, { bytes: 0 });
     this.results = new RecordTable(deps, { content: TABLE.results, queueId }, results);
     this.schedules = new RecordTable(deps, { content: TABLE.schedules, queueId }, schedules);

@@ -140,8 +140,6 @@ describe("QueueState", () => {
     queue.countsInTable.set(1, 70).set(2, 70);
     queue.failures.set(1, "a time-out");
     queue.outbox = 3;
-    const start = { number: 1, queue, size: 16, firstSequence: 1, baseSecond: 0 };
-    queue.pages.push(core.pool.allocate(start));
     const tables = 16 + 2 * 64 + 90 + 3 * 8;
     expect(queue.tableBytes).toBe(tables);
     queue.fifo = new FifoState(core, ID);

@@ -16,7 +16,6 @@ import {
 } from "../format/queues/attributes.ts";
 import { isTopicName } from "../format/queues/topic-names.ts";
 import { type HistoryDeps, MessageHistory } from "./history/message-history.ts";
-import { type DelayChange, decodeDelayChanges, encodeDelayChanges } from "./order/delay-changes.ts";
 import type { FairState } from "./order/fair-state.ts";
 import { FifoState } from "./order/fifo-state.ts";
 import type { GroupTable } from "./order/group-table.ts";
@@ -54,8 +53,6 @@ const FOLLOW_UP_TARGET_FLAG = 2;
 const CAPPED_FLAG = 0x10;
 /** Says that `reviewFrom` follows the flags, from feature level 6. */
 const REVIEW_FLAG = 0x20;
-/** Says that `delayChanges` follows the flags and `reviewFrom`, from feature level 7. */
-const DELAY_CHANGES_FLAG = 0x800;
 const TABLE_ENTRY_BYTES = 64;
 
 /** A page of a queue's messages. */
@@ -102,8 +99,6 @@ export class QueueState implements Unit {
   isFollowUpTarget = false;
   /** The parked groups from this number on have not been reviewed since the group limit changed. 0 means none. */
   reviewFrom = 0;
-  /** The unfinished changes of a FIFO queue's delay, oldest first. The list is never empty. */
-  delayChanges: readonly DelayChange[] | undefined = undefined;
   /** Whether the queue's job state must not grow, because a node is short of memory. See memory-cap.ts. */
   isCapped = false;
   /** The sequence number of the next message. */
@@ -126,8 +121,6 @@ export class QueueState implements Unit {
   readonly failures: FailureReasons = new FailureReasons();
   /** The estimated memory of the job records in the pages. Not replicated. */
   jobRecordBytes = 0;
-  /** The size of the bodies of the stored messages, each rounded up to its size class. Derived from the pages. */
-  bodyBytes = 0;
   /** Set for a topic, all of whose messages are copies in the outbox. */
   topic: TopicState | undefined = undefined;
   /** Set for a FIFO queue. */
@@ -242,12 +235,10 @@ export class QueueState implements Unit {
     writer.u16(
       (this.deleted ? REMNANT_FLAG : 0) |
         (this.isCapped ? CAPPED_FLAG : 0) |
-        (this.delayChanges === undefined ? 0 : DELAY_CHANGES_FLAG) |
         (this.reviewFrom > 0 ? REVIEW_FLAG : 0) |
         (this.isFollowUpTarget ? FOLLOW_UP_TARGET_FLAG : 0),
     );
     if (this.reviewFrom > 0) writer.u32(this.reviewFrom);
-    if (this.delayChanges !== undefined) encodeDelayChanges(writer, this.delayChanges);
     if (this.fifo !== undefined) writer.u48(this.fifo.nextTicket);
     if (this.purgedAtMs !== undefined) writer.u48(this.purgedAtMs);
     if (this.synced !== undefined) encodeSynced(writer, this.synced);
@@ -327,20 +318,12 @@ function decodeFlags(reader: ByteReader, queue: QueueState): boolean {
     queue.reviewFrom = reader.u32();
     if (queue.reviewFrom === 0) return false;
   }
-  if ((flags & DELAY_CHANGES_FLAG) !== 0) {
-    queue.delayChanges = decodeDelayChanges(reader);
-    if (queue.attributes.fifo === undefined || (flags & REMNANT_FLAG) !== 0) return false;
-  }
   queue.isCapped = (flags & CAPPED_FLAG) !== 0;
   queue.deleted = (flags & REMNANT_FLAG) !== 0;
   queue.isFollowUpTarget = (flags & FOLLOW_UP_TARGET_FLAG) !== 0;
   if (queue.deleted && (queue.outbox === 0 || queue.outbox !== queue.stored)) return false;
   if (queue.isFollowUpTarget && queue.attributes.fifo === undefined) return false;
-  return (
-    (flags &
-      ~(REMNANT_FLAG | FOLLOW_UP_TARGET_FLAG | CAPPED_FLAG | REVIEW_FLAG | DELAY_CHANGES_FLAG)) ===
-    0
-  );
+  return (flags & ~(REMNANT_FLAG | FOLLOW_UP_TARGET_FLAG | CAPPED_FLAG | REVIEW_FLAG)) === 0;
 }
 
 function encodePartitionFields(writer: ByteWriter, queue: QueueState): void {

@@ -34,7 +34,6 @@ import { HistoryView } from "./messages/history-view.ts";
 import { forEachLiveBody, visitLiveBodies } from "./messages/live-bodies.ts";
 import type { PeekOptions, PeekView } from "./messages/peek-view.ts";
 import { peek } from "./messages/peek-view.ts";
-import { DiskUsageView } from "./queues/disk-usage-view.ts";
 import type { QueueExpiries } from "./queues/expiry-view.ts";
 import { viewExpiries } from "./queues/expiry-view.ts";
 import { MessageGroupsView } from "./queues/group-view.ts";
@@ -70,8 +69,6 @@ export class MachineQueries {
   readonly jobs: JobsView;
   /** The records of finished messages. */
   readonly history: HistoryView;
-  /** The disk space that the queues take. */
-  readonly disk: DiskUsageView;
   readonly #core: Core;
 
   constructor(core: Core) {
@@ -84,7 +81,6 @@ export class MachineQueries {
     this.partitions = new PartitionView(core);
     this.jobs = new JobsView(core);
     this.history = new HistoryView(core);
-    this.disk = new DiskUsageView(core);
   }
 
   get appliedIndex(): LogIndex {
@@ -99,16 +95,6 @@ export class MachineQueries {
   /** Returns a lower bound of the next cluster time at which an entry without commands would change the state. */
   nextDue(): ClusterTimeMs | undefined {
     return nextDueTime(this.#core);
-  }
-
-  /** Whether the group's feature level can exclude an outage from retention periods. */
-  get retentionSkipsOutages(): boolean {
-    return this.#core.rules.retentionSkipsOutages;
-  }
-
-  /** A lower bound of the cluster time at which retention next deletes a message, or infinity. */
-  get retentionDueMs(): number {
-    return this.#core.stored > 0 ? this.#core.retentionDue * 1_000 : Number.POSITIVE_INFINITY;
   }
 
   /** Whether work that is already due was deferred to the next entry. */

@@ -1,6 +1,6 @@
 /**
  * The reference model of the state machine, written with plain arrays and loops. The machine must produce the same
- * outcomes. The model has only messages and rules: no pages, deadline index, bitmaps or encodings.
+ * outcomes. The model has only messages and rules: no pages, timing wheel, bitmaps or encodings.
  */
 
 import { sizeClassOf, sizeOfClass } from "../../src/format/messages/size-class.ts";

@@ -128,8 +128,6 @@ interface Conditional {
   readonly route?: number | undefined;
   /** For a receive from a partitioned queue: true if a partition may have granted an earlier attempt. */
   readonly mayBeRetry?: boolean | undefined;
-  /** True for a send that delivers a message from an outbox. It frees as much as it stores, so full disks admit it. */
-  readonly isTransfer?: boolean | undefined;
 }
 
 /** Where one message of a send to a partitioned FIFO queue is stored. */

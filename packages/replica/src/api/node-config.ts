@@ -67,16 +67,12 @@ export interface ReplicaLimits {
   readonly waitingPollsMax: number;
   /** The maximum bytes of accepted commands that are not yet applied. Beyond it, callers are throttled. */
   readonly proposedBytesMax: number;
-  /** The memory budget for the state of all replicas on the node. It is unlimited by default. */
-  readonly memoryBytesMax?: number;
-  /** The part of that budget that may be on the JavaScript heap. By default, all of it may. */
-  readonly heapBytesMax?: number;
+  /** The memory for the job state of all replicas on the node. It is unlimited by default. */
+  readonly jobBytesMax?: number;
   /** A checkpoint is due when this many bytes of entries have been written since the last one. */
   readonly checkpointEveryBytes: number;
   /** If a write takes longer than this, the leader transfers leadership, provided that its followers are faster. */
   readonly slowSyncMs: number;
-  /** True if the host has a virtual clock that skips idle time. A gap between log entries is then no outage. */
-  readonly skipsIdleTime?: boolean;
   /** How long a sealed partition recognises repeated sends. Only tests shorten the times that the guarantees state. */
   readonly drainWindows?: DrainWindows | undefined;
 }

@@ -55,8 +55,6 @@ export type CopyPermission = (target: CopyTarget, metadata: QueueMachine) => boo
 /** All the I/O that a node engine needs. */
 export interface EnginePorts extends StoragePorts {
   readonly net: Net;
-  /** Larger frames are fragmented and paced on a slow link. A host whose network has no bandwidth limit omits it. */
-  readonly fragmentBytesMin?: number | undefined;
   readonly random: Random;
   readonly calendar: Calendar;
   /** If it is absent, every queue accepts copies. */

@@ -8,7 +8,7 @@ import {
   queueId,
 } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
-import { beforeEach, describe, expect, test, vi } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { creationOf, encoded, entryOf, sendOf } from "../testing/manual-log.ts";
 import { Applier, BATCH_BYTES, BATCH_MS } from "./applier.ts";
 
@@ -112,12 +112,6 @@ describe("Applier", () => {
     expect(applier.isBatchDue).toBe(false);
     applier.beginRun(monotonic(NOW + BATCH_MS), last);
     expect(applier.isBatchDue).toBe(true);
-  });
-
-  test("an iteration applies only two entries that have used up their housekeeping steps", () => {
-    vi.spyOn(machine, "pending").mockReturnValue(true);
-    commit([1, 2, 3].map((timeMs) => entryOf([], timeMs)));
-    expect([run(), run()]).toEqual([2, 3]);
   });
 
   test("a follower's batch is due at once when it is large", () => {

@@ -20,8 +20,6 @@ import { EntryReleaser } from "./entry-releaser.ts";
  */
 const BYTES_MAX = 1024 * 1024;
 const OPERATIONS_MAX = 1_024;
-/** What an entry counts for if it has left work that is due, which shows that it has used up one of its budgets. */
-const HOUSEKEEPING_OPERATIONS = 512;
 /**
  * A follower collects small entries for this long, or up to this size. Applying them together costs less than
  * applying each with cold CPU caches, while the leader waits for the follower's write.
@@ -205,7 +203,6 @@ export class Applier {
             },
           };
     this.#operations += this.#machine.apply(entry.index, entry.data, sink);
-    if (this.#machine.pending()) this.#operations += HOUSEKEEPING_OPERATIONS;
     const { clock } = this.#observers;
     const vector = readMatchVector(entry.data);
     if (vector !== undefined) this.#raft.recordMatchVector(entry, vector);

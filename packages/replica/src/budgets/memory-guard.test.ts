@@ -1,4 +1,4 @@
-/** Tests the memory budget in a cluster of three engines. Every call goes through a follower. */
+/** Tests the limits on job memory in a cluster of three engines. Every call goes through a follower. */
 import { ByteWriter, must, wallTime } from "@kqueuey/base";
 import {
   commandSpec,
@@ -25,10 +25,10 @@ import { completeOf, grantOf, jobOf, sendJobsOf } from "../../test/job-commands.
 import { numbered, TopicCluster } from "../../test/topic-cluster.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { creationOf, ManualLog } from "../testing/manual-log.ts";
+import { JobMemoryMonitor } from "./job-memory-monitor.ts";
 import { MemoryGuard } from "./memory-guard.ts";
-import { MemoryMonitor } from "./memory-monitor.ts";
 
-const BUDGET = 80_000;
+const BUDGET = 50_000;
 const OTHER = queueId(2);
 const REFUSED = { kind: "failed", code: "LIMIT_REACHED" };
 const SENT = { outcome: { kind: "sent" } };
@@ -37,7 +37,7 @@ const LIMITS = {
   proposedBytesMax: 1_048_576,
   checkpointEveryBytes: 65_536,
   slowSyncMs: 600,
-  memoryBytesMax: BUDGET,
+  jobBytesMax: BUDGET,
 };
 
 class Bench {
@@ -55,7 +55,7 @@ class Bench {
   }
 
   get usedBytes(): number {
-    return this.machine.meter.totals.total;
+    return this.machine.jobs.memory().reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   /** Makes a call, and waits until the nodes have measured its effect. */
@@ -83,7 +83,7 @@ class Bench {
 test("the largest queue refuses sends until workers catch up, while another queue accepts them", () => {
   const bench = new Bench();
   bench.fill();
-  expect(bench.usedBytes / BUDGET).toBeCloseTo(0.86, 1);
+  expect(bench.usedBytes / BUDGET).toBeCloseTo(0.82, 1);
   expect([bench.sendSlots(), bench.sendSlots(OTHER)]).toMatchObject([REFUSED, SENT]);
   for (let left = 30; left > 0; left -= 10) {
     const grant = grantOf(bench.call(receiveOf(QUEUE)));
@@ -116,7 +116,7 @@ test("a refusal waits for the sends in flight, one of which could be an earlier 
 test("the follower with the least memory sets the limit", () => {
   const bench = new Bench();
   const { cluster, followers } = bench.nodes;
-  bench.limits.memoryBytesMax = BUDGET / 2;
+  bench.limits.jobBytesMax = BUDGET / 2;
   cluster.kill(followers[1]);
   cluster.start(followers[1]);
   cluster.pass(2_000);
@@ -174,8 +174,8 @@ test("a topic whose waiting copies exceed its share is throttled", () => {
   );
   const command = writer.take();
   log.write(creationOf(QUEUE, storedTopicName("orders")), command);
-  const monitor = new MemoryMonitor(1_000, {
-    measure: () => new Map([[GROUP, log.machine.meter.update()]]),
+  const monitor = new JobMemoryMonitor(1_000, {
+    measure: () => new Map([[GROUP, log.machine.jobs.memory()]]),
     otherMembers: () => [],
     report: () => undefined,
   });
@@ -194,14 +194,14 @@ test("a topic whose waiting copies exceed its share is throttled", () => {
 test.each([20, 300])(
   "with batches of %i, a full subscriber overflows and does not throttle its topic",
   (size) => {
-    const cluster = new TopicCluster({}, { limits: { ...LIMITS, memoryBytesMax: 100_000 } });
+    const cluster = new TopicCluster({}, { limits: LIMITS });
     const full = cluster.subscriber("full", { jobs: { maxMessages: 1 } });
     const healthy = cluster.subscriber("healthy");
     for (let sent = 0; sent < 600; sent += size) {
       expect(cluster.publish(numbered(size))).toMatchObject(SENT);
-      expect(cluster.drain(healthy)).toHaveLength(size);
-      cluster.pass(600);
+      cluster.pass(250);
     }
+    expect(cluster.depths(healthy)).toEqual([600]);
     expect(cluster.counts.dropped).toBeGreaterThanOrEqual(300);
     const isCapped = () => cluster.machine(cluster.home).jobs.memory()[0]?.isCapped === true;
     expect(isCapped()).toBe(true);
@@ -209,23 +209,3 @@ test.each([20, 300])(
     cluster.until(() => !isCapped());
   },
 );
-
-test("a subscriber without workers throttles its topic instead of filling the node, and loses no copy", () => {
-  const cluster = new TopicCluster({}, { limits: { ...LIMITS, memoryBytesMax: 150_000 } });
-  const stalled = cluster.subscriber("stalled");
-  let sent = 0;
-  for (; sent < 5_000 && cluster.publish(numbered(100)).kind === "outcome"; sent += 100)
-    cluster.pass(250);
-  expect(cluster.depths(stalled)[0]).toBeLessThan(sent);
-  expect(sent).toBeLessThan(5_000);
-  const drained = cluster.drain(stalled).length;
-  cluster.until(() => drained + (cluster.depths(stalled)[0] ?? 0) === sent);
-});
-
-test("a full queue accepts a send that delivers a follow-up message from an outbox", () => {
-  const bench = new Bench();
-  bench.fill();
-  const request = { kind: "command", command: sendJobsOf(QUEUE, jobOf("a")) } as const;
-  const replies = [bench.call(request), bench.call({ isTransfer: true, ...request })];
-  expect(replies).toMatchObject([REFUSED, SENT]);
-});

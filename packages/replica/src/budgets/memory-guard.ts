@@ -1,54 +1,37 @@
 /**
- * Keeps the queues of one Raft group within the memory budget of its nodes (see memory-monitor.ts), in stages:
+ * Keeps the queues of one Raft group within their share of memory (see job-memory-monitor.ts). A queue above its
+ * share is handled in three stages:
  *
- * 1. The queues with the most results and history lose some.
- * 2. A queue whose backlog is above its share refuses sends and new schedules. Definitions have one share together.
- * 3. If a queue grows further, it is capped. It drops the details that receives and releases would add, and copies
- *    from topics wait.
- *
- * Receives, releases and acknowledgements continue, so the queues can always be drained. Only an acknowledgement that
- * multiplies messages may have to wait for the workers of its target.
+ * 1. It loses results, down to half of the share.
+ * 2. Its sends and new schedules are refused.
+ * 3. If receives and releases make it grow further, it is capped, and drops the details that they would add.
  *
  * A topic is capped once its copies for full queues use more memory than is still free. Those lanes then overflow, so
  * only its other copies count towards the share at which publishes are refused.
  */
 import { ByteWriter, type GroupId } from "@kqueuey/base";
-import type { CommandSpec, MemoryLimit, MemoryMeter, QueueId, QueueMachine } from "@kqueuey/queue";
-import { queueId as asQueueId, ENTRY_OPERATIONS_MAX, encodeLimitMemory } from "@kqueuey/queue";
+import type { CommandSpec, JobMemory, MemoryLimit, QueueId, QueueMachine } from "@kqueuey/queue";
+import { ENTRY_OPERATIONS_MAX, encodeLimitMemory } from "@kqueuey/queue";
 import { type Failure, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
-import { type Headroom, type MemoryMonitor, SHARE_FACTOR } from "./memory-monitor.ts";
+import { type Headroom, type JobMemoryMonitor, SHARE_FACTOR } from "./job-memory-monitor.ts";
 
 const MIB = 1_048_576;
 /** A queue is capped above this multiple of its share, and stays capped down to half of that. */
 const CAP_FACTOR = 4;
-/** All definitions together may use this multiple of the free memory, which is three quarters of the budget. */
-const DEFINITIONS_FACTOR = 3;
-/** Reviews are spaced so that they visit about this many queues per measurement. */
-const REVIEWED_QUEUES = 4_096;
-const LIMITS_IN_FLIGHT_MAX = 1_024;
-/** Evicting this many bytes counts as one of a log entry's operations. */
-const EVICTED_BYTES_PER_OPERATION = 64;
-const EVICTED_BYTES_MAX = 1_024 * MIB;
-/** How often an idle group that is short of memory gets a log entry, without which its ids do not expire. */
-const EXPIRE_EVERY_MS = 5_000;
-/** No queue has this id, so a command for it only advances cluster time. */
-const NO_QUEUE = asQueueId(2 ** 48 - 1);
+/**
+ * Once the budget is exceeded by this part, no queue may add job state. A small queue could otherwise keep filling its
+ * dead-letter queue.
+ */
+const OVERDRAFT = 1 / 4;
 /** A send can create about this many bytes of job state for each byte of its command. */
 const EXPANSION = 8;
 /** Sends with job options are never throttled while fewer bytes than this are waiting to be applied. */
 const PROPOSED_BYTES_MIN = 4 * MIB;
-const RETRY = failure("THROTTLED", "a node's memory is almost full: retry shortly");
-const DEFINITIONS_FULL = failure(
-  "LIMIT_REACHED",
-  "a node has no memory for more queues, topics or subscriptions: delete unused ones, let workers catch up, or give the nodes more memory",
-);
-const NO_ROOM_FOR_FOLLOW_UPS = failure(
-  "LIMIT_REACHED",
-  "a node has no memory yet for the follow-up messages: keep the lease and repeat this call, while workers drain the target queues",
-);
+const RETRY = failure("THROTTLED", "the memory for job state is almost full: retry shortly");
+/** The waiting copies of a topic count as its job state, because a node can hold the backlogs of many Raft groups. */
 const BACKLOG_FULL = failure(
   "THROTTLED",
   "the backlog of the topic has reached its share of a node's memory: publish again once its queues have caught up, discard a backlog, or give the nodes more memory",
@@ -57,7 +40,7 @@ const BACKLOG_FULL = failure(
 /** The collaborators of {@link MemoryGuard}. */
 export interface MemoryGuardDeps {
   group(): GroupId;
-  monitor(): MemoryMonitor;
+  monitor(): JobMemoryMonitor;
   machine(): QueueMachine;
   proposedBytes(): number;
   propose(command: Uint8Array, operations: number, pending: PendingCommand): void;
@@ -76,9 +59,6 @@ export class MemoryGuard implements LeaderTask {
   /** The monitor's last measurement that this guard has acted on or has to ignore. */
   #measurement = 0;
   #headroom: Headroom = { budget: Infinity, free: Infinity, share: Infinity };
-  /** The measurement from which the next review of the queues is due. */
-  #reviewAt = 0;
-  #expireAtMs = 0;
   #limitsInFlight = 0;
   #sendsEnded = 0;
   /** The refusals that wait, by the value of `#sendsEnded` at which they become certain. */
@@ -88,50 +68,45 @@ export class MemoryGuard implements LeaderTask {
     this.#deps = deps;
   }
 
-  /** Acts on a new measurement: evicts records, and caps or uncaps queues. */
+  /** Acts on a new measurement: evicts results, and caps or uncaps queues. */
   run(): void {
     const monitor = this.#deps.monitor();
     const group = this.#deps.group();
     if (monitor.measurements === this.#measurement) return;
     this.#measurement = monitor.measurements;
     this.#headroom = monitor.headroomOf(group);
-    if (this.#limitsInFlight > 0 || this.#measurement < this.#reviewAt) return;
-    const { meter } = this.#deps.machine();
-    this.#reviewAt = this.#measurement + meter.holders.size / REVIEWED_QUEUES;
-    this.#review(meter);
-    const { budget, free } = this.#headroom;
-    if (free > budget / 2 || monitor.nowMs < this.#expireAtMs) return;
-    this.#expireAtMs = monitor.nowMs + EXPIRE_EVERY_MS;
-    if (meter.totals.expiring + meter.ledgerBytes > 0)
-      this.#propose(NO_QUEUE, { isCapped: false, evictBytes: 0 });
+    if (this.#limitsInFlight > 0) return;
+    for (const queue of monitor.queuesOf(group)) {
+      if (queue.isCapped === undefined) continue;
+      const limit = this.#limitFor(queue);
+      if (limit.evictBytes > 0 || limit.isCapped !== queue.isCapped)
+        this.#propose(queue.queueId, limit);
+    }
   }
 
   /** Returns the error for a validated command that there is no memory for, or undefined if it may be proposed. */
-  check(spec: CommandSpec, queueId: QueueId | 0, command: Uint8Array): Failure | undefined {
-    if (queueId === 0) return this.#checkDefinition(spec, queueId, command);
+  check(spec: CommandSpec, queueId: QueueId, command: Uint8Array): Failure | undefined {
     const monitor = this.#deps.monitor();
     const machine = this.#deps.machine();
-    if (monitor.isOverdrawn && spec.kind === "complete") return this.#checkFanOut(queueId, command);
-    const isSend = spec.partitionBy !== undefined;
-    const addsSchedule =
-      spec.kind === "putSchedule" && machine.jobs.growsSchedules(queueId, command);
-    if (!isSend && !addsSchedule)
-      return spec.target === "catalogue"
-        ? this.#checkDefinition(spec, queueId, command)
-        : undefined;
-    const { free, share } = this.#headroom;
-    if (monitor.isOverdrawn || monitor.usedBytes > share) {
-      const publicId = machine.partitions.parentOf(queueId) ?? queueId;
-      const bytes = monitor.bytesOf(publicId, "backlog") - monitor.bytesOf(publicId, "fullLanes");
-      if (bytes > share || monitor.isOverdrawn) {
-        if (machine.isKnownRequest(command)) return undefined;
-        if (machine.topics.has(queueId)) return bytes > share ? BACKLOG_FULL : RETRY;
-        return limitReached(bytes, bytes > share);
-      }
+    const addsState =
+      spec.kind === "sendJobs" ||
+      spec.kind === "sendFifoJobs" ||
+      (spec.kind === "putSchedule" && machine.jobs.growsSchedules(queueId, command));
+    // A plain message can gain job state later, when it is received or fails.
+    if (!addsState && (spec.partitionBy === undefined || monitor.usedBytes === 0)) return undefined;
+    const { budget, free, share } = this.#headroom;
+    const { bytes, resultBytes, fullLaneBytes } = monitor.usageOf(
+      machine.partitions.parentOf(queueId) ?? queueId,
+    );
+    const evictable = Math.max(0, resultBytes - share / 2);
+    const isOverdrawn = free < -OVERDRAFT * budget;
+    const isExhausted = addsState && isOverdrawn;
+    if (isExhausted || bytes - evictable - (isOverdrawn ? 0 : fullLaneBytes) > share) {
+      if (machine.isKnownRequest(command)) return undefined;
+      return machine.topics.has(queueId) ? BACKLOG_FULL : limitReached(bytes, isExhausted);
     }
-    const addsJobs = addsSchedule || spec.kind === "sendJobs" || spec.kind === "sendFifoJobs";
     const proposedMax = Math.max(PROPOSED_BYTES_MIN, free / EXPANSION);
-    return addsJobs && this.#deps.proposedBytes() > proposedMax ? RETRY : undefined;
+    return addsState && this.#deps.proposedBytes() > proposedMax ? RETRY : undefined;
   }
 
   /** Replies to a refused call. The error promises that nothing was stored, so it waits for the sends in flight. */
@@ -163,50 +138,19 @@ export class MemoryGuard implements LeaderTask {
     for (const { ticket } of uncertain) ticket.reply(RETRY);
   }
 
-  #checkDefinition(
-    { kind }: CommandSpec,
-    queueId: QueueId | 0,
-    command: Uint8Array,
-  ): Failure | undefined {
-    const { definitionBytes } = this.#deps.monitor();
-    if (definitionBytes <= DEFINITIONS_FACTOR * this.#headroom.free) return undefined;
-    const machine = this.#deps.machine();
-    const grows = machine.meter.growsDefinitions(kind, queueId, command);
-    return grows && !machine.isKnownRequest(command) ? DEFINITIONS_FULL : undefined;
-  }
-
-  /** A queue waits only for a larger one, so queues that send follow-up messages to each other cannot deadlock. */
-  #checkFanOut(queueId: QueueId, command: Uint8Array): Failure | undefined {
-    const monitor = this.#deps.monitor();
-    const machine = this.#deps.machine();
-    const publicIdOf = (id: QueueId): QueueId => machine.partitions.parentOf(id) ?? id;
-    const targets = machine.meter.targetsOfCompletion(command).map(publicIdOf);
-    if (targets.length <= 1 && !targets.some((id) => monitor.isTopic(id))) return undefined;
-    const bytesMax = Math.max(
-      this.#headroom.share,
-      monitor.bytesOf(publicIdOf(queueId), "backlog"),
-    );
-    const waits = targets.some((id) => monitor.bytesOf(id, "backlog") > bytesMax);
-    return waits && !machine.isKnownRequest(command) ? NO_ROOM_FOR_FOLLOW_UPS : undefined;
-  }
-
-  #review({ holders, totals }: MemoryMeter): void {
+  #limitFor(queue: JobMemory): MemoryLimit {
     const monitor = this.#deps.monitor();
     const { share } = this.#headroom;
-    const evictions = totals.evictable > 0 ? monitor.evictionsFor(this.#headroom) : undefined;
-    const limits: (MemoryLimit & { readonly queueId: QueueId })[] = [];
-    for (const { queueId, publicId, isTopic, isCapped: wasCapped } of holders.values()) {
-      if (wasCapped === undefined) continue;
-      const factor = wasCapped ? CAP_FACTOR / 2 : CAP_FACTOR;
-      const capAt = isTopic ? share / SHARE_FACTOR : share * factor;
-      const isCapped =
-        monitor.usedBytes > capAt &&
-        monitor.bytesOf(publicId, isTopic ? "fullLanes" : "backlog") > capAt;
-      const evictBytes = Math.min(EVICTED_BYTES_MAX, Math.ceil(evictions?.get(queueId) ?? 0));
-      if (evictBytes > 0 || isCapped !== wasCapped) limits.push({ queueId, isCapped, evictBytes });
-    }
-    limits.sort((a, b) => b.evictBytes - a.evictBytes);
-    for (const limit of limits.slice(0, LIMITS_IN_FLIGHT_MAX)) this.#propose(limit.queueId, limit);
+    const { bytes, resultBytes, fullLaneBytes } = monitor.usageOf(queue.publicId);
+    if (queue.fullLaneBytes !== undefined)
+      return { isCapped: fullLaneBytes > share / SHARE_FACTOR, evictBytes: 0 };
+    // Each evicted byte also raises the share.
+    const excess = Math.min(bytes - share, resultBytes - share / 2) / (1 + SHARE_FACTOR);
+    const capAt = (queue.isCapped === true ? CAP_FACTOR / 2 : CAP_FACTOR) * share;
+    return {
+      isCapped: bytes - resultBytes > capAt,
+      evictBytes: excess > 0 ? Math.ceil((excess * queue.resultBytes) / resultBytes) : 0,
+    };
   }
 
   #propose(queueId: QueueId, limit: MemoryLimit): void {
@@ -219,18 +163,18 @@ export class MemoryGuard implements LeaderTask {
       monitor.invalidate();
     };
     this.#limitsInFlight += 1;
-    const work = 1 + Math.floor(limit.evictBytes / EVICTED_BYTES_PER_OPERATION);
-    const operations = Math.min(work, ENTRY_OPERATIONS_MAX);
+    // An eviction can take the work of a whole entry.
+    const operations = limit.evictBytes > 0 ? ENTRY_OPERATIONS_MAX : 1;
     this.#deps.propose(writer.take(), operations, { settled: ended, lost: ended });
   }
 }
 
-function limitReached(bytes: number, isAboveShare: boolean): Failure {
-  const cause = isAboveShare
-    ? `the queue has reached its share of a node's memory, at ${Math.ceil(bytes / MIB)} MiB`
-    : "a node has no memory left";
+function limitReached(bytes: number, isExhausted: boolean): Failure {
+  const cause = isExhausted
+    ? "a node has no memory left for job state"
+    : `the queue has reached its share of a node's memory for job state, at ${Math.ceil(bytes / MIB)} MiB`;
   return failure(
     "LIMIT_REACHED",
-    `${cause}: let workers catch up, remove messages or schedules, or give the nodes more memory`,
+    `${cause} (slots, failed attempts, rate limits, results and schedules): let workers catch up, remove messages or schedules, or give the nodes more memory`,
   );
 }

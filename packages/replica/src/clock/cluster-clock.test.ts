@@ -5,8 +5,6 @@ import { describe, expect, test } from "vitest";
 import { ClusterClock } from "./cluster-clock.ts";
 
 const at = monotonic;
-const DAY_MS = 86_400_000;
-const YEAR_MS = 365 * DAY_MS;
 
 describe("cluster time", () => {
   test("a new leader continues counting from the latest time in the log", () => {
@@ -233,35 +231,15 @@ describe("a new leader", () => {
     expect(clock.now(at(0))).toBe(0);
   });
 
-  test("a new leader advances to the time that a majority supports, and never backwards", () => {
+  test("a new leader advances to the time that a majority supports, never backwards and by at most a day", () => {
     expect(synchronizedTime(leading(7_000, 9_000, 8_000, 1_000, 2_000))).toBe(7_000);
     expect(synchronizedTime(leading(7_000, 9_000, undefined, 1_000, undefined))).toBe(1_000);
     expect(synchronizedTime(leading(7_000, 9_000, undefined, undefined, undefined))).toBe(0);
     expect(synchronizedTime(leading(7_000), [])).toBe(7_000);
-    expect(synchronizedTime(leading(100_000_000), [])).toBe(100_000_000);
+    expect(synchronizedTime(leading(100_000_000), [])).toBe(86_400_000);
     const last = leading(CLUSTER_TIME_END + 5, CLUSTER_TIME_END + 5);
     last.raiseFloor(clusterTime(CLUSTER_TIME_END - 9));
     expect(synchronizedTime(last, [nodeId(2)])).toBe(CLUSTER_TIME_END - 1);
-  });
-
-  test("a new leader waits ten seconds for voters that decide whether a long outage took place", () => {
-    const disputed = leading(undefined, DAY_MS, DAY_MS);
-    expect(disputed.canSynchronize(four, at(began + 9_999))).toBe(false);
-    expect(disputed.canSynchronize(four, at(began + 10_000))).toBe(true);
-    const outvoted = leading(YEAR_MS, DAY_MS, DAY_MS, DAY_MS);
-    expect(outvoted.canSynchronize(four, at(began + 1_000))).toBe(true);
-  });
-
-  test("an outage counts for at most five years, and a single voter distrusts a longer one", () => {
-    expect(synchronizedTime(leading(9 * YEAR_MS, 9 * YEAR_MS, 9 * YEAR_MS))).toBe(5 * YEAR_MS);
-    expect(synchronizedTime(leading(5 * YEAR_MS), [])).toBe(5 * YEAR_MS);
-    expect(synchronizedTime(leading(5 * YEAR_MS + 1), [])).toBe(0);
-  });
-
-  test("long outages leave the last ten years of cluster time unused", () => {
-    const clock = leading(26 * YEAR_MS);
-    clock.raiseFloor(clusterTime(22 * YEAR_MS));
-    expect(synchronizedTime(clock, [])).toBe(CLUSTER_TIME_END - 10 * YEAR_MS);
   });
 
   test("leaderSince is the time of synchronization until the leader steps down", () => {

@@ -12,7 +12,7 @@
  * and its stored anchor (see clock-anchor.ts). Before a new leader grants any lease, it *synchronizes*: it collects
  * these estimates and advances to the latest time that a majority of the voters has reached. Learners are excluded
  * because their number is arbitrary. A single wrong clock therefore has no effect, nor does a constant offset, and time
- * never goes backwards. The only voter of a group has no other clock to compare with, and trusts its own within limits.
+ * never goes backwards.
  */
 import type { ClusterTimeMs, MonotonicMs, NodeId, Term, WallTimeMs } from "@kqueuey/base";
 import { clusterTime, must } from "@kqueuey/base";
@@ -22,12 +22,8 @@ import type { ClockAnchor } from "./clock-anchor.ts";
 
 /** How long a sample of the leader's time stays valid. */
 const SAMPLE_WINDOW_MS = 10_000;
-/** No limit shortens an outage to less than this. All leases and all SQS delays and windows expire within this time. */
-export const UNCONDITIONAL_CATCH_UP_MS = 86_400_000;
-/** The longest outage that is counted: five years, within which every delay and every time to live ends. */
-const OUTAGE_MS_MAX = 5 * 365 * 86_400_000;
-/** Wrong clocks must not use up the range of cluster time, so long outages do not advance into its last ten years. */
-const CATCH_UP_END = CLUSTER_TIME_END - 2 * OUTAGE_MS_MAX;
+/** The most that a new leader advances the clock. All leases and all SQS delays and windows expire within this time. */
+export const CATCH_UP_MS_MAX = 86_400_000;
 /** How far cluster time and the wall clock may drift apart before a new anchor is written. */
 const ANCHOR_DRIFT_MS = 50;
 /** A sudden change of at least this size means that the wall clock was stepped. */
@@ -41,9 +37,6 @@ const ESTIMATE_LEAD_MS_MIN = 100;
 const AGREEMENT_MS = 1_000;
 /** How long a new leader waits for further estimates when those received so far disagree. */
 const SYNC_WAIT_MS_MAX = 1_000;
-/** If the voters that have not responded could advance the time by this much, a new leader waits longer for them. */
-const DISPUTED_MS_MIN = 60_000;
-const DISPUTE_WAIT_MS_MAX = 10_000;
 
 /** The pair of cluster time and monotonic time from which a leader counts. */
 interface LeaderOrigin {
@@ -126,35 +119,27 @@ export class ClusterClock {
   /**
    * Returns true if a new leader has enough catch-up estimates from the other voters to synchronize. The first estimate
    * may come from the only wrong clock. So if some node reports that time has elapsed and no majority agrees on how
-   * much, the leader waits up to `SYNC_WAIT_MS_MAX` for the remaining responses. It waits longer if they decide
-   * whether a long outage took place, because the clock cannot advance any more once leases have been granted.
+   * much, the leader waits up to `SYNC_WAIT_MS_MAX` for the remaining responses.
    */
   canSynchronize(others: readonly NodeId[], nowMs: MonotonicMs): boolean {
     const leading = this.#leadingFrom;
     if (leading === undefined) return false;
     if (others.every((id) => this.#responded.has(id))) return true;
     const counted = this.#count(leading, nowMs);
-    const { latest, agreed, attainable } = this.#catchUpOffsets(others);
+    const { latest, agreed } = this.#catchUpOffsets(others);
     if (latest + nowMs < counted + AGREEMENT_MS) return true;
     if (latest - agreed < AGREEMENT_MS) return true;
-    const isDisputed = attainable - Math.max(agreed, counted - nowMs) >= DISPUTED_MS_MIN;
-    return nowMs - leading.sinceMs >= (isDisputed ? DISPUTE_WAIT_MS_MAX : SYNC_WAIT_MS_MAX);
+    return nowMs - leading.sinceMs >= SYNC_WAIT_MS_MAX;
   }
 
-  /**
-   * Returns the highest offset among this node and `others`, the highest one that a majority supports, and the highest
-   * one that would have a majority with the support of the voters that have not responded.
-   */
-  #catchUpOffsets(others: readonly NodeId[]): Record<"latest" | "agreed" | "attainable", number> {
+  /** Returns the highest offset among this node and `others`, and the highest one that a majority supports. */
+  #catchUpOffsets(others: readonly NodeId[]): { readonly latest: number; readonly agreed: number } {
     const offsets = others.map((id) => this.#peerOffsets.get(id) ?? Number.NEGATIVE_INFINITY);
     const all = Float64Array.of(this.#catchUpOffset, ...offsets)
       .sort()
       .reverse();
     const [latest, agreed] = [all[0], all[majoritySize(all.length) - 1]];
-    const silent = others.filter((id) => !this.#responded.has(id)).length;
-    const attainable = all[Math.max(0, majoritySize(all.length) - 1 - silent)];
     return {
-      attainable: must(attainable, "the attainable offset"),
       latest: must(latest, "the highest offset"),
       agreed: must(agreed, "the majority's offset"),
     };
@@ -171,22 +156,16 @@ export class ClusterClock {
   /**
    * Advances a new leader's clock to the time that a majority of this node and the `others` voters supports. The caller
    * has heard from a majority and applied all entries of earlier terms. All later grants count from this time.
-   * An outage of more than a day advances the clock no further than the cluster time `limitMs`.
    */
-  synchronize(others: readonly NodeId[], nowMs: MonotonicMs, limitMs: number = CATCH_UP_END): void {
+  synchronize(others: readonly NodeId[], nowMs: MonotonicMs): void {
     const leading = this.#leadingFrom;
     if (leading === undefined) return;
     const counted = this.#count(leading, nowMs);
     const { agreed } = this.#catchUpOffsets(others);
-    const estimated = Math.floor(agreed + nowMs);
-    const isCredible = others.length > 0 || estimated - counted <= OUTAGE_MS_MAX;
-    const latest = Math.max(
-      counted + UNCONDITIONAL_CATCH_UP_MS,
-      Math.min(counted + OUTAGE_MS_MAX, limitMs, CATCH_UP_END),
+    const cluster = Math.max(
+      counted,
+      Math.min(Math.floor(agreed + nowMs), counted + CATCH_UP_MS_MAX, CLUSTER_TIME_END - 1),
     );
-    const cluster = isCredible
-      ? Math.max(counted, Math.min(estimated, latest, CLUSTER_TIME_END - 1))
-      : counted;
     this.#leadingFrom = { ...leading, cluster, monotonicMs: nowMs };
     this.#leaderSince = cluster;
     this.#markSynchronized(this.#sampledTerm);

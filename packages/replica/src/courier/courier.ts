@@ -33,7 +33,6 @@ import { Destinations } from "./destinations.ts";
 import type { DroppedDuplicates } from "./dropped-duplicates.ts";
 import type { ExpectedCopies } from "./expected-copies.ts";
 import { KeyedSender } from "./keyed-sender.ts";
-import { LaneRotation } from "./lane-rotation.ts";
 import type { LaneTargetsDeps } from "./lane-targets.ts";
 import { STALLED_AFTER_MS } from "./reply-waits.ts";
 import { RetryPauses } from "./retry-pauses.ts";
@@ -92,7 +91,6 @@ export class Courier implements LeaderTask {
   readonly #groupPauses = new RetryPauses();
   /** When messages may be shipped to a queue again. */
   readonly #queuePauses = new RetryPauses();
-  readonly #rotation = new LaneRotation();
   readonly #rooms: RoomReporter;
   readonly #keyed: KeyedSender;
   readonly #destinations = new Destinations(
@@ -193,8 +191,7 @@ export class Courier implements LeaderTask {
     const { transfers, topics } = this.#deps.machine();
     const ofQueues: Lane[] = [];
     const ofTopics: Lane[] = [];
-    for (const lane of this.#rotation.next(transfers.lanes))
-      (topics.has(lane.source) ? ofTopics : ofQueues).push(lane);
+    for (const lane of transfers.lanes) (topics.has(lane.source) ? ofTopics : ofQueues).push(lane);
     this.#sendKeyed(ofQueues);
     const sorted = this.#sortLanes(ofQueues);
     const copies = this.#subscriptions.route(ofTopics, (group) => this.#canShip(group));

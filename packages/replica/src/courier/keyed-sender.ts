@@ -28,7 +28,6 @@ interface KeyedSenderDeps {
     readonly readResponseBodies: BudgetedRead;
     released(records: readonly Uint8Array[]): void;
     later(task: () => void): void;
-    metadata(): { readonly level: number } | undefined;
   };
   readonly duplicates: DroppedDuplicates;
   readonly followUps: TopicFollowUps | undefined;
@@ -51,8 +50,6 @@ interface Send {
 /** Gets the message that has the key now, or undefined if the send has failed. */
 type OnSent = (stored: StoredMessage | undefined) => void;
 
-/** Below this feature level, a node may be unable to decode a request that is marked as a transfer. */
-const TRANSFER_MARK_LEVEL = 7;
 const NO_CALL = new Uint8Array(KEY_BYTES);
 
 /** The keyed sends of one period of leadership. */
@@ -103,7 +100,6 @@ export class KeyedSender {
     records: readonly Uint8Array[],
   ): void {
     const delivered: OutboxMessage[] = [];
-    const level = this.#deps.node.metadata()?.level;
     let left = messages.length;
     for (const [position, message] of messages.entries()) {
       const { envelope, target } = message;
@@ -121,11 +117,7 @@ export class KeyedSender {
       if (record === LOST_BODY) onSent(undefined);
       else if (this.#deps.followUps?.isForTopic(message))
         this.#publish(group, message, record, onSent);
-      else
-        this.#send(
-          { group, target, command: encodeKeyedFollowUp(envelope, record, level) },
-          onSent,
-        );
+      else this.#send({ group, target, command: encodeKeyedFollowUp(envelope, record) }, onSent);
     }
   }
 
@@ -137,8 +129,7 @@ export class KeyedSender {
   }
 
   #send(send: Send, done: OnSent, mayReuseKey = true): void {
-    const isTransfer = (this.#deps.node.metadata()?.level ?? 0) >= TRANSFER_MARK_LEVEL;
-    this.#deps.call(send.group, { kind: "command", command: send.command, isTransfer }, (reply) => {
+    this.#deps.call(send.group, { kind: "command", command: send.command }, (reply) => {
       const sent =
         reply.kind === "outcome" && reply.outcome.kind === "sent" ? reply.outcome : undefined;
       const stored =

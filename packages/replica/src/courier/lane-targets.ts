@@ -90,15 +90,16 @@ export class LaneTargets {
       isDeadLetter,
       isDraining: lane.subscription.isDraining,
       deadLetters,
-      predecessors: target.isFifo ? predecessorsOf(lane) : [],
+      predecessors: target.isFifo ? predecessorsOf(metadata, lane) : [],
     };
   }
 }
 
-function predecessorsOf(lane: SubscriptionLane): readonly number[] {
+function predecessorsOf(metadata: QueueMachine, lane: SubscriptionLane): readonly number[] {
   const { subscription, topic, queue, isDeadLetter } = lane;
-  if (isDeadLetter) return [];
-  return topic.draining
-    .filter((each) => each.queue === queue && each.id < subscription.id)
+  if (isDeadLetter || topic.draining.length === 0) return [];
+  return metadata.subscriptions
+    .ofQueue(queue)
+    .filter(({ id, topicId }) => topicId === subscription.topicId && id < subscription.id)
     .map(({ id }) => id);
 }

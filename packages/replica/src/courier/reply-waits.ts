@@ -8,7 +8,6 @@
 
 import type { LaneTail, QueueMachine } from "@kqueuey/queue";
 import type { EngineReply } from "../api/engine-request.ts";
-import { LaneRotation } from "./lane-rotation.ts";
 
 /** Longer than an election in the target's group, so that a failover there does not change the order of messages. */
 export const STALLED_AFTER_MS = 2_000;
@@ -44,7 +43,6 @@ export class ReplyWaits<Wait> {
   #waits: Wait[] = [];
   #isStopped = false;
   #seenIndex = -1;
-  readonly #rotation = new LaneRotation();
   #nextCheckMs = 0;
 
   constructor(deps: ReplyWaitsDeps<Wait>) {
@@ -72,7 +70,7 @@ export class ReplyWaits<Wait> {
     if (nowMs >= this.#nextCheckMs) {
       this.#nextCheckMs = nowMs + this.#deps.checkEveryMs;
       const followsTopics = this.#deps.follows === "topics";
-      for (const lane of this.#rotation.next(transit.lanes))
+      for (const lane of transit.lanes)
         if (topics.has(lane.source) === followsTopics)
           this.#recordHead(lane, transit.headNumber(lane), nowMs);
     } else if (this.#waits.length === 0 || (appliedIndex === this.#seenIndex && !hasChanged))

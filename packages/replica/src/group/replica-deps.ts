@@ -7,7 +7,6 @@ import type { CheckpointMeta } from "@kqueuey/storage";
 import type { ApplierDeps } from "../apply/applier.ts";
 import type { AnchorWriterDeps } from "../clock/anchor-writer.ts";
 import type { DedupSyncDeps } from "../dedup/dedup-sync.ts";
-import type { DiskSpace } from "../health/disk-space.ts";
 import type { LeaderNode } from "../leader/leader-node.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
 
@@ -35,7 +34,6 @@ export interface ReplicaDeps
   isStorageFull(): boolean;
   /** The peers that report a full disk. */
   readonly fullPeers: ReadonlySet<NodeId>;
-  readonly diskSpace: DiskSpace;
   /** Reports a change of role, leader or term. */
   roleChanged(state: SoftState): void;
   /** Reports that a checkpoint started, or that it ended, successfully or not. */

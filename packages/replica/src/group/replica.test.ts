@@ -378,11 +378,9 @@ describe("a new leader", () => {
     expect(timeOf(it)).toBeGreaterThanOrEqual(3_600_000);
   });
 
-  test("a new leader stops waiting for time estimates after ten seconds and ignores a single node's estimate", () => {
+  test("a new leader stops waiting for time estimates after a second and ignores a single node's estimate", () => {
     const { it, replies } = elected();
-    it.passAcknowledged(8_800, [two]);
-    expect(replies).toEqual([]);
-    it.passAcknowledged(400, [two]);
+    it.passAcknowledged(200, [two]);
     expect(replies).toMatchObject([{ kind: "found" }]);
     expect(timeOf(it)).toBeLessThan(60_000);
   });

@@ -105,21 +105,6 @@ export class ClusterHealth {
     return this.#areLinked(this.#id, peer);
   }
 
-  /** Returns the peers that this node does not reach although a third node reaches both, so that they are running. */
-  cutPeers(): NodeId[] {
-    const others = this.#deps.others();
-    const witnesses = others.filter(
-      (peer) => this.reaches(peer) && this.#reportOf(peer) !== undefined,
-    );
-    return others.filter(
-      (peer) =>
-        !this.reaches(peer) &&
-        witnesses.some(
-          (witness) => this.isBetterConnected(witness) && this.#areLinked(witness, peer),
-        ),
-    );
-  }
-
   /** Returns true if this node is not stalling and reaches every peer, and no peer can count as silent within `ms`. */
   staysHealthyFor(ms: number): boolean {
     if (this.stalls.isStalling) return false;

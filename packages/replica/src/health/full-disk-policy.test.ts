@@ -2,7 +2,6 @@
 import { logIndex, monotonic, type NodeId, nodeId, term } from "@kqueuey/base";
 import type { AppendRequest, PeerStatus } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
-import { DiskSpace } from "./disk-space.ts";
 import { FullDiskPolicy } from "./full-disk-policy.ts";
 
 type Peer = Pick<PeerStatus, "id" | "role" | "active" | "state" | "match">;
@@ -41,7 +40,7 @@ class Bench {
         },
         store: { logHeadroomBytes: () => this.freeBytes },
       },
-      { isStorageFull: () => this.full.has(id), fullPeers: this.full, diskSpace: new DiskSpace() },
+      { isStorageFull: () => this.full.has(id), fullPeers: this.full },
     );
   }
 }

@@ -12,23 +12,19 @@ import {
   type Raft,
   type RaftStatus,
 } from "@kqueuey/raft";
-import type { DiskRoom, GroupStore } from "@kqueuey/storage";
-import { AMPLE_ROOM, type DiskSpace } from "./disk-space.ts";
+import type { GroupStore } from "@kqueuey/storage";
 import { SUCCESSOR_LAG_MAX, TRANSFER_INTERVAL_MS } from "./transfer-rules.ts";
 
 /** How long a full follower ignores appends. Each response would make the leader resend entries that do not fit. */
 const IGNORE_APPENDS_MS = 2_000;
 /** An upper bound of the WAL's overhead per entry. */
 const ENTRY_BYTES = 64;
-/** The room of a full node that has not reported any, as nodes of earlier releases do not. */
-const NO_ROOM: DiskRoom = { roomBytes: 0, segmentBytes: 1 };
 
 /** Reports which disks are full. */
 export interface DiskSpaceView {
   isStorageFull(): boolean;
   /** The peers that report a full disk. */
   readonly fullPeers: ReadonlySet<NodeId>;
-  readonly diskSpace: DiskSpace;
 }
 
 /** The parts of Raft and the store that {@link FullDiskPolicy} uses. */
@@ -47,7 +43,6 @@ export class FullDiskPolicy {
   readonly #space: DiskSpaceView;
   /** Cached on each tick, because computing it costs more than a send. */
   #majorityHadSpace = false;
-  #rooms: { readonly quorum: DiskRoom; readonly leader: DiskRoom } | undefined;
   #nextTransferMs = 0;
   #lastSuccessor = 0;
   /** The bytes of admitted appends that have not been submitted to the WAL yet. All replicas share the WAL. */
@@ -66,18 +61,6 @@ export class FullDiskPolicy {
     return this.#space.fullPeers.size === 0 || this.#majorityHadSpace || this.#majorityHasSpace();
   }
 
-  /** On the leader, the room that a quorum of the active voters has. A minority of small disks does not lower it. */
-  get quorumRoom(): DiskRoom {
-    this.#rooms ??= this.#measureRooms();
-    return this.#rooms.quorum;
-  }
-
-  /** The same for a quorum that includes this leader, which has to write every entry that it proposes. */
-  get leaderRoom(): DiskRoom {
-    this.#rooms ??= this.#measureRooms();
-    return this.#rooms.leader;
-  }
-
   /**
    * Returns true if no snapshot should be sent because this node's disk and the peer's are both full. The snapshot
    * would keep the leader from deleting bodies during the transfer, and it would not fit on the peer's disk.
@@ -88,7 +71,6 @@ export class FullDiskPolicy {
 
   /** Transfers leadership away from a full leader if the other voters can accept sends without it. */
   tick(nowMs: MonotonicMs, isLeader: boolean): void {
-    this.#rooms = undefined;
     this.#majorityHadSpace = isLeader && this.#space.fullPeers.size > 0 && this.#majorityHasSpace();
     if (!isLeader || !this.#space.isStorageFull() || nowMs < this.#nextTransferMs) return;
     const { raft } = this.#deps;
@@ -140,20 +122,6 @@ export class FullDiskPolicy {
     return !isAnyFull || withSpace.length + 1 >= needed;
   }
 
-  #measureRooms(): { readonly quorum: DiskRoom; readonly leader: DiskRoom } {
-    const { diskSpace, fullPeers } = this.#space;
-    const { id: self, peers } = this.#deps.raft.status();
-    const voters = peers.filter(({ id, role }) => id !== self && role === "voter");
-    const own = diskSpace.ownRoom ?? (this.#space.isStorageFull() ? NO_ROOM : AMPLE_ROOM);
-    const rooms = voters
-      .filter(({ active }) => active)
-      .map(({ id }) => diskSpace.roomOf(id) ?? (fullPeers.has(id) ? NO_ROOM : AMPLE_ROOM))
-      .concat(own)
-      .sort((a, b) => segmentsOf(b) - segmentsOf(a));
-    const quorum = rooms[majoritySize(voters.length + 1) - 1] ?? rooms.at(-1) ?? own;
-    return { quorum, leader: segmentsOf(own) < segmentsOf(quorum) ? own : quorum };
-  }
-
   #otherVoters(): {
     readonly withSpace: readonly Pick<PeerStatus, "id" | "state" | "match">[];
     /** The majority size of all voters, including this node. */
@@ -169,8 +137,4 @@ export class FullDiskPolicy {
       isAnyFull: voters.some(({ id }) => fullPeers.has(id)),
     };
   }
-}
-
-function segmentsOf({ roomBytes, segmentBytes }: DiskRoom): number {
-  return roomBytes / segmentBytes;
 }

@@ -4,7 +4,6 @@ import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { logIndex, term } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
 import type { NodeRole } from "../wire/frame.ts";
-import { DiskSpace } from "./disk-space.ts";
 import { LostEntriesDetector } from "./lost-entries.ts";
 import { RoundTripTimes } from "./round-trip-times.ts";
 import { DISK_FULL } from "./transfer-rules.ts";
@@ -41,7 +40,6 @@ interface ReportedStatus {
 /** The last reported status of every peer. */
 export class PeerStatusTracker {
   readonly trips: RoundTripTimes = new RoundTripTimes();
-  readonly diskSpace: DiskSpace;
   readonly #statuses = new Map<NodeId, ReportedStatus>();
   readonly #conditions = new Map<NodeId, readonly string[]>();
   readonly #full = new Set<NodeId>();
@@ -49,10 +47,6 @@ export class PeerStatusTracker {
   /** The peers whose replica is open on the current connection. Before that, they do not respond to heartbeats. */
   readonly #open = new Set<NodeId>();
   readonly #lostEntries = new LostEntriesDetector();
-
-  constructor(diskSpace: DiskSpace = new DiskSpace()) {
-    this.diskSpace = diskSpace;
-  }
 
   /** Records a peer's status frame. */
   onStatus(from: NodeId, status: Omit<ReportedStatus, "atMs">, nowMs: MonotonicMs): void {
@@ -87,7 +81,6 @@ export class PeerStatusTracker {
     this.#open.delete(peer);
     this.#conditions.delete(peer);
     this.#full.delete(peer);
-    this.diskSpace.onReport(peer, undefined);
     this.trips.forget(peer);
     this.#nodeInfo.delete(peer);
   }

@@ -6,7 +6,6 @@ import type { NodeConfig } from "../api/node-config.ts";
 import type { Net } from "../api/ports.ts";
 import { advertisedFeatures } from "../wire/features.ts";
 import { controlFrame } from "../wire/frame.ts";
-import type { DiskSpace } from "./disk-space.ts";
 import { type NodeReport, roleOf } from "./peer-status.ts";
 import { DISK_FULL } from "./transfer-rules.ts";
 
@@ -17,7 +16,6 @@ export interface StatusReporterDeps {
   status(): RaftStatus | undefined;
   isDead(): boolean;
   isStorageFull(): boolean;
-  readonly diskSpace?: Pick<DiskSpace, "hasUrgentChange" | "takeReport">;
   /** Returns the addresses of all known members. */
   members(): readonly MemberAddress[];
   /** Returns the lineage of this node's data. It is "" by default. */
@@ -65,14 +63,10 @@ export class StatusReporter {
   }
 
   /**
-   * True if the disk has become full, has free space again, or has considerably more or less room than at the last
-   * report. Under load, the leader must learn of that change at once.
+   * True if the disk has become full, or has free space again, since the last report. Under load, the leader must learn
+   * of that change at once.
    */
   get hasUrgentChange(): boolean {
-    return this.#hasFullChanged || this.#deps.diskSpace?.hasUrgentChange === true;
-  }
-
-  get #hasFullChanged(): boolean {
     return this.#deps.isStorageFull() !== (this.#reportedFull ?? false);
   }
 
@@ -93,19 +87,17 @@ export class StatusReporter {
 
   /** Sends the features, the status and the conditions to `peers`. */
   sendTo(peers: readonly NodeId[]): void {
-    if (this.#hasFullChanged) this.#reportedFull = this.#deps.isStorageFull();
+    if (this.hasUrgentChange) this.#reportedFull = this.#deps.isStorageFull();
     const { net } = this.#deps;
     const { role, term: at, applied, clientUrl, conditions: names, nodeInfo } = this.build();
     const frame = controlFrame({ kind: "status", role, term: at, applied, clientUrl });
     const lineage = this.#deps.lineage?.() ?? "";
-    const space = this.#deps.diskSpace?.takeReport();
     const features = controlFrame({
       kind: "features",
       names: advertisedFeatures(this.#config.pinnedLevel),
       members: this.#deps.members(),
       nodeInfo,
       ...(lineage === "" ? {} : { lineage }),
-      ...(space && { space }),
     });
     for (const peer of peers) {
       net.send(peer, "main", features);

@@ -10,12 +10,11 @@ import {
   sequence,
 } from "@kqueuey/queue";
 import { LOST_BODY } from "@kqueuey/storage";
-import { beforeEach, describe, expect, test, vi } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import type { EngineReply } from "../api/engine-request.ts";
 import type { InspectQuery, InspectResult } from "../api/inspect-query.ts";
 import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
-import { Inspector, WAITING_QUERIES_MAX } from "./inspector.ts";
-import { ITEMS_PER_SLICE } from "./sliced-work.ts";
+import { Inspector } from "./inspector.ts";
 
 const QUEUE = queueId(1);
 const MISSING_QUEUE = queueId(7);
@@ -34,8 +33,6 @@ function recordOf(body: string): Uint8Array {
 /** A leader whose queue has two messages and three waiting receives, the last of which arrived at 400 ms. */
 class Leader {
   readonly log = new ManualLog();
-  /** The tasks for later runs of the engine. */
-  readonly deferred: (() => void)[] = [];
   readonly inspector: Inspector;
   /** The records that the disk returns, or undefined if the read fails. */
   records: readonly Uint8Array[] | undefined = BODIES.map(recordOf);
@@ -45,7 +42,6 @@ class Leader {
     this.inspector = new Inspector({
       machine: () => this.log.machine,
       clusterNow: () => this.log.machine.now,
-      later: (task) => this.deferred.push(task),
       samples: { read: () => ({ ageMs: 0, samples: [] }) },
       receives: {
         readBodies: (refs, done) => done(this.records?.slice(0, refs.length)),
@@ -95,49 +91,6 @@ class Leader {
     );
   }
 }
-
-describe("Inspector with many queues", () => {
-  const count = 2.5 * ITEMS_PER_SLICE;
-  const order = { sort: "name", descending: true, offset: 1, limit: 1 } as const;
-  const query = { kind: "stats", search: "", names: [], ...order } as const;
-  let leader = new Leader();
-  beforeEach(() => {
-    leader = new Leader();
-    for (let id = 2; id <= count; id++) leader.log.write(creationOf(queueId(id), `q${id}`));
-  });
-
-  test("a sample and a statistics query read one slice of the queues per run", () => {
-    const loads = vi.spyOn(leader.log.machine, "loads");
-    const reply = vi.fn();
-    leader.inspector.tick(monotonic(0));
-    leader.inspector.execute(query, reply);
-    for (const task of leader.deferred) {
-      const read = loads.mock.results.flatMap(({ value }) => value);
-      expect(read.length).toBeLessThanOrEqual(ITEMS_PER_SLICE);
-      expect(reply).not.toHaveBeenCalled();
-      loads.mockClear();
-      task();
-    }
-    const total = { available: 2, waiting: 3 * count };
-    const result = { queues: [{ name: "q998" }], found: count, total };
-    expect(leader.deferred.length).toBeGreaterThan(0);
-    expect(reply.mock.calls).toMatchObject([[{ result }]]);
-  });
-
-  test("a sample reads no queue if no entry was applied since the last one", () => {
-    leader.inspector.tick(monotonic(0));
-    for (const task of leader.deferred) task();
-    const loads = vi.spyOn(leader.log.machine, "loads");
-    leader.inspector.tick(monotonic(5_000));
-    expect(loads).not.toHaveBeenCalled();
-  });
-
-  test("a statistics query is throttled if too many are waiting", () => {
-    const reply = vi.fn();
-    for (let at = 0; at <= WAITING_QUERIES_MAX; at++) leader.inspector.execute(query, reply);
-    expect(reply.mock.calls).toMatchObject([[{ code: "THROTTLED" }]]);
-  });
-});
 
 describe("Inspector", () => {
   let leader = new Leader();

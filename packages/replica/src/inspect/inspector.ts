@@ -20,11 +20,7 @@ import {
   listQueueStats,
   type QueueStatsSources,
 } from "./queue-stats.ts";
-import { type Sliced, SlicedWork } from "./sliced-work.ts";
 import { TopicReporter } from "./topic-reporter.ts";
-
-/** The maximum number of statistics queries that wait for their turn. */
-export const WAITING_QUERIES_MAX = 256;
 
 type Reply = (reply: EngineReply) => void;
 
@@ -37,8 +33,6 @@ export interface InspectorDeps {
     "readBodies" | "waitingFor" | "lastReceiveMs" | "workersOf"
   >;
   readonly samples: Pick<QueueSamples, "read">;
-  /** Calls a function in the next run of the engine. */
-  later(task: () => void): void;
 }
 
 /** Executes peek, explain and queue statistics queries. */
@@ -46,38 +40,19 @@ export class Inspector {
   readonly #deps: InspectorDeps;
   readonly #rates = new QueueRates();
   readonly #topics: TopicReporter;
-  readonly #work: SlicedWork;
-  #isSampling = false;
-  /** The applied index at which the last sample began. */
-  #sampledIndex: number | undefined;
   #nowMs: MonotonicMs | undefined;
 
   constructor(deps: InspectorDeps) {
     this.#deps = deps;
     this.#topics = new TopicReporter(deps);
-    this.#work = new SlicedWork((task) => deps.later(task));
   }
 
   /** Samples the counters of queues and topics if a sample is due. The leader calls it for every request. */
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    if (this.#isSampling || !this.#rates.isDue(nowMs)) return;
-    this.#isSampling = true;
-    this.#work.add(this.#sample());
-  }
-
-  *#sample(): Sliced {
-    const machine = this.#deps.machine();
-    const nowMs = this.#nowMs ?? monotonic(0);
-    if (machine.appliedIndex === this.#sampledIndex) {
-      this.#rates.repeatSample(nowMs);
-      this.#topics.repeatSample();
-    } else {
-      this.#sampledIndex = machine.appliedIndex;
-      yield* this.#rates.sample(nowMs, yield* readCounters(machine));
-      yield* this.#topics.sample();
-    }
-    this.#isSampling = false;
+    if (!this.#rates.isDue(nowMs)) return;
+    this.#rates.sample(nowMs, readCounters(this.#deps.machine()));
+    this.#topics.sample();
   }
 
   /** Executes a query and replies once, after reading any bodies that it needs. */
@@ -104,11 +79,7 @@ export class Inspector {
         return;
       case "stats":
       case "ownerStats":
-        if (this.#work.size < WAITING_QUERIES_MAX) this.#work.add(this.#queueStats(query, respond));
-        else
-          reply(
-            failure("THROTTLED", "too many requests for statistics are waiting: retry shortly"),
-          );
+        respond(this.#queueStats(query));
         return;
       case "topics":
         respond({ kind: "topics", reports: this.#topics.report(query.selections) });
@@ -217,30 +188,30 @@ export class Inspector {
     );
   }
 
-  *#queueStats(query: StatsQuery, respond: (result: InspectResult) => void): Sliced {
-    const nowMs = this.#nowMs;
+  #queueStats(query: StatsQuery): InspectResult {
     const machine = this.#deps.machine();
     const { receives } = this.#deps;
     const sources: QueueStatsSources = {
-      all: yield* readCounters(machine),
-      ratesOf: (queues) => (nowMs === undefined ? ZERO_RATES : this.#rates.of(queues, nowMs)),
+      all: readCounters(machine),
+      ratesOf: (queues) =>
+        this.#nowMs === undefined ? ZERO_RATES : this.#rates.of(queues, this.#nowMs),
       oldestSecond: (queue) => machine.oldestSecond(queue),
       waiting: (queue) => receives.waitingFor(queue),
     };
-    const result = yield* listQueueStats(sources, query);
-    const partitions = yield* listPartitionStats(sources, query);
+    const result = listQueueStats(sources, query);
+    const partitions = listPartitionStats(sources, query);
     const details = groupDetails(machine, result.queues, partitions);
-    const activity = yield* groupActivity(
+    const activity = groupActivity(
       {
         machine,
         rateOf: (counter, queues) =>
-          nowMs === undefined ? 0 : this.#rates.rateOf(counter, queues, nowMs),
+          this.#nowMs === undefined ? 0 : this.#rates.rateOf(counter, queues, this.#nowMs),
         workersOf: (queue) => receives.workersOf(queue),
         ...sources,
       },
       [...result.queues, ...partitions],
     );
-    respond({ details, activity, ...result });
+    return { details, activity, ...result };
   }
 
   /** Reads the messages' bodies and truncates them. The bytes are copied because the records are shared. */

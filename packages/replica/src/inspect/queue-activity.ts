@@ -8,7 +8,6 @@ import type {
 } from "../api/inspect-query.ts";
 import type { WorkerCounts } from "../receives/worker-estimates.ts";
 import type { QueueCounters } from "./queue-rates.ts";
-import { forEachSlice, type Sliced } from "./sliced-work.ts";
 
 /** The data from which the activity is built. */
 export interface ActivitySources {
@@ -23,30 +22,26 @@ export interface ActivitySources {
 const SLOW_RATE_INTERVAL_MS = 2_500;
 
 /** Returns the totals of a Raft group, and the activity of those `listed` queues and partitions that have any. */
-export function* groupActivity(
+export function groupActivity(
   sources: ActivitySources,
   listed: readonly { readonly id: QueueId }[],
-): Sliced<GroupActivity> {
+): GroupActivity {
   const ids = new Set(listed.map(({ id }) => id));
   const queues: QueueActivity[] = [];
   const partitions: PartitionedWorkers[] = [];
   let totalWorkers = 0;
-  let totalFailed = 0;
-  const visit = (queue: QueueCounters): void => {
+  for (const queue of sources.all) {
     const { id, parent } = queue;
     const { recent: workers, watching: waiting } = sources.workersOf(id);
     if (parent === undefined) totalWorkers += workers;
     else if (workers > 0) partitions.push({ parent, workers, waiting });
-    if (!ids.has(id)) return;
+    if (!ids.has(id)) continue;
     const failed = sources.rateOf("failures", [queue]);
     const limit = activeLimitOf(queue, sources);
     if (failed + workers > 0 || limit !== undefined) queues.push({ id, failed, workers, limit });
-  };
-  yield* forEachSlice(sources.all, (slice) => {
-    for (const queue of slice) visit(queue);
-    totalFailed += sources.rateOf("failures", slice);
-  });
-  return { queues, failed: totalFailed, workers: totalWorkers, partitions };
+  }
+  const failed = sources.rateOf("failures", sources.all);
+  return { queues, failed, workers: totalWorkers, partitions };
 }
 
 /**

@@ -14,7 +14,7 @@ describe("QueueRates", () => {
   const zero = { sent: 0, received: 0, deleted: 0 };
   let rates = new QueueRates();
   const sample = (nowMs: number, ...queues: readonly QueueStats[]): void =>
-    void Array.from(rates.sample(monotonic(nowMs), queues));
+    rates.sample(monotonic(nowMs), queues);
   const ratesAt = (nowMs: number, ...queues: readonly QueueStats[]): Rates =>
     rates.of(queues, monotonic(nowMs));
 

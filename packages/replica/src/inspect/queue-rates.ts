@@ -5,7 +5,6 @@
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import type { QueueId, QueueMachine, QueueStats } from "@kqueuey/queue";
-import { forEachSlice, ITEMS_PER_SLICE, type Sliced } from "./sliced-work.ts";
 
 const SAMPLE_INTERVAL_MS = 5_000;
 
@@ -33,8 +32,7 @@ export interface Rates {
 /** The rates of an idle queue. */
 export const ZERO_RATES: Rates = { sent: 0, received: 0, deleted: 0 };
 
-const COUNTERS = ["taken", "granted", "removed", "failures", "limitHits"] as const;
-type Counter = (typeof COUNTERS)[number];
+type Counter = "taken" | "granted" | "removed" | "failures" | "limitHits";
 
 /** The last two samples of all queues' counters. */
 export class QueueRates {
@@ -47,24 +45,10 @@ export class QueueRates {
   }
 
   /** Stores the current counters and drops the older of the two previous samples. */
-  *sample(nowMs: MonotonicMs, queues: readonly QueueCounters[]): Sliced {
-    const counters = new Map<QueueId, QueueCounters>();
-    yield* forEachSlice(queues, (slice) => {
-      for (const queue of slice) {
-        // Both samples share the object of an idle queue, and an unused queue needs none.
-        const known = this.#last?.counters.get(queue.id);
-        const kept = haveEqualCounters(known, queue) ? known : queue;
-        if (kept !== undefined) counters.set(queue.id, kept);
-      }
-    });
+  sample(nowMs: MonotonicMs, queues: readonly QueueCounters[]): void {
     this.#before = this.#last;
+    const counters = new Map(queues.map((queue) => [queue.id, queue]));
     this.#last = { atMs: nowMs, counters };
-  }
-
-  /** Takes a sample that has the counters of the last one, because none has changed. */
-  repeatSample(nowMs: MonotonicMs): void {
-    this.#before = this.#last;
-    this.#last &&= { atMs: nowMs, counters: this.#last.counters };
   }
 
   /** Returns the combined rates of `queues`, which are zero until there is an earlier sample. */
@@ -87,23 +71,9 @@ export class QueueRates {
   }
 }
 
-function haveEqualCounters(before: QueueCounters | undefined, now: QueueCounters): boolean {
-  return COUNTERS.every((counter) => (before?.[counter] ?? 0) === (now[counter] ?? 0));
-}
-
-/** Returns the counters of all queues. It skips those that are created meanwhile, so that no name appears twice. */
-export function* readCounters(machine: QueueMachine): Sliced<readonly QueueCounters[]> {
-  const newest = machine.queueIds().at(-1) ?? 0;
-  const all: QueueCounters[] = [];
-  for (;;) {
-    const loads = machine.loads({ after: all.at(-1)?.id ?? 0, max: ITEMS_PER_SLICE });
-    for (const load of loads) {
-      if (load.id > newest) return all;
-      all.push(withEvents(machine, load));
-    }
-    if (loads.length < ITEMS_PER_SLICE) return all;
-    yield;
-  }
+/** Returns the current counters of all queues of a state machine. */
+export function readCounters(machine: QueueMachine): readonly QueueCounters[] {
+  return machine.stats().map((queue) => withEvents(machine, queue));
 }
 
 /** Adds the counts of a queue's job events to its statistics. */

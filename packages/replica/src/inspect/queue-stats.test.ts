@@ -45,9 +45,9 @@ class Queues implements QueueStatsSources {
   waiting = (queue: number): number => 5 * queue;
 
   list(query: Partial<Query>): Result {
-    const step = listQueueStats(this, { ...ALL, ...query }).next();
-    if (step.done !== true) throw new Error("a few queues must fit into one slice");
-    return step.value;
+    const result = listQueueStats(this, { ...ALL, ...query });
+    if (result.kind !== "stats") throw new Error(`unexpected result kind ${result.kind}`);
+    return result;
   }
 
   names(query: Partial<Query>): readonly string[] {

@@ -2,7 +2,6 @@
  * Lists the statistics of all queues. There may be thousands of queues, so the leader filters, sorts and paginates
  * them, and builds the full statistics only for the requested page.
  */
-import { PartialSort } from "@kqueuey/base";
 import { isManagedQueue, type QueueId, type QueueMachine, type QueueStats } from "@kqueuey/queue";
 import type {
   GroupDetails,
@@ -12,8 +11,8 @@ import type {
   QueueStatsSortKey,
   StatsQuery,
 } from "../api/inspect-query.ts";
+import { sortedPage } from "./partial-sort.ts";
 import type { Rates } from "./queue-rates.ts";
-import { forEachSlice, type Sliced } from "./sliced-work.ts";
 
 /** The data from which queue statistics are built. */
 export interface QueueStatsSources {
@@ -24,52 +23,39 @@ export interface QueueStatsSources {
   waiting(queue: QueueId): number;
 }
 
-type StatsResult = Extract<InspectResult, { kind: "stats" }>;
-
 /** Returns one page of queue statistics and the totals of all queues. */
-export function* listQueueStats(
+export function listQueueStats(
   sources: QueueStatsSources,
   query: StatsQuery,
-): Sliced<StatsResult> {
-  const { sort, offset, limit } = query;
-  const direction = query.descending ? -1 : 1;
-  const nameDirection = sort === "name" ? direction : 1;
-  const first = new PartialSort<{ readonly queue: QueueStats; readonly value: number }>(
-    offset + limit,
-    (a, b) => (a.value - b.value) * direction || byName(a.queue, b.queue) * nameDirection,
+): Extract<InspectResult, { kind: "stats" }> {
+  const all = sources.all.filter(({ parent }) => parent === undefined);
+  const { sort, descending, offset, limit } = query;
+  const found = all.filter(filterOf(query));
+  const compare = comparatorFor(sort, sources);
+  const page = sortedPage(
+    found,
+    { from: offset, to: offset + limit },
+    (a, b) => (descending ? compare(b, a) : compare(a, b)) || byName(a, b),
   );
-  const matches = filterOf(query);
-  let [found, queueCount] = [0, 0];
-  yield* forEachSlice(sources.all, (slice) => {
-    for (const queue of slice) {
-      if (queue.parent !== undefined) continue;
-      queueCount += 1;
-      if (!matches(queue)) continue;
-      found += 1;
-      first.add({ queue, value: sortValueOf(queue, sort, sources) });
-    }
-  });
-  const queues: QueueStatsRow[] = [];
-  yield* forEachSlice(first.sorted().slice(offset), (slice) => {
-    for (const { queue } of slice) queues.push(statsOf(queue, sources));
-  });
-  return { kind: "stats", queues, found, total: yield* totalOf(sources), queueCount };
+  return {
+    kind: "stats",
+    queues: page.map((queue) => statsOf(queue, sources)),
+    found: found.length,
+    total: totalOf(sources),
+    queueCount: all.length,
+  };
 }
 
 /** Returns the statistics of all partitions that match the query's filter. */
-export function* listPartitionStats(
+export function listPartitionStats(
   sources: QueueStatsSources,
   query: StatsQuery,
-): Sliced<readonly PartitionStatsRow[]> {
+): readonly PartitionStatsRow[] {
   const matches = filterOf(query);
-  const rows: PartitionStatsRow[] = [];
-  yield* forEachSlice(sources.all, (slice) => {
-    for (const queue of slice) {
-      const { parent } = queue;
-      if (parent !== undefined && matches(queue)) rows.push({ parent, ...statsOf(queue, sources) });
-    }
+  return sources.all.flatMap((queue) => {
+    const { parent } = queue;
+    return parent !== undefined && matches(queue) ? { parent, ...statsOf(queue, sources) } : [];
   });
-  return rows;
 }
 
 function filterOf(query: StatsQuery): (queue: QueueStats) => boolean {
@@ -124,54 +110,59 @@ function byName(a: QueueStats, b: QueueStats): number {
 }
 
 /**
- * Returns the value by which a queue is sorted. In ascending order of age, empty queues come first, followed by the
- * other queues from the youngest to the oldest waiting message.
+ * Returns the ascending comparator for `sort`. When sorting by age, empty queues come first, followed by the other
+ * queues from the youngest to the oldest waiting message.
  */
-function sortValueOf(
-  queue: QueueStats,
+function comparatorFor(
   sort: QueueStatsSortKey,
-  sources: QueueStatsSources,
-): number {
+  { ratesOf, oldestSecond }: QueueStatsSources,
+): (a: QueueStats, b: QueueStats) => number {
   switch (sort) {
     case "name":
-      return 0;
-    case "oldest":
-      return -(sources.oldestSecond(queue.id) ?? Number.MAX_VALUE);
+      return byName;
+    case "oldest": {
+      const secondOf = memoized(({ id }) => oldestSecond(id) ?? Number.MAX_VALUE);
+      return (a, b) => secondOf(b) - secondOf(a);
+    }
     case "available":
-    case "delayed":
-      return queue[sort];
+      return (a, b) => a.available - b.available;
     case "in_flight":
-      return queue.inFlight;
+      return (a, b) => a.inFlight - b.inFlight;
+    case "delayed":
+      return (a, b) => a.delayed - b.delayed;
     case "sent":
     case "received":
-    case "deleted":
-      return sources.ratesOf([queue])[sort];
+    case "deleted": {
+      const rateOf = memoized((queue) => ratesOf([queue])[sort]);
+      return (a, b) => rateOf(a) - rateOf(b);
+    }
   }
 }
 
-function* totalOf(sources: QueueStatsSources): Sliced<StatsResult["total"]> {
-  const sums = {
-    available: 0,
-    inFlight: 0,
-    delayed: 0,
-    waiting: 0,
-    sent: 0,
-    received: 0,
-    deleted: 0,
-  };
-  let oldest = Number.POSITIVE_INFINITY;
-  yield* forEachSlice(sources.all, (slice) => {
-    for (const queue of slice) {
-      sums.available += queue.available;
-      sums.inFlight += queue.inFlight;
-      sums.delayed += queue.delayed;
-      sums.waiting += sources.waiting(queue.id);
-      oldest = Math.min(oldest, sources.oldestSecond(queue.id) ?? oldest);
+/** Memoizes a sort key, because sorting requests each one many times. */
+function memoized(compute: (queue: QueueStats) => number): (queue: QueueStats) => number {
+  const known = new Map<QueueId, number>();
+  return (queue) => {
+    let value = known.get(queue.id);
+    if (value === undefined) {
+      value = compute(queue);
+      known.set(queue.id, value);
     }
-    const rates = sources.ratesOf(slice);
-    sums.sent += rates.sent;
-    sums.received += rates.received;
-    sums.deleted += rates.deleted;
-  });
-  return { oldestSecond: Number.isFinite(oldest) ? oldest : undefined, ...sums };
+    return value;
+  };
+}
+
+function totalOf(sources: QueueStatsSources): Extract<InspectResult, { kind: "stats" }>["total"] {
+  let [available, inFlight, delayed, waiting] = [0, 0, 0, 0];
+  let oldest = Number.POSITIVE_INFINITY;
+  for (const queue of sources.all) {
+    available += queue.available;
+    inFlight += queue.inFlight;
+    delayed += queue.delayed;
+    waiting += sources.waiting(queue.id);
+    oldest = Math.min(oldest, sources.oldestSecond(queue.id) ?? oldest);
+  }
+  const { sent, received, deleted } = sources.ratesOf(sources.all);
+  const oldestSecond = Number.isFinite(oldest) ? oldest : undefined;
+  return { available, inFlight, delayed, waiting, oldestSecond, sent, received, deleted };
 }

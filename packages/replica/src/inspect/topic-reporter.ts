@@ -5,12 +5,10 @@
 import { type CopyCounts, type QueueId, type QueueMachine, TOPIC_ROW } from "@kqueuey/queue";
 import type { TopicReport, TopicRow, TopicSelection } from "../api/topic-report.ts";
 import { increase, toRate } from "./queue-rates.ts";
-import { ITEMS_PER_SLICE, type Sliced } from "./sliced-work.ts";
 
 interface Sample {
   readonly atMs: number;
-  /** The `rateCounters` of each topic that has any. */
-  readonly topics: ReadonlyMap<QueueId, readonly number[]>;
+  readonly topics: ReadonlyMap<QueueId, CopyCounts | undefined>;
 }
 
 /** The collaborators of {@link TopicReporter}. */
@@ -30,27 +28,11 @@ export class TopicReporter {
   }
 
   /** Stores the current counters, and drops the older of the two previous samples. */
-  *sample(): Sliced {
-    const machine = this.#deps.machine();
+  sample(): void {
+    const { topics } = this.#deps.machine();
     const atMs = this.#deps.clusterNow();
-    const topics = new Map<QueueId, readonly number[]>();
-    let rows = 0;
-    for (const id of machine.queueIds().slice()) {
-      const counters = machine.topics.rateCounters(id);
-      if (counters !== undefined) topics.set(id, counters);
-      rows += counters === undefined ? 1 : counters.length / 2;
-      if (rows < ITEMS_PER_SLICE) continue;
-      rows = 0;
-      yield;
-    }
     this.#before = this.#last;
-    this.#last = { atMs, topics };
-  }
-
-  /** Takes a sample that has the counters of the last one, because none has changed. */
-  repeatSample(): void {
-    this.#before = this.#last;
-    this.#last &&= { atMs: this.#deps.clusterNow(), topics: this.#last.topics };
+    this.#last = { atMs, topics: new Map(topics.ids().map((id) => [id, topics.counts(id, atMs)])) };
   }
 
   /** Returns a report for each selected topic or partition that this group has. */
@@ -64,46 +46,29 @@ export class TopicReporter {
       if (counts === undefined) return [];
       const selected = new Set(subscriptions);
       const sampled = sample?.topics.get(queueId);
-      const earlier = deliveredByRow(sampled ?? []);
-      const deliveredRate = rateOf(earlier.get(TOPIC_ROW), counts.delivered);
-      const rows = [rowOf(counts, rateOf(sampled?.[0], counts.published), deliveredRate)];
-      for (const each of counts.subscriptions) {
-        if (selected.has(each.id))
-          rows.push(rowOf(each, 0, rateOf(earlier.get(each.id), each.delivered)));
-      }
+      const earlier = new Map(sampled && rowsOf(sampled, selected).map((row) => [row.id, row]));
+      const rows = rowsOf(counts, selected).map((row) => ({
+        publishedRate: rateOf(earlier.get(row.id)?.published, row.published),
+        deliveredRate: rateOf(earlier.get(row.id)?.delivered, row.delivered),
+        ...row,
+      }));
       return { queueId, nextOutboxNumber: counts.nextOutboxNumber, rows };
     });
   }
 }
 
-function deliveredByRow(counters: readonly number[]): ReadonlyMap<number, number> {
-  const delivered = new Map<number, number>();
-  for (let at = 0; at < counters.length; at += 2)
-    delivered.set(at === 0 ? TOPIC_ROW : (counters[at] ?? 0), counters[at + 1] ?? 0);
-  return delivered;
-}
-
-/** The fields are listed one by one, because rest and spread syntax make a report of many topics much slower. */
-function rowOf(
-  counts: CopyCounts | CopyCounts["subscriptions"][number],
-  publishedRate: number,
-  deliveredRate: number,
-): TopicRow {
-  const isTopic = "published" in counts;
-  return {
-    id: isTopic ? TOPIC_ROW : counts.id,
-    published: isTopic ? counts.published : 0,
-    filtered: isTopic ? 0 : counts.filtered,
-    isFull: !isTopic && counts.isFull,
-    delivered: counts.delivered,
-    deadLettered: counts.deadLettered,
-    dropped: counts.dropped,
-    discarded: counts.discarded,
-    lastDropAtMs: counts.lastDropAtMs,
-    waiting: counts.backlog.count,
-    waitingBytes: counts.backlog.bytes,
-    oldestAgeMs: counts.backlog.oldestAgeMs,
-    publishedRate,
-    deliveredRate,
-  };
+function rowsOf(
+  { subscriptions, nextOutboxNumber: _, ...totals }: CopyCounts,
+  selected: ReadonlySet<number>,
+): readonly Omit<TopicRow, "publishedRate" | "deliveredRate">[] {
+  const rows = [
+    { id: TOPIC_ROW, filtered: 0, isFull: false, ...totals },
+    ...subscriptions.filter(({ id }) => selected.has(id)).map((row) => ({ published: 0, ...row })),
+  ];
+  return rows.map(({ backlog: { count, bytes, oldestAgeMs }, ...row }) => ({
+    waiting: count,
+    waitingBytes: bytes,
+    oldestAgeMs,
+    ...row,
+  }));
 }

@@ -100,7 +100,7 @@ sendJobs                        5        STORAGE_FULL     direct
 sendFifoJobs                    5        STORAGE_FULL     direct
 extendJobs                      5        admitted         direct
 releaseJobs                     5        admitted         direct
-complete                        5        waits            direct
+complete                        5        STORAGE_FULL     direct
 changeMessage                   5        admitted         direct
 putSchedule                     5        admitted         direct
 changeSchedule                  5        admitted         direct
@@ -135,7 +135,7 @@ settleShipment, 501 items       6        admitted         direct
 
 const LEVELS = Array.from({ length: LEVEL_MAX }, (_, index) => index + 1);
 
-test("every command form is admitted from its feature level on, and on disks without room unless it stores a body", () => {
+test("every command form is admitted from its feature level on, and with full disks unless it stores a body", () => {
   const rows = Object.entries(COMMAND_FORMS).map(([name, command]) => [
     name,
     String(lowestLevel(command)),
@@ -178,5 +178,5 @@ function submit(leader: AdmissionBench, command: Uint8Array): string | undefined
       ? { kind: "receive", command, waitMs: 0 }
       : { kind: "command", command },
   );
-  return leader.proposed.length + leader.receives.length > 0 ? "admitted" : (reply ?? "waits");
+  return leader.proposed.length + leader.receives.length > 0 ? "admitted" : reply;
 }

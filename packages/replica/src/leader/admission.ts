@@ -14,7 +14,7 @@ import {
   storesBodies,
   validateCommand,
 } from "@kqueuey/queue";
-import type { CommandRequest, EngineReply, EngineRequest } from "../api/engine-request.ts";
+import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
 import type { ReplicaLimits } from "../api/node-config.ts";
 import type { Ticket } from "../api/ticket.ts";
@@ -29,10 +29,8 @@ import type { GrantDelivery } from "../receives/grant-delivery.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { isScheduleCommand, type ScheduleReplies } from "../schedules/schedule-replies.ts";
 import { violatesPrecondition } from "./attribute-precondition.ts";
-import { DISKS_BUSY, DISKS_FULL, type DiskGuard, type StoringCommand } from "./disk-guard.ts";
 import { QueryHandler, type QueryHandlerDeps } from "./query-handler.ts";
 import { isCollision, markerFor } from "./retry-marker.ts";
-import { WaitingCompletions } from "./waiting-completions.ts";
 
 /** The collaborators of {@link RequestAdmission}. */
 export interface RequestAdmissionDeps extends QueryHandlerDeps {
@@ -42,18 +40,22 @@ export interface RequestAdmissionDeps extends QueryHandlerDeps {
   readonly reconciler: Pick<Reconciler, "reply">;
   readonly schedules: Pick<ScheduleReplies, "reply">;
   readonly holdCopier: Pick<HoldCopier, "delays" | "watch">;
-  readonly disk: Pick<DiskGuard, "isAmple" | "check">;
   readonly memory: Pick<MemoryGuard, "check" | "refuse" | "onSendSettled" | "onSendLost">;
   /** Returns true once the leader has applied all earlier terms and synchronized its clock. */
   isReady(): boolean;
   /** Returns the bytes of accepted commands that are not yet applied. */
   proposedBytes(): number;
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
+  /** Returns true if this node's disk is full, or so many disks that no quorum has free space. */
+  isStorageFull(): boolean;
   /** Returns the highest feature level that all members support. */
   supportedLevel(): number;
-  later(task: () => void): void;
 }
 
+const STORAGE_FULL = failure(
+  "STORAGE_FULL",
+  "the disk is full on the leader or on a node needed for a quorum: drain queues, free disk space or add capacity",
+);
 /** The caller handles this rejection: it falls back to an older command, or lets the leases expire. */
 const WRONG_STATE: EngineReply = {
   kind: "outcome",
@@ -73,7 +75,6 @@ interface AdmittedCommand {
 
 /** Validates, throttles and dispatches the requests that reach a leader. */
 export class RequestAdmission {
-  readonly completions: WaitingCompletions;
   readonly #proposedBytesMax: number;
   readonly #deps: RequestAdmissionDeps;
   readonly #queries: QueryHandler;
@@ -89,9 +90,6 @@ export class RequestAdmission {
   ) {
     this.#proposedBytesMax = limits.proposedBytesMax;
     this.#deps = deps;
-    this.completions = new WaitingCompletions(deps, (ticket, request) =>
-      this.#submitCommand(ticket, request),
-    );
     this.#queries = new QueryHandler(deps, limits.drainWindows);
   }
 
@@ -129,9 +127,8 @@ export class RequestAdmission {
     }
   }
 
-  /** Redirects the waiting requests to the next leader after a step-down. */
+  /** Redirects the early requests to the next leader after a step-down. */
   loseAll(leader: NodeId | 0): void {
-    this.completions.stop(leader);
     for (const { ticket } of this.#early.splice(0)) ticket.reply({ kind: "not-leader", leader });
   }
 
@@ -174,9 +171,8 @@ export class RequestAdmission {
     if (this.#failsPrecondition(ticket, queueId, request)) return;
     // A retry stores nothing. It gets the outcome of the first attempt.
     const stores = storesBodies(spec, command) && !this.#deps.machine().isKnownRequest(command);
-    if (this.#lacksDiskSpace(ticket, request, valid, stores)) return;
-    // A transfer frees its message in the outbox, and draining depends on it.
-    if (request.isTransfer !== true && this.#lacksMemory(ticket, queueId, command)) return;
+    if (stores && this.#lacksDiskSpace(ticket)) return;
+    if (queueId !== 0 && this.#lacksMemory(ticket, queueId, command)) return;
     if (request.isRetry === true) this.#markRetry(command);
     if (stores) this.#sendsInFlight += 1;
     const pending: PendingCommand = {
@@ -212,33 +208,20 @@ export class RequestAdmission {
     return expectDelivery(receives, this.#deps.machine(), command, pending);
   }
 
-  /** Returns true if the command has been refused, or waits, because the disks have no room for what it stores. */
-  #lacksDiskSpace(
-    ticket: Ticket,
-    request: CommandRequest,
-    { queueId, operations }: Pick<StoringCommand, "queueId" | "operations">,
-    stores: boolean,
-  ): boolean {
-    const { disk, memory } = this.#deps;
-    if (disk.isAmple) return false;
-    const { command, isTransfer = false } = request;
-    const { kind } = commandSpec(command);
-    const isCompletion = kind === "complete" && !this.#deps.machine().isKnownRequest(command);
-    if (!stores && !isCompletion) return false;
-    const reply = disk.check({ kind, queueId, command, operations, isTransfer });
-    if (reply === undefined) return false;
-    const wait =
-      isCompletion && queueId !== 0 ? this.completions.hold(ticket, request, queueId) : "expired";
-    if (wait === "held") return true;
-    // STORAGE_FULL promises that nothing was stored, and an earlier attempt of this call may be waiting or in flight.
-    const isUncertain = wait === "overflow" || (reply === DISKS_FULL && this.#sendsInFlight > 0);
-    if (isUncertain || reply === DISKS_BUSY) ticket.reply(DISKS_BUSY);
-    else if (this.#sendsInFlight === 0) ticket.reply(reply);
-    else memory.refuse({ ticket, command, reply }, this.#sendsInFlight);
+  #lacksDiskSpace(ticket: Ticket): boolean {
+    if (!this.#deps.isStorageFull()) return false;
+    // STORAGE_FULL promises that nothing was stored. An earlier attempt of this send may still be in flight, so use
+    // that error only when no sends are in flight.
+    const isDefinite = this.#sendsInFlight === 0;
+    ticket.reply(
+      isDefinite
+        ? STORAGE_FULL
+        : failure("THROTTLED", "the cluster's disks are almost full: retry shortly"),
+    );
     return true;
   }
 
-  #lacksMemory(ticket: Ticket, queueId: QueueId | 0, command: Uint8Array): boolean {
+  #lacksMemory(ticket: Ticket, queueId: QueueId, command: Uint8Array): boolean {
     const { memory } = this.#deps;
     const reply = memory.check(commandSpec(command), queueId, command);
     if (reply !== undefined) memory.refuse({ ticket, command, reply }, this.#sendsInFlight);

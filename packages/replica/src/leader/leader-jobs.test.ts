@@ -269,19 +269,20 @@ describe("job control at a single leader", () => {
     return harness;
   }
 
-  test("on a disk without room, ticks and follow-up messages wait, and a plain acknowledgement is accepted", () => {
+  test("on a full disk, ticks wait and only an acknowledgement without follow-up messages is accepted", () => {
     const harness = leaderWith(sendJobsOf(QUEUE, KEPT), ...scheduledQueue(5_000));
     const grant = grantOf(harness.submit(receiveOf(QUEUE)).replies[0]);
     harness.isStorageFull = true;
     harness.pass(6_000);
     const followUp = { ...KEPT, target: QUEUE, isFifo: false };
-    const repliesTo = (command: Uint8Array) => harness.submit(commandOf(command)).replies;
-    expect(repliesTo(sendJobsOf(QUEUE, KEPT))).toMatchObject([{ code: "STORAGE_FULL" }]);
-    const waiting = repliesTo(completeOf(grant, "", [followUp]));
-    expect(waiting).toEqual([]);
-    harness.pass(3_000);
-    expect(waiting).toMatchObject([{ code: "STORAGE_FULL" }]);
-    expect(repliesTo(completeOf(grant))).toMatchObject([{ outcome: { result: "completed" } }]);
+    const commands = [
+      sendJobsOf(QUEUE, KEPT),
+      completeOf(grant, "", [followUp]),
+      completeOf(grant),
+    ];
+    expect(commands.flatMap((command) => harness.submit(commandOf(command)).replies)).toMatchObject(
+      [{ code: "STORAGE_FULL" }, { code: "STORAGE_FULL" }, { outcome: { result: "completed" } }],
+    );
     expect(harness.replica.machine.available(QUEUE)).toBe(0);
     expect(hasFired(harness)).toBe(false);
     harness.isStorageFull = false;

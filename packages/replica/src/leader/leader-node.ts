@@ -4,7 +4,7 @@ import type { BufferPool, Crc32, GroupId, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { CopyPermission, MessageFilter, SliceRunner } from "../api/ports.ts";
-import type { MemoryMonitor } from "../budgets/memory-monitor.ts";
+import type { JobMemoryMonitor } from "../budgets/job-memory-monitor.ts";
 import type { BudgetedRead } from "../budgets/response-budget.ts";
 import type { SharedBudgets } from "../budgets/shared-budgets.ts";
 import type { PausedQueues } from "../receives/paused-queues.ts";
@@ -16,7 +16,7 @@ export interface LeaderNode {
   readonly readResponseBodies: BudgetedRead;
   readonly paused: PausedQueues;
   readonly budgets: SharedBudgets;
-  readonly memoryMonitor: MemoryMonitor;
+  readonly jobMemory: JobMemoryMonitor;
   readonly ticks: TickSource;
   /** The lowest feature level at which the group serves requests. */
   readonly levelMin: number;

@@ -12,12 +12,11 @@ import type { Applier } from "../apply/applier.ts";
 import { MemoryGuard } from "../budgets/memory-guard.ts";
 import type { LeaderUsage } from "../budgets/shared-budgets.ts";
 import type { ClusterClock } from "../clock/cluster-clock.ts";
-import { catchUpLimit, endsOutage } from "../clock/outages.ts";
-import { Courier, type CourierDeps } from "../courier/courier.ts";
+import { Courier } from "../courier/courier.ts";
 import { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 import { PublishBarrier } from "../courier/publish-barrier.ts";
 import { TopicFollowUps } from "../courier/topic-follow-ups.ts";
-import type { DiskSpaceView } from "../health/full-disk-policy.ts";
+import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
 import type { WriteMonitor } from "../health/write-monitor.ts";
 import { ExcerptCopier } from "../history/excerpt-copier.ts";
@@ -35,7 +34,6 @@ import { ResultWaits } from "../results/result-waits.ts";
 import { ScheduleTasks } from "../schedules/schedule-tasks.ts";
 import { highestLevel } from "../wire/features.ts";
 import { RequestAdmission } from "./admission.ts";
-import { DiskGuard, type DiskGuardDeps } from "./disk-guard.ts";
 import {
   GroupMaintenance,
   type NewClusterPeriod,
@@ -48,11 +46,11 @@ import { PendingReads } from "./pending-reads.ts";
 export interface LeadershipDeps {
   readonly group: GroupId;
   readonly limits: ReplicaLimits;
-  readonly node: LeaderNode & Pick<DiskSpaceView, "diskSpace">;
+  readonly node: LeaderNode;
   readonly raft: Raft;
   readonly applier: Pick<Applier, "machine" | "lastTerm">;
   readonly clock: ClusterClock;
-  readonly fullDisks: DiskGuardDeps["disks"];
+  readonly fullDisks: Pick<FullDiskPolicy, "acceptsSends">;
   readonly writes: Pick<WriteMonitor, "isIdle">;
   readonly lost: Pick<LostBodies, "tick" | "withholdLost" | "statuses">;
   readonly samples: QueueSamples;
@@ -110,7 +108,7 @@ export class Leadership {
   });
   readonly #memory = new MemoryGuard({
     group: () => this.#deps.group,
-    monitor: () => this.#deps.node.memoryMonitor,
+    monitor: () => this.#deps.node.jobMemory,
     machine: () => this.#deps.applier.machine,
     proposedBytes: () => this.#usage.proposedBytes(),
     propose: (command, operations, pending) => this.propose(command, operations, pending),
@@ -149,12 +147,20 @@ export class Leadership {
     this.receives = this.#createReceiveHandler({ machine, propose });
     const metadataDeps = { machine, propose, call: node.call, later: node.later };
     const reconciler = new Reconciler(metadataDeps);
-    this.#courier = this.#createCourier({ machine, propose });
+    this.#courier = new Courier({
+      clusterNow: () => clock.now(deps.nowMs()),
+      duplicates: this.#barrier.duplicates,
+      followUps: this.#barrier.followUps,
+      machine,
+      propose,
+      node,
+      group: deps.group,
+      bodyStatuses: () => deps.lost.statuses(),
+      failed: (failure) => deps.storeFailed(failure),
+    });
     const isSuspended = (): boolean => this.#freeze.isActive || !deps.fullDisks.acceptsSends;
     const schedules = new ScheduleTasks({ isSuspended, node, group: deps.group, ...metadataDeps });
-    const disk = this.#createDiskGuard();
     this.#tasks = [
-      disk.oversized,
       this.#barrier,
       this.#publishes,
       { run: (nowMs) => this.receives.wake(nowMs) },
@@ -183,11 +189,10 @@ export class Leadership {
       memory: this.#memory,
       holdCopier: this.#holdCopier,
       role: () => deps.role(),
-      later: (task) => node.later(task),
       isReady: () => this.#isReady,
       clusterNow: () => clock.now(deps.nowMs()),
       proposedBytes: () => node.budgets.bytesChargedTo(this.#usage, limits.proposedBytesMax),
-      disk,
+      isStorageFull: () => !deps.fullDisks.acceptsSends,
     });
     this.#maintenance = new GroupMaintenance({
       machine,
@@ -204,33 +209,6 @@ export class Leadership {
   /** True once this leader serves requests. */
   get isReady(): boolean {
     return this.#isReady;
-  }
-
-  #createDiskGuard(): DiskGuard {
-    const { applier, fullDisks, node } = this.#deps;
-    return new DiskGuard({
-      space: node.diskSpace,
-      disks: fullDisks,
-      machine: () => applier.machine,
-      metadata: () => node.metadata(),
-      proposedBytes: () => this.#usage.proposedBytes(),
-    });
-  }
-
-  #createCourier({ machine, propose }: Pick<CourierDeps, "machine" | "propose">): Courier {
-    const deps = this.#deps;
-    const { clock, node } = deps;
-    return new Courier({
-      clusterNow: () => clock.now(deps.nowMs()),
-      duplicates: this.#barrier.duplicates,
-      followUps: this.#barrier.followUps,
-      machine,
-      propose,
-      node,
-      group: deps.group,
-      bodyStatuses: () => deps.lost.statuses(),
-      failed: (failure) => deps.storeFailed(failure),
-    });
   }
 
   #createReceiveHandler({
@@ -280,7 +258,6 @@ export class Leadership {
     if (!this.#isReady && !this.#becomeReady(nowMs)) return;
     const clusterNow = clock.now(nowMs);
     const wallMs = this.#deps.wallMs();
-    this.admission.completions.run(nowMs);
     for (const task of this.#tasks) task.run(nowMs, wallMs, clusterNow);
     const wantsTimeEntry = this.#maintenance.run(nowMs, clusterNow, this.proposals.inFlight);
     if (this.#freeze.isActive) return;
@@ -349,7 +326,7 @@ export class Leadership {
     if (applier.lastTerm < this.#deps.role().term) return false;
     const others = otherVoters(raft.status());
     if (!clock.canSynchronize(others, nowMs)) return false;
-    clock.synchronize(others, nowMs, catchUpLimit(applier.machine));
+    clock.synchronize(others, nowMs);
     // This entry tells the followers that the clock is synchronized.
     this.#flush();
     return true;
@@ -357,17 +334,13 @@ export class Leadership {
 
   /** Finishes the entry that is being batched and proposes it to Raft. */
   #flush(): void {
-    const { applier, clock, limits, raft } = this.#deps;
+    const { clock, raft } = this.#deps;
     const nowMs = this.#deps.nowMs();
     const vector = this.#takeMatchVector(nowMs);
-    const clusterTimeMs = clock.now(nowMs);
     const closed = this.proposals.close({
-      clusterTimeMs,
-      endsOutage:
-        limits.skipsIdleTime !== true && endsOutage(applier.machine, clusterTimeMs, this.#isReady),
+      clusterTimeMs: clock.now(nowMs),
       wallTimeMs: this.#deps.wallMs(),
       matchVector: vector,
-      hasNarrowWindow: this.#deps.node.memoryMonitor.hasLargeLedgers,
     });
     const result = raft.propose([closed.data]);
     if (!result.ok) {

@@ -34,7 +34,6 @@ export interface QueryHandlerDeps {
   readonly barrier: DeliveryBarrier;
   readonly samples: InspectorDeps["samples"];
   readonly reads: Pick<PendingReads, "add" | "remove">;
-  readonly later: InspectorDeps["later"];
   role(): SoftState;
   machine(): QueueMachine;
   /** Returns the cluster time. */

@@ -5,12 +5,10 @@
 
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
-import type { Channel, EnginePorts, Net } from "../api/ports.ts";
+import type { Net } from "../api/ports.ts";
 import { ClusterHealth } from "../health/cluster-health.ts";
-import { DiskSpace } from "../health/disk-space.ts";
 import { PeerStatusTracker } from "../health/peer-status.ts";
 import { StatusReporter } from "../health/status-reporter.ts";
-import { PeerLinks } from "../links/peer-links.ts";
 import type { AddressBook } from "../membership/address-book.ts";
 import { LineageFilter } from "../membership/lineage-filter.ts";
 import { ReleaseFilter } from "../migration/release-filter.ts";
@@ -24,36 +22,26 @@ import type { ReplicaSet } from "./replica-set.ts";
 
 /** The collaborators of {@link NodePeers}. */
 interface NodePeersDeps extends Pick<NodeAddressBookDeps, "metadata" | "storage"> {
-  readonly ports: EnginePorts;
+  readonly net: Net;
   readonly events: NodeEvents;
   readonly groups: GroupTable;
   readonly idle: Pick<IdleDetector, "recordFrame" | "endQuiescence">;
   /** The lowest feature level that this node serves. */
   readonly levelMin: number;
   replicas(): Pick<ReplicaSet, "values" | "superseded">;
-  /** Passes on a frame that has passed the filters. */
-  dispatch(source: { readonly from: NodeId; readonly channel: Channel }, frame: Frame): void;
   isGreeting(): boolean;
   hasFailed(): boolean;
   nowMs(): MonotonicMs;
-  wallMs(): number;
 }
 
 /** The components through which a node follows its peers. */
 export class NodePeers {
   /** Sends only the frames that each peer's release and lineage allow. */
   readonly net: Net;
-  readonly links: PeerLinks;
   readonly addressBook: AddressBook;
   readonly features: PeerFeatures;
   readonly lineage: LineageFilter;
-  readonly statuses: PeerStatusTracker = new PeerStatusTracker(
-    new DiskSpace({
-      room: () => this.#deps.storage()?.room,
-      partitionsOf: (queue) => this.#deps.metadata()?.machine.transfers.target(queue)?.partitions,
-      replicas: () => this.#deps.replicas().values(),
-    }),
-  );
+  readonly statuses: PeerStatusTracker = new PeerStatusTracker();
   readonly health: ClusterHealth;
   readonly statusReporter: StatusReporter;
   readonly groupReporter: GroupReporter;
@@ -67,17 +55,7 @@ export class NodePeers {
     this.#deps = deps;
     this.lineage = this.#createLineageFilter();
     this.#releases = new ReleaseFilter(deps.levelMin, events.log);
-    this.links = new PeerLinks({
-      ports: deps.ports,
-      understandsFragments: (peer) => this.features.understands(peer, "fragments"),
-      deliver: (from, channel, bytes) => {
-        const frame = this.#accept(from, bytes);
-        if (frame !== undefined) deps.dispatch({ from, channel }, frame);
-      },
-      nowMs: deps.nowMs,
-      wallMs: deps.wallMs,
-    });
-    this.net = this.lineage.guard(this.#releases.guard(this.links));
+    this.net = this.lineage.guard(this.#releases.guard(deps.net));
     this.features = new PeerFeatures((peer, what) =>
       events.log("warn", "peer.newer", {
         peer,
@@ -96,7 +74,6 @@ export class NodePeers {
       status: () => deps.metadata()?.raft.status(),
       isDead: () => deps.hasFailed(),
       isStorageFull: () => deps.storage()?.isLogFull === true,
-      diskSpace: this.statuses.diskSpace,
       members: () => this.addressBook.members,
       lineage: () => this.lineage.own,
       sent: (peers) => this.groupReporter.sendTo(peers),
@@ -109,7 +86,7 @@ export class NodePeers {
   }
 
   /** Decodes a peer's frame. Returns undefined if it is malformed, or if the peer's release or lineage rules it out. */
-  #accept(from: NodeId, bytes: Uint8Array): Frame | undefined {
+  accept(from: NodeId, bytes: Uint8Array): Frame | undefined {
     if (!this.#releases.accepts(from, bytes) || !this.lineage.allows(from, bytes)) return undefined;
     const frame = decodeFrame(bytes);
     if (frame !== undefined) this.#deps.idle.recordFrame(frame.kind);
@@ -119,18 +96,9 @@ export class NodePeers {
     return frame;
   }
 
-  /** Counts a part of a frame as contact with a peer, whose heartbeats may be waiting behind that frame. */
-  onPartialFrame(from: NodeId): void {
-    if (!this.features.hasReported(from) || this.lineage.conflicts(from)) return;
-    this.health.recordFrame(from);
-    for (const { raft } of this.#deps.replicas().values())
-      raft.partialFrame(this.#deps.nowMs(), from);
-  }
-
   /** Forgets what a disconnected peer has reported, because it may return as another process. */
   forget(peer: NodeId): void {
     this.features.forget(peer);
-    this.links.forget(peer);
     this.lineage.forget(peer);
     this.#releases.peerDown(peer);
     this.statuses.onDown(peer);

@@ -104,7 +104,7 @@ export class NodeTimers {
     storage?.requireFormat(deps.replicas.get(METADATA_GROUP)?.machine.level ?? 1);
     if (!isBrief) storage?.tick(nowMs);
     if (!isBrief) this.#followMetadata(nowMs);
-    if (!isBrief) deps.replicas.memoryMonitor.tick(nowMs);
+    if (!isBrief) deps.replicas.jobMemory.tick(nowMs);
     deps.replicas.tick(nowMs, wallMs);
     const isSteady = this.#isSteady(nowMs);
     if (!isSteady || nowMs >= this.#nextCheckMs) {

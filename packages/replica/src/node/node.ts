@@ -18,7 +18,7 @@ import type { MemberAddress } from "@kqueuey/storage";
 import type { EngineReply, Failure, RequestHandle, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
 import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
-import type { Channel, EnginePorts } from "../api/ports.ts";
+import type { Channel, EnginePorts, Net } from "../api/ports.ts";
 import { BackupCoordinator } from "../backup/backup-coordinator.ts";
 import { ResponseBudget } from "../budgets/response-budget.ts";
 import type { Replica } from "../group/replica.ts";
@@ -34,7 +34,6 @@ import type { Plan } from "../placement/plan.ts";
 import type { PlannerSettings } from "../placement/planner-settings.ts";
 import { PausedQueues } from "../receives/paused-queues.ts";
 import type { PeerRepair } from "../repair/peer-repair.ts";
-import { CommandStager } from "../routing/command-stager.ts";
 import { FrameDispatcher } from "../routing/frame-dispatcher.ts";
 import { createPeerRepair } from "../routing/group-senders.ts";
 import { GroupTable } from "../routing/group-table.ts";
@@ -66,7 +65,6 @@ export class NodeEngine {
   readonly #events: NodeEvents;
   readonly #errors: FatalErrors;
   readonly #router: Router;
-  readonly #stager: CommandStager;
   readonly #responseBudget = new ResponseBudget();
   readonly #peers: NodePeers;
   readonly #readiness: NodeReadiness;
@@ -92,25 +90,16 @@ export class NodeEngine {
     this.#config = config;
     this.#events = events;
     this.#errors = new FatalErrors(events);
-    this.#peers = this.#createPeers(hostPorts);
+    this.#peers = this.#createPeers(hostPorts.net);
     this.health = this.#peers.health;
     this.#migration = this.#createMigration();
     const ports = { ...hostPorts, net: this.#peers.net };
     this.#ports = ports;
     this.#replicas = this.#createReplicaSet();
-    const { links } = this.#peers;
-    this.#stager = new CommandStager({
-      links,
-      id: config.id,
-      bytesMax: config.limits.proposedBytesMax,
-      replica: (group) => this.#replicas.get(group),
-    });
     this.#router = new Router(
       { timeoutMs: config.requestTimeoutMs, callsMax: config.callsMax },
       {
         id: config.id,
-        links,
-        stager: this.#stager,
         random: ports.random,
         replica: (group) => this.#replicas.get(group),
         isMetadataCurrent: () => this.isMetadataCurrent,
@@ -128,7 +117,6 @@ export class NodeEngine {
     this.partitions = createPartitionRouter(config, this, this.#replicas.budgets, ports);
     this.#dispatcher = this.#createDispatcher();
     this.#repair = createPeerRepair(ports, {
-      links,
       peers: (group) => this.#replicas.otherMembers(group),
       isAbandoned: (group) => isAbandoned(this.layout, group),
       hasIntactLog: (group, entry) => {
@@ -157,12 +145,10 @@ export class NodeEngine {
 
   /** Queues a frame from an authenticated peer. If the frame is pooled, the engine takes over its reference. */
   onFrame(from: NodeId, channel: Channel, bytes: Uint8Array): void {
-    this.#enqueue(() => this.#peers.links.onFrame(from, channel, bytes));
-  }
-
-  /** Reports that a frame on the main channel has been arriving for another 100 ms and is still incomplete. */
-  onPartialFrame(from: NodeId): void {
-    this.#later(() => this.#peers.onPartialFrame(from));
+    this.#enqueue(() => {
+      const frame = this.#peers.accept(from, bytes);
+      if (frame !== undefined) this.#dispatcher.dispatch({ from, channel }, frame, this.#nowMs);
+    });
   }
 
   /** Reports a new connection to a peer. Only the main channel matters. */
@@ -270,13 +256,11 @@ export class NodeEngine {
     const tasks = this.#inbox;
     this.#inbox = [];
     for (const task of tasks) task();
-    this.#peers.links.run(nowMs);
     this.#replicas.followEras(this.#startup.storage?.boot);
     this.#timers.run(nowMs, wallMs);
     this.#responseBudget.tick(nowMs);
     this.partitions.run(nowMs);
     this.#router.run(nowMs);
-    this.#stager.run(nowMs);
     const more = this.#replicas.run(nowMs, wallMs, this.#idle.isQuiescent);
     if (more) this.#idle.endQuiescence();
     if (more || this.#inbox.length > 0 || this.#router.hasUnstartedCalls) this.#ports.wake();
@@ -365,11 +349,6 @@ export class NodeEngine {
     return this.#startup.storage?.isLogFull === true;
   }
 
-  /** The node's memory budget, and the use that eviction cannot reduce. */
-  get memory(): { readonly budgetBytes: number; readonly retainedBytes: number } {
-    return this.#replicas.memoryMonitor;
-  }
-
   /** Runs `task` in the engine's next run. Replicas may only be accessed from within a run. */
   schedule(task: () => void): void {
     this.#later(task);
@@ -430,10 +409,9 @@ export class NodeEngine {
     return this.#config.pinnedLevel ?? LEVEL_MIN;
   }
 
-  #createPeers(ports: EnginePorts): NodePeers {
+  #createPeers(net: Net): NodePeers {
     return new NodePeers(this.#config, {
-      ports,
-      dispatch: (source, frame) => this.#dispatcher.dispatch(source, frame, this.#nowMs),
+      net,
       events: this.#events,
       groups: this.groups,
       idle: this.#idle,
@@ -444,7 +422,6 @@ export class NodeEngine {
       isGreeting: () => this.phase === "greeting",
       hasFailed: () => this.#errors.hasFailed,
       nowMs: () => this.#nowMs,
-      wallMs: () => this.#wallMs,
     });
   }
 
@@ -551,7 +528,7 @@ export class NodeEngine {
       buffers: this.#ports.buffers,
       router: this.#router,
       health: this.health,
-      memoryMonitor: this.#replicas.memoryMonitor,
+      jobMemory: this.#replicas.jobMemory,
       features: this.#peers.features,
       peers: this.#peers.statuses,
       addressBook: this.#peers.addressBook,

@@ -7,7 +7,7 @@ import { raftConfig, type SoftState } from "@kqueuey/raft";
 import type { GroupStore, OpenRejection, StoreFailure } from "@kqueuey/storage";
 import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
 import type { EnginePorts, Net } from "../api/ports.ts";
-import { MemoryMonitor } from "../budgets/memory-monitor.ts";
+import { JobMemoryMonitor } from "../budgets/job-memory-monitor.ts";
 import type { ResponseBudget } from "../budgets/response-budget.ts";
 import { SharedBudgets } from "../budgets/shared-budgets.ts";
 import { writeAnchor } from "../clock/clock-anchor.ts";
@@ -59,7 +59,7 @@ export interface ReplicaSetDeps {
 /** The replicas of one node. */
 export class ReplicaSet {
   readonly budgets: SharedBudgets = new SharedBudgets();
-  readonly memoryMonitor: MemoryMonitor;
+  readonly jobMemory: JobMemoryMonitor;
   readonly heartbeats: HeartbeatCoalescer;
   readonly #config: NodeConfig;
   readonly #deps: ReplicaSetDeps;
@@ -89,21 +89,17 @@ export class ReplicaSet {
       net: ports.net,
       heartbeatSent: (to) => deps.peers.onHeartbeatSent(to, deps.nowMs()),
     });
-    this.memoryMonitor = new MemoryMonitor(
-      config.limits.memoryBytesMax,
-      {
-        measure: () => {
-          const replicas = [...this.values(), ...this.superseded()];
-          return new Map(replicas.map(({ group, machine }) => [group, machine.meter.update()]));
-        },
-        otherMembers: (group) => this.otherMembers(group),
-        report: (usage) => {
-          const frame = controlFrame({ kind: "memory", ...usage });
-          for (const peer of deps.otherNodes()) ports.net.send(peer, "main", frame);
-        },
+    this.jobMemory = new JobMemoryMonitor(config.limits.jobBytesMax, {
+      measure: () => {
+        const replicas = [...this.values(), ...this.superseded()];
+        return new Map(replicas.map(({ group, machine }) => [group, machine.jobs.memory()]));
       },
-      config.limits.heapBytesMax,
-    );
+      otherMembers: (group) => this.otherMembers(group),
+      report: (usage) => {
+        const frame = controlFrame({ kind: "memory", ...usage });
+        for (const peer of deps.otherNodes()) ports.net.send(peer, "main", frame);
+      },
+    });
     this.#ticks = new TickSource({
       calendar: ports.calendar,
       crc32: ports.crc32,
@@ -309,7 +305,7 @@ export class ReplicaSet {
       readResponseBodies: responseBudget.reader(store),
       paused: node.paused,
       budgets: this.budgets,
-      memoryMonitor: this.memoryMonitor,
+      jobMemory: this.jobMemory,
       ticks: this.#ticks,
       levelMin: node.levelMin,
       droppedIncarnation: this.#droppedIncarnations.get(group) ?? 0,
@@ -335,7 +331,6 @@ export class ReplicaSet {
       slowDisk: () => this.#slowDisk.warn(node.nowMs(), events),
       isStorageFull: () => node.isStorageFull(),
       fullPeers: peers.full,
-      diskSpace: peers.diskSpace,
       randomBytes: (count) => ports.randomBytes(count),
       roleChanged: (state) => node.roleChanged(group, state),
       checkpointing: (running) => events.checkpointing?.(group, running),

@@ -150,7 +150,6 @@ export class SplitSend {
       parts.push(part);
     }
     for (const [partition, parts] of shares) {
-      if (this.#standard === undefined && partition.stage === "quiet") shares.delete(partition);
       if (this.#standard?.mayKnow(partition) !== false) continue;
       if (parts.every(({ options }) => keyRouteIn(partition, options) === undefined))
         shares.delete(partition);
@@ -165,10 +164,10 @@ export class SplitSend {
       all.length === parts.length
         ? 0
         : parts.reduce((sum, { position }) => Math.imul(sum ^ position, 0x0100_0193), 0x811c_9dc5);
-    const { command: whole, precondition, isRetry, isTransfer, caller } = this.#request;
+    const { command: whole, precondition, isRetry, caller } = this.#request;
     const command = sendForPartition(whole, parts, { partition: queueId, content });
     // The mark of a first attempt is dropped, because the queue's former location may have stored a part already.
-    return { kind: "command", command, precondition, isRetry, isTransfer, caller };
+    return { kind: "command", command, precondition, isRetry, caller };
   }
 
   /** Records where a partition has stored its messages. Returns the reply if the partition did not decide on them. */

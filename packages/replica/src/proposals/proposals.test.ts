@@ -1,6 +1,6 @@
 /** Tests how the leader batches commands into entries and tracks their callers. */
 import { clusterTime, logIndex, term, wallTime } from "@kqueuey/base";
-import { COMMAND as KIND, type Outcome } from "@kqueuey/queue";
+import type { Outcome } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { type PendingCommand, Proposals } from "./proposals.ts";
 
@@ -70,12 +70,4 @@ test("an entry is full at 256 KiB or 1,024 operations and rejects commands beyon
   proposals.add(COMMAND, 4_096, undefined);
   expect(proposals.add(COMMAND, 1, waiting("too much", []))).toBe(false);
   expect(proposals.close(STAMP).pending).toEqual([undefined]);
-});
-
-test("an entry takes at most 128 deletions of queues", () => {
-  const proposals = new Proposals();
-  const deletion = COMMAND.with(0, KIND.deleteQueue);
-  let count = 0;
-  while (proposals.add(deletion, 1, undefined)) count += 1;
-  expect(count).toBe(128);
 });

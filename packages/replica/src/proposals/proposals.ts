@@ -6,7 +6,7 @@
 import type { BufferPool, LogIndex, Term } from "@kqueuey/base";
 import { assert, clusterTime, TransientMap, wallTime } from "@kqueuey/base";
 import type { EntryStamp, Outcome } from "@kqueuey/queue";
-import { ENTRY_BYTES_FULL, EntryBuilder, workOf } from "@kqueuey/queue";
+import { ENTRY_BYTES_FULL, EntryBuilder } from "@kqueuey/queue";
 
 /** The callbacks of a caller that waits for a command's outcome. Exactly one of them is called, once. */
 export interface PendingCommand {
@@ -69,7 +69,7 @@ export class Proposals {
    * Copies a validated command into the open entry. Returns false if it does not fit, so the caller must flush first.
    */
   add(command: Uint8Array, operations: number, pending: PendingCommand | undefined): boolean {
-    const ordinal = this.#builder.append(command, workOf(command, operations));
+    const ordinal = this.#builder.append(command, operations);
     if (ordinal === undefined) return false;
     assert(ordinal === this.#open.length, "command ordinals must be consecutive");
     this.#open.push(pending);

@@ -6,8 +6,6 @@ import type { GroupId, LogIndex, MonotonicMs, NodeId, Random } from "@kqueuey/ba
 import { monotonic } from "@kqueuey/base";
 import { majoritySize } from "@kqueuey/raft";
 import type { RepairPeers, RepairRequest, RepairSource } from "@kqueuey/storage";
-import type { PeerLinks } from "../links/peer-links.ts";
-import { isRepairFrame } from "../wire/frame.ts";
 import type { RepairMessage } from "../wire/repair-message.ts";
 
 /** How long to wait for a silent peer, unless the node cannot run without the data. */
@@ -24,7 +22,6 @@ const SERIALS_PER_PROCESS = 2 ** 20;
 /** The collaborators of {@link PeerRepair}. */
 export interface PeerRepairDeps {
   readonly random: Random;
-  readonly links?: Pick<PeerLinks, "isReceiving">;
   /** Returns the group's other members, or all other nodes while its members are unknown. */
   peers(group: GroupId): readonly NodeId[];
   /** Returns true if the group was abandoned before it held any queue, so that its data is not needed. */
@@ -101,10 +98,6 @@ export class PeerRepair {
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     for (const [serial, repair] of this.#pending) {
-      if (this.#isResponseArriving(repair)) {
-        repair.deadlineMs = undefined;
-        repair.retryAtMs = nowMs + RETRY_MS;
-      }
       repair.deadlineMs ??= nowMs + repair.timeoutMs;
       if (nowMs >= repair.deadlineMs) this.#onTimeout(repair);
       if (this.#failIfUnrepairable(serial, repair)) continue;
@@ -112,11 +105,6 @@ export class PeerRepair {
     }
     if (this.#repaired + this.#lost > 0 && nowMs - this.#loggedAtMs >= LOG_INTERVAL_MS)
       this.#logSummary();
-  }
-
-  /** A peer whose response is crossing a slow link is not silent, however long the response takes. */
-  #isResponseArriving({ open }: PendingRepair): boolean {
-    return [...open].some((peer) => this.#deps.links?.isReceiving(peer, isRepairFrame) === true);
   }
 
   /** Explains to an operator which required data is also lost on other nodes, or returns undefined if none is. */

@@ -18,7 +18,6 @@ import type { Replica } from "../group/replica.ts";
 import { controlFrame, type Frame } from "../wire/frame.ts";
 import { encodeReply } from "../wire/reply.ts";
 import { decodeRequest } from "../wire/request.ts";
-import type { CommandStager } from "./command-stager.ts";
 import type { MetadataBarrierDeps } from "./metadata-barrier.ts";
 import { ResponseBacklog } from "./response-backlog.ts";
 import { BUSY, isDelivery, RETRY_REPLY, urgencyOf } from "./router-replies.ts";
@@ -33,7 +32,6 @@ export type RoutedReplica = Pick<Replica, "isLeader" | "role" | "submit" | "canc
 
 /** The collaborators of {@link ForwardedRequests}. */
 export interface ForwardedRequestsDeps {
-  readonly stager?: Pick<CommandStager, "take">;
   replica(group: GroupId): RoutedReplica | undefined;
   send(to: NodeId, frame: readonly Uint8Array[], urgency: Urgency): boolean;
   /** Reports the completion of a forwarded request that has a call id. */
@@ -142,7 +140,7 @@ export class ForwardedRequests {
       };
       const { group } = frame;
       this.#forwarded.set(key, { key, requester, group, ticket });
-      if (this.#deps.stager?.take(group, ticket, request) !== true) replica.submit(ticket, request);
+      replica.submit(ticket, request);
     }
   }
 

@@ -129,7 +129,7 @@ describe("FrameDispatcher", () => {
 /** Creates a dispatcher that hosts groups 0 to 8 and records every handler call. */
 function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
   return new FrameDispatcher({
-    memoryMonitor: { onReport: () => undefined },
+    jobMemory: { onReport: () => undefined },
     health: { recordFrame: () => undefined, onReport: () => undefined },
     router: {
       onReply: (from, serial, reply) => record("reply", from, serial, reply),
@@ -142,7 +142,6 @@ function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
     peers: {
       onStatus: (from, { role }, nowMs) => record("status", from, role, nowMs),
       onConditions: (from, names) => record("conditions", from, names),
-      diskSpace: { onReport: () => undefined },
       onNodeInfo: (from, text) => record("nodeInfo", from, text),
       trips: { responded: (from, nowMs) => record("answered", from, nowMs) },
     },

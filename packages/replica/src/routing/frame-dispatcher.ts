@@ -1,7 +1,7 @@
 /** Dispatches each frame from a peer to the engine component that handles its kind. */
 import type { BufferPool, GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { Channel } from "../api/ports.ts";
-import type { MemoryMonitor } from "../budgets/memory-monitor.ts";
+import type { JobMemoryMonitor } from "../budgets/job-memory-monitor.ts";
 import type { Replica } from "../group/replica.ts";
 import type { ClusterHealth } from "../health/cluster-health.ts";
 import type { PeerStatusTracker } from "../health/peer-status.ts";
@@ -27,11 +27,10 @@ export interface FrameDispatcherDeps {
   };
   readonly features: Pick<PeerFeatures, "record" | "hasReported">;
   readonly peers: Pick<PeerStatusTracker, "onStatus" | "onConditions" | "onNodeInfo"> & {
-    readonly diskSpace: Pick<PeerStatusTracker["diskSpace"], "onReport">;
     readonly trips: Pick<PeerStatusTracker["trips"], "responded">;
   };
   readonly health: Pick<ClusterHealth, "recordFrame" | "onReport">;
-  readonly memoryMonitor: Pick<MemoryMonitor, "onReport">;
+  readonly jobMemory: Pick<JobMemoryMonitor, "onReport">;
   readonly addressBook: Pick<AddressBook, "recordAddresses">;
   readonly buffers?: BufferPool | undefined;
   repair(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
@@ -117,7 +116,7 @@ export class FrameDispatcher {
         health.onReport(from, frame.report);
         return;
       case "memory":
-        this.#deps.memoryMonitor.onReport(from, frame);
+        this.#deps.jobMemory.onReport(from, frame);
         return;
       case "groups":
         this.#deps.groupsReported(from, frame);
@@ -154,7 +153,6 @@ export class FrameDispatcher {
     features.record(from, frame.names);
     addressBook.recordAddresses(from, frame.members);
     peers.onNodeInfo(from, frame.nodeInfo);
-    peers.diskSpace.onReport(from, frame.space);
     if (isFirstReport) repair().peerAvailable(from);
   }
 }

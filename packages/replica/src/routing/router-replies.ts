@@ -6,7 +6,7 @@ import { isUndoGrant } from "../receives/undo-grant.ts";
 import { encodeReply } from "../wire/reply.ts";
 
 /** A larger frame has low priority and may be rejected, so that it cannot block other frames. */
-export const URGENT_BYTES_MAX: number = 64 * 1_024;
+const URGENT_BYTES_MAX = 64 * 1_024;
 
 /** Encoded once, because a broken connection may leave thousands of requests without a response. */
 export const RETRY_REPLY: Uint8Array = encodeReply({ kind: "not-leader", leader: 0 });

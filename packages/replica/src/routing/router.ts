@@ -10,9 +10,8 @@ import { failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { CUT_OFF } from "../health/isolation.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
-import type { PeerLinks } from "../links/peer-links.ts";
 import { undoGrantCommand } from "../receives/undo-grant.ts";
-import { controlFrame, isReplyFrame } from "../wire/frame.ts";
+import { controlFrame } from "../wire/frame.ts";
 import { decodeReply } from "../wire/reply.ts";
 import { encodeRequest } from "../wire/request.ts";
 import { ForwardedRequests, type ForwardedRequestsDeps } from "./forwarded-requests.ts";
@@ -28,7 +27,6 @@ import {
   isResult,
   isUndo,
   METADATA_BEHIND,
-  URGENT_BYTES_MAX,
   urgencyOf,
 } from "./router-replies.ts";
 
@@ -38,9 +36,6 @@ const RETRY_DELAY_MS = { from: 5, to: 25 };
 /** A call to group 0 waits this long even at an isolated node, because the outage may be brief. */
 const CUT_OFF_WAIT_MS = 2_000;
 
-/** A call whose data is still crossing a slow link may exceed its deadline by this long. */
-const TRANSFER_MS_MAX = 120_000;
-
 /** Each process starts its call serials at a random multiple of this. All serials stay below 2^53. */
 const SERIALS_PER_PROCESS = 2 ** 20;
 
@@ -48,7 +43,6 @@ const SERIALS_PER_PROCESS = 2 ** 20;
 export interface RouterDeps extends ForwardedRequestsDeps {
   readonly id: NodeId;
   readonly random: Random;
-  readonly links?: Pick<PeerLinks, "isBusy" | "isReceiving">;
   /** Returns the leader that the nodes report for a data group. See group-table.ts. */
   reportedLeader?(group: GroupId): { readonly node: NodeId; readonly term: Term } | undefined;
   /** Returns false if this node's copy of group 0 is too old to serve calls to data groups. See metadata-lag.ts. */
@@ -188,11 +182,7 @@ export class Router {
   cancel(handle: RequestHandle): void {
     const call = this.#calls.get(handle);
     if (call === undefined) this.#barrier.cancel(handle);
-    else
-      this.#abandon(
-        call,
-        this.#isTransferring(call) ? call.deadlineMs + TRANSFER_MS_MAX : call.deadlineMs,
-      );
+    else this.#abandon(call, call.deadlineMs);
   }
 
   /**
@@ -223,7 +213,7 @@ export class Router {
     if (nowMs < this.#nextExpiryMs) return;
     this.#nextExpiryMs = nowMs + 50;
     for (const call of this.#calls.values()) {
-      if (call.deadlineMs <= nowMs && !this.#isTransferring(call)) this.#expire(call);
+      if (call.deadlineMs <= nowMs) this.#expire(call);
       else if (this.#isCutOff(call)) this.#end(call, CUT_OFF);
       else if (this.#isAtFormerLeader(call)) this.#retryLater(call);
     }
@@ -316,8 +306,7 @@ export class Router {
       };
       this.#waiting.delete(call);
       call.state = { kind: "local", ticket };
-      if (this.#deps.stager?.take(call.group, ticket, request) !== true)
-        replica.submit(ticket, request);
+      replica.submit(ticket, request);
       return;
     }
     const leader = this.leaderOf(call.group);
@@ -347,19 +336,6 @@ export class Router {
     if (state.kind !== "forwarded") return false;
     const leader = this.leaderOf(group);
     return leader !== 0 && leader !== state.node;
-  }
-
-  /** Returns true if a call may be waiting for a slow link. A timeout would make the caller send its data again. */
-  #isTransferring({ request, state, deadlineMs }: Call): boolean {
-    const { links } = this.#deps;
-    if (links?.isBusy !== true || state.kind === "waiting") return false;
-    if (this.#nowMs > deadlineMs + TRANSFER_MS_MAX) return false;
-    if (request.kind === "command") return request.command.length > URGENT_BYTES_MAX;
-    return (
-      request.kind === "receive" &&
-      state.kind === "forwarded" &&
-      links.isReceiving(state.node, isReplyFrame)
-    );
   }
 
   /** An undo has no client that could retry it at another node, so it keeps waiting. */

@@ -9,18 +9,11 @@
 import type { NodeId } from "@kqueuey/base";
 
 /** The features of the levels from 2 up, in order. Each says that the node reads that level's formats. */
-const LEVELS: readonly string[] = [
-  "level-2",
-  "level-3",
-  "level-4",
-  "level-5",
-  "level-6",
-  "level-7",
-];
+const LEVELS: readonly string[] = ["level-2", "level-3", "level-4", "level-5", "level-6"];
 
 /**
  * The features of this version. A name is added together with the code that implements it, and is never reused. Every
- * supported peer has those up to `lineage`, but they must stay in the list because release 0.6.0 checks them.
+ * supported peer has all of these, but they must stay in the list because release 0.6.0 checks them.
  */
 export const FEATURES: readonly string[] = [
   "admin-relay",
@@ -33,7 +26,6 @@ export const FEATURES: readonly string[] = [
   "request-ages",
   "wide-window",
   "lineage",
-  "fragments",
   ...LEVELS,
 ];
 

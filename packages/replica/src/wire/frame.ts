@@ -11,8 +11,7 @@
  *     snapshot    u8 6 · u16 group · snapshot message    on the bulk channel
  *     hash        u8 7 · u16 group · u53 index · text    the sender's state hash at that index
  *     status      u8 8 · u8 role · u53 term · u53 applied index · text client URL    of group 0, twice a second
- *     features    u8 9 · u16 count · texts · members · text · text lineage · space report
- *                   see features.ts and space-report.ts
+ *     features    u8 9 · u16 count · texts · members · text · text lineage    see features.ts
  *                   members: u16 count · { u16 node · text address }
  *                   text: node information for operators
  *                   lineage: omitted if the data was never restored; see lineage-filter.ts
@@ -27,7 +26,6 @@
  *     memory      u8 17 · u53 budget · u53 used          the bytes of job state
  *
  * Kinds 64 and 65 are reserved for the server's peer-relay.ts, which takes them before they reach the engine.
- * Kind 66 carries other frames over a slow link; see link-message.ts.
  *
  * The decoder accepts any bytes and returns undefined if they are malformed. A kind above those in the table is from a
  * newer version. Such frames are ignored, so that later versions can add kinds.
@@ -46,7 +44,6 @@ import type { MemberAddress } from "@kqueuey/storage";
 import { FEATURES_MAX } from "./features.ts";
 import { type GroupsReport, readGroupsReport, writeGroupsReport } from "./group-report.ts";
 import { type HealthReport, readHealthReport, writeHealthReport } from "./health-report.ts";
-import { readSpaceReport, type SpaceReport, writeSpaceReport } from "./space-report.ts";
 
 /** One group's Raft message within a frame. Messages of several groups can share a frame. */
 export interface RaftPacket {
@@ -113,8 +110,6 @@ export type Frame =
       readonly nodeInfo: string;
       /** The lineage of the sender's data. Absent if the data was never restored. */
       readonly lineage?: string;
-      /** Absent while the sender has ample disk space. */
-      readonly space?: SpaceReport;
     }
   | { readonly kind: "health"; readonly report: HealthReport }
   | { readonly kind: "memory"; readonly budgetBytes: number; readonly usedBytes: number }
@@ -271,8 +266,7 @@ function writeFeatures(frame: Extract<Frame, { kind: "features" }>): void {
     head.text(address);
   }
   head.text(frame.nodeInfo);
-  if (frame.lineage !== undefined || frame.space !== undefined) head.text(frame.lineage ?? "");
-  if (frame.space !== undefined) writeSpaceReport(head, frame.space);
+  if (frame.lineage !== undefined) head.text(frame.lineage);
 }
 
 function writeGroups(frame: Extract<Frame, { kind: "groups" }>): void {
@@ -356,27 +350,6 @@ export function isFeaturesFrame(bytes: Uint8Array | undefined): boolean {
   return bytes?.[0] === FEATURES;
 }
 
-/** Returns true if the frame that starts with `bytes` holds Raft messages. */
-export function isRaftFrame(bytes: Uint8Array): boolean {
-  return bytes[0] === RAFT;
-}
-
-/** Returns true if the frame that starts with `bytes` is a forwarded request or its response. */
-export function isCallFrame(bytes: Uint8Array | undefined): boolean {
-  const kind = bytes?.[0];
-  return kind === REQUEST || kind === TRACED_REQUEST || kind === REPLY;
-}
-
-/** Returns true if the frame that starts with `bytes` is the response to a forwarded request. */
-export function isReplyFrame(bytes: Uint8Array): boolean {
-  return bytes[0] === REPLY;
-}
-
-/** Returns true if the frame that starts with `bytes` holds a repair message. */
-export function isRepairFrame(bytes: Uint8Array): boolean {
-  return bytes[0] === REPAIR;
-}
-
 /** Returns true if the frame that starts with `bytes` is a status frame. */
 export function isStatusFrame(bytes: Uint8Array): boolean {
   return bytes[0] === STATUS;
@@ -441,9 +414,7 @@ function decodeFeatures(reader: ByteReader): Frame | undefined {
   const members = decodeMembers(reader);
   const nodeInfo = reader.text();
   const lineage = reader.text();
-  const space = reader.remaining > 0 ? readSpaceReport(reader) : undefined;
-  const optional = { ...(lineage === "" ? {} : { lineage }), ...(space && { space }) };
-  return { kind: "features", names, members, nodeInfo, ...optional };
+  return { kind: "features", names, members, nodeInfo, ...(lineage === "" ? {} : { lineage }) };
 }
 
 /** Decodes the member list. Returns an empty list if it is absent or malformed. */

@@ -113,19 +113,6 @@ export function decodeRaftMessage(bytes: Uint8Array): RaftMessage | undefined {
   return reader.ok && reader.remaining === 0 ? message : undefined;
 }
 
-/** Returns the index at which an append ends, given its first chunk. Returns undefined for any other message. */
-export function lastIndexOfAppend(start: Uint8Array): number | undefined {
-  if (start[0] !== TAGS["append-request"]) return undefined;
-  const reader = new ByteReader(start, 1);
-  readNode(reader);
-  readNode(reader);
-  readTerm(reader);
-  const prevIndex = readIndex(reader);
-  readTerm(reader);
-  readIndex(reader);
-  return prevIndex + reader.varint();
-}
-
 /** Returns the message's tag if it is from a newer version. */
 export function newerRaftTag(bytes: Uint8Array): number | undefined {
   const tag = new ByteReader(bytes).u8();

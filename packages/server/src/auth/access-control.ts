@@ -296,15 +296,15 @@ export class AccessControl implements Authorizer {
     return this.#rightsOf(principal)?.seesAll === true;
   }
 
-  hasRight({ principal }: CallContext, action: Action, name: string): boolean {
-    return this.#rightsOf(principal)?.allows(action, name) === true;
+  manages({ principal }: CallContext, queue: string): boolean {
+    return this.#rightsOf(principal)?.allows("manage", queue) === true;
   }
 
   async admitMoveTask(context: CallContext, queue: string): Promise<KQueueyError | undefined> {
     if (this.#rightsOf(context.principal)?.allows("manage") === true) return undefined;
     // A manager is not charged for queues that only a policy opens to it, because any tenant can write such a policy.
-    const isOwn = this.hasRight(context, "manage", queue)
-      ? (source: string) => this.hasRight(context, "manage", source)
+    const isOwn = this.manages(context, queue)
+      ? (source: string) => this.manages(context, source)
       : (source: string) => this.authorize(context, "startMoveTask", source) === undefined;
     const byGroup = await this.#deps.runningMoveSources(context, queue);
     return byGroup

@@ -1,7 +1,6 @@
 /** The interface between the guarded broker, which applies access control, and `AccessControl`, which decides. */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
-import type { Action } from "../config/rights-syntax.ts";
 import type { QueueQuota } from "./limits/queue-quota.ts";
 
 /** The access control decisions that `guardBroker` needs. */
@@ -14,8 +13,8 @@ export interface Authorizer {
   findDenial(context: CallContext, call: keyof Broker, name: string): KQueueyError | undefined;
   /** Whether the queue's policy allows the topic to send to it. */
   policyAllowsCopies(queue: string, topic: string): boolean;
-  /** Whether the caller has the right on the queue or topic `name`, regardless of its policy. */
-  hasRight(context: CallContext, action: Action, name: string): boolean;
+  /** Whether the caller has the right `manage` on the queue, regardless of the queue's policy. */
+  manages(context: CallContext, queue: string): boolean;
   /** Whether the caller has a right that is not limited to some queues. */
   hasClusterWideRight(context: CallContext): boolean;
   /** Returns LIMIT_REACHED if a move task for the queue would exceed the caller's share of running tasks. */

@@ -165,8 +165,7 @@ function guardTopicLists(
     listSubscriptions: async (context, options) => {
       await admitList(authorizer, charged, context, "listSubscriptions");
       // The manager of a queue may remove its subscriptions, and therefore has to be able to find them.
-      const isManager =
-        options.queue !== undefined && authorizer.hasRight(context, "manage", options.queue);
+      const isManager = options.queue !== undefined && authorizer.manages(context, options.queue);
       const isVisible = isManager ? () => true : authorizer.topicFilter(context);
       return broker.listSubscriptions(context, { ...options, isVisible });
     },

@@ -119,7 +119,7 @@ test("a topic policy can allow subscribing, but neither management nor access to
   await expect(broker.describeQueue(guest, "q")).rejects.toMatchObject(DENIED);
 });
 
-test.each(["its creator", "subscribe:t manage:q", "subscribe:t manage-topics:t"])(
+test.each(["its creator", "manage:q", "manage-topics:t"])(
   "a subscription can be changed and removed by %s",
   async (who) => {
     const { broker, key } = await start();

@@ -1,4 +1,7 @@
-/** Guards the calls on one topic that need more checks than their rows in the operation table state. */
+/**
+ * Guards the calls on one topic that need more checks than their rows in the operation table state. A subscription
+ * connects a topic and a queue, so the manager of either may change it, and so may the key that created it.
+ */
 import { KQueueyError } from "@kqueuey/contract";
 import { storedTopicName, subscriptionUuid } from "@kqueuey/queue";
 import type { Broker, CallContext } from "../broker/broker.ts";
@@ -15,7 +18,8 @@ import { CallSerializer } from "./limits/call-serializer.ts";
 import { checkPartitionQuota, checkQueueQuota } from "./limits/queue-quota.ts";
 import { topicTextBytes } from "./limits/sent-bytes.ts";
 import { authorizeTarget } from "./move-authorization.ts";
-import { type SubscriptionCall, subscriberRights } from "./subscriber-rights.ts";
+
+type SubscriptionCall = "changeSubscription" | "unsubscribe" | "discardBacklog";
 
 /** Returns the topic calls of `broker` that have checks of their own. */
 export function guardTopicCalls(
@@ -25,12 +29,18 @@ export function guardTopicCalls(
 ): Partial<TopicApi> {
   const guard = new TopicGuard(broker, authorizer);
   const onSubscription = { checksLesserRights: true, partOf: auditedNameOf } as const;
+  const change: TopicApi["changeSubscription"] = async (context, topic, options) => {
+    const rights = await guard.admitChange(context, "changeSubscription", topic, options);
+    return guard.serialize(context, () =>
+      broker.changeSubscription(context, topic, { ...options, rights }),
+    );
+  };
   const unsubscribe: TopicApi["unsubscribe"] = async (context, topic, target) => {
-    const rights = await guard.admitRemoval(context, "unsubscribe", topic, target);
+    const rights = await guard.admitChange(context, "unsubscribe", topic, target);
     return broker.unsubscribe(context, topic, { ...target, rights });
   };
   const discard: TopicApi["discardBacklog"] = async (context, topic, target) => {
-    const rights = await guard.admitRemoval(context, "discardBacklog", topic, target);
+    const rights = await guard.admitChange(context, "discardBacklog", topic, target);
     return broker.discardBacklog(context, topic, { ...target, rights });
   };
   return {
@@ -48,9 +58,9 @@ export function guardTopicCalls(
       sizeOf: topicTextBytes,
       partOf: auditedNameOf,
     }),
-    changeSubscription: guarded("changeSubscription", guard.changeSubscription, {
+    changeSubscription: guarded("changeSubscription", change, {
       sizeOf: topicTextBytes,
-      partOf: auditedNameOf,
+      ...onSubscription,
     }),
     unsubscribe: guarded("unsubscribe", unsubscribe, onSubscription),
     discardBacklog: guarded("discardBacklog", discard, onSubscription),
@@ -109,20 +119,13 @@ class TopicGuard {
   readonly subscribe: TopicApi["subscribe"] = async (context, topic, options) => {
     if (options.ifDifferent === "update") await this.#checkTargets(context, topic, options);
     const rights = this.#rightsFor(context, "changeSubscription", topic);
-    return this.#serialize(context, () =>
+    return this.serialize(context, () =>
       this.#broker.subscribe(context, topic, { ...options, rights }),
     );
   };
 
-  readonly changeSubscription: TopicApi["changeSubscription"] = (context, topic, options) => {
-    const rights = this.#rightsFor(context, "changeSubscription", topic);
-    return this.#serialize(context, () =>
-      this.#broker.changeSubscription(context, topic, { ...options, rights }),
-    );
-  };
-
   /** Runs the changes of a key with a quota one at a time on this node, so that each counts the earlier ones. */
-  #serialize<T>(context: CallContext, change: () => Promise<T>): Promise<T> {
+  serialize<T>(context: CallContext, change: () => Promise<T>): Promise<T> {
     const quota = this.#authorizer.queueQuotaOf(context);
     return quota === undefined ? change() : this.#serializer.run(quota.id, change);
   }
@@ -150,7 +153,7 @@ class TopicGuard {
    * Returns the rights that the broker checks against the subscription. A caller that may not see the topic must manage
    * the subscribed queue, and otherwise does not learn whether the topic exists.
    */
-  async admitRemoval(
+  async admitChange(
     context: CallContext,
     call: SubscriptionCall,
     topic: string,
@@ -159,14 +162,26 @@ class TopicGuard {
     const rejection = this.#authorizer.authorize(context, call, topic);
     if (rejection !== undefined && !this.#sees(context, topic)) {
       const found = "id" in selector ? await this.#find(context, topic, selector) : selector;
-      if (found === undefined || !this.#authorizer.hasRight(context, "manage", found.queue))
-        throw rejection;
+      if (found === undefined || !this.#authorizer.manages(context, found.queue)) throw rejection;
     }
     return this.#rightsFor(context, call, topic);
   }
 
   #rightsFor(context: CallContext, call: SubscriptionCall, topic: string): SubscriberRights {
-    return subscriberRights(this.#authorizer, context, call, topic);
+    const authorizer = this.#authorizer;
+    return {
+      hasQuota: authorizer.queueQuotaOf(context) !== undefined,
+      maySendTo: (queue) => authorizeTarget(authorizer, context, queue) === undefined,
+      checkChange: ({ createdBy, queue }) => {
+        const denial = authorizer.findDenial(context, call, topic);
+        if (denial !== undefined) throw denial;
+        const rejection = authorizer.authorize(context, call, topic);
+        if (rejection === undefined) return;
+        if (createdBy === context.principal || authorizer.manages(context, queue)) return;
+        const text = `${rejection.message} Without it, a key can change only the subscriptions that it has created and those of the queues that it manages.`;
+        throw new KQueueyError(rejection.code, text, { details: rejection.details });
+      },
+    };
   }
 
   #sees(context: CallContext, topic: string): boolean {

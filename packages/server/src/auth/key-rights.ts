@@ -66,8 +66,6 @@ class NameMatcher {
   readonly #exact = new Set<string>();
   readonly #prefixes: string[] = [];
   readonly #wildcards: (readonly string[])[] = [];
-  /** The wildcard patterns that spell out the suffix of managed dead-letter queues, such as `*.dead`. */
-  readonly #managedWildcards: (readonly string[])[] = [];
 
   constructor(patterns: readonly string[]) {
     this.hasAll = patterns.some((pattern) => /^\*+$/.test(pattern));
@@ -75,7 +73,6 @@ class NameMatcher {
       const parts = pattern.split("*");
       const [first = ""] = parts;
       if (parts.length === 1) this.#exact.add(pattern);
-      else if (pattern.includes(".dead")) this.#managedWildcards.push(parts);
       else if (parts.length === 2 && parts[1] === "") this.#prefixes.push(first);
       else this.#wildcards.push(parts);
     }
@@ -83,16 +80,12 @@ class NameMatcher {
 
   has(name: string): boolean {
     if (this.hasAll || this.#exact.has(name)) return true;
-    // A managed dead-letter queue has the rights of its owner. An asterisk never stands for its suffix.
+    // A managed dead-letter queue has the rights of its owner. No wildcard matches its suffix.
     const owner = ownerOfManagedQueue(name);
-    if (owner !== undefined) return this.has(owner) || this.#matchesManaged(name);
+    if (owner !== undefined) return this.has(owner);
     for (const prefix of this.#prefixes) if (name.startsWith(prefix)) return true;
     for (const parts of this.#wildcards) if (hasParts(name, parts)) return true;
     return false;
-  }
-
-  #matchesManaged(name: string): boolean {
-    return this.#managedWildcards.some((parts) => hasParts(name, parts));
   }
 }
 

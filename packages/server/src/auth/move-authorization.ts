@@ -32,7 +32,7 @@ export function authorizeSource(
   context: CallContext,
   { queue, destination }: { readonly queue: string; readonly destination: string | undefined },
 ): KQueueyError | undefined {
-  const needsRights = destination !== undefined && !authorizer.hasRight(context, "manage", queue);
+  const needsRights = destination !== undefined && !authorizer.manages(context, queue);
   const check = (call: keyof Broker): KQueueyError | undefined =>
     needsRights
       ? authorizer.authorize(context, call, queue)

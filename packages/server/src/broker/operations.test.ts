@@ -87,8 +87,8 @@ const EXPECTED: Readonly<Record<keyof Broker, Expected>> = {
   listSubscriptions: ["key", "", "look", "refused", ""],
   subscribe: ["subscribe", "Subscribe", "manage_topic", "always", "t/q"],
   changeSubscription: [
-    "subscribe",
-    "SetSubscriptionAttributes Subscribe",
+    "manage-topics",
+    "SetSubscriptionAttributes",
     "manage_topic",
     "always",
     "t/q",

@@ -220,14 +220,13 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
   listTopics: { on: "cluster", needs: "key", actions: [], metric: "look" },
   listSubscriptions: { on: "cluster", needs: "key", actions: [], metric: "look" },
   subscribe: { on: "topic", needs: "subscribe", actions: ["Subscribe"], metric: "manage_topic" },
-  /** A change can select any of the topic's messages, so it needs the same permission as a new subscription. */
+  /** The subscription's creator and the manager of its queue may also call these three. */
   changeSubscription: {
     on: "topic",
-    needs: "subscribe",
-    actions: ["SetSubscriptionAttributes", "Subscribe"],
+    needs: "manage-topics",
+    actions: ["SetSubscriptionAttributes"],
     metric: "manage_topic",
   },
-  /** The subscription's creator and the manager of its queue may also call these two. */
   unsubscribe: {
     on: "topic",
     needs: "manage-topics",

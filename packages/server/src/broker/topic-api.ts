@@ -2,7 +2,6 @@
  * The broker's operations that manage topics and subscriptions. Topics have their own namespace, so `topic` never names
  * a queue. A change returns once every later publish is certain to follow it.
  */
-import type { SubscriptionSettings } from "@kqueuey/queue";
 import type { CallContext } from "./call-context.ts";
 
 type Texts = Readonly<Record<string, string>>;
@@ -83,7 +82,7 @@ export interface SubscriptionDescription {
   readonly isRaw: boolean;
   readonly deadLetterQueue: string | undefined;
   readonly extra: Texts;
-  /** The principal that created the subscription, or took it over from a key without rights on the queue. */
+  /** The principal that created the subscription. */
   readonly createdBy: string;
   /** Wall clock, ms. */
   readonly createdAtMs: number;
@@ -144,13 +143,8 @@ export interface SubscriberRights {
   readonly hasQuota?: boolean;
   /** Whether the caller has `send` or `manage` on a queue. The answer is stored when the caller names that queue. */
   maySendTo(queue: string): boolean;
-  /** Whether the policy of a queue allows the topic to send to it. */
-  policyAllowsCopies?(queue: string): boolean;
-  /**
-   * Throws unless the caller may change the subscription to `after`. Without `after`, the call removes the subscription
-   * or its backlog. A call that changes nothing does not ask.
-   */
-  checkChange(before: SubscriptionSettings, after?: SubscriptionSettings): void;
+  /** Throws unless the caller may change or remove this subscription. A call that changes nothing does not ask. */
+  checkChange(subscription: SubscriptionDescription): void;
 }
 
 /** Selects a subscription that is to be changed. */

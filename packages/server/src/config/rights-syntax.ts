@@ -16,7 +16,7 @@ const TOPIC_ACTIONS: readonly Action[] = ["publish", "subscribe", "manage-topics
  * - watch: see queues and metrics, but no messages.
  * - publish: publish messages to a topic.
  * - subscribe: subscribe queues to a topic, and change or remove the key's own subscriptions.
- * - manage-topics: create, change and delete topics, and remove any of their subscriptions.
+ * - manage-topics: create, change and delete topics, and change or remove any of their subscriptions.
  * - admin: manage access keys, backups and lost messages. It applies to the whole cluster and takes no pattern.
  */
 export const ACTIONS = [

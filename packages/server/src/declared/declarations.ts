@@ -77,10 +77,7 @@ export function declarationsError(file: string, problems: readonly FileProblem[]
   const sorted = [...problems].sort((one, other) => one.line - other.line);
   const lines = sorted
     .slice(0, PROBLEMS_SHOWN_MAX)
-    .map(
-      ({ line, text }) =>
-        `${file}:${line}: ${text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, "\uFFFD")}`,
-    );
+    .map(({ line, text }) => `${file}:${line}: ${text.replace(/\p{Cc}/gu, "\uFFFD")}`);
   if (sorted.length > lines.length) lines.push(`and ${sorted.length - lines.length} more`);
   const heading = sorted.length === 1 ? [] : [`${sorted.length} problems:`];
   return new KQueueyError("CONFIG_INVALID", [...heading, ...lines].join("\n  "), {

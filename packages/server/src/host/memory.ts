@@ -1,4 +1,4 @@
-/** Reads the memory limits of this process, for metrics, the number of edges and the memory budget. */
+/** Reads the memory limits of this process, for metrics, the number of edges and the budget for job state. */
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { memoryQuota } from "./control-group.ts";
@@ -29,24 +29,8 @@ export function memoryLimits(): MemoryLimits {
   return { processBytes, heapBytes: getHeapStatistics().heap_size_limit };
 }
 
-/** The memory for the state of all replicas, in bytes. */
-export interface StateBudget {
-  readonly totalBytes: number;
-  /** The part that may be on the heap. The message index and the ids are in typed arrays, which are outside it. */
-  readonly heapBytes: number;
-}
-
-/** Derives the budget from the limits. `reservedBytes` is what the configuration needs beyond the defaults. */
-export function stateBudget(
-  { processBytes, heapBytes }: MemoryLimits,
-  reservedBytes = 0,
-): StateBudget {
-  const own = Math.max(processBytes / 4, processBytes - reservedBytes);
-  const usable = Math.max(own / 2, own - OFF_HEAP_BYTES);
-  return { totalBytes: partForState(usable), heapBytes: partForState(Math.min(heapBytes, usable)) };
-}
-
-/** A quarter of the memory is left to the garbage collector. */
-function partForState(usable: number): number {
+/** Returns the memory for the job state of all replicas. A quarter of the heap is left to the garbage collector. */
+export function jobMemoryBudget({ processBytes, heapBytes }: MemoryLimits): number {
+  const usable = Math.min(heapBytes, Math.max(processBytes / 2, processBytes - OFF_HEAP_BYTES));
   return Math.floor(Math.max(usable / 4, usable * 0.75 - WORKING_HEAP_BYTES));
 }

@@ -4,12 +4,9 @@ import type { NodeConfig } from "@kqueuey/replica";
 import { clusterIdBytes } from "../config/cluster-id.ts";
 import { formatAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
-import { memoryLimits, stateBudget } from "../host/memory.ts";
-import { EDGE_BYTES } from "../observe/metrics/memory-budget.ts";
+import { jobMemoryBudget, memoryLimits } from "../host/memory.ts";
 
 const MIB = 1_048_576;
-/** The sum of the defaults of `proposedBytesMax` and `recentBodiesBytesMax`, for which the budget leaves room. */
-const DEFAULT_BUFFER_BYTES = 96 * MIB;
 const CALLS_MAX = 100_000;
 const CHECKPOINT_EVERY_BYTES = 64 * MIB;
 
@@ -19,7 +16,6 @@ type RuntimeConfig = Pick<NodeConfig, "walSyncMode" | "clientUrl"> &
 
 /** Builds the `NodeConfig` of this node's engine. */
 export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): NodeConfig {
-  const budget = stateBudget(memoryLimits(), reservedBytes(config));
   return {
     id: nodeId(config.nodeId),
     clusterId: clusterIdBytes(config),
@@ -38,8 +34,7 @@ export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): Node
     limits: {
       waitingPollsMax: config.waitingPollsMax,
       proposedBytesMax: config.proposedBytesMax,
-      memoryBytesMax: budget.totalBytes,
-      heapBytesMax: budget.heapBytes,
+      jobBytesMax: jobMemoryBudget(memoryLimits()),
       // Staggers checkpoints by node id, so that the nodes do not all write one at the same time.
       checkpointEveryBytes: CHECKPOINT_EVERY_BYTES * (1 + (config.nodeId % 4) / 8),
       slowSyncMs: config.electionTimeoutMs,
@@ -51,10 +46,4 @@ export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): Node
     callsMax: CALLS_MAX,
     ...runtime,
   };
-}
-
-/** Automatic edges reserve nothing, because the node stops them when it needs their memory. */
-function reservedBytes({ edges, proposedBytesMax, recentBodiesBytesMax }: ServerConfig): number {
-  const buffers = Math.max(0, proposedBytesMax + recentBodiesBytesMax - DEFAULT_BUFFER_BYTES);
-  return buffers + (typeof edges === "number" ? edges * EDGE_BYTES : 0);
 }

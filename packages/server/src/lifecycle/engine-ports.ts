@@ -9,9 +9,6 @@ import { nodeCalendar } from "../host/calendar.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { nodeRandom, randomBytes } from "../host/random.ts";
 
-/** A link of 10 Mbit/s needs 7 ms for a fragment of this size. Faster links get larger fragments. */
-const FRAGMENT_BYTES_MIN = 8 * 1_024;
-
 /** Completes the ports that belong to one running node. */
 export function enginePorts(
   config: ServerConfig,
@@ -26,7 +23,6 @@ export function enginePorts(
     runInSlices: (steps, done) => runInSlices(() => performance.now(), steps, done),
     acceptsCopies: createCopyPermission(config),
     randomBytes,
-    fragmentBytesMin: FRAGMENT_BYTES_MIN,
     ...own,
   };
 }

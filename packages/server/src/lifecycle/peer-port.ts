@@ -92,7 +92,6 @@ export function createPeerPort(config: ServerConfig, deps: PeerPortDeps): Transp
       onFrame: (from, channel, frame) => {
         if (deps.relay?.onFrame(from, frame) !== true) engine.onFrame(from, channel, frame);
       },
-      onPartialFrame: (from) => engine.onPartialFrame(from),
       onPeerUp: (peer, channel) => {
         engine.onPeerUp(peer, channel);
         if (channel === "main") log.up(peer);

@@ -30,12 +30,6 @@ describe("the logger", () => {
     );
   });
 
-  it.each(["text", "json"] as const)("the %s format escapes bidirectional controls", (format) => {
-    const { log, lines } = capture(format);
-    log.warn("audit.refused", { on: "a\u202eb" });
-    expect(lines.join("")).toContain('"a\\u202eb"');
-  });
-
   it("the text format escapes terminal control characters", () => {
     const { log, lines } = capture("text");
     const clear = "\u001b[2J";

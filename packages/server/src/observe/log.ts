@@ -3,7 +3,6 @@
  * operators can search for, and fields. Variable values go into the fields, never into the name. Writes never block,
  * and `flush` writes the remaining lines before exit.
  */
-import { escapeDisplayControls } from "@kqueuey/contract";
 import type { DestinationStream, Logger as PinoLogger } from "pino";
 import { pino, stdSerializers, stdTimeFunctions } from "pino";
 import type { LogFormat, LogLevel } from "../config/spec.ts";
@@ -112,7 +111,7 @@ export function createLogger(options: LogOptions): RootLogger {
       formatters: { level: (label) => ({ level: label }) },
       serializers: { error: stdSerializers.err },
     },
-    options.format === "json" ? jsonDestination(destination) : textDestination(destination),
+    options.format === "json" ? destination : textDestination(destination),
   );
   const log = new RootLog(logger, output);
   return log;
@@ -120,11 +119,6 @@ export function createLogger(options: LogOptions): RootLogger {
 
 function openOutput(onLinesLost: (lostLines: number) => void): LogOutput {
   return new LogOutput(writeToStandardOutput(), onLinesLost);
-}
-
-/** Escapes the control characters that JSON allows in strings, because operators also read this format in terminals. */
-function jsonDestination(destination: DestinationStream): DestinationStream {
-  return { write: (line) => destination.write(escapeDisplayControls(line)) };
 }
 
 /** Converts JSON lines to the human-readable format: `2026-12-26T10:15:02.123Z INFO  leader-elected node=1 term=3`. */
@@ -142,7 +136,7 @@ function formatTextLine(line: string): string {
 }
 
 function formatValue(value: unknown): string {
-  if (typeof value === "string" && /^[^\s"=\p{Cc}\p{Bidi_Control}]+$/u.test(value)) return value;
+  if (typeof value === "string" && /^[^\s"=\p{Cc}]+$/u.test(value)) return value;
   return escapeControls(JSON.stringify(value) ?? String(value));
 }
 
@@ -151,7 +145,10 @@ function formatValue(value: unknown): string {
  * terminal.
  */
 function escapeControls(text: string): string {
-  return escapeDisplayControls(text).replaceAll("\r", "\\u000d");
+  return text.replace(/[^\P{Cc}\n]/gu, (character) => {
+    const code = character.charCodeAt(0).toString(16);
+    return `\\u${code.padStart(4, "0")}`;
+  });
 }
 
 /** Formats an error's stack trace on separate, indented lines. */

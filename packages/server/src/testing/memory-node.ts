@@ -39,7 +39,6 @@ export function testEngineConfig(
       proposedBytesMax: 64 * MIB,
       checkpointEveryBytes: 64 * MIB,
       slowSyncMs: 60_000,
-      skipsIdleTime: true,
     },
     store: { cacheBytesMax: 16 * MIB },
     walSegmentBytes: 16 * MIB,

@@ -26,11 +26,6 @@ export class FrameReader {
     this.#buffers = buffers;
   }
 
-  /** True if a frame has begun and is incomplete. */
-  get isWithinFrame(): boolean {
-    return this.#frame !== undefined;
-  }
-
   /** Returns the memory into which the next bytes of the stream are to be read. */
   nextBuffer(): Uint8Array {
     this.#scratch ??= allocateUninitialized(SCRATCH_BYTES);

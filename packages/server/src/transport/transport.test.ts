@@ -84,8 +84,6 @@ interface Endpoint {
   readonly wire: FaultyProxy;
   readonly events: string[];
   readonly frames: Uint8Array[];
-  /** For each report of a partial frame, the number of frames that were complete. */
-  readonly partialFrames: number[];
 }
 
 const opened: { close(): unknown }[] = [];
@@ -102,7 +100,6 @@ async function startPair(
   const make = async (id: NodeId, peer: NodeId): Promise<Endpoint> => {
     const wire = new FaultyProxy(() => ports.get(peer) ?? 0);
     const [events, frames]: [string[], Uint8Array[]] = [[], []];
-    const partialFrames: number[] = [];
     const transport = new Transport(
       {
         id,
@@ -121,7 +118,6 @@ async function startPair(
         onFrame: (_from, channel, frame) => {
           if (channel === "main") frames.push(frame);
         },
-        onPartialFrame: () => partialFrames.push(frames.length),
         onPeerUp: (_peer, channel) => events.push(`up ${channel}`),
         onPeerDown: (_peer, channel) => events.push(`down ${channel}`),
         onSilent: (_peer, channel) => events.push(`silent ${channel}`),
@@ -129,7 +125,7 @@ async function startPair(
       },
     );
     opened.push(transport, wire);
-    return { transport, wire, events, frames, partialFrames };
+    return { transport, wire, events, frames };
   };
   const pair: [Endpoint, Endpoint] = [await make(one, two), await make(two, one)];
   for (const [at, { transport }] of pair.entries()) {
@@ -139,18 +135,6 @@ async function startPair(
   if (canConnect) await until(() => pair.every(({ events }) => events.includes("up main")));
   return pair;
 }
-
-test("a frame that arrives slowly is reported before it is complete", async () => {
-  const [left, right] = await startPair({ silentAfterMs: 60_000 });
-  left.wire.isStuck = true;
-  left.transport.send(two, "main", [new Uint8Array(15 * MIB)]);
-  await until(() => {
-    left.wire.flow();
-    left.wire.isStuck = true;
-    return right.partialFrames.length > 0;
-  });
-  expect(right.partialFrames[0]).toBe(0);
-});
 
 test("a silent connection is dropped and redialled, and both ends are notified", async () => {
   const [left, right] = await startPair();

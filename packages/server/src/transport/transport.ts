@@ -27,11 +27,6 @@ const QUIESCENT_KEEPALIVE_INTERVAL_MS = 900;
 /** The keepalive: one byte sent back to the dialling node. Older versions ignore it. */
 const KEEPALIVE: Uint8Array = new Uint8Array(1);
 
-/** The interval at which a frame that is still arriving is reported. */
-const PARTIAL_FRAME_MS = 100;
-/** While frames of this size get through, heartbeats do too, so large frames are not reported. */
-const SMALL_FRAME_BYTES_MAX = 1_024;
-
 /** A peer's id and the address at which it is dialled. */
 export interface PeerAddress {
   readonly id: NodeId;
@@ -80,8 +75,6 @@ export interface PeerRejection {
 /** The callbacks of the transport. */
 export interface TransportEvents {
   onFrame(from: NodeId, channel: Channel, frame: Uint8Array): void;
-  /** A large frame is arriving on the main channel, and no small frame has arrived for some time. */
-  onPartialFrame?(from: NodeId): void;
   onPeerUp(peer: NodeId, channel: Channel): void;
   /** The outbound or the inbound connection of a peer was lost. */
   onPeerDown(peer: NodeId, channel: Channel): void;
@@ -374,19 +367,11 @@ export class Transport implements Net {
     }
     const { frameBytesMax, buffers } = this.#options;
     const reader = new FrameReader(frameBytesMax, hello.channel === "main" ? buffers : undefined);
-    let reportedMs = incoming.lastHeardMs;
-    const onFrame = (frame: Uint8Array): void => {
-      if (frame.length <= SMALL_FRAME_BYTES_MAX) reportedMs = incoming.lastHeardMs;
+    const onFrame = (frame: Uint8Array): void =>
       this.#events.onFrame(hello.from, hello.channel, frame);
-    };
     const afterRead = (isValid: boolean): void => {
       incoming.lastHeardMs = performance.now();
       if (!isValid) socket.destroy();
-      else if (!reader.isWithinFrame) reportedMs = incoming.lastHeardMs;
-      else if (hello.channel === "main" && incoming.lastHeardMs - reportedMs >= PARTIAL_FRAME_MS) {
-        reportedMs = incoming.lastHeardMs;
-        this.#events.onPartialFrame?.(hello.from);
-      }
     };
     const feed = (chunk: Uint8Array): void => afterRead(reader.push(chunk, onFrame));
     socket.on("data", feed);

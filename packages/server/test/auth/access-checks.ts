@@ -34,7 +34,6 @@ import {
   RIGHTS,
   TOPIC_KEYS,
 } from "./permission-table.ts";
-import { SUBSCRIPTION_CHECKS } from "./subscription-checks.ts";
 
 /** A node with a key for every combination of rights, and the queues that the calls use. */
 export class AccessFixture implements AsyncDisposable {
@@ -90,7 +89,6 @@ export class AccessFixture implements AsyncDisposable {
       assert.equal((await this.call("CreateQueue", "owner", input))["code"], undefined);
     }
     await this.call("SetQueueAttributes", "owner", { queue: "source", attributes });
-    await this.call("CreateTopic", "owner", { topic: "q" });
   }
 
   /** Asserts that the call has the right outcome for each kind of credential. */
@@ -106,7 +104,7 @@ export class AccessFixture implements AsyncDisposable {
       right: await this.callAs(call, rightKey),
     };
     const withoutValidKey = required === "nothing" ? "allowed" : "unauthenticated";
-    const other = required === "nothing" || required === "key" ? "allowed" : "denied";
+    const other = required === "nothing" || required === "any key" ? "allowed" : "denied";
     const invalidKeys = { none: withoutValidKey, wrong: withoutValidKey, revoked: withoutValidKey };
     assert.deepEqual(outcomes, {
       ...invalidKeys,
@@ -153,7 +151,7 @@ function listOn(
   });
 }
 
-const SEND = NATIVE.send[1];
+const SEND = NATIVE.send[1] ?? {};
 
 export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise<void>>> = {
   "every API accepts and rejects each kind of credential correctly": async (fixture) => {
@@ -311,7 +309,6 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
   },
 
   ...JOB_CHECKS,
-  ...SUBSCRIPTION_CHECKS,
 
   "joining the cluster requires a valid token": async ({ node }) => {
     // Redeem the token directly instead of over HTTP. A node that a mutated server admitted would stay a cluster member

@@ -46,7 +46,7 @@ export function sqsJson(
 ): ApiCall {
   const type = "application/x-amz-json-1.0";
   return (url, key) =>
-    callAws(url, key, {
+    callSqs(url, key, {
       headers: { "content-type": type, "x-amz-target": `AmazonSQS.${action}` },
       body: JSON.stringify(input),
       agoMs,
@@ -58,15 +58,7 @@ export function sqsQuery(action: string, input: JsonObject): ApiCall {
   for (const [name, value] of Object.entries(input)) addMembers(form, name, value);
   const type = "application/x-www-form-urlencoded";
   return (url, key) =>
-    callAws(url, key, { headers: { "content-type": type }, body: form.toString() });
-}
-
-/** An SNS call. The input has the names of the Query protocol, such as `Tags.member.1.Key`. */
-export function sns(action: string, input: JsonObject): ApiCall {
-  const form = new URLSearchParams({ Action: action, Version: "2010-03-31" });
-  for (const [name, value] of Object.entries(input)) addMembers(form, name, value);
-  const headers = { "content-type": "application/x-www-form-urlencoded" };
-  return (url, key) => callAws(url, key, { headers, body: form.toString(), service: "sns" });
+    callSqs(url, key, { headers: { "content-type": type }, body: form.toString() });
 }
 
 /** Adds a member in the Query protocol's form: `Name.1` for lists, and `Name.1.Name` with `Name.1.Value` for maps. */
@@ -100,14 +92,13 @@ const QUERY_NAMES: Readonly<Record<string, string>> = {
   Tags: "Tag",
 };
 
-async function callAws(
+async function callSqs(
   url: string,
   key: TestKey | undefined,
   request: {
     readonly headers: Readonly<Record<string, string>>;
     readonly body: string;
     readonly agoMs?: number;
-    readonly service?: string;
   },
 ): Promise<AccessOutcome> {
   const date = formatAmzDate(Date.now() - (request.agoMs ?? 0));
@@ -121,7 +112,6 @@ async function callAws(
             accessKeyId: key.id,
             secret: key.secret,
             date,
-            service: request.service ?? "sqs",
             signedHeaders: Object.keys(headers),
           }),
         };
@@ -132,8 +122,8 @@ async function callAws(
   });
   const text = await response.text();
   if (/UnrecognizedClient|InvalidClientTokenId|Signature/.test(text)) return "unauthenticated";
-  if (/Throttled/.test(text)) return "throttled";
-  if (!/AccessDenied|AuthorizationError/.test(text)) return "allowed";
+  if (/RequestThrottled/.test(text)) return "throttled";
+  if (!/AccessDenied/.test(text)) return "allowed";
   return /The access key/.test(text) ? "denied" : "unauthenticated";
 }
 

@@ -2,15 +2,12 @@
 import type { JsonObject } from "@bufbuild/protobuf";
 import { METHOD, type MethodName } from "@kqueuey/contract";
 import { afterAll, beforeAll, describe, test } from "vitest";
-import { OPERATIONS } from "../../src/broker/operations.ts";
 import { AccessFixture, CHECKS } from "./access-checks.ts";
 import {
-  type ApiCall,
   connect,
   firstOfWatch,
   look,
   path,
-  sns,
   sqsJson,
   sqsQuery,
   stream,
@@ -19,18 +16,25 @@ import {
 import { grpc, grpcWeb } from "./grpc-calls.ts";
 import type { Topology } from "./guarded-node.ts";
 import {
+  type ExpectedPermission,
   NATIVE,
-  NATIVE_VARIANTS,
+  PACKED,
   PATHS,
-  permissionOf,
   type Row,
-  SNS,
   SQS,
-  SQS_VARIANTS,
 } from "./permission-table.ts";
 
-/** One way to reach an operation through an API. */
-type Case = readonly [title: string, row: Row, call: ApiCall];
+function listed(rows: Readonly<Record<string, Row>>): readonly {
+  readonly call: string;
+  readonly needs: ExpectedPermission;
+  readonly input?: JsonObject;
+}[] {
+  return Object.entries(rows).map(([call, [needs, input]]) => ({
+    call,
+    needs,
+    ...(input === undefined ? {} : { input }),
+  }));
+}
 
 const METHODS = Object.keys(METHOD).filter((name): name is MethodName =>
   Object.hasOwn(METHOD, name),
@@ -40,32 +44,6 @@ type Transports = Readonly<Record<string, typeof connect>>;
 
 const MAIN_TRANSPORTS: Transports = { Connect: connect, "the WebSocket stream": stream };
 const ALL_TRANSPORTS: Transports = { ...MAIN_TRANSPORTS, gRPC: grpc, "gRPC-Web": grpcWeb };
-
-/** Returns the cases of each API, in the order of the operation table. */
-export function casesOf(transports: Transports): readonly Case[] {
-  const sqs = [...Object.entries(SQS), ...SQS_VARIANTS];
-  const native = [...METHODS.map((name) => [name, NATIVE[name]] as const), ...NATIVE_VARIANTS];
-  return [
-    ...casesOfApi("SQS over JSON", sqs, sqsJson),
-    ...casesOfApi("SQS over Query", sqs, sqsQuery),
-    ...casesOfApi("SNS", Object.entries(SNS), sns),
-    ...Object.entries(transports).flatMap(([api, open]) => casesOfApi(api, native, open)),
-  ];
-}
-
-function casesOfApi<Name extends string>(
-  api: string,
-  rows: readonly (readonly [Name, Row])[],
-  open: (name: Name, input: JsonObject) => ApiCall,
-): readonly Case[] {
-  return Object.keys(OPERATIONS).flatMap((operation) =>
-    rows
-      .filter(([, row]) => row[0] === operation)
-      .map(
-        ([name, row]): Case => [`${name} (${operation}) through ${api}`, row, open(name, row[1])],
-      ),
-  );
-}
 
 /** Declares the tests for a node of the given topology. */
 export function testAuthorization(topology: Topology, partitions = 1): void {
@@ -87,26 +65,51 @@ export function testAuthorization(topology: Topology, partitions = 1): void {
 }
 
 function testCalls(current: () => AccessFixture, transports: Transports): void {
-  test.each(casesOf(transports))("%s requires its permission", async (_title, row, call) => {
-    await current().check(call, permissionOf(row));
-    if (row[0] === "deleteQueue") await current().prepare();
+  describe.each([
+    ["SQS over JSON", SQS, sqsJson],
+    ["SQS over Query", SQS, sqsQuery],
+  ])("%s", (_api, rows, open) => {
+    beforeAll(() => current().prepare());
+    test.each(listed(rows))(
+      "$call requires the permission: $needs",
+      async ({ call, needs, input = {} }) => {
+        await current().check(open(call, input), needs);
+      },
+    );
+  });
+
+  describe.each(Object.entries(transports))("%s", (_api, open) => {
+    beforeAll(() => current().prepare());
+    test.each(PACKED)("a packed %s requires the same permission as a plain one", (name, body) =>
+      current().check(open(name, body), NATIVE[name][0]),
+    );
+    // deleteQueue runs last, because the other calls need the queue.
+    const last = METHODS.filter((name) => name === "deleteQueue");
+    test.each([...METHODS.filter((name) => name !== "deleteQueue"), ...last])(
+      "the native method %s requires its documented permission",
+      async (name) => {
+        const [needs, body = {}] = NATIVE[name];
+        await current().check(open(name, body), needs);
+      },
+    );
   });
 
   test.each(["peekMessages", "explainMessage", "listQueueFigures"] as const)(
     "%s requires the same permission in the deprecated LookService",
     async (name) => {
-      await current().check(look(name, NATIVE[name][1]), permissionOf(NATIVE[name]));
+      const [needs, body = {}] = NATIVE[name];
+      await current().check(look(name, body), needs);
     },
   );
 
   test.each(["watchQueueStats", "watchQueueFigures", "watchStatus"] as const)(
     "the streaming method %s requires the same permission as its unary form",
     async (call) => {
-      await current().check(firstOfWatch(call), permissionOf(NATIVE[WATCHED[call]]));
+      await current().check(firstOfWatch(call), NATIVE[WATCHED[call]][0]);
     },
   );
 
-  test.each(Object.entries(PATHS))("GET %s requires the permission: %s", async (call, needs) => {
+  test.each(listed(PATHS))("GET $call requires the permission: $needs", async ({ call, needs }) => {
     // The parameter is invalid on purpose, so that /backup does not create a backup.
     await current().check(path(`${call}?from=-1`), needs);
   });

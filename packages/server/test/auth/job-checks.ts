@@ -6,7 +6,7 @@ import { type AccessOutcome, type ApiCall, connect, sqsJson, type TestKey } from
 import type { GuardedNode } from "./guarded-node.ts";
 
 /** The part of `AccessFixture` that these checks use. */
-export interface Fixture {
+interface Fixture {
   readonly node: GuardedNode;
   makeKey(id: string, allow: readonly string[], limits?: KeyLimits): Promise<TestKey>;
   callAs(call: ApiCall, id: string): Promise<AccessOutcome>;

@@ -126,37 +126,6 @@ const MUTANTS: readonly NamedMutant[] = [
     detectedBy: "only a key that may receive sees the message of a schedule",
   },
   {
-    name: "a subscription can be changed without the right to subscribe",
-    file: "auth/call-guard.ts",
-    guard: "effects.checksLesserRights === true",
-    replacement: 'effects.checksLesserRights === true || name === "changeSubscription"',
-    detectedBy: "every change of a subscription needs the right to subscribe",
-  },
-  {
-    name: "the creator of a subscription needs no right on its queue",
-    file: "auth/subscriber-rights.ts",
-    guard: "before.isQueueTrusted",
-    replacement: "false",
-    detectedBy:
-      "a key without rights on a queue cannot change what a trusted subscription delivers",
-  },
-  {
-    name: "a change of a subscription ignores its dead-letter queue",
-    file: "auth/subscriber-rights.ts",
-    guard: "after?.isDeadLetterTrusted === true",
-    replacement: "false",
-    detectedBy:
-      "a key without rights on a subscription's dead-letter queue must remove it to make a change",
-  },
-  {
-    name: "the first key to subscribe a queue decides its filter",
-    file: "broker/topics/subscription-admin.ts",
-    guard: "createdBy !== principal",
-    replacement: "false",
-    detectedBy:
-      "a queue's subscriber inherits nothing from an earlier key without rights on the queue",
-  },
-  {
     name: "Deny statements are ignored",
     file: "auth/access-control.ts",
     guard: "policy?.denies(context, actions) === true",

@@ -102,12 +102,6 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
         find: "return !isAnyFull || withSpace.length + 1 >= needed;",
         replace: "return true;",
       },
-      {
-        // The share of a queue is a second defence, which also depends on the followers' disks.
-        file: "replica/src/health/full-disk-policy.ts",
-        find: "diskSpace.roomOf(id) ?? (fullPeers.has(id) ? NO_ROOM : AMPLE_ROOM)",
-        replace: "AMPLE_ROOM",
-      },
     ],
     caughtBy: ["scenario"],
     plan: (plan) => faultFree(plan),

@@ -45,23 +45,4 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
     plan: (plan) => migrating(plan, 4, 3),
     seedsMax: 3,
   },
-  {
-    name: "raise-feature-level-with-an-older-member",
-    promise: "nothing is written that a member cannot read",
-    patches: [
-      {
-        file: "replica/src/leader/admission.ts",
-        find: 'if (spec.kind === "raiseLevel") return level <= this.#deps.supportedLevel();',
-        replace: 'if (spec.kind === "raiseLevel") return true;',
-      },
-    ],
-    caughtBy: ["nemesis"],
-    plan: (plan) => ({
-      ...withLoad(withDataGroups(plan), { sendMax: 2, pauseMs: 200 }),
-      faultyMs: 1_000,
-      upgrade: { atMs: 100, pauseMs: 200 },
-    }),
-    seedsMax: 3,
-    gate: true,
-  },
 ];

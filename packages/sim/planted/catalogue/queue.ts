@@ -129,9 +129,9 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "replicas at the same index have the same state",
     patches: [
       {
-        file: "queue/src/state/order/deadline-index.ts",
-        find: "listedAt === dueAt ? listed < slot : listedAt < dueAt",
-        replace: "listedAt < dueAt",
+        file: "queue/src/apply/entries/housekeeping.ts",
+        find: "  references.reverse();\n",
+        replace: "  if (references.length > 0) return references;\n",
       },
     ],
     caughtBy: ["state-equality"],
@@ -209,9 +209,9 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/messages/state-transitions.ts",
-        find: "      core.deadlines.remove(page, slot);\n      queue.inFlight -= 1;",
+        find: "      core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));\n      queue.inFlight -= 1;",
         replace:
-          "      core.deadlines.remove(page, slot);\n      queue.inFlight -= page.receiveCount(slot) > 2 ? 0 : 1;",
+          "      core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));\n      queue.inFlight -= page.receiveCount(slot) > 2 ? 0 : 1;",
       },
     ],
     caughtBy: ["counters"],

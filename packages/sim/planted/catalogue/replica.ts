@@ -12,9 +12,9 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/leader/leadership.ts",
-        find: "clusterTimeMs = clock.now(nowMs);",
+        find: "clusterTimeMs: clock.now(nowMs),",
         replace:
-          "clusterTimeMs = Math.max(clock.now(nowMs), this.#deps.wallMs() - 1_699_990_000_000) as ReturnType<typeof clock.now>;",
+          "clusterTimeMs: Math.max(clock.now(nowMs), this.#deps.wallMs() - 1_699_990_000_000) as ReturnType<typeof clock.now>,",
       },
     ],
     caughtBy: ["cluster-time"],

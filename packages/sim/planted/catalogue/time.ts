@@ -1,15 +1,6 @@
 /** Planted bugs in time and retries: ownership of grants, cluster time across outages, and request deduplication. */
-import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import { faultFree, withFaults, withLoad, withRates } from "../tuning.ts";
-
-const DAY_MS = 86_400_000;
-
-/** Cuts the power of three nodes for three days, during which one clock jumps by `clockErrorMs`. */
-function withLongOutage(plan: Plan, clockErrorMs: number): Plan {
-  const outage = { kind: "power", durationMs: 3 * DAY_MS, clockErrorMs, lastNode: 0 } as const;
-  return { ...faultFree(plan), faultyMs: 100, longOutages: { nodes: 3, outages: [outage] } };
-}
 
 /** The planted bugs in time and retries. */
 export const TIME_BUGS: readonly PlantedBug[] = [
@@ -68,48 +59,6 @@ export const TIME_BUGS: readonly PlantedBug[] = [
     plan: (plan) => faultFree(plan),
     scenario: "long-outage",
     seedsMax: 5,
-  },
-  {
-    name: "outage-counts-for-at-most-a-day",
-    promise: "delays and times to live count the whole of an outage",
-    patches: [
-      {
-        file: "replica/src/clock/cluster-clock.ts",
-        find: "Math.min(counted + OUTAGE_MS_MAX, limitMs, CATCH_UP_END)",
-        replace: "counted",
-      },
-    ],
-    caughtBy: ["outage-counted"],
-    plan: (plan) => withLongOutage(plan, 0),
-    seedsMax: 2,
-  },
-  {
-    name: "one-clock-lengthens-an-outage",
-    promise: "one wrong clock ends no delay and no time to live",
-    patches: [
-      {
-        file: "replica/src/clock/cluster-clock.ts",
-        find: "const { agreed } = this",
-        replace: "const { latest: agreed } = this",
-      },
-    ],
-    caughtBy: ["outage-not-exceeded"],
-    plan: (plan) => withLongOutage(plan, 2 * DAY_MS),
-    seedsMax: 5,
-  },
-  {
-    name: "retention-counts-an-outage",
-    promise: "retention does not count an outage",
-    patches: [
-      {
-        file: "replica/src/clock/outages.ts",
-        find: "return !isServing || machine.nextDue() !== undefined;",
-        replace: "return false;",
-      },
-    ],
-    caughtBy: ["outage-retention"],
-    plan: (plan) => withLongOutage(plan, 0),
-    seedsMax: 2,
   },
   {
     name: "deduplicate-by-request-id-alone",

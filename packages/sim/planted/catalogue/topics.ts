@@ -332,12 +332,6 @@ export const TOPIC_BUGS: readonly PlantedBug[] = [
         replace:
           'else if (reply.code === "STORAGE_FULL") this.#settle(group, number, Uint8Array.from(this.#deps.machine().transfers.shipment(group), () => DELIVERY.unsuitable)); else this.#retryLater(group);',
       },
-      {
-        // Full disks refuse a delivery only below a floor of room, which this plan is too short to reach.
-        file: "replica/src/leader/disk-guard.ts",
-        find: "return this.#fits(command, floor) ? undefined : DISKS_FULL;",
-        replace: "return DISKS_FULL;",
-      },
     ],
     caughtBy: ["copy-fate"],
     plan: withFullDisks,

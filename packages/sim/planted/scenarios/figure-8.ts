@@ -17,13 +17,10 @@ import {
  * entry.
  */
 const FILLER = { entries: 4, bytes: 100_000 } as const;
-/** The frames arrive far enough apart for a follower to acknowledge them separately. */
-const BANDWIDTH = { bytesPerMs: 10_000 };
 
 /** Sets up the partitions and elections of figure 8. It needs five nodes. */
 export const figure8: Scenario = (cluster) => {
-  const { world, network } = cluster;
-  network.faults = { ...network.faults, bandwidth: BANDWIDTH };
+  const { world } = cluster;
   const first = cluster.awaitLeader(10_000);
   const [partner, ...rest] = followersOf(cluster, first);
   if (partner === undefined || rest.length < 3) return NO_VIOLATIONS;

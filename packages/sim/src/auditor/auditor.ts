@@ -249,7 +249,7 @@ export class Auditor {
       case "reserveQueue":
         return reserveNames(this.catalogue, this.#remote, command);
       case "partitionQueue":
-        return this.#remote.partition(command, this.rules.queues.get(command.queueId), this.#level);
+        return this.#remote.partition(command, this.rules.queues.get(command.queueId));
       case "retirePartition":
         return this.#local.delete(command.queueId, "retired", at);
       case "syncQueue":
@@ -265,8 +265,6 @@ export class Auditor {
         return this.#remote.changeTopic(command, at);
       case "topic":
         return this.topics.execute(command, at);
-      case "quietPartition":
-        return this.#remote.quietPartition(command.queueId);
       case "finishPartition":
         return this.#remote.finishPartition(command.queueId);
       case "confirmSync":

@@ -10,12 +10,9 @@ interface ListedPartition {
   confirmed: number;
   /** True once the partition has drained. It then needs no further versions. */
   isFinished?: true;
-  isQuiet?: true;
 }
 
 const GENERATIONS_MAX = 4;
-/** From this feature level, a generation whose partitions are all quiet or finished does not count. */
-const QUIET_EXEMPT_LEVEL = 7;
 
 /** The generations of one queue. */
 export class Generations {
@@ -34,26 +31,16 @@ export class Generations {
     return this.#generations.at(-1)?.length ?? 0;
   }
 
-  /** Whether the newest generation has yet to open, or the previous one to be sealed. */
-  get isChanging(): boolean {
-    return this.#inStage("creating").length + this.#inStage("sealing").length > 0;
-  }
-
-  /** Whether the queue has too many generations to add one at this feature level. */
-  isAtLimit(level: number): boolean {
-    const counts = ({ isQuiet, isFinished }: ListedPartition): boolean =>
-      level < QUIET_EXEMPT_LEVEL || (isQuiet ?? isFinished) !== true;
-    return this.#generations.filter((each) => each.some(counts)).length >= GENERATIONS_MAX;
-  }
-
-  /** Records that sends may skip a sealed partition. */
-  markQuiet(id: number): void {
-    for (const each of this.#inStage("sealed")) if (each.id === id) each.isQuiet = true;
+  /** The reason why no generation can be added now, if there is one. */
+  get obstacle(): string | undefined {
+    if (this.#inStage("creating").length + this.#inStage("sealing").length > 0)
+      return "wrong-state";
+    return this.#generations.length >= GENERATIONS_MAX ? "limit-reached" : undefined;
   }
 
   /** The version that all partitions have, or undefined during a change of generation. */
   get confirmed(): number | undefined {
-    if (this.isChanging) return undefined;
+    if (this.obstacle === "wrong-state") return undefined;
     const needed = this.#generations.flat().filter(({ isFinished }) => isFinished !== true);
     return Math.min(...needed.map(({ confirmed }) => confirmed));
   }

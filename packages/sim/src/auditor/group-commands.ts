@@ -122,13 +122,11 @@ export type GroupCommand =
   | PartitionQueue
   /** Deletes a drained partition in its own group. */
   | { readonly kind: "retirePartition" }
-  /** Records in group 0 that sends may skip a partition. */
-  | { readonly kind: "quietPartition" }
   /** Marks a partition as drained in group 0. */
   | { readonly kind: "finishPartition" }
   /** Removes a deleted partition from the list in group 0. */
   | { readonly kind: "removePartition" }
-  /** A new layout, or the start or end of a backup's hold. */
+  /** A new layout, the start or end of a backup's hold, or the progress of a draining partition. */
   | { readonly kind: "noQueueChange" };
 
 const IS_FIFO = 2;
@@ -138,7 +136,7 @@ const IS_RETRY = 16;
 const IS_PUBLISH = 64;
 const KEY_BYTES = 16;
 const SYNC_FORM = { deletion: 0, partition: 2, retirement: 3 };
-const DRAIN_STEPS = ["quietPartition", "finishPartition", "removePartition"] as const;
+const DRAIN_STEPS = ["noQueueChange", "finishPartition", "removePartition"] as const;
 const DEAD_LETTERS = 128;
 
 /** Returns undefined if the kind does not belong to these levels. `readBody` reads a body record from `reader`. */

@@ -3,7 +3,6 @@
 import { assert } from "@kqueuey/base";
 import type { Settled } from "../history/event.ts";
 import type { AuditedLease, SettleKind } from "./entry-reader.ts";
-import { storeFailure } from "./jobs/job-rules.ts";
 import { endLease, type Message, type Moment, type Queue, reviveLease, setState } from "./model.ts";
 import type { Rules } from "./rules.ts";
 
@@ -66,7 +65,7 @@ export class LeaseRules {
   }
 
   #fail(message: Message, { failure = "", isDeadLetter, ms }: AuditedLease, at: Moment): Settled {
-    storeFailure(message, failure);
+    message.failure = failure;
     if (isDeadLetter !== true || !this.#rules.hasDeadLetterQueue(message.queue)) {
       return this.#release(message, ms, at);
     }

@@ -69,12 +69,6 @@ export class RemoteQueues {
     return this.subscriptions.execute(command, topic, at.index);
   }
 
-  /** Records that sends may skip a sealed partition. */
-  quietPartition(id: number): AuditedOutcome {
-    this.#queues.get(this.#parents.get(id) ?? id)?.generations?.markQuiet(id);
-    return done(false);
-  }
-
   /** Records that a sealed partition has drained. */
   finishPartition(id: number): AuditedOutcome {
     const queue = this.#queues.get(this.#parents.get(id) ?? id);
@@ -105,7 +99,6 @@ export class RemoteQueues {
   partition(
     command: PartitionQueue & { readonly queueId: number },
     local: Queue | undefined,
-    level: number,
   ): AuditedOutcome {
     const { queueId: id, count } = command;
     const known = this.#queues.get(id);
@@ -117,8 +110,8 @@ export class RemoteQueues {
     if (known !== undefined && generations.count === count && !divides) return done(false);
     if (count > 1 && limitsQueue(queue.jobs)) return rejected("not-as-expected");
     if (queue.isWide && !command.narrowsDeduplication) return rejected("wrong-kind");
-    if (generations.isChanging) return rejected("wrong-state");
-    if (generations.isAtLimit(level)) return rejected("limit-reached");
+    const { obstacle } = generations;
+    if (obstacle !== undefined) return rejected(obstacle);
     if (known === undefined && local !== undefined) local.synced = { version: 1, purges: 0 };
     generations.add(this.#takeIds(id, count));
     queue.isByGroup = command.isByGroup || limitsGroups(queue.jobs);
@@ -216,7 +209,7 @@ function setJobs(
   changes: Partial<JobAttributes> | undefined,
 ): string | undefined {
   const jobs = { ...queue.jobs, ...changes };
-  const isChanging = queue.generations?.isChanging === true;
+  const isChanging = queue.generations?.obstacle === "wrong-state";
   const hasSeveral = (queue.generations?.count ?? 1) > 1;
   const adds = (limits: typeof limitsQueue): boolean => limits(jobs) && !limits(queue.jobs);
   if (adds(limitsQueue) && (isChanging || hasSeveral)) return "not-as-expected";

@@ -130,8 +130,7 @@ export class Rules {
     sequence: number = queue.nextSequence,
   ): Message {
     const { id, body, bytes, group, entry, offset, enqueuedSecond, source, count } = arrival;
-    const { delayedUntil } = arrival;
-    const { failure, job } = queue.jobs.isCapped ? withoutDetails(arrival) : arrival;
+    const { delayedUntil, failure, job } = arrival;
     const message: Message = {
       id,
       body,
@@ -469,11 +468,4 @@ export function roundedBytes(bytes: number): number {
   if (bytes < 16) return bytes;
   const unit = 2 ** (31 - Math.clz32(bytes) - 3);
   return Math.ceil(bytes / unit) * unit;
-}
-
-/** A capped queue drops the failure reason and the attempts of a message from another queue. */
-function withoutDetails({ job }: Arrival): Pick<Message, "failure" | "job"> {
-  if (job === undefined || job.attempts.length === 0) return { failure: "", job };
-  const rest = { ...job, attempts: [] };
-  return { failure: "", job: jobFor(rest) && rest };
 }

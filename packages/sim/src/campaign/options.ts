@@ -76,8 +76,6 @@ with fault injection and checkers.
   --no-topics        simulate no topics
   --migration        simulate only runs that start from old data (default: one of ten seeds)
   --no-migration     simulate only new clusters
-  --shortage         give every new cluster too little disk space or memory (default: one of ten seeds)
-  --no-shortage      simulate no lasting shortage
   --workers K        number of threads (default: one per CPU)
   --twice            run each plan twice and compare the traces
   --trace            print the trace of each run
@@ -135,8 +133,6 @@ interface Flags {
   readonly "no-topics": boolean;
   readonly migration: boolean;
   readonly "no-migration": boolean;
-  readonly shortage: boolean;
-  readonly "no-shortage": boolean;
   readonly workers: string;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -168,8 +164,6 @@ function parseFlags(args: readonly string[]): Flags {
         "no-topics": { type: "boolean", default: false },
         migration: { type: "boolean", default: false },
         "no-migration": { type: "boolean", default: false },
-        shortage: { type: "boolean", default: false },
-        "no-shortage": { type: "boolean", default: false },
         workers: { type: "string", default: String(availableParallelism()) },
         twice: { type: "boolean", default: false },
         trace: { type: "boolean", default: false },

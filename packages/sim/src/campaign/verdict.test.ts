@@ -14,18 +14,18 @@ function judge(reached: readonly string[], plans: number, args: readonly string[
 
 describe("the verdict of a campaign", () => {
   test("a campaign that reaches every feature passes", () => {
-    expect(judge(MIX_FEATURES, 70)).toEqual({ exitCode: 0, text: "no violations" });
+    expect(judge(MIX_FEATURES, 50)).toEqual({ exitCode: 0, text: "no violations" });
   });
 
-  test.each(MIX_FEATURES)("a campaign of 70 seeds fails if it lacks: %s", (missing) => {
+  test.each(MIX_FEATURES)("a campaign of 50 seeds fails if it lacks: %s", (missing) => {
     const reached = MIX_FEATURES.filter((name) => name !== missing);
-    const { exitCode, text } = judge(reached, 70, ["--first", "5", "--twice"]);
+    const { exitCode, text } = judge(reached, 50, ["--first", "5", "--twice"]);
     expect(exitCode).toBe(4);
     expect(text).toContain(`: ${missing}`);
   });
 
   test("a campaign of fewer seeds may lack features", () => {
-    expect(judge([], 69).exitCode).toBe(0);
+    expect(judge([], 49).exitCode).toBe(0);
   });
 
   test.each(["--no-jobs", "--topics", "--virtual=1", "--regressions"])(

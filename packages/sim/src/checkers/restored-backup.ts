@@ -19,7 +19,6 @@ import type { MessageId } from "../history/event.ts";
 import { deleteSteps } from "../workload/admin-requests.ts";
 import { JOB_QUEUE_PREFIX } from "../workload/jobs/job-plan.ts";
 import { RequestIds } from "../workload/request-ids.ts";
-import { SHORTAGE_QUEUE_PREFIX } from "../workload/shortage/shortage-plan.ts";
 import { SUBSCRIBER_PREFIX } from "../workload/topics/topic-plan.ts";
 import type { Checker, Violation } from "./checker.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
@@ -217,10 +216,7 @@ function messagesOf(machine: QueueMachine): number {
 
 function isCounted({ name }: { readonly name: string }): boolean {
   return (
-    !name.startsWith(JOB_QUEUE_PREFIX) &&
-    !name.startsWith(SHORTAGE_QUEUE_PREFIX) &&
-    !name.startsWith(SUBSCRIBER_PREFIX) &&
-    !isTopicName(name)
+    !name.startsWith(JOB_QUEUE_PREFIX) && !name.startsWith(SUBSCRIBER_PREFIX) && !isTopicName(name)
   );
 }
 

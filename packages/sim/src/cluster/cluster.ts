@@ -33,8 +33,6 @@ export interface ClusterOptions {
   /** If set, the nodes reuse buffers. Raft then caches only this much, so that entries are released in short runs. */
   readonly pooling?: { readonly tailBytesMax: number };
   readonly reserveBytes?: number;
-  /** The memory budget of each node. By default there is none. */
-  readonly memoryBytes?: number;
   readonly requestTimeoutMs?: number;
   /** Short windows make the nodes retire sealed partitions in short runs. */
   readonly drainWindows?: DrainWindows | undefined;
@@ -119,8 +117,7 @@ export class SimCluster {
   readonly #nodes = new Map<NodeId, SimNode>();
   readonly #initialMembers: readonly NodeId[];
   readonly #retired = new Set<NodeId>();
-  readonly #withOlderRelease = new Set<NodeId>();
-  /** If set, the initial members that start from now on act as the release of this earlier feature level. */
+  /** If set, the processes that start from now on write data of this earlier feature level. */
   pinnedLevel: number | undefined;
   readonly #dataGroups = new Map<GroupId, DataGroupObservers>();
   #layout: Layout | undefined;
@@ -176,11 +173,6 @@ export class SimCluster {
     return this.#node(id).process !== undefined;
   }
 
-  /** Whether the node's current or last process was pinned to an earlier feature level. */
-  hasOlderRelease(id: NodeId): boolean {
-    return this.#withOlderRelease.has(id);
-  }
-
   isPaused(id: NodeId): boolean {
     return this.#node(id).process?.isPaused === true;
   }
@@ -194,8 +186,6 @@ export class SimCluster {
     const node = this.#node(id);
     assert(node.process === undefined, "the node is already running");
     this.log(id, "start");
-    if (this.pinnedLevel === undefined) this.#withOlderRelease.delete(id);
-    else if (this.#initialMembers.includes(id)) this.#withOlderRelease.add(id);
     const { disk, clocks } = node;
     const process: NodeProcess = new NodeProcess({
       pool: this.#options.pooling && new OverwritingPool(),
@@ -380,7 +370,7 @@ export class SimCluster {
       clusterId: new Uint8Array(16).fill(7),
       initialMembers: this.#initialMembers,
       joins: !this.#initialMembers.includes(id),
-      ...(this.hasOlderRelease(id) && { pinnedLevel: this.pinnedLevel }),
+      ...(this.pinnedLevel !== undefined && { pinnedLevel: this.pinnedLevel }),
       ...(options.namesMembers === true && {
         addresses: this.#initialMembers.map((each) => ({ id: each, address: `sim://${each}` })),
       }),
@@ -391,7 +381,6 @@ export class SimCluster {
         proposedBytesMax: 16 * 1024 * 1024,
         checkpointEveryBytes: options.checkpointEveryBytes ?? 64 * 1024,
         slowSyncMs: 600,
-        ...(options.memoryBytes !== undefined && { memoryBytesMax: options.memoryBytes }),
         ...(options.drainWindows !== undefined && { drainWindows: options.drainWindows }),
       },
       store: {

@@ -8,12 +8,6 @@ const RAFT = 1;
 const PACKET_TIME_BYTES = 7;
 const REQUEST = 2;
 const REPLY = 3;
-const LINK = 66;
-
-/** Returns true for a fragment, a probe or an echo. Its loss may lose or delay a call in either direction. */
-export function isLinkFrame(bytes: Uint8Array | undefined): boolean {
-  return bytes?.[0] === LINK;
-}
 
 /** Returns the end of the link whose call the frame belongs to, or undefined if it is neither a request nor a reply. */
 export function callerOfFrame(bytes: Uint8Array | undefined): "from" | "to" | undefined {

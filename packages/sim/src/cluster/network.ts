@@ -10,7 +10,7 @@ import { must, type NodeId } from "@kqueuey/base";
 import type { Channel } from "@kqueuey/replica";
 import { stream } from "../random-streams.ts";
 import type { World } from "../world.ts";
-import { callerOfFrame, isLinkFrame, withoutGroups } from "./frame-group.ts";
+import { callerOfFrame, withoutGroups } from "./frame-group.ts";
 
 /** The delay and error rates of all links. */
 export interface NetworkFaults {
@@ -21,15 +21,6 @@ export interface NetworkFaults {
   readonly duplicatePer10k: number;
   /** Whether frames may overtake each other. */
   readonly reorder: boolean;
-  /** If absent, a frame's size does not affect its delay. */
-  readonly bandwidth?: Bandwidth;
-}
-
-/** The capacity of each link. Frames of both channels wait for it in one queue, as they would in socket buffers. */
-export interface Bandwidth {
-  readonly bytesPerMs: number;
-  /** The nodes pace frames above this size. Without it they pace nothing, like the nodes of release 0.6.0. */
-  readonly fragmentBytesMin?: number;
 }
 
 /** A healthy network with a short delay. */
@@ -43,13 +34,10 @@ export const HEALTHY_NETWORK: NetworkFaults = {
 /** The time to establish a connection, and the interval between retries, in ms. */
 const CONNECT_MS = 2;
 const RETRY_MS = 50;
-/** The interval at which a receiver learns that its link is busy with a frame, as in the real transport. */
-const PARTIAL_FRAME_MS = 100;
 
 /** The callbacks through which a node receives frames and connection events. */
 export interface Receiver {
   onFrame(from: NodeId, channel: Channel, frame: Uint8Array): void;
-  onPartialFrame?(from: NodeId): void;
   /** Called when a connection to the peer is established. `onPeerDown` is called when it breaks. */
   onPeerUp?(peer: NodeId): void;
   onPeerDown?(peer: NodeId): void;
@@ -68,8 +56,6 @@ interface Link {
   /** The arrival time of the last frame on each channel. */
   mainArrivalMs: number;
   bulkArrivalMs: number;
-  /** When the link will have transmitted all queued frames. */
-  freeAtMs: number;
 }
 
 /** A connection between two nodes, in both directions. */
@@ -231,9 +217,6 @@ export class SimNetwork {
 
   #drop(link: Link, start: Uint8Array | undefined): void {
     const end = callerOfFrame(start);
-    if (isLinkFrame(start))
-      for (const caller of [link.from, link.to])
-        this.lostCalls.push({ caller, atMs: this.#world.nowMs });
     if (end !== undefined) this.lostCalls.push({ caller: link[end], atMs: this.#world.nowMs });
   }
 
@@ -247,21 +230,10 @@ export class SimNetwork {
       readonly epoch: number;
     },
   ): void {
-    const { delayMs, reorder, bandwidth } = this.faults;
+    const { delayMs, reorder } = this.faults;
     const { nowMs } = this.#world;
     const { channel } = packet;
     let arrivalMs = nowMs + link.random.between(delayMs.from, delayMs.to) + link.slowMs;
-    if (bandwidth !== undefined) {
-      const durationMs = packet.bytes.length / bandwidth.bytesPerMs;
-      link.freeAtMs = Math.max(link.freeAtMs, nowMs) + durationMs;
-      arrivalMs += Math.floor(link.freeAtMs - nowMs);
-      for (let earlyMs = PARTIAL_FRAME_MS; earlyMs < durationMs; earlyMs += PARTIAL_FRAME_MS) {
-        this.#world.schedule(arrivalMs - earlyMs - nowMs, () => {
-          if (link.cuts === 0 && connection.epoch === packet.epoch)
-            packet.target.onPartialFrame?.(link.from);
-        });
-      }
-    }
     if (!reorder) {
       const before = channel === "main" ? link.mainArrivalMs : link.bulkArrivalMs;
       if (before > arrivalMs) arrivalMs = before;
@@ -283,8 +255,6 @@ export class SimNetwork {
     const { a, b } = connection;
     connection.up = false;
     connection.epoch += 1;
-    this.#link(a, b).freeAtMs = 0;
-    this.#link(b, a).freeAtMs = 0;
     this.#receivers.get(a)?.onPeerDown?.(b);
     this.#receivers.get(b)?.onPeerDown?.(a);
   }
@@ -314,7 +284,7 @@ export class SimNetwork {
     if (link === undefined) {
       const random = stream(this.#seed, `link ${from} ${to}`);
       const idle = { cuts: 0, cutGroups: [], slowMs: 0, mainArrivalMs: 0, bulkArrivalMs: 0 };
-      link = { from, to, random, freeAtMs: 0, ...idle };
+      link = { from, to, random, ...idle };
       this.#links.set(at, link);
     }
     return link;

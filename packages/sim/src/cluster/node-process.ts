@@ -115,7 +115,6 @@ export class NodeProcess {
           send: (to, channel, frame) =>
             this.#passEffect() && host.network.send(config.id, to, channel, frame),
         },
-        fragmentBytesMin: host.network.faults.bandwidth?.fragmentBytesMin,
         wake: () => this.#wake(),
         ...TOPIC_PORTS,
       },
@@ -187,7 +186,6 @@ export class NodeProcess {
         if (this.#state.kind === "running") engine.onFrame(from, channel, frame);
         else this.#passOrHold(() => engine.onFrame(from, channel, frame));
       },
-      onPartialFrame: (peer) => this.#passOrHold(() => engine.onPartialFrame(peer)),
       onPeerUp: (peer) => this.#passOrHold(() => engine.onPeerUp(peer, "main")),
       onPeerDown: (peer) => this.#passOrHold(() => engine.onPeerDown(peer, "main")),
     };

@@ -126,7 +126,7 @@ export function degradeNetwork(context: NemesisContext, fault: DegradedNetwork):
   const { network } = context.cluster;
   const { delayMsMax, lossPer10k, duplicatePer10k, reorder } = fault;
   const delayMs = { from: 1, to: delayMsMax };
-  const degraded = { ...context.baselineNetwork, delayMs, lossPer10k, duplicatePer10k, reorder };
+  const degraded = { delayMs, lossPer10k, duplicatePer10k, reorder };
   context.log(undefined, "network degraded");
   network.faults = degraded;
   context.healLater(fault.durationMs, () => {

@@ -26,7 +26,6 @@ import {
 } from "./disks.ts";
 import { crashAfterAdmission, crashFounder, cutGroup, delayCommands } from "./group-faults.ts";
 import { GroupOperator } from "./group-operator.ts";
-import { LevelUpgrade } from "./level-upgrade.ts";
 import {
   breakConnections,
   bridge,
@@ -48,7 +47,6 @@ import { crashAfterStep } from "./step-crashes.ts";
 export class Nemesis {
   /** The number of faults injected so far. */
   injected = 0;
-  readonly upgrade: LevelUpgrade;
   readonly #context: NemesisContext;
   readonly #recoveries: RecoveryTracker;
   readonly #diskReplacer: DiskReplacer;
@@ -68,13 +66,12 @@ export class Nemesis {
     this.#operator = new Operator(this.#context);
     this.#groupOperator = new GroupOperator(this.#context);
     this.#startupCrashes = new StartupCrashInjector(this.#context);
-    this.upgrade = new LevelUpgrade(this.#context);
     cluster.onFatalExit = (exit) => this.#recoveries.explain(exit);
   }
 
   /** The violations that the nemesis itself detected. */
   get violations(): readonly Violation[] {
-    return [...this.#recoveries.violations, ...this.upgrade.violations];
+    return this.#recoveries.violations;
   }
 
   /** Stops the nodes that have written old data, and schedules their start on the current release. */
@@ -134,8 +131,7 @@ export class Nemesis {
   /** True when no node awaits readmission or is otherwise faulty, and the operator has finished. */
   get isHealed(): boolean {
     const { budget } = this.#context;
-    const isOperatorDone = this.#groupOperator.isIdle && !this.upgrade.isPending;
-    return this.#recoveries.count === 0 && budget.failed === 0 && isOperatorDone;
+    return this.#recoveries.count === 0 && budget.failed === 0 && this.#groupOperator.isIdle;
   }
 
   /** True while no fault is in progress. Nodes may still be down, or be recovering from an earlier fault. */

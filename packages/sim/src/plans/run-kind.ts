@@ -5,7 +5,6 @@
 
 import { must } from "@kqueuey/base";
 import { LEVEL_MIN } from "@kqueuey/queue";
-import { SHORTAGE_KINDS, type ShortageKind } from "../workload/shortage/shortage-plan.ts";
 
 /** The optional parts of a run. */
 export interface RunKind {
@@ -16,15 +15,13 @@ export interface RunKind {
   readonly topics: boolean;
   /** Whether the run starts from the data of an earlier feature level. */
   readonly migration: boolean;
-  /** Whether the nodes run short of disk space or memory. */
-  readonly shortage: boolean;
 }
 
 /** The parts that the command line requires or excludes. The seed decides the others. */
 export type KindChoices = { readonly [Part in keyof RunKind]?: boolean | undefined };
 
 /** The parts that only a cluster with data groups can have. */
-export const PARTS_WITH_GROUPS = ["partitions", "jobs", "topics", "migration", "shortage"] as const;
+export const PARTS_WITH_GROUPS = ["partitions", "jobs", "topics", "migration"] as const;
 
 /** Old data can have jobs from this feature level on. */
 export const JOBS_LEVEL = 5;
@@ -43,25 +40,14 @@ const KINDS: readonly (readonly (keyof RunKind)[])[] = [
   [],
 ];
 
-/** The last digit of the seed with a shortage in consecutive rounds, so that it meets jobs, topics and partitions. */
-const SHORTAGE_DIGITS = [7, 7, 8, 8];
-
 /** Returns how many times the kinds have repeated before the seed. Settings that rotate within a kind follow it. */
 export function roundOf(seed: number): number {
   return Math.floor(seed / KINDS.length);
 }
 
-/**
- * Returns the feature level at which a seed with old data starts. Such seeds rotate through all earlier levels. The
- * previous release has two turns, because most upgrades start there.
- */
+/** Returns the feature level of a seed's old data. Consecutive migrations rotate through all earlier levels. */
 export function oldLevelOf(seed: number): number {
-  return roundOf(seed) % (LEVEL_MIN + 1) || LEVEL_MIN;
-}
-
-/** Returns the kind of a seed's shortage. Both of `SHORTAGE_DIGITS` give the same one, which rotates by round. */
-export function shortageOf(seed: number): ShortageKind {
-  return must(SHORTAGE_KINDS[Math.ceil(seed / 2) % SHORTAGE_KINDS.length], "a kind of shortage");
+  return 1 + (roundOf(seed) % (LEVEL_MIN - 1));
 }
 
 /** Returns the kind of a seed's run. */
@@ -73,17 +59,14 @@ export function kindOfSeed(seed: number, choices: KindChoices = {}): RunKind {
     groups && (choices[part] ?? byDefault);
   const migration = has("migration");
   const partitions = has("partitions", (seed + roundOf(seed)) % 2 === 0);
-  const isServed = oldLevelOf(seed) >= LEVEL_MIN;
-  const hasOldJobs = migration && (isServed || (!partitions && oldLevelOf(seed) >= JOBS_LEVEL));
+  const hasOldJobs = migration && !partitions && oldLevelOf(seed) >= JOBS_LEVEL;
   const jobs = has("jobs", parts.includes("jobs") || hasOldJobs);
-  const shortageDigit = SHORTAGE_DIGITS[roundOf(seed) % SHORTAGE_DIGITS.length];
   return {
     groups,
     // The job workload uses features that partitioned queues lack in old data.
-    partitions: partitions && !(jobs && migration && !isServed),
+    partitions: partitions && !(jobs && migration),
     jobs,
     topics: has("topics", parts.includes("topics") || (migration && roundOf(seed) % 3 === 0)),
     migration,
-    shortage: !migration && has("shortage", seed % KINDS.length === shortageDigit),
   };
 }

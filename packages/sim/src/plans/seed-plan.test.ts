@@ -12,9 +12,9 @@ function plansFrom(first: number, length: number, choices: KindChoices = {}): Pl
 
 describe("the plans of a campaign", () => {
   test.each(FIRST_SEEDS)(
-    "nine of ten seeds from %i start at the highest level, five of them with jobs or topics",
+    "nine of ten seeds from %i start a new cluster, five of them with jobs or topics",
     (first) => {
-      const plans = plansFrom(first, 10).filter(({ oldData, upgrade }) => !(oldData ?? upgrade));
+      const plans = plansFrom(first, 10).filter(({ oldData }) => oldData === undefined);
       expect(plans).toHaveLength(9);
       expect(plans.filter(({ jobs, topics }) => jobs ?? topics)).toHaveLength(5);
       expect(plans.filter(({ jobs, topics }) => jobs && topics)).toHaveLength(1);
@@ -22,30 +22,11 @@ describe("the plans of a campaign", () => {
   );
 
   test.each(FIRST_SEEDS)(
-    "seventy seeds from %i migrate every old level, some with a dead member",
+    "fifty seeds from %i migrate every old level, some with a dead member",
     (first) => {
-      const old = plansFrom(first, 70).flatMap(({ oldData }) => oldData ?? []);
+      const old = plansFrom(first, 50).flatMap(({ oldData }) => oldData ?? []);
       expect(new Set(old.map(({ level }) => level))).toEqual(new Set([1, 2, 3, 4, 5]));
       expect(old.some(({ deadMember }) => deadMember !== undefined)).toBe(true);
-    },
-  );
-
-  test.each(FIRST_SEEDS)(
-    "seven of seventy seeds from %i raise the level, two without a migration",
-    (first) => {
-      const plans = plansFrom(first, 70).filter(({ upgrade }) => upgrade);
-      expect(plans).toHaveLength(7);
-      expect(plans.filter(({ oldData }) => oldData === undefined)).toHaveLength(2);
-    },
-  );
-
-  test.each(FIRST_SEEDS)(
-    "forty seeds from %i have every kind of shortage, beside jobs and beside topics",
-    (first) => {
-      const plans = plansFrom(first, 40).filter(({ shortage }) => shortage);
-      expect(new Set(plans.map(({ shortage }) => shortage?.kind)).size).toBe(3);
-      expect(plans.filter(({ jobs }) => jobs)).toHaveLength(2);
-      expect(plans.filter(({ topics }) => topics)).toHaveLength(2);
     },
   );
 

@@ -5,22 +5,17 @@
  * messages. Occasional long or busy runs cover bugs that need time or volume.
  */
 
-import { withBandwidth } from "../cluster/bandwidth.ts";
-import { drawLongOutages } from "../outages/outage-plan.ts";
 import { type Plan, planOf } from "../plan.ts";
 import { stream } from "../random-streams.ts";
 import { nodesWithJobs, withJobs } from "../workload/jobs/draw-jobs.ts";
 import type { WorkloadPlan } from "../workload/plan.ts";
 import { nodesWithTopics, withTopics } from "../workload/topics/draw-topics.ts";
-import { withShortage } from "./draw-shortage.ts";
 import { withDataGroups } from "./group-plan.ts";
 import { withMigration } from "./migration-plan.ts";
 import { withPartitions } from "./partition-plan.ts";
-import { type KindChoices, kindOfSeed, type RunKind, shortageOf } from "./run-kind.ts";
+import { type KindChoices, kindOfSeed, type RunKind } from "./run-kind.ts";
 
 const FAULTY_MS = [2_000, 4_000, 4_000, 4_000, 4_000, 8_000];
-/** A shortage takes time to build up, and its backlog is mostly gone after this much of the fault phase. */
-const SHORTAGE_FAULTY_MS = 2_000;
 /** The maximum send rate of a run that is not busy, in messages per second. */
 const RATE_MAX = 40;
 /**
@@ -28,32 +23,26 @@ const RATE_MAX = 40;
  * it when it computes the pause.
  */
 const RESPONSE_MS = 15;
-/** The last digit of the seeds with long outages. Their first cluster has one Raft group, and is therefore cheap. */
-const LONG_OUTAGES_DIGIT = 5;
 
 /** Generates the plan of a seed. With `fixedMs`, the fault phase has that length and the load is not throttled. */
 export function planOfSeed(seed: number, choices: KindChoices = {}, fixedMs?: number): Plan {
   const kind = kindOfSeed(seed, choices);
   const random = stream(seed, "size");
-  const faultyMs = fixedMs ?? (kind.shortage ? SHORTAGE_FAULTY_MS : random.pick(FAULTY_MS));
+  const faultyMs = fixedMs ?? random.pick(FAULTY_MS);
   const isBusy = fixedMs !== undefined || random.chance(1, 6);
   let plan = planOf(seed, { faultyMs });
-  if (seed % 10 === LONG_OUTAGES_DIGIT) plan = { ...plan, longOutages: drawLongOutages(seed) };
-  plan = { ...plan, network: withBandwidth(seed, plan.network) };
   if (kind.groups) plan = withDataGroups(plan, faultyMs, nodesOf(seed, kind));
   if (kind.partitions) plan = withPartitions(plan);
   if (!isBusy) plan = { ...plan, workload: throttle(plan.workload) };
   if (kind.jobs) plan = withJobs(plan);
   if (kind.topics) plan = withTopics(plan);
   if (kind.migration) plan = withMigration(plan);
-  if (kind.shortage) plan = withShortage(plan, shortageOf(seed));
   // The seed's parity already decides the kind, and every kind needs both sleeping and waking nodes.
   return { ...withPooling(plan), sleeps: stream(seed, "sleeps").chance(1, 2) };
 }
 
 /** Keeps the clusters of the expensive kinds small. Returns undefined if the cluster may have any size. */
-function nodesOf(seed: number, { jobs, topics, migration, shortage }: RunKind): number | undefined {
-  if (shortage) return 3;
+function nodesOf(seed: number, { jobs, topics, migration }: RunKind): number | undefined {
   if (jobs) return nodesWithJobs(seed);
   if (topics) return nodesWithTopics(seed);
   return migration ? stream(seed, "migration nodes").pick([3, 3, 4, 5]) : undefined;

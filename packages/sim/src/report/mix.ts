@@ -4,41 +4,28 @@
  */
 import { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
 import { USED_FEATURES } from "../checkers/feature-use.ts";
-import { SHORTAGE_KINDS } from "../workload/shortage/shortage-plan.ts";
 import type { Tally } from "./progress.ts";
 
 /** The row of the runs in which group 0 was migrated while a node was down. */
 export const DEAD_MEMBER_MIGRATION = "migration while a member is down";
-/** The row of the runs in which an operator raised the feature level during the fault phase. */
-export const RAISE_UNDER_FAULTS = "feature level raised under faults";
-/** The row of the runs whose second cluster went through long outages. */
-export const LONG_OUTAGES = "long outages";
-/** The row of the runs whose links had a limited bandwidth. */
-export const LIMITED_BANDWIDTH = "limited bandwidth";
-const PREVIOUS_RELEASE = "rolling upgrade from the previous release";
 const HIGHEST_LEVEL = "highest feature level from the start";
 const ONE_GROUP = "one Raft group";
 const DATA_GROUPS = "data groups";
 const JOBS_OR_TOPICS = "jobs or topics";
 const JOBS_AND_TOPICS = "jobs and topics";
 
-/** This many consecutive seeds include a start from every level. A smaller campaign may lack features. */
-export const COMPLETE_MIX_SEEDS_MIN = 70;
+/** This many consecutive seeds include a migration from every level. A smaller campaign may lack features. */
+export const COMPLETE_MIX_SEEDS_MIN = 50;
 
 /** The rows of the mix. */
 export const MIX_FEATURES: readonly string[] = [
   HIGHEST_LEVEL,
   ...Array.from({ length: LEVEL_MIN - 1 }, (_, at) => migrationFrom(at + 1)),
   DEAD_MEMBER_MIGRATION,
-  PREVIOUS_RELEASE,
-  RAISE_UNDER_FAULTS,
   ONE_GROUP,
   DATA_GROUPS,
-  LIMITED_BANDWIDTH,
   JOBS_OR_TOPICS,
   JOBS_AND_TOPICS,
-  LONG_OUTAGES,
-  ...SHORTAGE_KINDS,
   ...USED_FEATURES,
 ];
 
@@ -52,7 +39,6 @@ export function featuresOfRun(level: number, groups: number, used: readonly stri
   const [hasJobs, hasTopics] = [used.includes("jobs"), used.includes("topics")];
   return [
     ...(level === LEVEL_MAX ? [HIGHEST_LEVEL] : []),
-    ...(level === LEVEL_MIN ? [PREVIOUS_RELEASE] : []),
     groups > 1 ? DATA_GROUPS : ONE_GROUP,
     ...(hasJobs || hasTopics ? [JOBS_OR_TOPICS] : []),
     ...(hasJobs && hasTopics ? [JOBS_AND_TOPICS] : []),

@@ -16,7 +16,6 @@ export type Simplification = (plan: Plan) => readonly Plan[];
 /** The simplifications in the order in which they are tried. Those that make later runs cheaper come first. */
 export const SIMPLIFICATIONS: readonly Simplification[] = [
   shorterTimes,
-  withoutUpgrade,
   simplerMigration,
   fewerNodes,
   fewerQueues,
@@ -61,10 +60,6 @@ function shorterTimes(plan: Plan): Plan[] {
     faultyMs,
     faults: plan.faults.filter((fault) => fault.atMs < faultyMs),
   }));
-}
-
-function withoutUpgrade({ upgrade, ...plan }: Plan): Plan[] {
-  return upgrade === undefined ? [] : [plan];
 }
 
 /** Starts from a new cluster, or migrates without a dead member or with less data. */

@@ -1,7 +1,7 @@
 /** Tests clusters in which only some disks are full. No operator frees space, so draining the queue must be enough. */
 import type { NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { SEGMENT_BYTES, UnevenDisks } from "../harness/uneven-disks.ts";
+import { UnevenDisks } from "../harness/uneven-disks.ts";
 
 const SEEDS = [1, 2, 3];
 
@@ -113,6 +113,5 @@ test("a follower that gets more space catches up from the log, which is smaller 
   cluster.world.runFor(30_000);
   cluster.disk(full).faults.capacityBytes = Number.MAX_SAFE_INTEGER;
   expect(disks.recovers(full)).toBe(true);
-  // A snapshot would have put the backlog of twelve segments into body segments. Compaction moves only padded ones.
-  expect(cluster.replica(full)?.storeStats.bodySegmentBytes).toBeLessThan(2 * SEGMENT_BYTES);
+  expect(cluster.replica(full)?.storeStats.bodySegments).toBe(0);
 });

@@ -3,16 +3,14 @@ import { must, type NodeId } from "@kqueuey/base";
 import type { ClusterOptions } from "../../src/cluster/cluster.ts";
 import { CorruptibleCluster } from "./corruptible-cluster.ts";
 
-export const SEGMENT_BYTES: number = 256 * 1024;
+const SEGMENT_BYTES = 256 * 1024;
 /**
  * The disk space that each node holds in reserve. Half of it is enough for a checkpoint, but all of it is too small for
  * the backlog.
  */
 const RESERVE_BYTES = 240 * 1024;
-/** Together the sends need more than a node has preallocated. */
-const SENDS = 100;
-/** Four messages with such names almost fill four WAL blocks, so compaction cannot make room for the backlog. */
-const NAME_LENGTH = 3_950;
+/** Each send takes one WAL block, and together they need more than a node has preallocated. */
+const SENDS = 400;
 /** The virtual time within which a node must recover. */
 const TIMEOUT_MS = 60_000;
 
@@ -53,9 +51,7 @@ export class UnevenDisks {
   /** Sends a large backlog. Throws if the sends keep being rejected. */
   sendMany(): void {
     for (let send = 0; send < SENDS; send++) {
-      this.fixture.sendTogether(
-        Array.from({ length: 4 }, () => `message-${this.sent++}`.padEnd(NAME_LENGTH, "-")),
-      );
+      this.fixture.sendTogether(Array.from({ length: 4 }, () => `message-${this.sent++}`));
     }
   }
 

@@ -4,8 +4,6 @@
  */
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { SimCluster } from "../../src/cluster/cluster.ts";
-import { backupOf, clusterFromBackup } from "../harness/backups.ts";
 import { ScriptedCluster } from "../harness/scripted-cluster.ts";
 
 const OUTAGE_MS = 30_000;
@@ -104,7 +102,7 @@ test("one wall clock stepped by a year during an outage does not affect a delay"
   }
 });
 
-test("when all wall clocks jump a year ahead during an outage, retention deletes nothing", () => {
+test("when all wall clocks jump a year ahead during an outage, cluster time advances by at most a day", () => {
   const sim = new ScriptedCluster();
   sim.createQueue({ retentionMs: 2 * DAY_MS });
   sim.send(sim.leader, "kept");
@@ -113,34 +111,6 @@ test("when all wall clocks jump a year ahead during an outage, retention deletes
     for (const id of sim.cluster.ids) sim.cluster.jumpClock(id, 365 * DAY_MS);
   });
   expect(sim.receive(sim.leader).count).toBe(1);
-});
-
-test.each([
-  { retentionDays: 14, countedDays: 10 },
-  { retentionDays: 4, countedDays: 3 },
-  { retentionDays: 1.5, countedDays: 1 },
-])(
-  "at feature level 6, ten days of outage count as $countedDays with a retention of $retentionDays",
-  ({ retentionDays, countedDays }) => {
-    const cluster = new SimCluster({ seed: 5, nodes: 3 });
-    cluster.pinnedLevel = 6;
-    const sim = ScriptedCluster.at(cluster);
-    sim.createQueue({ retentionMs: retentionDays * DAY_MS });
-    sim.send(sim.leader, "kept");
-    cluster.world.runFor(2_000);
-    outage(sim, 10 * DAY_MS);
-    const { count, nowMs } = sim.receive(sim.leader);
-    expect(count).toBe(1);
-    expect(nowMs / DAY_MS).toBeCloseTo(countedDays);
-  },
-);
-
-test("the age of a restored backup counts toward delays, but not toward retention", () => {
-  const sim = new ScriptedCluster();
-  sim.createQueue({ retentionMs: 14 * DAY_MS });
-  sim.send(sim.leader, "due", { delayMs: 10 * DAY_MS });
-  const restored = clusterFromBackup(backupOf(sim.cluster, sim.leader), 200 * DAY_MS);
-  expect(restored.receive(restored.leader, { waitMs: 1_000 }).count).toBe(1);
 });
 
 test("when all wall clocks jump back during an outage, cluster time does not go back", () => {

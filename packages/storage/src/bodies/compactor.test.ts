@@ -1,7 +1,7 @@
 /** Tests `Compactor`: batching of reads, ordering of fsyncs and moves, corrupt entries and disk failures. */
 import { crc32 } from "node:zlib";
 import { type LogIndex, logIndex, Prng } from "@kqueuey/base";
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { BodyRef } from "../api/store-types.ts";
 import { FILE_HEADER_BYTES } from "../io/file-header.ts";
 import type { StoreFailure } from "../io/store-result.ts";
@@ -539,17 +539,6 @@ describe("compaction of batch records", () => {
       expect(fixture.map.locate(1)?.length).toBe(blockTableBytes(3) + 3 * 108);
       expect(fixture.areIntact(refs)).toEqual(refs.map((_, at) => at < 3));
     }
-  });
-
-  test("an entry that is copied whole does not have all its messages extracted first", () => {
-    const harness = new Harness(1);
-    const refs = harness.fixture.add(1, 0, [Array.from({ length: 100 }, (_, at) => body(at, 1))]);
-    const extract = vi.spyOn(TOY_FRAMING, "extract");
-    harness.compact(1);
-    const extracted = extract.mock.calls.length;
-    extract.mockRestore();
-    expect(extracted).toBeLessThan(refs.length);
-    expect(harness.fixture.areIntact(refs)).not.toContain(false);
   });
 
   test("an entry is copied whole, and counts as live, while that is smaller than its live records", () => {

@@ -184,13 +184,7 @@ export class Compactor {
    */
   #closeUnusedTarget(): void {
     const { writing } = this;
-    if (writing !== undefined && this.#deps.map.ledger.bodyEntries(writing) === 0)
-      this.closeTarget();
-  }
-
-  /** Closes the target body segment between two compactions, so that it can be compacted or removed itself. */
-  closeTarget(): void {
-    if (this.running) return;
+    if (writing === undefined || this.#deps.map.ledger.bodyEntries(writing) > 0) return;
     this.#target?.appender.close(() => undefined);
     this.#target = undefined;
   }
@@ -314,15 +308,14 @@ export class Compactor {
     let crc = 0;
     for (const chunk of block) crc = crc32(chunk, crc);
     // An entry that is copied whole also counts as entirely live, so it is not copied again until more of it has died.
-    const bodies = areAllLocal ? offsets.length : records.length;
+    const bodies = records.length;
     const previous = io.read.isIntact && bodies < entry.total ? entry.location : undefined;
     this.#moves.push({ index, from: task.segment, position, length, crc, bodies, previous });
   }
 
   /**
    * Extracts the records that are intact or repaired. Some may be absent, because a snapshot omits the bodies that its
-   * sender had already released. It stops as soon as the entry is certain to be copied whole, because expanding
-   * thousands of small messages from their batches would block the node.
+   * sender had already released.
    */
   #extractRecords(
     entry: BodyEntry,
@@ -330,21 +323,13 @@ export class Compactor {
     offsets: readonly number[],
   ): { readonly records: readonly OffsetRecord[]; readonly areAllLocal: boolean } {
     const records: OffsetRecord[] = [];
-    const isRepaired = (offset: number): boolean =>
-      this.#deps.repairer.heldRecord({ entry: logIndex(entry.index), offset }) !== undefined;
-    const hasAllRecords =
-      read.isIntact && !isBodySegment(entry.location.segment) && !offsets.some(isRepaired);
     let areAllLocal = true;
-    let extractedBytes = 0;
     for (const offset of offsets) {
       const ref = { entry: logIndex(entry.index), offset };
       const found = findRecord(this.#deps, { ref, location: entry.location }, () => read);
       areAllLocal &&= found.kind === "record";
       const bytes = found.kind === "record" ? found.record : this.#deps.repairer.heldRecord(ref);
       if (bytes !== undefined) records.push({ offset, bytes });
-      extractedBytes += bytes?.length ?? 0;
-      const isWholeSmaller = read.verifiedBatches.size > 0 && extractedBytes > read.bytes.length;
-      if (hasAllRecords && areAllLocal && isWholeSmaller) break;
     }
     return { records, areAllLocal };
   }

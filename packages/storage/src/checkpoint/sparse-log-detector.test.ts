@@ -24,13 +24,12 @@ describe("SparseLogDetector", () => {
     times: readonly number[],
     { live, isFull, covered } = few,
   ) {
-    const detector = new SparseLogDetector({ segments: () => [{ ...segment, ...changes }] }, GROUP);
+    const detector = new SparseLogDetector(
+      { segments: () => [{ ...segment, ...changes }], isFull },
+      GROUP,
+    );
     return times.map((nowMs) =>
-      detector.isCheckpointWorthwhile(
-        { liveBytes: () => live },
-        { covered, applied: 20, nowMs },
-        isFull,
-      ),
+      detector.isCheckpointWorthwhile({ liveBytes: () => live }, { covered, applied: 20, nowMs }),
     );
   }
 
@@ -51,7 +50,7 @@ describe("SparseLogDetector", () => {
 
   test("the five-second delay restarts when the segment stops being sparse", () => {
     let live = 0;
-    const detector = new SparseLogDetector({ segments: () => [segment] }, GROUP);
+    const detector = new SparseLogDetector({ segments: () => [segment], isFull: false }, GROUP);
     const check = (nowMs: number): boolean =>
       detector.isCheckpointWorthwhile({ liveBytes: () => live }, { ...state, nowMs });
     const before = check(0);

@@ -29,8 +29,11 @@ import type {
 import { BodyReader } from "../bodies/body-reader.ts";
 import { Compactor } from "../bodies/compactor.ts";
 import { EntryCache } from "../bodies/entry-cache.ts";
-import type { SegmentRef } from "../bodies/segment-ledger.ts";
+import type { EntryMap } from "../bodies/entry-map.ts";
+import { bodySegmentRef, type SegmentRef } from "../bodies/segment-ledger.ts";
+import type { SegmentSource } from "../bodies/segment-source.ts";
 import { Checkpointer, type CheckpointerDeps } from "../checkpoint/checkpointer.ts";
+import type { Generation } from "../checkpoint/generation.ts";
 import { type LoadedGeneration, loadUnits } from "../checkpoint/load-generation.ts";
 import { SparseLogDetector } from "../checkpoint/sparse-log-detector.ts";
 import type { Disk } from "../io/disk.ts";
@@ -39,7 +42,6 @@ import { BodyRepairer } from "../repair/body-repair.ts";
 import { createRepairSource } from "../repair/repair-source.ts";
 import { SnapshotProvider } from "../snapshot/snapshot-provider.ts";
 import { SnapshotReceiver } from "../snapshot/snapshot-receiver.ts";
-import { type Components, findIdleBodySegments, type IdleBodySegment } from "./components.ts";
 import { writeCorruptionMarker } from "./corruption-reset.ts";
 import type { OpenedGroup } from "./log-recovery.ts";
 import { LogTail } from "./log-tail.ts";
@@ -53,6 +55,17 @@ const NO_SPACE_PAUSE_MS = 1_000;
  * persisted by writing the entry map on its own.
  */
 const MAINTENANCE_MS = 5_000;
+
+/** The components that are rebuilt when a snapshot replaces the group's state. */
+interface Components {
+  readonly generation: Generation;
+  readonly map: EntryMap;
+  readonly source: SegmentSource;
+  readonly reader: BodyReader;
+  readonly tail: LogTail;
+  readonly checkpointer: Checkpointer;
+  readonly repairer: BodyRepairer;
+}
 
 /** One group's store, plus the methods through which the node's storage drives it and reclaims segments. */
 export class GroupEngine implements GroupStore {
@@ -70,7 +83,6 @@ export class GroupEngine implements GroupStore {
   #nowMs = 0;
   #pausedUntilMs = 0;
   #noSpace = false;
-  #isSpaceLow = false;
   /** The time since which the new locations of moved bodies have been waiting to be persisted in a manifest. */
   #movedAtMs: number | undefined;
   #uncheckpointedBytes = 0;
@@ -205,7 +217,7 @@ export class GroupEngine implements GroupStore {
     const hardState = tail.hardState;
     checkpointer.begin(source, { index, term, membership, hardState }, (result) => {
       this.#bytesToCover = 0;
-      if (!result.ok) this.#makeSpaceAfter(result.failure);
+      if (!result.ok) this.#pauseIfNoSpace(result.failure);
       done(result);
     });
     return true;
@@ -215,8 +227,11 @@ export class GroupEngine implements GroupStore {
     const { map, generation } = this.#components;
     const covered = generation.meta?.index ?? 0;
     if (applied > covered && this.#snapshotProvider.wantsCheckpoint(this.#components)) return true;
-    const state = { covered, applied, nowMs: this.#nowMs };
-    return this.#sparseLog.isCheckpointWorthwhile(map.ledger, state, this.#isSpaceLow);
+    return this.#sparseLog.isCheckpointWorthwhile(map.ledger, {
+      covered,
+      applied,
+      nowMs: this.#nowMs,
+    });
   }
 
   pump(bytesMax: number): boolean {
@@ -300,8 +315,7 @@ export class GroupEngine implements GroupStore {
 
   // The following methods are called by the node's storage.
 
-  tick(nowMs: MonotonicMs, isSpaceLow = false): void {
-    this.#isSpaceLow = isSpaceLow;
+  tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     if (this.#stopped) return;
     const { pacer } = this.#deps;
@@ -353,22 +367,9 @@ export class GroupEngine implements GroupStore {
     const isPaused = this.#nowMs < this.#pausedUntilMs;
     if (compactor === undefined || compactor.running || isPaused || this.#stopped) return false;
     compactor.begin(ref, (failure) => {
-      if (failure !== undefined) this.#makeSpaceAfter(failure);
+      if (failure !== undefined) this.#pauseIfNoSpace(failure);
     });
     return true;
-  }
-
-  /** Whether a compaction is running, or its source still waits for the manifest that releases it. */
-  get isCompacting(): boolean {
-    const { source, generation } = this.#components;
-    if (this.#stopped) return false;
-    return this.#compactor?.running === true || source.hasMovedSince(generation.sequence);
-  }
-
-  /** Lists the body segments that may be compacted or removed now. */
-  idleBodySegments(): readonly IdleBodySegment[] {
-    if (this.#compactor === undefined || this.#snapshotReceiver.switching) return [];
-    return findIdleBodySegments(this.#components, this.#compactor);
   }
 
   /** Called when a WAL segment has been reclaimed. */
@@ -429,21 +430,25 @@ export class GroupEngine implements GroupStore {
     }
     this.#movedAtMs ??= this.#nowMs;
     if (checkpointer.running || generation.meta === undefined) return;
-    const isUrgent = this.#isSpaceLow && this.#compactor?.running !== true;
-    if (!isUrgent && this.#nowMs - this.#movedAtMs < MAINTENANCE_MS) return;
+    if (this.#nowMs - this.#movedAtMs < MAINTENANCE_MS) return;
     this.#movedAtMs = undefined;
     checkpointer.beginMaintenance((result) => {
-      if (!result.ok) this.#makeSpaceAfter(result.failure);
+      if (!result.ok) this.#pauseIfNoSpace(result.failure);
     });
   }
 
-  /** Deletes unreferenced body segments. Unless the node plans compactions, it compacts those less than half live. */
+  /** Deletes unreferenced body segments, and starts compacting a body segment that is less than half live. */
   #reclaimBodySegments(): void {
-    const { map, source } = this.#components;
-    if (this.#isSpaceLow) this.#compactor?.closeTarget();
-    for (const { ref, bytes } of this.idleBodySegments()) {
+    const compactor = this.#compactor;
+    if (compactor === undefined || this.#snapshotReceiver.switching) return;
+    const { map, source, generation, repairer } = this.#components;
+    for (const { number, bytes } of source.bodySegments()) {
+      const ref = bodySegmentRef(number);
+      if (ref === compactor.writing || ref === compactor.reading) continue;
+      if (ref === repairer.writing) continue;
+      if (source.isHeld(ref, generation.sequence)) continue;
       if (map.ledger.bodyEntries(ref) === 0) source.removeBodySegment(ref);
-      else if (map.ledger.liveBytes(ref) * 2 < bytes && !this.#isSpaceLow) this.compact(ref);
+      else if (map.ledger.liveBytes(ref) * 2 < bytes && !compactor.running) this.compact(ref);
     }
   }
 
@@ -525,13 +530,6 @@ export class GroupEngine implements GroupStore {
       bytes += this.#components.map.locate(index)?.length ?? 0;
     }
     return bytes;
-  }
-
-  /** Only checkpoints and compactions free space, so one that did not fit gets a preallocated segment's. */
-  #makeSpaceAfter(failure: StoreFailure): void {
-    const { wal } = this.#deps;
-    if (failure.code === "no-space" && wal.stats().aheadSegments > 1) wal.surrenderSegment();
-    this.#pauseIfNoSpace(failure);
   }
 
   #pauseIfNoSpace(failure: StoreFailure): void {

@@ -23,7 +23,6 @@ import {
 import { LOG_START } from "../wal/group-log.ts";
 import { openWal, quarantineWal } from "../wal/open.ts";
 import type { RecoveredGroup, Wal, WalConfig, WalFailure, WalStats } from "../wal/types.ts";
-import type { DiskRoom } from "./disk-room.ts";
 import { GroupStores } from "./group-stores.ts";
 import type { KnownMembers, MemberAddress } from "./members-file.ts";
 import { MembersFileWriter } from "./members-file-writer.ts";
@@ -36,7 +35,6 @@ import {
   writeIdentity,
 } from "./node-meta.ts";
 import { Reclaimer } from "./reclaimer.ts";
-import { SpaceMeter } from "./space-meter.ts";
 
 /** Settings and callbacks of `openNodeStorage`. */
 export interface NodeStorageConfig {
@@ -106,8 +104,6 @@ export interface NodeStorage {
   requireFormat(format: number): void;
   /** Whether the disk is too full for another WAL segment. */
   readonly isLogFull: boolean;
-  /** How much more the node can write, or undefined while its disk space is ample. */
-  readonly room: DiskRoom | undefined;
   /** The number of requests so far that modify the directory. */
   readonly diskChanges: number;
   /** Whether any group has work in progress that advances with each tick. */
@@ -336,7 +332,6 @@ class OpenStorage implements NodeStorage {
   readonly #engines: ReadonlyMap<GroupId, GroupEngine>;
   readonly #reserve: ReserveFile;
   readonly #pacer: Pacer;
-  readonly #meter: SpaceMeter;
   readonly #reclaimer: Reclaimer;
   readonly #failed: (failure: StoreFailure) => void;
   readonly #members: MembersFileWriter;
@@ -368,16 +363,7 @@ class OpenStorage implements NodeStorage {
     this.#engines = engines;
     this.#reserve = opening.reserve;
     this.#pacer = parts.pacer;
-    const { reserveBytes, sparseObservationMs } = opening.limits;
-    this.#meter = new SpaceMeter({
-      disk: opening.ports.disk,
-      wal: log.wal,
-      reserve: opening.reserve,
-      reserveBytes,
-      bodySegmentBytes: () =>
-        [...engines.values()].reduce((sum, engine) => sum + engine.stats().bodySegmentBytes, 0),
-    });
-    this.#reclaimer = new Reclaimer(log.wal, engines, sparseObservationMs, this.#meter);
+    this.#reclaimer = new Reclaimer(log.wal, engines, opening.limits.sparseObservationMs);
     this.#failed = failed;
     this.#lifecycle = parts.lifecycle;
     this.#meta = meta;
@@ -434,10 +420,6 @@ class OpenStorage implements NodeStorage {
     return this.#wal.isFull;
   }
 
-  get room(): DiskRoom | undefined {
-    return this.#meter.room;
-  }
-
   get hasBackgroundWork(): boolean {
     for (const engine of this.#engines.values()) if (engine.hasBackgroundWork) return true;
     return false;
@@ -456,8 +438,7 @@ class OpenStorage implements NodeStorage {
     this.#pacer.tick(nowMs);
     this.#reserve.tick(nowMs);
     this.#wal.tick(nowMs);
-    this.#meter.tick(nowMs);
-    for (const engine of this.#engines.values()) engine.tick(nowMs, this.room !== undefined);
+    for (const engine of this.#engines.values()) engine.tick(nowMs);
     this.#stores.tick(nowMs);
     this.#reclaimer.tick(nowMs);
     this.#updateMeta();

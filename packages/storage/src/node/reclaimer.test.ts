@@ -7,19 +7,6 @@ import { Reclaimer } from "./reclaimer.ts";
 const SEGMENT: SegmentId = segmentId(7);
 const GROUP = groupId(0);
 
-const IDLE_GROUP = { isCompacting: false, idleBodySegments: () => [] };
-const AMPLE = { room: undefined, isExhausted: false, compactionBytes: 4_096 };
-const NO_SPARE_SEGMENT = {
-  space: () => ({
-    segmentBytes: 4_096,
-    fileBytes: 4_096,
-    unwrittenBytes: 0,
-    paddingBytes: 0,
-    spareBytes: 0,
-  }),
-  surrenderSegment: () => undefined,
-};
-
 function segmentId(value: number): SegmentId {
   return value as SegmentId;
 }
@@ -36,7 +23,6 @@ function setUp(observationMs: number) {
     lastIndexes: new Map([[GROUP, logIndex(9)]]),
   };
   const group = {
-    ...IDLE_GROUP,
     mayRelease: () => true,
     release: () => undefined,
     usesOf: () => ({ bodyEntries: state.live > 0 ? 1 : 0, liveBytes: state.live }),
@@ -49,18 +35,14 @@ function setUp(observationMs: number) {
   const wal = {
     coveredSegments: () => (state.reclaimed > 0 ? [] : [SEGMENT]),
     segments: () => [info],
-    ...NO_SPARE_SEGMENT,
+    get isFull() {
+      return state.space === "full";
+    },
     reclaim: () => {
       state.reclaimed += 1;
     },
   };
-  const meter = {
-    ...AMPLE,
-    get room() {
-      return state.space === "full" ? { roomBytes: 0, segmentBytes: 4_096 } : undefined;
-    },
-  };
-  return { state, reclaimer: new Reclaimer(wal, new Map([[GROUP, group]]), observationMs, meter) };
+  return { state, reclaimer: new Reclaimer(wal, new Map([[GROUP, group]]), observationMs) };
 }
 
 test("a segment that is less than half live is compacted once its live data is stable for the observation time", () => {
@@ -122,7 +104,6 @@ describe("segments shared by several groups", () => {
       }),
     );
     const fakeGroup = (name: string, live: number, may: boolean) => ({
-      ...IDLE_GROUP,
       mayRelease: (last: number, behind: number) => {
         events.push(`${name} may ${last} ${behind}`);
         return may;
@@ -143,10 +124,10 @@ describe("segments shared by several groups", () => {
     const wal = {
       coveredSegments: () => [1, 2, 3].map(segmentId),
       segments: () => infos,
-      ...NO_SPARE_SEGMENT,
+      isFull: false,
       reclaim: (id: number) => events.push(`reclaim ${id}`),
     };
-    const reclaimer = new Reclaimer(wal, groups, 0, AMPLE);
+    const reclaimer = new Reclaimer(wal, groups, 0);
     reclaimer.tick(1_000);
     return { events, reclaimer };
   }

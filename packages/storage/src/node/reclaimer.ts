@@ -5,37 +5,22 @@
  *
  * A segment that is less than half live is compacted, unless its live data is still shrinking quickly. Without that
  * exception, a queue that is drained in order would have half of its bodies copied just before they are released.
- * While disk space is low, compaction-planner.ts decides instead.
  */
 import type { GroupId } from "@kqueuey/base";
 import type { GroupEngine } from "../group/group-engine.ts";
 import type { SegmentId, SegmentInfo, Wal } from "../wal/types.ts";
-import { type CompactionCandidate, compactSparsest } from "./compaction-planner.ts";
-import type { SpaceMeter } from "./space-meter.ts";
 
 const CHECK_INTERVAL_MS = 100;
 /** A segment is stable if its live bytes shrink by at most this fraction of its data during the observation. */
 const STABLE_FRACTION: number = 1 / 32;
 
-type Segments = Pick<
-  Wal,
-  "coveredSegments" | "segments" | "reclaim" | "space" | "surrenderSegment"
->;
-type Meter = Pick<SpaceMeter, "room" | "isExhausted" | "compactionBytes">;
+interface Segments extends Pick<Wal, "coveredSegments" | "segments" | "reclaim"> {
+  readonly isFull: boolean;
+}
 type SegmentUser = Pick<
   GroupEngine,
-  | "mayRelease"
-  | "release"
-  | "usesOf"
-  | "compact"
-  | "forgetSegment"
-  | "isCompacting"
-  | "idleBodySegments"
+  "mayRelease" | "release" | "usesOf" | "compact" | "forgetSegment"
 >;
-
-interface SegmentUses extends CompactionCandidate {
-  readonly bodyEntries: number;
-}
 
 /** The latest observation of a segment that is less than half live. */
 interface Observation {
@@ -50,18 +35,11 @@ export class Reclaimer {
   readonly #wal: Segments;
   readonly #groups: ReadonlyMap<GroupId, SegmentUser>;
   readonly #observationMs: number;
-  readonly #meter: Meter;
   readonly #sparse = new Map<SegmentId, Observation>();
   #nextCheckMs = 0;
 
   /** `observationMs` is how long a sparse segment is observed before it is compacted. */
-  constructor(
-    wal: Segments,
-    groups: ReadonlyMap<GroupId, SegmentUser>,
-    observationMs: number,
-    meter: Meter,
-  ) {
-    this.#meter = meter;
+  constructor(wal: Segments, groups: ReadonlyMap<GroupId, SegmentUser>, observationMs: number) {
     this.#wal = wal;
     this.#groups = groups;
     this.#observationMs = observationMs;
@@ -71,37 +49,14 @@ export class Reclaimer {
     if (nowMs < this.#nextCheckMs) return;
     this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
     const covered = new Set(this.#wal.coveredSegments());
-    const isLow = this.#meter.room !== undefined;
-    if (covered.size === 0 && !isLow) return;
-    const candidates: CompactionCandidate[] = [];
+    if (covered.size === 0) return;
     const segments = this.#wal.segments().filter((segment) => covered.has(segment.id));
     let retainedBytes = 0;
     for (const segment of segments) retainedBytes += segment.dataBytes;
     for (const segment of segments) {
-      const uses = this.#releaseFromLogs(segment, retainedBytes)
-        ? this.#usesOf(segment)
-        : undefined;
+      if (this.#releaseFromLogs(segment, retainedBytes)) this.#reclaimOrCompact(segment, nowMs);
       retainedBytes -= segment.dataBytes;
-      if (uses === undefined) continue;
-      const { bodyEntries } = uses;
-      if (bodyEntries === 0) this.#reclaim(segment.id);
-      else if (isLow) candidates.push(uses);
-      else if (
-        uses.liveBytes * 2 < segment.dataBytes &&
-        this.#isStable(segment, uses.liveBytes, nowMs)
-      )
-        for (const group of uses.groups) group.compact(segment.id);
     }
-    if (isLow) this.#compactOne(candidates);
-  }
-
-  #compactOne(candidates: CompactionCandidate[]): void {
-    for (const engine of this.#groups.values()) {
-      if (engine.isCompacting) return;
-      for (const segment of engine.idleBodySegments())
-        candidates.push({ groups: [engine], ...segment });
-    }
-    compactSparsest(candidates, this.#meter, this.#wal);
   }
 
   /**
@@ -119,24 +74,29 @@ export class Reclaimer {
     return true;
   }
 
-  /** Adds up the uses of a segment. Returns undefined while some group must keep it as it is. */
-  #usesOf({ id, bytes }: SegmentInfo): SegmentUses | undefined {
-    const groups: SegmentUser[] = [];
+  #reclaimOrCompact(segment: SegmentInfo, nowMs: number): void {
     let bodyEntries = 0;
     let liveBytes = 0;
     for (const engine of this.#groups.values()) {
-      const uses = engine.usesOf(id);
-      if (uses === undefined) return undefined;
-      if (uses.bodyEntries > 0) groups.push(engine);
+      const uses = engine.usesOf(segment.id);
+      if (uses === undefined) return;
       bodyEntries += uses.bodyEntries;
       liveBytes += uses.liveBytes;
     }
-    return { ref: id, bytes, bodyEntries, liveBytes, groups };
+    if (bodyEntries === 0) this.#reclaim(segment.id);
+    else if (liveBytes * 2 < segment.dataBytes && this.#isStable(segment, liveBytes, nowMs)) {
+      for (const engine of this.#groups.values()) {
+        if ((engine.usesOf(segment.id)?.bodyEntries ?? 0) > 0) engine.compact(segment.id);
+      }
+    }
   }
 
-  /** Whether the live data of a mostly unused segment has stopped shrinking. */
+  /**
+   * Whether the live data of a mostly unused segment has stopped shrinking. On a full disk there is no time to observe
+   * the segment, so the result is true.
+   */
   #isStable(segment: SegmentInfo, liveBytes: number, nowMs: number): boolean {
-    if (this.#observationMs === 0) return true;
+    if (this.#observationMs === 0 || this.#wal.isFull) return true;
     const seen = this.#sparse.get(segment.id);
     if (seen !== undefined && (seen.isStable || nowMs - seen.atMs < this.#observationMs))
       return seen.isStable;

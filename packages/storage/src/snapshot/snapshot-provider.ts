@@ -54,8 +54,6 @@ export class SnapshotProvider {
   /** Number of unreleased senders of the prepared snapshot. */
   #holders = 0;
   #readers = 0;
-  /** The number of entries with bodies when the snapshot began. */
-  #bodyEntries = 0;
   #usedAtMs = 0;
   #nowMs = 0;
 
@@ -101,10 +99,8 @@ export class SnapshotProvider {
       return;
     }
     this.#usedAtMs = this.#nowMs;
-    const isReplaceable = this.#holders === 0 && this.#isMostlyDead(state);
-    const from = isReplaceable ? Math.max(least, meta.index) : least;
-    // A snapshot that began just after its checkpoint also contains the dead entries that the checkpoint then released.
-    if (isReplaceable && bodyEntriesOf(state) < this.#bodyEntries) this.#drop();
+    const from =
+      this.#holders === 0 && this.#isMostlyDead(state) ? Math.max(least, meta.index) : least;
     if (this.#prepared !== undefined && this.#prepared.meta.index < from) this.#drop();
     if (this.#prepared?.ready === true) {
       done({ ok: true, value: this.#sender(this.#prepared) });
@@ -171,7 +167,6 @@ export class SnapshotProvider {
     });
     this.#prepared = prepared;
     this.#holders = 0;
-    this.#bodyEntries = bodyEntriesOf(state);
     prepared.pump();
   }
 
@@ -276,8 +271,4 @@ export class SnapshotProvider {
       done(read);
     });
   }
-}
-
-function bodyEntriesOf({ map: { ledger } }: SnapshotState): number {
-  return [...ledger.refs()].reduce((sum, ref) => sum + ledger.bodyEntries(ref), 0);
 }

@@ -245,7 +245,7 @@ export class SnapshotReceiver {
         incoming.abort();
         // Free space for the next attempt. The older snapshot may be filling the disk, and it is no longer offered.
         if (failure.code === "no-space" && !this.#stopped) {
-          if (older === undefined) this.#makeSpace();
+          if (older === undefined) this.#deps.reserve.release(() => undefined);
           else older.abort();
         }
         done({ ok: false, failure });
@@ -273,7 +273,7 @@ export class SnapshotReceiver {
         incoming.accept(number, bytes, (result) => {
           // Free space for the next attempt: a lagging node with a full disk can recover only through a snapshot.
           const isFull = !result.ok && result.failure.code === "no-space";
-          if (isFull && !this.#stopped) this.#makeSpace();
+          if (isFull && !this.#stopped) this.#deps.reserve.release(() => undefined);
           done(result);
         }),
       install: (done) => this.#install(incoming, done),
@@ -327,16 +327,6 @@ export class SnapshotReceiver {
           this.tick();
         }
       });
-    });
-  }
-
-  /** Releases the reserve. If that frees nothing, the node reports it, because its WAL need not be full. */
-  #makeSpace(): void {
-    const { reserve, group, failed } = this.#deps;
-    reserve.release((freed) => {
-      if (freed || this.#stopped) return;
-      const message = `the snapshot of group ${group} does not fit next to this node's old copy: free disk space or drain queues`;
-      failed({ code: "no-space", message });
     });
   }
 

@@ -25,8 +25,6 @@ const SLICES = 256;
 /** Maximum slices per request. Priorities are re-evaluated after each request. */
 const SLICES_PER_REQUEST_MAX = 16;
 const FILL_UNIT_BYTES = 4096;
-/** The space of a surrendered segment stays free for this many retry intervals, so that paused work can resume. */
-const SURRENDER_RETRIES = 2;
 
 /** A segment file that is being zero-filled. */
 interface Draft {
@@ -67,9 +65,6 @@ export class SegmentAllocator {
   #draft: Draft | undefined;
   /** Bytes written to the active segment. */
   #writtenBytes = 0;
-  /** The size of the draft or the reclaimed segment that is about to become ready. */
-  #draftBytes = 0;
-  #recycledBytes = 0;
   #isQuiet = false;
   #full = false;
   #nowMs = 0;
@@ -99,13 +94,6 @@ export class SegmentAllocator {
     return bytes;
   }
 
-  /** The size of the files that are not ready yet: the draft and the reclaimed segments. */
-  get pendingBytes(): number {
-    let bytes = this.#draftBytes + this.#recycledBytes;
-    for (const segment of this.#reclaimed) bytes += segment.bytes;
-    return bytes;
-  }
-
   /** True if the disk had no space for the segments that should be ready. */
   get full(): boolean {
     return this.#full;
@@ -127,20 +115,6 @@ export class SegmentAllocator {
   recycle(segment: ReadySegment): void {
     this.#reclaimed.push(segment);
     this.work();
-  }
-
-  /**
-   * Deletes the newest ready segment, so that a compaction or a checkpoint can use its space. Nothing has been written
-   * under its id, so the next segment gets that id again. It does nothing while another task is running.
-   */
-  surrender(): void {
-    const segment = this.#working || this.#stopped ? undefined : this.#ready.pop();
-    if (segment === undefined) return;
-    this.#lastId = segment.id - 1;
-    this.#recycledBytes = segment.bytes;
-    this.#full = true;
-    this.#retryAtMs = this.#nowMs + SURRENDER_RETRIES * this.#config.spaceRetryMs;
-    this.#begin(() => this.#drop(segmentPath(this.#config.directory, segment.id)));
   }
 
   /** `writtenBytes` is the write position in the active segment. `isQuiet` is true if the WAL has been idle. */
@@ -199,8 +173,6 @@ export class SegmentAllocator {
   }
 
   #end(): void {
-    this.#recycledBytes = 0;
-    this.#draftBytes = this.#draft?.filled ?? 0;
     this.#working = false;
     this.#events.changed();
     this.work();
@@ -208,7 +180,6 @@ export class SegmentAllocator {
 
   #recycle(segment: ReadySegment): void {
     const path = segmentPath(this.#config.directory, segment.id);
-    this.#recycledBytes = segment.bytes;
     const kept = this.#config.aheadSegments + this.#config.spareSegments;
     const reuse = this.#ready.length < kept && segment.bytes === this.#config.segmentBytes;
     if (reuse) this.#assignId(path, segment.bytes, () => this.#drop(path));
@@ -218,7 +189,6 @@ export class SegmentAllocator {
   #drop(path: string): void {
     this.#disk.remove(path, (removed) => {
       if (!this.#succeeded(removed, path)) return;
-      this.#recycledBytes = 0;
       this.#disk.syncDirectory(this.#config.directory, (synced) => {
         if (this.#succeeded(synced, path)) this.#end();
       });
@@ -261,7 +231,6 @@ export class SegmentAllocator {
     const to = from + bytes;
     this.#disk.allocate(draft.file, { from, to }, (allocated) => {
       draft.filled = to;
-      if (allocated.ok) this.#draftBytes = to;
       if (!allocated.ok) this.#closeDraft(draft, allocated.error);
       else if (to === this.#config.segmentBytes) this.#closeDraft(draft, undefined);
       else this.#continueOrPause(draft);

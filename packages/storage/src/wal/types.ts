@@ -176,19 +176,6 @@ export interface WalStats {
   readonly writingSinceMs: MonotonicMs | undefined;
 }
 
-/** The disk space of the WAL, in bytes. */
-export interface WalSpace {
-  readonly segmentBytes: number;
-  /** The size of all files. */
-  readonly fileBytes: number;
-  /** The part of `fileBytes` that is neither written nor needed for the queued appends. */
-  readonly unwrittenBytes: number;
-  /** The part of `unwrittenBytes` that `surrenderSegment` can give back. */
-  readonly spareBytes: number;
-  /** The written part of the active segment that holds no entry data. */
-  readonly paddingBytes: number;
-}
-
 /** A byte position within a segment. */
 export interface SegmentPosition {
   readonly segment: SegmentId;
@@ -244,10 +231,6 @@ export interface Wal {
    * are set aside for votes and a snapshot marker; the result is negative once those are in use.
    */
   headroomBytes(): number;
-  /** Returns the sizes from which the node derives how much more it can store. */
-  space(): WalSpace;
-  /** Gives the space of one preallocated segment back to the file system, if the WAL can continue without it. */
-  surrenderSegment(): void;
   stats(): WalStats;
   /** Finishes the accepted appends, then closes every file. Later appends fail. */
   close(done: WalDone<undefined>): void;

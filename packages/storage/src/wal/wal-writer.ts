@@ -22,7 +22,6 @@ import {
 } from "@kqueuey/base";
 import type { DiskError, DiskResult } from "../io/disk.ts";
 import { entryBytesMax } from "./config.ts";
-import { ioFailure, NO_SPACE, SHORT_READ } from "./failures.ts";
 import { BLOCK_BYTES } from "./format.ts";
 import { type GroupLog, LOG_START } from "./group-log.ts";
 import type { GroupLogs } from "./group-logs.ts";
@@ -52,10 +51,8 @@ import type {
   WalDone,
   WalFailure,
   WalResult,
-  WalSpace,
   WalStats,
 } from "./types.ts";
-import { measureSpace } from "./wal-space.ts";
 import { WriteGroupBuilder } from "./write-group-builder.ts";
 import type { ActiveSegment, WalStart } from "./writer-state.ts";
 
@@ -267,19 +264,6 @@ export class WalWriter implements Wal {
     // Each queued append may become its own write group, padded to a whole block.
     const waiting = this.#queuedBytes + (this.#queue.size + 1) * BLOCK_BYTES;
     return (hasNext ? segmentBytes : left) - waiting - reserved;
-  }
-
-  space(): WalSpace {
-    return measureSpace(this.#config.segmentBytes, this.#allocator, {
-      usedBytes: this.#segments.bytes,
-      active: this.#active,
-      isSwitching: this.#phase === "switching",
-      waitingBytes: this.#queuedBytes + this.#queue.size * BLOCK_BYTES,
-    });
-  }
-
-  surrenderSegment(): void {
-    if (this.space().spareBytes > 0) this.#allocator.surrender();
   }
 
   stats(): WalStats {
@@ -589,4 +573,18 @@ export class WalWriter implements Wal {
       else done({ ok: false, failure: ioFailure(closed.error, "close") });
     });
   }
+}
+
+const SHORT_READ: WalFailure = {
+  code: "io",
+  message: "a WAL segment is shorter than the data written to it",
+};
+
+const NO_SPACE: WalFailure = {
+  code: "no-space",
+  message: "not enough disk space for a WAL segment",
+};
+
+function ioFailure(cause: DiskError, what: string): WalFailure {
+  return { code: "io", message: `${what}: ${cause.message}`, cause };
 }

@@ -44,6 +44,8 @@ export class Caller {
    * share of a rate and its turn among the priorities, which changes the messages that later receives get.
    */
   readonly limitedQueues: Set<string> = new Set();
+  /** The queues whose histories may show the known difference `superseded-slots`. */
+  readonly moveDestinations: Set<string> = new Set();
   readonly #labels = new Map<string, string>();
 
   constructor(deployment: Deployment) {

@@ -27,7 +27,7 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
     patches: [
       {
         file: "queue/src/apply/queues/purge-survivors.ts",
-        find: "core.rules.transitSurvivesPurge",
+        find: "core.rules.transitSurvivesPurge && lane.retain(isKept) > 0",
         replace: "false",
       },
     ],

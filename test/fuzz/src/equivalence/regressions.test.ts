@@ -125,9 +125,13 @@ test("a prefetched job can be cancelled or expires after about a second on every
   expect(finding && formatFinding(finding)).toBeUndefined();
 });
 
-test.each([{ order: ["old", "new"] }, { order: ["new", "old"] }])(
-  "dead letters that return in the order $order leave a record with their slot",
-  async ({ order }) => {
+// When this test fails, the known difference `superseded-slots` has been fixed, and programs must stop ignoring it.
+test.each([
+  { order: ["old", "new"], slot: "s" },
+  { order: ["new", "old"], slot: null },
+])(
+  "dead letters that return in the order $order leave a record with the slot $slot",
+  async ({ order, slot }) => {
     const attributes = { attempts: 1, historyMs: 60_000 };
     const steps = [
       step("createQueue('q')", ({ client }) => client.createQueue("q", { attributes })),
@@ -146,7 +150,7 @@ test.each([{ order: ["old", "new"] }, { order: ["new", "old"] }])(
     ];
     const lines = steps.map((each) => ({ step: each, node: 0, slowNode: 0 }));
     const { results } = await recordProgram({ seed: 1, without: [] }, lines);
-    expect(results.at(-1)).toMatchObject({ result: ["s"] });
+    expect(results.at(-1)).toMatchObject({ result: [slot] });
   },
 );
 

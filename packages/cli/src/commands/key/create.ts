@@ -27,7 +27,7 @@ export function addKeyCreate(parent: Command, context: CliContext): void {
         "a queue, also /metrics\n  admin    manage nodes, access keys, backups and lost messages\n  " +
         "all      everything\n\nThese actions take a topic name or pattern instead:\n\n  " +
         "publish        publish messages\n  subscribe      subscribe queues, and change the key's own " +
-        "subscriptions\n  manage-topics  create, change and delete topics, and remove their subscriptions",
+        "subscriptions\n  manage-topics  create, change and delete topics, and change their subscriptions",
     )
     .argument("<name>", "3 to 128 letters, digits and _")
     .requiredOption("--allow <rights>", "comma-separated rights", collectRights)

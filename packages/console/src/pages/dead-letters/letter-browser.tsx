@@ -1,5 +1,4 @@
 /** Narrows the loaded dead letters by a search and by their failure reason. */
-import { escapeDisplayControls } from "@kqueuey/contract";
 import { type ReactNode, useDeferredValue, useMemo, useState } from "react";
 import { Empty } from "../../components/notice.tsx";
 import { SearchField } from "../../components/search-field.tsx";
@@ -76,11 +75,10 @@ function Reasons({ groups, chosen, onChoose }: ReasonsProps): ReactNode {
           <button
             type="button"
             aria-pressed={group === chosen}
-            title={escapeDisplayControls(group.reason)}
+            title={group.reason}
             onClick={() => onChoose(group === chosen ? undefined : group.reason)}
           >
-            <strong>{count(group.letters.length)}</strong>{" "}
-            <span>{escapeDisplayControls(group.reason)}</span>
+            <strong>{count(group.letters.length)}</strong> <span>{group.reason}</span>
           </button>
         </li>
       ))}

@@ -1,5 +1,4 @@
 /** The console's page for one message. */
-import { escapeDisplayControls } from "@kqueuey/contract";
 import { type ReactNode, useCallback } from "react";
 import { usePolling } from "../../api/live.ts";
 import { Link } from "../../components/link.tsx";
@@ -55,7 +54,7 @@ export function Message({ queue, id }: MessageProps): ReactNode {
             {timelineOf(message, explained, receivesMax).map(({ title, text, when }) => (
               <li key={title} className={`life__step life__step--${when}`}>
                 <p className="life__title">{title}</p>
-                <p className="quiet">{escapeDisplayControls(text)}</p>
+                <p className="quiet">{text}</p>
               </li>
             ))}
           </ol>

@@ -1,5 +1,5 @@
 /** Lists the FIFO message groups that wait for an earlier message, with the message that each one waits for. */
-import { escapeDisplayControls, type PeekedMessage } from "@kqueuey/contract";
+import type { PeekedMessage } from "@kqueuey/contract";
 import { type ReactNode, useCallback, useState } from "react";
 import { inspectApi } from "../../api/clients.ts";
 import { usePolling } from "../../api/live.ts";
@@ -33,7 +33,7 @@ function Blockers({ queue }: { readonly queue: string }): ReactNode {
           <li key={message.groupId}>
             <Link to={{ page: "message", queue, id: message.messageId }}>{message.groupId}</Link>
             <span className={`tag tag--${message.state}`}>{stateOf(message)}</span>
-            <span className="quiet">{escapeDisplayControls(message.lastFailure ?? "")}</span>
+            <span className="quiet">{message.lastFailure}</span>
           </li>
         ))}
       </ul>

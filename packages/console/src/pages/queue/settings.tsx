@@ -12,7 +12,6 @@ import {
 import { jobFactsOf } from "../../attributes/job-attributes.ts";
 import { scalarFact } from "../../attributes/scalar-attribute.tsx";
 import { Dialog } from "../../components/dialog.tsx";
-import { Fact } from "../../components/fact.tsx";
 import { Form } from "../../components/form.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
@@ -35,9 +34,10 @@ export function Settings({ description, onChange }: SettingsProps): ReactNode {
     <section className="panel" aria-label="Settings">
       <dl className="facts">
         {factsOf(description).map(([name, value]) => (
-          <Fact key={name} name={name}>
-            {value}
-          </Fact>
+          <div key={name}>
+            <dt>{name}</dt>
+            <dd>{value}</dd>
+          </div>
         ))}
       </dl>
       <div className="buttons">

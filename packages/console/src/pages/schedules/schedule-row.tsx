@@ -1,11 +1,6 @@
 /** One schedule in the list, with its next runs and its actions. */
 import { Toast } from "@base-ui/react/toast";
-import {
-  type DescribeQueueResponse,
-  escapeDisplayControls,
-  type Schedule,
-  type ScheduleDefinition,
-} from "@kqueuey/contract";
+import type { DescribeQueueResponse, Schedule, ScheduleDefinition } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { jobApi, queueApi } from "../../api/clients.ts";
 import { errorToastOf } from "../../api/problem.ts";
@@ -72,7 +67,7 @@ export function ScheduleRow({ nowMs, ...props }: ActionsProps & { nowMs: number 
             <span className="quiet">{MESSAGE_HIDDEN}</span>
           ) : (
             <code className="schedule__body">
-              {escapeDisplayControls(bodyText(definition.message).slice(0, EXCERPT_LENGTH))}
+              {bodyText(definition.message).slice(0, EXCERPT_LENGTH)}
             </code>
           )}
         </Fact>

@@ -11,7 +11,6 @@ import type { QueueId } from "../../format/ids.ts";
 import { GENERATION_MAX, GENERATIONS_MAX } from "../../format/limits.ts";
 import {
   generationsOf,
-  LISTED_PARTITIONS_MAX,
   PARTITION_STAGES,
   type Partition,
 } from "../../format/partitions/partition.ts";
@@ -56,7 +55,7 @@ export function applyPartitionQueue(core: Core, call: Call): void {
   const isByGroup =
     command.isByGroup === true || needsDivisionByGroup(core, remote.definition.attributes);
   const added = newGeneration(core, { before, count, candidates, version, isByGroup });
-  const reason = isWide ? "wrong-kind" : whyNotAdded(core, record, before, added);
+  const reason = isWide ? "wrong-kind" : whyNotAdded(record, before, added);
   if (reason !== undefined) {
     reject(core, call, reason);
     return;
@@ -180,7 +179,6 @@ function withConfirmed(remote: RemoteQueue, partitions: readonly Partition[]): R
 }
 
 function whyNotAdded(
-  core: Core,
   { name }: CatalogueRecord,
   before: readonly Partition[],
   added: readonly Partition[],
@@ -190,12 +188,9 @@ function whyNotAdded(
   const isExhausted = added.some(
     ({ generation, firstNumber }) => generation > GENERATION_MAX || firstNumber > COUNTER_MAX,
   );
-  if (isExhausted || before.length + added.length > LISTED_PARTITIONS_MAX) return "limit-reached";
-  // The limit bounds the hops of a send, which skips the partitions that only keep history or await their workers.
-  const counted = core.rules.exemptsQuietGenerations
-    ? before.filter(({ stage }) => isBetween(stage, "open", "quiet"))
-    : before;
-  return generationsOf(counted).length >= GENERATIONS_MAX ? "limit-reached" : undefined;
+  return isExhausted || generationsOf(before).length >= GENERATIONS_MAX
+    ? "limit-reached"
+    : undefined;
 }
 
 /** Returns the definition of a queue that has been in group 0 until now. */

@@ -22,7 +22,6 @@ import { detach, putDue } from "../messages/state-transitions.ts";
 import { canTakeFrom, moveAsNew } from "../moves/move.ts";
 import { putOutbox } from "../outbox/outbox.ts";
 import { restartRetryWindow } from "../partitions/sealed.ts";
-import { awaitsDelayChange, exemptFromDelayChanges } from "../queues/fifo-delay.ts";
 import { removeWaiting } from "../sends/store-message.ts";
 
 /** Applies `changeMessage`. */
@@ -87,8 +86,8 @@ function reschedule(
 ): JobResult {
   const { page, slot } = message;
   // Many messages can expire at once, and this one may be waiting for its turn to be removed.
-  if (hasExpired(core, page, slot) && !awaitsDelayChange(page, slot)) return "gone";
-  if (!retainsFromDue && dueAt > core.now && outlivesRetention(core, page, slot, dueAt))
+  if (hasExpired(core, page, slot)) return "gone";
+  if (!retainsFromDue && dueAt > core.now && outlivesRetention(page, slot, dueAt))
     return "too-late";
   core.touch(page);
   core.chain.number(dueAt);
@@ -100,7 +99,6 @@ function reschedule(
   detach(core, page, slot);
   if (page.receivesHere(slot) === 0) startTimeToLive(core, message, dueAt);
   putDue(core, page, slot, dueAt);
-  exemptFromDelayChanges(core, page, slot);
   return "rescheduled";
 }
 

@@ -3,7 +3,6 @@
 import type { OutcomeSink } from "../../format/commands/outcome.ts";
 import { isBatchHash } from "../../format/dedup/request-hash.ts";
 import { validateCommand } from "../../format/entries/command-validation.ts";
-import { workOf } from "../../format/entries/command-work.ts";
 import { ENTRY_HEADER_BYTES } from "../../format/entries/entry.ts";
 import type { Core } from "../../state/core.ts";
 import { type Call, reject } from "../call.ts";
@@ -27,9 +26,8 @@ export function applyCommands(
     if (command?.ok) {
       call.begin(at);
       execute(core, call);
-      if (command.queueId !== 0) core.unmeasured?.add(command.queueId);
-      operations += workOf(call.data, command.operations, at);
       at += command.length;
+      operations += command.operations;
     } else {
       // After a malformed command the start of the next one is unknown, so the rest are rejected too.
       broken = true;

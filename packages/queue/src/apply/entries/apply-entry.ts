@@ -2,12 +2,7 @@
 
 import { assert } from "@kqueuey/base";
 import type { OutcomeSink } from "../../format/commands/outcome.ts";
-import {
-  FLAG_ENDS_OUTAGE,
-  isKnownVersion,
-  readEntryHeader,
-  readMatchVector,
-} from "../../format/entries/entry.ts";
+import { isKnownVersion, readEntryHeader, readMatchVector } from "../../format/entries/entry.ts";
 import { CLUSTER_TIME_END, ENTRY_INDEX_END } from "../../format/limits.ts";
 import { type Core, STEP } from "../../state/core.ts";
 import type { Call } from "../call.ts";
@@ -35,10 +30,7 @@ export function applyEntry(core: Core, call: Call, sink: OutcomeSink | undefined
   // too large to compute deadlines from is ignored. It cannot be rejected, because the entry is committed and must be
   // applied.
   const stamp = header.clusterTimeMs;
-  const previousMs = core.now;
   if (stamp > core.now && stamp < CLUSTER_TIME_END) core.now = stamp;
-  if (((data[1] ?? 0) & FLAG_ENDS_OUTAGE) !== 0 && core.rules.retentionSkipsOutages)
-    core.retentionClock.skip(previousMs, core.now);
   if (core.restoredFrom !== undefined) completeRestore(core, core.restoredFrom, header.wallTimeMs);
   core.wall = header.wallTimeMs;
   core.chain.mix(STEP.entry);

@@ -4,7 +4,7 @@ import { must } from "@kqueuey/base";
 import type { Core } from "../../state/core.ts";
 import { locate } from "../../state/message-location.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
-import type { QueuePage, QueueState } from "../../state/queue.ts";
+import type { QueueState } from "../../state/queue.ts";
 import type { QueueJobs } from "../../state/queue-jobs.ts";
 import { expireMessage } from "../dead-letters/dead-letter.ts";
 import { reviewDueGroups, wakeGroups } from "../limits/parking.ts";
@@ -17,18 +17,20 @@ export function runJobTimers(core: Core, steps: number): number {
   const { timers } = core.jobs;
   if (timers.dueAt > core.now) return steps;
   let left = steps;
-  timers.visitDue(core.now, (id) => {
+  // A timer that is set meanwhile lowers the bound again.
+  timers.dueAt = Number.POSITIVE_INFINITY;
+  for (const id of core.queueOrder) {
     const queue = core.queues.get(id);
     const jobs = queue?.jobs;
-    if (queue === undefined || jobs === undefined) return Number.POSITIVE_INFINITY;
+    if (queue === undefined || jobs === undefined) continue;
     reviewDueGroups(core, queue);
     if (jobs.dueAt <= core.now) {
       // These timers can differ between replicas, so they must not use up steps.
       wakeGroups(core, queue, core.now);
       left = dropRecords(core, jobs, expireMessages(core, queue, jobs, left));
     }
-    return jobs.dueAt;
-  });
+    timers.dueAt = Math.min(timers.dueAt, jobs.dueAt);
+  }
   return left;
 }
 
@@ -38,7 +40,6 @@ function expireMessages(core: Core, queue: QueueState, jobs: QueueJobs, steps: n
   while (left > 0 && expiries.dueAt <= core.now) {
     const timer = must(expiries.first, "a timer that is due");
     const { page, slot } = must(locate(queue, timer.key + timer.first), "the message of a timer");
-    if (page.state(slot) === STATE.leased) stopLeasedTimers(core, page, slot);
     page.jobs?.stopTimer(slot);
     updateExpiryTimer(jobs, page);
     // A running handler may finish, and the message expires if it does not. A replica that has loaded a checkpoint
@@ -51,19 +52,6 @@ function expireMessages(core: Core, queue: QueueState, jobs: QueueJobs, steps: n
     expireMessage(core, page, slot);
   }
   return left;
-}
-
-/**
- * Stops the due timers of a page's other leased messages. They use up no steps, so any number of them can be stopped in
- * one entry, and doing so while `first` is still the earliest timer saves a search and a heap update for each.
- */
-function stopLeasedTimers(core: Core, page: QueuePage, first: number): void {
-  const timers = must(page.jobs?.expiries, "the timers of a page");
-  for (let slot = 0; slot < page.used; slot++) {
-    const time = timers.get(slot);
-    if (time > 0 && time <= core.now && slot !== first && page.state(slot) === STATE.leased)
-      page.jobs?.stopTimer(slot);
-  }
 }
 
 function dropRecords(core: Core, jobs: QueueJobs, steps: number): number {

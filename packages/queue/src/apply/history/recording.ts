@@ -15,7 +15,7 @@ import { type Call, finish } from "../call.ts";
 
 /** The size limit of the history of one queue or partition. */
 export const HISTORY_BYTES_MAX: number = 16 * 1024 * 1024;
-/** The size limit of all histories in a Raft group, without the rule `hasNodeBudget`. The largest loses records first. */
+/** The size limit of all histories in a Raft group. The largest one loses records first. */
 const GROUP_BYTES_MAX = 2 * HISTORY_BYTES_MAX;
 /** The number of expired chunks that one entry removes. */
 const EXPIRED_CHUNKS_MAX = 64;
@@ -185,12 +185,11 @@ function writeJob(writer: ByteWriter, job: Job | undefined): void {
 function enforceLimits(core: Core, queue: QueueState): void {
   const { budget } = core.histories;
   while ((queue.history?.bytes ?? 0) > HISTORY_BYTES_MAX) evictOldest(core, queue);
-  while (!core.rules.hasNodeBudget && budget.bytes > GROUP_BYTES_MAX)
+  while (budget.bytes > GROUP_BYTES_MAX)
     evictOldest(core, must(core.queues.get(budget.largestQueue), "the largest history's queue"));
 }
 
-/** Evicts the oldest chunk of a queue's history, which must have one. */
-export function evictOldest(core: Core, queue: QueueState): void {
+function evictOldest(core: Core, queue: QueueState): void {
   const history = must(queue.history, "a history to evict from");
   const { count, lastWallMs } = must(history.chunks[0], "a chunk to evict");
   core.touch(queue);

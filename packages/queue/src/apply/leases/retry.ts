@@ -53,10 +53,7 @@ export function retryAfter(core: Core, page: QueuePage, slot: number, delayMs: n
   if (dropIfObsolete(core, page, slot)) return false;
   core.chain.number(delayMs);
   // Retention would delete the message before its next attempt.
-  if (
-    outlivesRetention(core, page, slot, core.now + delayMs) &&
-    hasDeadLetterQueue(core, page.queue)
-  ) {
+  if (outlivesRetention(page, slot, core.now + delayMs) && hasDeadLetterQueue(core, page.queue)) {
     moveToDeadLetterQueue(core, page, slot);
     return false;
   }
@@ -65,13 +62,6 @@ export function retryAfter(core: Core, page: QueuePage, slot: number, delayMs: n
 }
 
 /** Whether the message's retention period ends by the cluster time `time`. */
-export function outlivesRetention(
-  core: Core,
-  page: QueuePage,
-  slot: number,
-  time: number,
-): boolean {
-  return (
-    time >= core.retentionClock.add(page.enqueuedSecond(slot), page.queue.retentionSeconds) * 1_000
-  );
+export function outlivesRetention(page: QueuePage, slot: number, time: number): boolean {
+  return time >= (page.enqueuedSecond(slot) + page.queue.retentionSeconds) * 1_000;
 }

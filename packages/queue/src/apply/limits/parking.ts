@@ -82,10 +82,10 @@ function setTimer(core: Core, queue: QueueState, group: number, { untilMs }: Res
 }
 
 /** Makes sure that the timers of job control run when `reviewDueGroups` next has work in this queue. */
-function scheduleReview(core: Core, { id, groups, reviewFrom }: QueueState): void {
+function scheduleReview(core: Core, { groups, reviewFrom }: QueueState): void {
   const { timers } = core.jobs;
-  if (reviewFrom > 0) timers.lower(id, core.now);
-  if (groups !== undefined) timers.lower(id, groups.parkedDueAt);
+  if (reviewFrom > 0) timers.dueAt = Math.min(timers.dueAt, core.now);
+  if (groups !== undefined) timers.dueAt = Math.min(timers.dueAt, groups.parkedDueAt);
 }
 
 /** Brings back a parked group, or renews its timer if it is still at its limit. */

@@ -11,7 +11,6 @@ import { FairState } from "../../state/order/fair-state.ts";
 import { jobsOf, type QueuePage, type QueueState } from "../../state/queue.ts";
 import type { QueueJobs } from "../../state/queue-jobs.ts";
 import { successorOf } from "../../state/slots/slot-order.ts";
-import { ShardedMap } from "../../state/units/sharded-map.ts";
 import { dropsDetail } from "../limits/memory-cap.ts";
 import { firstSequenceOf } from "../results/results.ts";
 
@@ -23,27 +22,18 @@ export function attachJob(core: Core, page: QueuePage, slot: number, job: Job): 
   // Only a message from another queue can arrive with attempts.
   page.setJob(slot, dropsAttempts ? carriedJob({ ...job, attempts: [] }) : job);
   if (dropsAttempts) core.jobs.dropped.attempt += job.attempts.length;
-  countJob(core, queue, dropsAttempts ? { ...job, attempts: [] } : job);
+  if (job.attempts.length > 0 && !dropsAttempts) jobs.attemptLists += 1;
+  if (job.priority !== "normal") {
+    jobs.isPrioritized = true;
+    queue.fair ??= new FairState(core, queue.id);
+  }
+  if (job.followUp !== undefined) jobs.waitingFollowUps += 1;
   if (job.expiresAt > 0) updateExpiryTimer(jobs, page);
   if (job.slot === "") return;
   if (page.originQueue(slot) === queue.id)
     jobs.positions.set(page.originSequence(slot), page.firstSequence + slot);
   // An array that is built with a spread has room for 17 elements, whereas `concat` allocates the exact size.
   jobs.slots.set(job.slot, (jobs.slots.get(job.slot) ?? []).concat(page.firstSequence + slot));
-}
-
-/** Adds a job record to the counts of its queue. */
-export function countJob(
-  core: Core,
-  queue: QueueState,
-  job: Pick<Job, "attempts" | "priority" | "followUp">,
-): void {
-  const jobs = jobsOf(core, queue);
-  if (job.attempts.length > 0) jobs.attemptLists += 1;
-  if (job.followUp !== undefined) jobs.waitingFollowUps += 1;
-  if (job.priority === "normal") return;
-  jobs.isPrioritized = true;
-  queue.fair ??= new FairState(core, queue.id);
 }
 
 /** Starts a message's time to live, if it has one, from the time at which the message becomes available. */
@@ -113,8 +103,8 @@ export function clearJobIndexes(core: Core, queue: QueueState): void {
   queue.jobRecordBytes = 0;
   if (jobs === undefined) return;
   jobs.expiries.clear();
-  jobs.slots = new ShardedMap();
-  jobs.positions = new ShardedMap();
+  jobs.slots = new Map();
+  jobs.positions = new Map();
   jobs.waitingFollowUps = 0;
   jobs.attemptLists = 0;
   core.jobs.ended.push({ queueId: queue.id, sequence: 0 });

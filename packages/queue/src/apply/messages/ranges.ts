@@ -1,7 +1,7 @@
 /**
  * Sends, leases and acknowledges a range of consecutive messages of one page in one step. The first message of a range
  * takes the general path in state-transitions.ts. The functions here handle the messages after it: they copy its rows,
- * and update the counters and the deadlines once. A range ends at the first message that needs different treatment.
+ * and update the counters and the timing wheel once. A range ends at the first message that needs different treatment.
  *
  * The resulting state and chain hash are exactly those of the general path, so ranges appear in no stored format, and
  * replicas need not agree on them. page.ts and lease-plane.ts describe the words of a row.
@@ -28,6 +28,7 @@ import {
   STATE,
   STATE_MASK,
 } from "../../state/pages/page-layout.ts";
+import { referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import type { Call } from "../call.ts";
 
@@ -77,9 +78,7 @@ export function appendRange(
     base[row] = entryLow;
     base[row + 1] = (call.at << 8) | STATE.fresh;
     base[row + 2] = 0;
-    const sizeClass = passMessage(call, isBatch);
-    base[row + 3] = sizeClass;
-    queue.bodyBytes += sizeOfClass(sizeClass);
+    base[row + 3] = passMessage(call, isBatch);
     base[row + 4] = 0;
     base[row + 5] = entryHighAndTime;
   }
@@ -133,7 +132,7 @@ export function leaseRange(
   flipBits(ready, first + 1, slot);
   call.leased.extendRange(count);
   core.chain.mixSeries(firstSequence + first + 1, 1, count);
-  core.deadlines.insertRange(page, first, count);
+  core.wheel.insertRange(page, first, count);
   budget.messages -= count;
   page.freshCount -= count;
   if (page.freshCount === 0) queue.pages.setReady(page, false, false);
@@ -159,20 +158,20 @@ export function deleteRange(
   if (!startsRange(core, page, first) || page.token(first) !== receipt.token) return 0;
   core.touch(page);
   const firstToken = receipt.token - tokenBase;
+  const pageReference = referenceTo(page, 0);
   const end = Math.min(page.used, first + 1 + receipt.max);
   let slot = first + 1;
   for (; slot < end; slot++) {
     const offsetAndFlags = base[slot * BASE_WORDS + 1] ?? 0;
     if ((offsetAndFlags & RANGE_FLAGS) !== PLAIN_LEASE) break;
-    if (lease[(slot - 1) * LEASE_WORDS + NEXT_WORD] !== slot) break;
+    if (lease[(slot - 1) * LEASE_WORDS + NEXT_WORD] !== pageReference + slot) break;
     if (lease[slot * LEASE_WORDS + TOKEN_WORD] !== firstToken + (slot - first)) break;
     base[slot * BASE_WORDS + 1] = offsetAndFlags & ~STATE_MASK;
-    queue.bodyBytes -= sizeOfClass((base[slot * BASE_WORDS + 3] ?? 0) & 0xff);
   }
   const count = slot - first - 1;
   if (count === 0) return 0;
   releaseBodies(core, page, first + 1, slot);
-  core.deadlines.removeRange(page, first, count);
+  core.wheel.removeRange(page, first, count);
   page.live -= count;
   queue.inFlight -= count;
   core.stored -= count;

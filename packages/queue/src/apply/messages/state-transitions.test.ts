@@ -283,7 +283,7 @@ describe.each<Kind>(["plain", "fair", "fifo"])("state transitions in a %s queue"
       expect(findViolation(core)).toBeUndefined();
       // At most one small page is kept for the next message.
       expect([...core.pool.all()].filter(({ size }) => size > 16)).toEqual([]);
-      expect(core.deadlines.size).toBe(0);
+      expect(core.wheel.size + core.delays.size).toBe(0);
     },
   );
 });

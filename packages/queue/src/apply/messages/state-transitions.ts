@@ -1,6 +1,6 @@
 /**
  * The state transitions of a message. Every transition goes through this file, which keeps the counters, ready sets,
- * deadline index and checkpoint marks consistent with the slot states.
+ * delay index, timing wheel and checkpoint marks consistent with the slot states.
  *
  *     (new) --> delayed --due--> ready <--> leased --> dead
  *     (new) --> ready                      leased --> delayed (release with delay)
@@ -12,7 +12,6 @@
 
 import { assert, unreachable } from "@kqueuey/base";
 import { FIFO_IN_FLIGHT_MAX } from "../../format/limits.ts";
-import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
 import {
   FLAG_BACKOFF,
@@ -21,6 +20,7 @@ import {
   PAGE_SLOTS_MIN,
   STATE,
 } from "../../state/pages/page-layout.ts";
+import { referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { takeSequence } from "../../state/queue.ts";
 import { afterLeaseEnded, parkEarly } from "../limits/parking.ts";
@@ -114,7 +114,7 @@ export function skipPosition(core: Core, queue: QueueState, expected: number): n
 export function trackEnqueueSecond(core: Core, queue: QueueState, second: number): void {
   if (second < queue.oldestSecond) queue.oldestSecond = second;
   const due = second + queue.retentionSeconds + 1;
-  core.retentionTimers.lower(queue.id, due);
+  if (due < core.retentionDue) core.retentionDue = due;
 }
 
 /** Makes a detached message ready: as redelivered if it was received in this queue before, otherwise as fresh. */
@@ -135,7 +135,7 @@ export function putDelayed(core: Core, page: QueuePage, slot: number, time: numb
   core.pool.ensureLeasePlane(page);
   page.setState(slot, STATE.delayed);
   page.setVisibleAt(slot, time);
-  core.deadlines.insert(page, slot);
+  core.delays.insert(page, slot);
   page.queue.delayed += 1;
 }
 
@@ -149,7 +149,7 @@ export function putDue(core: Core, page: QueuePage, slot: number, time: number):
 export function putLeased(core: Core, page: QueuePage, slot: number, time: number): void {
   page.setState(slot, STATE.leased);
   page.setVisibleAt(slot, time);
-  core.deadlines.insert(page, slot);
+  core.wheel.insert(referenceTo(page, slot), time);
   page.queue.inFlight += 1;
   if (isOfTenant(page, slot)) page.queue.fair?.changeInFlight(page.group(slot), 1);
 }
@@ -168,12 +168,12 @@ export function detach(core: Core, page: QueuePage, slot: number): void {
       break;
     }
     case STATE.delayed:
-      core.deadlines.remove(page, slot);
+      core.delays.remove(page, slot);
       queue.delayed -= 1;
       page.clearFlag(slot, FLAG_BACKOFF);
       break;
     case STATE.leased:
-      core.deadlines.remove(page, slot);
+      core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));
       queue.inFlight -= 1;
       if (isOfTenant(page, slot)) queue.fair?.changeInFlight(page.group(slot), -1);
       if (queue.fifo !== undefined && queue.inFlight === FIFO_IN_FLIGHT_MAX - 1) core.wake(queue);
@@ -200,7 +200,6 @@ export function removeMessage(core: Core, page: QueuePage, slot: number): void {
   page.setState(slot, STATE.dead);
   if (queue.countsInTable.size > 0) queue.countsInTable.delete(page.firstSequence + slot);
   queue.failures.delete(page.firstSequence + slot);
-  queue.bodyBytes -= sizeOfClass(page.sizeClass(slot));
   page.live -= 1;
   core.stored -= 1;
   if (page.live > 0) {

@@ -41,10 +41,7 @@ export function resumeJob(core: Core, message: Located): void {
   const { movedSlot } = job;
   if (movedSlot !== undefined && isSuperseded(message, movedSlot)) {
     countEvent(page.queue, "replaced");
-    // Only the history sees the slot. The message does not join it, so it must not leave it either.
-    if (core.rules.recordsSupersededSlot) page.setJob(slot, { ...job, slot: movedSlot.name });
     storeResult(core, message, "cancelled");
-    page.setJob(slot, job);
     deleteMessage(core, page, slot);
     return;
   }

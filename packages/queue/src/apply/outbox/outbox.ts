@@ -7,7 +7,7 @@ import { must } from "@kqueuey/base";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { type Core, STEP } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
-import { isShipped, movesIn, positionIn, purposeOf } from "../../state/outbox-messages.ts";
+import { isShipped, messagesOf, purposeOf } from "../../state/outbox-messages.ts";
 import { FLAG_LEASE, STATE } from "../../state/pages/page-layout.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { OutboxLane } from "../../state/transfers/outbox-lane.ts";
@@ -70,11 +70,7 @@ export function linkToLane(core: Core, message: Located): void {
   }
   lane.push(page.firstSequence + slot);
   if (queue.topic !== undefined) lane.copyBytes += sizeOfClass(page.sizeClass(slot));
-  else if (purposeOf(message) === "move") {
-    lane.moves ??= new Set();
-    lane.moves.add(page.firstSequence + slot);
-    queue.outboxMoves += 1;
-  }
+  else if (purposeOf(message) === "move") queue.outboxMoves += 1;
 }
 
 /** Deletes an outbox message. */
@@ -103,10 +99,17 @@ export function returnWaitingMoves(core: Core, queue: QueueState): void {
   if (queue.outboxMoves === 0) return;
   const waiting: Located[] = [];
   for (const lane of queue.lanes?.values() ?? []) {
-    const moves = movesIn(queue, lane).filter((message) => !isShipped(message));
-    waiting.push(...moves);
+    const positions: number[] = [];
+    let position = 0;
+    for (const message of messagesOf(core, lane)) {
+      if (purposeOf(message) === "move" && !isShipped(message)) {
+        waiting.push(message);
+        positions.push(position);
+      }
+      position += 1;
+    }
     // Otherwise each removal would shift all the dead letters that precede the message in its lane.
-    lane.moveToFront(moves.map((message) => positionIn(lane, message)));
+    lane.moveToFront(positions);
   }
   // The order of the lanes differs between replicas, so sort by outbox number.
   waiting.sort((a, b) => a.page.token(a.slot) - b.page.token(b.slot));
@@ -133,7 +136,7 @@ function leaveOutbox(core: Core, message: Located): void {
   const lane = must(queue.lanes?.get(page.targetQueue(slot)), "a lane for an outbox message");
   lane.remove(sequence);
   queue.outbox -= 1;
-  if (lane.moves?.delete(sequence) === true) queue.outboxMoves -= 1;
+  if (purposeOf(message) === "move") queue.outboxMoves -= 1;
   if (lane.length === 0) closeLane(core, queue, lane);
 }
 

@@ -98,9 +98,6 @@ export function drainStageOf(
     (queue.jobs?.results.size ?? 0) +
     (queue.jobs?.schedules.size ?? 0);
   const isBusy = queue.stored + records > 0 || core.moves.of(queue.id)?.running !== undefined;
-  const knowsKeys = nowMs < keyedAtMs + (isFifo ? retryMs : keyMs);
-  if (!isBusy && !knowsKeys) return "finished";
-  // No FIFO send visits a quiet partition, so it must have neither a message group nor a deduplication id.
-  const needsFifoSends = queue.stored > 0 || knowsKeys || !core.rules.exemptsQuietGenerations;
-  return isFifo && needsFifoSends ? "sealed" : "quiet";
+  if (!isBusy && nowMs >= keyedAtMs + (isFifo ? retryMs : keyMs)) return "finished";
+  return isFifo ? "sealed" : "quiet";
 }

@@ -48,11 +48,11 @@ describe("changeDelays", () => {
     const deadlines = (): number[] => [0, 1, 2].map((slot) => page.visibleAt(slot));
     changeDelays(core, queue, 3_000);
     expect(deadlines()).toEqual([8_000, 12_000, 7_000]);
-    expect(core.deadlines.dueAt).toBe(7_000);
+    expect(core.delays.dueAt).toBe(7_000);
     expect(page.mark).toBe(MARK.changed);
     changeDelays(core, queue, -10_000);
     expect(deadlines()).toEqual([NOW, 2_000, 7_000]);
-    expect([queue.delayed, queue.available, core.deadlines.size]).toEqual([3, 1, 3]);
+    expect([queue.delayed, queue.available, core.delays.size]).toEqual([3, 1, 3]);
   });
 
   it("changing the delay affects the chain hash only if the change is non-zero and messages are delayed", () => {

@@ -1,17 +1,8 @@
-/**
- * Applies a change of a FIFO queue's delay to the messages that are still delayed. From feature level 7, a change
- * visits the pages in sequence order over as many entries as it needs. No delay ends before the change has reached it,
- * so every message gets the same due time as if one entry had done all the work.
- */
+/** Applies a change of a FIFO queue's delay to the messages that are still delayed. */
 
 import type { Core } from "../../state/core.ts";
-import {
-  DELAY_CHANGES_MAX,
-  type DelayChange,
-  EXEMPT_MESSAGES_MAX,
-} from "../../state/order/delay-changes.ts";
 import { FLAG_BACKOFF, STATE } from "../../state/pages/page-layout.ts";
-import type { QueuePage, QueueState } from "../../state/queue.ts";
+import type { QueueState } from "../../state/queue.ts";
 import { startTimeToLive } from "../messages/job-index.ts";
 import { detach, putDelayed } from "../messages/state-transitions.ts";
 
@@ -19,93 +10,16 @@ import { detach, putDelayed } from "../messages/state-transitions.ts";
 export function changeDelays(core: Core, queue: QueueState, changeMs: number): void {
   if (changeMs === 0 || queue.delayed === 0) return;
   core.chain.mix(changeMs);
-  const change = {
-    changeMs,
-    atMs: core.now,
-    from: 1,
-    below: queue.nextSequence,
-    exempt: new Set<number>(),
-  };
-  queue.delayChanges = [...(queue.delayChanges ?? []), change];
-  core.changingDelays.add(queue);
-  const isDivided = core.rules.dividesDelayChanges && queue.delayChanges.length < DELAY_CHANGES_MAX;
-  advance(core, queue, isDivided ? core.budget : { shifts: Number.POSITIVE_INFINITY });
-}
-
-/** Continues the unfinished changes, in the order of their queues' ids. */
-export function continueDelayChanges(core: Core): void {
-  if (core.changingDelays.size === 0) return;
-  for (const queue of [...core.changingDelays].sort((a, b) => a.id - b.id))
-    advance(core, queue, core.budget);
-}
-
-/** Whether an unfinished change will still shift the message's due time. */
-export function awaitsDelayChange(page: QueuePage, slot: number): boolean {
-  const changes = page.queue.delayChanges;
-  if (changes === undefined || !hasInitialDelay(page, slot)) return false;
-  for (const change of changes) if (covers(change, page.firstSequence + slot)) return true;
-  return false;
-}
-
-/** Keeps the unfinished changes from shifting a message that has just been rescheduled in a touched queue. */
-export function exemptFromDelayChanges(core: Core, page: QueuePage, slot: number): void {
-  const sequence = page.firstSequence + slot;
-  let count = 0;
-  for (const change of page.queue.delayChanges ?? []) {
-    if (covers(change, sequence)) change.exempt.add(sequence);
-    count += change.exempt.size;
-  }
-  if (count > EXEMPT_MESSAGES_MAX) advance(core, page.queue, { shifts: Number.POSITIVE_INFINITY });
-}
-
-/** Forgets the changes of a queue that the caller has touched, because no message needs them any more. */
-export function endDelayChanges(core: Core, queue: QueueState): void {
-  queue.delayChanges = undefined;
-  core.changingDelays.delete(queue);
-}
-
-/** The newest change has made the least progress. It takes the older ones along once it has caught up with them. */
-function advance(core: Core, queue: QueueState, budget: { shifts: number }): void {
-  const changes = queue.delayChanges ?? [];
-  const newest = changes.at(-1);
-  if (newest === undefined || budget.shifts <= 0) return;
-  core.touch(queue);
-  let next = newest.from;
-  let position = queue.pages.positionAfter(next - 1);
-  while (budget.shifts > 0 && next < newest.below) {
-    const page = queue.pages.at(position++);
-    next = page === undefined ? newest.below : page.firstSequence + page.used;
-    budget.shifts -= page === undefined ? 1 : shiftPage(core, page, changes);
-  }
-  for (const change of changes) change.from = Math.max(change.from, next);
-  if (next >= newest.below) endDelayChanges(core, queue);
-  else queue.delayChanges = changes.filter(({ from, below }) => from < below);
-}
-
-/** Applies the changes to the messages of one page, and returns the number of steps that this took. */
-function shiftPage(core: Core, page: QueuePage, changes: readonly DelayChange[]): number {
-  if (core.deadlines.countIn(page) === 0) return 1;
-  for (let slot = 0; slot < page.used; slot++) {
-    if (!awaitsDelayChange(page, slot)) continue;
-    let time = page.visibleAt(slot);
-    for (const change of changes) {
-      if (covers(change, page.firstSequence + slot))
-        time = Math.max(change.atMs, time + change.changeMs);
+  for (const page of queue.pages.all()) {
+    for (let slot = 0; slot < page.used; slot++) {
+      // A message that was released with a delay, or postponed, keeps that delay.
+      if (page.state(slot) !== STATE.delayed || page.receivesHere(slot) > 0) continue;
+      if ((page.flags(slot) & FLAG_BACKOFF) !== 0) continue;
+      core.touch(page);
+      const time = Math.max(core.now, page.visibleAt(slot) + changeMs);
+      detach(core, page, slot);
+      startTimeToLive(core, { page, slot }, time);
+      putDelayed(core, page, slot, time);
     }
-    core.touch(page);
-    detach(core, page, slot);
-    startTimeToLive(core, { page, slot }, time);
-    putDelayed(core, page, slot, time);
   }
-  return page.used;
-}
-
-/** A message that was released with a delay, or postponed, keeps that delay. */
-function hasInitialDelay(page: QueuePage, slot: number): boolean {
-  if (page.state(slot) !== STATE.delayed || page.receivesHere(slot) > 0) return false;
-  return (page.flags(slot) & FLAG_BACKOFF) === 0;
-}
-
-function covers({ from, below, exempt }: DelayChange, sequence: number): boolean {
-  return from <= sequence && sequence < below && !exempt.has(sequence);
 }

@@ -7,54 +7,36 @@
  * proportional to the number of pages that hold a survivor. All other pages are left to the incremental sweep.
  */
 
-import { must } from "@kqueuey/base";
-import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
-import { FairState } from "../../state/order/fair-state.ts";
+import type { Located } from "../../state/message-location.ts";
 import type { GroupTable } from "../../state/order/group-table.ts";
-import {
-  countInOutbox,
-  isMoveTag,
-  movesIn,
-  positionIn,
-  SURVIVOR,
-} from "../../state/outbox-messages.ts";
-import { LEASE_WORDS, NEXT_WORD, PREVIOUS_WORD } from "../../state/pages/lease-plane.ts";
-import { BASE_WORDS, FLAG_FAILED, STATE, STATE_MASK } from "../../state/pages/page-layout.ts";
+import { markSurvivor, purposeOf } from "../../state/outbox-messages.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
+import { referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
-import type { OutboxLane } from "../../state/transfers/outbox-lane.ts";
-import { countJob } from "../messages/job-index.ts";
+import { NOT_SET } from "../../state/timers/timer-heap.ts";
+import { attachJob } from "../messages/job-index.ts";
 import { trackEnqueueSecond } from "../messages/state-transitions.ts";
-import { retainTenant } from "../order/fair.ts";
+import { joinTenant } from "../order/fair.ts";
 import { closeLane } from "../outbox/outbox.ts";
-
-const HIGH = 0x1_0000_0000;
 
 /** Takes all messages but the survivors out of the queue's lanes, and returns the pages that hold a survivor. */
 export function purgeLanes(core: Core, queue: QueueState): ReadonlySet<QueuePage> {
+  const pages = new Set<QueuePage>();
+  const isKept = (sequence: number): boolean => {
+    const page = queue.find(sequence);
+    if (page === undefined || !survives({ page, slot: sequence - page.firstSequence }))
+      return false;
+    pages.add(page);
+    return true;
+  };
   queue.outbox = 0;
   queue.outboxMoves = 0;
   for (const lane of queue.lanes?.values() ?? []) {
-    const isKept = core.rules.transitSurvivesPurge && lane.target !== queue.publicId;
-    if (isKept) removeMoves(queue, lane);
-    if (isKept && lane.length > 0) queue.outbox += lane.length;
+    if (core.rules.transitSurvivesPurge && lane.retain(isKept) > 0) queue.outbox += lane.length;
     else closeLane(core, queue, lane);
   }
-  const pages = queue.outbox === 0 ? [] : queue.pages.all();
-  return new Set(pages.filter((page) => hasSurvivor(core, page)));
-}
-
-function removeMoves(queue: QueueState, lane: OutboxLane): void {
-  const positions = movesIn(queue, lane).map((message) => positionIn(lane, message));
-  lane.moveToFront(positions);
-  lane.removeFirst(positions.length);
-  lane.moves = undefined;
-}
-
-function hasSurvivor(core: Core, page: QueuePage): boolean {
-  if (countInOutbox(core, page) === 0) return false;
-  for (let slot = 0; slot < page.used; slot++) if (survives(page, slot)) return true;
-  return false;
+  return pages;
 }
 
 /**
@@ -67,16 +49,17 @@ export function keepSurvivors(
   formerGroups: GroupTable | undefined,
 ): void {
   core.touch(page);
-  core.deadlines.removePage(page);
   page.ready.fill(0);
   page.freshCount = 0;
   page.redeliveredCount = 0;
   page.groupedReady = 0;
-  const { queue } = page;
-  purgeRows(core, page);
-  if (page.jobs !== undefined || queue.failures.size + queue.countsInTable.size > 0)
-    purgeDetails(core, page);
-  if (formerGroups !== undefined) rejoinGroups(core, page, formerGroups);
+  if (page.jobs?.expiries !== undefined) page.jobs.expiries.position = NOT_SET;
+  page.queue.jobRecordBytes += page.jobs?.bytes ?? 0;
+  for (let slot = 0; slot < page.used; slot++) {
+    if (page.state(slot) === STATE.dead) continue;
+    if (survives({ page, slot })) reindex(core, { page, slot }, formerGroups);
+    else erase(core, page, slot);
+  }
   page.queue.pages.push(page);
   core.stored += page.live;
   trackEnqueueSecond(core, page.queue, page.oldestSecond);
@@ -84,82 +67,38 @@ export function keepSurvivors(
 }
 
 /** A follow-up message that a queue sends to itself is purged, as it would have been after its arrival. */
-function survives(page: QueuePage, slot: number): boolean {
-  if (page.state(slot) !== STATE.outbox || isMoveTag(page.leaseMs(slot))) return false;
+function survives(message: Located): boolean {
+  const { page, slot } = message;
+  if (page.state(slot) !== STATE.outbox || purposeOf(message) === "move") return false;
   return page.targetQueue(slot) !== page.queue.publicId;
 }
 
-/** Marks the survivors and deletes the other messages. It may visit millions, so it reads the planes directly. */
-function purgeRows(core: Core, page: QueuePage): void {
-  const { base, queue } = page;
-  const lease = must(page.lease, "a lease plane for an outbox message");
-  const rowCount = page.rows === undefined ? page.used : page.rowCount;
-  const ownId = queue.publicId;
-  let live = 0;
-  let bodyBytes = 0;
-  let entry = 0;
-  let released = 0;
-  for (let row = 0; row < rowCount; row++) {
-    const at = row * BASE_WORDS;
-    const flags = base[at + 1] ?? 0;
-    if ((flags & STATE_MASK) === STATE.dead) continue;
-    if ((flags & STATE_MASK) === STATE.outbox && markIfSurvivor(lease, row * LEASE_WORDS, ownId)) {
-      bodyBytes += sizeOfClass((base[at + 3] ?? 0) & 0xff);
-      live += 1;
-      continue;
-    }
-    base[at + 1] = flags & ~STATE_MASK;
-    const next = (base[at] ?? 0) + ((base[at + 5] ?? 0) >>> 24) * HIGH;
-    if (next !== entry && released > 0) core.releasedBodies.add(entry, released);
-    released = next === entry ? released + 1 : 1;
-    entry = next;
+/** Adds a survivor to the indexes of its queue, which the purge has emptied. */
+function reindex(core: Core, message: Located, formerGroups: GroupTable | undefined): void {
+  const { page, slot } = message;
+  markSurvivor(message);
+  const job = page.job(slot);
+  if (job !== undefined) attachJob(core, page, slot, job);
+  if (formerGroups === undefined || page.group(slot) === 0) return;
+  const key = formerGroups.keyOf(page.group(slot));
+  const { fifo } = page.queue;
+  if (fifo === undefined) {
+    joinTenant(core, page, slot, key);
+    return;
   }
-  if (released > 0) core.releasedBodies.add(entry, released);
-  page.live = live;
-  queue.bodyBytes += bodyBytes;
+  page.setGroup(slot, fifo.groups.open(key));
+  fifo.groups.retain(page.group(slot));
 }
 
-/** Applies the test of `survives` to the lease words of an outbox message, which start at `at`. */
-function markIfSurvivor(lease: Uint32Array, at: number, ownId: number): boolean {
-  const tag = lease[at + 1] ?? 0;
-  const target = (lease[at + NEXT_WORD] ?? 0) + (lease[at + PREVIOUS_WORD] ?? 0) * HIGH;
-  if (isMoveTag(tag) || target === ownId) return false;
-  lease[at + 1] = tag | SURVIVOR;
-  return true;
-}
-
-/** Drops what the deleted messages have outside the planes, and counts the job records of the survivors again. */
-function purgeDetails(core: Core, page: QueuePage): void {
-  const { queue, jobs } = page;
-  queue.jobRecordBytes += jobs?.bytes ?? 0;
-  // No time to live runs in the outbox.
-  if (jobs !== undefined) jobs.expiries = undefined;
-  for (let slot = 0; slot < page.used; slot++) {
-    const job = jobs?.options(slot);
-    if (page.state(slot) !== STATE.dead) {
-      if (job !== undefined) countJob(core, queue, job);
-      continue;
-    }
-    if (job !== undefined) page.setJob(slot, undefined);
-    if ((page.flags(slot) & FLAG_FAILED) !== 0) queue.failures.delete(page.firstSequence + slot);
-    if (queue.countsInTable.size > 0) queue.countsInTable.delete(page.firstSequence + slot);
-  }
-}
-
-/** Adds the survivors to the queue's new table of message groups. */
-function rejoinGroups(core: Core, page: QueuePage, formerGroups: GroupTable): void {
-  const { queue } = page;
-  for (let slot = 0; slot < page.used; slot++) {
-    const former = page.state(slot) === STATE.dead ? 0 : page.group(slot);
-    if (former === 0) continue;
-    const group = formerGroups.copyTo(queue.groups ?? addTenants(core, queue), former);
-    page.setGroup(slot, group);
-    if (queue.fair === undefined) queue.groups?.retain(group);
-    else retainTenant(queue.fair, page, slot);
-  }
-}
-
-function addTenants(core: Core, queue: QueueState): GroupTable {
-  queue.fair = new FairState(core, queue.id);
-  return queue.fair.tenants;
+/** Deletes a purged message, which the counters and indexes of its queue no longer include. */
+function erase(core: Core, page: QueuePage, slot: number): void {
+  const state = page.state(slot);
+  if (state === STATE.delayed) core.delays.remove(page, slot);
+  if (state === STATE.leased) core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));
+  core.releasedBodies.add(page.entry(slot), 1);
+  page.queue.countsInTable.delete(page.firstSequence + slot);
+  page.queue.failures.delete(page.firstSequence + slot);
+  page.setJob(slot, undefined);
+  page.setState(slot, STATE.dead);
+  page.live -= 1;
 }

@@ -29,7 +29,7 @@ import { raiseLevelFor } from "../levels/raise-level.ts";
 import { afterLimitsChanged } from "../limits/parking.ts";
 import { clearJobIndexes } from "../messages/job-index.ts";
 import { trackEnqueueSecond } from "../messages/state-transitions.ts";
-import { changeDelays, endDelayChanges } from "./fifo-delay.ts";
+import { changeDelays } from "./fifo-delay.ts";
 import { keepSurvivors, purgeLanes } from "./purge-survivors.ts";
 
 /** Decodes the name and settings that `createQueue` and `reserveQueue` have in common. */
@@ -250,9 +250,7 @@ export function removeAllMessages(core: Core, queue: QueueState): void {
   queue.fair?.tenants.drop();
   queue.fair = undefined;
   clearJobIndexes(core, queue);
-  endDelayChanges(core, queue);
   queue.history?.clear();
-  queue.bodyBytes = 0;
   queue.available = 0;
   queue.inFlight = 0;
   queue.delayed = 0;

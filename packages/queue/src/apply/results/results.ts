@@ -1,4 +1,4 @@
-/** Stores the results of messages that have ended, and keeps them within their size limit. */
+/** Stores the results of messages that have ended, and keeps them within the size limit of the Raft group. */
 
 import { toHex } from "@kqueuey/base";
 import type { StoredMessage } from "../../format/commands/outcome.ts";
@@ -74,18 +74,13 @@ export function storeResult(
   jobs.resultTimers.set(record, core.now + job.keepResultMs);
 }
 
-/**
- * Makes room for a result. With the rule `hasNodeBudget`, the size limit is that of one queue. Otherwise the Raft group
- * shares it, and either the queue that uses the most or `own` loses results.
- */
+/** Makes room for a result. From feature level 6 the queue that uses the most loses results, and below it `own` does. */
 function evictResults(core: Core, own: QueueJobs, bytes: number): void {
   const budget = core.jobs.results;
-  const { hasNodeBudget, evictsResultsFairly } = core.rules;
-  const limited = hasNodeBudget ? own.results : budget;
-  const isFair = evictsResultsFairly && !hasNodeBudget;
+  const isFair = core.rules.evictsResultsFairly;
   // Level 5 can exceed the budget by one result per queue, and removing all of that excess would be unbounded work.
   const bytesMax = isFair ? Math.max(RESULTS_BYTES_MAX, budget.bytes) : RESULTS_BYTES_MAX;
-  while (limited.bytes + bytes > bytesMax) {
+  while (budget.bytes + bytes > bytesMax) {
     const jobs = isFair ? (core.queues.get(budget.largestQueue)?.jobs ?? own) : own;
     const { first } = jobs.resultTimers;
     if (first === undefined) return;

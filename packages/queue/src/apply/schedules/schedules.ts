@@ -101,12 +101,10 @@ export function applyPutSchedule(core: Core, call: Call): void {
 
 /**
  * The registry has room for what group 0 and the data groups that have queues could store at feature level 5. A queue
- * may use only as much as it leaves free, so that it cannot take the room of all the others. With the rule
- * `hasNodeBudget`, only the leader limits the size.
+ * may use only as much as it leaves free, so that it cannot take the room of all the others.
  */
 function exceedsSize(core: Core, own: ScheduleSet, growth: number): boolean {
   const { rules, jobs, schedules, catalogue } = core;
-  if (rules.hasNodeBudget) return false;
   if (!rules.hasScheduleRegistry) return jobs.schedules.bytes + growth > SCHEDULES_BYTES_MAX;
   // A pending run can outlive its schedule.
   const bytes = Math.max(schedules.scheduleTotal.bytes, schedules.runTotal.bytes) + growth;

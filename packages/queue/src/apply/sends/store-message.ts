@@ -133,7 +133,7 @@ export function storeMessage(
 }
 
 /** The time is negative if the message is older than this Raft group. */
-function sendTimeOf(core: Core, { options, ageMs = options.transitMs ?? 0 }: NewMessage): number {
+function sendTimeOf(core: Core, { ageMs = 0 }: NewMessage): number {
   return core.now - ageMs;
 }
 

@@ -56,7 +56,7 @@ export function overflows(core: Core, queue: QueueState, id: number): boolean {
   if (lane.length >= fullCopies || lane.copyBytes >= FULL_BODY_BYTES_MAX) return true;
   // A queue that is full for a moment must not lose copies because of the long backlogs of other topics.
   const part = lane.length < SHORT_LANE_COPIES ? 5 / 8 : 1 / 2;
-  return queue.isCapped || core.backlogMemory.full >= groupCapacity(core, memoryBytes) * part;
+  return queue.isCapped || core.backlogMemory.full >= memoryBytes * part;
 }
 
 /** Whether a lane makes the topic refuse the publishes that match its subscription. */
@@ -66,17 +66,11 @@ export function refusesPublishes(
   id: number,
   { laneCopies, memoryBytes }: BacklogLimits,
 ): boolean {
-  const capacity = groupCapacity(core, memoryBytes);
-  if (core.backlogMemory.all >= capacity * 1.25) return true;
+  if (core.backlogMemory.all >= memoryBytes * 1.25) return true;
   const lane = queue.lanes?.get(id);
   if (lane === undefined || queue.topic?.fullLanes.has(id) === true) return false;
   if (lane.length >= laneCopies || lane.copyBytes >= BODY_BYTES_MAX) return true;
-  return lane.length >= SHORT_LANE_COPIES && core.backlogMemory.all >= capacity;
-}
-
-/** The memory budget of the nodes replaces the default capacity of a Raft group. */
-function groupCapacity({ rules }: Core, memoryBytes: number): number {
-  return rules.hasNodeBudget && memoryBytes === DEFAULTS.memoryBytes ? Infinity : memoryBytes;
+  return lane.length >= SHORT_LANE_COPIES && core.backlogMemory.all >= memoryBytes;
 }
 
 /** Whether `refusesPublishes` holds for any lane of a topic. The id 0 stands for the lanes that are empty. */

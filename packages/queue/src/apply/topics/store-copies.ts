@@ -74,11 +74,8 @@ function decide(
   if ((countsEnvelope ? size.envelopeBytes : size.rawBytes) > bytesMax) return DELIVERY.unsuitable;
   if (isRaw && size.hasTooManyAttributes && !row.isDeadLetter) return DELIVERY.unsuitable;
   if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
-  // The leader's check of memory sees only sends. The copies wait in their topic, which then refuses publishes.
-  const needsMemory = core.rules.hasNodeBudget
-    ? core.roomIn(queue) > 0
-    : options?.ttlMs !== undefined;
-  if (queue.isCapped && needsMemory && !row.isDeadLetter) return DELIVERY.full;
+  // A time to live needs job state, and the leader's check of that memory sees only sends.
+  if (queue.isCapped && options?.ttlMs !== undefined && !row.isDeadLetter) return DELIVERY.full;
   return core.roomIn(queue) > 0 ? DELIVERY.stored : DELIVERY.queueFull;
 }
 

@@ -98,7 +98,7 @@ test("a range that starts with a valid receipt does not delete the next message 
   ]);
   leasesOf(driver, 1, 1, HOUR + 1);
   driver.run([], driver.timeMs + 1);
-  // The two leases now have the same deadline, and follow each other in the deadline index like those of one run.
+  // The two leases now have the same deadline, and follow each other in the timing wheel like those of one run.
   const [[sequence, token] = [0, 0]] = leasesOf(driver, 1, 1, HOUR);
   const leases = [0, 1].map((i): TestLease => [sequence + i, token + i]);
   expect(driver.run([{ leases, ...BY_RANGE }])).toMatchObject([{ results: [ok, stale] }]);

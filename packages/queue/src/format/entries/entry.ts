@@ -3,8 +3,7 @@
  * match vector, which records how much of the log each member had stored when the leader wrote the entry.
  *
  *     u8 version (the highest that any of the commands requires, at least 1)
- *     u8 flags (bit 0: a match vector follows the commands; bit 1: the larger limit on stored request ids applies;
- *       bit 2: the entry ends an outage)
+ *     u8 flags (bit 0: a match vector follows the commands; bit 1: the larger limit on stored request ids applies)
  *     u48 cluster time · u48 wall time · u16 command count
  *     the commands · [u8 member count · for each member (u16 node, u32 incarnation, u48 boot count, u48 match index)]
  *
@@ -32,7 +31,7 @@ import { validateCommand } from "./command-validation.ts";
  * The newest entry version that this build supports. A replica that does not support an entry's version stops before
  * applying it instead of diverging from the others.
  */
-export const ENTRY_VERSION_MAX = 8;
+export const ENTRY_VERSION_MAX = 7;
 /** The size of the header, which precedes the first command. */
 export const ENTRY_HEADER_BYTES = 16;
 /** Entry flag: a match vector follows the commands. */
@@ -42,9 +41,6 @@ export const FLAG_MATCH_VECTOR = 1;
  * the flag and use the smaller limit, so entries that were written beside such a version lack it.
  */
 export const FLAG_WIDE_WINDOW = 2;
-/** Entry flag, from entry version 8: the group was out of service before this entry. See retention-clock.ts. */
-export const FLAG_ENDS_OUTAGE = 4;
-const OUTAGE_VERSION = 8;
 const MATCH_BYTES = 18;
 const MATCH_VECTOR_BYTES_MAX = 1 + MATCH_VECTOR_MAX * MATCH_BYTES;
 /** The leader closes an entry once it has this size, so the command that exceeds it is the entry's last. */
@@ -69,9 +65,7 @@ export interface EntryStamp {
   readonly clusterTimeMs: ClusterTimeMs;
   readonly wallTimeMs: WallTimeMs;
   readonly matchVector?: MatchVector | undefined;
-  /** Sets `FLAG_ENDS_OUTAGE`, which needs feature level 7. */
-  readonly endsOutage?: boolean;
-  /** Omits `FLAG_WIDE_WINDOW`, as the oldest logs do. A leader that is short of memory sets it. */
+  /** Omits `FLAG_WIDE_WINDOW`, as the oldest logs do. Tests of replay use it. */
   readonly hasNarrowWindow?: boolean;
 }
 
@@ -140,11 +134,10 @@ export class EntryBuilder {
     if (vector.length > 0) this.#appendMatchVector(vector);
     const bytes = this.#bytes;
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    const outage = stamp.endsOutage === true ? FLAG_ENDS_OUTAGE : 0;
-    view.setUint8(0, outage === 0 ? this.#version : Math.max(this.#version, OUTAGE_VERSION));
+    view.setUint8(0, this.#version);
     this.#version = 1;
     const wide = stamp.hasNarrowWindow === true ? 0 : FLAG_WIDE_WINDOW;
-    view.setUint8(1, wide | outage | (vector.length > 0 ? FLAG_MATCH_VECTOR : 0));
+    view.setUint8(1, vector.length > 0 ? wide | FLAG_MATCH_VECTOR : wide);
     setU48(view, 2, stamp.clusterTimeMs);
     setU48(view, 8, stamp.wallTimeMs);
     view.setUint16(14, this.#commands, true);

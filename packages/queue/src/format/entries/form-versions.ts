@@ -112,13 +112,9 @@ export function releaseJobsVersion(command: Uint8Array, fields: number): number 
   return leases.some(({ isPostponed }) => isPostponed) ? 7 : 6;
 }
 
-/**
- * A `sendJobs` needs version 7 if a message has an owner, or its retention period counts from its due time. It needs
- * version 8 if a message has a time in transit.
- */
+/** A `sendJobs` needs version 7 if a message has an owner, or its retention period counts from its due time. */
 export function sendJobsVersion(command: Uint8Array, fields: number): number {
   const messages = readSendJobs(new ByteReader(command, fields), false);
-  if (messages.some(({ options }) => options.transitMs !== undefined)) return 8;
   return messages.some((each) => isRetainedFromDue(each) || each.options.owner !== undefined)
     ? 7
     : 6;

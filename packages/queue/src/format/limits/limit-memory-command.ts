@@ -1,8 +1,8 @@
 /**
- * The command with which a leader limits the memory of a queue. Nodes differ in their memory and in the replicas
+ * The command with which a leader limits the job state of a queue. Nodes differ in their memory and in the replicas
  * that they hold, so the state machine cannot decide this itself. The command has no request id and is never repeated.
  *
- *     limitMemory  u8 is capped · u32 bytes of records to evict
+ *     limitMemory  u8 is capped · u32 bytes of results to evict
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { COMMAND, NO_REQUEST_ID } from "../commands/command.ts";

@@ -41,8 +41,6 @@ export interface MessageOptions extends JobOptions {
   readonly delayMs?: number | undefined;
   /** With `delayMs`, makes the retention period count from the due time. It needs feature level 6. */
   readonly retainsFromDue?: true | undefined;
-  /** With `ttlMs` in a `sendJobs`, how long ago the message was sent. It needs feature level 7. */
-  readonly transitMs?: number | undefined;
   /** A 16-byte hash of the message group id. */
   readonly groupKey?: Uint8Array | undefined;
   /** For a FIFO queue, a 16-byte hash of the deduplication id. Without it, the message is never a duplicate. */
@@ -65,8 +63,6 @@ export const KEYS_MASK: number = HAS.group | HAS.deduplication;
 
 /** No delay is encoded as this word. */
 const FROM_DUE_TIME = 0xffff_ffff;
-/** In place of a time to live, this word announces a u48 time in transit, which the time to live follows. */
-const AFTER_TRANSIT = 0;
 
 const HAS_OWNER = 0x8000_0000;
 const OWNER_LENGTH_MAX = 128;
@@ -93,10 +89,6 @@ export function encodeOptions(writer: ByteWriter, options: MessageOptions): void
   if (groupKey !== undefined) writeKey(writer, groupKey);
   if (deduplicationKey !== undefined) writeKey(writer, deduplicationKey);
   if (priority !== undefined) writer.u8(PRIORITIES.indexOf(priority));
-  if (ttlMs !== undefined && options.transitMs !== undefined) {
-    writer.u32(AFTER_TRANSIT);
-    writer.u48(options.transitMs);
-  }
   if (ttlMs !== undefined) writer.u32(ttlMs);
   if (slot !== undefined) writer.text(slot);
   if (maxDelayMs !== undefined) writer.u32(maxDelayMs);
@@ -148,18 +140,13 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
   const word = (mask & HAS.delay) === 0 ? 0 : reader.u32();
   const retainsFromDue = word === FROM_DUE_TIME || undefined;
   const delayMs = retainsFromDue ? reader.u48() : durationMs(word);
-  const groupKey = (mask & HAS.group) === 0 ? undefined : reader.raw(KEY_BYTES);
-  const deduplicationKey = (mask & HAS.deduplication) === 0 ? undefined : reader.raw(KEY_BYTES);
-  const priority = (mask & HAS.priority) === 0 ? undefined : decodeChoice(reader, PRIORITIES);
-  const ttlWord = (mask & HAS.ttl) === 0 ? undefined : reader.u32();
-  const transitMs = ttlWord === AFTER_TRANSIT ? reader.u48() : undefined;
   const options: MessageOptions = {
     delayMs: (mask & HAS.delay) === 0 ? undefined : delayMs,
     retainsFromDue,
-    groupKey,
-    deduplicationKey,
-    priority,
-    ttlMs: transitMs === undefined ? ttlWord : reader.u32(),
+    groupKey: (mask & HAS.group) === 0 ? undefined : reader.raw(KEY_BYTES),
+    deduplicationKey: (mask & HAS.deduplication) === 0 ? undefined : reader.raw(KEY_BYTES),
+    priority: (mask & HAS.priority) === 0 ? undefined : decodeChoice(reader, PRIORITIES),
+    ttlMs: (mask & HAS.ttl) === 0 ? undefined : reader.u32(),
     slot: (mask & HAS.slot) === 0 ? undefined : decodeSlotName(reader),
     maxDelayMs: (mask & HAS.maxDelay) === 0 ? undefined : reader.u32(),
     ...((mask & HAS.keepResult) === 0 ? NO_RESULT : decodeResultOptions(reader)),
@@ -167,7 +154,7 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
   const { ttlMs, keepResultMs = 1 } = options;
   if (delayMs > (retainsFromDue ? DUE_MS_MAX : DELAY_MS_MAX) || ttlMs === 0) reader.fail();
   if (keepResultMs === 0 || keepResultMs > KEEP_RESULT_MS_MAX) reader.fail();
-  return transitMs === undefined ? options : { transitMs, ...options };
+  return options;
 }
 
 /** Returns options that share no memory with the bytes from which they were decoded. */

@@ -9,13 +9,10 @@
  */
 import { type ByteReader, type ByteWriter, type GroupId, groupId } from "@kqueuey/base";
 import type { QueueId } from "../ids.ts";
-import { GENERATION_MAX, PARTITIONS_MAX } from "../limits.ts";
+import { GENERATION_MAX, GENERATIONS_MAX, PARTITIONS_MAX } from "../limits.ts";
 
 /** The group that the catalogue names for a partitioned queue. No Raft group has this id. */
 export const PARTITIONED: GroupId = groupId(0xffff);
-
-/** The maximum number of partitions in all generations of a queue, which keeps the encoded list below 64 KiB. */
-export const LISTED_PARTITIONS_MAX = 2_048;
 
 /** The stages of a partition. The order must not change, because the index is persisted. */
 export const PARTITION_STAGES = [
@@ -27,7 +24,7 @@ export const PARTITION_STAGES = [
   "sealing",
   /** It stores only the messages of the message groups and slots that it still holds, and recognises retries. */
   "sealed",
-  /** It is too old to know the retry of a send, unless that goes to a standard queue with a deduplication key. */
+  /** It is too old to know the retry of a send, unless that has a deduplication key. */
   "quiet",
   /** It is empty and knows no send, so no call needs it. Its group has yet to delete it. */
   "finished",
@@ -105,7 +102,7 @@ export function encodePartitions(writer: ByteWriter, partitions: readonly Partit
 export function decodePartitions(reader: ByteReader): readonly Partition[] {
   const partitions: Partition[] = [];
   const length = reader.u16();
-  if (length === 0 || length > LISTED_PARTITIONS_MAX) reader.fail();
+  if (length === 0 || length > PARTITIONS_MAX * GENERATIONS_MAX) reader.fail();
   for (let at = 0; at < length && reader.ok; at++) {
     const partition = decodePartition(reader);
     const last = partitions.at(-1);

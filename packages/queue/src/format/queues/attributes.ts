@@ -82,9 +82,6 @@ export type Texts = ReadonlyMap<string, string>;
 /** Changes to a text map. An undefined value removes the entry. */
 export type TextChanges = ReadonlyMap<string, string | undefined>;
 
-/** Most text maps are empty, and an empty map takes 184 bytes, so they share this one. */
-const NO_TEXTS: Texts = new Map();
-
 /** The attributes of a queue that is created without any. They equal the defaults of SQS. */
 export const DEFAULT_ATTRIBUTES: QueueAttributes = {
   visibilityTimeoutMs: 30_000,
@@ -262,13 +259,12 @@ export function decodeTexts(reader: ByteReader): Map<string, string | undefined>
 }
 
 /** Returns `texts` with `changes` applied, or undefined if the result would exceed the limits. */
-export function changeTexts(texts: Texts, changes: TextChanges): Texts | undefined {
+export function changeTexts(texts: Texts, changes: TextChanges): Map<string, string> | undefined {
   const result = new Map(texts);
   for (const [name, value] of changes) {
     if (value === undefined) result.delete(name);
     else result.set(name, value);
   }
-  if (result.size === 0) return NO_TEXTS;
   if (result.size > TEXTS_MAX) return undefined;
   let bytes = 0;
   for (const [name, value] of result)
@@ -279,8 +275,7 @@ export function changeTexts(texts: Texts, changes: TextChanges): Texts | undefin
 /** Converts changes to a plain text map. Returns undefined if any change is a removal. */
 export function textsWithoutRemovals(
   texts: ReadonlyMap<string, string | undefined>,
-): Texts | undefined {
-  if (texts.size === 0) return NO_TEXTS;
+): Map<string, string> | undefined {
   const present = new Map<string, string>();
   for (const [name, value] of texts) {
     if (value === undefined) return undefined;

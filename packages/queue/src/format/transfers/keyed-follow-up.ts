@@ -11,19 +11,15 @@ import type { FollowUp } from "../messages/job-record.ts";
 import { encodeOptions } from "../messages/message-options.ts";
 import type { Envelope } from "./transfer-commands.ts";
 
-/** The feature level from which a send can state its time in transit. */
-const TRANSIT_LEVEL = 7;
-
 /** Whether a message is a keyed follow-up message. */
 export function isKeyedFollowUp(message: FollowUp | undefined): boolean {
   return message?.isFifo === false && message.options.deduplicationKey !== undefined;
 }
 
-/** Encodes the send of a keyed follow-up message. The time in transit counts towards its delay and time to live. */
+/** Encodes the send of a keyed follow-up message. The time in transit counts towards its delay. */
 export function encodeKeyedFollowUp(
   { target, job, ageMs }: Envelope,
   record: Uint8Array,
-  level = 0,
 ): Uint8Array {
   const { deduplicationKey, delayMs, ...options } = must(
     job?.followUp,
@@ -33,9 +29,7 @@ export function encodeKeyedFollowUp(
   const writer = new ByteWriter(record.length + 256);
   const start = begin(writer, COMMAND.sendJobs, { kind: "hash", hash }, queueId(target));
   writer.u16(1);
-  if (options.ttlMs !== undefined && level >= TRANSIT_LEVEL)
-    encodeOptions(writer, { delayMs, transitMs: ageMs, ...options });
-  else encodeOptions(writer, { delayMs: delayMs && Math.max(0, delayMs - ageMs), ...options });
+  encodeOptions(writer, { delayMs: delayMs && Math.max(0, delayMs - ageMs), ...options });
   writer.raw(record);
   end(writer, start);
   return writer.take();

@@ -21,8 +21,6 @@ const LONG_OUTCOME = 6;
 const OUTCOME_HEADER_BYTES = 7;
 /** The average size of a record's index entry, including free slots. */
 export const INDEX_ENTRY_BYTES = 7;
-/** The size of a queue's entry in `IndexedRecords.usage`. */
-const USAGE_ENTRY_BYTES = 40;
 
 /**
  * The archived records of one period (about one minute of requests). Replicas archive the same records, store them
@@ -47,18 +45,12 @@ export class IndexedRecords {
   readonly usage: Map<number, number> = new Map();
   readonly #index = new RecordIndex(this.chunks, HASH_BYTES);
   #bytes = 0;
-  #usedBytes = 0;
   /** The chunk and the offset of the first record that is not indexed yet. */
   #nextChunk = 0;
   #nextOffset = 0;
 
   get bytes(): number {
     return this.#bytes + this.#index.bytes;
-  }
-
-  /** The memory that evicting all indexed records would free. */
-  get recordBytes(): number {
-    return this.#usedBytes + this.usage.size * USAGE_ENTRY_BYTES;
   }
 
   get isFull(): boolean {
@@ -116,7 +108,6 @@ export class IndexedRecords {
         this.#index.add(this.#nextChunk, start);
         const queue = skipRecord(reader);
         const used = reader.position - start + INDEX_ENTRY_BYTES;
-        this.#usedBytes += used;
         this.usage.set(queue, (this.usage.get(queue) ?? 0) + used);
       }
       budget = end - reader.position;

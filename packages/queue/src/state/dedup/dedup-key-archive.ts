@@ -7,8 +7,8 @@ import { PeriodStore } from "./period-store.ts";
 
 /** The minimum time for which a deduplication key is kept: one day. */
 export const KEY_WINDOW_MS = 86_400_000;
-/** The node's memory budget limits the keys. On a large node, this size bounds the indexes that a lookup probes. */
-export const KEY_BYTES_MAX: number = 1024 * 1024 * 1024;
+/** Above this size keys are evicted early. It is enough for eight million keys. */
+export const KEY_BYTES_MAX: number = 256 * 1024 * 1024;
 const HOUR_MS = 3_600_000;
 /**
  * How long an hour's index is kept after the hour starts. A period that starts at the end of the hour may accept

@@ -70,26 +70,6 @@ test("the index shrinks when keys are removed and still finds the remaining ones
   expect(index.bytes).toBe(empty);
 });
 
-test("a large index is resized over many changes, and finds every key meanwhile", () => {
-  const random = new Prng(1);
-  const owner = new Owner();
-  const index = new KeyIndex(owner);
-  const empty = index.bytes;
-  const resizing = { set: 0, remove: 0 };
-  for (let i = 0; i < 4_500; i++) owner.keys.push(Uint32Array.of(random.nextU32(), i, 0, 0));
-  for (const change of ["set", "remove"] as const) {
-    for (const [position, key] of owner.keys.entries()) {
-      index[change](key, position);
-      // The size of a single table is a power of two.
-      if (Number.isInteger(Math.log2(index.bytes)) || resizing[change]++ % 10 > 0) continue;
-      const expected = (at: number) => (at <= position === (change === "set") ? at : -1);
-      expect(owner.keys.findIndex((each, at) => index.find(each) !== expected(at))).toBe(-1);
-    }
-  }
-  expect(Math.min(resizing.set, resizing.remove)).toBeGreaterThan(100);
-  expect(index.bytes).toBe(empty);
-});
-
 test("readKey reads 16 bytes as four words, and sameKey compares all four", () => {
   const key: Key = new Uint32Array(4);
   readKey(

@@ -21,7 +21,6 @@ import { CHUNK_BYTES } from "./record-index.ts";
  * it is often not optimised, and a whole chunk would then block the event loop for tens of milliseconds.
  */
 export const STEP_BYTES: number = 8 * 1024;
-const STEP_QUEUES = 1_024;
 /** An eviction shrinks the store to this fraction of its limit, so that the next one does not follow at once. */
 const LOW_WATERMARK = 15 / 16;
 
@@ -49,19 +48,6 @@ export class PeriodStore {
     let bytes = 0;
     for (const segment of this.#segments) bytes += segment.bytes;
     return bytes;
-  }
-
-  /** The memory of the records, without the fixed size of their indexes. */
-  get recordBytes(): number {
-    let bytes = 0;
-    for (const { indexes } of this.#segments)
-      for (const records of indexes) bytes += records.recordBytes;
-    return bytes;
-  }
-
-  /** Whether the running eviction waits for a period that is still being added. */
-  get isWaiting(): boolean {
-    return this.#segments.some(({ isCompacting, writers }) => isCompacting && writers > 0);
   }
 
   /** The number of records that were evicted because of the size limit. */
@@ -120,28 +106,8 @@ export class PeriodStore {
     const oldest = this.#segments[0];
     if (oldest?.writers === 0 && now > oldest.lifetime.expiresAt)
       this.remove(oldest.lifetime.startedAt);
-    if (this.bytes > this.#bytesMax)
-      this.beginEviction(this.bytes - this.#bytesMax * LOW_WATERMARK);
+    if (this.bytes > this.#bytesMax) this.#eviction ??= this.#evictExcess();
     return this.continueEviction();
-  }
-
-  /** Starts to evict this many bytes from the queues that use the most, unless an eviction is running. */
-  beginEviction(bytes: number): void {
-    this.#eviction ??= this.#evictExcess(bytes);
-  }
-
-  /** Adds up the bytes of each queue, in steps. */
-  *usageByQueue(): Steps<Map<number, number>> {
-    const total = new Map<number, number>();
-    let visited = 0;
-    for (const { usage } of this.#segments.flatMap(({ indexes }) => indexes)) {
-      for (const [queue, bytes] of usage) {
-        total.set(queue, (total.get(queue) ?? 0) + bytes);
-        if (++visited % STEP_QUEUES === 0) yield;
-      }
-      yield;
-    }
-    return total;
   }
 
   /** Does one step of the running eviction, if there is one. Returns true if more steps remain. */
@@ -162,9 +128,15 @@ export class PeriodStore {
     return segment;
   }
 
-  *#evictExcess(excess: number): Steps {
+  *#evictExcess(): Steps {
     const segments = [...this.#segments];
-    const quotas = bytesToEvict(yield* this.usageByQueue(), excess);
+    const excess = this.bytes - this.#bytesMax * LOW_WATERMARK;
+    const total = new Map<number, number>();
+    for (const { usage } of segments.flatMap(({ indexes }) => indexes)) {
+      for (const [queue, bytes] of usage) total.set(queue, (total.get(queue) ?? 0) + bytes);
+      yield;
+    }
+    const quotas = bytesToEvict(total, excess);
     for (const segment of segments) {
       const queues = [...quotas.keys()];
       if (segment.indexes.some(({ usage }) => queues.some((queue) => usage.has(queue))))

@@ -21,8 +21,8 @@ import { PeriodStore, STEP_BYTES } from "./period-store.ts";
 
 /** How long clients keep retrying: typically five attempts of one minute each. */
 export const RETRY_WINDOW_MS = 300_000;
-/** The node's memory budget limits the ids. On a large node, this size bounds the indexes that a lookup probes. */
-export const ARCHIVE_BYTES_MAX: number = 1024 * 1024 * 1024;
+/** Above this size request ids are evicted early. It is enough for 25,000 individual sends per second. */
+export const ARCHIVE_BYTES_MAX: number = 256 * 1024 * 1024;
 const LEDGER_HASH_BYTES = 16;
 /** The eviction steps for each new chunk of the ledger. They outpace the new records, however large the entries are. */
 const EVICTION_STEPS_PER_CHUNK = 16;
@@ -80,10 +80,6 @@ export class RequestArchive {
       startedAt,
       expiresAt: endedAt + RETRY_WINDOW_MS,
     }));
-  }
-
-  get stores(): readonly PeriodStore[] {
-    return [this.#calls, this.#keys];
   }
 
   get bytes(): number {

@@ -92,16 +92,6 @@ export class WindowLog implements KeyOwner {
     return this.#index.bytes;
   }
 
-  /** Returns the size of the chunks whose records have all expired. */
-  expiredBytes(now: number): number {
-    let bytes = 0;
-    for (const { lastAt, records } of this.#chunks) {
-      if (lastAt + FIFO_WINDOW_MS > now) break;
-      bytes += records.length;
-    }
-    return bytes;
-  }
-
   /** Returns a reader for the content of the key's latest record, or undefined if there is none or it has expired. */
   find(key: Key, now: number): ByteReader | undefined {
     const position = this.#index.find(key);

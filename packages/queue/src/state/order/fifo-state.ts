@@ -10,7 +10,6 @@
  * end of the round. It then gets a ticket: an increasing number that records its position and is never reused.
  */
 
-import { FIFO_WINDOW_MS } from "../../format/limits.ts";
 import { FIFO_UNIT, WindowLog } from "../dedup/window-log.ts";
 import type { Unit, UnitDeps } from "../units/units.ts";
 import { GroupTable } from "./group-table.ts";
@@ -35,15 +34,6 @@ export class FifoState {
   get bytes(): number {
     const logs = [this.deduplications, this.attempts];
     return logs.reduce((sum, log) => sum + log.bytes + log.indexBytes, this.groups.bytes);
-  }
-
-  /**
-   * Returns a lower bound of the time at which a record expires, including those that are yet to be written. The bounds
-   * of idle queues are spread over two minutes, so that no entry visits all of them.
-   */
-  nextExpiryAt(queueId: number, now: number): number {
-    if (this.deduplications.bytes + this.attempts.bytes > 0) return now;
-    return now + FIFO_WINDOW_MS - (queueId % 120) * 1_000;
   }
 
   *units(): Iterable<Unit> {

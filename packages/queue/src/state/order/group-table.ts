@@ -122,8 +122,6 @@ export class GroupTable implements KeyOwner {
   #inRound = 0;
   readonly #parked = new TimerHeap<TimerColumn>({ dueAt: 0 }, (a, b) => a.key < b.key);
   #parkedCount = 0;
-  /** The number that each group has in the table that has replaced this one, or 0. */
-  #copies: Uint32Array | undefined = undefined;
 
   constructor(deps: UnitDeps, queueId: number, stride: number = GROUP_WORDS) {
     this.#deps = deps;
@@ -215,13 +213,6 @@ export class GroupTable implements KeyOwner {
   keyOf(group: number): Key {
     const { chunk, at } = this.#at(group);
     return chunk.words.subarray(at, at + KEY_WORDS);
-  }
-
-  /** Opens a group of this dropped table in the table that replaces it, and returns its number there. */
-  copyTo(successor: GroupTable, group: number): number {
-    this.#copies ??= new Uint32Array(this.#chunks.length * CHUNK_GROUPS + 1);
-    this.#copies[group] ||= successor.open(this.keyOf(group));
-    return this.#copies[group];
   }
 
   has(group: number): boolean {
@@ -360,7 +351,7 @@ export class GroupTable implements KeyOwner {
     }
   }
 
-  /** Removes the table's checkpoint units. Only `copyTo` may be used afterwards. */
+  /** Removes the table's checkpoint units. The table must not be used afterwards. */
   drop(): void {
     for (const chunk of this.#chunks) if (chunk !== undefined) this.#deps.units.remove(chunk);
   }

@@ -42,9 +42,13 @@ export class ReadyHeads {
 
   /** Rebuilds from the complete list of ready heads. `end` is the queue's next sequence number. */
   rebuild(sequences: Iterable<number>, end: number): void {
+    const scanned = this.from;
     this.reset();
     this.from = end;
-    for (const sequence of sequences) this.add(sequence);
+    for (const sequence of sequences) {
+      if (sequence < scanned) this.add(sequence);
+      else this.from = Math.min(this.from, sequence);
+    }
   }
 
   /** Clears everything when the task ends. */

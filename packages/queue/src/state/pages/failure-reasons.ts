@@ -1,5 +1,4 @@
 /** The last failure reason of each failed message in a queue, and the memory that those reasons use. */
-import { ShardedMap } from "../units/sharded-map.ts";
 import { textBytes } from "./page-jobs.ts";
 
 /** The estimated memory of a map entry and of a string's header. */
@@ -7,7 +6,7 @@ const ENTRY_BYTES = 80;
 
 /** Failure reasons by sequence number. */
 export class FailureReasons {
-  readonly #reasons = new ShardedMap<number, string>();
+  readonly #reasons = new Map<number, string>();
   #bytes = 0;
 
   get size(): number {

@@ -5,7 +5,7 @@
  *     0  fencing token, relative to the page's base
  *     1  lease duration in ms (26 bits) | receive count (6 bits; 63: see the queue's table) << 26
  *     2  time of the first receive in wall-clock ms, relative to the page's base
- *     3  next slot in the page's list of deadlines (while leased or delayed)
+ *     3  next slot in the timing wheel's bucket (while leased), or in the page's list of delays (while delayed)
  *     4  previous slot in that bucket or list
  *
  * For a message in transit to another Raft group, word 0 is its number in the queue's outbox, the duration is a tag
@@ -24,9 +24,9 @@ export const LEASE_WORDS = 5;
 export const TOKEN_WORD = 0;
 /** The word that holds the time of the first receive. */
 export const FIRST_RECEIVED_WORD = 2;
-/** The word that links to the next slot in the page's list of deadlines. */
+/** The word that links to the next slot in the timing wheel. */
 export const NEXT_WORD = 3;
-/** The word that links to the previous slot in the page's list of deadlines. */
+/** The word that links to the previous slot in the timing wheel. */
 export const PREVIOUS_WORD = 4;
 /** A receive count of 63 or more is stored in the queue's `countsInTable`. */
 export const COUNT_IN_TABLE = 63;

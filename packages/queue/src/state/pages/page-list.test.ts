@@ -83,12 +83,12 @@ describe("PageList", () => {
   it("the page list takes 16 bytes and a few bits per page, and shrinks when pages are removed", () => {
     const list = new PageList();
     const pages = pagesOf(65);
-    expect(list.bytes).toBe(0);
+    expect(list.bytes).toBe(16);
     for (const page of pages) list.push(page);
     for (const page of pages.slice(-1)) list.setReady(page, false, true);
-    expect(list.bytes).toBe(65 * 16 + 24);
+    expect(list.bytes).toBe(65 * 16 + 24 + 8);
     list.takeAll();
-    expect(list.bytes).toBe(0);
+    expect(list.bytes).toBe(16);
     for (const page of pagesOf(1_000)) {
       list.push(page);
       list.remove(page);

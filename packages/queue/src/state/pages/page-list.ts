@@ -66,12 +66,6 @@ export class PageList<Owner extends PageOwner = PageOwner> {
       last === undefined || last.firstSequence + last.used <= page.firstSequence,
       "pages must be appended in sequence order",
     );
-    if (this.#pages.length === 0) {
-      // Most queues never have a second page, and the first `push` would reserve room for 17.
-      this.#pages = [page];
-      this.#firsts = [page.firstSequence];
-      return;
-    }
     this.#pages.push(page);
     this.#firsts.push(page.firstSequence);
   }
@@ -160,12 +154,9 @@ export class PageList<Owner extends PageOwner = PageOwner> {
   }
 }
 
-/** A typed array takes 200 bytes, so all bit sets share this one until their first bit is set. */
-const NO_WORDS = new Uint32Array(0);
-
 /** A growable bit set that caches a lower bound of its minimum. */
 class BitSet {
-  #words = NO_WORDS;
+  #words = new Uint32Array(2);
   /** All words before this index are zero. */
   #hint = 0;
 
@@ -186,7 +177,6 @@ class BitSet {
 
   clear(position: number): void {
     const word = position >>> 5;
-    if (word >= this.#words.length) return;
     this.#words[word] = (this.#words[word] ?? 0) & ~(1 << (position & 31));
   }
 
@@ -219,7 +209,7 @@ class BitSet {
   }
 
   reset(): void {
-    this.#words = NO_WORDS;
+    this.#words = new Uint32Array(2);
     this.#hint = 0;
   }
 }

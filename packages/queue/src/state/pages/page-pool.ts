@@ -9,8 +9,6 @@ import { BASE_WORDS, PAGE_SLOTS_MAX, PAGE_SLOTS_MIN } from "./page-layout.ts";
 
 /** The maximum number of freed arrays of each kind that are kept per page size. */
 const SPARE_MAX = 64;
-/** The maximum number of pages that one call packs. A purge can make thousands of them sparse. */
-const PACKED_PAGES_MAX = 256;
 const SIZES = 6;
 /** The null message reference. */
 export const NO_REFERENCE = 0xffff_ffff;
@@ -31,7 +29,7 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
     leases: [],
   }));
   /** Pages that are waiting to be packed. Those that become empty first are skipped. */
-  readonly #sparse: Page<Owner>[] = [];
+  #sparse: Page<Owner>[] = [];
   readonly #sparseSlots: number;
 
   constructor(sparseSlots: number = SPARSE_SLOTS) {
@@ -72,14 +70,15 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
     this.#sparse.push(page);
   }
 
-  /** Packs some scheduled pages. Call it only between entries, when no operation on a message is in progress. */
+  /** Packs the scheduled pages. Call it only between entries, when no operation on a message is in progress. */
   packSparse(): void {
     if (this.#sparse.length === 0) return;
-    for (const page of this.#sparse.splice(-PACKED_PAGES_MAX)) {
+    for (const page of this.#sparse) {
       if (page.live === 0 || page.purged) continue;
       this.#recyclePlanes(page);
       packPage(page);
     }
+    this.#sparse = [];
   }
 
   /** Frees a page and recycles its memory. Nothing may refer to the page any more. */

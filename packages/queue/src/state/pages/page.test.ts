@@ -82,16 +82,16 @@ describe("the lease plane", () => {
     expect(page.queue.countsInTable.size).toBe(5);
   });
 
-  it("writing one lease field changes neither other fields nor the deadline links", () => {
+  it("writing one lease field changes neither other fields nor the wheel links", () => {
     const page = pageOf(SLOTS);
     page.setLease(3, { token: 1, leaseMs: 43_200_000, firstReceived: WALL, count: 62 });
-    const links = [page.lease?.[3 * 5 + 3], page.lease?.[3 * 5 + 4]];
+    const wheel = [page.lease?.[3 * 5 + 3], page.lease?.[3 * 5 + 4]];
     page.setLeaseMs(3, 0x3ff_ffff);
     page.setLease(2, { token: far, leaseMs: 1, firstReceived: 1, count: 70 });
     page.setLease(4, { token: 0, leaseMs: 0, firstReceived: 0, count: 1 });
     const expected = { token: 1, leaseMs: 0x3ff_ffff, firstReceived: WALL, count: 62 };
     expect(leaseOf(page, 3)).toEqual(expected);
-    expect([page.lease?.[3 * 5 + 3], page.lease?.[3 * 5 + 4]]).toEqual(links);
+    expect([page.lease?.[3 * 5 + 3], page.lease?.[3 * 5 + 4]]).toEqual(wheel);
     page.setTarget(3, 0xffff, 0xffff_ffff_ffff);
     expect(page.targetQueue(3)).toBe(0xffff_ffff_ffff);
     expect(leaseOf(page, 3)).toEqual({ ...expected, leaseMs: 0xffff });

@@ -2,7 +2,6 @@
 
 import { assert, type ByteWriter } from "@kqueuey/base";
 import type { Job } from "../../format/messages/job-record.ts";
-import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../units/units.ts";
 import type { FailureReasons } from "./failure-reasons.ts";
 import {
@@ -44,7 +43,6 @@ export interface PageOwner {
   /** The last failure reason of each failed message, by sequence number. */
   readonly failures: FailureReasons;
   jobRecordBytes: number;
-  bodyBytes: number;
 }
 
 /** The fixed properties of a new page. */
@@ -249,7 +247,6 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     base[at + 5] = (Math.floor(entry / HIGH) << 24) | (rest.second - this.baseSecond);
     this.used = slot + 1;
     this.live += 1;
-    this.queue.bodyBytes += sizeOfClass(rest.sizeClass);
     if (rest.second < this.oldestSecond) this.oldestSecond = rest.second;
     return slot;
   }
@@ -259,7 +256,6 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     const at = this.row(slot) * BASE_WORDS;
     const { base } = this;
     this.isInLogOrder = false;
-    this.queue.bodyBytes += sizeOfClass(sizeClass) - sizeOfClass(this.sizeClass(slot));
     base[at] = entry;
     base[at + 1] = (offset << 8) | this.flags(slot);
     base[at + 3] = (this.group(slot) << 8) | sizeClass;
@@ -345,7 +341,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.origin?.[this.row(slot) * ORIGIN_WORDS + 6] ?? 0;
   }
 
-  /** Writes the lease words except the deadline links, and sets `FLAG_LEASE`. The lease plane must exist. */
+  /** Writes the lease words except the wheel links, and sets `FLAG_LEASE`. The lease plane must exist. */
   setLease(slot: number, value: Lease): void {
     const lease = this.lease;
     assert(lease !== undefined, "setting a lease requires a lease plane");
@@ -450,7 +446,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     if (origin.enqueuedSecond < this.oldestSecond) this.oldestSecond = origin.enqueuedSecond;
   }
 
-  /** Stores the tag and the target queue of an outbox message, over the lease duration and the deadline links. */
+  /** Stores the tag and the target queue of an outbox message, overwriting the lease duration and the wheel links. */
   setTarget(slot: number, tag: number, queue: number): void {
     const lease = this.lease;
     assert(lease !== undefined, "an outbox message requires a lease plane");

@@ -11,8 +11,6 @@ export class OutboxLane {
   readonly target: number;
   /** In the lane of a subscription, an upper bound of the size of the body records. */
   copyBytes = 0;
-  /** The sequence numbers of the messages that move tasks have put in the lane, in the order of the lane. */
-  moves: Set<number> | undefined = undefined;
   /** The elements before `#head` have been removed. */
   #sequences: number[] = [];
   #head = 0;
@@ -34,14 +32,21 @@ export class OutboxLane {
     this.#sequences.push(sequence);
   }
 
+  /** Removes every message for which `isKept` returns false, and returns the new length. */
+  retain(isKept: (sequence: number) => boolean): number {
+    this.#sequences = this.#sequences.slice(this.#head).filter(isKept);
+    this.#head = 0;
+    return this.length;
+  }
+
   /** Moves the messages at these ascending positions to the front, where removing them in order is cheap. */
   moveToFront(positions: readonly number[]): void {
     const moved = positions.map((position) => this.at(position));
     const sequences = this.#sequences;
-    for (let distance = 1; distance <= positions.length; distance++) {
-      const end = this.#head + (positions.at(-distance) ?? 0);
-      const start = this.#head + (positions.at(-distance - 1) ?? -1);
-      for (let at = end - 1; at > start; at--) sequences[at + distance] = sequences[at] ?? 0;
+    let left = moved.length;
+    for (let position = positions.at(-1) ?? -1; position >= 0; position--) {
+      if (left > 0 && position === positions[left - 1]) left -= 1;
+      else sequences[this.#head + position + moved.length - left] = this.at(position);
     }
     for (const [position, sequence] of moved.entries()) sequences[this.#head + position] = sequence;
   }
@@ -56,7 +61,7 @@ export class OutboxLane {
       assert(positions.length === sequences.length, "each removed message must be in its lane");
       this.moveToFront(positions);
     }
-    this.removeFirst(sequences.length);
+    this.#removeFirst(sequences.length);
   }
 
   /** Removes a message. The cost grows with its position, which is 0 unless earlier messages are held back. */
@@ -65,11 +70,10 @@ export class OutboxLane {
     const found = sequences.indexOf(sequence, this.#head);
     assert(found >= 0, "an outbox message must be in its lane");
     for (let at = found; at > this.#head; at--) sequences[at] = sequences[at - 1] ?? 0;
-    this.removeFirst(1);
+    this.#removeFirst(1);
   }
 
-  /** Removes the oldest messages. */
-  removeFirst(count: number): void {
+  #removeFirst(count: number): void {
     const sequences = this.#sequences;
     this.#head += count;
     if (!shouldCompact(this.#head, sequences.length)) return;

@@ -5,7 +5,6 @@
 
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
-import { ShardedMap } from "./sharded-map.ts";
 import type { UnitDeps } from "./units.ts";
 import { TrackedUnit, UNIT_KIND, type Unit, unitKey } from "./units.ts";
 
@@ -61,11 +60,11 @@ export class RecordChunk extends TrackedUnit {
 }
 
 /** The records of one kind in one queue. */
-export class RecordTable<Key extends string | number, Item extends TableRecord<Key>> {
+export class RecordTable<Key, Item extends TableRecord<Key>> {
   readonly #deps: UnitDeps;
   readonly #id: TableId;
   readonly #total: ByteTotal;
-  readonly #records: ShardedMap<Key, Item> = new ShardedMap();
+  readonly #records: Map<Key, Item> = new Map();
   /** In the order of their unit numbers. */
   readonly #chunks: RecordChunk[] = [];
   #bytes = 0;

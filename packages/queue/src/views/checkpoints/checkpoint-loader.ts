@@ -12,6 +12,7 @@ import type { Core } from "../../state/core.ts";
 import { decodeFifoUnit, FIFO_UNIT } from "../../state/dedup/window-log.ts";
 import type { Located } from "../../state/message-location.ts";
 import { FairState } from "../../state/order/fair-state.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import type { QueuePage } from "../../state/queue.ts";
 import { decodeQueue, type QueueState } from "../../state/queue.ts";
 import { RECORD_UNIT_VERSION } from "../../state/units/record-table.ts";
@@ -145,7 +146,7 @@ export class CheckpointLoader {
       if (!load(core, this.#queues, number, bytes))
         return "a message group or FIFO unit is malformed";
     }
-    for (const [id, queue] of sortedEntries(this.#queues)) {
+    for (const [id, queue] of this.#queues) {
       queue.saved = true;
       if (queue.deleted) core.remnants.set(id, queue);
       else core.addQueue(queue);
@@ -167,6 +168,13 @@ export class CheckpointLoader {
   /** Rebuilds the structures derived from the slots: ready sets, deadlines, outbox order and retention bounds. */
   #link(): boolean {
     const core = this.#core;
+    let first = core.now;
+    for (const page of core.pool.all()) {
+      for (let slot = 0; slot < page.used; slot++) {
+        if (page.state(slot) === STATE.leased) first = Math.min(first, page.visibleAt(slot));
+      }
+    }
+    core.wheel.start(first);
     for (const [id, queue] of this.#queues) {
       const outbox: Located[] = [];
       for (const page of this.#pages.get(id) ?? []) {
@@ -176,7 +184,6 @@ export class CheckpointLoader {
       outbox.sort((a, b) => a.page.token(a.slot) - b.page.token(b.slot));
       for (const message of outbox) linkToLane(core, message);
       restoreJobTimers(core, queue);
-      if (queue.delayChanges !== undefined) core.changingDelays.add(queue);
       updateBacklogMemory(core, queue);
     }
     return true;

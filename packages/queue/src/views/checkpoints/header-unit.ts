@@ -51,7 +51,6 @@ export class HeaderUnit extends TrackedUnit {
     encodeMatches(writer, core.matchVector ?? []);
     if (version >= LEVELLED_HEADER_VERSION) writer.u8(core.rules.level);
     if (version >= RESTORED_HEADER_VERSION) writer.text(core.restoredFrom ?? "");
-    if (core.rules.retentionSkipsOutages) core.retentionClock.encode(writer);
     if (version >= GROUPS_HEADER_VERSION) encodeGroupsHeader(writer, core);
   }
 }
@@ -99,7 +98,6 @@ export function decodeHeader(core: Core, bytes: Uint8Array): boolean {
   if (!isKnownLevel(level)) return false;
   core.rules = rulesOf(level);
   if (version >= RESTORED_HEADER_VERSION) core.restoredFrom = reader.text() || undefined;
-  if (core.rules.retentionSkipsOutages) core.retentionClock.decode(reader);
   if (version >= GROUPS_HEADER_VERSION) decodeGroupsHeader(reader, core);
   core.matchVector = vector?.length === 0 ? undefined : vector;
   const reencoded = new HeaderUnit(core);

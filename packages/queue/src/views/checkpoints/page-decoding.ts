@@ -4,7 +4,6 @@ import { ByteReader, encodeUtf8 } from "@kqueuey/base";
 import { readNotification } from "../../format/envelopes/notification.ts";
 import { FAILURE_BYTES_MAX } from "../../format/limits.ts";
 import { decodeJob } from "../../format/messages/job-record.ts";
-import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { decodeFlag } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
 import { decodeLease } from "../../state/pages/lease-plane.ts";
@@ -66,7 +65,6 @@ export function decodePage(
       setNotification(page, slot, readNotification(reader, page.originSequence(slot)));
     if (page.entry(slot) < lastEntry) page.isInLogOrder = false;
     lastEntry = page.entry(slot);
-    queue.bodyBytes += sizeOfClass(page.sizeClass(slot));
     least = slot + 1;
   }
   decodeReceivers(reader, page);

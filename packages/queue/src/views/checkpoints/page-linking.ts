@@ -7,6 +7,7 @@ import { linkLast } from "../../apply/order/fifo.ts";
 import type { Core } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
+import { referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage } from "../../state/queue.ts";
 
 /** Links a page's messages into the derived structures. Returns false if a message's group is missing. */
@@ -26,7 +27,9 @@ export function linkPage(core: Core, page: QueuePage, outbox: Located[]): boolea
       if (state === STATE.outbox) fifo.groups.retain(group);
       else linkLast(core.pool, fifo, page, slot);
     } else if (!linkToTenant(page, slot)) return false;
-    if (state === STATE.delayed || state === STATE.leased) core.deadlines.insert(page, slot);
+    if (state === STATE.delayed) core.delays.insert(page, slot);
+    else if (state === STATE.leased)
+      core.wheel.insert(referenceTo(page, slot), page.visibleAt(slot));
     else if (state === STATE.outbox) outbox.push({ page, slot });
     else if (fifo === undefined && isInReadyHeap(page, slot)) tenantReady(page, slot);
     else page.setReady(slot, state === STATE.redelivered);

@@ -131,17 +131,17 @@ describe("machine invariants", () => {
     [
       "but 5 are leased or delayed",
       (core) => {
-        const { page, slot } = first(core, PLAIN, "leased");
-        core.deadlines.remove(page, slot);
+        const { page, slot, reference } = first(core, PLAIN, "leased");
+        core.wheel.remove(reference, page.visibleAt(slot));
       },
     ],
   ])("the machine check reports: %s", (...violation) => expectReported((core) => core, violation));
 
-  it("the machine check reports an empty deadline index that has a deadline", () => {
+  it("the machine check reports an empty timing wheel that has a deadline", () => {
     const core = new Core(groupId(0));
     expect(findViolation(core)).toBeUndefined();
-    Object.defineProperty(core.deadlines, "dueAt", { value: 5 });
-    expect(findViolation(core)).toBe("the empty deadline index has a deadline");
+    Object.defineProperty(core.wheel, "nextDeadline", { value: () => 5 });
+    expect(findViolation(core)).toBe("the empty timing wheel has a deadline");
   });
 
   interface Moves {

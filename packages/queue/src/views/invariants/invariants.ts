@@ -12,7 +12,6 @@ import type { Core } from "../../state/core.ts";
 import { COUNT_IN_TABLE } from "../../state/pages/lease-plane.ts";
 import { FLAG_LEASE, FLAG_ORIGIN, STATE } from "../../state/pages/page-layout.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
-import { checkBodyBytes } from "./body-invariants.ts";
 import { checkFair } from "./fair-invariants.ts";
 import { checkFifo } from "./fifo-invariants.ts";
 import { checkJobs } from "./job-invariants.ts";
@@ -34,10 +33,10 @@ export function findViolation(core: Core): string | undefined {
   if (core.queues.size !== core.queueOrder.length)
     return "the id list does not contain every queue";
   if (core.stored !== stored) return `${core.stored} messages in total, counted ${stored}`;
-  // Purged messages stay in the deadline index until their pages are swept.
-  const indexed = core.deadlines.size;
+  // Purged messages stay in the timing wheel and the delay index until their pages are swept.
+  const indexed = core.wheel.size + core.delays.size;
   if (core.purgedPages.length === 0 && indexed !== timed) {
-    return `the deadline index holds ${indexed} messages, but ${timed} are leased or delayed`;
+    return `the timing wheel and the delay index hold ${indexed} messages, but ${timed} are leased or delayed`;
   }
   const moving =
     checkMoves(core) ??
@@ -45,8 +44,8 @@ export function findViolation(core: Core): string | undefined {
     checkTopics(core) ??
     checkSubscriptions(core.catalogue);
   if (moving !== undefined) return moving;
-  if (indexed === 0 && Number.isFinite(core.deadlines.dueAt))
-    return "the empty deadline index has a deadline";
+  const next = core.wheel.nextDeadline();
+  if (next !== undefined && core.wheel.size === 0) return "the empty timing wheel has a deadline";
   return undefined;
 }
 
@@ -101,8 +100,6 @@ function checkQueue(core: Core, queue: QueueState): string | undefined {
     if (found !== undefined) return found;
   }
   if (end > queue.nextSequence) return "a page includes unassigned sequence numbers";
-  if (queue.delayChanges?.some(({ atMs, below }) => atMs > core.now || below > queue.nextSequence))
-    return "a change of the delay is from the future";
   // Purged messages stay in these tables until their pages are swept.
   if (core.purgedPages.length === 0 && queue.countsInTable.size !== count.inTable) {
     return `${queue.countsInTable.size} receive counts in the table, counted ${count.inTable}`;
@@ -110,23 +107,10 @@ function checkQueue(core: Core, queue: QueueState): string | undefined {
   if (core.purgedPages.length === 0 && queue.failures.size !== count.failed) {
     return `${queue.failures.size} failure reasons in the table, counted ${count.failed}`;
   }
-  const found =
-    checkCounters(queue, count) ??
-    checkJobs(core, queue) ??
-    checkBodyBytes(queue) ??
-    checkTimerBound(core, queue);
+  const found = checkCounters(queue, count) ?? checkJobs(core, queue);
   if (found !== undefined) return found;
   if (queue.fair !== undefined) return checkFair(queue, queue.fair);
   return queue.fifo === undefined ? undefined : checkFifo(core, queue, queue.fifo);
-}
-
-/** Housekeeping would skip a queue whose bound is too late. */
-function checkTimerBound(core: Core, { id, jobs, groups }: QueueState): string | undefined {
-  if (jobs === undefined) return undefined;
-  const dueAt = Math.min(jobs.dueAt, groups?.parkedDueAt ?? Number.POSITIVE_INFINITY);
-  return dueAt < core.jobs.timers.dueAtOf(id)
-    ? "a timer is due before its queue's bound"
-    : undefined;
 }
 
 function checkCounters(queue: QueueState, count: Count): string | undefined {

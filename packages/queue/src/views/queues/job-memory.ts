@@ -1,5 +1,5 @@
 /**
- * Estimates the memory of each queue's job state, which is one part of what the memory meter counts.
+ * Estimates the memory of each queue's job state. The leader derives `limitMemory` commands from it.
  * Only the estimate for results is the same on all replicas, so no other one may influence replicated state.
  */
 
@@ -35,7 +35,7 @@ export function measureJobMemory(core: Core): readonly JobMemory[] {
   for (const queues of [core.queues, core.remnants]) {
     for (const queue of queues.values()) {
       const resultBytes = tableBytes(queue.jobs?.results);
-      const bytes = resultBytes + jobStateBytes(queue) + (queue.topic?.memory.all ?? 0);
+      const bytes = resultBytes + bytesWithoutResults(queue) + (queue.topic?.memory.all ?? 0);
       if (bytes === 0 && !queue.isCapped) continue;
       const isCapped = queue.deleted ? undefined : queue.isCapped;
       const { id: queueId, publicId } = queue;
@@ -50,8 +50,7 @@ export function measureJobMemory(core: Core): readonly JobMemory[] {
   return found;
 }
 
-/** Returns the memory of a queue's job state, without its results. */
-export function jobStateBytes(queue: QueueState): number {
+function bytesWithoutResults(queue: QueueState): number {
   const { jobs, attributes, groups } = queue;
   // A waiting group gets its bucket in a receive, which is too late to refuse it.
   const expected = attributes.jobs?.groupLimit?.rate === undefined ? 0 : (groups?.count ?? 0);

@@ -50,19 +50,9 @@ function statsOf(queue: QueueState): QueueStats {
   // Follow-up messages for other queues only pass through the outbox.
   const taken = nextSequence - first - (queue.jobs?.followUps ?? 0);
   const removed = taken - stored + queue.inTransit;
-  const granted = nextToken - first;
+  const counts = { taken, granted: nextToken - first, removed };
   const deadLetterQueue = queue.attributes.deadLetter?.queueId ?? 0;
-  const stats: QueueStats = {
-    id,
-    name,
-    available,
-    inFlight,
-    delayed,
-    deadLetterQueue,
-    taken,
-    granted,
-    removed,
-  };
+  const stats: QueueStats = { id, name, available, inFlight, delayed, deadLetterQueue, ...counts };
   return queue.partition === undefined ? stats : { parent: queue.partition.parent, ...stats };
 }
 
@@ -75,24 +65,14 @@ export interface LoadRange {
 /** Returns the statistics of the queues in the range, excluding topics and the queues that store cluster settings. */
 export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRange): QueueStats[] {
   const loads: QueueStats[] = [];
-  for (let at = positionAfter(queueOrder, after); at < queueOrder.length; at++) {
+  for (const id of queueOrder) {
     if (loads.length >= max) break;
-    const queue = queues.get(queueOrder[at] ?? 0);
+    if (id <= after) continue;
+    const queue = queues.get(id);
     if (queue === undefined || isHidden(queue)) continue;
     loads.push(statsOf(queue));
   }
   return loads;
-}
-
-/** Returns the position of the first of the ascending `ids` that is above `after`. */
-function positionAfter(ids: readonly number[], after: number): number {
-  let low = 0;
-  for (let high = ids.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if ((ids[middle] ?? 0) <= after) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 /** The state of a queue's backlog, beyond its message counts. */

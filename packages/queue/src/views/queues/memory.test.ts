@@ -67,8 +67,8 @@ describe("measureMemory", () => {
       originBytes: 0,
       chainBytes: 0,
     };
-    // One entry in the pool's table, and a page list of one page.
-    const tables = { tableBytes: 8 + 16, spareBytes: 0 };
+    // The timing wheel, one entry in the pool's table, and a page list of one page.
+    const tables = { tableBytes: 405_632 + 8 + 32, spareBytes: 0 };
     const expected = { ...plain, objectBytes: OBJECTS, ...tables, ...more };
     expect(measureMemory(core)).toMatchObject(expected);
   });

@@ -25,7 +25,7 @@ export interface MemoryView {
   readonly chainBytes: number;
   /** The JavaScript objects of the pages and of their arrays. */
   readonly objectBytes: number;
-  /** Lookup structures: the deadline index, each queue's page list and tables, and the row maps of packed pages. */
+  /** Lookup structures: the timing wheel, each queue's page list and tables, and the row maps of packed pages. */
   readonly tableBytes: number;
   /** The memory of freed pages that is kept for reuse. */
   readonly spareBytes: number;
@@ -40,7 +40,7 @@ export function measureMemory(core: Core): MemoryView {
   let originBytes = 0;
   let chainBytes = 0;
   let objectBytes = 0;
-  let tableBytes = core.deadlines.bytes + core.pool.tableBytes + core.histories.budget.bytes;
+  let tableBytes = core.wheel.bytes + core.pool.tableBytes + core.histories.budget.bytes;
   for (const page of core.pool.all()) {
     planeBytes += page.base.byteLength + page.leaseBytes;
     bitmapBytes += page.ready.byteLength;
@@ -49,6 +49,7 @@ export function measureMemory(core: Core): MemoryView {
     chainBytes += (page.chain?.byteLength ?? 0) + (page.tree?.byteLength ?? 0);
     objectBytes += PAGE_OBJECT_BYTES + arraysOf(page) * ARRAY_OBJECT_BYTES;
   }
+  tableBytes += core.delays.bytes;
   for (const queue of core.queues.values()) tableBytes += queue.tableBytes;
   const { spareBytes } = core.pool;
   const planes = { planeBytes, bitmapBytes, originBytes, chainBytes };

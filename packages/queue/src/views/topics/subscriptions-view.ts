@@ -147,7 +147,6 @@ export class SubscriptionsView {
     if (known?.entry === entry) return known;
     if (!isTopicName(name)) return undefined;
     const all = this.#catalogue.subscriptions.ofTopic(record.queueId);
-    const draining = all.filter(({ isDraining }) => isDraining);
     const topic = {
       name: topicNameOf(name),
       entry,
@@ -156,8 +155,8 @@ export class SubscriptionsView {
       definition: remote.definition,
       archive: remote.archive ?? EMPTY_ARCHIVE,
       isDeleted: isDeletedTopicName(name),
-      subscriptions: draining.length === 0 ? all : all.filter(({ isDraining }) => !isDraining),
-      draining,
+      subscriptions: all.filter(({ isDraining }) => !isDraining),
+      draining: all.filter(({ isDraining }) => isDraining),
     };
     this.#entries.set(remote, topic);
     return topic;

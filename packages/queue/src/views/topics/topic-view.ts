@@ -84,19 +84,6 @@ export class TopicsView {
     };
   }
 
-  /**
-   * Returns the counters from which rates are computed: the topic's published messages and delivered copies, followed
-   * by the id and the delivered copies of each subscription. Returns undefined unless the topic has had a message.
-   */
-  rateCounters(topicId: number): readonly number[] | undefined {
-    const topic = this.#core.queues.get(topicId)?.topic;
-    if (topic === undefined || topic.published + topic.totals.delivered === 0) return undefined;
-    const counters = [topic.published, topic.totals.delivered];
-    for (const [id, { totals }] of topic.subscriptions) counters.push(id, totals.delivered);
-    // The caller keeps the array, and a copy has no spare capacity.
-    return counters.slice();
-  }
-
   #backlog(queue: QueueState, lanes: Iterable<number>, nowMs: number): CopyBacklog {
     let [count, bytes, since] = [0, 0, nowMs];
     for (const id of lanes) {

@@ -18,7 +18,6 @@ import {
 import type { Core } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
 import { findInOutbox, isShipped, messagesOf, purposeOf } from "../../state/outbox-messages.ts";
-import { OUTAGE_MS_MIN } from "../../state/retention-clock.ts";
 import { envelopeOfCopy } from "../../state/topics/copy-tag.ts";
 import type { ShippedItem } from "../../state/transfers/transfer-state.ts";
 import { LaneCursor } from "./lane-cursor.ts";
@@ -221,9 +220,7 @@ export class TransferView {
     const keepsHistory = purposeOf(message) === "dead-letter";
     const job = page.job(slot);
     const followUp = job?.followUp;
-    const ageMs = keepsHistory
-      ? this.#retainedMs(origin.enqueuedSecond, nowMs)
-      : nowMs - page.visibleAt(slot);
+    const sentAt = keepsHistory ? origin.enqueuedSecond * 1_000 : page.visibleAt(slot);
     return {
       ...(job !== undefined && { job }),
       ...(origin.notification && { notification: origin.notification }),
@@ -236,17 +233,9 @@ export class TransferView {
       sourceQueue: keepsHistory ? origin.source : 0,
       receiveCount: keepsHistory ? origin.countOnArrival : 0,
       firstReceivedMs: keepsHistory ? page.firstReceived(slot) : 0,
-      ageMs: keepsHistory || followUp ? Math.max(0, ageMs) : 0,
+      ageMs: keepsHistory || followUp ? Math.max(0, nowMs - sentAt) : 0,
       failure: keepsHistory ? page.failure(slot) : "",
     };
-  }
-
-  /** Returns how much of its retention period a message has used. Its target may not have had the same outages. */
-  #retainedMs(enqueuedSecond: number, nowMs: number): number {
-    const { now, retentionClock, rules } = this.#core;
-    // The courier can run before the entry that ends an outage has been applied.
-    const untilMs = rules.retentionSkipsOutages && nowMs - now >= OUTAGE_MS_MIN ? now : nowMs;
-    return untilMs - (enqueuedSecond + retentionClock.skippedSince(enqueuedSecond)) * 1_000;
   }
 }
 

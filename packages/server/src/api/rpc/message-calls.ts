@@ -15,7 +15,6 @@ import type {
   ReleaseRequest,
 } from "@kqueuey/contract";
 import {
-  checkBatchKey,
   describeOutOfRange,
   failWholeBatch,
   isBatchKey,
@@ -105,7 +104,6 @@ function storeValidMessages(
   messages: readonly NewMessage[],
   store: (valid: readonly NewMessage[]) => Promise<readonly SendResult[]>,
 ): Promise<readonly SendResult[]> {
-  checkBatchKey(requestId);
   checkBatchCount(messages.length);
   const bytes = totalBytes(messages);
   if (bytes > LIMITS.batchBytes.max) {
@@ -145,7 +143,6 @@ export async function sendPacked(
     return send(broker, caller, { queue, messages: unpackBodies(packed), requestId });
   }
   const context = contextFor(caller, queue, requestId);
-  checkBatchKey(requestId);
   checkBatchCount(packed.lengths.length);
   return broker.sendPacked(context, queue, packed);
 }

@@ -36,23 +36,6 @@ test("a publish has one result per message, and its retry stores nothing", async
   expect(await fixture.queues.describeQueue({ queue: "q" })).toMatchObject({ available: 3 });
 });
 
-test("sends and publishes refuse a malformed batch key, and accept other request ids", async () => {
-  await call("Subscribe", { topic: "t", queue: "q", requestId: "kqueuey.batch.setup" });
-  const messages = [{ text: "x" }];
-  const store = (requestId: string) =>
-    Promise.all([
-      call("Publish", { topic: "t", messages, requestId }),
-      call("Send", { queue: "q", messages, requestId }, "QueueService"),
-      call("Send", { queue: "q", bodies: btoa("y"), bodyLengths: [1], requestId }, "QueueService"),
-    ]);
-  const refusal = { code: "invalid_argument", message: expect.stringContaining("TIME.ID") };
-  for (const suffix of ["1.a:b", "1.a.b", "1800000000000000.a", "NaN.a", "1.", ""])
-    expect(await store(`kqueuey.batch.${suffix}`)).toMatchObject([refusal, refusal, refusal]);
-  for (const requestId of ["kqueuey.batch", "kqueuey.batches.1.a", "my.kqueuey.batch.1.a:b"])
-    await store(requestId);
-  expect(await fixture.queues.describeQueue({ queue: "q" })).toMatchObject({ available: 9 });
-});
-
 test("an invalid request is refused with the name of its field", async () => {
   const followUp = { queue: "q", topic: "t", message: { text: "x" } };
   const cases = [

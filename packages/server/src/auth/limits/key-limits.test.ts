@@ -141,7 +141,7 @@ test("concurrent CreateQueue calls cannot exceed a key's quota", async () => {
     pending: undefined,
     authorize: () => undefined,
     findDenial: () => undefined,
-    hasRight: () => true,
+    manages: () => true,
     hasClusterWideRight: () => true,
     admitMoveTask: () => Promise.resolve(undefined),
     consumeRateLimit: () => undefined,

@@ -132,7 +132,7 @@ async function checkHasDrained(
   const text =
     left === 0
       ? `a queue-wide limit or a maximum length would not count the message groups that stay in the earlier partitions of queue ${queue} for their rate limit or hold: set it when those groups have been idle for long enough to refill their bursts, and their holds have ended`
-      : `a queue-wide limit or a maximum length would not count the messages in the earlier partitions of queue ${queue} (${left} now): change to one partition without it, and set it when kqueuey queue show reports that those partitions are empty${adviceOnDelays(draining)}`;
+      : `a queue-wide limit or a maximum length would not count the messages in the earlier partitions of queue ${queue} (${left} now): change to one partition without it, and set it when kqueuey queue show reports that those partitions are empty`;
   throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "partitions" } });
 }
 
@@ -170,15 +170,8 @@ async function checkGroupsAreNotSpread(
   );
   const left = countMessages(spread);
   if (left === 0) return;
-  const text = `queue ${queue} has messages (${left} now) that were spread over its partitions regardless of their groups, so a group limit could not count them together: set it when the queue is empty, or change to one partition, wait until kqueuey queue show reports that the earlier partitions are empty, and then set the limit together with the number of partitions${adviceOnDelays(spread)}`;
+  const text = `queue ${queue} has messages (${left} now) that were spread over its partitions regardless of their groups, so a group limit could not count them together: set it when the queue is empty, or change to one partition, wait until kqueuey queue show reports that the earlier partitions are empty, and then set the limit together with the number of partitions`;
   throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "partitions" } });
-}
-
-/** Workers cannot drain a delayed message, so waiting for it may take up to a year. */
-function adviceOnDelays(depths: readonly Omit<PartitionDepth, "partition">[]): string {
-  const count = depths.reduce((sum, { delayed }) => sum + delayed, 0);
-  if (count === 0) return "";
-  return `; delayed messages (${count} now) stay in their partitions until they are due: list them with kqueuey message peek --state delayed, and reschedule them, or cancel them and send them again`;
 }
 
 function countMessages(depths: readonly Omit<PartitionDepth, "partition">[]): number {

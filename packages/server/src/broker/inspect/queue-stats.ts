@@ -40,8 +40,8 @@ export interface QueueStatsDeps {
   clusterNow(group: GroupId): number | undefined;
 }
 
-/** The number of queues per request to a leader. Each request visits all queues, but a reply is read in one step. */
-export const QUEUES_PER_REQUEST = 2_500;
+/** The number of queues per request to a leader. It is large because each request makes a pass over all queues. */
+export const QUEUES_PER_REQUEST = 10_000;
 
 /** The value by which each order sorts. Queues with equal values are sorted by name. */
 export const SORT_VALUES: Readonly<Record<QueueStatsSortKey, (stats: QueueStats) => number>> = {

@@ -16,7 +16,6 @@ import {
   encodeCancelMove,
   encodeSetQueue,
   encodeStartMove,
-  MOVE_SHARES_MAX,
   MOVES_RUNNING_MAX,
   NO_REQUEST_ID,
   requestIdAtPartition,
@@ -132,7 +131,7 @@ export class MoveTasks {
     const stocked = depths.filter(
       ({ available, inFlight, delayed }) => available + inFlight + delayed > 0,
     ).length;
-    const shares = stocked > 1 ? Math.min(stocked, MOVE_SHARES_MAX) : undefined;
+    const shares = stocked > 1 ? stocked : undefined;
     const holders = holdersOf(location);
     for (const [at, holder] of holders.entries()) {
       await this.#start(call, holder, { ...command, shares }).catch(async (error: unknown) => {

@@ -3,10 +3,8 @@ import { ByteWriter, type GroupId } from "@kqueuey/base";
 import { describeUnavailablePartition, errorWithReason, KQueueyError } from "@kqueuey/contract";
 import {
   encodePartitionQueue,
-  firstLevelWith,
   GENERATION_MAX,
   GENERATIONS_MAX,
-  LISTED_PARTITIONS_MAX,
   PARTITIONS_MAX,
 } from "@kqueuey/queue";
 import type { NodeEngine, PartitionDepth } from "@kqueuey/replica";
@@ -19,14 +17,6 @@ import {
   unexpectedReply,
 } from "../calls/engine-call.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
-
-/** What can keep earlier partitions in the way of a change, and how to remove it. */
-const DRAIN_ADVICE = {
-  keys: "a set counts for five minutes after its last send, and while it has messages of a FIFO group, a limited group or a slot, including delayed messages: wait until workers have finished them, or cancel or reschedule the delayed ones",
-  listed: `all sets together may have ${LISTED_PARTITIONS_MAX} partitions: wait until the earlier ones have no messages and no history records`,
-  level:
-    "until you run kqueuey cluster upgrade, a set also counts while it has delayed messages or keeps history records, which kqueuey queue set --history can shorten",
-} as const;
 
 /** Throws INVALID_ATTRIBUTE if the number of partitions is out of range. */
 export function checkPartitionCount(count: number): void {
@@ -56,9 +46,11 @@ export function concurrentChangeError(queue: string): KQueueyError {
 }
 
 /** Creates the error for a queue that cannot begin another generation. `what` says what was refused. */
-function generationLimitError(what: string, cause: keyof typeof DRAIN_ADVICE): KQueueyError {
-  const text = `${what}: at most ${GENERATIONS_MAX - 1} earlier sets of partitions may be draining, which kqueuey queue show reports, and a queue can be changed ${GENERATION_MAX} times in all; ${DRAIN_ADVICE[cause]}`;
-  return new KQueueyError("LIMIT_REACHED", text);
+function generationLimitError(what: string, keepsHistory: boolean): KQueueyError {
+  const text = `${what}: at most ${GENERATIONS_MAX - 1} earlier sets of partitions may be draining, which kqueuey queue show reports, and a queue can be changed ${GENERATION_MAX} times in all`;
+  const history =
+    "; an earlier partition that has no messages still counts as draining while it keeps history records: wait until they expire, or first shorten the history with kqueuey queue set --history, in a separate call (--history off deletes all records)";
+  return new KQueueyError("LIMIT_REACHED", keepsHistory ? text + history : text);
 }
 
 /** The number of partitions that an update needs, and what its job attributes require of them. */
@@ -97,14 +89,12 @@ export async function changePartitions(
     if (reason === "wrong-kind") throw wideDeduplicationError(name);
     if (reason === "not-as-expected") throw concurrentChangeError(name);
     if (reason !== "limit-reached") throw rejectionError(reason, name);
-    const machine = calls.engine.replica(METADATA_GROUP)?.machine;
-    const listed = machine?.findQueue(name)?.partitions?.length ?? 0;
-    const cause = listed + change.count > LISTED_PARTITIONS_MAX ? "listed" : "keys";
+    const remote = calls.engine.replica(METADATA_GROUP)?.machine.remoteQueues.get(queueId);
     throw generationLimitError(
       change.keepsCount === true
         ? `the first group limit of queue ${name} needs new partitions, which cannot be added now`
         : `the partitions of queue ${name} cannot be changed now`,
-      (machine?.level ?? 0) >= firstLevelWith("exemptsQuietGenerations") ? cause : "level",
+      remote?.definition.attributes.jobs?.historyMs !== undefined,
     );
   });
   await changed.catch(ifAppliedToDeletedQueue(undefined));

@@ -228,47 +228,10 @@ describe("changing the partitions", () => {
     expect(await bench.drain("q")).toHaveLength(4);
   });
 
-  test.each(["q", "q.fifo"])("is not blocked by the history of %s, and keeps it", async (name) => {
-    const bench = new PartitionBench({ nodes: 1 });
-    const isFifo = name !== "q";
-    await bench.create(name, { jobs: { historyMs: 86_400_000 }, ...(isFifo && FIFO) });
-    for (const partitions of [2, 3, 4, 5, 1]) {
-      const body = `before-${partitions}`;
-      await bench.send(name, [
-        message(body, isFifo ? { groupId: "g", deduplicationId: body } : {}),
-      ]);
-      await bench.set(name, { partitions });
-      expect(await bench.drain(name)).toHaveLength(1);
-      bench.cluster.advance(WINDOWS.retryMs + 3_000);
-    }
-    await bench.set(name, { jobs: { maxMessages: 5, limit: { inFlight: 1 } } });
-    const page = await bench.run((broker) =>
-      broker.peekMessages(context(), name, {
-        state: "finished",
-        after: 0,
-        limit: 10,
-        bodyBytes: 0,
-      }),
-    );
-    expect(page.messages).toHaveLength(5);
-  });
-
-  test("is not blocked by long delays, which the refusal of a maximum length names", async () => {
-    const bench = new PartitionBench({ nodes: 1 });
-    await bench.create("q");
-    for (const partitions of [2, 3, 4, 5, 1]) {
-      await bench.send("q", [message("later", { delayMs: 900_000 })]);
-      await bench.set("q", { partitions });
-      bench.cluster.advance(WINDOWS.retryMs + 3_000);
-    }
-    const limited = bench.set("q", { jobs: { maxMessages: 5 } });
-    await expect(limited).rejects.toThrow("delayed messages (5 now)");
-  });
-
   test.each([0, 60_000])(
-    "at level 6, names history as the cause of a refusal, and succeeds once the history is set to %i ms",
+    "names history as the cause of a refusal, and succeeds once the history is set to %i ms",
     async (historyMs) => {
-      const bench = new PartitionBench({ nodes: 1, pinnedLevel: 6 });
+      const bench = new PartitionBench({ nodes: 1 });
       await bench.create("q");
       await bench.set("q", { jobs: { historyMs: 86_400_000 } });
       for (const partitions of [2, 3, 4]) {

@@ -1,14 +1,10 @@
-/** Matches published messages against the filters of subscriptions. */
-import { getHeapStatistics } from "node:v8";
-import { FilterInput } from "@kqueuey/contract";
+/** Matches published messages against the filters of subscriptions. Each filter is compiled once. */
+import { compileFilter, type Filter, FilterInput } from "@kqueuey/contract";
 import type { BodyRecord, Subscription } from "@kqueuey/queue";
 import { sizeWithAttributes } from "../messages/message-limits.ts";
-import { FilterCache } from "./filter-cache.ts";
 
-/** The part of the heap that the compiled filters of a process may use. */
-const HEAP_SHARE = 1 / 16;
-
-const compiled = new FilterCache(getHeapStatistics().heap_size_limit * HEAP_SHARE);
+/** A change replaces the object of a subscription, so an entry is never outdated. */
+const compiled = new WeakMap<Subscription, Filter>();
 
 /** From this size on, the filters of a single message can take longer than a slice of time. */
 export const LARGE_MESSAGE_BYTES = 2_048;
@@ -25,13 +21,22 @@ export function filterMessage({
   return (subscription) => {
     if (subscription.filter === "") return true;
     const known = held?.deref();
-    if (known !== undefined) return compiled.get(subscription).matches(known);
+    if (known !== undefined) return filterOf(subscription).matches(known);
     const input = new FilterInput(
       body,
       attributes.map(({ name, type, value }) => ({ name, dataType: type, value })),
     );
     const isLarge = sizeWithAttributes({ body, attributes }) >= LARGE_MESSAGE_BYTES;
     held = isLarge ? new WeakRef(input) : { deref: () => input };
-    return compiled.get(subscription).matches(input);
+    return filterOf(subscription).matches(input);
   };
+}
+
+function filterOf(subscription: Subscription): Filter {
+  let filter = compiled.get(subscription);
+  if (filter === undefined) {
+    filter = compileFilter(subscription.filter, subscription.filterScope);
+    compiled.set(subscription, filter);
+  }
+  return filter;
 }

@@ -9,7 +9,7 @@ import type { CallContext } from "../call-context.ts";
 import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
 import { type Holder, holdersOf } from "../calls/holders.ts";
 import type { SubscriptionTarget } from "../topic-api.ts";
-import { selectedBy, subscriptionNotFound } from "./subscription-settings.ts";
+import { describeSubscription, selectedBy, subscriptionNotFound } from "./subscription-settings.ts";
 import { type TopicCatalogue, topicNotFound } from "./topic-catalogue.ts";
 
 /** The lanes of one subscription in one partition. */
@@ -31,7 +31,7 @@ export async function discardBacklog(
     .concat(live ?? [])
     .flatMap((topic) =>
       [...topic.draining, ...topic.subscriptions].filter(selectedBy(target)).flatMap((each) => {
-        target.rights?.checkChange(each);
+        target.rights?.checkChange(describeSubscription(name, each));
         return holdersOf(topic.entry).map(({ group, queueId }) => ({
           group,
           queueId,

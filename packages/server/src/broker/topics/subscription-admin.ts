@@ -7,12 +7,7 @@ import type { RequestId, Subscription, SubscriptionSettings, TopicEntry } from "
 import { encodePutSubscription, encodeRemoveSubscription } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import { contentOfValues } from "../calls/request-ids.ts";
-import type {
-  SubscribeOptions,
-  SubscriberRights,
-  SubscriptionTarget,
-  TopicApi,
-} from "../topic-api.ts";
+import type { SubscribeOptions, SubscriptionTarget, TopicApi } from "../topic-api.ts";
 import {
   changedSettings,
   defaultSettings,
@@ -51,9 +46,20 @@ export class SubscriptionAdmin {
     topic: string,
     options: SubscribeOptions,
   ): ReturnType<TopicApi["subscribe"]> {
-    const { subscription, ...effect } = await this.#store(context, topic, options, (before) =>
-      planSubscribe(topic, context.principal, options, before),
-    );
+    const { subscription, ...effect } = await this.#store(context, topic, options, (before) => {
+      const base = before ?? defaultSettings(options, context.principal);
+      const given = changedSettings(topic, base, options, options.rights);
+      const after = {
+        ...given,
+        extra: before?.extra ?? given.extra,
+        filter: isSameFilter(base.filter, given.filter) ? base.filter : given.filter,
+        isQueueTrusted: base.isQueueTrusted || (options.rights?.maySendTo(base.queue) ?? true),
+      };
+      const attribute = before && differingSetting(before, after);
+      if (attribute === undefined || options.ifDifferent === "update") return after;
+      const text = `the subscription of queue ${base.queue} to topic ${topic} already exists with a different value of ${attribute}: change the subscription instead`;
+      throw new KQueueyError("SUBSCRIPTION_EXISTS", text, { details: { attribute } });
+    });
     // Another call has removed the subscription since it was stored.
     if (subscription === undefined) throw subscriptionNotFound(topic, options);
     return { subscription: describeSubscription(topic, subscription), ...effect };
@@ -66,12 +72,7 @@ export class SubscriptionAdmin {
   ): Promise<void> {
     await this.#store(context, topic, options, (before) => {
       if (before === undefined) throw subscriptionNotFound(topic, options);
-      const { rights } = options;
-      const after = changedSettings(topic, before, options, rights);
-      if (differingSetting(before, after) === undefined) return after;
-      rights?.checkChange(before, after);
-      const { principal } = context;
-      return takesOver(principal, rights, before) ? { ...after, createdBy: principal } : after;
+      return changedSettings(topic, before, options, options.rights);
     });
   }
 
@@ -89,7 +90,7 @@ export class SubscriptionAdmin {
       await catalogue.confirm(context, topic, lastOf(topic, target)?.version ?? 0);
       return isRetry;
     }
-    target.rights?.checkChange(found);
+    target.rights?.checkChange(describeSubscription(name, found));
     const command = { requestId, queueId: found.topicId, subscription: found.id };
     const outcome = await catalogue.propose(context, (to) => encodeRemoveSubscription(to, command));
     return outcome.kind !== "done" || outcome.changed;
@@ -132,10 +133,10 @@ export class SubscriptionAdmin {
   ): { readonly settings: SubscriptionSettings; readonly expectedVersion: number } | undefined {
     const before = subscriptions.find(selectedBy(target));
     const settings = plan(before);
-    if (
-      before !== undefined &&
-      differingSetting(before, settings) === undefined &&
-      before.isQueueTrusted === settings.isQueueTrusted &&
+    if (before !== undefined && differingSetting(before, settings) !== undefined)
+      target.rights?.checkChange(describeSubscription(name, before));
+    else if (
+      before?.isQueueTrusted === settings.isQueueTrusted &&
       before.isDeadLetterTrusted === settings.isDeadLetterTrusted
     )
       return undefined;
@@ -155,59 +156,6 @@ export class SubscriptionAdmin {
   ): RequestId {
     return this.#catalogue.ids.make(context, action, topic, (crc) => contentOfValues(content, crc));
   }
-}
-
-/**
- * Computes the settings that `subscribe` stores. Any subscriber can name any queue, so a caller with rights on the
- * queue never inherits the settings of a key without them. It replaces such a subscription if the queue refuses its
- * copies. If the queue's policy accepts them, the filter may be intended, and a difference is treated like any other.
- */
-function planSubscribe(
-  topic: string,
-  principal: string,
-  options: SubscribeOptions,
-  before: Subscription | undefined,
-): SubscriptionSettings {
-  const { queue, rights } = options;
-  const isTakeover = before !== undefined && takesOver(principal, rights, before);
-  const base = before === undefined || isTakeover ? defaultSettings(options, principal) : before;
-  const given = {
-    ...changedSettings(topic, base, options, rights),
-    isQueueTrusted: base.isQueueTrusted || (rights?.maySendTo(queue) ?? true),
-  };
-  if (before === undefined) return given;
-  if (isTakeover && rights?.policyAllowsCopies?.(queue) === false) {
-    // The caller counts as the creator, so only a Deny in the topic's policy refuses the replacement.
-    if (differingSetting(before, given) !== undefined)
-      rights.checkChange({ ...before, createdBy: principal }, given);
-    return given;
-  }
-  const after = {
-    ...given,
-    createdBy: before.createdBy,
-    extra: before.extra,
-    filter: isSameFilter(before.filter, given.filter) ? before.filter : given.filter,
-    isDeadLetterTrusted:
-      given.isDeadLetterTrusted ||
-      (before.isDeadLetterTrusted && before.deadLetterQueue === given.deadLetterQueue),
-  };
-  const attribute = differingSetting(before, after);
-  if (attribute === undefined) return after;
-  if (options.ifDifferent === "fail") {
-    const text = `the subscription of queue ${queue} to topic ${topic} already exists with a different value of ${attribute}: change the subscription instead`;
-    throw new KQueueyError("SUBSCRIPTION_EXISTS", text, { details: { attribute } });
-  }
-  rights?.checkChange(before, after);
-  return after;
-}
-
-/** Whether the caller has rights on a queue that another key has subscribed without such rights. */
-function takesOver(
-  principal: string,
-  rights: SubscriberRights | undefined,
-  { queue, createdBy, isQueueTrusted }: Subscription,
-): boolean {
-  return !isQueueTrusted && createdBy !== principal && rights?.maySendTo(queue) === true;
 }
 
 /** Returns the selected subscription, or else the one that was removed last. */

@@ -2,7 +2,6 @@
 import { describe, expect, test } from "vitest";
 import { context, intercept, numbered } from "../../../test/partition-bench.ts";
 import { TopicBench } from "../../../test/topic-bench.ts";
-import { ITEMS_PER_BATCH } from "../batches.ts";
 import type { SubscribeOptions, TopicChanges } from "../topic-api.ts";
 
 const bench = new TopicBench();
@@ -182,15 +181,4 @@ describe("subscriptions", () => {
     expect(await list()).toEqual(["p1 z", "p3 y"]);
     expect(await list("y")).toEqual(["p3 y"]);
   });
-});
-
-test("lists and descriptions cover every topic once if the topics need several batches", async () => {
-  const names = Array.from({ length: ITEMS_PER_BATCH + 2 }, (_, at) => `many-${1_000 + at}`);
-  await bench.create("of-many");
-  await Promise.all(names.map((name) => bench.createTopic(name)));
-  await Promise.all(names.map((name) => bench.subscribe(name, "of-many")));
-  const query = { prefix: "many-", after: "", limit: 1_000, withStats: true };
-  const topics = await bench.run((api) => api.listTopics(context(), query));
-  expect(topics.map(({ name, stats }) => stats && name)).toEqual(names);
-  expect((await bench.describe("of-many")).topics?.subscriptions).toBe(names.length);
 });

@@ -1,10 +1,7 @@
 /** Describes and lists topics and subscriptions. Only statistics need the data groups. */
-import { setImmediate as yieldToEventLoop } from "node:timers/promises";
-import { PartialSort } from "@kqueuey/base";
 import type { QueueMachine, Subscription, TopicEntry } from "@kqueuey/queue";
 import type { CopyPermission, TopicRow } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
-import { forEachInBatches, ITEMS_PER_BATCH } from "../batches.ts";
 import type { CallContext } from "../call-context.ts";
 import { holdersOf } from "../calls/holders.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
@@ -22,7 +19,7 @@ import { describeSubscription, selectedBy, subscriptionNotFound } from "./subscr
 import type { TopicCatalogue } from "./topic-catalogue.ts";
 import { summaryOf } from "./topic-settings.ts";
 import type { TopicRows, WantedRows } from "./topic-stats.ts";
-import { copyStatsOf, EMPTY_ROW, readTopicRows, topicStatsOf } from "./topic-stats.ts";
+import { addRows, copyStatsOf, EMPTY_ROW, readTopicRows, topicStatsOf } from "./topic-stats.ts";
 
 /** How long a description of topics waits for their statistics. It outlasts an election. */
 const TOPIC_WAIT_MS = 3_000;
@@ -69,13 +66,13 @@ export class TopicReader {
     context: CallContext,
     { prefix, after, limit, withStats, isVisible }: Parameters<TopicApi["listTopics"]>[1],
   ): Promise<readonly TopicSummary[]> {
-    const machine = await this.#catalogue.current(context);
+    const { subscriptions } = await this.#catalogue.current(context);
     const page: WantedRows[] = [];
-    await scanTopics(machine, { prefix, from: after }, (topic) => {
-      if (page.length < limit && topic.name !== after && isVisible?.(topic.name) !== false)
+    for (const topic of subscriptions.topics(prefix, after)) {
+      if (page.length >= limit) break;
+      if (topic.name !== after && isVisible?.(topic.name) !== false)
         page.push({ topic, subscriptions: [] });
-      return page.length < limit;
-    });
+    }
     const rows = await this.#read(withStats ? page : []);
     return page.map(({ topic }, at) => ({ ...summaryOf(topic), ...topicStatsOf(rows[at]) }));
   }
@@ -104,26 +101,15 @@ export class TopicReader {
     options: Parameters<TopicApi["listSubscriptions"]>[1],
   ): Promise<readonly SubscriptionDescription[]> {
     const machine = await this.#catalogue.current(context);
-    const { queue, after, limit, isVisible } = options;
-    const from = after?.topic ?? "";
-    if (queue === undefined) {
-      const page: SubscriptionDescription[] = [];
-      await scanTopics(machine, { prefix: "", from }, (topic) => {
-        page.push(...pageOf([topic], { ...options, limit: limit - page.length }));
-        return page.length < limit;
-      });
-      return page;
-    }
-    // The first of these topics may have been the last one of the previous page.
-    const first = new PartialSort<Pick<TopicEntry, "name" | "subscriptions">>(limit + 1, (a, b) =>
-      compare(a.name, b.name),
-    );
-    await forEachInBatches(machine.subscriptions.ofQueue(queue), (subscription) => {
-      const name = machine.subscriptions.topicById(subscription.topicId)?.name;
-      if (name === undefined || name < from || subscription.isDraining) return;
-      if (isVisible?.(name) !== false) first.add({ name, subscriptions: [subscription] });
-    });
-    return pageOf(first.sorted(), options);
+    const { queue, after } = options;
+    if (queue === undefined)
+      return pageOf(machine.subscriptions.topics("", after?.topic ?? ""), options);
+    const topics = topicsOfQueue(machine, queue).map(({ topic, subscriptions }) => ({
+      name: topic.name,
+      subscriptions: subscriptions.filter(({ isDraining }) => !isDraining),
+    }));
+    topics.sort((one, other) => compare(one.name, other.name));
+    return pageOf(topics, options);
   }
 
   /**
@@ -132,23 +118,18 @@ export class TopicReader {
    */
   async subscribedTopics(queue: string): Promise<SubscribedTopics | undefined> {
     const machine = this.#catalogue.engine.replica(METADATA_GROUP)?.machine;
-    const all = machine === undefined ? [] : await topicsOfQueue(machine, queue);
-    const wanted: WantedRows[] = [];
-    let live = 0;
-    await forEachInBatches(all, (each) => {
-      live += each.subscriptions.filter(({ isDraining }) => !isDraining).length;
-      if (this.#hasLeaders(each.topic.entry)) wanted.push(each);
-    });
+    const all = machine === undefined ? [] : topicsOfQueue(machine, queue);
+    if (all.length === 0) return undefined;
+    const wanted = all.filter(({ topic }) => this.#hasLeaders(topic.entry));
     const rows = await this.#read(wanted, QUEUE_WAIT_MS);
-    const waiting = { count: 0, oldestAgeMs: 0 };
-    await forEachInBatches(wanted.entries(), ([at, { subscriptions }]) => {
-      for (const { id } of subscriptions) {
-        const row = rows[at]?.get(id) ?? EMPTY_ROW;
-        waiting.count += row.waiting;
-        waiting.oldestAgeMs = Math.max(waiting.oldestAgeMs, row.oldestAgeMs);
-      }
-    });
-    return live + waiting.count === 0 ? undefined : { subscriptions: live, waiting };
+    const { waiting: count, oldestAgeMs } = wanted
+      .flatMap(({ subscriptions }, at) =>
+        subscriptions.flatMap(({ id }) => rows[at]?.get(id) ?? []),
+      )
+      .reduce(addRows, EMPTY_ROW);
+    const live = all.flatMap((each) => each.subscriptions).filter(({ isDraining }) => !isDraining);
+    if (live.length + count === 0) return undefined;
+    return { subscriptions: live.length, waiting: { count, oldestAgeMs } };
   }
 
   #read(wanted: readonly WantedRows[], waitMs = TOPIC_WAIT_MS): Promise<readonly TopicRows[]> {
@@ -179,38 +160,16 @@ export class TopicReader {
 }
 
 /** Groups a queue's subscriptions, including the draining ones, by their topics. */
-async function topicsOfQueue(
+function topicsOfQueue(
   { subscriptions: view }: QueueMachine,
   queue: string,
-): Promise<Iterable<WantedRows>> {
-  const byTopic = new Map<number, WantedRows>();
-  await forEachInBatches(view.ofQueue(queue), (subscription) => {
-    const { topicId } = subscription;
-    const topic = view.topicById(topicId);
-    const subscriptions = byTopic.get(topicId)?.subscriptions.concat(subscription) ?? [
-      subscription,
-    ];
-    if (topic !== undefined) byTopic.set(topicId, { topic, subscriptions });
-  });
-  return byTopic.values();
-}
-
-/** Visits topics in the order of their names until `visit` returns false. A caller may see few of very many topics. */
-async function scanTopics(
-  machine: QueueMachine,
-  { prefix, from }: { readonly prefix: string; readonly from: string },
-  visit: (topic: TopicEntry) => boolean,
-): Promise<void> {
-  let count = 0;
-  for (const topic of machine.subscriptions.topics(prefix, from)) {
-    if (count === ITEMS_PER_BATCH) {
-      // The catalogue may change meanwhile, so the scan continues by name.
-      await yieldToEventLoop();
-      return scanTopics(machine, { prefix, from: topic.name }, visit);
-    }
-    if (!visit(topic)) return;
-    count += 1;
+): readonly WantedRows[] {
+  const byTopic = new Map<TopicEntry, Subscription[]>();
+  for (const subscription of view.ofQueue(queue)) {
+    const topic = view.topicById(subscription.topicId);
+    if (topic !== undefined) byTopic.set(topic, [...(byTopic.get(topic) ?? []), subscription]);
   }
+  return Array.from(byTopic, ([topic, subscriptions]) => ({ topic, subscriptions }));
 }
 
 /** `topics` are sorted by name. */

@@ -6,11 +6,10 @@ import type { GroupId } from "@kqueuey/base";
 import { addCounterRows, type Subscription, TOPIC_ROW, type TopicEntry } from "@kqueuey/queue";
 import type { NodeEngine, TopicReport, TopicRow, TopicSelection } from "@kqueuey/replica";
 import { TOPIC_SELECTIONS_MAX } from "@kqueuey/replica";
-import { forEachInBatches } from "../batches.ts";
 import { type Holder, holdersOf } from "../calls/holders.ts";
 import type { CopyStats, TopicStats } from "../topic-api.ts";
 
-/** A query ends with the selection that takes it past this many rows, which bounds its reply and its work. */
+/** A query ends with the selection that takes it past this many rows, which keeps its reply below 400 kB. */
 const ROWS_PER_QUERY = 2_000;
 
 /** The row of a subscription that has had no message yet. */
@@ -46,59 +45,46 @@ interface Query {
   rows: number;
 }
 
-/** Returns the rows of each of these distinct topics. `onTimeout` registers the function that ends a query. */
+/** Returns the rows of each of these distinct topics. `onTimeout` registers the function that ends the wait. */
 export async function readTopicRows(
   engine: Pick<NodeEngine, "call" | "cancel">,
   wanted: readonly WantedRows[],
   onTimeout: (end: () => void) => void,
 ): Promise<readonly TopicRows[]> {
   const reports = new Map<number, TopicReport>();
-  const ask = ({ group, selections }: Query): Promise<boolean> =>
+  const ask = ({ group, selections }: Query): Promise<void> =>
     new Promise((resolve) => {
       const request = { kind: "inspect", query: { kind: "topics", selections } } as const;
       const handle = engine.call(group, request, (reply) => {
         if (reply.kind === "inspected" && reply.result.kind === "topics")
           for (const report of reply.result.reports) reports.set(report.queueId, report);
-        resolve(reply.kind === "inspected");
+        resolve();
       });
       onTimeout(() => {
         engine.cancel(handle);
-        resolve(false);
+        resolve();
       });
     });
-  // Each group gets one query at a time, because its leader would answer all waiting queries in one run.
-  const askInTurn = async (queries: readonly Query[]): Promise<void> => {
-    for (const query of queries) if (!(await ask(query))) return;
-  };
-  await Promise.all(Array.from(await planQueries(wanted), askInTurn));
-  const rows: TopicRows[] = [];
-  await forEachInBatches(wanted, ({ topic }) => rows.push(mergeReports(topic, reports)));
-  return rows;
+  await Promise.all(planQueries(wanted).map(ask));
+  return wanted.map(({ topic }) => mergeReports(topic, reports));
 }
 
-/** Returns the queries for each group. */
-async function planQueries(wanted: readonly WantedRows[]): Promise<Iterable<readonly Query[]>> {
-  const byGroup = new Map<GroupId, Query[]>();
-  await forEachInBatches(wanted, ({ topic, subscriptions: selected }) => {
-    const subscriptions = selected.map(({ id }) => id);
-    for (const { group, queueId } of countedHolders(topic)) {
-      const queries = byGroup.get(group) ?? [];
-      byGroup.set(group, queries);
-      let query = queries.at(-1);
-      if (query === undefined || isFull(query)) {
-        query = { group, selections: [], rows: 0 };
-        queries.push(query);
-      }
+function planQueries(wanted: readonly WantedRows[]): readonly Query[] {
+  const queries: Query[] = [];
+  const open = new Map<GroupId, Query>();
+  for (const each of wanted) {
+    const subscriptions = each.subscriptions.map(({ id }) => id);
+    for (const { group, queueId } of countedHolders(each.topic)) {
+      const query = open.get(group) ?? { group, selections: [], rows: 0 };
+      if (query.rows === 0) queries.push(query);
       query.selections.push({ queueId, subscriptions });
-      // The leader reads the rows of all subscriptions, even if it returns only some.
-      query.rows += 1 + topic.subscriptions.length + topic.draining.length;
+      query.rows += 1 + subscriptions.length;
+      const hasRoom = query.rows < ROWS_PER_QUERY && query.selections.length < TOPIC_SELECTIONS_MAX;
+      if (hasRoom) open.set(group, query);
+      else open.delete(group);
     }
-  });
-  return byGroup.values();
-}
-
-function isFull({ rows, selections }: Query): boolean {
-  return rows >= ROWS_PER_QUERY || selections.length >= TOPIC_SELECTIONS_MAX;
+  }
+  return queries;
 }
 
 function countedHolders({ entry, archive }: TopicEntry): readonly Holder[] {
@@ -110,16 +96,13 @@ function mergeReports(topic: TopicEntry, reports: ReadonlyMap<number, TopicRepor
   for (const { queueId } of countedHolders(topic)) {
     const report = reports.get(queueId);
     if (report === undefined) return undefined;
-    for (const row of report.rows) {
-      const known = rows.get(row.id);
-      rows.set(row.id, known === undefined ? row : addRows(row, known));
-    }
+    for (const row of report.rows) rows.set(row.id, addRows(row, rows.get(row.id) ?? EMPTY_ROW));
   }
   return rows;
 }
 
 /** Combines two rows. The result has the id of the first. */
-function addRows(one: TopicRow, other: TopicRow): TopicRow {
+export function addRows(one: TopicRow, other: TopicRow): TopicRow {
   return {
     discarded: one.discarded + other.discarded,
     waiting: one.waiting + other.waiting,

@@ -190,11 +190,6 @@ export const METRICS = {
     help: "Number of Raft log entries by which the peer lags (reported by the Raft group's leader only).",
     labels: ["peer", "group"],
   },
-  kqueuey_peer_link_cut: {
-    type: "gauge",
-    help: "1 if this node cannot reach the peer, although another node reaches both.",
-    labels: ["peer"],
-  },
   kqueuey_peer_round_trip_seconds: {
     type: "gauge",
     help: "Minimum round-trip time to the peer in the last minute (reported by the cluster leader only).",
@@ -216,11 +211,6 @@ export const METRICS = {
   kqueuey_checkpoint_due_bytes: {
     type: "gauge",
     help: "Bytes of the write-ahead log not covered by the last checkpoint, which a restart must replay.",
-  },
-  kqueuey_largest_stored_bytes: {
-    type: "gauge",
-    help: "Bytes of message bodies that each of the ten largest queues and topics holds on this node. Sizes are rounded up by at most an eighth, and a body that several copies share counts for each.",
-    labels: ["kind", "name"],
   },
   kqueuey_bodies_bytes: {
     type: "gauge",
@@ -265,11 +255,11 @@ export const METRICS = {
   },
   kqueuey_job_memory_bytes: {
     type: "gauge",
-    help: "Estimated memory of the messages, job state, ids and definitions on the node, without the records that it can evict.",
+    help: "Estimated memory of the job state in all replicas of the node, such as slots, failed attempts, results and schedules.",
   },
   kqueuey_job_memory_limit_bytes: {
     type: "gauge",
-    help: "The node's memory budget for that state. From four fifths of it, the largest queues refuse sends.",
+    help: "The node's budget for job state. From four fifths of it, the largest queues lose results or refuse sends.",
   },
   process_cpu_seconds_total: {
     type: "counter",

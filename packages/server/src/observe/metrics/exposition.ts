@@ -5,9 +5,6 @@ import type { Histogram } from "./histogram.ts";
 /** The content type of the exposition format. */
 export const EXPOSITION_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
-/** The lines of a metric are encoded whenever this many have been added. */
-const UNENCODED_LINES_MAX = 500;
-
 type Labels = Readonly<Record<string, string>>;
 
 /** Collects the samples of one scrape, grouped by metric. */
@@ -19,12 +16,7 @@ export class Exposition {
   readonly #lines = new Map<MetricName, (string | Buffer)[]>();
 
   add(name: MetricName, value: number, labels: Labels = {}): void {
-    const lines = this.#of(name);
-    lines.push(`${name}${formatLabels(labels)} ${value}`);
-    if (typeof lines.at(-UNENCODED_LINES_MAX) !== "string") return;
-    const batch = lines.splice(-UNENCODED_LINES_MAX);
-    const text = batch.map((line) => (typeof line === "string" ? `${line}\n` : line)).join("");
-    lines.push(Buffer.from(text));
+    this.#of(name).push(`${name}${formatLabels(labels)} ${value}`);
   }
 
   /** Adds lines that the caller has already formatted. */

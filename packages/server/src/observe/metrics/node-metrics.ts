@@ -6,10 +6,9 @@ import type { NodeEngine, Replica } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { lastBackup } from "../../broker/settings/last-backup.ts";
 import { clusterHealth, knowledgeOf, UNREADY } from "../../broker/status/group-health.ts";
-import { memoryLimits } from "../../host/memory.ts";
+import { jobMemoryBudget, memoryLimits } from "../../host/memory.ts";
 import { CONDITION_NAMES, LOG_BLOCKED } from "../conditions.ts";
 import type { CallMetrics } from "./call-metrics.ts";
-import { addDiskMetrics } from "./disk-metrics.ts";
 import { Exposition } from "./exposition.ts";
 import type { Histogram } from "./histogram.ts";
 import { addLedQueueMetrics } from "./queue-metrics.ts";
@@ -79,18 +78,14 @@ export async function renderNodeMetrics(
   exposition.addHistogram("kqueuey_log_sync_seconds", sources.syncTimes);
   exposition.addHistogram("kqueuey_commit_seconds", sources.commitTimes);
   if (freeBytes !== undefined) exposition.add("kqueuey_disk_free_bytes", freeBytes);
-  addDiskMetrics(exposition, sources.engine);
   exposition.add("kqueuey_connections", sources.connections());
   const longestIteration = sources.longestIterationMs() / 1_000;
   exposition.add("kqueuey_loop_iteration_max_seconds", longestIteration);
   exposition.add("kqueuey_longest_turn_seconds", longestIteration);
   exposition.add("kqueuey_memory_budget_bytes", sources.memoryBudgetBytes);
-  const { retainedBytes, budgetBytes } = sources.engine.memory;
-  exposition.add("kqueuey_job_memory_bytes", retainedBytes);
-  exposition.add(
-    "kqueuey_job_memory_limit_bytes",
-    Math.min(budgetBytes, memoryLimits().processBytes),
-  );
+  const queues = [...sources.engine.replicas()].flatMap(({ machine }) => machine.jobs.memory());
+  const jobBytes = queues.reduce((sum, { bytes }) => sum + bytes, 0);
+  exposition.add("kqueuey_job_memory_bytes", jobBytes);
   addProcessMetrics(exposition, sources.edges);
   return exposition.bytes();
 }
@@ -112,10 +107,8 @@ function addClusterMetrics(exposition: Exposition, sources: MetricSources): void
   const replica = engine.replica(METADATA_GROUP);
   if (replica === undefined) return;
   exposition.add("kqueuey_leader", replica.isLeader ? 1 : 0);
-  const cutPeers = new Set<number>(engine.health.cutPeers());
   for (const peer of sources.peers) {
     exposition.add("kqueuey_peer_up", sources.isPeerUp(peer) ? 1 : 0, { peer: String(peer) });
-    exposition.add("kqueuey_peer_link_cut", cutPeers.has(peer) ? 1 : 0, { peer: String(peer) });
   }
   const stores = [...engine.replicas()].map(({ storeStats }) => storeStats);
   const sumOf = (name: "uncheckpointedBytes" | "bodySegmentBytes"): number =>
@@ -178,6 +171,7 @@ function addProcessMetrics(exposition: Exposition, edges: EdgeUsage | undefined)
   exposition.add("kqueuey_memory_limit_bytes", processBytes);
   exposition.add("kqueuey_heap_limit_bytes", heapBytes);
   exposition.add("kqueuey_heap_used_bytes", getHeapStatistics().used_heap_size);
+  exposition.add("kqueuey_job_memory_limit_bytes", jobMemoryBudget({ processBytes, heapBytes }));
   const { active, idle } = performance.eventLoopUtilization();
   exposition.add("kqueuey_loop_seconds_total", active / 1_000, { state: "active" });
   exposition.add("kqueuey_loop_seconds_total", idle / 1_000, { state: "idle" });

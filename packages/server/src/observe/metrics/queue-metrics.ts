@@ -8,7 +8,6 @@ import { partitionName } from "@kqueuey/contract";
 import type { QueueId, QueueMachine, QueueStats } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
-import { forEachInBatches } from "../../broker/batches.ts";
 import { findMessagesInTransit } from "../messages-in-transit.ts";
 import type { MetricName } from "./catalogue.ts";
 import { type Exposition, escapeLabelValue } from "./exposition.ts";
@@ -88,16 +87,15 @@ export async function addLedQueueMetrics(
   const groupOf = new Map<QueueId, LedGroup>();
   for (const replica of led) {
     const { machine } = replica;
-    const found = replica === catalogue ? own : await readLoads(machine);
+    // A data group may still hold a deleted queue whose name is in use again, and Prometheus rejects duplicate series.
+    const found = replica === catalogue ? own : (await readLoads(machine)).filter(isCurrent);
     const group = { machine, nowSecond: replica.clusterNow(sources.monotonicMs()) / 1_000 };
-    await forEachInBatches(found, (load) => {
-      // A data group may still hold a deleted queue whose name is in use again, which would give duplicate series.
-      if (replica !== catalogue && !isCurrent(load)) return;
+    for (const load of found) {
       loads.push(load);
       groupOf.set(load.id, group);
       if (engine.paused.has(load.id) || machine.isPaused(load.id))
         exposition.add("kqueuey_queue_paused", 1, labelsOf(load, remote));
-    });
+    }
   }
   for (const state of STATES) {
     const sum = loads.reduce((total, load) => total + load[state], 0);
@@ -108,10 +106,8 @@ export async function addLedQueueMetrics(
     ...remote.queues.values(),
     ...catalogue.machine.subscriptions.deadLetterQueues(),
   ]);
-  await yieldToEventLoop();
   const expiries = led.map(({ machine }) => machine.expiries().filter(({ id }) => groupOf.has(id)));
   const expired = new Map(expiries.flat().map(({ id, count }) => [id, count]));
-  await yieldToEventLoop();
   const reported = selectQueues(loads, selection);
   // A queue whose messages have expired may be empty, so this counter is not limited to the largest queues.
   const reportedNames = new Set(reported.map(({ name }) => name));
@@ -119,7 +115,6 @@ export async function addLedQueueMetrics(
     if (!reportedNames.has(queue.name))
       exposition.add("kqueuey_queue_expired_total", queue.count, labelsOf(queue, remote));
   }
-  await yieldToEventLoop();
   // A few dead letters must raise their alert even if many other queues are larger.
   const holdsDeadLetters = (load: QueueStats): boolean =>
     sizeOf(load) > 0 && deadLetterQueues.has(load.parent ?? load.id);

@@ -98,7 +98,6 @@ export type JobCommand =
       readonly holds: readonly { readonly group: string; readonly ms: number }[];
     }
   | { readonly step: "claimKey"; readonly isRevocation: boolean }
-  | { readonly step: "limitMemory"; readonly isCapped: boolean }
   | Completion
   | MessageChange
   | { readonly step: "storeRuns"; readonly offers: readonly RunOffer[] };
@@ -140,8 +139,6 @@ export function readJobCommand(
     case 70:
       reader.skip(reader.remaining);
       return { step: "storeExcerpts" };
-    case 80:
-      return { step: "limitMemory", isCapped: reader.u8() === 1 };
     case 39:
       return { step: "extendJobs", leases: readLeases(reader, false) };
     case 40:

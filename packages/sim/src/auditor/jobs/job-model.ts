@@ -76,8 +76,6 @@ export const PLAIN_JOB: Job = {
 export class QueueJobs {
   /** False until the queue has had a job attribute, a message with job options or a hold. */
   isUsed = false;
-  /** A queue that is capped for lack of memory stores no new slots, failure reasons, attempts or progress. */
-  isCapped = false;
   /** The kept results by message id, with the cluster time at which each expires. */
   readonly results: Map<MessageId, MessageStatus & { readonly expiresAt: number }> = new Map();
   /** The token buckets by message group. That of the queue has the key "". */

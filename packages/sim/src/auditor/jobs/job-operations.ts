@@ -16,7 +16,6 @@ import {
   policyDelayMs,
   recordFailedAttempt,
   restartRetention,
-  storeFailure,
 } from "./job-rules.ts";
 import { JobStore } from "./job-store.ts";
 import { holdGroup } from "./limits.ts";
@@ -41,10 +40,6 @@ export class JobOperations {
         return this.send(queue, command.messages, at);
       // The model knows the bodies already, and the checker `history` compares the excerpts with them.
       case "storeExcerpts":
-        return done(true);
-      // Evictions depend on the product's estimates of sizes, so no client with little memory looks up a result.
-      case "limitMemory":
-        queue.jobs.isCapped = command.isCapped;
         return done(true);
       case "extendJobs":
         return settled(command.leases.map((lease) => this.#extend(queue, lease, at)));
@@ -82,9 +77,6 @@ export class JobOperations {
     const isMoved = (send: JobSend): boolean =>
       queue.fifo === undefined && queue.turnsAway(send, at);
     if (sends.every(isMoved)) return rejected("moved");
-    const needsSlot = ({ slot }: JobSend): boolean =>
-      slot !== "" && messagesInSlot(queue, slot).length === 0;
-    if (queue.jobs.isCapped && sends.some(needsSlot)) return rejected("limit-reached");
     if (this.#store.exceedsLength(queue, sends)) return rejected("queue-full");
     return {
       kind: "sent",
@@ -98,7 +90,7 @@ export class JobOperations {
         ? stateOfLease(queue, lease, at)
         : this.#leases.settle(queue, "extend", { ms, revives: false, ...lease }, at);
     const message = queue.live.get(lease.sequence);
-    if (result === "ok" && message?.state === "leased" && progress !== "" && !queue.jobs.isCapped)
+    if (result === "ok" && message?.state === "leased" && progress !== "")
       message.job = { ...(message.job ?? PLAIN_JOB), progress };
     return result;
   }
@@ -114,7 +106,7 @@ export class JobOperations {
       message.token = 0;
       restartRetention(message, at.now + (ms ?? 0));
     } else {
-      storeFailure(message, failure);
+      message.failure = failure;
       if (failure !== "" || usesRetryPolicy || ms === undefined)
         recordFailedAttempt(message, failure);
     }

@@ -228,14 +228,8 @@ export function restartRetention(message: Message, dueAt: number): void {
   message.enqueuedSecond = Math.floor(dueAt / 1_000);
 }
 
-/** Sets the failure reason of a message. A capped queue only replaces reasons. */
-export function storeFailure(message: Message, failure: string): void {
-  if (!message.queue.jobs.isCapped || message.failure !== "") message.failure = failure;
-}
-
 /** Adds a failed attempt to the message's record. */
 export function recordFailedAttempt(message: Message, failure: string): void {
-  if (message.queue.jobs.isCapped) return;
   const job = message.job ?? PLAIN_JOB;
   const attempts = [...job.attempts, { number: message.count, failure }].slice(-ATTEMPTS_MAX);
   message.job = { ...job, attempts };

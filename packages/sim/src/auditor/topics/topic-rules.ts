@@ -127,8 +127,7 @@ export class TopicRules {
   #resultIn(queue: Queue, copy: ShippedCopy, at: Moment): Result {
     if (queue.turnsAway(copy, at)) return "no-queue";
     if (copy.bytes > queue.number("maximumMessageBytes")) return "unsuitable";
-    if (this.#rules.roomIn(queue) <= 0) return "queue-full";
-    return queue.jobs.isCapped && !copy.isDeadLetter ? "full" : "stored";
+    return this.#rules.roomIn(queue) > 0 ? "stored" : "queue-full";
   }
 
   /** The messages take their sequence numbers before any of their copies does. */

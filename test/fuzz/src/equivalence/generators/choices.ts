@@ -33,7 +33,11 @@ export const FEATURES = [
  * The combinations in which a cluster is known to differ from one node. They are defects and not freedoms. Programs
  * leave them out by default, and docs/internals/equivalence.md describes each.
  */
-export const KNOWN_DIFFERENCES = ["late-group-limits", "slots-across-groups"] as const;
+export const KNOWN_DIFFERENCES = [
+  "late-group-limits",
+  "slots-across-groups",
+  "superseded-slots",
+] as const;
 
 /** The name of a feature or a known difference. */
 export type Feature = (typeof FEATURES | typeof KNOWN_DIFFERENCES)[number];

@@ -34,7 +34,7 @@ function cancelAndFind(queue: string, label: string): Step {
     const { record, history } = await client.explainMessage(queue, id);
     if (outcome === "cancelled" && reason !== "dead_letter" && history !== undefined)
       assert.deepEqual([record?.id, record?.finished?.outcome], [id, "cancelled"]);
-    return record;
+    return comparableRecord(caller, queue, record);
   });
 }
 
@@ -50,10 +50,21 @@ export async function readHistory(caller: Caller, queue: string): Promise<object
   return records
     .map(({ id: _, ...record }) => ({
       label: `${record.text} ${record.finished?.outcome} ${record.receiveCount}`,
-      ...record,
+      ...comparableRecord(caller, queue, record),
       sentAtMs: record.sentAtMs,
     }))
     .sort(
       (one, other) => one.label.localeCompare(other.label, "en") || one.sentAtMs - other.sentAtMs,
     );
+}
+
+/** Removes the slot from a record that may show the known difference `superseded-slots`. */
+export function comparableRecord(
+  caller: Caller,
+  queue: string,
+  record: Omit<PeekedMessage, "id"> | undefined,
+): object | undefined {
+  if (record?.finished?.outcome !== "cancelled" || !caller.moveDestinations.has(queue))
+    return record;
+  return { ...record, job: record.job && { ...record.job, slot: undefined } };
 }

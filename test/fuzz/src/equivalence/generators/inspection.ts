@@ -6,7 +6,7 @@ import { inPromisedOrder, withoutPosition } from "../freedoms.ts";
 import { callText, type Step, shrinkable, step } from "../step.ts";
 import { ROUND_MS } from "../timing.ts";
 import type { Generator, Target } from "./choices.ts";
-import { readHistory } from "./history.ts";
+import { comparableRecord, readHistory } from "./history.ts";
 import { LIST_MESSAGE_GROUPS } from "./message-groups.ts";
 import { isNotEmpty } from "./messages.ts";
 
@@ -84,7 +84,10 @@ export function describe(queue: string): Step {
 export function explain({ queue, label }: Target): Step {
   const run = async (caller: Caller) => {
     const explanation = await caller.client.explainMessage(queue, caller.id(label));
-    return withoutPosition(explanation);
+    return {
+      ...withoutPosition(explanation),
+      record: comparableRecord(caller, queue, explanation.record),
+    };
   };
   return step(callText("explainMessage", queue, label), run, ({ reason }) => reason !== "gone");
 }

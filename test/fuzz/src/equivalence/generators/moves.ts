@@ -61,7 +61,10 @@ export function redrive(choices: Choices, createStep: (move: Move) => Step): Ste
       choices.several(2, () => anyMessage(choices, queue)),
     ),
     ...maybeRepartition(choices, choices.random.pick([queue, deadLetters])),
-    createStep({ from: deadLetters.name, ...(!returns && { destination }) }),
+    ignoringSupersededSlots(
+      choices,
+      createStep({ from: deadLetters.name, ...(!returns && { destination }) }),
+    ),
     readAllQueues(),
   ];
 }
@@ -88,6 +91,19 @@ export async function inOwnRound<Task, Result>(
   const task = await start();
   for (let ms = 100; ms < DRIFT_MS_MAX; ms += 100) await caller.sleepUntil(ms);
   return finish(task).finally(() => caller.sleepUntil(ROUND_MS));
+}
+
+/** Makes a move turn off the comparison of slots in the records of cancelled messages, which is a known difference. */
+function ignoringSupersededSlots(choices: Choices, move: Step): Step {
+  if (choices.has("superseded-slots")) return move;
+  const unordered = choices.sources.filter(({ kind }) => kind === "unordered");
+  return {
+    ...move,
+    run(caller) {
+      for (const { name } of unordered) caller.moveDestinations.add(name);
+      return move.run(caller);
+    },
+  };
 }
 
 function runTask({ from, ...options }: Move, expected: "completed" | "cancelled"): Step {

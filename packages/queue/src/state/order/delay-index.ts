@@ -1,9 +1,9 @@
 /**
- * Orders the leased and delayed messages of all queues by (deadline, queue, sequence). Any number of messages can be
- * due at the same time, so the order is maintained on insertion, and nothing has to be sorted when that time comes.
+ * Orders the delayed messages of all queues by (due time, queue, sequence). Users can make any number of messages due
+ * at the same time, so the order is maintained on insertion, and nothing has to be sorted when that time comes.
  *
- * These messages of a page form a sorted, doubly linked list, whose links are slot numbers in the page's lease plane.
- * A heap orders the pages by their first message. No operation does more than walk one page and update the heap.
+ * The delayed messages of a page form a sorted, doubly linked list, whose links are slot numbers in the page's lease
+ * plane. A heap orders the pages by their first message. No operation does more than walk one page and update the heap.
  */
 
 import { must } from "@kqueuey/base";
@@ -14,11 +14,11 @@ import { NO_REFERENCE, referenceTo } from "../pages/page-pool.ts";
 import { NOT_SET, type Timer, TimerHeap } from "../timers/timer-heap.ts";
 
 const NO_SLOT = PAGE_SLOTS_MAX;
-/** An estimate of the memory of a `DeadlineList` and of its entries in the map and the heap. */
+/** An estimate of the memory of a `DelayList` and of its entries in the map and the heap. */
 const LIST_BYTES = 150;
 
-/** The leased and delayed messages of one page. It does not refer to the page, because it outlives it. */
-interface DeadlineList extends Timer {
+/** The delayed messages of one page. It does not refer to the page, because it outlives it. */
+interface DelayList extends Timer {
   /** The reference to slot 0 of the page. */
   readonly reference: number;
   queueId: number;
@@ -29,11 +29,11 @@ interface DeadlineList extends Timer {
   cursor: number;
 }
 
-/** The leased and delayed messages of a machine, in the order in which they are due. */
-export class DeadlineIndex {
+/** The delayed messages of a machine, in the order in which they become ready. */
+export class DelayIndex {
   /** The lists by page index. An empty list is reused by the next page with that index. */
-  readonly #lists = new Map<number, DeadlineList>();
-  readonly #heap = new TimerHeap<DeadlineList>({ dueAt: 0 }, (a, b) =>
+  readonly #lists = new Map<number, DelayList>();
+  readonly #heap = new TimerHeap<DelayList>({ dueAt: 0 }, (a, b) =>
     a.queueId === b.queueId ? a.firstSequence < b.firstSequence : a.queueId < b.queueId,
   );
   #size = 0;
@@ -81,41 +81,12 @@ export class DeadlineIndex {
 
   /** Removes a message that is in the index. */
   remove(page: Page, slot: number): void {
-    const list = this.#listOf(page);
+    const list = must(this.#lists.get(page.index), "a list for the page of a delayed message");
     const previous = linkOf(page, slot, PREVIOUS_WORD);
     this.#join(list, page, previous, linkOf(page, slot, NEXT_WORD));
     if (list.cursor === slot) list.cursor = previous;
     list.count -= 1;
     this.#size -= 1;
-  }
-
-  /** Inserts the `count` slots after `first`, which was just inserted with their deadline. The page is not packed. */
-  insertRange(page: Page, first: number, count: number): void {
-    const list = this.#listOf(page);
-    const lease = must(page.lease, "a lease plane for a deadline");
-    const next = linkOf(page, first, NEXT_WORD);
-    for (let slot = first; slot < first + count; slot++) {
-      lease[slot * LEASE_WORDS + NEXT_WORD] = slot + 1;
-      lease[(slot + 1) * LEASE_WORDS + PREVIOUS_WORD] = slot;
-    }
-    this.#join(list, page, first + count, next);
-    list.cursor = first + count;
-    list.count += count;
-    this.#size += count;
-  }
-
-  /** Removes the `count` slots after `first`, which must follow it in the page's list too. */
-  removeRange(page: Page, first: number, count: number): void {
-    const list = this.#listOf(page);
-    this.#join(list, page, first, linkOf(page, first + count, NEXT_WORD));
-    if (list.cursor > first && list.cursor <= first + count) list.cursor = first;
-    list.count -= count;
-    this.#size -= count;
-  }
-
-  /** Returns the number of leased and delayed messages in a page. */
-  countIn(page: Page): number {
-    return this.#lists.get(page.index)?.count ?? 0;
   }
 
   /** Removes all messages of a purged page, without visiting them. */
@@ -127,11 +98,7 @@ export class DeadlineIndex {
     this.#size -= list.count;
   }
 
-  #listOf(page: Page): DeadlineList {
-    return must(this.#lists.get(page.index), "a list for the page of a deadline");
-  }
-
-  #addList(page: Page): DeadlineList {
+  #addList(page: Page): DelayList {
     const list = {
       dueAt: 0,
       position: NOT_SET,
@@ -147,8 +114,8 @@ export class DeadlineIndex {
   }
 
   /** Makes two slots neighbours, and updates the heap if that changes the head of the list. */
-  #join(list: DeadlineList, page: Page, previous: number, next: number): void {
-    const lease = must(page.lease, "a lease plane for a deadline");
+  #join(list: DelayList, page: Page, previous: number, next: number): void {
+    const lease = must(page.lease, "a lease plane for a delayed message");
     if (next !== NO_SLOT) lease[page.row(next) * LEASE_WORDS + PREVIOUS_WORD] = previous;
     if (previous !== NO_SLOT) {
       lease[page.row(previous) * LEASE_WORDS + NEXT_WORD] = next;
