@@ -88,6 +88,7 @@ export class CommandApplication implements Application {
       pipe = folder.openErrorPipe();
       const env = { ...this.#options.env, ...jobVariables(message) };
       env["KQUEUEY_RESULT_FILE"] = folder.resultFile;
+      this.#groups.announce(folder.jobMarker);
       const child = spawn(this.name, this.#command.slice(1), {
         env,
         detached: true,

@@ -20,7 +20,7 @@ import {
 } from "node:fs";
 import { Socket } from "node:net";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
 import { OUTPUT_BYTES_MAX } from "./job-output.ts";
 
 const READ_WITHOUT_WAITING = constants.O_RDONLY | constants.O_NONBLOCK;
@@ -44,6 +44,11 @@ export class JobFolder {
   /** Each job has its own file name, so that a stray process of an earlier job cannot write to it. */
   get resultFile(): string {
     return join(this.#path, `result-${this.#jobs}.json`);
+  }
+
+  /** The end of the result file's path, which identifies the current job on this machine. */
+  get jobMarker(): string {
+    return relative(dirname(this.#path), this.resultFile);
   }
 
   /** Begins a job, and returns a file descriptor for its body, which the caller closes. */

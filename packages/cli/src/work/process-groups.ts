@@ -3,13 +3,24 @@
  *
  * A worker that gets SIGKILL cannot end them itself. It therefore writes the current list of groups to a watchdog, a
  * small shell process that kills the groups of the last list when its input closes.
+ *
+ * A job is already running when the worker learns its process id. The worker therefore announces each start with a text
+ * from the job's environment, by which the watchdog finds a job that is not in the list yet. That search needs /proc.
  */
 import { spawn } from "node:child_process";
 import type { Writable } from "node:stream";
 
 const WATCHDOG = `trap '' HUP INT TERM
-while read -r line; do groups=$line; done
-for group in $groups; do kill -s KILL -- "-$group"; done`;
+while IFS=: read -r listed announced; do groups=$listed marker=$announced; done
+for group in $groups; do kill -s KILL -- "-$group"; done
+[ -n "$marker" ] || exit 0
+# The environment of a process cannot be read while it loads a program, so the search is repeated.
+for pause in 0 1; do
+  sleep $pause
+  for pid in $(grep -lsF -e "$marker" /proc/[0-9]*/environ | cut -d / -f 3); do
+    kill -s KILL -- "-$pid" "$pid"
+  done
+done`;
 
 /** The process groups of one worker, by the process id of their leader. */
 export class ProcessGroups {
@@ -25,6 +36,11 @@ export class ProcessGroups {
     // A container image may have no shell. Its processes end together with the container.
     watchdog.on("error", () => undefined).unref();
     this.#watchdog = watchdog.stdin.on("error", () => undefined);
+  }
+
+  /** Precedes the start of a job. Only that job's environment may contain `marker`, which is one line of text. */
+  announce(marker: string): void {
+    this.#updateWatchdog(marker);
   }
 
   add(group: number): void {
@@ -49,8 +65,8 @@ export class ProcessGroups {
     this.#watchdog.end();
   }
 
-  #updateWatchdog(): void {
-    if (this.#watchdog.writable) this.#watchdog.write(`${[...this.#groups].join(" ")}\n`);
+  #updateWatchdog(marker = ""): void {
+    if (this.#watchdog.writable) this.#watchdog.write(`${[...this.#groups].join(" ")}:${marker}\n`);
   }
 }
 
