@@ -22,6 +22,18 @@ test("abort calls each listener once and skips removed listeners", () => {
   expect(calls).toEqual(["stays"]);
 });
 
+test("listeners run in the order of their addition after the first one was removed", () => {
+  const aborter = new CallAborter();
+  const calls: string[] = [];
+  const first = (): void => void calls.push("first");
+  aborter.addEventListener("abort", first);
+  aborter.addEventListener("abort", () => calls.push("second"));
+  aborter.removeEventListener("abort", first);
+  aborter.addEventListener("abort", () => calls.push("third"));
+  aborter.abort();
+  expect(calls).toEqual(["second", "third"]);
+});
+
 test("a listener that removes itself during abort does not prevent the next one from running", () => {
   const aborter = new CallAborter();
   let calls = 0;

@@ -13,28 +13,34 @@ export interface CallSignal {
 /** A lightweight signal that its owner can abort. Each listener is called once. */
 export class CallAborter implements CallSignal {
   #aborted = false;
-  #listeners: (() => void)[] | undefined;
+  /** Most calls have one listener, which needs no collection. A connection has one for each call in flight. */
+  #first: (() => void) | undefined;
+  #later: Set<() => void> | undefined;
 
   get aborted(): boolean {
     return this.#aborted;
   }
 
   addEventListener(_type: "abort", listener: () => void): void {
-    this.#listeners ??= [];
-    this.#listeners.push(listener);
+    if (this.#later === undefined) this.#first ??= listener;
+    if (this.#first === listener) return;
+    this.#later ??= new Set();
+    this.#later.add(listener);
   }
 
   removeEventListener(_type: "abort", listener: () => void): void {
-    const at = this.#listeners?.lastIndexOf(listener) ?? -1;
-    if (at >= 0) this.#listeners?.splice(at, 1);
+    if (this.#first === listener) this.#first = undefined;
+    else this.#later?.delete(listener);
   }
 
   abort(): void {
     if (this.#aborted) return;
     this.#aborted = true;
-    const listeners = this.#listeners ?? [];
-    this.#listeners = undefined;
-    for (const listener of listeners) listener();
+    const [first, later = []] = [this.#first, this.#later];
+    this.#first = undefined;
+    this.#later = undefined;
+    first?.();
+    for (const listener of later) listener();
   }
 }
 
