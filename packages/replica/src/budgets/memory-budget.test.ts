@@ -140,6 +140,40 @@ test("far above the budget, a fan-out waits for a larger target, which can itsel
   expect(completes(B, A, A)).toBe(true);
 });
 
+test("jobs that multiply in their own queue wait once the node is exhausted, and other jobs complete", () => {
+  const node = new Node();
+  node.accepts(sendOf(A, BATCH));
+  const followUp = { target: A, isFifo: false, ...jobOf("next") };
+  const completionWith = (length: number): Uint8Array =>
+    completeOf(
+      node.logOf(A).receive(A, 1),
+      "",
+      Array.from({ length }, () => followUp),
+    );
+  node.fill(() => completionWith(100));
+  expect(node.monitor.usedBytes / BUDGET).toBeGreaterThan(1.5);
+  expect(node.monitor.usedBytes / BUDGET).toBeLessThan(2);
+  expect([2, 1, 0].map((count) => node.accepts(completionWith(count)))).toEqual([
+    false,
+    true,
+    true,
+  ]);
+});
+
+test("a fan-out waits while a node is exhausted, unless it drains a queue of that node", () => {
+  const completesWith = (exhausted: number): boolean => {
+    const node = new Node();
+    node.accepts(sendOf(A, BATCH));
+    node.monitor.onReport(nodeId(exhausted), { budgetBytes: BUDGET, usedBytes: 2 * BUDGET });
+    const followUp = { target: queueId(9), isFifo: false, ...jobOf("next") };
+    return node.accepts(completeOf(node.logOf(A).receive(A, 1), "", [followUp, followUp]));
+  };
+  expect({ member: completesWith(2), other: completesWith(4) }).toEqual({
+    member: true,
+    other: false,
+  });
+});
+
 test("an overdrawn node of other Raft groups stops sends only while it reports", () => {
   const node = new Node();
   node.pass();

@@ -21,7 +21,7 @@ import {
   sendOf,
   WITH_GROUPS,
 } from "../../test/engine-cluster.ts";
-import { completeOf, grantOf, jobOf, sendJobsOf } from "../../test/job-commands.ts";
+import { completeOf, grantOf, jobOf, putScheduleOf, sendJobsOf } from "../../test/job-commands.ts";
 import { numbered, TopicCluster } from "../../test/topic-cluster.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { creationOf, ManualLog } from "../testing/manual-log.ts";
@@ -220,6 +220,22 @@ test("a subscriber without workers throttles its topic instead of filling the no
   expect(sent).toBeLessThan(5_000);
   const drained = cluster.drain(stalled).length;
   cluster.until(() => drained + (cluster.depths(stalled)[0] ?? 0) === sent);
+});
+
+test("the schedule of a full queue waits until it is drained, while that of another queue continues", () => {
+  const cluster = new TopicCluster({}, { limits: { ...LIMITS, memoryBytesMax: 150_000 } });
+  const [large, small] = [cluster.create("large"), cluster.create("small")];
+  for (const queue of [large, small])
+    cluster.execute(putScheduleOf(queue, "tick", { everyMs: 1_000 }), GROUP);
+  const command = sendJobsOf(large, ...numbered(100).map((text) => jobOf(text)));
+  const send = () => cluster.call(cluster.node, { kind: "command", command }, cluster.others[0]);
+  for (let left = 100; left > 0 && send()?.kind === "outcome"; left--) cluster.pass(120);
+  const depths = cluster.depths(large);
+  cluster.drain(small);
+  cluster.until(() => cluster.depths(small)[0] === 4);
+  expect(cluster.depths(large)).toEqual(depths);
+  cluster.drain(large);
+  cluster.until(() => cluster.depths(large)[0] !== 0);
 });
 
 test("a full queue accepts a send that delivers a follow-up message from an outbox", () => {

@@ -2,7 +2,8 @@
  * Keeps the queues of one Raft group within the memory budget of its nodes (see memory-monitor.ts), in stages:
  *
  * 1. The queues with the most results and history lose some.
- * 2. A queue whose backlog is above its share refuses sends and new schedules. Definitions have one share together.
+ * 2. A queue whose backlog is above its share refuses sends, new schedules and the runs of its schedules. Definitions
+ *    have one share together.
  * 3. If a queue grows further, it is capped. It drops the details that receives and releases would add, and copies
  *    from topics wait.
  *
@@ -14,12 +15,22 @@
  */
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import type { CommandSpec, MemoryLimit, MemoryMeter, QueueId, QueueMachine } from "@kqueuey/queue";
-import { queueId as asQueueId, ENTRY_OPERATIONS_MAX, encodeLimitMemory } from "@kqueuey/queue";
+import {
+  queueId as asQueueId,
+  ENTRY_OPERATIONS_MAX,
+  encodeLimitMemory,
+  storesBodies,
+} from "@kqueuey/queue";
 import { type Failure, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
-import { type Headroom, type MemoryMonitor, SHARE_FACTOR } from "./memory-monitor.ts";
+import {
+  EXHAUSTED_OVERDRAFT,
+  type Headroom,
+  type MemoryMonitor,
+  SHARE_FACTOR,
+} from "./memory-monitor.ts";
 
 const MIB = 1_048_576;
 /** A queue is capped above this multiple of its share, and stays capped down to half of that. */
@@ -40,6 +51,10 @@ const NO_QUEUE = asQueueId(2 ** 48 - 1);
 const EXPANSION = 8;
 /** Sends with job options are never throttled while fewer bytes than this are waiting to be applied. */
 const PROPOSED_BYTES_MIN = 4 * MIB;
+/** A shorter queue always takes the runs of its schedules, because the schedules alone may have used up its share. */
+const RUNS_BACKLOG_MIN = 1_024;
+/** The share of an exhausted node is almost zero, so a fan-out treats its target as full at this part of the budget. */
+const FULL_TARGET_PART = 1 / 16;
 const RETRY = failure("THROTTLED", "a node's memory is almost full: retry shortly");
 const DEFINITIONS_FULL = failure(
   "LIMIT_REACHED",
@@ -115,7 +130,11 @@ export class MemoryGuard implements LeaderTask {
     const isSend = spec.partitionBy !== undefined;
     const addsSchedule =
       spec.kind === "putSchedule" && machine.jobs.growsSchedules(queueId, command);
-    if (!isSend && !addsSchedule)
+    const addsRuns =
+      spec.kind === "storeRuns" &&
+      machine.meter.messagesOf(queueId) >= RUNS_BACKLOG_MIN &&
+      storesBodies(spec, command);
+    if (!isSend && !addsSchedule && !addsRuns)
       return spec.target === "catalogue"
         ? this.#checkDefinition(spec, queueId, command)
         : undefined;
@@ -175,7 +194,7 @@ export class MemoryGuard implements LeaderTask {
     return grows && !machine.isKnownRequest(command) ? DEFINITIONS_FULL : undefined;
   }
 
-  /** A queue waits only for a larger one, so queues that send follow-up messages to each other cannot deadlock. */
+  /** Until a node is exhausted, a queue waits only for a larger one, so a cycle of queues cannot deadlock. */
   #checkFanOut(queueId: QueueId, command: Uint8Array): Failure | undefined {
     const monitor = this.#deps.monitor();
     const machine = this.#deps.machine();
@@ -186,8 +205,19 @@ export class MemoryGuard implements LeaderTask {
       this.#headroom.share,
       monitor.bytesOf(publicIdOf(queueId), "backlog"),
     );
-    const waits = targets.some((id) => monitor.bytesOf(id, "backlog") > bytesMax);
+    const waits =
+      targets.some((id) => monitor.bytesOf(id, "backlog") > bytesMax) ||
+      (monitor.isExhausted && !this.#relievesExhaustion(targets));
     return waits && !machine.isKnownRequest(command) ? NO_ROOM_FOR_FOLLOW_UPS : undefined;
+  }
+
+  /** Whether a fan-out takes a job from an exhausted node, and adds at most one message to the full queues. */
+  #relievesExhaustion(targets: readonly QueueId[]): boolean {
+    const monitor = this.#deps.monitor();
+    const { budget, free } = this.#headroom;
+    if (free >= -EXHAUSTED_OVERDRAFT * budget) return false;
+    const full = targets.filter((id) => monitor.bytesOf(id, "backlog") > FULL_TARGET_PART * budget);
+    return full.length <= 1 && !full.some((id) => monitor.isTopic(id));
   }
 
   #review({ holders, totals }: MemoryMeter): void {

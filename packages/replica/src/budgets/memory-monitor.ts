@@ -14,6 +14,8 @@ import { ArchiveEvictor, archivedBytes } from "./archive-evictor.ts";
 const MEASURE_EVERY_MS = 100;
 /** The ratio of the share to the free memory. A single queue gets four fifths of the budget. */
 export const SHARE_FACTOR = 4;
+/** A node that has exceeded its budget by this part is *exhausted*, and must not grow any further. */
+export const EXHAUSTED_OVERDRAFT: number = 1 / 2;
 /** Parts of the budget. */
 const PART = {
   /** When no memory is free, the queues still divide this much, so that small ones keep working. */
@@ -83,6 +85,8 @@ export class MemoryMonitor {
   hasLargeLedgers = false;
   /** Whether any node is far above its budget. Small queues can cause that through dead letters and follow-ups. */
   isOverdrawn = false;
+  /** Whether any node is exhausted. */
+  isExhausted = false;
   /** The number of measurements so far. */
   measurements = 0;
   readonly #bytesMax: number;
@@ -200,9 +204,10 @@ export class MemoryMonitor {
     const peers = [...this.#peers.values()].filter(
       ({ atMs }) => this.#nowMs - atMs < REPORT_VALID_MS,
     );
-    this.isOverdrawn = [this, ...peers].some(
-      ({ usedBytes, budgetBytes }) => usedBytes > budgetBytes * (1 + PART.overdraft),
-    );
+    const isAnyOverBy = (part: number): boolean =>
+      [this, ...peers].some(({ usedBytes, budgetBytes }) => usedBytes > budgetBytes * (1 + part));
+    this.isOverdrawn = isAnyOverBy(PART.overdraft);
+    this.isExhausted = isAnyOverBy(EXHAUSTED_OVERDRAFT);
     const unused = budget - backlog - fixed - evictable;
     this.#evictor.limit(archives, Math.max(ARCHIVED_BYTES_MIN, claimed, unused));
   }

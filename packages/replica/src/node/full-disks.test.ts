@@ -2,7 +2,8 @@
 import type { GrantedOutcome, QueueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { encodeCommand, keyOf } from "../../../queue/test/commands.ts";
-import { completeOf } from "../../test/job-commands.ts";
+import { GROUP } from "../../test/engine-cluster.ts";
+import { completeOf, putScheduleOf } from "../../test/job-commands.ts";
 import {
   BODY,
   codeOf,
@@ -131,6 +132,18 @@ describe("the share of the disks", () => {
     expectOthersToWork(cluster);
     expect(cluster.drain(large)).toHaveLength(count);
     cluster.until(() => cluster.send(large) === "stored");
+  });
+
+  test("the schedule of the largest queue waits, while that of another queue continues", () => {
+    const cluster = new SmallDiskCluster();
+    const [large, small] = [cluster.create("large"), cluster.create("small")];
+    for (let sent = 0; sent < 40; sent++) cluster.send(large);
+    cluster.pass(200);
+    cluster.leaveFree(1);
+    for (const queue of [large, small])
+      cluster.execute(putScheduleOf(queue, "tick", { everyMs: 1_000 }), GROUP);
+    cluster.until(() => depthOf(cluster, small) === 4);
+    expect(depthOf(cluster, large)).toBe(40);
   });
 
   test("a topic is refused before its copies fill the disks, unless a publish avoids the large queue", () => {

@@ -20,6 +20,9 @@ import type { ScheduleReplies } from "./schedule-replies.ts";
 const LANES_PER_GROUP_MAX = 64;
 /** The pause after a group has failed or rejected an offer. */
 const OFFER_RETRY_MS = 100;
+/** The pause of the lanes whose queues have no memory or disk space for a run. The other lanes continue. */
+const FULL_RETRY_MS = 500;
+const FULL_CODES: ReadonlySet<string> = new Set(["LIMIT_REACHED", "STORAGE_FULL"]);
 
 /** The work in progress for one Raft group. */
 interface GroupProgress {
@@ -33,6 +36,9 @@ export class RunDispatcher {
   readonly #deps: ReconcilerDeps;
   readonly #replies: Pick<ScheduleReplies, "runEnded">;
   readonly #groups = new Map<GroupId, GroupProgress>();
+  /** The partitions that had no room for their last offer. */
+  readonly #full = new Set<QueueId>();
+  #retryFullAtMs = 0;
   #nowMs = 0;
   #isStopped = false;
 
@@ -46,13 +52,15 @@ export class RunDispatcher {
     this.#nowMs = nowMs;
     const { lanes } = this.#deps.machine().jobs.registry;
     if (lanes.size === 0) return;
+    if (this.#full.size > 0 && nowMs >= this.#retryFullAtMs) this.#full.clear();
     for (const [group, ofGroup] of lanes) {
       const progress = this.#groups.get(group) ?? { busy: new Set<QueueId>(), retryAtMs: 0 };
       this.#groups.set(group, progress);
       if (nowMs < progress.retryAtMs) continue;
       for (const lane of ofGroup) {
         if (progress.busy.size >= LANES_PER_GROUP_MAX) break;
-        if (!progress.busy.has(lane.partition)) this.#offer(lane, progress, wallMs);
+        if (!progress.busy.has(lane.partition) && !this.#full.has(lane.partition))
+          this.#offer(lane, progress, wallMs);
       }
     }
   }
@@ -72,6 +80,12 @@ export class RunDispatcher {
     };
     const onReply = (reply: EngineReply): void => {
       if (this.#isStopped) return;
+      if (reply.kind === "failed" && FULL_CODES.has(reply.code)) {
+        if (this.#full.size === 0) this.#retryFullAtMs = this.#nowMs + FULL_RETRY_MS;
+        this.#full.add(partition);
+        progress.busy.delete(partition);
+        return;
+      }
       const results = offers.flatMap(({ id, number }, position) => {
         const result = this.#resultOf(partition, reply, position);
         return result === undefined ? [] : [{ id, number, result }];

@@ -69,6 +69,11 @@ export class MemoryMeter {
     return messages.map(({ target }) => asQueueId(target));
   }
 
+  /** Returns the number of messages, in any state, of one queue or partition. */
+  messagesOf(id: QueueId): number {
+    return this.#core.outboxOwner(id)?.stored ?? 0;
+  }
+
   /** Whether the catalogue, which only group 0 has, lists a topic with this id. */
   listsTopic(id: QueueId): boolean {
     return isTopicName(this.#core.catalogue.byId(id)?.name ?? "");
