@@ -12,7 +12,8 @@ import { CREDENTIALS, clientEnv, keyFlags } from "./scenario.ts";
 const GUIDE = new URL("../../../docs/guides/terraform.md", import.meta.url);
 
 test("OpenTofu creates queues, topics and subscriptions, plans no further change, and destroys them", {
-  timeout: 600_000,
+  // A correct run takes seven to nine minutes on a busy machine.
+  timeout: 1_200_000,
 }, async ({ skip }) => {
   const installation = join(requireTool(TOOLS.openTofu, skip), "env");
   const allow = ["manage", "manage-topics", "subscribe"].map((right) => `${right}:shop-*`);
