@@ -61,6 +61,7 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   // These fill a structure to its limit, or measure its memory.
   "packages/queue/test/fair.test.ts",
   "packages/queue/test/fifo.test.ts",
+  "packages/queue/test/load-memory.test.ts",
   "packages/queue/test/memory.test.ts",
   "packages/replica/src/node/full-disks.test.ts",
   "packages/replica/src/receives/waiters.test.ts",

@@ -4,44 +4,47 @@
 
 import { isInReadyHeap, noisyTenants, priorityOf } from "../../apply/order/fair.ts";
 import { FAIR_IN_FLIGHT_MIN, FAIR_PERCENT } from "../../format/limits.ts";
-import { PRIORITIES, type Priority } from "../../format/messages/message-options.ts";
+import { PRIORITIES } from "../../format/messages/message-options.ts";
 import type { FairState } from "../../state/order/fair-state.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueueState } from "../../state/queue.ts";
-
-interface Tenant {
-  messages: number;
-  ready: number;
-  inFlight: number;
-  /** The tenant's first ready message of each priority. */
-  readonly first: Map<Priority, number>;
-}
+import { GroupTally } from "./group-tally.ts";
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */
 export function checkFair(queue: QueueState, fair: FairState): string | undefined {
   const counted = countTenants(queue, fair);
   if (typeof counted === "string") return counted;
-  const { tenants } = fair;
-  const groups = new Map([...counted].filter(([tenant]) => tenant > 0));
-  if (tenants.count !== groups.size) return "a message group has no messages";
-  for (const [tenant, { messages, ready, inFlight }] of groups) {
-    const name = `group ${tenant}`;
-    if (tenants.messageCount(tenant) !== messages)
-      return `${name} has ${tenants.messageCount(tenant)} messages, counted ${messages}`;
-    if (fair.ready(tenant) !== ready)
-      return `${name} has ${fair.ready(tenant)} ready messages, counted ${ready}`;
-    if (fair.inFlight(tenant) !== inFlight) return `${name} has the wrong in-flight count`;
+  const grouped = counted.groups.length - Number(counted.count(0, "messages") > 0);
+  if (fair.tenants.count !== grouped) return "a message group has no messages";
+  for (const tenant of fair.tenants.all()) {
+    const found = checkCounts(fair, counted, tenant);
+    if (found !== undefined) return found;
   }
-  const parked = [...fair.parked].map((tenant) => groups.get(tenant)?.ready ?? 0);
-  if (parked.includes(0)) return "a group without ready messages is parked";
-  if (parked.reduce((sum, ready) => sum + ready, 0) !== fair.parkedReady)
-    return "the count of the parked groups' messages is wrong";
-  return checkFirst(fair, counted) ?? checkNoisy(queue, groups);
+  let parkedReady = 0;
+  for (const tenant of fair.parked) {
+    const ready = tenant > 0 ? counted.count(tenant, "ready") : 0;
+    if (ready === 0) return "a group without ready messages is parked";
+    parkedReady += ready;
+  }
+  if (parkedReady !== fair.parkedReady) return "the count of the parked groups' messages is wrong";
+  return checkFirst(fair, counted) ?? checkNoisy(queue, fair);
 }
 
-function countTenants(queue: QueueState, fair: FairState): Map<number, Tenant> | string {
-  const counted = new Map<number, Tenant>();
+function checkCounts(fair: FairState, counted: GroupTally, tenant: number): string | undefined {
+  const messages = counted.count(tenant, "messages");
+  const ready = counted.count(tenant, "ready");
+  if (fair.tenants.messageCount(tenant) !== messages)
+    return `group ${tenant} has ${fair.tenants.messageCount(tenant)} messages, counted ${messages}`;
+  if (fair.ready(tenant) !== ready)
+    return `group ${tenant} has ${fair.ready(tenant)} ready messages, counted ${ready}`;
+  return fair.inFlight(tenant) === counted.count(tenant, "inFlight")
+    ? undefined
+    : `group ${tenant} has the wrong in-flight count`;
+}
+
+function countTenants(queue: QueueState, fair: FairState): GroupTally | string {
+  const counted = new GroupTally();
   for (const page of queue.pages.all()) {
     let grouped = 0;
     for (let slot = 0; slot < page.used; slot++) {
@@ -49,21 +52,14 @@ function countTenants(queue: QueueState, fair: FairState): Map<number, Tenant> |
       const group = page.group(slot);
       if (state === STATE.dead || !isInReadyHeap(page, slot)) continue;
       if (group > 0 && !fair.tenants.has(group)) return "a message belongs to a missing group";
-      const tenant = counted.get(group) ?? {
-        messages: 0,
-        ready: 0,
-        inFlight: 0,
-        first: new Map<Priority, number>(),
-      };
-      counted.set(group, tenant);
-      tenant.messages += 1;
-      if (state === STATE.leased) tenant.inFlight += 1;
+      counted.increment(group, "messages");
+      if (state === STATE.leased) counted.increment(group, "inFlight");
       if (state !== STATE.fresh && state !== STATE.redelivered) continue;
-      tenant.ready += 1;
+      counted.increment(group, "ready");
       grouped += 1;
       const priority = priorityOf(page, slot);
-      const first = tenant.first.get(priority) ?? NO_REFERENCE;
-      tenant.first.set(priority, earlier(fair, first, referenceTo(page, slot)));
+      const first = counted.first(group, priority);
+      counted.setFirst(group, priority, earlier(fair, first, referenceTo(page, slot)));
     }
     if (page.groupedReady !== grouped)
       return "a page has the wrong count of grouped ready messages";
@@ -71,13 +67,13 @@ function countTenants(queue: QueueState, fair: FairState): Map<number, Tenant> |
   return counted;
 }
 
-function checkFirst(fair: FairState, counted: ReadonlyMap<number, Tenant>): string | undefined {
+function checkFirst(fair: FairState, counted: GroupTally): string | undefined {
   for (const priority of PRIORITIES) {
     const level = fair.level(priority);
     let firstOfAll = NO_REFERENCE;
-    for (const [tenant, of] of counted) {
+    for (const tenant of counted.groups) {
       if (tenant === 0 && priority === "normal") continue;
-      const first = of.first.get(priority) ?? NO_REFERENCE;
+      const first = counted.first(tenant, priority);
       if ((level?.first(tenant) ?? NO_REFERENCE) !== first)
         return `group ${tenant} has the wrong first ready message`;
       if (!fair.parked.has(tenant)) firstOfAll = earlier(fair, firstOfAll, first);
@@ -88,16 +84,19 @@ function checkFirst(fair: FairState, counted: ReadonlyMap<number, Tenant>): stri
   return undefined;
 }
 
-function checkNoisy(queue: QueueState, counted: ReadonlyMap<number, Tenant>): string | undefined {
+function checkNoisy(queue: QueueState, fair: FairState): string | undefined {
   const { inFlightMin, inFlightPercent } = queue.attributes.fairness ?? {
     inFlightMin: FAIR_IN_FLIGHT_MIN,
     inFlightPercent: FAIR_PERCENT,
   };
-  const noisy = [...counted.entries()].filter(([, { inFlight }]) => {
-    return inFlight >= inFlightMin && inFlight * 100 > inFlightPercent * queue.inFlight;
-  });
+  const noisy: number[] = [];
+  for (const tenant of fair.tenants.all()) {
+    const inFlight = fair.inFlight(tenant);
+    if (inFlight >= inFlightMin && inFlight * 100 > inFlightPercent * queue.inFlight)
+      noisy.push(tenant);
+  }
   const found = noisyTenants(queue).sort((a, b) => a - b);
-  const numbers = noisy.map(([tenant]) => tenant).sort((a, b) => a - b);
+  const numbers = noisy.sort((a, b) => a - b);
   const same = found.length === numbers.length && found.every((each, i) => each === numbers[i]);
   return same
     ? undefined
