@@ -136,7 +136,7 @@ describe("fair queues", () => {
     const lookups = vi.spyOn(PagePool.prototype, "pageOf");
     const { leases, sequences } = receive(driver, 1_000);
     expect(sequences).toEqual(run(1, 1_000));
-    expect(lookups.mock.calls.length / 1_000).toBeLessThan(1_000);
+    expect(lookups.mock.calls.length / 1_000).toBeLessThan(20);
     lookups.mockRestore();
     driver.run([{ op: "tombstone", queue: 1, leases }]);
     expect(driver.machine.checkInvariants()).toBeUndefined();

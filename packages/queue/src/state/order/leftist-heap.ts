@@ -20,11 +20,26 @@ export interface HeapNodes {
   isBefore(a: number, b: number): boolean;
 }
 
-/** Inserts a node and returns the new root. */
-export function insertNode(nodes: HeapNodes, top: number, node: number): number {
+/**
+ * Inserts a node and returns the new root. `previous` may be any node of the heap. A caller that inserts in ascending
+ * order passes the last one, and the insertion then takes constant time.
+ */
+export function insertNode(
+  nodes: HeapNodes,
+  top: number,
+  node: number,
+  previous: number = NO_REFERENCE,
+): number {
   nodes.setLeft(node, NO_REFERENCE);
   nodes.setRight(node, NO_REFERENCE);
   nodes.setRank(node, 1);
+  const isLeaf = previous !== NO_REFERENCE && nodes.left(previous) === NO_REFERENCE;
+  if (isLeaf && nodes.isBefore(previous, node)) {
+    // A left child changes no rank.
+    nodes.setLeft(previous, node);
+    nodes.setParent(node, previous);
+    return top;
+  }
   const merged = merge(nodes, top, node);
   nodes.setParent(merged, NO_REFERENCE);
   return merged;

@@ -53,6 +53,8 @@ export class ReadyLevel {
   readonly #messages: HeapNodes;
   readonly #tenants: HeapNodes;
   #top = NO_REFERENCE;
+  /** The tenant that was listed last, while it is listed. A tenant with a new message belongs behind it. */
+  #newest = NO_REFERENCE;
 
   constructor(messages: HeapNodes, words: TenantWords, at: number) {
     this.#words = words;
@@ -85,11 +87,13 @@ export class ReadyLevel {
   }
 
   list(tenant: number): void {
-    if (this.first(tenant) !== NO_REFERENCE)
-      this.#top = insertNode(this.#tenants, this.#top, tenant);
+    if (this.first(tenant) === NO_REFERENCE) return;
+    this.#top = insertNode(this.#tenants, this.#top, tenant, this.#newest);
+    this.#newest = tenant;
   }
 
   unlist(tenant: number): void {
+    if (tenant === this.#newest) this.#newest = NO_REFERENCE;
     if (this.first(tenant) !== NO_REFERENCE)
       this.#top = removeNode(this.#tenants, this.#top, tenant);
   }
