@@ -1,3 +1,4 @@
+/** Tests the watchdog with real processes. */
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
