@@ -3,7 +3,7 @@
  * entry must never throw, except for an unknown entry version, which deliberately stops the state machine.
  */
 import { groupId, logIndex } from "@kqueuey/base";
-import { QueueMachine, readEntryHeader, readMatchVector } from "@kqueuey/queue";
+import { LEVEL_MAX, QueueMachine, readEntryHeader, readMatchVector } from "@kqueuey/queue";
 import { ENTRY_VERSION_MAX } from "../../../../packages/queue/src/format/entries/entry.ts";
 import { encodeEntry, entryOf } from "../../../../packages/queue/test/driver.ts";
 import { Decisions } from "../decisions.ts";
@@ -95,29 +95,27 @@ function samples(): readonly Uint8Array[] {
     encodeEntry([{ op: "delete", queue: 1 }], 50_000),
   ];
   const partitioned = partitioning(true).commands.map((command) => entryOf(command, 1_000));
-  const jobs = [
-    encodeEntry(
-      [
-        { op: "init", secret: 3 },
-        { op: "raise", level: 2 },
-        { op: "raise", level: 3 },
-        { op: "raise", level: 4 },
-        { op: "raise", level: 5 },
-        { op: "raise", level: 6 },
-      ],
-      1_000,
-    ),
-    ...jobControl().commands.map((command) => entryOf(command, 1_000)),
-  ];
-  const all = [...scenario, ...partitioned, ...jobs];
+  const jobs = [LEVEL_MAX - 1, LEVEL_MAX].map(jobEntriesAt);
+  const all = [...scenario, ...partitioned, ...jobs.flat()];
   const versions = all.map((entry) => readEntryHeader(entry)?.version);
   ensure(versions.includes(ENTRY_VERSION_MAX), "no sample has the newest entry version");
   const entries = scenario.map(framed);
   return [
     concatBytes(entries),
     concatBytes(partitioned.map(framed)),
-    concatBytes(jobs.map(framed)),
+    ...jobs.map((each) => concatBytes(each.map(framed))),
     ...entries.map((entry) => concatBytes([...entries.slice(0, 3), entry])),
+  ];
+}
+
+function jobEntriesAt(level: number): readonly Uint8Array[] {
+  const raises = Array.from(
+    { length: level - 1 },
+    (_, at) => ({ op: "raise", level: at + 2 }) as const,
+  );
+  return [
+    encodeEntry([{ op: "init", secret: 3 }, ...raises], 1_000),
+    ...jobControl().commands.map((command) => entryOf(command, 1_000)),
   ];
 }
 
