@@ -101,6 +101,10 @@ const RULES = {
   exemptsQuietGenerations: [0, 0, 0, 0, 0, 0, 1],
   /** The memory budget of the nodes replaces the capacities of a group, and `limitMemory` also evicts history. */
   hasNodeBudget: [0, 0, 0, 0, 0, 0, 1],
+
+  // Checkpoints
+  /** A checkpoint stores the messages that have never been received as runs, instead of one row for each. */
+  storesPageRuns: [0, 0, 0, 0, 0, 0, 1],
 } as const;
 
 /** For each level, the oldest version of the checkpoint header. A new version makes older releases refuse the data. */
