@@ -105,6 +105,10 @@ const RULES = {
   // Checkpoints
   /** A checkpoint stores the messages that have never been received as runs, instead of one row for each. */
   storesPageRuns: [0, 0, 0, 0, 0, 0, 1],
+
+  // Round trips
+  /** A run of a `ship` can take follow-up messages, so the `ship` can share the commit of their acknowledgement. */
+  shipsFollowUpRuns: [0, 0, 0, 0, 0, 0, 1],
 } as const;
 
 /** For each level, the oldest version of the checkpoint header. A new version makes older releases refuse the data. */
