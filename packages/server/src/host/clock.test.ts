@@ -96,6 +96,27 @@ describe("the monotonic clock", () => {
   });
 });
 
+test.each([true, false])(
+  "a stall before any reading is no anomaly (with uptime: %s)",
+  (hasUptime) => {
+    for (let stalledReading = 0; stalledReading < 20; stalledReading++) {
+      let nowMs = 1_000;
+      let readings = 0;
+      const read = (): number => {
+        if (readings++ === stalledReading) nowMs += 3_000;
+        return nowMs;
+      };
+      const uptime = hasUptime ? { uptimeMs: read } : {};
+      const clock = new HostClock({ monotonicMs: read, wallMs: read, ...uptime });
+      for (let second = 0; second < 10; second++) {
+        nowMs += 1_000;
+        clock.monotonicMs();
+        expect(clock.takeAnomalies()).toEqual({ suspendedMs: 0, steppedMs: 0 });
+      }
+    }
+  },
+);
+
 test("the uptime is undefined if its file is missing, empty or zero", () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-uptime-"));
   onTestFinished(() => fs.rmSync(directory, { recursive: true }));

@@ -46,16 +46,15 @@ export class HostClock implements Clock {
   /** The offset of `uptimeMs` from the monotonic clock at its first reading. */
   #uptimeAheadMs: number | undefined;
   #suspendedMs = 0;
-  /** The offset of the wall clock from the monotonic clock at the last comparison. */
-  #wallAheadMs: number;
+  /** The offset of the wall clock from the monotonic clock at the last comparison, if there was one. */
+  #wallAheadMs: number | undefined;
   #nextCompareMs = 0;
   #steppedMs = 0;
   #reportedSuspendedMs = 0;
 
   constructor(sources: ClockSources) {
     this.#sources = sources;
-    const countedMs = sources.monotonicMs();
-    this.#wallAheadMs = sources.wallMs() - countedMs;
+    this.#compareClocks(sources.monotonicMs());
   }
 
   nowMs(): WallTimeMs {
@@ -64,7 +63,8 @@ export class HostClock implements Clock {
 
   monotonicMs(): MonotonicMs {
     const counted = this.#sources.monotonicMs();
-    const divergence = this.#sources.wallMs() - counted - this.#suspendedMs - this.#wallAheadMs;
+    const wallAheadMs = this.#sources.wallMs() - counted - this.#suspendedMs;
+    const divergence = wallAheadMs - (this.#wallAheadMs ?? wallAheadMs);
     if (Math.abs(divergence) > DIVERGENCE_MAX_MS || counted >= this.#nextCompareMs)
       this.#compareClocks(counted);
     return monotonic(counted + this.#suspendedMs);
@@ -82,19 +82,19 @@ export class HostClock implements Clock {
   }
 
   #compareClocks(countedMs: number): void {
-    const { monotonicMs, wallMs } = this.#sources;
+    const wallMs = this.#sources.wallMs();
     const uptimeMs = this.#sources.uptimeMs?.();
+    // If the process stalled between the readings, their difference is neither a suspension nor a step. The next
+    // reading tries again.
+    if (this.#sources.monotonicMs() - countedMs > SAME_MOMENT_MS) return;
     if (uptimeMs !== undefined) {
-      // The process stalled between the two readings, so their difference is not a suspension. The next reading tries
-      // again.
-      if (monotonicMs() - countedMs > SAME_MOMENT_MS) return;
       this.#uptimeAheadMs ??= uptimeMs - countedMs;
       const gainedMs = Math.round(uptimeMs - countedMs - this.#uptimeAheadMs);
       if (gainedMs - this.#suspendedMs > SUSPENDED_MIN_MS) this.#suspendedMs = gainedMs;
     }
     this.#nextCompareMs = countedMs + COMPARE_INTERVAL_MS;
-    const wallAheadMs = wallMs() - countedMs - this.#suspendedMs;
-    const divergence = wallAheadMs - this.#wallAheadMs;
+    const wallAheadMs = wallMs - countedMs - this.#suspendedMs;
+    const divergence = wallAheadMs - (this.#wallAheadMs ?? wallAheadMs);
     if (Math.abs(divergence) > DIVERGENCE_MAX_MS) this.#steppedMs += Math.round(divergence);
     this.#wallAheadMs = wallAheadMs;
   }
