@@ -1,4 +1,5 @@
 /** Defines the Vitest projects. `scripts/checks/suites.ts` says which command runs which. */
+import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { V8_FLAGS } from "./packages/sim/src/campaign/v8-settings.ts";
@@ -93,8 +94,8 @@ const SYSTEM = {
   testTimeout: 300_000,
   hookTimeout: 300_000,
   expect: POLLING,
-  // These tests spend much of their time waiting for leases and elections.
-  maxWorkers: 3,
+  // Each file runs several processes, so a third file on two cores only makes all of them stall.
+  maxWorkers: Math.min(3, Math.max(2, availableParallelism())),
   sequence: { groupOrder: 1 },
 };
 

@@ -6,6 +6,9 @@ import { type Browser, type BrowserContextOptions, chromium, type Page } from "p
 
 const PATHS = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
 
+/** Like the timeout of `until`, this one catches hangs and must hold on a busy machine. */
+const TIMEOUT_MS = 120_000;
+
 /** The path of Chromium, or undefined if it is not installed. The tests are then skipped with a reason. */
 export const browserPath: string | undefined =
   process.env["CHROMIUM"] ?? PATHS.find((path) => existsSync(path));
@@ -43,6 +46,7 @@ export async function visit(
   options: BrowserContextOptions = {},
 ): Promise<Visit> {
   const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, ...options });
+  context.setDefaultTimeout(TIMEOUT_MS);
   const page = await context.newPage();
   const errors: string[] = [];
   const { host } = new URL(url);

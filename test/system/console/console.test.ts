@@ -44,8 +44,9 @@ describe("the console", () => {
     await cluster?.stop();
   });
 
-  beforeEach(({ skip }) => {
+  beforeEach(({ skip, onTestFailed }) => {
     if (browserPath === undefined) skip(NO_BROWSER);
+    onTestFailed(() => console.log(cluster.logs()));
   });
 
   const consoleUrl = (path: string, node = 1): string => `${cluster.url(node)}/console${path}`;
@@ -177,9 +178,7 @@ describe("the console", () => {
     await page.context().close();
   });
 
-  test("the console reports a killed leader and keeps working through the failover", {
-    timeout: 240_000,
-  }, async () => {
+  test("the console reports a killed leader and keeps working through the failover", async () => {
     const leader = await cluster.leader();
     const follower = cluster.otherThan(leader);
     const { page, errors } = await visit(browser, consoleUrl("", follower));
@@ -201,7 +200,11 @@ describe("the console", () => {
     await other.page.getByText(`Node ${leader} is unreachable`).waitFor();
 
     cluster.start(leader);
-    await page.getByText("The cluster is healthy.").waitFor();
+    await until(() => cluster.ready(leader), { what: "the restarted node to be ready" });
+    // If this fails, its message has the problems that the page shows instead.
+    await expect
+      .poll(() => page.getByRole("main").textContent())
+      .toContain("The cluster is healthy.");
     expect(errors).toEqual([]);
     // The node pushes changes, so the page must not poll.
     expect(

@@ -54,7 +54,7 @@ test("the console shows where the groups are, a move in progress and its complet
 
   // Once every node holds every queue, there is no placement to show.
   cluster.resume(target);
-  await placement.waitFor({ state: "detached", timeout: 120_000 });
+  await placement.waitFor({ state: "detached" });
   expect(errors).toEqual([]);
 });
 
