@@ -1,6 +1,5 @@
 /** The entry point of an edge process. `kqueuey serve` starts it, and expects this file next to main.ts. */
-import { runEdge, tuneV8 } from "@kqueuey/server";
-import { packageVersion } from "./version.ts";
+import { keepCompiledCode } from "./process/compiled-code.ts";
 
-tuneV8();
-runEdge(packageVersion());
+keepCompiledCode();
+await import("./run-edge.ts");

@@ -1,0 +1,20 @@
+/**
+ * Keeps V8 from discarding the compiled code of an idle node or edge.
+ *
+ * V8's memory reducer runs full collections when a process allocates little. They also free the hidden classes of
+ * objects that exist only during a request, and with them the optimised code that depends on those classes.
+ *
+ * V8 reads `--no-memory-reducer` only from Node's command line, which belongs to whoever starts the process. However,
+ * the reducer has a single timer, which V8 starts when the heap first grows by 1 MiB. If that timer never fires, the
+ * reducer never runs.
+ */
+import { setFlagsFromString } from "node:v8";
+
+/** Node converts the delay to an unsigned 64-bit number. The largest positive value would expire after 25 days. */
+const NEVER_MS = -1_000;
+
+/** Must be called before the process loads any large module, so its caller must import those dynamically. */
+export function keepCompiledCode(): void {
+  setFlagsFromString(`--gc-memory-reducer-start-delay-ms=${NEVER_MS}`);
+  setFlagsFromString("--no-flush-bytecode");
+}

@@ -1,0 +1,208 @@
+/** Connects the signals and standard streams of this process to `runCli`, and sets the exit code. */
+import { setMaxListeners } from "node:events";
+import { closeSync, fstatSync, openSync, readFileSync, writeSync } from "node:fs";
+import { extname } from "node:path";
+import { createInterface } from "node:readline";
+import type { Writable } from "node:stream";
+import { isatty } from "node:tty";
+import { fileURLToPath } from "node:url";
+import { createClient, linesOf } from "@kqueuey/client";
+import { DEV_FOLDER, DEV_STATE, runningEndpoints } from "./dev/state-file.ts";
+import type { CliContext } from "./environment.ts";
+import { EXIT_CODE } from "./errors/exit-code.ts";
+import { isInteractive } from "./process/interactive.ts";
+import { takeLauncherVariables } from "./process/launcher.ts";
+import { fileOutput, outputFlushed } from "./process/output.ts";
+import { ParentWatch } from "./process/parent-watch.ts";
+import { runCli } from "./program.ts";
+
+/** Reloads the configuration files. Set only after the command has called `becomeService`, as `serve` and `dev` do. */
+let reload: (() => void) | undefined;
+
+const stopping = new AbortController();
+// Every call in flight listens to this signal, so many listeners are not a leak.
+setMaxListeners(0, stopping.signal);
+
+/** Requests a graceful stop. A second request, such as a second Ctrl-C, exits immediately. */
+function stop(reason: string): void {
+  if (stopping.signal.aborted) process.exit(EXIT_CODE.interrupted);
+  stopping.abort(reason);
+}
+
+function listenToSignals(): void {
+  for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => stop(name));
+  process.on("SIGHUP", () => {
+    if (reload === undefined || isTerminalLost()) stop("SIGHUP");
+    else reload();
+  });
+  // Without listeners, SIGUSR1 makes Node open its debugger port and SIGUSR2 terminates the process.
+  for (const name of ["SIGUSR1", "SIGUSR2"] as const) process.on(name, () => reload?.());
+  // A node started by `kqueuey dev` stops when the launcher exits, even if the launcher was killed.
+  if (process.connected) {
+    process.on("disconnect", () => {
+      if (!stopping.signal.aborted) stop("the parent process exited");
+    });
+  }
+}
+
+/** How often a long-running command that npm started checks whether npm is still running. */
+const PARENT_CHECK_INTERVAL_MS = 1_000;
+
+/** Stops this process when its npm parent exits. Children of `kqueuey dev` use the IPC channel instead. */
+function stopWhenParentExits(): void {
+  if (process.connected) return;
+  const parentWatch = new ParentWatch(process.pid);
+  const timer = setInterval(() => {
+    if (!parentWatch.hasExited) return;
+    clearInterval(timer);
+    if (!stopping.signal.aborted) stop("the process that started this one exited");
+  }, PARENT_CHECK_INTERVAL_MS);
+  timer.unref();
+}
+
+const hadTerminal = [0, 1, 2].some((fd) => isatty(fd));
+
+/** Whether the controlling terminal has closed. This distinguishes a hangup from a SIGHUP that means "reload". */
+function isTerminalLost(): boolean {
+  if (!hadTerminal) return false;
+  try {
+    closeSync(openSync("/dev/tty", "r"));
+    return false;
+  } catch {
+    return true;
+  }
+}
+
+function openOutput(): Writable {
+  const { stdout } = process;
+  return isFile(1) ? fileOutput((bytes, from) => writeSync(1, bytes, from)) : stdout;
+}
+
+function isFile(fd: number): boolean {
+  try {
+    return fstatSync(fd).isFile();
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Exits when standard output fails, as when its reader closes the pipe (`kqueuey receive --follow | head`). The
+ * long-running commands `serve` and `dev` keep running.
+ */
+function exitOnOutputError(output: Writable): void {
+  output.on("error", (error: NodeJS.ErrnoException) => {
+    if (reload !== undefined) return;
+    if (error.code === "EPIPE") process.exit(EXIT_CODE.done);
+    process.stderr.write(`kqueuey: cannot write to standard output: ${error.message}\n`);
+    process.exit(EXIT_CODE.fault);
+  });
+}
+
+/** Whether standard input is a pipe or a file, rather than a terminal or the /dev/null of services and cron jobs. */
+function hasInput(): boolean {
+  try {
+    return !fstatSync(0).isCharacterDevice();
+  } catch {
+    return false;
+  }
+}
+
+function inputPart(): number | undefined {
+  const input = fstatSync(0);
+  return input.isFile() && input.size > 0 ? process.stdin.bytesRead / input.size : undefined;
+}
+
+/** Prompts in line mode rather than raw mode, so that Ctrl-C still raises SIGINT. */
+function ask(question: string): Promise<string> {
+  const { signal } = stopping;
+  const terminal = createInterface({
+    input: process.stdin,
+    output: process.stderr,
+    terminal: false,
+  });
+  return new Promise((resolve) => {
+    // After Ctrl-D or Ctrl-C the cursor is still on the prompt's line, so the caller gets a line feed to print.
+    terminal.once("close", () => resolve("\n"));
+    signal.addEventListener("abort", () => terminal.close(), { once: true });
+    terminal.question(question, (answer) => {
+      resolve(answer);
+      terminal.close();
+    });
+  });
+}
+
+/** Reports key presses in raw mode, in which Ctrl-C is an ordinary key. */
+function keys(pressed: (key: string) => void): () => void {
+  const { stdin } = process;
+  const onData = (bytes: Buffer): void => pressed(bytes.toString());
+  stdin.setRawMode(true);
+  stdin.on("data", onData);
+  return () => {
+    stdin.off("data", onData);
+    stdin.setRawMode(false);
+    stdin.pause();
+  };
+}
+
+const hasTerminals = [0, 1, 2].every((fd) => isatty(fd));
+
+listenToSignals();
+const output = openOutput();
+exitOnOutputError(output);
+// Ignore a closed standard error: the command continues, and its exit code reports the outcome.
+process.stderr.on("error", () => undefined);
+
+const context: CliContext = {
+  ...takeLauncherVariables(process.env),
+  out: (text) => {
+    output.write(text);
+  },
+  outTaken: () => outputFlushed(output, stopping.signal),
+  err: (text) => {
+    process.stderr.write(text);
+  },
+  outIsTerminal: process.stdout.isTTY === true,
+  errIsTerminal: process.stderr.isTTY === true,
+  isTyped: () => isInteractive(),
+  ...(hasTerminals ? { ask, keys } : {}),
+  screen: () => ({
+    rows: process.stdout.rows ?? 24,
+    // If standard output is redirected, progress is still drawn on standard error, so use its width.
+    columns: process.stdout.columns ?? process.stderr.columns ?? 80,
+  }),
+  lines: hasInput() ? () => linesOf(process.stdin) : undefined,
+  input: () => process.stdin,
+  inputPart,
+  readFile: (path) => readFileSync(path),
+  connect: (endpoints, { timeoutMs, accessKey, ca, onWaiting }) =>
+    createClient({
+      endpoints,
+      name: "kqueuey-cli",
+      ...(timeoutMs === undefined ? {} : { timeoutMs }),
+      ...(accessKey === undefined ? {} : { accessKey }),
+      ...(ca === undefined ? {} : { tls: { ca } }),
+      ...(onWaiting === undefined ? {} : { onWaiting }),
+    }),
+  signal: stopping.signal,
+  becomeService: (listener) => {
+    reload = listener;
+    stopWhenParentExits();
+  },
+  devCluster: () => runningEndpoints(`${DEV_FOLDER}/${DEV_STATE}`),
+  nowMs: () => performance.now(),
+  mainPath: fileURLToPath(new URL(`main${extname(import.meta.url)}`, import.meta.url)),
+};
+
+/** How long open handles, such as the sockets of a failed node, may delay the exit of a finished process. */
+const LINGER_MS = 1_000;
+
+/** Runs the command. A top-level await would deadlock in the bundle, where the commands import from this chunk. */
+export async function runProcess(): Promise<void> {
+  process.exitCode = await runCli(process.argv.slice(2), context);
+  // Wait until the output has been read, except in `serve` and `dev`, whose shutdown must not depend on a reader.
+  if (reload === undefined) await outputFlushed(output, stopping.signal);
+  // The IPC channel to `kqueuey dev` would keep the process alive.
+  if (process.connected) process.disconnect();
+  setTimeout(() => process.exit(), LINGER_MS).unref();
+}
