@@ -108,6 +108,27 @@ describe("reading bodies from disk", () => {
     expect(harness.reader.cacheBytes).toBeGreaterThan(20_000);
   });
 
+  test("concurrent requests read the entries that they have in common once", () => {
+    const harness = new Harness();
+    const refs = harness.addContiguous(1, 3, 988);
+    const wanted = [refs.slice(0, 2), refs.slice(1, 2), refs.slice(1)];
+    const results = wanted.map((some) => harness.startRead(some));
+    harness.fixture.disk.run();
+    expect(harness.takeReads()).toEqual(["1: 0-2000", "1: 2000-3000"]);
+    expect(results).toEqual(
+      wanted.map((some) => [{ ok: true, value: some.map((ref) => harness.fixture.record(ref)) }]),
+    );
+  });
+
+  test("a read that was in flight during a repair is repeated", () => {
+    const harness = new Harness();
+    const results = harness.startRead(harness.addContiguous(1, 1, 988));
+    harness.reader.forget();
+    harness.fixture.disk.run();
+    expect(harness.takeReads()).toEqual(["1: 0-1000", "1: 0-1000"]);
+    expect(results).toMatchObject([{ ok: true }]);
+  });
+
   test("reads are merged up to a gap of 16 KiB and a total of 256 KiB", () => {
     const harness = new Harness();
     const bytes = 112;

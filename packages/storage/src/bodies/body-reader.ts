@@ -10,7 +10,8 @@ import { type BodyFraming, type BodyRef, LOST_BODY } from "../api/store-types.ts
 import type { StoreDone, StoreFailure } from "../io/store-result.ts";
 import type { EntryCache } from "./entry-cache.ts";
 import type { EntryLocation, EntryMap } from "./entry-map.ts";
-import { CachedRange, RANGE_BYTES_MAX, RangeCache } from "./range-cache.ts";
+import { type CachedRange, RANGE_BYTES_MAX, RangeCache } from "./range-cache.ts";
+import { type PendingRead, RangeReader } from "./range-reader.ts";
 import { type Found, findRecord, type Missing, type ReadLookup } from "./record-finder.ts";
 import type { Repairer } from "./repairer.ts";
 import { IN_MEMORY } from "./segment-ledger.ts";
@@ -59,6 +60,7 @@ interface EntrySource {
 export class BodyReader {
   readonly #deps: BodyReaderDeps;
   readonly #recent = new RangeCache();
+  readonly #reads: RangeReader;
   /** In-flight requests by sequence number, oldest first. */
   readonly #active = new Map<number, Request>();
   #lastNumber = 0;
@@ -67,6 +69,7 @@ export class BodyReader {
 
   constructor(deps: BodyReaderDeps) {
     this.#deps = deps;
+    this.#reads = new RangeReader(deps.source, this.#recent);
   }
 
   /** The sequence number of the latest read request, for use with `isPast`. */
@@ -102,7 +105,7 @@ export class BodyReader {
 
   /** Invalidates all cached reads, because the data on disk has changed. */
   forget(): void {
-    this.#recent.clear();
+    this.#reads.invalidate();
     for (const request of this.#active.values()) request.ranges = [];
   }
 
@@ -185,7 +188,7 @@ export class BodyReader {
     }
     request.pending = stillPending;
     if (toSplit.length > 0) this.#split(number, request, new Set(toSplit));
-    else if (missing.length > 0) this.#fetch(number, request, mergeMissing(missing));
+    else if (missing.length > 0) this.#fetch(number, request, missing);
     else if (corrupt.size > 0) this.#repair(number, request, corrupt);
     else this.#finish(number, request);
   }
@@ -259,26 +262,32 @@ export class BodyReader {
   }
 
   /** Reads the first few ranges and then re-evaluates the request, since read-ahead may cover the rest. */
-  #fetch(number: number, request: Request, ranges: readonly Missing[]): void {
-    const now = ranges.slice(0, READS_MAX);
-    let open = now.length;
+  #fetch(number: number, request: Request, missing: readonly Missing[]): void {
+    const shared = new Set<PendingRead>();
+    const unread: Missing[] = [];
+    for (const range of missing) {
+      const pending = this.#reads.covering(range);
+      if (pending === undefined) unread.push(range);
+      else shared.add(pending);
+    }
+    const own = mergeMissing(unread).slice(0, READS_MAX);
+    let open = shared.size + own.length;
     let failed = false;
-    for (const range of now) {
-      const { segment, start } = range;
-      const length = this.#readAheadEnd(request, range) - start;
-      this.#deps.source.read({ segment, position: start, length }, (result) => {
-        open -= 1;
-        if (failed) return;
-        if (!result.ok) {
-          failed = true;
-          this.#fail(number, request, result.failure);
-          return;
-        }
-        const cached = new CachedRange(segment, start, result.value);
-        request.ranges.push(cached);
-        this.#recent.add(cached);
-        if (open === 0) this.#advance(number, request);
-      });
+    const arrived: StoreDone<CachedRange | undefined> = (result) => {
+      open -= 1;
+      if (failed) return;
+      if (!result.ok) {
+        failed = true;
+        this.#fail(number, request, result.failure);
+        return;
+      }
+      if (result.value !== undefined) request.ranges.push(result.value);
+      if (open === 0) this.#advance(number, request);
+    };
+    for (const { waiters } of shared) waiters.push(arrived);
+    for (const range of own) {
+      const length = this.#readAheadEnd(request, range) - range.start;
+      this.#reads.read({ segment: range.segment, position: range.start, length }, arrived);
     }
   }
 
