@@ -46,7 +46,8 @@ class Bench {
         },
         createSnapshot: (_done, from) => this.log.push(`snapshot from ${from}`),
         firstIndex: () => logIndex(this.firstIndex),
-        isCheckpointWorthwhile: (applied) => this.isWorthIt && applied === 3,
+        isCheckpointWorthwhile: (applied, isFollowerAway) =>
+          this.isWorthIt && !isFollowerAway && applied === 3,
         latestCheckpoint: () =>
           this.covered === undefined
             ? undefined
@@ -101,6 +102,17 @@ test("maintenance is due every 200 ms", () => {
 test("maintenance frees purged messages and reports their released bodies to the store", () => {
   expect(bench.run()).toEqual(["1 of 2 released", "needed from 10", "persisted dedup"]);
   expect(bench.run()).toEqual(["needed from 10", "persisted dedup"]);
+});
+
+test("the leader tells the store when a follower is away, so that it can postpone a checkpoint", () => {
+  const peer = (id: NodeId, active: boolean) => ({ id, active, match: logIndex(1) });
+  bench.isWorthIt = true;
+  bench.peers = [peer(two, false)];
+  expect(bench.run()).toContain("began");
+  bench.isLeader = true;
+  expect(bench.run()).not.toContain("began");
+  bench.peers = [peer(one, false), peer(two, true)];
+  expect(bench.run()).toContain("began");
 });
 
 test("the leader keeps the log for active followers, and Raft compacts what the store has dropped", () => {

@@ -116,7 +116,7 @@ export class CheckpointScheduler {
       // The checkpoint that a restore wrote still marks the restore as pending, so it is replaced at once.
       context.machine.restoreCompletedIndex > checkpointed ||
       (isNew && stats.uncheckpointedBytes >= due) ||
-      this.#store.isCheckpointWorthwhile(applied);
+      this.#store.isCheckpointWorthwhile(applied, context.isLeader && this.#isFollowerAway());
     if (isDue) this.checkpoint(context);
   }
 
@@ -145,6 +145,11 @@ export class CheckpointScheduler {
     this.#snapshotRequests = this.#snapshotRequests.filter(({ from }) => from > covered);
     for (const { from, done } of ready) this.#store.createSnapshot(done, from);
     return this.#snapshotRequests.some(({ from }) => from <= applied);
+  }
+
+  #isFollowerAway(): boolean {
+    const { id, peers } = this.#raft.status();
+    return peers.some((peer) => peer.id !== id && !peer.active);
   }
 
   #compactLog(context: MaintenanceContext, nowMs: MonotonicMs): void {

@@ -107,8 +107,12 @@ export interface GroupStore {
     meta: Pick<CheckpointMeta, "index" | "term" | "membership">,
     done: StoreDone<CheckpointMeta>,
   ): boolean;
-  /** Whether a checkpoint at `applied` would free WAL space that would otherwise stay in use for long. */
-  isCheckpointWorthwhile(applied: LogIndex): boolean;
+  /**
+   * Whether a checkpoint at `applied` would free WAL space that would otherwise stay in use for long, or would shorten
+   * a restart considerably. The latter does not count if `isFollowerAway`, because that follower might then need a
+   * snapshot instead of the log.
+   */
+  isCheckpointWorthwhile(applied: LogIndex, isFollowerAway?: boolean): boolean;
   /** Writes up to about `bytesMax` bytes of the running checkpoint. Returns true if more work is ready. */
   pump(bytesMax: number): boolean;
   /** The newest durable checkpoint, if any. */
