@@ -198,13 +198,14 @@ export class MapChunk {
     const count = reader.u16();
     if (count === 0 || count > CHUNK_ENTRIES) return undefined;
     const chunk = new MapChunk(number, count);
+    chunk.#count = count;
     let previous = -1;
-    for (let at = 0; at < count && reader.ok; at++) {
+    for (let row = 0; row < count && reader.ok; row++) {
       const slot = reader.u16();
       const inBodySegment = (reader.u8() & IN_BODY_SEGMENT) !== 0;
       if (slot <= previous || slot >= CHUNK_ENTRIES) return undefined;
       previous = slot;
-      const row = chunk.insert(slot);
+      chunk.#slots[row] = slot;
       const segment = reader.u32();
       const position = reader.u32();
       const packed = reader.u32();
