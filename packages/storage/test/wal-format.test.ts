@@ -15,9 +15,11 @@ import {
   sameSalt,
 } from "../src/wal/format.ts";
 import {
+  DETACHED_RECORD_BYTES,
   decodeDirectory,
   ENTRY_RECORD_BYTES,
   EXTENT_RECORD_BYTES,
+  encodeDetached,
   encodeDropped,
   encodeEntry,
   encodeExtent,
@@ -87,6 +89,9 @@ function encode(into: ByteWriter, record: WalRecord): void {
       break;
     case "segmentSealed":
       encodeSealed(into, record.segment, record.lastGroup);
+      break;
+    case "segmentDetached":
+      encodeDetached(into, record.segment, record);
       break;
     case "segmentReclaimed":
       encodeReclaimed(into, record.segment);
@@ -230,6 +235,7 @@ describe("the write group directory", () => {
       { kind: "logExtent", group, compacted: { index: logIndex(1), term: term(2) }, last: point },
       { kind: "segmentSealed", segment: 0xffff_fffe as SegmentId, lastGroup: 2 ** 52 },
       { kind: "segmentReclaimed", segment: 0xffff_fffd as SegmentId },
+      { kind: "segmentDetached", segment: 0xffff_fffc as SegmentId, bytes: 8_192, dataBytes: 77 },
       { kind: "entry", ...entry, entryKind: "noop" },
       { kind: "entry", ...entry, entryKind: "membership" },
       { kind: "groupDropped", group, segment: 0xffff_fffc as SegmentId, repeated: true },
@@ -243,9 +249,10 @@ describe("the write group directory", () => {
     });
     expect(decodeDirectory(writer.take(), records.length)).toEqual({ kind: "records", records });
     // The writer uses these constants to decide what fits.
-    expect([lengths[4], lengths[6], lengths[7]]).toEqual([
+    expect([lengths[4], lengths[6], lengths[7], lengths[8]]).toEqual([
       EXTENT_RECORD_BYTES,
       RECLAIMED_RECORD_BYTES,
+      DETACHED_RECORD_BYTES,
       ENTRY_RECORD_BYTES,
     ]);
   });

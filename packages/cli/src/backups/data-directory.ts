@@ -20,14 +20,15 @@ export function isDataDirectory(path: string): boolean {
 export async function readDataDirectory(
   context: CliContext,
   path: string,
-  verb: string,
+  purpose: "verify" | "salvage",
 ): ReturnType<typeof checkDirectory> {
   const { signal } = context;
-  const progress = new Progress(context, verb, "%");
-  const result = checkDirectory(path, (fraction) => {
+  const progress = new Progress(context, purpose === "verify" ? "checked" : "read", "%");
+  const show = (fraction: number): void => {
     // The check cannot be cancelled. After Ctrl-C it keeps reading until the process exits, which is soon.
     if (!signal.aborted) progress.show({ done: fraction * 100, fraction });
-  });
+  };
+  const result = checkDirectory(path, show, purpose);
   const interrupted = whenAborted(signal).then(() => {
     throw new KQueueyError("CANCELLED", "interrupted");
   });
@@ -40,7 +41,7 @@ export async function verifyDataDirectory(
   path: string,
   options: { readonly json: boolean | undefined },
 ): Promise<void> {
-  const result = await readDataDirectory(context, path, "checked");
+  const result = await readDataDirectory(context, path, "verify");
   if (result.kind === "read") {
     const corrupt = result.queues.filter((queue) => queue.damaged > 0);
     const lines =
@@ -83,4 +84,5 @@ function corruptionLines(path: string, queues: readonly VerifiedQueue[]): readon
 const LOST_STATE_ADVICE = [
   "Leave the directory as it is and start the node while a quorum of the others is running: it reports that it lost",
   "its state and copies all data from them. If there is no quorum any more, restore the latest backup.",
+  "If the node starts without that report, it no longer needs the corrupt data.",
 ];

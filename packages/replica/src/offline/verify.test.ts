@@ -51,6 +51,8 @@ class StoppedNode {
   };
   readonly #log: Entry[] = [];
   #nowMs = 0;
+  /** How long a run idles before it ends, in rounds of 100 ms. */
+  idleRounds = 0;
 
   /** Simulates one run of the node that appends these entries and optionally takes a checkpoint. */
   run(entries: readonly Command[], hasCheckpoint = false): void {
@@ -84,6 +86,7 @@ class StoppedNode {
         this.#tick((nowMs) => storage.tick(nowMs));
       }
     }
+    for (let round = 0; round < this.idleRounds; round++) this.pass((nowMs) => storage.tick(nowMs));
     storage.close(() => undefined);
     this.disk.run();
   }
@@ -115,7 +118,10 @@ class StoppedNode {
     return files;
   }
 
-  verify(): { readonly found: VerifyResult; readonly progress: readonly number[] } {
+  verify(purpose?: "salvage"): {
+    readonly found: VerifyResult;
+    readonly progress: readonly number[];
+  } {
     const results: VerifyResult[] = [];
     const progress: number[] = [];
     const verifier = new DirectoryVerifier(
@@ -123,7 +129,7 @@ class StoppedNode {
       (part) => progress.push(part),
       (found) => results.push(found),
     );
-    verifier.begin();
+    verifier.begin(purpose);
     this.pass((nowMs) => verifier.tick(nowMs));
     expect(results).toHaveLength(1);
     return { found: must(results[0], "a result"), progress };
@@ -228,6 +234,16 @@ describe("DirectoryVerifier", () => {
     const text = salvagedText(node, found);
     expect(text).toContain("old body");
     expect(text).toContain("new body");
+  });
+
+  test("a corrupt header in a detached segment fails verification but does not prevent a salvage", () => {
+    const large = Array.from({ length: 20 }, (_, at) => send(`message ${at}.`.padEnd(MIB / 4)));
+    node.idleRounds = 3;
+    node.run([creationOf(ORDERS, "orders"), ...large], true);
+    node.corrupt("message 1.");
+    node.disk.contents("wal/0000000001.seg").fill(0, 0, 8);
+    expect(node.verify("salvage").found).toMatchObject({ queues: [{ messages: 20, damaged: 1 }] });
+    expect(node.verify().found).toMatchObject({ kind: "failed", failure: { code: "damaged" } });
   });
 
   test("verification counts the corrupt messages of each queue across batches", () => {

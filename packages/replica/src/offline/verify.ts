@@ -1,6 +1,6 @@
 /**
  * Verifies the data directory of a stopped node: for each group, its checkpoint, the log after the checkpoint, and
- * every message body. The verifier opens the directory exactly as a starting node does, so it finds the same problems.
+ * every message body. The verifier opens the directory as a starting node does, but skips no WAL segment.
  * Opening involves writes, so the host must supply a disk that does not pass writes on to the directory.
  */
 import { logIndex, type MonotonicMs, must, nodeId } from "@kqueuey/base";
@@ -72,8 +72,11 @@ export class DirectoryVerifier {
     this.#storage?.tick(nowMs);
   }
 
-  /** Starts the verification by reading the node's identity. */
-  begin(): void {
+  /**
+   * Starts the verification by reading the node's identity. A salvage reads only the live bodies of detached WAL
+   * segments, as a node does, so that corruption of data that nothing needs cannot prevent it.
+   */
+  begin(purpose: "verify" | "salvage" = "verify"): void {
     const { disk, crc32 } = this.#ports;
     readWholeFile(disk, "node.meta", (read) => {
       const found =
@@ -82,11 +85,11 @@ export class DirectoryVerifier {
         const message = "node.meta is missing or unreadable";
         this.#end({ kind: "refused", rejection: { kind: "damaged-identity", message } });
       } else if ("kind" in found) this.#end({ kind: "refused", rejection: found });
-      else this.#open(found);
+      else this.#open(found, purpose);
     });
   }
 
-  #open({ clusterId, nodeId }: NodeMeta): void {
+  #open({ clusterId, nodeId }: NodeMeta, purpose: "verify" | "salvage"): void {
     this.#nodeId = nodeId;
     this.#clusterId = clusterId;
     const config = {
@@ -94,6 +97,7 @@ export class DirectoryVerifier {
       nodeId,
       groups: [METADATA_GROUP],
       framing: BODY_FRAMING,
+      wal: { verifiesDetached: purpose === "verify" },
       onFailure: (failure: StoreFailure) => this.#fail(failure),
     };
     openNodeStorage(config, this.#ports, (opened) => {

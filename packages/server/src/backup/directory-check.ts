@@ -28,6 +28,7 @@ const TICK_MS = 5;
 export async function checkDirectory(
   directory: string,
   progress: (part: number) => void,
+  purpose: "verify" | "salvage" = "verify",
 ): Promise<VerifyResult> {
   await assertUnused(directory, "stop the node first, or query it with kqueuey cluster status");
   const found = await new Promise<VerifyResult>((resolve) => {
@@ -42,7 +43,7 @@ export async function checkDirectory(
       resolve(result);
     });
     const ticking = setInterval(() => inspection.tick(nodeClock.monotonicMs()), TICK_MS);
-    inspection.begin();
+    inspection.begin(purpose);
   });
   await assertUnused(directory, "a node was started during the check, so the result is not valid");
   return found.kind === "read" ? { ...found, queues: sumPartitions(found.queues) } : found;

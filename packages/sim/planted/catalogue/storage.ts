@@ -144,6 +144,23 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
+    name: "detach-a-segment-that-no-checkpoint-covers",
+    promise: "an acknowledged send is never lost",
+    patches: [
+      {
+        file: "storage/src/wal/wal-writer.ts",
+        find: 'sealed.segment.state = "sealed";',
+        replace: 'sealed.segment.state = "sealed";\n    this.detach(sealed.segment.id);',
+      },
+    ],
+    caughtBy: ["run", "log-matching"],
+    plan: (plan) =>
+      withFaults(withSmallFiles(faultFree(plan)), PACE, (atMs) => [
+        { kind: "power-cut", atMs, durationMs: 100 },
+      ]),
+    seedsMax: 5,
+  },
+  {
     name: "serve-a-body-from-a-segment-already-reused",
     promise: "only messages that were sent are delivered",
     patches: [

@@ -265,6 +265,7 @@ export class WalHarness {
     }
     for (const segment of this.wal.coveredSegments()) {
       if (this.random.chance(2, 3)) this.wal.reclaim(segment);
+      else if (segment % 2 === 0) this.wal.detach(segment);
     }
   }
 

@@ -1,7 +1,7 @@
 /** Tests `GroupEngine` through the replica's interface: statistics, log retention, caching and space reclamation. */
 import { crc32 } from "node:zlib";
 import { groupId, logIndex, must, term } from "@kqueuey/base";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import {
   areReadable,
   beginCheckpoint,
@@ -15,6 +15,7 @@ import type { BodyRef } from "../api/store-types.ts";
 import type { StoreResult } from "../io/store-result.ts";
 import { body } from "../testing/body-fixture.ts";
 import { ToyNode } from "../testing/toy-node.ts";
+import { WalWriter } from "../wal/wal-writer.ts";
 
 describe("GroupEngine", () => {
   test("stats reports the log, the live bodies and the bytes that a restart would replay", () => {
@@ -122,12 +123,13 @@ describe("GroupEngine", () => {
     const alive = sparse(node);
     node.checkpoint();
     const segments = (): number => node.storage?.walStats().segments ?? 0;
-    const before = segments();
+    // The detach records start another segment.
+    const before = segments() + 1;
     node.run(4_000);
     expect(node.store.stats().bodySegments).toBe(1);
     expect(segments()).toBe(before);
     node.run(3_000);
-    expect(segments()).toBeLessThan(before);
+    expect(segments()).toBeLessThan(before - 1);
     expect(areReadable(node, alive)).toBe(true);
     // Recently read data stays cached.
     expect(node.store.stats().cacheBytes).toBeGreaterThan(0);
@@ -137,6 +139,9 @@ describe("GroupEngine", () => {
   });
 
   test("after a restart, the log starts after the entries that compaction moved", () => {
+    // The detach records, which also move the start of the log, may be missing on a full disk.
+    const detach = vi.spyOn(WalWriter.prototype, "detach").mockReturnValue();
+    onTestFinished(() => detach.mockRestore());
     const node = started({ cacheBytesMax: 0 });
     const alive = sparse(node);
     node.checkpoint();

@@ -18,6 +18,7 @@ const NO_SPARE_SEGMENT = {
     spareBytes: 0,
   }),
   surrenderSegment: () => undefined,
+  detach: () => undefined,
 };
 
 function segmentId(value: number): SegmentId {

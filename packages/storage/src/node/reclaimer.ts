@@ -2,6 +2,7 @@
  * Frees WAL segment files that are no longer needed. All Raft groups share the segments, so a segment is freed only
  * when all of this holds for every group: a durable checkpoint covers its entries, no follower needs them, it has no
  * live (still referenced) message bodies, no checkpoint manifest references it, and compaction is not reading it.
+ * As soon as the first two conditions hold, the segment is detached from the Raft logs, and a restart does not read it.
  *
  * A segment that is less than half live is compacted, unless its live data is still shrinking quickly. Without that
  * exception, a queue that is drained in order would have half of its bodies copied just before they are released.
@@ -19,7 +20,7 @@ const STABLE_FRACTION: number = 1 / 32;
 
 type Segments = Pick<
   Wal,
-  "coveredSegments" | "segments" | "reclaim" | "space" | "surrenderSegment"
+  "coveredSegments" | "segments" | "reclaim" | "detach" | "space" | "surrenderSegment"
 >;
 type Meter = Pick<SpaceMeter, "room" | "isExhausted" | "compactionBytes">;
 type SegmentUser = Pick<
@@ -116,6 +117,7 @@ export class Reclaimer {
     }
     if (!isReleasable) return false;
     for (const [group, last] of segment.lastIndexes) this.#groups.get(group)?.release(last);
+    this.#wal.detach(segment.id);
     return true;
   }
 

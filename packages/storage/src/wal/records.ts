@@ -33,6 +33,8 @@ const SEGMENT_SEALED = 6;
 const SEGMENT_RECLAIMED = 7;
 const GROUP_DROPPED = 8;
 const SKIPPABLE_FROM = 128;
+/** A version that skips this record reads the segment like any other sealed one. */
+const SEGMENT_DETACHED = 129;
 
 /** Bytes before a record's body. */
 const PREFIX_BYTES = 6;
@@ -42,6 +44,8 @@ export const ENTRY_RECORD_BYTES: number = PREFIX_BYTES + 24;
 export const EXTENT_RECORD_BYTES: number = PREFIX_BYTES + 32;
 /** Size of a segment-reclaimed record. */
 export const RECLAIMED_RECORD_BYTES: number = PREFIX_BYTES + 4;
+/** Size of a segment-detached record. */
+export const DETACHED_RECORD_BYTES: number = PREFIX_BYTES + 12;
 /** Maximum length of the path in a snapshot marker, in bytes. */
 export const MARKER_PATH_BYTES_MAX = 1024;
 
@@ -107,6 +111,16 @@ export interface SegmentReclaimedRecord {
   readonly segment: SegmentId;
 }
 
+/** A sealed segment is kept only for its message bodies, so recovery need not read it. Segment heads repeat this. */
+export interface SegmentDetachedRecord {
+  readonly kind: "segmentDetached";
+  readonly segment: SegmentId;
+  /** The length of the file. */
+  readonly bytes: number;
+  /** The size of all entry data in the file. */
+  readonly dataBytes: number;
+}
+
 /** A Raft group was removed from this node. All its earlier records are void, and later ones start a new log. */
 export interface GroupDroppedRecord {
   readonly kind: "groupDropped";
@@ -126,6 +140,7 @@ export type WalRecord =
   | LogExtentRecord
   | SegmentSealedRecord
   | SegmentReclaimedRecord
+  | SegmentDetachedRecord
   | GroupDroppedRecord;
 
 /** The result of decoding a directory. `newer` is a record kind of a newer version; `malformed` is corruption. */
@@ -197,6 +212,19 @@ export function encodeReclaimed(into: ByteWriter, segment: SegmentId): void {
   end(into, at);
 }
 
+/** Appends a segment-detached record. */
+export function encodeDetached(
+  into: ByteWriter,
+  segment: SegmentId,
+  sizes: Pick<SegmentDetachedRecord, "bytes" | "dataBytes">,
+): void {
+  const at = begin(into, SEGMENT_DETACHED, { group: NO_GROUP, detail: 0 });
+  into.u32(segment);
+  into.u32(sizes.bytes);
+  into.u32(sizes.dataBytes);
+  end(into, at);
+}
+
 /** Appends a group-dropped record. */
 export function encodeDropped(into: ByteWriter, record: Omit<GroupDroppedRecord, "kind">): void {
   const at = begin(into, GROUP_DROPPED, { group: record.group, detail: record.repeated ? 1 : 0 });
@@ -255,9 +283,8 @@ function end(into: ByteWriter, bodyAt: number): void {
 }
 
 function decodeBody(body: ByteReader, prefix: Prefix): WalRecord | "newer" | "malformed" | "skip" {
-  if (prefix.kind >= SKIPPABLE_FROM) return "skip";
   const record = decodeKnown(body, prefix);
-  if (record === undefined) return "newer";
+  if (record === undefined) return prefix.kind >= SKIPPABLE_FROM ? "skip" : "newer";
   return body.ok && body.remaining === 0 ? record : "malformed";
 }
 
@@ -283,6 +310,10 @@ function decodeKnown(body: ByteReader, prefix: Prefix): WalRecord | undefined {
       return { kind: "segmentSealed", segment: body.u32() as SegmentId, lastGroup: body.u53() };
     case SEGMENT_RECLAIMED:
       return { kind: "segmentReclaimed", segment: body.u32() as SegmentId };
+    case SEGMENT_DETACHED: {
+      const segment = body.u32() as SegmentId;
+      return { kind: "segmentDetached", segment, bytes: body.u32(), dataBytes: body.u32() };
+    }
     case GROUP_DROPPED: {
       const segment = body.u32() as SegmentId;
       return { kind: "groupDropped", group, segment, repeated: prefix.detail === 1 };

@@ -2,15 +2,15 @@
  * The state that results from replaying the WAL's records in order: the same tables that the writer maintains, plus the
  * location of every entry's data.
  *
- * The sequence of segment files may have gaps, because segments are reclaimed. The first write of each segment
- * therefore records what remained of each Raft log. At the end of the replay, the only missing entries must be those
- * that were deliberately compacted.
+ * The sequence of segments may have gaps, because reclaimed and detached ones are not read. The first write of each
+ * segment therefore records what remained of each Raft log. At the end of the replay, the only missing entries must be
+ * those that were deliberately compacted.
  */
 import { type GroupId, type LogIndex, logIndex, term } from "@kqueuey/base";
 import { GroupLog, LOG_START } from "./group-log.ts";
 import { GroupLogs } from "./group-logs.ts";
 import { type Placement, Placements } from "./placements.ts";
-import type { EntryRecord, LogExtentRecord, WalRecord } from "./records.ts";
+import type { EntryRecord, LogExtentRecord, SegmentDetachedRecord, WalRecord } from "./records.ts";
 import type { ScannedGroup } from "./scan.ts";
 import { Segment, SegmentTable } from "./segments.ts";
 import type { LogPoint, PlacementRun, RecoveredGroup, SegmentId, SnapshotMarker } from "./types.ts";
@@ -79,6 +79,14 @@ export class RecoveredState {
     segment.state = "sealed";
     this.segments.add(segment);
     return segment;
+  }
+
+  /** Registers a detached segment in place of applying its write groups. */
+  addDetached(record: SegmentDetachedRecord, lastGroup: number): void {
+    const segment = this.addSegment(record.segment, record.bytes);
+    segment.isDetached = true;
+    segment.dataBytes = record.dataBytes;
+    segment.lastGroup = lastGroup;
   }
 
   /**
@@ -194,6 +202,7 @@ export class RecoveredState {
         return undefined;
       case "segmentSealed":
       case "segmentReclaimed":
+      case "segmentDetached":
         // Recovery already used these records to decide which segments to read.
         return undefined;
     }

@@ -5,6 +5,10 @@
  * Its first write group, the head, lists the older segments that are needed and the last write group of each, so a
  * missing, truncated or altered segment is detected.
  *
+ * A detached segment holds no part of any Raft log, only message bodies that checkpoints locate. Recovery checks the
+ * length of its file and does not read it, so its work does not grow with the backlog. Every later read of a body
+ * verifies it against the checksum in the checkpoint.
+ *
  * In the last segment, the first position without a valid write group is the end of the WAL, unless a later write group
  * exists. Only one write is in flight at a time, so a later write group proves that the invalid write group had been
  * reported durable. That is corruption, and nothing is truncated. Without a later write group, the end is either clean
@@ -13,7 +17,7 @@
  * If only the data of entries is corrupt, the WAL's structure is intact. Recovery lists those entries, so that they can
  * be repaired from peers.
  */
-import { assert, must, type NewerFormat } from "@kqueuey/base";
+import { must, type NewerFormat } from "@kqueuey/base";
 import type { DirectoryEntry, DiskError, FileHandle } from "../io/disk.ts";
 import {
   BLOCK_BYTES,
@@ -23,6 +27,7 @@ import {
   newerLog,
   type SegmentSalt,
 } from "./format.ts";
+import type { SegmentDetachedRecord } from "./records.ts";
 import { RecoveredState } from "./recovered-state.ts";
 import {
   findLaterGroup,
@@ -77,11 +82,17 @@ export function recoverLog(
   new Recovery(deps, input, done).start();
 }
 
+/** The last segment is read a second time if it has more records than this, to bound the memory of recovery. */
+const RETAINED_RECORDS_MAX = 65_536;
+
 /** What the first pass learns from the last segment, before any record is applied. */
 interface LastSegment {
   readonly listed: ListedSegment;
   /** The needed segments, in ascending order of id, each with the number of its last write group. */
   readonly sealed: Map<SegmentId, number>;
+  readonly detached: Map<SegmentId, SegmentDetachedRecord>;
+  /** The valid write groups, without their data, or undefined if they have too many records to retain. */
+  groups: ScannedGroup[] | undefined;
   lastGroup: ScannedGroup | undefined;
   end: Extract<ScanResult, { kind: "end" }> | undefined;
 }
@@ -163,14 +174,26 @@ class Recovery {
 
   /** First pass over the last segment: which segments are needed, and where the log ends. */
   #readLast(at: number, listed: ListedSegment): void {
-    const last: LastSegment = { listed, sealed: new Map(), lastGroup: undefined, end: undefined };
+    const last: LastSegment = {
+      listed,
+      sealed: new Map(),
+      detached: new Map(),
+      groups: [],
+      lastGroup: undefined,
+      end: undefined,
+    };
+    let records = 0;
     this.#withFile(listed, (file, close) => {
       const segment: SegmentFile = { ...listed, file };
       const visit = (group: ScannedGroup): void => {
         last.lastGroup = group;
+        records += group.records.length;
+        if (records > RETAINED_RECORDS_MAX) last.groups = undefined;
+        last.groups?.push(group);
         for (const record of group.records) {
           if (record.kind === "segmentSealed") last.sealed.set(record.segment, record.lastGroup);
           if (record.kind === "segmentReclaimed") last.sealed.delete(record.segment);
+          if (record.kind === "segmentDetached") last.detached.set(record.segment, record);
         }
       };
       scanSegment(this.#deps, { segment, visit }, (result) => {
@@ -259,40 +282,33 @@ class Recovery {
       this.#finishIntact({ end: undefined, ready, leftOver: [] });
       return;
     }
-    const needed = [...last.sealed];
-    const applyFrom = (at: number): void => {
-      const next = needed[at];
-      if (next === undefined) {
-        this.#applyLast(last, ready);
-        return;
+    const files = new Map(this.#listed.map((listed) => [listed.id, listed]));
+    const needed = [...last.sealed].reverse();
+    const applyRest = (): void => {
+      for (let next = needed.pop(); next !== undefined; next = needed.pop()) {
+        const [id, lastGroup] = next;
+        const listed = files.get(id);
+        if (listed === undefined) {
+          this.#finishCorrupt(id, 0, "the file is missing");
+          return;
+        }
+        const detached = last.detached.get(id);
+        // The scan reports a file whose length has changed.
+        if (detached?.bytes !== listed.bytes || this.#config.verifiesDetached === true) {
+          this.#applySegment(listed, lastGroup, applyRest);
+          return;
+        }
+        this.#state.addDetached(detached, lastGroup);
       }
-      const [id, lastGroup] = next;
-      const listed = this.#listed.find((candidate) => candidate.id === id);
-      if (listed === undefined) {
-        this.#finishCorrupt(id, 0, "the file is missing");
-        return;
-      }
-      this.#applySegment(listed, lastGroup, (applied) => {
-        if (applied.segment.lastGroup === lastGroup) applyFrom(at + 1);
-        else
-          this.#finishCorrupt(
-            id,
-            applied.position,
-            `${applied.reason}, before the segment's last write group ${lastGroup}`,
-          );
-      });
+      this.#applyLast(last, ready);
     };
-    applyFrom(0);
+    applyRest();
   }
 
   #applyLast(last: LastSegment, ready: readonly ListedSegment[]): void {
     const lastGroup = must(last.lastGroup, "the last segment holds a group");
-    this.#applySegment(last.listed, lastGroup.header.number, (applied) => {
-      const { header, position, bytes } = lastGroup;
-      assert(
-        applied.segment.lastGroup === header.number,
-        "both passes over the last segment agree",
-      );
+    const { header, position, bytes } = lastGroup;
+    const finish = (): void => {
       const hole = this.#state.findHole();
       if (hole !== undefined) {
         this.#finishCorrupt(last.listed.id, position, hole);
@@ -306,22 +322,23 @@ class Recovery {
         torn: must(last.end, "the last segment was read").torn,
       };
       this.#finishIntact({ end, ready, leftOver });
-    });
+    };
+    if (last.groups === undefined) {
+      this.#applySegment(last.listed, header.number, finish);
+      return;
+    }
+    const segment = this.#state.addSegment(last.listed.id, last.listed.bytes);
+    for (const group of last.groups) {
+      const reason = this.#applyGroup(segment, group);
+      if (reason === undefined) continue;
+      this.#finishCorrupt(segment.id, group.position, reason);
+      return;
+    }
+    finish();
   }
 
-  /**
-   * Applies a segment's write groups until it reaches an invalid write group. Those up to number `durable` are known to
-   * have been durable.
-   */
-  #applySegment(
-    listed: ListedSegment,
-    durable: number,
-    done: (applied: {
-      readonly segment: Segment;
-      readonly position: number;
-      readonly reason: string;
-    }) => void,
-  ): void {
+  /** Reads and applies a segment's write groups, which are known to have been durable and to end with `lastGroup`. */
+  #applySegment(listed: ListedSegment, lastGroup: number, done: () => void): void {
     const segment = this.#state.addSegment(listed.id, listed.bytes);
     let problem: { readonly position: number; readonly reason: string } | undefined;
     const visit = (group: ScannedGroup): void => {
@@ -333,11 +350,14 @@ class Recovery {
       scanSegment(this.#deps, { segment: { ...listed, file }, visit }, (result) => {
         close();
         const unproven = result.kind === "end" ? result.unproven : undefined;
-        if (unproven !== undefined && unproven.header.number <= durable) visit(unproven);
+        if (unproven !== undefined && unproven.header.number <= lastGroup) visit(unproven);
         if (problem !== undefined) this.#finishCorrupt(listed.id, problem.position, problem.reason);
-        else if (result.kind === "end") {
-          done({ segment, position: result.position, reason: result.reason });
-        } else this.#scanFailed(result, listed);
+        else if (result.kind !== "end") this.#scanFailed(result, listed);
+        else if (segment.lastGroup === lastGroup) done();
+        else {
+          const what = `${result.reason}, before the segment's last write group ${lastGroup}`;
+          this.#finishCorrupt(listed.id, result.position, what);
+        }
       });
     });
   }

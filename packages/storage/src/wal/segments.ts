@@ -15,6 +15,8 @@ export class Segment {
   lastGroup = 0;
   dataBytes = 0;
   pins = 0;
+  /** True once the segment is recorded as holding no part of any Raft log. */
+  isDetached = false;
   /** For each Raft group, the highest index in this segment that is still part of the group's log. */
   readonly lastIndexes: Map<GroupId, LogIndex> = new Map();
 
@@ -39,6 +41,7 @@ export class Segment {
 export class SegmentTable {
   /** Ascending by id, since ids only grow. */
   readonly #segments = new Map<SegmentId, Segment>();
+  #newestId = 0;
 
   get count(): number {
     return this.#segments.size;
@@ -63,7 +66,8 @@ export class SegmentTable {
   }
 
   add(segment: Segment): void {
-    for (const id of this.#segments.keys()) assert(id < segment.id, "segment ids only grow");
+    assert(this.#newestId < segment.id, "segment ids only grow");
+    this.#newestId = segment.id;
     this.#segments.set(segment.id, segment);
   }
 

@@ -61,6 +61,8 @@ export interface WalConfig {
   readonly syncMode: SyncMode;
   /** Maximum number of open segment files, excluding the active one. Default 64. */
   readonly openFilesMax: number;
+  /** If true, recovery also reads and verifies the detached segments. */
+  readonly verifiesDetached?: boolean;
 }
 
 /** How a write group is made durable. */
@@ -231,6 +233,11 @@ export interface Wal {
    * entry in the segment, so Raft must have compacted that far.
    */
   reclaim(segment: SegmentId): void;
+  /**
+   * Removes a sealed segment from the Raft logs as `reclaim` does, but keeps it readable. Once a later write group has
+   * recorded this, recovery skips the segment, so durable checkpoints must have the locations of all its live bodies.
+   */
+  detach(segment: SegmentId): void;
 
   /**
    * The point after which the group's log starts, initially (0, 0). Older entries may remain on disk because their
@@ -273,7 +280,7 @@ export interface RecoveredGroup {
   /** Runs covering `compacted.index + 1 … last.index`, ascending; empty for an empty log. */
   readonly termRuns: readonly TermRun[];
   /**
-   * The locations of all entries that have data in a segment still in use, except those from before an installed
+   * The locations of all entries that have data in a segment that was read, except those from before an installed
    * snapshot. At or below `compacted`, a placement is meaningful only if the state still references the entry and no
    * body segment holds it. Otherwise it may belong to an older, overwritten entry with the same index.
    */

@@ -27,15 +27,10 @@ import { BLOCK_BYTES } from "./format.ts";
 import { type GroupLog, LOG_START } from "./group-log.ts";
 import type { GroupLogs } from "./group-logs.ts";
 import { PendingAppend } from "./pending-append.ts";
-import {
-  EXTENT_RECORD_BYTES,
-  encodeExtent,
-  encodeReclaimed,
-  encodeSealed,
-  RECLAIMED_RECORD_BYTES,
-} from "./records.ts";
+import { encodeDetached, encodeSealed } from "./records.ts";
 import { SegmentAllocator } from "./segment-allocator.ts";
 import { rewrite, SegmentFiles } from "./segment-files.ts";
+import { buildDetaches, buildReclaims } from "./segment-release.ts";
 import { Segment, type SegmentTable, segmentPath } from "./segments.ts";
 import type {
   LogPoint,
@@ -94,6 +89,8 @@ export class WalWriter implements Wal {
   readonly #covered = new Map<GroupId, LogIndex>();
   /** Reclaimed segments that have no readers and whose reclaim record is not written yet. */
   #reclaims: Segment[] = [];
+  /** Sealed segments whose detach record waits for space in a write group. */
+  readonly #detaches = new Set<Segment>();
   #state: State = { kind: "open" };
   /** A new write group starts only in the `idle` phase. */
   #phase: "idle" | "switching" | "writing" | "delivering" = "idle";
@@ -166,7 +163,9 @@ export class WalWriter implements Wal {
     const idle = this.#phase === "idle" && this.#queue.size === 0;
     const isQuiet = idle && nowMs - this.#durableAtMs >= this.#config.idleMs;
     this.#allocator.tick(nowMs, { writtenBytes: this.#active?.position ?? 0, isQuiet });
-    if (!isQuiet || !this.#unconfirmed) return;
+    // Detaching only shortens the next start, so it gets no write of its own while the WAL is short of space.
+    const isDetachDue = this.#detaches.size > 0 && this.#allocator.ready > 0 && !this.isFull;
+    if (!isQuiet || !(this.#unconfirmed || isDetachDue)) return;
     this.#confirmDue = () => undefined;
     this.#pump();
   }
@@ -245,8 +244,15 @@ export class WalWriter implements Wal {
     const segment = this.#segments.get(id);
     assert(segment.state === "sealed", "only a sealed segment can be reclaimed");
     segment.state = "reclaiming";
+    this.#detaches.delete(segment);
     if (segment.pins === 0) this.#reclaims.push(segment);
     this.#pump();
+  }
+
+  detach(id: SegmentId): void {
+    const segment = this.#segments.get(id);
+    assert(segment.state === "sealed", "only a sealed segment can be detached");
+    if (!segment.isDetached) this.#detaches.add(segment);
   }
 
   compacted(group: GroupId): LogPoint {
@@ -342,7 +348,7 @@ export class WalWriter implements Wal {
     const left = active.segment.bytes - active.position;
     this.#builder.begin(left);
     if (active.position === 0) this.#buildHead();
-    const reclaimed = this.#buildReclaims();
+    const reclaimed = buildReclaims(this.#builder, this.#logs, this.#reclaims);
     // With no segment ready, keep the last block for a reclaim record, or no segment could ever be freed.
     if (this.#allocator.ready === 0) this.#builder.bound(left - BLOCK_BYTES);
     const filled = this.#buildAppends(active);
@@ -354,6 +360,7 @@ export class WalWriter implements Wal {
       this.#switchSegment();
       return;
     }
+    buildDetaches(this.#builder, this.#logs, this.#detaches);
     this.#write(active, { completed: filled.completed, reclaimed });
   }
 
@@ -400,29 +407,11 @@ export class WalWriter implements Wal {
     for (const segment of this.#segments.values()) {
       if (segment.state === "active") continue;
       record((into) => encodeSealed(into, segment.id, segment.lastGroup));
+      if (segment.isDetached) record((into) => encodeDetached(into, segment.id, segment));
     }
     const [oldest] = this.#segments.values();
     this.#logs.repeat(oldest?.id ?? 0, record);
     assert(this.#builder.hasSpace(0), "the state of all groups fits a segment");
-  }
-
-  #buildReclaims(): readonly Segment[] {
-    const built: Segment[] = [];
-    for (const segment of this.#reclaims) {
-      const bytes = RECLAIMED_RECORD_BYTES + segment.lastIndexes.size * EXTENT_RECORD_BYTES;
-      if (!this.#builder.hasSpace(bytes)) break;
-      for (const [group, index] of segment.lastIndexes) {
-        const log = must(this.#logs.get(group), "a group with entries is known");
-        if (index <= log.compacted.index) continue;
-        log.compact(index);
-        const { compacted, last } = log;
-        this.#record((into) => encodeExtent(into, { group, compacted, last }));
-      }
-      this.#record((into) => encodeReclaimed(into, segment.id));
-      built.push(segment);
-    }
-    this.#reclaims = this.#reclaims.slice(built.length);
-    return built;
   }
 
   /** Moves as many queued appends as fit into the write group. */

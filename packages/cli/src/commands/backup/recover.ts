@@ -158,7 +158,7 @@ async function readOrThrow(context: CliContext, directory: string): Promise<Salv
     const text = `${directory} is not a data directory: pass the node's --storage-directory`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
-  const result = await readDataDirectory(context, directory, "read");
+  const result = await readDataDirectory(context, directory, "salvage");
   if (result.kind === "read") return result.salvage;
   const problem =
     result.kind === "refused" ? rejectionText(result.rejection) : result.failure.message;
