@@ -13,7 +13,9 @@ export function readHead(request: NodeRequest): RequestHead {
     query: at < 0 ? "" : target.slice(at + 1),
     header(name) {
       const value = headers[name];
-      return typeof value === "object" ? value.join(", ") : value;
+      if (typeof value === "string") return value;
+      // A signature can list any name, including that of an inherited property such as `constructor`.
+      return Array.isArray(value) ? value.join(", ") : undefined;
     },
   };
 }
