@@ -79,7 +79,7 @@ export class AccessControl implements Authorizer {
   readonly audit: AuditLog;
   readonly #rateLimiter = new RateLimiter(() => performance.now());
   readonly #connections = new ConnectionLimiter();
-  #authenticate: Promise<Authenticate> | undefined;
+  #authenticate: Authenticate | undefined;
   /** The most recently looked-up key. `consumeRateLimit` runs right after authorization and reuses it. */
   #lastLookup: KeyLookup | undefined;
 
@@ -112,11 +112,11 @@ export class AccessControl implements Authorizer {
   }
 
   readonly #verify: Authenticate = async (request, service) => {
-    await this.pending;
+    const { pending } = this;
+    if (pending !== undefined) await pending;
     if (this.auth === "off") return undefined;
-    this.#authenticate ??= this.#makeAuthenticator();
-    const authenticate = await this.#authenticate;
-    const signer = await authenticate(request, service).catch((error: unknown) => {
+    this.#authenticate ??= await this.#makeAuthenticator();
+    const signer = await this.#authenticate(request, service).catch((error: unknown) => {
       const answer = error instanceof SignatureError ? error.kind : "INTERNAL";
       const what = request.header("x-amz-target") ?? service.toUpperCase();
       this.audit.recordRejection({ who: ANONYMOUS, from: request.from, what, answer });

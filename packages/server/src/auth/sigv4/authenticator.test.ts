@@ -116,6 +116,44 @@ describe("signatures in the Authorization header", () => {
     expect(await signed()).toEqual(ACCEPTED);
   });
 
+  test("a request that was accepted is rejected once it is too old or its secret is invalid", async () => {
+    let secrets = [OPTIONS.secret];
+    let nowMs = NOW_MS;
+    const authenticate = createAuthenticator({ secretsOf: () => secrets, wallMs: () => nowMs });
+    const unsigned = jsonRequest();
+    const authorization = signHeader(unsigned, OPTIONS);
+    const request = {
+      method: "POST",
+      path: "/",
+      query: "",
+      header: (name: string) => (name === "authorization" ? authorization : unsigned.headers[name]),
+      body: encodeUtf8(unsigned.body),
+      origin: "http://sqs.test:9324",
+      signal: new AbortController().signal,
+    };
+    expect(await authenticate(request, "sqs")).toMatchObject({ principal: "AKIDEXAMPLE" });
+    await expect(authenticate(request, "sns")).rejects.toThrow("scoped to correct service");
+    secrets = ["rotated"];
+    await expect(authenticate(request, "sqs")).rejects.toThrow(MISMATCH);
+    secrets = [];
+    await expect(authenticate(request, "sqs")).rejects.toThrow("token included in the request");
+    secrets = ["rotated", OPTIONS.secret];
+    expect(await authenticate(request, "sqs")).toMatchObject({ secret: OPTIONS.secret });
+    nowMs += 16 * MINUTE_MS;
+    await expect(authenticate(request, "sqs")).rejects.toThrow("Signature expired");
+  });
+
+  test("the order of the parameters and of the signed header names does not matter", async () => {
+    const request = jsonRequest();
+    const usual = signHeader(request, OPTIONS);
+    const signatureFirst = usual.replace(/ (.*), ?(Signature=.*)/, " $2,$1");
+    const unsorted = usual.replace("content-type;host", "Host;content-type;host");
+    for (const header of [signatureFirst, signatureFirst, unsorted, unsorted]) {
+      expect(header).not.toBe(usual);
+      expect(outcomeOf(await send(request, header))).toEqual(ACCEPTED);
+    }
+  });
+
   test("valid signatures are accepted when there are more scopes than the signing key cache holds", async () => {
     for (let at = 0; at <= 1_000; at++) {
       expect(await signed({}, { region: `r-${at}` })).toEqual(ACCEPTED);

@@ -1,23 +1,20 @@
 /**
- * Verifies the AWS Signature Version 4 of a request against the access keys. The canonical request is built by the same
- * library that the AWS SDK signs with. The surrounding rules are implemented here: which headers must be signed, how
- * much clock skew is tolerated, and that the body is the one that was signed.
+ * Verifies the AWS Signature Version 4 of a request against the access keys: which headers must be signed, how much
+ * clock skew is tolerated, and that the body is the one that was signed. No decision is cached. Every request is
+ * checked against the current time and the secrets that are currently valid.
  */
 import { createHmac, hash, timingSafeEqual } from "node:crypto";
-import {
-  ALGORITHM_IDENTIFIER,
-  getCanonicalHeaders,
-  KEY_TYPE_IDENTIFIER,
-  SignatureV4Base,
-} from "@smithy/signature-v4";
+import { RecentMap } from "@kqueuey/base";
+import { ALGORITHM_IDENTIFIER, KEY_TYPE_IDENTIFIER } from "@smithy/signature-v4";
 import type { CallContext } from "../../broker/call-context.ts";
+import { createTextMac } from "../../broker/messages/digests.ts";
 import { echo } from "../../http/echo.ts";
 import type { PlainRequest } from "../../http/exchange.ts";
-import { decodeQuery } from "../../http/query-string.ts";
 import { expiredPrincipal } from "../keys/loaded-key.ts";
 import type { AwsServiceName } from "../policy/policy-document.ts";
-import { formatAmzDate, parseAmzDate, readSignature, type Signature } from "./signature.ts";
-import { malformedQuery, SignatureError } from "./signature-error.ts";
+import { canonicalRequestOf } from "./canonical-request.ts";
+import { formatAmzDate, readSignature, type Signature } from "./signature.ts";
+import { SignatureError } from "./signature-error.ts";
 
 /** The access key that signed a request. */
 export interface Signer extends Pick<CallContext, "principal" | "currentPrincipal"> {
@@ -55,7 +52,7 @@ const GUARDED_HEADERS = [
 
 /** Creates a signature verifier that caches derived signing keys. */
 export function createAuthenticator(options: AuthenticatorDeps): Authenticate {
-  const signingKeys = new Map<string, Buffer>();
+  const signingKeys = new RecentMap<string, (text: string) => string>(SIGNING_KEYS_MAX);
   return async (request, service) => {
     const signature = readSignature(request);
     if (signature === undefined) {
@@ -72,18 +69,18 @@ export function createAuthenticator(options: AuthenticatorDeps): Authenticate {
     checkScope(signature, service);
     checkTime(signature, options.wallMs());
     checkSignedHeaders(request, signature);
-    const form = canonical.of(request, signature, hashOfBody(request));
+    const form = canonicalRequestOf(request, signature.signedHeaders, hashOfBody(request));
     const { accessKeyId, date, scopeDate, region } = signature;
     const scope = `${scopeDate}/${region}/${service}/${KEY_TYPE_IDENTIFIER}`;
     const toSign = `${ALGORITHM_IDENTIFIER}\n${date}\n${scope}\n${hash("sha256", form, "hex")}`;
     for (const secret of secrets) {
       const keyName = `${secret} ${scope}`;
-      const key = signingKeys.get(keyName) ?? signingKeyOf(secret, signature);
-      const expected = createHmac("sha256", key).update(toSign).digest("hex");
+      const cached = signingKeys.get(keyName);
+      const sign = cached ?? createTextMac(signingKeyOf(secret, signature));
+      const expected = sign(toSign);
       if (!isEqual(expected, signature.signature)) continue;
       // Cache the key only after a match. Otherwise an attacker could fill or flush the cache with invented scopes.
-      if (signingKeys.size >= SIGNING_KEYS_MAX) signingKeys.clear();
-      signingKeys.set(keyName, key);
+      if (cached === undefined) signingKeys.set(keyName, sign);
       const currentPrincipal = (): string =>
         options.secretsOf(accessKeyId).includes(secret)
           ? accessKeyId
@@ -135,8 +132,7 @@ function checkScope(signature: Signature, expected: AwsServiceName): void {
 }
 
 function checkTime(signature: Signature, nowMs: number): void {
-  const { date, expiresSeconds } = signature;
-  const signedAtMs = parseAmzDate(date) ?? 0;
+  const { date, signedAtMs, expiresSeconds } = signature;
   const endMs = signedAtMs + (expiresSeconds === undefined ? SKEW_MS : expiresSeconds * 1_000);
   if (nowMs > endMs) {
     const now = formatAmzDate(nowMs);
@@ -181,80 +177,3 @@ function isEqual(expected: string, given: string): boolean {
   const b = Buffer.from(given);
   return a.length === b.length && timingSafeEqual(a, b);
 }
-
-/** The host and path as the client signed them. A proxy may have changed the host and stripped a path prefix. */
-function addressOf({ origin, path }: PlainRequest): {
-  readonly host: string;
-  readonly path: string;
-} {
-  const host = origin.slice(origin.indexOf("://") + 3);
-  const slash = host.indexOf("/");
-  if (slash < 0) return { host, path };
-  return { host: host.slice(0, slash), path: host.slice(slash) + path };
-}
-
-/** Exposes the signing library's canonical request builder for verifying a client's signature. */
-class CanonicalRequestBuilder extends SignatureV4Base {
-  constructor() {
-    // The canonical request needs no service, credentials, region or hash function, so these are placeholders.
-    super({
-      service: "",
-      region: "",
-      credentials: { accessKeyId: "", secretAccessKey: "" },
-      sha256: NoHash,
-    });
-  }
-
-  of(request: PlainRequest, signature: Signature, bodyHash: string): string {
-    const { host, path } = addressOf(request);
-    const plain = {
-      method: request.method,
-      protocol: "http:",
-      hostname: "",
-      path,
-      query: queryOf(request.query),
-      headers: signedHeadersOf(request, signature, host),
-    };
-    const headers = getCanonicalHeaders(plain, undefined, new Set(signature.signedHeaders));
-    return this.createCanonicalRequest(plain, headers, bodyHash);
-  }
-}
-
-function signedHeadersOf(
-  request: PlainRequest,
-  signature: Signature,
-  host: string,
-): Record<string, string> {
-  const headers: [string, string][] = [];
-  for (const name of signature.signedHeaders) {
-    const value = name === "host" ? host : request.header(name);
-    if (value !== undefined) headers.push([name, value]);
-  }
-  return Object.fromEntries(headers);
-}
-
-function queryOf(query: string): Record<string, string | string[]> {
-  const values = new Map<string, string[]>();
-  for (const [name, value] of decodeQuery(query, malformedQuery)) {
-    const known = values.get(name);
-    if (known === undefined) values.set(name, [value]);
-    else known.push(value);
-  }
-  return Object.fromEntries(values);
-}
-
-const UNEXPECTED_HASH =
-  "the SigV4 library unexpectedly computed a hash for a canonical request: report this as a bug in KQueuey";
-
-/** A placeholder for the hash that the library's constructor requires. The methods used here never call it. */
-class NoHash {
-  update(): void {
-    throw new Error(UNEXPECTED_HASH);
-  }
-
-  digest(): Promise<Uint8Array> {
-    return Promise.reject(new Error(UNEXPECTED_HASH));
-  }
-}
-
-const canonical = new CanonicalRequestBuilder();

@@ -3,6 +3,7 @@
  * string. authenticator.ts verifies it.
  */
 
+import { RecentMap } from "@kqueuey/base";
 import { echo } from "../../http/echo.ts";
 import type { RequestHead } from "../../http/exchange.ts";
 import { decodeQuery } from "../../http/query-string.ts";
@@ -19,15 +20,32 @@ export interface Signature {
   readonly region: string;
   readonly service: string;
   readonly terminator: string;
-  /** In lower case. */
+  /** Sorted, distinct and in lower case. */
   readonly signedHeaders: readonly string[];
   /** In hex. */
   readonly signature: string;
   /** The signing time, such as "20261124T120000Z". */
   readonly date: string;
+  /** The signing time in epoch milliseconds. */
+  readonly signedAtMs: number;
   /** How long after `date` a presigned URL is valid. Undefined for a signature in a header. */
   readonly expiresSeconds: number | undefined;
 }
+
+/** The length of a signature in hex. */
+const SIGNATURE_LENGTH = 64;
+/** The end of an Authorization header whose last parameter is the signature, as in all AWS SDKs. */
+const FINAL_SIGNATURE = /, ?Signature=[0-9a-f]{64}$/;
+/** The cache holds this many headers, each of which serves one kind of client with one access key for a day. */
+const CACHED_HEADERS_MAX = 1_000;
+/** Longer headers are parsed for every request. The header of an AWS SDK has about 350 characters. */
+const CACHED_LENGTH_MAX = 640;
+
+/**
+ * Parsed Authorization headers by their text before the signature. The entries are not verified and grant nothing, so
+ * a caller who fills the cache only causes other headers to be parsed again.
+ */
+const parsedHeaders = new RecentMap<string, Signature>(CACHED_HEADERS_MAX);
 
 /** Returns undefined if the request is unsigned. Throws IncompleteSignature if the signature is malformed. */
 export function readSignature(head: RequestHead): Signature | undefined {
@@ -43,6 +61,22 @@ function incomplete(message: string): SignatureError {
 }
 
 function readHeader(head: RequestHead, authorization: string): Signature {
+  if (authorization.length > CACHED_LENGTH_MAX || !FINAL_SIGNATURE.test(authorization)) {
+    return parseHeader(head, authorization);
+  }
+  const prefix = authorization.slice(0, -SIGNATURE_LENGTH);
+  const cached = parsedHeaders.get(prefix);
+  if (cached === undefined) {
+    const parsed = parseHeader(head, authorization);
+    parsedHeaders.set(prefix, parsed);
+    return parsed;
+  }
+  const date = readDateHeader(head);
+  const signature = authorization.slice(-SIGNATURE_LENGTH);
+  return { ...cached, signature, date, signedAtMs: signingTimeOf(date) };
+}
+
+function parseHeader(head: RequestHead, authorization: string): Signature {
   const space = authorization.indexOf(" ");
   if (authorization.slice(0, space) !== ALGORITHM) {
     throw incomplete(`The Authorization header must begin with ${ALGORITHM}.`);
@@ -63,18 +97,21 @@ function readHeader(head: RequestHead, authorization: string): Signature {
       missing.map((name) => `Authorization header requires '${name}' parameter.`).join(" "),
     );
   }
-  const date = head.header("x-amz-date") ?? basicDate(head.header("date"));
-  if (date === undefined) {
-    throw incomplete(
-      "Authorization header requires existence of either a 'X-Amz-Date' or a 'Date' header.",
-    );
-  }
+  const date = readDateHeader(head);
   return {
     location: "header",
     ...readCredential(parts.get("Credential") ?? ""),
     ...readRest(parts.get("SignedHeaders") ?? "", parts.get("Signature") ?? "", date),
     expiresSeconds: undefined,
   };
+}
+
+function readDateHeader(head: RequestHead): string {
+  const date = head.header("x-amz-date") ?? basicDate(head.header("date"));
+  if (date !== undefined) return date;
+  throw incomplete(
+    "Authorization header requires existence of either a 'X-Amz-Date' or a 'Date' header.",
+  );
 }
 
 function readQuery(query: ReadonlyMap<string, string>): Signature {
@@ -117,15 +154,26 @@ function readRest(
   signedHeaders: string,
   signature: string,
   date: string,
-): Pick<Signature, "signedHeaders" | "signature" | "date"> {
-  if (parseAmzDate(date) === undefined) {
+): Pick<Signature, "signedHeaders" | "signature" | "date" | "signedAtMs"> {
+  const names = [...new Set(signedHeaders.toLowerCase().split(";"))].sort();
+  return { signedHeaders: names, signature, date, signedAtMs: signingTimeOf(date) };
+}
+
+/** The signing time that was parsed last. The requests of one second share it. */
+let lastTime: { readonly date: string; readonly ms: number } | undefined;
+
+function signingTimeOf(date: string): number {
+  if (lastTime?.date === date) return lastTime.ms;
+  const ms = parseAmzDate(date);
+  if (ms === undefined) {
     throw incomplete(`Date must be in ISO-8601 'basic format'. Got '${echo(date)}'.`);
   }
-  return { signedHeaders: signedHeaders.toLowerCase().split(";"), signature, date };
+  lastTime = { date, ms };
+  return ms;
 }
 
 /** Parses a time such as "20261124T120000Z" into epoch milliseconds. Returns undefined if it is invalid. */
-export function parseAmzDate(date: string): number | undefined {
+function parseAmzDate(date: string): number | undefined {
   const match = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/.exec(date);
   if (match === null) return undefined;
   const [, year, month, day, hour, minute, second] = match;

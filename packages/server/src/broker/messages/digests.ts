@@ -19,17 +19,34 @@ export function digestOf(text: string, count: number): Uint8Array {
  * one-shot hashes, which cost a third as much as Node's `Hmac` object.
  */
 export function createMac(secret: Uint8Array, count: number): (bytes: Uint8Array) => Uint8Array {
-  assert(secret.length <= BLOCK_BYTES, "a longer secret would have to be hashed first");
   const inner = paddedBlock(secret, 0x36);
-  const outer = Buffer.concat([paddedBlock(secret, 0x5c), Buffer.alloc(HASH_BYTES)]);
+  const outer = paddedBlock(secret, 0x5c, HASH_BYTES);
   return (bytes) => {
     outer.write(hash("sha256", Buffer.concat([inner, bytes]), "binary"), BLOCK_BYTES, "binary");
     return firstBytes(hash("sha256", outer, "binary"), count);
   };
 }
 
-function paddedBlock(secret: Uint8Array, pad: number): Buffer {
-  const block = Buffer.alloc(BLOCK_BYTES, pad);
+/**
+ * Like `createMac`, but for texts, and with the whole HMAC in hex as the result. It allocates no buffer while the texts
+ * have the same length.
+ */
+export function createTextMac(secret: Uint8Array): (text: string) => string {
+  let inner = paddedBlock(secret, 0x36);
+  const outer = paddedBlock(secret, 0x5c, HASH_BYTES);
+  return (text) => {
+    const length = Buffer.byteLength(text);
+    if (inner.length !== BLOCK_BYTES + length) inner = paddedBlock(secret, 0x36, length);
+    inner.write(text, BLOCK_BYTES);
+    outer.write(hash("sha256", inner, "binary"), BLOCK_BYTES, "binary");
+    return hash("sha256", outer, "hex");
+  };
+}
+
+/** Returns the key block of an HMAC, followed by room for a message. */
+function paddedBlock(secret: Uint8Array, pad: number, messageBytes = 0): Buffer {
+  assert(secret.length <= BLOCK_BYTES, "a longer secret would have to be hashed first");
+  const block = Buffer.alloc(BLOCK_BYTES + messageBytes, pad);
   secret.forEach((byte, at) => {
     block[at] = byte ^ pad;
   });
