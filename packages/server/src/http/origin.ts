@@ -6,6 +6,7 @@
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { BlockList, isIP, isIPv6, type Socket } from "node:net";
+import { RecentMap } from "@kqueuey/base";
 import type { AddressRange } from "../config/parse.ts";
 
 /** The parts of an HTTP/1.1 or HTTP/2 request that this module reads. */
@@ -29,10 +30,14 @@ const HOST = /^[\w.:[\]-]{1,255}$/;
 /** Matches the first element of `Forwarded`, from the proxy nearest the client. A quoted comma is not a separator. */
 const FIRST_ELEMENT = /^(?:[^",]|"[^"]*")*/;
 const PARAMETER = /(?:^|;)\s*(proto|host)=(?:"([^"]*)"|([^\s;"]*))/gi;
+/** The number of addresses for which the result of the proxy check is cached. */
+const CHECKED_ADDRESSES_MAX = 256;
 
 /** Resolves a request's origin, scheme and client address, taking trusted proxies into account. */
 export class Origins {
   readonly #proxies = new BlockList();
+  /** Each `BlockList.check` creates a native object, and a request through a proxy needs three checks. */
+  readonly #checked = new RecentMap<string, boolean>(CHECKED_ADDRESSES_MAX);
 
   constructor(trustedProxies: readonly AddressRange[]) {
     for (const { address, prefix } of trustedProxies) {
@@ -73,7 +78,11 @@ export class Origins {
   }
 
   #trusts(address: string): boolean {
-    return this.#proxies.check(address, familyOf(address));
+    const cached = this.#checked.get(address);
+    if (cached !== undefined) return cached;
+    const isTrusted = this.#proxies.check(address, familyOf(address));
+    this.#checked.set(address, isTrusted);
+    return isTrusted;
   }
 
   #forwarded(request: AddressedRequest): Forwarded {
