@@ -49,12 +49,14 @@ test("receipts decode to their sequence and token in any order", () => {
 
 test("recently issued receipts are verified from the MAC cache", () => {
   const receipts = new Receipts(SECRET);
-  const handles = [1, 2, 3, 4].flatMap((n) => receipts.make(GROUP, grantOf(n)));
+  const handles = Array.from({ length: 251 }, (_, n) =>
+    receipts.make(GROUP, grantOf(n + 1)),
+  ).flat();
   const hashed = vi.spyOn(Buffer, "concat");
   const read = handles.map((handle) => receipts.read(handle));
   expect(read).toMatchObject(handles.map(() => ({ queueId: QUEUE })));
   expect(hashed).not.toHaveBeenCalled();
-  receipts.read(receipts.make(GROUP, grantOf(5))[0] ?? "");
+  receipts.read(receipts.make(GROUP, grantOf(252))[0] ?? "");
   expect(hashed).toHaveBeenCalledOnce();
   hashed.mockRestore();
 });

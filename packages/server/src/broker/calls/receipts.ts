@@ -19,8 +19,8 @@ import { createMac } from "../messages/digests.ts";
 
 /** The length of the truncated MAC in a receipt. */
 const MAC_BYTES = 16;
-/** The size of the MAC cache. Scanning this many entries is faster than computing one MAC. */
-const MAC_CACHE_SIZE = 8;
+/** The number of slots in the MAC cache. It is prime, so that grants of any constant size use all of them. */
+const MAC_CACHE_SIZE = 251;
 
 let viewed: { readonly bytes: Uint8Array; readonly view: Buffer } | undefined;
 
@@ -43,19 +43,21 @@ const BASE64: Base64Url = {
 /** Encodes and decodes the receipts of one cluster. */
 export class Receipts {
   readonly #mac: Mac;
-  /** The most recent grants and their MACs. Receipts of a grant usually come back soon and together. */
-  readonly #macCache: { readonly grant: Uint8Array; readonly mac: Uint8Array }[] = [];
-  #nextSlot = 0;
+  /** Recent grants and their MACs, each in the slot of `slotOf`. Receipts usually come back soon and together. */
+  readonly #macCache = new Array<{ readonly grant: Uint8Array; readonly mac: Uint8Array }>(
+    MAC_CACHE_SIZE,
+  );
 
   /** `secret` must be the whole cluster secret, because message ids reveal its first half. */
   constructor(secret: Uint8Array) {
     assert(secret.length === CLUSTER_SECRET_BYTES, "receipts need the whole cluster secret");
     const make = createMac(secret, MAC_BYTES);
     this.#mac = (bytes) => {
-      for (const { grant, mac } of this.#macCache) if (equalBytes(bytes, grant)) return mac;
+      const slot = slotOf(bytes);
+      const cached = this.#macCache[slot];
+      if (cached !== undefined && equalBytes(bytes, cached.grant)) return cached.mac;
       const mac = make(bytes);
-      this.#macCache[this.#nextSlot] = { grant: bytes.slice(), mac };
-      this.#nextSlot = (this.#nextSlot + 1) % MAC_CACHE_SIZE;
+      this.#macCache[slot] = { grant: new Uint8Array(bytes), mac };
       return mac;
     };
   }
@@ -86,6 +88,15 @@ export class Receipts {
     const result = decodeReceipt(handle, this.#mac, BASE64);
     return result.ok ? result.receipt : undefined;
   }
+}
+
+/** Returns the cache slot of an encoded grant: its bytes as a little-endian number, modulo the number of slots. */
+function slotOf(grant: Uint8Array): number {
+  let slot = 0;
+  for (let at = grant.length - 1; at >= 0; at--) {
+    slot = (slot * 256 + (grant[at] ?? 0)) % MAC_CACHE_SIZE;
+  }
+  return slot;
 }
 
 /** Creates the error for a receipt handle, or without one for packed receipts, that the queue did not issue. */
