@@ -80,8 +80,16 @@ const REGULAR_REPLY = union<RegularReply>({
   ],
 });
 
+/** The reusable writer for the outcomes of commands, which are frequent and small. */
+const outcomeWriter = new ByteWriter();
+
 /** Encodes a reply. */
 export function encodeReply(reply: EngineReply): Uint8Array {
+  if (reply.kind === "outcome") {
+    outcomeWriter.truncate(0);
+    writeReply(outcomeWriter, reply);
+    return outcomeWriter.take();
+  }
   const writer = new ByteWriter(reply.kind === "granted" ? estimateBytes(reply) : undefined);
   writeReply(writer, reply);
   return reply.kind === "granted" ? writer.view() : writer.take();

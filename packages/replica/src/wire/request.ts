@@ -60,13 +60,21 @@ const QUERY = union<Exclude<EngineRequest, { kind: "command" | "receive" }>>({
   catchUp: [40, {}],
 });
 
+/** A command up to this size is copied out of `reusedWriter`, which is cheaper than allocating a writer for it. */
+const COPIED_BYTES_MAX = 1_024;
+const reusedWriter = new ByteWriter();
+
 /** Encodes a request, without its precondition, which the frame carries. */
 export function encodeRequest(request: EngineRequest): Uint8Array {
-  // A command may contain many bodies, so the writer starts with enough room and its buffer is not copied.
-  const commandBytes = request.kind === "command" ? request.command.length : 0;
-  const writer = new ByteWriter(256 + commandBytes);
-  writeRequest(writer, request);
-  return commandBytes > 0 ? writer.view() : writer.take();
+  if (request.kind === "command" && request.command.length > COPIED_BYTES_MAX) {
+    // A command may contain many bodies, so the writer starts with enough room and its buffer is not copied.
+    const writer = new ByteWriter(256 + request.command.length);
+    writeRequest(writer, request);
+    return writer.view();
+  }
+  reusedWriter.truncate(0);
+  writeRequest(reusedWriter, request);
+  return reusedWriter.take();
 }
 
 /** Appends the encoding of `encodeRequest` to `writer`. */

@@ -101,13 +101,14 @@ export function deduplicationRequestId(
 
 /** Returns the content checksum of a send. For messages that can be packed, it equals `contentOfBodies`. */
 export function contentOfMessages(messages: readonly NewMessage[], crc: Crc32): number {
-  const lengths = new Uint32Array(messages.length);
+  // A small buffer from Node's pool needs no allocation outside V8's heap.
+  const lengths = Buffer.allocUnsafe(4 * messages.length);
   let content = 0;
   messages.forEach(({ body }, at) => {
-    lengths[at] = body.length;
+    lengths.writeUInt32LE(body.length, 4 * at);
     content = crc(body, content);
   });
-  content = crc(new Uint8Array(lengths.buffer), content);
+  content = crc(lengths, content);
   const others = messages.map((message) => {
     const { delayMs, groupId, deduplicationId, attributes } = message;
     const named = attributes.map(({ name, type, value }) => [name, type, crc(value)]);
@@ -127,7 +128,7 @@ export function contentOfBodies({ bytes, lengths, metadata }: PackedBodies, crc:
 
 /** Returns the content checksum of any JSON-serialisable value. */
 export function contentOfValues(values: unknown, crc: Crc32, seed = 0): number {
-  return crc(new TextEncoder().encode(JSON.stringify(values)), seed);
+  return crc(Buffer.from(JSON.stringify(values)), seed);
 }
 
 /**
