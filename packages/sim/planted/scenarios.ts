@@ -29,6 +29,7 @@ import {
   corruptBatchRead,
   corruptEntryReplicated,
   lateRepairResponse,
+  unreadCorruption,
 } from "./scenarios/repair.ts";
 import { replacedSuffix } from "./scenarios/replaced-suffix.ts";
 import { repeatedRestores, restoredNode } from "./scenarios/restore.ts";
@@ -62,6 +63,7 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "corrupt-batch-read": corruptBatchRead,
   "corrupt-entry-replicated": corruptEntryReplicated,
   "late-repair-response": lateRepairResponse,
+  "unread-corruption": unreadCorruption,
   "full-then-drained": fullThenDrained,
   "uneven-disks": unevenDisks,
   "one-of-three-alone": oneOfThreeAlone,

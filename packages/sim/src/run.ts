@@ -19,6 +19,7 @@ import { runLongOutages } from "./outages/outage-run.ts";
 import type { OldDataPlan, Plan } from "./plan.ts";
 import { stream } from "./random-streams.ts";
 import {
+  COMPLETED_SCRUB,
   featuresOfRun,
   LIMITED_BANDWIDTH,
   LONG_OUTAGES,
@@ -136,6 +137,7 @@ class Run {
       drainWindows: partitions?.drainWindows,
       bootstrap: plan.bootstrap === true,
       sleeps: plan.sleeps,
+      scrub: plan.scrub,
       observers: this.#audits.observersOf(GROUP),
       ...(groups !== undefined && {
         groups: {
@@ -172,6 +174,8 @@ class Run {
     const used = [...featuresUsed(this.#audits.audits), ...parts.flatMap((each) => each.features)];
     if (this.#nemesis.upgrade.wasRaisedUnderFaults) used.push(RAISE_UNDER_FAULTS);
     if (cluster.network.faults.bandwidth !== undefined) used.push(LIMITED_BANDWIDTH);
+    if (cluster.ids.some((id) => (cluster.process(id)?.engine.scrub?.passes ?? 0) > 0))
+      used.push(COMPLETED_SCRUB);
     const ofTopics =
       this.#topicWorkload && this.#audits.topics?.end(drained, this.#topicWorkload.history);
     return {

@@ -58,6 +58,7 @@ export type { KnownMembers, MemberAddress } from "./node/members-file.ts";
 export { decodeNodeMeta, type NodeMeta, type OpenRejection } from "./node/node-meta.ts";
 export type { NodeStorage, NodeStorageConfig, OpenNodeResult } from "./node/node-storage.ts";
 export { openNodeStorage } from "./node/node-storage.ts";
+export type { ScrubStats } from "./repair/scrubber.ts";
 export {
   DIGEST_BYTES,
   decodeRoot,

@@ -1,9 +1,10 @@
-/** Tests the memory, round-trip and transit checks of `kqueuey doctor`. */
+/** Tests the memory, round-trip, transit and scrub checks of `kqueuey doctor`. */
 import { expect, test } from "vitest";
 import {
   checkLinks,
   checkMemory,
   checkRoundTrips,
+  checkScrub,
   checkTransit,
   parseMetrics,
 } from "./metric-checks.ts";
@@ -65,4 +66,27 @@ test("doctor names only the links that are cut", () => {
   expect(checkLinks(text, "node 1").map(({ what }) => what)).toEqual([
     "its link to node 3 is cut, although both nodes are running",
   ]);
+});
+
+test("doctor shows the scrub as information, with a note if it has found corruption", () => {
+  const scrub = (progress: number, passes: number, corrupt = 0) => {
+    const lines = [
+      `kqueuey_scrub_progress_ratio ${progress}`,
+      `kqueuey_scrub_passes_total ${passes}`,
+      `kqueuey_scrub_corrupt_entries_total ${corrupt}`,
+    ];
+    return checkScrub(parseMetrics(lines.join("\n")), "node 1");
+  };
+  expect(scrub(0.999, 0)).toEqual({
+    severity: "ok",
+    where: "node 1",
+    what: "its first scrub since it started has checked 99% of its stored messages",
+  });
+  expect(scrub(0.5, 1)?.what).toContain("periodic scrub has checked 50%");
+  expect(scrub(1, 1, 2)).toMatchObject({
+    severity: "ok",
+    what: expect.stringMatching(/checked all .* found since it started: 2/),
+    next: expect.stringContaining("check the disk"),
+  });
+  expect(checkScrub(parseMetrics(""), "a node of an earlier release")).toBeUndefined();
 });

@@ -1,6 +1,6 @@
 /**
- * The checks of `kqueuey doctor` that evaluate a node's Prometheus metrics: memory use, round-trip times to peers and
- * messages in transit.
+ * The checks of `kqueuey doctor` that evaluate a node's Prometheus metrics: memory use, round-trip times to peers,
+ * messages in transit and the scrub.
  */
 import { formatShortDuration } from "../render/progress.ts";
 import { formatCount } from "../render/table.ts";
@@ -96,6 +96,23 @@ export function checkTransit(text: string, where: string): Finding | undefined {
   const next =
     "start any nodes that are down and free full disks: the messages then arrive by themselves";
   return { severity: "warning", where, what, next };
+}
+
+/** Reports the progress of the scrub, which is never a problem: the condition `messages.lost` reports failed repairs. */
+export function checkScrub(value: MetricLookup, where: string): Finding | undefined {
+  const progress = value("kqueuey_scrub_progress_ratio");
+  if (progress === undefined) return undefined;
+  const isFirst = value("kqueuey_scrub_passes_total") === 0;
+  const pass = isFirst ? "first scrub since it started" : "periodic scrub";
+  const what =
+    progress < 1
+      ? `its ${pass} has checked ${Math.floor(100 * progress)}% of its stored messages`
+      : "its last scrub checked all of its stored messages";
+  const corrupt = value("kqueuey_scrub_corrupt_entries_total") ?? 0;
+  if (corrupt === 0) return { severity: "ok", where, what };
+  const found = `corrupt entries found since it started: ${formatCount(corrupt)}`;
+  const next = "check the disk: the node repairs corrupt data if another node has an intact copy";
+  return { severity: "ok", where, what: `${what} (${found})`, next };
 }
 
 function mib(bytes: number): string {

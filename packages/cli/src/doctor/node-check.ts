@@ -8,6 +8,7 @@ import {
   checkLinks,
   checkMemory,
   checkRoundTrips,
+  checkScrub,
   checkTransit,
   type MetricLookup,
   parseMetrics,
@@ -157,6 +158,7 @@ function checkMetrics(
   const findings = [
     checkDiskSpace(text, where),
     checkFsyncLatency(value, where),
+    checkScrub(value, where),
     checkEventLoop(value, where),
     checkMemory(value, where),
     checkRoundTrips(text, where),

@@ -14,7 +14,7 @@ import type {
 import { incarnation, monotonic, wallTime } from "@kqueuey/base";
 import { LEVEL_MIN, PARTITIONED } from "@kqueuey/queue";
 import type { StepDownReason } from "@kqueuey/raft";
-import type { MemberAddress } from "@kqueuey/storage";
+import type { MemberAddress, ScrubStats } from "@kqueuey/storage";
 import type { EngineReply, Failure, RequestHandle, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
 import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
@@ -358,6 +358,11 @@ export class NodeEngine {
   get log(): { readonly syncs: number; readonly appliedIndex: number } {
     const syncs = this.#startup.storage?.walStats().syncs ?? 0;
     return { syncs, appliedIndex: this.#replicas.get(METADATA_GROUP)?.raft.status().applied ?? 0 };
+  }
+
+  /** The progress of the background scrub, once the data directory is open. */
+  get scrub(): ScrubStats | undefined {
+    return this.#startup.storage?.scrubStats();
   }
 
   /** True if the disk has no space to extend the WAL. */

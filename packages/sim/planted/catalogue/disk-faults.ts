@@ -64,6 +64,36 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     seedsMax: 1,
   },
   {
+    name: "scrub-skips-covered-bodies",
+    promise: "a corrupt body that nobody reads is repaired",
+    patches: [
+      {
+        file: "storage/src/repair/group-scrub.ts",
+        find: " || map.counts(index).live > 0;",
+        replace: ";",
+      },
+    ],
+    caughtBy: ["scenario"],
+    plan: (plan) => faultFree(plan),
+    scenario: "unread-corruption",
+    seedsMax: 1,
+  },
+  {
+    name: "scrub-only-after-a-start",
+    promise: "a corrupt body that nobody reads is repaired",
+    patches: [
+      {
+        file: "storage/src/repair/scrubber.ts",
+        find: "this.#nowMs + this.#deps.limits.scrubIntervalMs",
+        replace: "Number.POSITIVE_INFINITY",
+      },
+    ],
+    caughtBy: ["scenario"],
+    plan: (plan) => faultFree(plan),
+    scenario: "unread-corruption",
+    seedsMax: 1,
+  },
+  {
     name: "a-full-disk-stays-full",
     promise: "a full disk accepts sends again once space is freed",
     patches: [

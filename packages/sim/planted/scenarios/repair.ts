@@ -1,10 +1,10 @@
 /**
- * Scenarios in which replication or repair from a peer could spread a corrupt or wrong message body. Each scenario
- * creates its own cluster and corrupts specific bodies.
+ * Scenarios in which replication or repair from a peer could spread a corrupt or wrong message body, or in which
+ * a missing repair could lose one. Each scenario creates its own cluster and corrupts specific bodies.
  */
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
-import { CorruptibleCluster } from "../../test/harness/corruptible-cluster.ts";
+import { CorruptibleCluster, SMALL_FILES } from "../../test/harness/corruptible-cluster.ts";
 import { followersOf, NO_VIOLATIONS, violationOf } from "./operations.ts";
 
 const NAMES = Array.from({ length: 20 }, (_, i) => `message-${i}`);
@@ -96,4 +96,17 @@ export function lateRepairResponse(): readonly Violation[] {
   const names = fixture.drain().sort();
   if (names.join() === [...kept].sort().join()) return NO_VIOLATIONS;
   return violationOf(PROMISE, `sent ${kept.join(", ")}, but delivered ${names.join(", ")}`);
+}
+
+/** An old body that nobody reads becomes corrupt on each node in turn, with time for a scrub in between. */
+export function unreadCorruption(): readonly Violation[] {
+  const scrub = { delayMs: 0, intervalMs: 1_000 };
+  const fixture = new CorruptibleCluster({ scrub, ...SMALL_FILES });
+  const name = must(fixture.sendCoveredBacklog()[0], "a name");
+  for (const id of fixture.cluster.ids) {
+    fixture.corruptBody(id, name);
+    fixture.cluster.world.runFor(2 * scrub.intervalMs);
+  }
+  if (fixture.drain(1_000).includes(name)) return NO_VIOLATIONS;
+  return violationOf("a corrupt body that nobody reads is repaired", `${name} was lost`);
 }

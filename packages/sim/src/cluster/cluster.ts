@@ -33,6 +33,8 @@ export interface ClusterOptions {
   /** If set, the nodes reuse buffers. Raft then caches only this much, so that entries are released in short runs. */
   readonly pooling?: { readonly tailBytesMax: number };
   readonly reserveBytes?: number;
+  /** The schedule of the scrub. By default there is no scrub, so that scripts control which read finds corruption. */
+  readonly scrub?: { readonly delayMs: number; readonly intervalMs: number } | undefined;
   /** The memory budget of each node. By default there is none. */
   readonly memoryBytes?: number;
   readonly requestTimeoutMs?: number;
@@ -400,6 +402,8 @@ export class SimCluster {
         ...(options.reserveBytes !== undefined && { reserveBytes: options.reserveBytes }),
         // Allow compaction immediately, so that it happens in short runs.
         sparseObservationMs: 0,
+        scrubDelayMs: options.scrub?.delayMs ?? Number.POSITIVE_INFINITY,
+        scrubIntervalMs: options.scrub?.intervalMs ?? Number.POSITIVE_INFINITY,
       },
       walSegmentBytes: options.walSegmentBytes ?? 256 * 1024,
       walSyncMode: () => "dsync",

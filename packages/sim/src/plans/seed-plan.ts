@@ -48,7 +48,7 @@ export function planOfSeed(seed: number, choices: KindChoices = {}, fixedMs?: nu
   if (kind.migration) plan = withMigration(plan);
   if (kind.shortage) plan = withShortage(plan, shortageOf(seed));
   // The seed's parity already decides the kind, and every kind needs both sleeping and waking nodes.
-  return { ...withPooling(plan), sleeps: stream(seed, "sleeps").chance(1, 2) };
+  return { ...withScrub(withPooling(plan)), sleeps: stream(seed, "sleeps").chance(1, 2) };
 }
 
 /** Keeps the clusters of the expensive kinds small. Returns undefined if the cluster may have any size. */
@@ -65,6 +65,16 @@ function withPooling(plan: Plan): Plan {
   if (!random.chance(1, 3)) return plan;
   const pooling = { tailBytesMax: random.pick([0, 2, 32]) * 1024 };
   return { ...plan, sizes: { ...plan.sizes, pooling } };
+}
+
+/** Makes the scrub so frequent that it races with the faults, or so rare that other reads find corruption first. */
+function withScrub(plan: Plan): Plan {
+  const random = stream(plan.seed, "scrub");
+  const scrub = {
+    delayMs: random.pick([0, 200, 1_000]),
+    intervalMs: random.pick([200, 1_000, 5_000]),
+  };
+  return { ...plan, scrub };
 }
 
 /** Lengthens the senders' pauses so that they send at most `RATE_MAX` messages per second. */

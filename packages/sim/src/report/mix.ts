@@ -15,6 +15,8 @@ export const RAISE_UNDER_FAULTS = "feature level raised under faults";
 export const LONG_OUTAGES = "long outages";
 /** The row of the runs whose links had a limited bandwidth. */
 export const LIMITED_BANDWIDTH = "limited bandwidth";
+/** The row of the runs in which a node completed a pass of the scrub. */
+export const COMPLETED_SCRUB = "completed scrub";
 const PREVIOUS_RELEASE = "rolling upgrade from the previous release";
 const HIGHEST_LEVEL = "highest feature level from the start";
 const ONE_GROUP = "one Raft group";
@@ -35,6 +37,7 @@ export const MIX_FEATURES: readonly string[] = [
   ONE_GROUP,
   DATA_GROUPS,
   LIMITED_BANDWIDTH,
+  COMPLETED_SCRUB,
   JOBS_OR_TOPICS,
   JOBS_AND_TOPICS,
   LONG_OUTAGES,

@@ -73,6 +73,29 @@ export class CorruptibleCluster {
     this.#call({ kind: "command", command: sendOf(names, QUEUE, encodeAsBatch) });
   }
 
+  /**
+   * Fills several WAL segments of `SMALL_FILES` with live messages, and waits until the first ones have left the Raft
+   * log. Returns their names, which have the form `backlog-ENTRY-MESSAGE`.
+   */
+  sendCoveredBacklog(): string[] {
+    const entries = Array.from({ length: 20 }, (_, entry) =>
+      Array.from({ length: 40 }, (_name, at) => `backlog-${entry}-${at}`),
+    );
+    for (const names of entries) this.sendTogether(names);
+    this.cluster.world.runFor(1_000);
+    return entries.flat();
+  }
+
+  /** Waits until every running node has completed another pass of the scrub. */
+  awaitScrub(): void {
+    const { cluster } = this;
+    const passes = (id: NodeId): number => cluster.process(id)?.engine.scrub?.passes ?? 0;
+    const before = cluster.ids.map((id) => ({ id, count: passes(id) }));
+    const isDone = (): boolean =>
+      before.every(({ id, count }) => !cluster.isUp(id) || passes(id) > count);
+    if (!cluster.world.runUntil(isDone, TIMEOUT_MS)) throw new Error("the scrub did not finish");
+  }
+
   /** Sends messages until one is rejected with STORAGE_FULL. Returns how many were accepted. */
   sendUntilFull(): number {
     for (let accepted = 0; ; accepted++) {

@@ -11,5 +11,7 @@ test("the default limits of a group's store match their documentation", () => {
     bodySegmentBytes: 67_108_864,
     reserveBytes: 16_777_216,
     sparseObservationMs: 2_000,
+    scrubDelayMs: 10_000,
+    scrubIntervalMs: 86_400_000,
   });
 });

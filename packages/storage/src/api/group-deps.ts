@@ -37,6 +37,10 @@ export interface GroupStoreLimits {
    * shrinks quickly, it may soon be reclaimable without copying. 0 compacts immediately. Default 2,000.
    */
   readonly sparseObservationMs: number;
+  /** The time from loading the last group at startup until the first pass of the scrub. Default 10,000. */
+  readonly scrubDelayMs: number;
+  /** The pause between two passes of the scrub. Default one day. */
+  readonly scrubIntervalMs: number;
 }
 
 const MIB = 1024 * 1024;
@@ -50,6 +54,8 @@ export const DEFAULT_LIMITS: GroupStoreLimits = {
   bodySegmentBytes: 64 * MIB,
   reserveBytes: 16 * MIB,
   sparseObservationMs: 2_000,
+  scrubDelayMs: 10_000,
+  scrubIntervalMs: 86_400_000,
 };
 
 /** Dependencies of a group's store. */

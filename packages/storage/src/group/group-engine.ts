@@ -36,6 +36,7 @@ import { SparseLogDetector } from "../checkpoint/sparse-log-detector.ts";
 import type { Disk } from "../io/disk.ts";
 import type { StoreDone, StoreFailure, StoreResult } from "../io/store-result.ts";
 import { BodyRepairer } from "../repair/body-repair.ts";
+import type { ScrubTarget } from "../repair/group-scrub.ts";
 import { createRepairSource } from "../repair/repair-source.ts";
 import { SnapshotProvider } from "../snapshot/snapshot-provider.ts";
 import { SnapshotReceiver } from "../snapshot/snapshot-receiver.ts";
@@ -215,7 +216,7 @@ export class GroupEngine implements GroupStore {
     const { map, generation } = this.#components;
     const covered = generation.meta?.index ?? 0;
     if (applied > covered && this.#snapshotProvider.wantsCheckpoint(this.#components)) return true;
-    const state = { covered, applied, nowMs: this.#nowMs };
+    const state = { covered, applied, nowMs: this.#nowMs, replayBytes: this.#uncheckpointedBytes };
     return this.#sparseLog.isCheckpointWorthwhile(map.ledger, state, this.#isSpaceLow);
   }
 
@@ -374,6 +375,14 @@ export class GroupEngine implements GroupStore {
   /** Called when a WAL segment has been reclaimed. */
   forgetSegment(ref: SegmentRef): void {
     this.#components.source.forgetLogSegment(ref);
+  }
+
+  get isLoaded(): boolean {
+    return this.#compactor !== undefined && !this.#snapshotReceiver.switching;
+  }
+
+  scrubTarget(): ScrubTarget {
+    return { failed: (failure) => this.#failIfFatal(failure), ...this.#components };
   }
 
   get isLeading(): boolean {

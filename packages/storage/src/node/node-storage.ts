@@ -20,6 +20,7 @@ import {
   type StoreDone,
   type StoreFailure,
 } from "../io/store-result.ts";
+import { Scrubber, type ScrubStats } from "../repair/scrubber.ts";
 import { LOG_START } from "../wal/group-log.ts";
 import { openWal, quarantineWal } from "../wal/open.ts";
 import type { RecoveredGroup, Wal, WalConfig, WalFailure, WalStats } from "../wal/types.ts";
@@ -54,7 +55,7 @@ export interface NodeStorageConfig {
   readonly wal?: Partial<WalConfig>;
   /** Called with the directory's members before the WAL is read, because recovery may need repairs from them. */
   readonly onMembers?: (members: KnownMembers | undefined) => void;
-  /** Returns a group's peers for repairing corrupt data. If omitted, nothing is fetched from peers. */
+  /** Returns a group's peers for repairing corrupt data. Offline tools omit it, and nothing is fetched or scrubbed. */
   readonly repairPeers?: (group: GroupId) => RepairPeers;
   /**
    * Called on a fatal failure (`io` or `damaged`). The process must stop. After corruption, the node restarts in
@@ -113,6 +114,7 @@ export interface NodeStorage {
   /** Whether any group has work in progress that advances with each tick. */
   readonly hasBackgroundWork: boolean;
   walStats(): WalStats;
+  scrubStats(): ScrubStats;
   /** Drives all timers and background work. Call it every 10 to 50 ms. */
   tick(nowMs: MonotonicMs): void;
   /**
@@ -338,6 +340,7 @@ class OpenStorage implements NodeStorage {
   readonly #pacer: Pacer;
   readonly #meter: SpaceMeter;
   readonly #reclaimer: Reclaimer;
+  readonly #scrubber: Scrubber;
   readonly #failed: (failure: StoreFailure) => void;
   readonly #members: MembersFileWriter;
   readonly #lifecycle: Lifecycle;
@@ -378,6 +381,9 @@ class OpenStorage implements NodeStorage {
         [...engines.values()].reduce((sum, engine) => sum + engine.stats().bodySegmentBytes, 0),
     });
     this.#reclaimer = new Reclaimer(log.wal, engines, sparseObservationMs, this.#meter);
+    const { ports, limits, config } = opening;
+    this.#scrubber = new Scrubber({ stores: engines, crc32: ports.crc32, limits });
+    if (config.repairPeers === undefined) this.#scrubber.stop();
     this.#failed = failed;
     this.#lifecycle = parts.lifecycle;
     this.#meta = meta;
@@ -440,7 +446,7 @@ class OpenStorage implements NodeStorage {
 
   get hasBackgroundWork(): boolean {
     for (const engine of this.#engines.values()) if (engine.hasBackgroundWork) return true;
-    return false;
+    return this.#scrubber.isRunning;
   }
 
   get diskChanges(): number {
@@ -449,6 +455,10 @@ class OpenStorage implements NodeStorage {
 
   walStats(): WalStats {
     return this.#wal.stats();
+  }
+
+  scrubStats(): ScrubStats {
+    return this.#scrubber.stats();
   }
 
   tick(nowMs: MonotonicMs): void {
@@ -460,11 +470,13 @@ class OpenStorage implements NodeStorage {
     for (const engine of this.#engines.values()) engine.tick(nowMs, this.room !== undefined);
     this.#stores.tick(nowMs);
     this.#reclaimer.tick(nowMs);
+    this.#scrubber.tick(nowMs);
     this.#updateMeta();
   }
 
   close(done: StoreDone<undefined>): void {
     this.#lifecycle.isClosed = true;
+    this.#scrubber.stop();
     this.#wal.close((result) => {
       this.#stores.stop();
       this.#ports.disk.drained(() => {

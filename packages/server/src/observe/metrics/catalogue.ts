@@ -217,6 +217,18 @@ export const METRICS = {
     type: "gauge",
     help: "Bytes of the write-ahead log not covered by the last checkpoint, which a restart must replay.",
   },
+  kqueuey_scrub_progress_ratio: {
+    type: "gauge",
+    help: "Completed fraction of the current pass of the scrub, which verifies stored messages. It is 0 before the first pass and 1 between passes.",
+  },
+  kqueuey_scrub_passes_total: {
+    type: "counter",
+    help: "Number of passes that the scrub has completed since the node started.",
+  },
+  kqueuey_scrub_corrupt_entries_total: {
+    type: "counter",
+    help: "Number of corrupt Raft log entries that the scrub has found. An entry that cannot be repaired counts again in each pass.",
+  },
   kqueuey_largest_stored_bytes: {
     type: "gauge",
     help: "Bytes of message bodies that each of the ten largest queues and topics holds on this node. Sizes are rounded up by at most an eighth, and a body that several copies share counts for each.",

@@ -80,6 +80,7 @@ export async function renderNodeMetrics(
   exposition.addHistogram("kqueuey_commit_seconds", sources.commitTimes);
   if (freeBytes !== undefined) exposition.add("kqueuey_disk_free_bytes", freeBytes);
   addDiskMetrics(exposition, sources.engine);
+  addScrubMetrics(exposition, sources.engine);
   exposition.add("kqueuey_connections", sources.connections());
   const longestIteration = sources.longestIterationMs() / 1_000;
   exposition.add("kqueuey_loop_iteration_max_seconds", longestIteration);
@@ -169,6 +170,13 @@ function addReplicaMetrics(exposition: Exposition, replica: Replica): void {
     const lag = Math.max(0, status.lastIndex - match);
     exposition.add("kqueuey_peer_lag_entries", lag, { peer: String(id), ...labels });
   }
+}
+
+function addScrubMetrics(exposition: Exposition, { scrub }: NodeEngine): void {
+  if (scrub === undefined) return;
+  exposition.add("kqueuey_scrub_progress_ratio", scrub.progress);
+  exposition.add("kqueuey_scrub_passes_total", scrub.passes);
+  exposition.add("kqueuey_scrub_corrupt_entries_total", scrub.corruptEntries);
 }
 
 function addProcessMetrics(exposition: Exposition, edges: EdgeUsage | undefined): void {

@@ -1,0 +1,119 @@
+/**
+ * The background scrub finds corruption in data that nobody reads, while other replicas still have an intact copy.
+ * Recovery does not read old message bodies, so the first pass begins soon after a start. Later passes find the
+ * corruption that develops while the node runs.
+ *
+ * A pass visits the node's Raft groups in sequence, with one read or repair in flight. It has its own rate limit, so it
+ * takes nothing from the limit of checkpoints and compaction, and they cannot starve it.
+ */
+import type { Crc32, GroupId } from "@kqueuey/base";
+import type { GroupStoreLimits } from "../api/group-deps.ts";
+import { Pacer } from "../io/pacer.ts";
+import { GroupScrub, type ScrubTarget } from "./group-scrub.ts";
+
+const BYTES_PER_SECOND = 8 * 1024 * 1024;
+
+/** What the scrub has done since the process started. */
+export interface ScrubStats {
+  /** The number of completed passes. */
+  readonly passes: number;
+  /** The completed fraction of the current pass: 0 before the first pass, and 1 between passes. */
+  readonly progress: number;
+  /** The number of corrupt entries found. An entry that cannot be repaired counts again in each pass. */
+  readonly corruptEntries: number;
+}
+
+/** A group's store as the scrub sees it. */
+export interface ScrubbedStore {
+  /** False while a checkpoint or snapshot is being loaded, because the live bodies are unknown then. */
+  readonly isLoaded: boolean;
+  scrubTarget(): ScrubTarget;
+}
+
+/** Dependencies of `Scrubber`. */
+export interface ScrubberDeps {
+  readonly stores: ReadonlyMap<GroupId, ScrubbedStore>;
+  readonly crc32: Crc32;
+  readonly limits: Pick<GroupStoreLimits, "scrubDelayMs" | "scrubIntervalMs">;
+}
+
+/** Schedules and paces the passes of one node. */
+export class Scrubber {
+  readonly #deps: ScrubberDeps;
+  readonly #pacer = new Pacer(BYTES_PER_SECOND);
+  /** The groups that the current pass has not finished. It is empty between passes. */
+  #pending: GroupScrub[] = [];
+  #entriesInPass = 0;
+  #passes = 0;
+  #corruptEntries = 0;
+  #nowMs = 0;
+  /** When the next pass begins. Undefined until all groups have been loaded. */
+  #dueMs: number | undefined;
+
+  constructor(deps: ScrubberDeps) {
+    this.#deps = deps;
+  }
+
+  get isRunning(): boolean {
+    return this.#pending.length > 0;
+  }
+
+  stats(): ScrubStats {
+    const passes = this.#passes;
+    const progress = this.isRunning
+      ? 1 - this.#entriesLeft() / this.#entriesInPass
+      : Math.min(1, passes);
+    return { passes, progress, corruptEntries: this.#corruptEntries };
+  }
+
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    if (nowMs < (this.#dueMs ?? nowMs) || !this.#areAllLoaded()) return;
+    this.#dueMs ??= nowMs + this.#deps.limits.scrubDelayMs;
+    if (!this.isRunning && nowMs >= this.#dueMs) this.#beginPass();
+    this.#pacer.tick(nowMs);
+    this.#advance();
+  }
+
+  /** Stops the scrub permanently. */
+  stop(): void {
+    this.#pending = [];
+    this.#dueMs = Number.POSITIVE_INFINITY;
+  }
+
+  #beginPass(): void {
+    for (const store of this.#deps.stores.values()) {
+      const scrub = new GroupScrub({
+        crc32: this.#deps.crc32,
+        spend: (bytes) => this.#pacer.spend(bytes),
+        foundCorruption: () => {
+          this.#corruptEntries += 1;
+        },
+        // An idle node ticks too rarely for one read per tick.
+        stepped: () => this.#advance(),
+        ...store.scrubTarget(),
+      });
+      this.#pending.push(scrub);
+    }
+    this.#entriesInPass = this.#entriesLeft();
+  }
+
+  #advance(): void {
+    if (!this.isRunning) return;
+    while (this.#pending[0]?.isFinished === true) this.#pending.shift();
+    const [current] = this.#pending;
+    if (current === undefined) {
+      this.#passes += 1;
+      this.#dueMs = this.#nowMs + this.#deps.limits.scrubIntervalMs;
+    } else if (!current.isBusy && this.#pacer.open && this.#areAllLoaded()) current.step();
+  }
+
+  #areAllLoaded(): boolean {
+    for (const store of this.#deps.stores.values()) if (!store.isLoaded) return false;
+    return true;
+  }
+
+  #entriesLeft(): number {
+    return this.#pending.reduce((sum, { entriesLeft }) => sum + entriesLeft, 0);
+  }
+}
