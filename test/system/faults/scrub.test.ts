@@ -17,23 +17,31 @@ test("a node with a corrupt body that nobody reads repairs it by itself", async 
   await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
   await client.createQueue("orders");
   await until(() => cluster.ready(id), { what: `node ${id} to be ready` });
-  await client.queue("orders").send(BODY);
   const scrubMetric = async (name: string): Promise<string | undefined> => {
     const text = await (await fetch(`${cluster.url(id)}/metrics`)).text();
     return new RegExp(`^kqueuey_scrub_${name} (\\S+)$`, "m").exec(text)?.[1];
   };
   const { directory } = cluster.node(id);
   const group = await cluster.groupOf("orders");
-  const findIntactCopy = (): string | undefined =>
-    [...filesOf(directory, "log", group), ...filesOf(directory, "bodies", group)].find((path) =>
-      readFileSync(path).includes(BODY),
-    );
+  const files = (): string[] => [
+    ...filesOf(directory, "log", group),
+    ...filesOf(directory, "bodies", group),
+  ];
+  const waitForFileWith = (text: string): Promise<string> =>
+    until(() => files().find((path) => readFileSync(path).includes(text)), {
+      what: `"${text}" to be on the disk of node ${id}`,
+    });
   const progress = (): Promise<string> =>
     until(() => scrubMetric("progress_ratio"), { what: "the data directory to be open" });
 
+  // The scrub reads only durable entries. The second write proves that the first one is durable.
+  for (const text of [BODY, "a later body"]) {
+    await client.queue("orders").send(text);
+    await waitForFileWith(text);
+  }
   // The corruption must precede the first pass. If a slow machine misses that moment, a restart gives another.
   for (;;) {
-    const path = await until(findIntactCopy, { what: `the body to be on node ${id}` });
+    const path = await waitForFileWith(BODY);
     const position = readFileSync(path).lastIndexOf(BODY);
     overwrite(path, position, "#");
     if ((await progress()) === "0") break;
@@ -45,7 +53,7 @@ test("a node with a corrupt body that nobody reads repairs it by itself", async 
 
   await until(async () => (await scrubMetric("passes_total")) === "1", { what: "the first scrub" });
   expect(await scrubMetric("corrupt_entries_total")).toBe("1");
-  await until(findIntactCopy, { what: "the body to be repaired" });
+  await waitForFileWith(BODY);
 });
 
 function overwrite(path: string, position: number, text: string): void {
