@@ -99,7 +99,7 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/snapshot/checkpoint-scheduler.ts",
-        find: "this.#store.isCheckpointWorthwhile(applied);",
+        find: "this.#store.isCheckpointWorthwhile(applied, context.isLeader && this.#isFollowerAway());",
         replace: "false;",
       },
     ],

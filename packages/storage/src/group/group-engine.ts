@@ -32,6 +32,7 @@ import { EntryCache } from "../bodies/entry-cache.ts";
 import type { SegmentRef } from "../bodies/segment-ledger.ts";
 import { Checkpointer, type CheckpointerDeps } from "../checkpoint/checkpointer.ts";
 import { type LoadedGeneration, loadUnits } from "../checkpoint/load-generation.ts";
+import { RestartCostDetector } from "../checkpoint/restart-cost-detector.ts";
 import { SparseLogDetector } from "../checkpoint/sparse-log-detector.ts";
 import type { Disk } from "../io/disk.ts";
 import type { StoreDone, StoreFailure, StoreResult } from "../io/store-result.ts";
@@ -63,6 +64,7 @@ export class GroupEngine implements GroupStore {
   readonly #snapshotProvider: SnapshotProvider;
   readonly #snapshotReceiver: SnapshotReceiver;
   readonly #sparseLog: SparseLogDetector;
+  readonly #restartCost: RestartCostDetector;
   #components: Components;
   #compactor: Compactor | undefined;
   #live: LiveBodies | undefined;
@@ -85,6 +87,7 @@ export class GroupEngine implements GroupStore {
     this.recovered = opened.recovered;
     this.#cache = new EntryCache(followerCacheBytes(deps.limits.cacheBytesMax), deps.buffers);
     this.#sparseLog = new SparseLogDetector(deps.wal, deps.group);
+    this.#restartCost = new RestartCostDetector(deps.wal, deps.group);
     this.#components = this.#build(opened);
     this.#snapshotProvider = new SnapshotProvider(deps, (failure) => this.#fail(failure));
     this.#snapshotReceiver = new SnapshotReceiver(deps, {
@@ -212,11 +215,12 @@ export class GroupEngine implements GroupStore {
     return true;
   }
 
-  isCheckpointWorthwhile(applied: LogIndex): boolean {
+  isCheckpointWorthwhile(applied: LogIndex, isFollowerAway = false): boolean {
     const { map, generation } = this.#components;
     const covered = generation.meta?.index ?? 0;
     if (applied > covered && this.#snapshotProvider.wantsCheckpoint(this.#components)) return true;
     const state = { covered, applied, nowMs: this.#nowMs, replayBytes: this.#uncheckpointedBytes };
+    if (!isFollowerAway && this.#restartCost.isCheckpointWorthwhile(state)) return true;
     return this.#sparseLog.isCheckpointWorthwhile(map.ledger, state, this.#isSpaceLow);
   }
 
