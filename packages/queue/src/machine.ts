@@ -55,7 +55,10 @@ export class QueueMachine extends MachineQueries {
     this.#core.appliedIndex = index;
   }
 
-  /** Hashes the complete state. This encodes everything, so it is meant for tests. */
+  /**
+   * Hashes the complete state. This encodes everything, so it is meant for tests. Pages are hashed as rows at every
+   * level, so that the hash reveals anything that a checkpoint with runs has lost.
+   */
   stateHash(): string {
     const core = this.#core;
     const hasher = new StateHasher();
@@ -112,7 +115,7 @@ export class QueueMachine extends MachineQueries {
   /** Starts a checkpoint of the current state: either the units changed since the last successful one, or all units. */
   beginCheckpoint(mode: "changed" | "full"): void {
     const core = this.#core;
-    core.units.begin(mode === "full" ? core.allUnits() : undefined, this.#header);
+    core.units.begin(mode === "full" ? core.allUnits() : undefined, this.#header, core.rules);
   }
 
   /** Returns about `bytesMax` bytes of the checkpoint's next units. Entries may be applied between calls. */

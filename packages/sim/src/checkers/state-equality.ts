@@ -2,6 +2,9 @@
  * Checks that replicas at the same log index have the same state. It compares the running hash of state changes at
  * every index, and the hash of the full state periodically and at the end. The full hash detects differences that did
  * not come from applying an entry, such as state that was restored incorrectly from a checkpoint.
+ *
+ * The hashes omit derived state such as the ready bitmaps, and the loader does not recount it for pages with runs. Each
+ * new state machine therefore also gets the full check of the invariants, after its first entry.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
@@ -24,12 +27,19 @@ export class StateEquality implements Checker {
   readonly #violations = new ViolationList(this.name, this.promise);
   /** The first hash seen at each index. */
   readonly #hashes: (Known | undefined)[] = [];
+  readonly #checked = new WeakSet<QueueMachine>();
 
   get violations(): readonly Violation[] {
     return this.#violations.list;
   }
 
   applied(node: { readonly id: NodeId }, entry: Entry, machine: QueueMachine): void {
+    if (!this.#checked.has(machine)) {
+      this.#checked.add(machine);
+      const broken = machine.checkInvariants();
+      if (broken !== undefined)
+        this.#violations.report(`node ${node.id} has loaded an inconsistent state: ${broken}`);
+    }
     const isWhole = entry.index % WHOLE_EVERY === 0;
     const hash = isWhole ? `${machine.chainHash}/${machine.stateHash()}` : machine.chainHash;
     const known = this.#hashes[entry.index];

@@ -10,8 +10,8 @@ import { plainWorkload } from "../../src/workload/plan.ts";
 import { Workload } from "../../src/workload/workload.ts";
 
 /**
- * A format version of checkpoint pages and log entries that only the mocked newer program knows. Apart from its number,
- * it is identical to version `KNOWN`.
+ * A format version of checkpoint pages and log entries that only the mocked newer program knows. Such an entry is
+ * identical to one of version `KNOWN` apart from its number, and such a page is that number followed by a real page.
  */
 const NEWER = 9;
 const KNOWN = 2;
@@ -27,13 +27,16 @@ vi.mock("@kqueuey/queue", async (load) => {
       bytesMax: number,
     ): ReturnType<QueueMachine["nextCheckpointUnits"]> {
       const part = super.nextCheckpointUnits(bytesMax);
-      if (program.isNewer)
-        for (const { key, bytes } of part.units) if (key % 8 === PAGE) bytes[0] = NEWER;
-      return part;
+      if (!program.isNewer) return part;
+      const units = part.units.map(({ key, bytes }) => ({
+        key,
+        bytes: key % 8 === PAGE ? Uint8Array.from([NEWER, ...bytes]) : bytes,
+      }));
+      return { ...part, units };
     }
 
     override loadUnit(key: number, bytes: Uint8Array): string | undefined {
-      return super.loadUnit(key, program.isNewer ? asKnown(bytes) : bytes);
+      return super.loadUnit(key, program.isNewer && key % 8 === PAGE ? bytes.subarray(1) : bytes);
     }
 
     override apply(...[index, data, sink]: Parameters<QueueMachine["apply"]>): number {

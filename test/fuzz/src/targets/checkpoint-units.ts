@@ -58,7 +58,20 @@ function samples(): readonly Uint8Array[] {
   full.run([{ op: "send", queue: 1, messages: Array.from({ length: 8 }, () => one), id: "a" }]);
   full.run([{ op: "receive", queue: 1, limit: 3, id: "b" }]);
   full.run([{ op: "tombstone", queue: 1, leases: [[1, 1]] }]);
-  return [empty, full, fifoState(), partitioning(false).driver, jobControl().driver].map(unitsOf);
+  const features = [fifoState(), partitioning(false).driver, jobControl().driver];
+  return [empty, full, ...features, backlog(undefined), backlog("x")].map(unitsOf);
+}
+
+/** Builds two pages that are stored as runs, the first of which starts with a deleted message. */
+function backlog(group: string | undefined): Driver {
+  const driver = driverAtLevel(7);
+  driver.run([{ op: "create", queue: 1, attributes: {} }]);
+  driver.run([{ op: "send", queue: 1, isBatch: true, messages: Array(12).fill({ size: 10 }) }]);
+  driver.run([{ op: "send", queue: 1, messages: Array(8).fill({ size: 200, group }) }]);
+  driver.run([{ op: "send", queue: 1, messages: [{ size: 1, delayMs: 1 }] }], 1_000);
+  driver.run([{ op: "receive", queue: 1, limit: 1 }], 1_500);
+  driver.run([{ op: "tombstone", queue: 1, leases: [[1, 1]] }]);
+  return driver;
 }
 
 /** Builds a FIFO queue with in-flight messages, a receive attempt id and a deduplicated send. */

@@ -219,7 +219,7 @@ export class WindowLog implements KeyOwner {
       while (reader.remaining > 0) {
         reader.skip(KEY_BYTES + 6);
         const end = reader.u16() + reader.position;
-        const content = new ByteReader(chunk.records.view(), reader.position, end);
+        const content = new ByteReader(reader.bytes, reader.position, end);
         const found = check(content);
         if (found !== undefined) return found;
         reader.skip(end - reader.position);

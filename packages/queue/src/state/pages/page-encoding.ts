@@ -21,6 +21,7 @@ import {
 } from "./page-layout.ts";
 import type { Receiver } from "./page-receivers.ts";
 import { encodeReceivers } from "./page-receivers.ts";
+import { encodeRuns, type RunPage } from "./run-encoding.ts";
 
 /** The unit version of a page without failure reasons. */
 export const PAGE_UNIT_VERSION = 2;
@@ -30,19 +31,17 @@ const FAILED_PAGE_UNIT_VERSION = 3;
 export const JOB_PAGE_UNIT_VERSION = 4;
 /** The unit version of a page with notifications. Each slot then has that byte too, and ends with its notification. */
 export const NOTIFICATION_PAGE_UNIT_VERSION = 5;
+/** The unit version of a page that has runs instead of a row for each message. See page-runs.ts. */
+export const RUN_PAGE_UNIT_VERSION = 6;
 
 /** The parts of a `Page` that are stored. */
-interface StoredPage extends NotificationPage {
+interface StoredPage extends NotificationPage, RunPage {
   readonly queue: { readonly id: number; readonly failures: FailureReasons };
   readonly firstSequence: number;
-  readonly baseSecond: number;
   readonly size: number;
-  readonly live: number;
-  readonly base: Uint32Array;
   readonly origin: Uint32Array | undefined;
   readonly jobs: PageJobs | undefined;
   readonly receivers: (Receiver | undefined)[] | undefined;
-  flags(slot: number): number;
   token(slot: number): number;
   leaseMsAndCount(slot: number): number;
   firstReceived(slot: number): number;
@@ -52,7 +51,7 @@ interface StoredPage extends NotificationPage {
   job(slot: number): Job | undefined;
 }
 
-/** The oldest unit version that can hold the page, so that older builds can read it whenever possible. */
+/** The oldest unit version that can hold the page as rows, so that older builds can read it whenever possible. */
 export function pageUnitVersion(page: StoredPage): number {
   if (hasNotifications(page)) return NOTIFICATION_PAGE_UNIT_VERSION;
   if ((page.jobs?.count ?? 0) > 0) return JOB_PAGE_UNIT_VERSION;
@@ -63,9 +62,23 @@ export function pageUnitVersion(page: StoredPage): number {
   return PAGE_UNIT_VERSION;
 }
 
-/** Appends the checkpoint unit of a page. */
-export function encodePage(writer: ByteWriter, page: StoredPage): void {
+/** Appends the checkpoint unit of a page. It has runs if they are allowed and can express the page, and else rows. */
+export function encodePage(writer: ByteWriter, page: StoredPage, allowsRuns: boolean): void {
   const version = pageUnitVersion(page);
+  const hasRuns = allowsRuns && version === PAGE_UNIT_VERSION && tryEncodeAsRuns(writer, page);
+  if (!hasRuns) encodeAsRows(writer, page, version);
+  encodeReceivers(writer, page);
+}
+
+function tryEncodeAsRuns(writer: ByteWriter, page: StoredPage): boolean {
+  const start = writer.length;
+  encodePageHeader(writer, page, RUN_PAGE_UNIT_VERSION);
+  if (encodeRuns(writer, page)) return true;
+  writer.truncate(start);
+  return false;
+}
+
+function encodePageHeader(writer: ByteWriter, page: StoredPage, version: number): void {
   writer.u8(version);
   writer.u48(page.queue.id);
   writer.u48(page.firstSequence);
@@ -73,6 +86,10 @@ export function encodePage(writer: ByteWriter, page: StoredPage): void {
   writer.u16(page.size);
   writer.u16(page.used);
   writer.u16(page.live);
+}
+
+function encodeAsRows(writer: ByteWriter, page: StoredPage, version: number): void {
+  encodePageHeader(writer, page, version);
   for (let slot = 0; slot < page.used; slot++) {
     if (page.state(slot) === STATE.dead) continue;
     const first = slot;
@@ -84,7 +101,6 @@ export function encodePage(writer: ByteWriter, page: StoredPage): void {
     if (version >= JOB_PAGE_UNIT_VERSION) encodeOptionalJob(writer, page.job(slot));
     if (version > JOB_PAGE_UNIT_VERSION) writeNotification(writer, notificationRow(page, slot));
   }
-  encodeReceivers(writer, page);
 }
 
 function encodeDetails(writer: ByteWriter, page: StoredPage, slot: number): void {

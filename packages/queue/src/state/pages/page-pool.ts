@@ -6,6 +6,7 @@ import { firstPackedAt, packPage, SPARSE_SLOTS } from "./packing.ts";
 import type { PageOwner, PageStart } from "./page.ts";
 import { Page } from "./page.ts";
 import { BASE_WORDS, PAGE_SLOTS_MAX, PAGE_SLOTS_MIN } from "./page-layout.ts";
+import type { PageRuns } from "./page-runs.ts";
 
 /** The maximum number of freed arrays of each kind that are kept per page size. */
 const SPARE_MAX = 64;
@@ -38,14 +39,15 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
     this.#sparseSlots = sparseSlots;
   }
 
-  allocate(start: PageStart<Owner>): Page<Owner> {
+  /** Allocates a page. Without `runs`, the contents of its rows are undefined until written. */
+  allocate(start: PageStart<Owner>, runs?: PageRuns): Page<Owner> {
     const { size } = start;
     assert(size >= PAGE_SLOTS_MIN && size <= PAGE_SLOTS_MAX, "page size out of range");
     const index = this.#freeIndexes.pop() ?? this.#pages.length;
     assert(index < 0x7f_ffff, "too many pages for 32-bit message references");
     const spare = this.#spareFor(size);
     const page = new Page(index, start, {
-      base: spare.bases.pop() ?? new Uint32Array(size * BASE_WORDS),
+      base: runs ?? spare.bases.pop() ?? new Uint32Array(size * BASE_WORDS),
       ready: spare.bitmaps.pop() ?? new Uint32Array(2 * Math.ceil(size / 32)),
     });
     this.#pages[index] = page;

@@ -1,6 +1,7 @@
 /** A page of the message index, with the accessors for the words that page-layout.ts describes. */
 
-import { assert, type ByteWriter } from "@kqueuey/base";
+import { assert, type ByteWriter, must } from "@kqueuey/base";
+import type { LevelRules } from "../../format/level-rules.ts";
 import type { Job } from "../../format/messages/job-record.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../units/units.ts";
@@ -32,6 +33,7 @@ import {
   STATE_MASK,
 } from "./page-layout.ts";
 import type { Receiver } from "./page-receivers.ts";
+import { expandRuns, type PageRuns } from "./page-runs.ts";
 
 const HIGH = 0x1_0000_0000;
 const SECOND_BIAS = 0x100_0000_0000;
@@ -56,9 +58,9 @@ export interface PageStart<Owner extends PageOwner = PageOwner> {
   readonly baseSecond: number;
 }
 
-/** The initial arrays of a page: the base plane and the ready bitmaps (fresh, then redelivered). */
+/** The initial arrays of a page: the base plane or its runs, and the ready bitmaps (fresh, then redelivered). */
 export interface PageMemory {
-  readonly base: Uint32Array;
+  readonly base: Uint32Array | PageRuns;
   readonly ready: Uint32Array;
 }
 
@@ -71,7 +73,12 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   readonly size: number;
   readonly firstSequence: number;
   readonly baseSecond: number;
-  base: Uint32Array;
+  #base: Uint32Array | undefined = undefined;
+  /**
+   * Takes the place of the base plane from the load of a checkpoint until the first access to any row. Code that
+   * visits every page in one step must use this instead of the rows, or it would expand a whole backlog at once.
+   */
+  runs: PageRuns | undefined = undefined;
   readonly ready: Uint32Array;
   /** In a packed page, the row of each slot. Slots that were dead at packing share row 0, which is all zero. */
   rows: Uint8Array | undefined = undefined;
@@ -123,8 +130,29 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.size = start.size;
     this.firstSequence = start.firstSequence;
     this.baseSecond = start.baseSecond;
-    this.base = memory.base;
+    if (memory.base instanceof Uint32Array) this.#base = memory.base;
+    else this.runs = memory.base;
     this.ready = memory.ready;
+  }
+
+  get base(): Uint32Array {
+    return this.#base ?? this.#expand();
+  }
+
+  set base(plane: Uint32Array) {
+    this.#base = plane;
+    this.runs = undefined;
+  }
+
+  #expand(): Uint32Array {
+    const plane = expandRuns(must(this.runs, "the runs of a page without rows"), this.size);
+    this.base = plane;
+    return plane;
+  }
+
+  /** The size in bytes of the base plane. Runs count as expanded, so that draining a backlog needs no more memory. */
+  get baseBytes(): number {
+    return this.rowCount * BASE_WORDS * Uint32Array.BYTES_PER_ELEMENT;
   }
 
   get full(): boolean {
@@ -138,7 +166,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
 
   /** The number of rows in each plane. */
   get rowCount(): number {
-    return this.base.length / BASE_WORDS;
+    return this.#base === undefined ? this.size : this.#base.length / BASE_WORDS;
   }
 
   flags(slot: number): number {
@@ -476,6 +504,14 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.freshCount === 1;
   }
 
+  /** Sets the bits of all used slots in the fresh bitmap, which must be empty. */
+  setAllFresh(): void {
+    const { ready, used } = this;
+    ready.fill(0xffff_ffff, 0, used >>> 5);
+    if (used % 32 > 0) ready[used >>> 5] = ~(-1 << (used % 32));
+    this.freshCount = used;
+  }
+
   /** Clears a slot's bit in the fresh or redelivered bitmap. Returns true if that bitmap is now empty. */
   clearReady(slot: number, redelivered: boolean): boolean {
     const word = (slot >>> 5) + (redelivered ? this.ready.length >>> 1 : 0);
@@ -508,7 +544,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return word * 32 + (31 - Math.clz32(bits & -bits));
   }
 
-  encode(writer: ByteWriter): void {
-    encodePage(writer, this);
+  encode(writer: ByteWriter, rules?: LevelRules): void {
+    encodePage(writer, this, rules?.storesPageRuns === true);
   }
 }

@@ -9,6 +9,7 @@
  *                                         pending --remove--> leaving --next--> removed
  */
 import { assert, ByteWriter, must } from "@kqueuey/base";
+import type { LevelRules } from "../../format/level-rules.ts";
 
 /** The checkpoint states of a unit. See the diagram above. */
 export const MARK = { clean: 0, changed: 1, pending: 2, leaving: 3, removed: 4 } as const;
@@ -24,8 +25,11 @@ export interface Unit {
   position: number;
   /** Whether a checkpoint may contain the unit, so that its removal must be recorded in the next one. */
   saved: boolean;
-  /** Appends the unit's encoding, starting with a version byte. Equal states must produce equal bytes. */
-  encode(writer: ByteWriter): void;
+  /**
+   * Appends the unit's encoding, starting with a version byte. Equal states and rules must produce equal bytes. Without
+   * `rules`, the unit has the oldest form that can hold it.
+   */
+  encode(writer: ByteWriter, rules?: LevelRules): void;
 }
 
 /** A base class that provides the tracking fields of a unit. */
@@ -71,6 +75,8 @@ export function unitKey(kind: number, number: number): number {
 }
 
 interface RunningCheckpoint {
+  /** The rules of the level that the header states. The group may reach a higher one before the checkpoint ends. */
+  readonly rules: LevelRules | undefined;
   /** The units to write, in order. Those touched since the start have already been copied and are skipped. */
   readonly pending: readonly Unit[];
   next: number;
@@ -120,12 +126,13 @@ export class UnitTracker {
   }
 
   /** Starts a checkpoint of `all`, or of the changed units if it is undefined. The header is encoded immediately. */
-  begin(all: Iterable<Unit> | undefined, header: Unit): void {
+  begin(all: Iterable<Unit> | undefined, header: Unit, rules?: LevelRules): void {
     assert(this.#running === undefined, "a checkpoint is already running");
     const pending = all === undefined ? this.#changed : [...all];
     for (const unit of pending) unit.mark = MARK.pending;
     this.#changed = [];
     this.#running = {
+      rules,
       pending,
       next: 0,
       copied: [],
@@ -148,7 +155,7 @@ export class UnitTracker {
       const unit = must(running.pending[running.next], "pending unit");
       running.next += 1;
       if (unit.mark !== MARK.pending && unit.mark !== MARK.leaving) continue;
-      const taken = { key: unit.key, bytes: this.bytesOf(unit) };
+      const taken = { key: unit.key, bytes: this.bytesOf(unit, running.rules) };
       units.push(taken);
       bytes += taken.bytes.length;
       this.#take(unit);
@@ -174,14 +181,14 @@ export class UnitTracker {
   }
 
   /** Encodes the unit into a new array. */
-  bytesOf(unit: Unit): Uint8Array {
-    unit.encode(this.#writer);
+  bytesOf(unit: Unit, rules?: LevelRules): Uint8Array {
+    unit.encode(this.#writer, rules);
     return this.#writer.take();
   }
 
   #copy(unit: Unit): void {
     const running = must(this.#running, "a unit is pending without a checkpoint");
-    running.copied.push({ key: unit.key, bytes: this.bytesOf(unit) });
+    running.copied.push({ key: unit.key, bytes: this.bytesOf(unit, running.rules) });
     this.#take(unit);
   }
 

@@ -12,6 +12,8 @@ import type { Core } from "../../state/core.ts";
 import { decodeFifoUnit, FIFO_UNIT } from "../../state/dedup/window-log.ts";
 import type { Located } from "../../state/message-location.ts";
 import { FairState } from "../../state/order/fair-state.ts";
+import { RUN_PAGE_UNIT_VERSION } from "../../state/pages/page-encoding.ts";
+import type { PageRuns } from "../../state/pages/page-runs.ts";
 import type { QueuePage } from "../../state/queue.ts";
 import { decodeQueue, type QueueState } from "../../state/queue.ts";
 import { RECORD_UNIT_VERSION } from "../../state/units/record-table.ts";
@@ -37,6 +39,8 @@ export class CheckpointLoader {
   readonly #requests = new Map<number, Uint8Array>();
   readonly #queues = new Map<number, QueueState>();
   readonly #pages = new Map<number, QueuePage[]>();
+  /** The pages that were stored as runs. */
+  readonly #runPages = new Map<QueuePage, PageRuns>();
   /** Group chunks and window log chunks are buffered until their queues are loaded. */
   readonly #fifo = new Map<number, Uint8Array>();
   readonly #keys = new Set<number>();
@@ -93,15 +97,19 @@ export class CheckpointLoader {
     const queue = this.#queues.get(reader.u48());
     if (!reader.ok) return false;
     if (queue === undefined) {
-      this.#bufferedPages.set(number, bytes.slice());
+      this.#bufferedPages.set(number, new Uint8Array(bytes));
       return true;
     }
-    return this.#decodePage(number, bytes, queue);
+    // The caller may reuse its buffer.
+    const isKept = bytes[0] === RUN_PAGE_UNIT_VERSION;
+    return this.#decodePage(number, isKept ? new Uint8Array(bytes) : bytes, queue);
   }
 
   #decodePage(number: number, bytes: Uint8Array, queue: QueueState): boolean {
-    const page = decodePage(this.#core, { number, bytes, queue });
-    if (page === undefined) return false;
+    const decoded = decodePage(this.#core, { number, bytes, queue });
+    if (decoded === undefined) return false;
+    const { page, runs } = decoded;
+    if (runs !== undefined) this.#runPages.set(page, runs);
     if (page.full) this.#core.pool.onClosed(page);
     // Shrink sparse pages immediately, because many of them at full size might not fit in memory.
     this.#core.pool.packSparse();
@@ -118,6 +126,8 @@ export class CheckpointLoader {
     }
     const pageError = this.#finishPages();
     if (pageError !== undefined) return pageError;
+    if (this.#runPages.size > 0 && !core.rules.storesPageRuns)
+      return "a page has runs below feature level 7";
     for (const [number, bytes] of sortedEntries(this.#requests)) {
       if (!core.requests.loadChunk(number, bytes)) return "a request ledger unit is malformed";
     }
@@ -128,7 +138,7 @@ export class CheckpointLoader {
       if (counted && Math.floor(key / 8) >= core.nextUnit)
         return `unit ${key} has an unassigned number`;
     }
-    return findViolation(core);
+    return findViolation(core, this.#runPages);
   }
 
   #finishPages(): string | undefined {

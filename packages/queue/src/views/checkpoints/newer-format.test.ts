@@ -12,7 +12,7 @@ test("entries and units above the supported version are reported as newer", () =
     header: 8,
     queue: 32,
     catalogue: 16,
-    page: 5,
+    page: 6,
     requests: 1,
     moves: 5,
     fifo: 2,

@@ -2,7 +2,7 @@
 
 import { ByteReader, encodeUtf8 } from "@kqueuey/base";
 import { readNotification } from "../../format/envelopes/notification.ts";
-import { FAILURE_BYTES_MAX } from "../../format/limits.ts";
+import { FAILURE_BYTES_MAX, FIFO_GROUPS_MAX } from "../../format/limits.ts";
 import { decodeJob } from "../../format/messages/job-record.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { decodeFlag } from "../../format/queues/job-attributes.ts";
@@ -14,6 +14,7 @@ import {
   NOTIFICATION_PAGE_UNIT_VERSION,
   PAGE_UNIT_VERSION,
   pageUnitVersion,
+  RUN_PAGE_UNIT_VERSION,
 } from "../../state/pages/page-encoding.ts";
 import {
   BASE_WORDS,
@@ -29,16 +30,27 @@ import {
   STATE_MASK,
 } from "../../state/pages/page-layout.ts";
 import { decodeReceivers } from "../../state/pages/page-receivers.ts";
+import { type PageRuns, readRuns } from "../../state/pages/page-runs.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 
-/** Decodes a page into the pool, without linking its messages. Returns undefined if the unit is malformed. */
+/** A page whose messages have not been linked yet. */
+interface DecodedPage {
+  readonly page: QueuePage;
+  /** Set if the page was stored as runs. */
+  readonly runs: PageRuns | undefined;
+}
+
+/**
+ * Decodes a page into the pool, without linking its messages. Returns undefined if the unit is malformed. A page with
+ * runs keeps the unit's bytes.
+ */
 export function decodePage(
   core: Core,
   unit: { number: number; bytes: Uint8Array; queue: QueueState },
-): QueuePage | undefined {
+): DecodedPage | undefined {
   const reader = new ByteReader(unit.bytes);
   const version = reader.u8();
-  if (version < PAGE_UNIT_VERSION || version > NOTIFICATION_PAGE_UNIT_VERSION) return undefined;
+  if (version < PAGE_UNIT_VERSION || version > RUN_PAGE_UNIT_VERSION) return undefined;
   if (reader.u48() !== unit.queue.id) return undefined;
   const firstSequence = reader.u48();
   const baseSecond = reader.u48();
@@ -48,18 +60,42 @@ export function decodePage(
   const sized = size >= PAGE_SLOTS_MIN && size <= PAGE_SLOTS_MAX && (size & (size - 1)) === 0;
   if (!sized || used > size || firstSequence === 0) return undefined;
   const { number, queue } = unit;
-  const page = core.pool.allocate({ number, queue, size, firstSequence, baseSecond });
-  page.base.fill(0);
+  const runs = version === RUN_PAGE_UNIT_VERSION ? readRuns(reader, used, live) : undefined;
+  if (version === RUN_PAGE_UNIT_VERSION && runs === undefined) return undefined;
+  const page = core.pool.allocate({ number, queue, size, firstSequence, baseSecond }, runs);
   if (queue.fifo !== undefined) page.chain = new Uint32Array(size);
   page.used = used;
   page.live = live;
   page.saved = true;
   core.stored += live;
+  queue.bodyBytes += runs?.bodyBytes ?? 0;
+  const isValid =
+    runs === undefined ? decodeRows(core, page, reader, version) : decodeGroups(page, reader);
+  if (!isValid) return undefined;
+  decodeReceivers(reader, page);
+  return reader.ok && reader.remaining === 0 ? { page, runs } : undefined;
+}
+
+/** Reads the message groups that follow the runs. */
+function decodeGroups(page: QueuePage, reader: ByteReader): boolean {
+  if (!decodeFlag(reader)) return page.queue.fifo === undefined;
+  for (let slot = 0; slot < page.used; slot++) {
+    if (page.state(slot) === STATE.dead) continue;
+    const group = reader.varint();
+    if (group > FIFO_GROUPS_MAX) return false;
+    page.setGroup(slot, group);
+  }
+  return true;
+}
+
+function decodeRows(core: Core, page: QueuePage, reader: ByteReader, version: number): boolean {
+  const { queue, used, live } = page;
+  page.base.fill(0);
   let least = 0;
   let lastEntry = 0;
   for (let i = 0; i < live; i++) {
     const slot = reader.u16();
-    if (slot < least || slot >= used || !decodeSlot(core, page, { slot, reader })) return undefined;
+    if (slot < least || slot >= used || !decodeSlot(core, page, { slot, reader })) return false;
     if (version >= JOB_PAGE_UNIT_VERSION && decodeFlag(reader))
       page.setJob(slot, decodeJob(reader));
     if (version === NOTIFICATION_PAGE_UNIT_VERSION)
@@ -69,10 +105,7 @@ export function decodePage(
     queue.bodyBytes += sizeOfClass(page.sizeClass(slot));
     least = slot + 1;
   }
-  decodeReceivers(reader, page);
-  return reader.ok && reader.remaining === 0 && version === pageUnitVersion(page)
-    ? page
-    : undefined;
+  return version === pageUnitVersion(page);
 }
 
 function decodeSlot(

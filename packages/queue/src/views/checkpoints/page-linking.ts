@@ -11,8 +11,20 @@ import type { QueuePage } from "../../state/queue.ts";
 
 /** Links a page's messages into the derived structures. Returns false if a message's group is missing. */
 export function linkPage(core: Core, page: QueuePage, outbox: Located[]): boolean {
-  const queue = page.queue;
-  const { fifo } = queue;
+  const { queue, runs } = page;
+  // A page that still has its runs has no message groups, because those are stored in the rows.
+  if (runs !== undefined && page.live === page.used) {
+    page.oldestSecond = page.baseSecond + runs.firstSecond;
+    page.setAllFresh();
+  } else if (!linkMessages(core, page, outbox)) return false;
+  if (page.live > 0) trackEnqueueSecond(core, queue, page.oldestSecond);
+  if (page.freshCount > 0) queue.pages.setReady(page, false, true);
+  if (page.redeliveredCount > 0) queue.pages.setReady(page, true, true);
+  return true;
+}
+
+function linkMessages(core: Core, page: QueuePage, outbox: Located[]): boolean {
+  const { fifo } = page.queue;
   for (let slot = 0; slot < page.used; slot++) {
     const state = page.state(slot);
     if (state === STATE.dead) continue;
@@ -31,9 +43,6 @@ export function linkPage(core: Core, page: QueuePage, outbox: Located[]): boolea
     else if (fifo === undefined && isInReadyHeap(page, slot)) tenantReady(page, slot);
     else page.setReady(slot, state === STATE.redelivered);
   }
-  if (page.live > 0) trackEnqueueSecond(core, queue, page.oldestSecond);
-  if (page.freshCount > 0) queue.pages.setReady(page, false, true);
-  if (page.redeliveredCount > 0) queue.pages.setReady(page, true, true);
   return true;
 }
 

@@ -2,13 +2,23 @@
 
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
-import type { QueueState } from "../../state/queue.ts";
+import type { PageRuns } from "../../state/pages/page-runs.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
 
 /** Returns a description of the violation, or undefined if the count agrees with the queue's messages. */
-export function checkBodyBytes(queue: QueueState): string | undefined {
+export function checkBodyBytes(
+  queue: QueueState,
+  runPages: ReadonlyMap<QueuePage, PageRuns>,
+): string | undefined {
   let bytes = 0;
   for (const page of queue.pages.all())
-    for (let slot = 0; slot < page.used; slot++)
-      if (page.state(slot) !== STATE.dead) bytes += sizeOfClass(page.sizeClass(slot));
+    bytes += runPages.get(page)?.bodyBytes ?? countBodyBytes(page);
   return bytes === queue.bodyBytes ? undefined : `${queue.bodyBytes} body bytes, counted ${bytes}`;
+}
+
+function countBodyBytes(page: QueuePage): number {
+  let bytes = 0;
+  for (let slot = 0; slot < page.used; slot++)
+    if (page.state(slot) !== STATE.dead) bytes += sizeOfClass(page.sizeClass(slot));
+  return bytes;
 }

@@ -11,6 +11,7 @@ import { checkSubscriptions } from "../../state/catalogue/topic-rules.ts";
 import type { Core } from "../../state/core.ts";
 import { COUNT_IN_TABLE } from "../../state/pages/lease-plane.ts";
 import { FLAG_LEASE, FLAG_ORIGIN, STATE } from "../../state/pages/page-layout.ts";
+import type { PageRuns } from "../../state/pages/page-runs.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { checkBodyBytes } from "./body-invariants.ts";
 import { checkFair } from "./fair-invariants.ts";
@@ -19,14 +20,19 @@ import { checkJobs } from "./job-invariants.ts";
 import { checkTopics } from "./topic-invariants.ts";
 import { checkTransfers } from "./transfer-invariants.ts";
 
-/** Returns a description of the first violated invariant, or undefined if all hold. */
-export function findViolation(core: Core): string | undefined {
+type RunPages = ReadonlyMap<QueuePage, PageRuns>;
+
+/**
+ * Returns a description of the first violated invariant, or undefined if all hold. The loader passes the pages that it
+ * has just read as runs, whose messages need no recount.
+ */
+export function findViolation(core: Core, runPages: RunPages = new Map()): string | undefined {
   let timed = 0;
   let stored = 0;
   for (const id of [...core.queueOrder, ...core.remnants.keys()]) {
     const queue = core.outboxOwner(id);
     if (queue === undefined) return `queue ${id} is in the id list but not in the queue map`;
-    const found = checkQueue(core, queue);
+    const found = checkQueue(core, queue, runPages);
     if (found !== undefined) return `queue ${id}: ${found}`;
     timed += queue.inFlight + queue.delayed;
     stored += queue.stored;
@@ -81,7 +87,7 @@ interface Count {
   failed: number;
 }
 
-function checkQueue(core: Core, queue: QueueState): string | undefined {
+function checkQueue(core: Core, queue: QueueState, runPages: RunPages): string | undefined {
   const byState = { fresh: 0, redelivered: 0, leased: 0, delayed: 0, outbox: 0 };
   const count: Count = { ...byState, inTable: 0, failed: 0 };
   let end = 1;
@@ -97,7 +103,9 @@ function checkQueue(core: Core, queue: QueueState): string | undefined {
     const isNext = isOpen && acceptsMessages(page, Math.floor(core.now / 1_000));
     if (isNext && end !== queue.nextSequence)
       return "the open page does not end at the next sequence number";
-    const found = checkPage(core, page, count);
+    const runs = runPages.get(page);
+    const found =
+      runs === undefined ? checkPage(core, page, count) : checkRunPage(core, page, runs, count);
     if (found !== undefined) return found;
   }
   if (end > queue.nextSequence) return "a page includes unassigned sequence numbers";
@@ -113,7 +121,7 @@ function checkQueue(core: Core, queue: QueueState): string | undefined {
   const found =
     checkCounters(queue, count) ??
     checkJobs(core, queue) ??
-    checkBodyBytes(queue) ??
+    checkBodyBytes(queue, runPages) ??
     checkTimerBound(core, queue);
   if (found !== undefined) return found;
   if (queue.fair !== undefined) return checkFair(queue, queue.fair);
@@ -138,6 +146,21 @@ function checkCounters(queue: QueueState, count: Count): string | undefined {
     return `delayed is ${queue.delayed}, counted ${count.delayed}`;
   if (count.outbox !== queue.outbox) return `outbox is ${queue.outbox}, counted ${count.outbox}`;
   return undefined;
+}
+
+/** Runs hold only fresh messages in the order of the log and of time, so all are valid if the last one is. */
+function checkRunPage(
+  core: Core,
+  page: QueuePage,
+  runs: PageRuns,
+  count: Count,
+): string | undefined {
+  count.fresh += page.live;
+  if (runs.lastEntry > core.appliedIndex)
+    return "a run refers to a log entry that has not been applied";
+  return (page.baseSecond + runs.lastSecond) * 1_000 > core.now
+    ? "a run was enqueued in the future"
+    : undefined;
 }
 
 function checkPage(core: Core, page: QueuePage, count: Count): string | undefined {

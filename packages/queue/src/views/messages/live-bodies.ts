@@ -5,12 +5,18 @@ import { readRecord, scanItems } from "../../format/history/history-record.ts";
 import type { QueueId, Sequence } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
+import { forEachRun } from "../../state/pages/page-runs.ts";
 
 /** Reports the number of referenced bodies per log entry. An entry may be reported more than once. */
 export function forEachLiveBody(core: Core, each: (entry: LogIndex, count: number) => void): void {
-  core.histories.pins.forEachWithheld((entry, count) => each(entry as LogIndex, count));
+  const report = (entry: number, count: number): void => each(entry as LogIndex, count);
+  core.histories.pins.forEachWithheld(report);
   for (const page of core.pool.all()) {
     if (page.purged) continue;
+    if (page.runs !== undefined) {
+      forEachRun(page.runs, report);
+      continue;
+    }
     let entry = 0;
     let count = 0;
     for (let slot = 0; slot < page.used; slot++) {
@@ -36,6 +42,9 @@ export function visitLiveBodies(
   for (const page of core.pool.all()) {
     const owner = page.queue.id;
     if (page.purged) continue;
+    const { runs } = page;
+    if (runs !== undefined && (runs.firstEntry > range.upTo || runs.lastEntry < range.from))
+      continue;
     let first = 0;
     let last = page.used - 1;
     while (first <= last && page.state(first) === STATE.dead) first++;

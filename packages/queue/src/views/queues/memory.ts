@@ -42,7 +42,7 @@ export function measureMemory(core: Core): MemoryView {
   let objectBytes = 0;
   let tableBytes = core.deadlines.bytes + core.pool.tableBytes + core.histories.budget.bytes;
   for (const page of core.pool.all()) {
-    planeBytes += page.base.byteLength + page.leaseBytes;
+    planeBytes += page.baseBytes + page.leaseBytes;
     bitmapBytes += page.ready.byteLength;
     originBytes += (page.origin?.byteLength ?? 0) + (page.notifications?.byteLength ?? 0);
     tableBytes += (page.rows?.byteLength ?? 0) + 8 * (page.receivers?.length ?? 0);
