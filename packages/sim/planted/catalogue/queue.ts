@@ -111,6 +111,23 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
+    name: "loaded-runs-lack-a-ready-bit",
+    promise: "a restarted node recovers its previous state",
+    patches: [
+      {
+        file: "queue/src/views/checkpoints/page-linking.ts",
+        find: "page.setAllFresh();",
+        replace: "page.setAllFresh(); page.clearReady(page.used - 1, false);",
+      },
+    ],
+    caughtBy: ["state-equality"],
+    plan: (plan) =>
+      withFaults(withSmallFiles(faultFree(plan)), PACE, (atMs) => [
+        { kind: "power-cut", atMs, durationMs: 100 },
+      ]),
+    seedsMax: 5,
+  },
+  {
     name: "undelivered-does-not-restore-the-count",
     promise: "the receive count is the number of delivered grants",
     patches: [
