@@ -98,7 +98,7 @@ export function checkTransit(text: string, where: string): Finding | undefined {
   return { severity: "warning", where, what, next };
 }
 
-/** Reports the progress of the scrub, which is never a problem: the condition `messages.lost` reports failed repairs. */
+/** Reports the progress of the scrub, which is never a problem. `messages.lost` reports failed repairs. */
 export function checkScrub(value: MetricLookup, where: string): Finding | undefined {
   const progress = value("kqueuey_scrub_progress_ratio");
   if (progress === undefined) return undefined;
