@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { Cluster } from "../harness/cluster.ts";
+import { type Cluster, STABLE_LEADERS } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { at, listAt, numberAt, textAt } from "../harness/rpc.ts";
@@ -29,7 +29,7 @@ function commandRunner(
   };
 }
 
-const shared = shareCluster();
+const shared = shareCluster({ flags: STABLE_LEADERS });
 
 test("the queue commands create, list, show, update, redrive, purge and delete a queue", async () => {
   const cluster = await shared();

@@ -8,7 +8,7 @@ import { CURRENT_LEVEL } from "../versions/releases.ts";
 
 test("one follower serves every administration call, also while the leader is replaced", async () => {
   const cluster = await startCluster();
-  const { leader } = await cluster.status(1);
+  const leader = await cluster.leader();
   const [follower = 0, other = 0] = [1, 2, 3].filter((id) => id !== leader);
   const endpoints = [cluster.url(follower)];
   const accessKey = { id: "admin", secret: "s".repeat(40) };

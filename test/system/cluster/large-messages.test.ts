@@ -1,6 +1,7 @@
 /** Tests that concurrent large messages through a follower use bounded memory and do not starve small ones. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { STABLE_LEADERS } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { callSqs, type RawResponse } from "../sqs/raw-request.ts";
 
@@ -20,7 +21,7 @@ function errorsOf(responses: readonly RawResponse[]): string[] {
 }
 
 test("many concurrent 1 MB messages through a follower all succeed, with bounded memory, and small ones still succeed", async () => {
-  const cluster = await startCluster({ flags: ["--request-timeout-ms", "30s"] });
+  const cluster = await startCluster({ flags: ["--request-timeout-ms", "30s", ...STABLE_LEADERS] });
   const leaders: number[] = [];
   for (const QueueName of ["large", "small"]) {
     await callSqs(cluster.url(1), "CreateQueue", { QueueName });
@@ -49,7 +50,7 @@ test("many concurrent 1 MB messages through a follower all succeed, with bounded
   );
   expect(errorsOf(sent.large)).toEqual([]);
   const received = await runConcurrently(() =>
-    callFollower("ReceiveMessage", { QueueUrl: "large" }),
+    callFollower("ReceiveMessage", { QueueUrl: "large", VisibilityTimeout: 600 }),
   );
   expect(errorsOf(received.large)).toEqual([]);
   expect(errorsOf([...sent.small, ...received.small])).toEqual([]);

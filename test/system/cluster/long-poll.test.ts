@@ -2,11 +2,11 @@
 import { randomUUID } from "node:crypto";
 import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
-import type { Cluster } from "../harness/cluster.ts";
+import { type Cluster, STABLE_LEADERS } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { Workload } from "../harness/workload.ts";
 
-const shared = shareCluster();
+const shared = shareCluster({ flags: STABLE_LEADERS });
 
 describe("long polling", () => {
   test("a long poll on any node returns as soon as a message arrives", async () => {

@@ -1,6 +1,7 @@
 /** Tests that the operator's commands need only one address, and never reach another cluster by accident. */
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { STABLE_LEADERS } from "../harness/cluster.ts";
 import { prepareCluster, startCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
@@ -21,7 +22,7 @@ async function identityAt(url: string): Promise<unknown> {
 
 test("commands sent to a follower act on its cluster, although the advertised addresses lead to another with the same id", async () => {
   const staging = await startCluster({ nodes: 1 });
-  const prod = await prepareCluster({ id: staging.id });
+  const prod = await prepareCluster({ id: staging.id, flags: STABLE_LEADERS });
   for (const { id } of prod.nodes) {
     const flags = prod.flagsOf(id).map((flag) => flag.replaceAll(/=http:[^,]+/g, ""));
     const program = new Program(["serve", ...flags, "--client-url", staging.url(1)]);

@@ -1,14 +1,13 @@
 /** Pauses nodes with SIGSTOP and resumes them, and checks that the cluster stays available and consistent. */
 import { expect, test } from "vitest";
-import { shareCluster } from "../harness/fixture.ts";
+import { STABLE_LEADERS } from "../harness/cluster.ts";
+import { startCluster } from "../harness/fixture.ts";
 import { call } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { Workload } from "../harness/workload.ts";
 
-const shared = shareCluster();
-
 test("a paused leader that resumes after a failover steps down without violating any guarantee", async () => {
-  const cluster = await shared();
+  const cluster = await startCluster();
   const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
   await workload.createQueue({ visibilityTimeoutMs: 3_000 });
   workload.startSenders(2);
@@ -42,7 +41,7 @@ test("a paused leader that resumes after a failover steps down without violating
 });
 
 test("a paused follower causes no election and catches up when it resumes", async () => {
-  const cluster = await shared();
+  const cluster = await startCluster({ flags: STABLE_LEADERS });
   const workload = new Workload({ endpoints: cluster.endpoints, queue: "later" });
   await workload.createQueue();
   const group = await cluster.groupOf("later");

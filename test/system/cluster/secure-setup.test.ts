@@ -1,7 +1,8 @@
 /** Runs the section "Set up a secure cluster" of docs/operate/security.md against real nodes. */
 import { expect, test } from "vitest";
+import { STABLE_LEADERS } from "../harness/cluster.ts";
 import { call, listAt, numberAt, textAt } from "../harness/rpc.ts";
-import { codeBlock, SecureSite } from "../harness/secure-site.ts";
+import { codeBlock, SERVE_COMMAND, SecureSite } from "../harness/secure-site.ts";
 import { until } from "../harness/until.ts";
 import { succeeds } from "../tools/run.ts";
 
@@ -13,7 +14,7 @@ test("the documented secure cluster serves a client with a key over TLS through 
   if (!(await succeeds("curl", "--version"))) return skip("curl is not installed");
   const site = await SecureSite.create();
   await site.init();
-  for (const id of NODE_IDS) site.start(id);
+  for (const id of NODE_IDS) site.start(id, [SERVE_COMMAND, ...STABLE_LEADERS].join(" "));
   await site.waitUntilReady(...NODE_IDS);
 
   // These commands get their endpoints, CA and access key from the context that `kqueuey init` saved.
@@ -50,7 +51,8 @@ async function useNodeWithoutReplica(
   await admin("queue create jobs --dead-letter-queue failed --maximum-receives 1");
   // While the planner is stopped, it moves no replica of the existing groups to the new node.
   await admin("cluster plan --stop");
-  await site.join(4, textAt(await admin("cluster invite"), "command"));
+  const joinCommand = textAt(await admin("cluster invite"), "command");
+  await site.join(4, [joinCommand, ...STABLE_LEADERS].join(" "));
   const url = `https://${site.address(4)}`;
   await admin(`context add prod --endpoint ${url} --keep-access-key`);
   const [jobs, failed] = await Promise.all(

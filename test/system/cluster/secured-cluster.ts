@@ -2,15 +2,16 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import type { Cluster, ClusterOptions } from "../harness/cluster.ts";
+import { type Cluster, type ClusterOptions, STABLE_LEADERS } from "../harness/cluster.ts";
 import { identityFlags, run } from "../harness/commands.ts";
 import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 
 export const ADMIN = { id: "admin", secret: "secret-of-the-test" };
 
+const FLAGS = ["--edges", "1", "--auth", "all"];
 export const SECURED: ClusterOptions = {
-  flags: ["--edges", "1", "--auth", "all"],
+  flags: [...FLAGS, ...STABLE_LEADERS],
   accessKey: ADMIN,
   env(folder) {
     const file = join(folder, "keys.yaml");
@@ -26,7 +27,7 @@ export async function backUpAndRestore(source: Cluster): Promise<Cluster> {
     env: { KQUEUEY_ACCESS_KEY: `${ADMIN.id}:${ADMIN.secret}` },
   });
   expect((await backup.ended()).code, backup.output).toBe(0);
-  const target = await prepareCluster({ ...SECURED, nodes: 1 });
+  const target = await prepareCluster({ ...SECURED, nodes: 1, flags: FLAGS });
   await run(["restore", repository, ...identityFlags(target, 1)]);
   target.startAll();
   await target.leader();

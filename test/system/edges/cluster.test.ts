@@ -17,7 +17,7 @@ import {
   onTestFinished,
   test,
 } from "vitest";
-import { type Cluster, createCluster } from "../harness/cluster.ts";
+import { type Cluster, createCluster, STABLE_LEADERS } from "../harness/cluster.ts";
 import { run } from "../harness/commands.ts";
 import { textAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
@@ -32,7 +32,7 @@ let follower: number;
 let url: string;
 
 beforeAll(async () => {
-  cluster = await createCluster({ flags: ["--edges", "2"] });
+  cluster = await createCluster({ flags: ["--edges", "2", ...STABLE_LEADERS] });
   cluster.startAll();
   await cluster.leader();
   await run(["queue", "create", "q", "--endpoint", cluster.url(1)]);

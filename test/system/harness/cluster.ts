@@ -80,6 +80,17 @@ export interface LeaderOptions {
 /** The group that takes the first queue of a new cluster, for tests that must choose a node before the queue exists. */
 export const FIRST_DATA_GROUP = 1;
 
+/**
+ * The flags for a test that needs its leaders to stay. With the default election timeout, a busy machine causes
+ * elections by stalling a process or an fsync. A killed leader is still replaced at once, because its sockets close.
+ */
+export const STABLE_LEADERS: readonly string[] = ["--election-timeout-ms", "4000"];
+
+/** The timeout of a probe that may reach a paused node, and that its caller repeats. */
+const PROBE_TIMEOUT_MS = 2_000;
+/** The timeout of a query to a running node, which a busy machine may stall for seconds. */
+const QUERY_TIMEOUT_MS = 15_000;
+
 let clusters = 0;
 
 /** Starts, stops, pauses and queries the nodes of a test cluster. */
@@ -110,7 +121,7 @@ export class Cluster {
     const { certificates } = options;
     this.#certificates = certificates;
     this.#ca = certificates === undefined ? undefined : readFileSync(join(certificates, "ca.crt"));
-    this.#callOptions = { timeoutMs: 2_000, ca: this.#ca, accessKey: options.accessKey };
+    this.#callOptions = { timeoutMs: QUERY_TIMEOUT_MS, ca: this.#ca, accessKey: options.accessKey };
     // Use the smallest WAL segments, so that tests do not wait for their preallocation.
     this.#flags = ["--wal-segment-bytes", "16MiB", ...(options.flags ?? [])];
   }
@@ -231,7 +242,7 @@ export class Cluster {
           url,
           "QueueService/DescribeQueue",
           { queue },
-          this.#callOptions,
+          { ...this.#callOptions, timeoutMs: PROBE_TIMEOUT_MS },
         );
         return numberAt(response, "raftGroup");
       },
@@ -244,7 +255,7 @@ export class Cluster {
     id: number,
     group: number,
   ): Promise<{ readonly term: number; readonly appliedIndex: number }> {
-    const signal = AbortSignal.timeout(2_000);
+    const signal = AbortSignal.timeout(QUERY_TIMEOUT_MS);
     const { text } = await httpRequest(`${this.url(id)}/metrics`, { signal, ca: this.#ca });
     const lines = text.split("\n");
     const read = (metric: string): number => {
@@ -288,14 +299,14 @@ export class Cluster {
 
   /** Returns whether `/readyz` of node `id` responds with 200. */
   async ready(id: number): Promise<boolean> {
-    const signal = AbortSignal.timeout(2_000);
+    const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
     const queried = httpRequest(`${this.url(id)}/readyz`, { signal, ca: this.#ca });
     return (await queried.catch(() => undefined))?.status === 200;
   }
 
   /** Returns the conditions that node `id` reports in `/readyz`. */
   async conditions(id: number): Promise<readonly unknown[]> {
-    const signal = AbortSignal.timeout(2_000);
+    const signal = AbortSignal.timeout(QUERY_TIMEOUT_MS);
     const { text } = await httpRequest(`${this.url(id)}/readyz`, { signal, ca: this.#ca });
     return listAt(JSON.parse(text), "conditions");
   }

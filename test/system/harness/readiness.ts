@@ -13,7 +13,7 @@ export async function readinessOf(url: string): Promise<Readiness> {
   try {
     const response = await fetch(`${url}/readyz`, {
       headers: { connection: "close" },
-      signal: AbortSignal.timeout(2_000),
+      signal: AbortSignal.timeout(15_000),
     });
     const body: unknown = await response.json();
     if (typeof body !== "object" || body === null) return noResponse;

@@ -23,6 +23,8 @@ const MACHINES = 4;
 
 /** The folder on the workstation that `kqueuey init` writes. */
 export const CLUSTER_FOLDER = "kqueuey-cluster";
+/** The command of the systemd unit. */
+export const SERVE_COMMAND = "kqueuey serve --config /etc/kqueuey.yaml";
 
 /** Returns the first shell code block under the page's heading for the numbered step. */
 export function codeBlock(step: number): string {
@@ -151,7 +153,7 @@ export class SecureSite {
   }
 
   /** Starts a node on machine `id`, by default with the command of the systemd unit. */
-  start(id: number, command = "kqueuey serve --config /etc/kqueuey.yaml"): Program {
+  start(id: number, command: string = SERVE_COMMAND): Program {
     const [, ...words] = this.toLoopback(command).trim().split(/\s+/);
     const args = words.map((word) => (word.startsWith("/") ? this.pathOn(id, word) : word));
     // Use the smallest WAL segments, so that tests do not wait for their preallocation.

@@ -1,7 +1,7 @@
 /** Runs the start-up sequences of SNS frameworks through the edges of a real cluster, first open and then secured. */
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFailed, test } from "vitest";
 import { edgesOf } from "../edges/edge-processes.ts";
-import { type Cluster, createCluster } from "../harness/cluster.ts";
+import { type Cluster, createCluster, STABLE_LEADERS } from "../harness/cluster.ts";
 import { call, textAt } from "../harness/rpc.ts";
 import { AwsClients, queueArn, topicArn } from "./aws-clients.ts";
 import { SEQUENCES } from "./start-up-sequences.ts";
@@ -18,7 +18,7 @@ let cluster: Cluster;
 const secrets = new Map<string, string>();
 
 beforeAll(async () => {
-  cluster = await createCluster({ flags: ["--edges", "1"] });
+  cluster = await createCluster({ flags: ["--edges", "1", ...STABLE_LEADERS] });
   cluster.startAll();
   await cluster.leader();
   await edgesOf(cluster, 2, 1);

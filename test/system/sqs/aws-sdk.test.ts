@@ -18,7 +18,7 @@ import {
   SQSClient,
 } from "@aws-sdk/client-sqs";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { Cluster } from "../harness/cluster.ts";
+import { type Cluster, STABLE_LEADERS } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { until } from "../harness/until.ts";
 
@@ -57,7 +57,7 @@ async function receive(client: SQSClient, url: string, max = 10): Promise<Messag
   return Messages ?? [];
 }
 
-const shared = shareCluster();
+const shared = shareCluster({ flags: STABLE_LEADERS });
 
 describe("the AWS SDK", () => {
   test("a message sent to one node can be received from a second and deleted on a third", async () => {

@@ -1,6 +1,7 @@
 /** Tests that queue-level operations are decided once for the cluster, whichever node receives them. */
 import { randomUUID } from "node:crypto";
 import { describe, expect, test } from "vitest";
+import { STABLE_LEADERS } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { until } from "../harness/until.ts";
 import { callSqs, type RawResponse } from "./raw-request.ts";
@@ -12,7 +13,7 @@ function codeOf({ headers }: RawResponse): string {
   return (headers.get("x-amzn-query-error") ?? "").split(";")[0] ?? "";
 }
 
-const shared = shareCluster();
+const shared = shareCluster({ flags: STABLE_LEADERS });
 
 describe("one queue through several nodes", () => {
   test("the 60-second purge limit holds on all nodes and after a failover, and a retried purge is not counted again", async () => {

@@ -4,13 +4,13 @@
  */
 import { type Client, createClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
-import type { Cluster } from "../harness/cluster.ts";
+import { type Cluster, STABLE_LEADERS } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { until } from "../harness/until.ts";
 import { buildRelease } from "./earlier-program.ts";
 import { CURRENT_LEVEL, TESTED_RELEASES } from "./releases.ts";
 
-const sharedCluster = shareCluster({ nodes: 4 });
+const sharedCluster = shareCluster({ nodes: 4, flags: STABLE_LEADERS });
 
 test.for(TESTED_RELEASES)(
   "the client library of release $version sends, receives, dead-letters and runs a worker through a node without a replica, with and without partitions",
