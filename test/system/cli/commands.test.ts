@@ -29,6 +29,9 @@ function commandRunner(
   };
 }
 
+/** Several commands in a row can outlast the default visibility timeout on a busy machine. */
+const LONG_LEASE = ["--visibility-timeout", "10m"];
+
 const shared = shareCluster({ flags: STABLE_LEADERS });
 
 test("the queue commands create, list, show, update, redrive, purge and delete a queue", async () => {
@@ -68,7 +71,7 @@ test("the queue commands create, list, show, update, redrive, purge and delete a
 test("messages sent from an argument, standard input and a file can be received, released and acknowledged", async () => {
   const cluster = await shared();
   const run = commandRunner(cluster);
-  await run(["queue", "create", "jobs"]);
+  await run(["queue", "create", "jobs", ...LONG_LEASE]);
   const file = join(cluster.folder, "job.json");
   writeFileSync(file, '{"job":3}');
   expect((await run(["send", "jobs", "one"])).code).toBe(0);
@@ -120,7 +123,7 @@ test("a FIFO queue delivers each group in order and drops duplicate sends", asyn
   const cluster = await shared();
   const run = commandRunner(cluster);
   expect((await run(["queue", "create", "orders", "--fifo"])).code).toBe(2);
-  await run(["queue", "create", "orders.fifo", "--fifo"]);
+  await run(["queue", "create", "orders.fifo", "--fifo", ...LONG_LEASE]);
   const shown = await run(["queue", "show", "orders.fifo", "--json"]);
   expect(JSON.parse(shown.stdout)).toMatchObject({
     attributes: { fifo: { deduplicationScope: "queue", contentBasedDeduplication: false } },
@@ -147,7 +150,7 @@ test("a fair queue serves quiet groups before a noisy one, according to its thre
   const cluster = await shared();
   const run = commandRunner(cluster);
   const settings = ["--noisy-in-flight", "3", "--noisy-percent", "20"];
-  await run(["queue", "create", "fair", ...settings]);
+  await run(["queue", "create", "fair", ...settings, ...LONG_LEASE]);
   const send = (body: string, group: string): Promise<CommandResult> =>
     run(["send", "fair", body, "--group", group]);
   for (let at = 0; at < 6; at++) await send(`loud-${at}`, "loud");
@@ -187,10 +190,12 @@ test("cluster status lists all nodes, and a command exits with code 4 when no no
     async () => {
       const reported = parse((await run(["cluster", "status", "--json"])).stdout);
       return (
-        listAt(reported, "nodes").every((node) => numberAt(node, "appliedIndex") > 0) && reported
+        listAt(reported, "nodes").every(
+          (node) => numberAt(node, "appliedIndex") > 0 && at(node, "healthy") === true,
+        ) && reported
       );
     },
-    { what: "all three nodes to report an applied entry" },
+    { what: "all three nodes to be healthy and report an applied entry" },
   );
   expect(textAt(status, "clusterId")).toBe(cluster.id);
   expect(numberAt(status, "leader")).toBe(await cluster.leader());

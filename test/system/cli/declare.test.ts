@@ -52,7 +52,7 @@ test("secured nodes that start at once create the declared queues before they ar
   expect(await apply("new.yaml")).toContain("0 created, 2 updated, 4 unchanged\n");
   // The operator supplied the file, so its subscriptions need no queue policy.
   await run("publish", "shop", '{"type":"click"}');
-  expect(await run("receive", "clicks")).toContain('{"type":"click"}');
+  expect(await run("receive", "clicks", "--wait", "20s")).toContain('{"type":"click"}');
 
   await cluster.kill(3);
   cluster.start(3);

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Program } from "../harness/node-process.ts";
 import { freePortBase } from "../harness/ports.ts";
-import { call, listAt, numberAt, textAt } from "../harness/rpc.ts";
+import { callWithRetries, listAt, numberAt, textAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 
 let folder = "";
@@ -64,7 +64,7 @@ async function ready(program: Program): Promise<void> {
 
 function queueCall(method: string, fields: Readonly<Record<string, unknown>>): Promise<unknown> {
   const body = { queue: "kept", ...fields };
-  return call(`http://127.0.0.1:${port}`, `QueueService/${method}`, body);
+  return callWithRetries(`http://127.0.0.1:${port}`, `QueueService/${method}`, body);
 }
 
 describe("kqueuey dev", () => {
@@ -82,7 +82,7 @@ describe("kqueuey dev", () => {
       expect(isAlive(numberAt(node, "pid"))).toBe(true);
     }
     await queueCall("CreateQueue", {});
-    await queueCall("Send", { messages: [{ text: "still here" }] });
+    await queueCall("Send", { messages: [{ text: "still here" }], requestId: "send" });
 
     first.signal("SIGINT");
     const { code, signal } = await first.ended();

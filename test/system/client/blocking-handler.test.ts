@@ -10,7 +10,7 @@ function compute(ms: number): void {
 }
 
 test.each([
-  { leaseMs: 3_000, computeMs: 4_500 },
+  { leaseMs: 6_000, computeMs: 7_500 },
   // The worker shortens longer leases to 10 s soon after it receives the message.
   { leaseMs: 600_000, computeMs: 11_000 },
 ])("a handler that blocks the event loop keeps its lease of $leaseMs ms", async (times) => {

@@ -81,7 +81,7 @@ describe("the client", () => {
   test("a worker renews the lease of a handler that runs longer than the visibility timeout", async () => {
     const cluster = await shared();
     const client = connect(cluster);
-    await client.createQueue("slow", { attributes: { visibilityTimeoutMs: 2_000 } });
+    await client.createQueue("slow", { attributes: { visibilityTimeoutMs: 5_000 } });
     const queue = client.queue("slow");
     await queue.send("one");
     let release = (): void => undefined;
@@ -93,11 +93,11 @@ describe("the client", () => {
           release = resolve;
         });
       },
-      { visibilityTimeoutMs: 2_000 },
+      { visibilityTimeoutMs: 5_000 },
     );
     await until(() => deliveries === 1, { what: "the delivery" });
     // A second consumer waits for longer than the lease, and must receive nothing.
-    expect(await queue.receive({ waitMs: 6_000 })).toEqual([]);
+    expect(await queue.receive({ waitMs: 11_000 })).toEqual([]);
     release();
     await until(() => worker.stats().completed === 1, { what: "the handler to complete" });
     await worker.stop();

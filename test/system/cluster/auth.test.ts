@@ -54,11 +54,11 @@ test("the client and its renewal thread authenticate, and a missing or wrong key
   const endpoints = [await startWithAuth()];
   const client = createClient({ endpoints, accessKey: { id: "ORDERS", secret: "right" } });
   onTestFinished(() => client.close());
-  await client.ensureQueue("q", { attributes: { visibilityTimeoutMs: 2_000 } });
+  await client.ensureQueue("q", { attributes: { visibilityTimeoutMs: 6_000 } });
   const queue = client.queue("q");
   await queue.send("slow");
   const worker = queue.work(() => {
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3_000);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 7_500);
   });
   await until(() => worker.stats().completed === 1, { what: "the job to complete" });
   expect(worker.stats().lost).toBe(0);

@@ -70,7 +70,7 @@ async function checkRestored(client: Client): Promise<void> {
     expect(fencingToken).toBeGreaterThan(inFlightAtBackup.order.fencingToken);
     expect(own["type"]).toBe(text === "ready" ? "order" : undefined);
   }
-  const [dead] = await client.queue("dead").receive();
+  const [dead] = await client.queue("dead").receive({ waitMs: 20_000 });
   expect(dead?.text).toBe("failed");
 
   const steps = client.queue("steps.fifo");

@@ -20,12 +20,12 @@ function digestOf(directory: string): string {
 
 test("all messages of the last surviving node can be recovered into a new cluster", async () => {
   const source = await startCluster();
-  const leader = await source.leader();
-  const sourceFlags = ["--endpoint", source.url(leader)];
+  const sourceFlags = ["--endpoint", source.url(1)];
   await run(["queue", "create", "orders", ...sourceFlags]);
   const lines = Array.from({ length: 1_000 }, (_, number) => `order ${number}`);
   await run(["send", "orders", "-", ...sourceFlags], `${lines.join("\n")}\n`);
-  const { directory } = source.node(leader);
+  // A follower of the queue's group may lack the latest messages.
+  const { directory } = source.node(await source.leader({ queue: "orders" }));
   expect((await run(["recover", directory], "", 2)).output).toContain("is in use by process");
   for (const id of source.running) source.program(id).signal("SIGKILL");
   await Promise.all(source.nodes.map(({ id }) => source.program(id).ended()));

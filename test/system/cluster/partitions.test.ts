@@ -80,13 +80,21 @@ test("a partitioned queue works on a secured cluster through a follower, and is 
     },
     { what: "a round of sends of which no node has to forward any" },
   );
+  // A partition that has never stored a message is removed at once instead of draining.
+  const hasEmptyPartition = async (): Promise<boolean> => {
+    const { partitions = [] } = await admin.describeQueue("jobs");
+    return partitions.some(({ available }) => available === 0);
+  };
+  while (await hasEmptyPartition()) await sendSome();
   await asAdmin(follower, "queue", "set", "jobs", "--partitions", "2");
   await sendSome();
 
   await using stranger = createClient({ endpoints: [follower] });
   await expect(stranger.queue("jobs").send("x")).rejects.toMatchObject({ code: "UNAUTHENTICATED" });
-  const visibilityTimeoutMs = 1_000;
-  const held = await sender.queue("jobs").receive({ maxMessages: 2, visibilityTimeoutMs });
+  const visibilityTimeoutMs = 600_000;
+  const held = await sender
+    .queue("jobs")
+    .receive({ maxMessages: 2, waitMs: 20_000, visibilityTimeoutMs });
   expect(held).not.toEqual([]);
 
   const repository = `${join(source.folder, "backups")}/`;

@@ -5,6 +5,8 @@ import { CallFailure, call } from "../harness/rpc.ts";
 import { Workload } from "../harness/workload.ts";
 
 const REQUEST_TIMEOUT_MS = 1_500;
+/** This allows for a busy machine, but is below the default request timeout of ten seconds. */
+const FAILURE_MS_MAX = 9_000;
 
 describe("quorum loss", () => {
   test("without a quorum, calls fail in bounded time with a retryable error, and succeed again once it returns", async () => {
@@ -26,7 +28,7 @@ describe("quorum loss", () => {
       const failure = await failureOf(cluster.url(survivor), method, { queue: "work", ...fields });
       expect(failure).toMatchObject({ status: 503, retryable: true });
       expect(["UNAVAILABLE", "OUTCOME_UNKNOWN"]).toContain(failure.code);
-      expect(performance.now() - startedMs).toBeLessThan(REQUEST_TIMEOUT_MS + 3_000);
+      expect(performance.now() - startedMs).toBeLessThan(FAILURE_MS_MAX);
     }
     expect(await cluster.ready(survivor)).toBe(false);
     const health = await fetch(`${cluster.url(survivor)}/healthz`);

@@ -80,7 +80,9 @@ test("a group that lost two of its three nodes is recovered while the other queu
   await cluster.kill(survivor);
   for (const name of ["a", ...unaffected]) {
     await client.queue(name).send("after");
-    const texts = (await client.queue(name).receive({ maxMessages: 10 })).map(({ text }) => text);
+    const texts = (await client.queue(name).receive({ maxMessages: 10, waitMs: 20_000 })).map(
+      ({ text }) => text,
+    );
     expect(texts).toEqual(name === "a" ? ["before", "after"] : ["before", "during", "after"]);
   }
 });

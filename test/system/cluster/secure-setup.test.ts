@@ -66,7 +66,7 @@ async function useNodeWithoutReplica(
   const send = (queue: string): Promise<unknown> =>
     call(url, "QueueService/Send", { queue, messages: [{ text: "poison" }] }, options);
   const receive = async (queue: string): Promise<readonly unknown[]> => {
-    const request = { queue, visibilityTimeoutMs: 1_000, waitMs: 500 };
+    const request = { queue, visibilityTimeoutMs: 6_000, waitMs: 500 };
     return listAt(await call(url, "QueueService/Receive", request, options), "messages");
   };
   // A follower applies a change of the access keys shortly after the leader has responded.

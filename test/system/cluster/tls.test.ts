@@ -35,7 +35,9 @@ test("a cluster switches to TLS in a rolling restart, then rejects peers with th
     await cluster.leader();
   }
   const ca = readFileSync(join(trusted, "ca.crt"));
-  expect(await statusOf(`https://127.0.0.1:${cluster.node(1).clientPort}/readyz`, ca)).toBe(200);
+  await expect
+    .poll(() => statusOf(`https://127.0.0.1:${cluster.node(1).clientPort}/readyz`, ca))
+    .toBe(200);
   for (const id of [1, 2]) {
     await restart(id, peers(id));
     await cluster.leader();
@@ -77,10 +79,11 @@ test("a TLS client port serves HTTP/1.1 and HTTP/2, returns https queue URLs and
   const node = new Program(["serve", ...flags, "--client-tls-directory", join(out, "node-1")]);
   try {
     const endpoint = `https://127.0.0.1:${clientPort}`;
+    const ca = readFileSync(join(out, "ca.crt"));
+    await expect.poll(() => statusOf(`${endpoint}/readyz`, ca)).toBe(200);
     const env = { NODE_EXTRA_CA_CERTS: join(out, "ca.crt") };
     const create = new Program(["queue", "create", "orders", "--endpoint", endpoint], { env });
     expect((await create.ended()).code, create.output).toBe(0);
-    const ca = readFileSync(join(out, "ca.crt"));
     const body = await new Promise<string>((resolve, reject) => {
       const headers = {
         "content-type": "application/x-amz-json-1.0",

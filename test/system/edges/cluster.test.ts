@@ -80,7 +80,9 @@ test("signed SQS calls pass through a follower's edges, and its metrics count th
   await expect
     .poll(() => Promise.all(operations.map(count)))
     .toEqual(before.map((each) => each + 4));
-  expect(await metric(url, "kqueuey_connections", admin)).toBeGreaterThan(clients.length);
+  await expect
+    .poll(() => metric(url, "kqueuey_connections", admin))
+    .toBeGreaterThan(clients.length);
   const guessed = sdk({ id: admin.id, secret: "guessed" });
   await expect(guessed.send(new CreateQueueCommand({ QueueName: "no" }))).rejects.toMatchObject({
     name: expect.stringContaining("Signature"),

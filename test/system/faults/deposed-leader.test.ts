@@ -1,7 +1,7 @@
 /** Tests that a leader that has been deposed without knowing it serves no stale reads and grants no message twice. */
 import { afterAll, describe, expect, onTestFailed, test } from "vitest";
 import { CallFailure, call, listAt, numberAt, textAt } from "../harness/rpc.ts";
-import { until } from "../harness/until.ts";
+import { Workload } from "../harness/workload.ts";
 import { linksOf } from "../nemesis/partitions.ts";
 import { Testbed } from "../nemesis/testbed.ts";
 
@@ -23,12 +23,12 @@ async function withTenMessages(queue: string): Promise<Scenario> {
   const testbed = sharedTestbed;
   onTestFailed(() => console.log(testbed.cluster.logs()));
   await (isNew ? testbed.startAll() : testbed.waitUntilHealthy());
-  await call(testbed.cluster.url(1), "QueueService/CreateQueue", { queue });
+  const workload = new Workload({ endpoints: testbed.cluster.endpoints, queue });
+  await workload.createQueue({ visibilityTimeoutMs: 600_000 });
   await testbed.targetQueue(queue);
-  const old = await testbed.findLeader();
-  const url = testbed.cluster.url(old);
   const messages = Array.from({ length: 10 }, (_, index) => ({ text: `m${index}` }));
-  await call(url, "QueueService/Send", { queue, messages });
+  await workload.call("Send", { messages });
+  const old = await testbed.findLeader();
   return { testbed, queue, old, others: testbed.ids.filter((id) => id !== old) };
 }
 
@@ -37,17 +37,15 @@ async function finishElsewhere({ testbed, queue, others }: Scenario): Promise<vo
   const url = testbed.cluster.url(
     await testbed.cluster.leader({ group: testbed.group, ids: others }),
   );
-  const received = await until(
-    async () => {
-      const result = await call(url, "QueueService/Receive", { queue, maxMessages: 10 });
-      return listAt(result, "messages");
-    },
-    { what: "the new leader to deliver the ten messages" },
+  const workload = new Workload({ endpoints: [url], queue });
+  const received = listAt(
+    await workload.call("Receive", { maxMessages: 10, waitMs: 20_000 }),
+    "messages",
   );
   expect(received).toHaveLength(10);
   const receiptHandles = received.map((message) => textAt(message, "receiptHandle"));
-  await call(url, "QueueService/Tombstone", { queue, receiptHandles });
-  await call(url, "QueueService/Send", { queue, messages: [{ text: "later" }] });
+  await workload.call("Tombstone", { receiptHandles });
+  await workload.call("Send", { messages: [{ text: "later" }] });
 }
 
 /** Calls the old leader. Each call must return current data or fail, and never use the old leader's stale state. */

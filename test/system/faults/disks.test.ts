@@ -1,8 +1,9 @@
 /** Injects full, stalled and slow disks into a cluster under load. Each node has its own file system. */
 import { randomUUID } from "node:crypto";
 import { describe, expect } from "vitest";
-import { CallFailure, call, listAt } from "../harness/rpc.ts";
+import { CallFailure, call, callWithRetries, listAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
+import { Workload } from "../harness/workload.ts";
 import { disksUnavailable, throttlingUnavailable } from "../lab/capabilities.ts";
 import { startFaultTest, testUnless } from "../nemesis/fixture.ts";
 import type { Testbed } from "../nemesis/testbed.ts";
@@ -34,13 +35,19 @@ describe("disk faults", () => {
     disksUnavailable(),
     "with two of three disks full, sends are rejected until space is freed, while acknowledgements continue",
     async () => {
-      const { testbed, load, finish } = await startFaultTest({ diskBytes: DISK_BYTES });
+      const { testbed, finish } = await startFaultTest({ diskBytes: DISK_BYTES });
       const leader = await testbed.findLeader();
-      await call(testbed.cluster.url(leader), "QueueService/CreateQueue", { queue: "bulk" });
-      await call(testbed.cluster.url(leader), "QueueService/CreateQueue", {
+      await callWithRetries(testbed.cluster.url(leader), "QueueService/CreateQueue", {
+        queue: "bulk",
+      });
+      await callWithRetries(testbed.cluster.url(leader), "QueueService/CreateQueue", {
         queue: "bulk.fifo",
         attributes: { fifo: {} },
       });
+      // The workers of the load may have emptied their queues by the time that the disks are full.
+      const backlog = new Workload({ endpoints: testbed.cluster.endpoints, queue: "backlog" });
+      await backlog.createQueue({ visibilityTimeoutMs: 600_000 });
+      await backlog.send(1);
       const followers = testbed.ids.filter((id) => id !== leader);
       for (const id of followers) await testbed.disks?.fill(id);
       // The WAL has preallocated space, so sends fail only after that is used up.
@@ -56,7 +63,7 @@ describe("disk faults", () => {
         // One queue is refused at its share, so it takes several to fill the disks.
         if (result === "STORAGE_FULL") {
           queue = `bulk-${randomUUID()}`;
-          await call(testbed.cluster.url(leader), "QueueService/CreateQueue", { queue });
+          await callWithRetries(testbed.cluster.url(leader), "QueueService/CreateQueue", { queue });
         }
         if (result === "stored") bytes += BODY_BYTES;
         expect(bytes).toBeLessThan(DISK_BYTES);
@@ -66,10 +73,8 @@ describe("disk faults", () => {
       await until(async () => (await sendOne(testbed, "bulk.fifo", "tenant")) === "STORAGE_FULL", {
         what: "a send to another group to be rejected",
       });
-      const done = load.histories.native.tombstonedCount;
-      await until(() => load.histories.native.tombstonedCount > done, {
-        what: "a tombstone while the disk is full",
-      });
+      const deliveries = await backlog.receive(1, { waitMs: 20_000 });
+      expect(await backlog.tombstone(deliveries)).toEqual(["effective"]);
       for (const id of followers) testbed.disks?.removeBallast(id);
       await until(async () => (await sendOne(testbed)) === "stored", {
         what: "a send to succeed after space was freed",
@@ -91,9 +96,14 @@ describe("disk faults", () => {
       await testbed.disks?.fill(full);
       const isFarBehind = async (): Promise<boolean> =>
         (await applied(cluster.otherThan(full))) - (await applied(full)) > FAR_BEHIND;
-      await testbed.withBulk({ what: "the full node to fall behind", isEnough: isFarBehind });
-      const { groups } = await cluster.status(cluster.otherThan(full));
-      expect(groups.map(({ leader }) => leader)).not.toContain(full);
+      const leaders = async (): Promise<number[]> =>
+        (await cluster.status(cluster.otherThan(full))).groups.map(({ leader }) => leader);
+      await testbed.withBulk(
+        { what: "the full node to fall behind", isEnough: isFarBehind },
+        async () => {
+          await expect.poll(leaders).not.toContain(full);
+        },
+      );
       await testbed.waitUntilHealthy();
       expect(await finish()).toEqual([]);
     },

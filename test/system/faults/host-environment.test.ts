@@ -43,7 +43,7 @@ test("nodes keep serving with blocked log output, a wrong clock, no MD5 or forei
   const expected = { 1: ["log.blocked"], 2: ["log.blocked"], 3: ["clock.wrong"] };
   for (const [id, conditions] of Object.entries(expected)) {
     await expect
-      .poll(() => readinessOf(cluster.url(Number(id))), { timeout: 10_000 })
+      .poll(() => readinessOf(cluster.url(Number(id))))
       .toEqual({ status: 200, reason: "", conditions });
   }
   // Each node also knows the conditions of the others.
@@ -51,7 +51,7 @@ test("nodes keep serving with blocked log output, a wrong clock, no MD5 or forei
     const status = await call(cluster.url(2), "ClusterService/Status", {});
     return listAt(status, "nodes").map((node) => listAt(node, "conditions"));
   };
-  await expect.poll(reportedConditions, { timeout: 10_000 }).toEqual(Object.values(expected));
+  await expect.poll(reportedConditions).toEqual(Object.values(expected));
 
   // Use the SQS API, because its responses need an MD5 digest.
   const queue = { QueueUrl: "orders" };

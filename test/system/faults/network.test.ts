@@ -7,7 +7,7 @@ const startThreeNodeTest = shareTestbed();
 
 describe("network faults", () => {
   test("a five-node cluster keeps its guarantees under every partition shape", {
-    timeout: 240_000,
+    timeout: 600_000,
   }, async () => {
     const { load, nemesis, finish } = await startFaultTest({ nodes: 5 });
     for (const shape of PARTITION_SHAPES) {

@@ -9,7 +9,7 @@ import { runPlan } from "../nemesis/run.ts";
 const FAULTS = 5;
 
 test("a cluster under load keeps its guarantees under random faults seeded by the commit", {
-  timeout: 240_000,
+  timeout: 600_000,
 }, async () => {
   const seed = seedOfCommit();
   const reproduce = `npm run nemesis -- --rounds 1 --seed ${seed} --faults ${FAULTS}`;

@@ -1,6 +1,7 @@
 /** Calls the native API with plain JSON over HTTP, so that a test does not depend on the client library. */
 
 import { httpRequest } from "./http-request.ts";
+import { until } from "./until.ts";
 
 /** The settings of one call. */
 export interface CallOptions {
@@ -65,6 +66,30 @@ export async function call(
   }
   if (status === 200) return JSON.parse(text);
   throw failureOf(`${method} at ${url}`, status, text);
+}
+
+/**
+ * Works like `call`, but repeats the call after a retryable error, as a client does. A call that is not idempotent must
+ * have a request id.
+ */
+export async function callWithRetries(
+  url: string,
+  method: string,
+  body: unknown,
+): Promise<unknown> {
+  const outcome = await until(
+    () =>
+      call(url, method, body).then(
+        (response) => ({ response }),
+        (error: unknown) => {
+          if (error instanceof CallFailure && error.retryable) throw error;
+          return { error };
+        },
+      ),
+    { what: `a final response to ${method} at ${url}` },
+  );
+  if ("error" in outcome) throw outcome.error;
+  return outcome.response;
 }
 
 function failureOf(call: string, status: number, text: string): CallFailure {

@@ -25,10 +25,17 @@ import { RelayNetwork } from "./relay-network.ts";
 import { SmallDisks } from "./small-disks.ts";
 
 const MIB = 1_048_576;
+/** How long a test waits for a reply that must not arrive. */
+const NO_REPLY_WAIT_MS = 400;
 const LEFTOVERS = fileURLToPath(new URL("./testing/leave-behind.ts", import.meta.url));
 
 /** Returns whether node `from` gets a reply to a UDP packet sent to an echo server on node `to`. */
-async function getsReply(network: NamespaceNetwork, from: number, to: number): Promise<boolean> {
+async function getsReply(
+  network: NamespaceNetwork,
+  from: number,
+  to: number,
+  waitMs = 60_000,
+): Promise<boolean> {
   const server = runIn(
     network,
     to,
@@ -39,7 +46,7 @@ async function getsReply(network: NamespaceNetwork, from: number, to: number): P
   const sender = runIn(
     network,
     from,
-    `const s = D(); s.on('message', () => process.exit(0)); setTimeout(() => process.exit(1), 400); s.send('x', 7777, '${network.hostOf(to)}');`,
+    `const s = D(); s.on('message', () => process.exit(0)); setTimeout(() => process.exit(1), ${waitMs}); s.send('x', 7777, '${network.hostOf(to)}');`,
   );
   const [code] = await once(sender, "exit");
   server.kill("SIGKILL");
@@ -67,11 +74,11 @@ describe("NamespaceNetwork", () => {
       expect(await getsReply(network, 1, 2)).toBe(true);
       // The request arrives but the reply is dropped. A fault in either direction is enough to prevent a reply.
       await network.setLink({ from: 2, to: 1 }, { cut: true });
-      expect(await getsReply(network, 1, 2)).toBe(false);
+      expect(await getsReply(network, 1, 2, NO_REPLY_WAIT_MS)).toBe(false);
       expect(await getsReply(network, 3, 2)).toBe(true);
       await network.setLink({ from: 2, to: 1 }, { lossRate: 0 });
-      await network.setLink({ from: 1, to: 2 }, { lossRate: 0.999 });
-      expect(await getsReply(network, 1, 2)).toBe(false);
+      await network.setLink({ from: 1, to: 2 }, { lossRate: 0.999_999 });
+      expect(await getsReply(network, 1, 2, NO_REPLY_WAIT_MS)).toBe(false);
       await network.heal();
       expect(await getsReply(network, 1, 2)).toBe(true);
     },
@@ -86,9 +93,11 @@ describe("NamespaceNetwork", () => {
       });
       const [line] = await once(child.stdout, "data");
       const [bridge = "", folder = ""] = String(line).trim().split(" ");
+      // Once the child is dead, a test that runs in parallel may remove its bridge.
+      const hadBridge = succeeds("ip", "link", "show", bridge);
       child.kill("SIGKILL");
       await once(child, "exit");
-      expect(succeeds("ip", "link", "show", bridge)).toBe(true);
+      expect(hadBridge).toBe(true);
       const next = await NamespaceNetwork.create([1]);
       onTestFinished(() => next.close());
       const alias = succeeds("ip", "link", "show", bridge)

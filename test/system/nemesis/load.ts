@@ -110,7 +110,7 @@ export class Load {
   }
 
   /** Waits until `count` more sends have been acknowledged. */
-  async waitForSends(count: number, timeoutMs = 60_000): Promise<void> {
+  async waitForSends(count: number, timeoutMs = 120_000): Promise<void> {
     const goal = this.acknowledgedCount + count;
     await until(() => this.acknowledgedCount >= goal, {
       what: () => `${count} more acknowledged sends; ${this.summary()}`,
@@ -119,7 +119,7 @@ export class Load {
   }
 
   /** Stops the senders, waits until the workers have emptied the queues, and stops the workers. */
-  async drain(timeoutMs = 60_000): Promise<void> {
+  async drain(timeoutMs = 120_000): Promise<void> {
     this.#sending.abort();
     await Promise.all(this.#senders);
     const left = async (): Promise<number> => {

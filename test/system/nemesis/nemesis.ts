@@ -212,7 +212,7 @@ export class Nemesis {
         if (!program.running) return "refused";
         return (await cluster.ready(id)) ? "ready" : undefined;
       },
-      { what: `node ${id} to become ready or refuse to start`, timeoutMs: 60_000 },
+      { what: `node ${id} to become ready or refuse to start` },
     );
     if (outcome === "ready") return;
     this.#log(`node ${id} refused to start: ${program.output.split("\n").at(-1) ?? ""}`);

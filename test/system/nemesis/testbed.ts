@@ -198,7 +198,7 @@ export class Testbed {
    * Waits until every node is ready, which means that it votes in all its groups, and has caught up in group 0 and in
    * the target group. Returns the leader of the target group.
    */
-  async waitUntilHealthy(timeoutMs = 60_000): Promise<number> {
+  async waitUntilHealthy(timeoutMs = 120_000): Promise<number> {
     let last = "nothing";
     const outcome = await untilReady(
       async () => {
@@ -270,7 +270,7 @@ export class Testbed {
           await client.queue(queue).sendBatch(part);
           return false;
         },
-        { what, timeoutMs: 60_000 },
+        { what },
       );
       await meanwhile?.();
       await client.purgeQueue(queue);

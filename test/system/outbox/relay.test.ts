@@ -36,7 +36,8 @@ async function setUp() {
   const untilCount = (count: number, from = "kqueuey_outbox") =>
     until(async () => (await postgres.query(`SELECT FROM ${from}`)).length === count, {
       what: `${count} rows in ${from}`,
-      timeoutMs: 60_000,
+      // Each query starts a server process.
+      intervalMsMin: 100,
     });
   const drain = async (queue: string): Promise<Message[]> => {
     const messages = await client.queue(queue).receive({ maxMessages: 1_000 });
@@ -75,7 +76,7 @@ function textsOf(messages: readonly Message[]): string[] {
 }
 
 test("the guide's rows arrive with their options, a late commit arrives, and a rollback does not", async () => {
-  const { postgres, client, startRelay, untilCount, drain, begin } = await setUp();
+  const { postgres, client, startRelay, untilCount, untilDepth, drain, begin } = await setUp();
   for (const name of ["emails", "billing", "late"]) await client.ensureQueue(name);
   await client.topic("orders").subscribe("billing");
   const late = await begin(insertNumbers("late", 1, 1));
@@ -95,6 +96,7 @@ test("the guide's rows arrive with their options, a late commit arrives, and a r
   expect(await client.describeQueue("emails")).toMatchObject({ available: 2, delayed: 1 });
   const [urgent] = await drain("emails");
   expect([...(urgent?.body ?? []), urgent?.traceHeader]).toEqual([0, 255, "trace"]);
+  await untilDepth("billing", 1);
   expect((await drain("billing")).map(({ attributes }) => Object.keys(attributes))).toEqual([
     ["region"],
   ]);
@@ -118,10 +120,10 @@ test("a refused row is marked and blocks only its FIFO group, and a huge row is 
   await untilCount(1, "kqueuey_outbox WHERE error IS NULL");
   expect(textsOf(await drain("small.fifo")).sort()).toEqual(["a1", "b1"]);
   expect(await drain("large")).toHaveLength(5);
-  const metrics = await (await fetch(`http://${address}/metrics`)).text();
-  expect(metrics).toMatch(/^kqueuey_outbox_oldest_row_age_seconds 1\d{3}\b/m);
-  expect(metrics).toContain("kqueuey_outbox_failed_rows 5\n");
-  expect(relay.stdout).toContain("MESSAGE_TOO_LARGE: the row has 20000000 bytes");
+  const metrics = async () => (await fetch(`http://${address}/metrics`)).text();
+  await expect.poll(metrics).toMatch(/^kqueuey_outbox_oldest_row_age_seconds 1\d{3}\b/m);
+  await expect.poll(metrics).toContain("kqueuey_outbox_failed_rows 5\n");
+  await expect.poll(() => relay.stdout).toContain("MESSAGE_TOO_LARGE: the row has 20000000 bytes");
   const { stdout } = await run(["outbox", "status", "--database", postgres.url]);
   expect(stdout).toMatch(/queue small\.fifo +1 +2 +1,\d+s +INVALID_ARGUMENT/);
   await postgres.query(

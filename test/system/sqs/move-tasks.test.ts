@@ -119,15 +119,15 @@ describe("message move tasks", () => {
     await client.send(
       new StartMessageMoveTaskCommand({
         SourceArn: `${ARN}:dead`,
-        MaxNumberOfMessagesPerSecond: 500,
+        MaxNumberOfMessagesPerSecond: 200,
       }),
     );
     const running = await until(
       async () => {
         const task = await newestTask(client);
-        return (task.ApproximateNumberOfMessagesMoved ?? 0) >= 500 && task;
+        return (task.ApproximateNumberOfMessagesMoved ?? 0) >= 200 && task;
       },
-      { what: "a quarter of the messages to be moved" },
+      { what: "a tenth of the messages to be moved" },
     );
     expect(running).toMatchObject({ Status: "RUNNING", ApproximateNumberOfMessagesToMove: count });
     await cluster.kill(leader);

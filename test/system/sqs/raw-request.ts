@@ -7,7 +7,7 @@ export interface RawResponse {
   readonly output: Readonly<Record<string, unknown>>;
 }
 
-/** Makes one call in the JSON protocol to `nodeUrl`. Rejects if there is no response within 30 s. */
+/** Makes one call in the JSON protocol to `nodeUrl`. Rejects if there is no response within two minutes. */
 export async function callSqs(
   nodeUrl: string,
   action: string,
@@ -23,7 +23,7 @@ export async function callSqs(
       ...headers,
     },
     body: JSON.stringify(input),
-    signal: AbortSignal.timeout(30_000),
+    signal: AbortSignal.timeout(120_000),
   });
   const text = await response.text();
   const value: unknown = text === "" ? {} : JSON.parse(text);

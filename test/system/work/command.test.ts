@@ -150,7 +150,7 @@ test.each(["a cancellation", "a lost lease", "SIGKILL of the worker"])(
   async (cause) => {
     const { client, queue, work } = await prepareWork(await cluster());
     const { messageId } = await queue.send("a");
-    const worker = await work(["--visibility-timeout", "3s", ...STUBBORN]);
+    const worker = await work(["--visibility-timeout", "6s", ...STUBBORN]);
     const child = await childOf(worker);
     if (cause === "a cancellation") await queue.cancel(messageId, { running: true });
     else if (cause === "a lost lease") await client.purgeQueue(queue.name);

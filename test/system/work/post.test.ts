@@ -180,10 +180,10 @@ test("a job outlasts the idle timeout of its connection, and the job timeout clo
     if (text === "truncated") response.socket?.end();
   });
   await queue.sendBatch(["silent", "unfinished", "truncated"]);
-  await work([...app.post, "--job-timeout", "2s"]);
+  await work([...app.post, "--job-timeout", "5s"]);
   expect(await deadLetters()).toEqual({
-    silent: "timed out after 2s",
-    unfinished: "timed out after 2s",
+    silent: "timed out after 5s",
+    unfinished: "timed out after 5s",
     truncated: expect.stringContaining("no complete response"),
   });
   await until(() => app.requests.every(({ head }) => head.socket.destroyed), {
