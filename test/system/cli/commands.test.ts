@@ -153,7 +153,8 @@ test("a fair queue serves quiet groups before a noisy one, according to its thre
   await run(["queue", "create", "fair", ...settings, ...LONG_LEASE]);
   const send = (body: string, group: string): Promise<CommandResult> =>
     run(["send", "fair", body, "--group", group]);
-  for (let at = 0; at < 6; at++) await send(`loud-${at}`, "loud");
+  const loud = Array.from({ length: 6 }, (_, number) => `loud-${number}\n`);
+  await run(["send", "fair", "--group", "loud"], loud.join(""));
   await send("quiet", "quiet");
   const receive = async (max: number): Promise<string[]> => {
     const { stdout } = await run(["receive", "fair", "--json", "--max", `${max}`]);

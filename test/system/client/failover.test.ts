@@ -3,6 +3,7 @@ import { type Client, createClient, KQueueyError } from "@kqueuey/client";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
+import { pauseAfterCall } from "../harness/pacing.ts";
 import { until } from "../harness/until.ts";
 
 function connect(cluster: Cluster, endpoints = cluster.endpoints): Client {
@@ -49,7 +50,9 @@ describe("the client", () => {
     const sending = (async () => {
       for (let n = 0; !stop.signal.aborted; n += 1) {
         const text = `job ${n}`;
+        const calledAtMs = performance.now();
         ids.set(text, (await queue.send(text)).messageId);
+        await pauseAfterCall(calledAtMs, 1);
       }
     })();
     for (let round = 0; round < 2; round += 1) {

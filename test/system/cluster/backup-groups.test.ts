@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { identityFlags, run } from "../harness/commands.ts";
 import { prepareCluster, startCluster } from "../harness/fixture.ts";
 import { listAt, numberAt } from "../harness/rpc.ts";
-import { until } from "../harness/until.ts";
+import { waitForGroups } from "../versions/cluster-checks.ts";
 
 const QUEUES = ["a", "b", "c", "d"];
 const JOBS = Array.from({ length: 40 }, (_, number) => `job ${number}`);
@@ -37,22 +37,14 @@ test("a backup through one address has every job of every group, and restores to
   // Each of the four groups has three replicas, so every node must fetch one snapshot from a peer.
   const source = await startCluster({ nodes: 4 });
   const at = ["--endpoint", source.url(1)];
-  await until(
-    async () => {
-      const { stdout } = await run(["cluster", "status", "--json", ...at]);
-      const groups = listAt(JSON.parse(stdout), "groups");
-      const dataGroups = groups.filter((group) => numberAt(group, "id") > 0);
-      return dataGroups.length === 4 && !/"isFounding":\s*true/.test(stdout);
-    },
-    { what: "four active data groups" },
-  );
   await using client = createClient({ endpoints: source.endpoints });
+  await waitForGroups(client, 4);
   for (const name of QUEUES) await client.createQueue(name);
   for (const name of QUEUES) {
     await client.createQueue(`backlog-${name}`);
     for (const body of BACKLOG) await client.queue(`backlog-${name}`).send(body);
   }
-  for (const job of JOBS) await client.queue("a").send(job);
+  await client.queue("a").sendBatch(JOBS);
 
   const file = join(source.folder, "backup.kq");
   const repository = `${join(source.folder, "backups")}/`;

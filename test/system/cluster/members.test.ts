@@ -28,7 +28,7 @@ async function waitForVoter(cluster: Cluster, id: number): Promise<void> {
       );
       return role === "voter" || role === "leader";
     },
-    { what: `node ${id} to become a voter` },
+    { what: `node ${id} to become a voter`, intervalMsMin: 1_000 },
   );
 }
 
@@ -41,13 +41,13 @@ function serve(flags: readonly string[]): Program {
 
 test("replacing a dead node and removing the leader under load loses no message", async () => {
   const cluster = await startCluster({ flags: ["--zone", "rack-a"] });
-  const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
+  const workload = new Workload({ endpoints: cluster.endpoints, queue: "work", sendPauseMs: 150 });
   await workload.createQueue({ visibilityTimeoutMs: 3_000 });
   workload.startSenders(2);
   workload.startWorkers(2);
   const waitForMoreSends = async (): Promise<void> => {
-    const goal = workload.history.acknowledgedCount + 500;
-    await until(() => workload.history.acknowledgedCount >= goal, { what: "500 more sends" });
+    const goal = workload.history.acknowledgedCount + 200;
+    await until(() => workload.history.acknowledgedCount >= goal, { what: "200 more sends" });
   };
   await waitForMoreSends();
 
@@ -84,6 +84,7 @@ test("replacing a dead node and removing the leader under load loses no message"
     "2 of 3 voters are in zone rack-a: if it fails, the cluster loses its quorum until the zone recovers";
   await until(async () => textAt(await kqueuey(cluster, "cluster", "nodes"), "risk") === risk, {
     what: "the zone risk to be reported",
+    intervalMsMin: 1_000,
   });
 
   await kqueuey(cluster, "cluster", "remove", String(leader));

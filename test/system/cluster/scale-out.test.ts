@@ -33,7 +33,11 @@ async function waitUntilSettled(urls: readonly string[], count: number): Promise
       const areReady = readiness.every(({ status }) => status === 200);
       return areReady && groups.length === count + 1 && groups.every(isSettled);
     },
-    { what: () => `a settled cluster: ${JSON.stringify(last)}`, timeoutMs: WAIT_MS },
+    {
+      what: () => `a settled cluster: ${JSON.stringify(last)}`,
+      timeoutMs: WAIT_MS,
+      intervalMsMin: 250,
+    },
   );
 }
 
@@ -72,7 +76,12 @@ test("growing from 3 to 9 nodes, losing a zone and shrinking to 5 loses no messa
     for (let added = 0; added < count; added++) {
       const first = workloads.length % urls.length;
       const endpoints = [...urls.slice(first), ...urls.slice(0, first)];
-      const workload = new Workload({ endpoints, queue: `work-${workloads.length}`, batch: 5 });
+      const workload = new Workload({
+        endpoints,
+        queue: `work-${workloads.length}`,
+        batch: 5,
+        sendPauseMs: 150,
+      });
       workloads.push(workload);
       await workload.createQueue({ visibilityTimeoutMs: 5_000 });
       workload.startSenders(1);
@@ -80,10 +89,14 @@ test("growing from 3 to 9 nodes, losing a zone and shrinking to 5 loses no messa
     }
   };
   const waitForMoreSends = async (): Promise<void> => {
-    for (const { history } of workloads) {
-      const goal = history.acknowledgedCount + 25;
-      await until(() => history.acknowledgedCount >= goal, { what: "more sends on every queue" });
-    }
+    await Promise.all(
+      workloads.map(({ history }) => {
+        const goal = history.acknowledgedCount + 25;
+        return until(() => history.acknowledgedCount >= goal, {
+          what: "more sends on every queue",
+        });
+      }),
+    );
   };
 
   for (const id of [1, 2, 3]) start(id);

@@ -13,7 +13,7 @@ export interface WaitOptions {
   readonly what: string | (() => string);
   /** The default is two minutes, which is meant to catch a hang even on a slow machine. */
   readonly timeoutMs?: number;
-  /** The initial polling interval, for a probe that is expensive. */
+  /** The shortest polling interval, for a probe that is expensive. */
   readonly intervalMsMin?: number;
 }
 
@@ -40,6 +40,6 @@ export async function until<T>(
       const what = typeof options.what === "string" ? options.what : options.what();
       throw new Error(`waited ${timeoutMs} ms for ${what}`, { cause });
     }
-    await pause(Math.min(POLL_MS_MAX, Math.max(intervalMsMin, POLL_FRACTION * waitedMs)));
+    await pause(Math.max(intervalMsMin, Math.min(POLL_MS_MAX, POLL_FRACTION * waitedMs)));
   }
 }

@@ -23,6 +23,8 @@ export interface WorkloadOptions extends Pick<CallOptions, "ca" | "accessKey"> {
   readonly visibilityTimeoutMs?: number;
   /** The number of messages per send and the maximum per receive. The default is 20. */
   readonly batch?: number;
+  /** A sender's pause between calls. The default is 50 ms. */
+  readonly sendPauseMs?: number;
 }
 
 /** The message counts of a queue. */
@@ -65,7 +67,7 @@ export class Workload {
         this.#loop(this.#sending.signal, async () => {
           const calledAtMs = performance.now();
           await this.send(this.#batch);
-          await pauseAfterCall(calledAtMs, SEND_PAUSE_MS);
+          await pauseAfterCall(calledAtMs, this.#options.sendPauseMs ?? SEND_PAUSE_MS);
         }),
       );
     }

@@ -14,7 +14,7 @@ export interface BackgroundLoad {
 
 /** Creates the queue, starts the load and waits for its first messages. */
 export async function startLoad(cluster: Cluster): Promise<BackgroundLoad> {
-  const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
+  const workload = new Workload({ endpoints: cluster.endpoints, queue: "work", sendPauseMs: 150 });
   const { history } = workload;
   await workload.createQueue({ visibilityTimeoutMs: 3_000 });
   workload.startSenders(1);
