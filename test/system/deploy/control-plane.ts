@@ -49,6 +49,7 @@ export class ControlPlane {
     await until(() => this.kubectl("get", "--raw", "/readyz"), {
       what: () => `the API server to start:\n${api.output()}`,
       timeoutMs: START_TIMEOUT_MS,
+      intervalMsMin: 1_000,
     });
     this.#start("kube-controller-manager", [
       ...["--kubeconfig=kubeconfig", `--controllers=${CONTROLLERS}`],

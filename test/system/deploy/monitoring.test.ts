@@ -54,7 +54,12 @@ test("the current and the earlier monitoring files count each message once and d
       matching(series, /^kqueuey_queue_sent_total/).length === QUEUES.length &&
       matching(series, /^kqueuey_group_replicas_ready/, "3").length === 5 &&
       matching(series, /^kqueuey_group_has_leader/, "1").length === 5 &&
-      matching(series, /^kqueuey_ready/, "1").length === 5,
+      matching(series, /^kqueuey_ready/, "1").length === 5 &&
+      matching(series, /^kqueuey_leader\{/, "1").length === 1 &&
+      matching(series, /^kqueuey_group_leader\{/, "1").length === 5 &&
+      matching(series, /^kqueuey_peer_up\{/, "0").length === 0 &&
+      matching(series, /^kqueuey_condition\{condition="(node\.unready|group\.leaderless)"/, "1")
+        .length === 0,
   );
   for (const { rules, queries, scalerQuery } of [current, earlier]) {
     const sumOf = (metric: RegExp) => `sum(${queries.find((query) => metric.test(query))})`;
@@ -124,7 +129,7 @@ function scrapeWhen(
   isWanted: (series: readonly Series[]) => boolean,
 ): Promise<Series[]> {
   const probe = () => scrape(cluster).then((series) => isWanted(series) && series);
-  return until(probe, { what });
+  return until(probe, { what, intervalMsMin: 500 });
 }
 
 function matching(all: readonly Series[], pattern: RegExp, value?: string): Series[] {

@@ -134,7 +134,7 @@ async function replaceDeadLeader(site: SecureSite, admin: Administrator): Promis
       const allVote = nodes.every((node) => ["voter", "leader"].includes(textAt(node, "role")));
       return allVote && ids.join() === NODES_AFTER_REPLACEMENT.join();
     },
-    { what: "node 4 to replace node 3 as a voter" },
+    { what: "node 4 to replace node 3 as a voter", intervalMsMin: 1_000 },
   );
 }
 

@@ -123,7 +123,7 @@ async function openRelease(skip: TestContext["skip"]) {
         { what: `${count} healthy nodes`, timeoutMs: WAIT_MS },
       ),
     fillQueue: async (queue: string) => {
-      const workload = new Workload({ ...access, ca, queue, batch: 5 });
+      const workload = new Workload({ ...access, ca, queue, batch: 5, sendPauseMs: 150 });
       onTestFinished(async () => {
         await Promise.allSettled([workload.stopSenders(), workload.stopWorkers()]);
       });
