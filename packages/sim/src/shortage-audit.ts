@@ -15,7 +15,7 @@ import {
 const PROMISES = {
   refusal: "a queue cannot grow beyond the disks or the memory",
   smallQueue: "a small queue keeps working beside a large one",
-  finishedWork: "finished work is not refused for good",
+  finishedWork: "finished work is not refused permanently",
   budget: "a node stays within its memory budget",
   recovery: "draining restores service",
 } as const;

@@ -13,7 +13,7 @@ export interface MemoryOptions {
   readonly memoryMiB: number;
   /** A lower limit to report to nodes without a cgroup, so that their budget is quick to fill. */
   readonly reportedMiB?: number;
-  /** The cgroup under which each node gets one of its own. Without it, nodes are only told that they have the limit. */
+  /** The cgroup under which each node gets one of its own. Without it, the limit is reported but not enforced. */
   readonly cgroup?: string | undefined;
 }
 

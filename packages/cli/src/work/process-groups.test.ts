@@ -22,7 +22,7 @@ async function startJob(marker: string) {
 }
 
 test.runIf(process.platform === "linux")(
-  "the watchdog kills a job whose process id it was never told, and leaves another worker's job running",
+  "the watchdog kills a job whose process id it never received, and leaves another worker's job running",
   async () => {
     const marker = randomUUID();
     const groups = new ProcessGroups();

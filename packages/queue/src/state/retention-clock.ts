@@ -13,7 +13,7 @@ export const OUTAGE_MS_MIN = 300_000;
 export const OUTAGES_MAX = 1_024;
 
 interface Outage {
-  /** The reading at which the retention clock stood still. */
+  /** The reading at which the retention clock was paused. */
   readonly reading: number;
   /** The length of this outage and of all earlier ones. */
   readonly skipped: number;

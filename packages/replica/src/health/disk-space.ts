@@ -9,7 +9,7 @@ import type { SpaceReport } from "../wire/space-report.ts";
 
 /** The maximum number of oversized queues in a report. */
 const REPORTED_QUEUES_MAX = 256;
-/** The peers are told at once when the room has changed by this part of itself. */
+/** The node notifies its peers at once when its available space has changed by this fraction. */
 const URGENT_CHANGE = 1 / 64;
 
 /** The parts of the node that {@link DiskSpace} reads. */

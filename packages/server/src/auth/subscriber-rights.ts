@@ -1,6 +1,6 @@
 /**
- * Decides who may change or remove a subscription. The managers of its topic and of its queue may, and so may the key
- * that created it.
+ * Authorizes the change or removal of a subscription. Both are allowed for the managers of its topic and of its queue,
+ * and for the key that created it.
  *
  * A subscription is *trusted* for a queue if a key with rights on that queue has named it. The queue then accepts the
  * copies without a policy, so only a key that has such rights now may decide what they are.

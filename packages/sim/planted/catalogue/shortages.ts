@@ -14,7 +14,7 @@ function only(kind: ShortageKind): (plan: Plan) => Plan {
 export const SHORTAGE_BUGS: readonly PlantedBug[] = [
   {
     name: "full-disks-refuse-follow-ups",
-    promise: "finished work is not refused for good",
+    promise: "finished work is not refused permanently",
     patches: [
       {
         file: "replica/src/leader/disk-guard.ts",

@@ -110,13 +110,13 @@ export function slowRepair(): readonly Violation[] {
 
 /** Reports every figure that exceeds its limit. No scenario allows an election or a failed call. */
 function check(measured: LinkMeasurement, limits: Partial<LinkMeasurement>): readonly Violation[] {
-  const figures = new Map(Object.entries(measured));
+  const values = new Map(Object.entries(measured));
   return Object.entries({ elections: 0, failedCalls: 0, ...limits })
-    .filter(([name, limit]) => figures.get(name) > limit)
+    .filter(([name, limit]) => values.get(name) > limit)
     .flatMap(([name, limit]) =>
       violationOf(
         "a slow link is used once, and fairly",
-        `${name} is ${figures.get(name)}, and may be at most ${Math.round(limit)}`,
+        `${name} is ${values.get(name)}, and may be at most ${Math.round(limit)}`,
       ),
     );
 }

@@ -1,5 +1,5 @@
 /**
- * Simulates an operator who takes a cluster from the lowest served feature level to the highest. The operator restarts
+ * Simulates the upgrade of a cluster from the lowest served feature level to the highest. The operator restarts
  * the nodes of the previous release one by one, and keeps requesting the new level from the start. The cluster must
  * reject that request until its last member runs the current release.
  */

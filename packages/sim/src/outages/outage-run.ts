@@ -2,7 +2,7 @@
  * Takes a cluster through long outages, and checks after each of them which messages it delivers.
  *
  * Simulating months of timers would take too long, so an outage advances the clocks of all nodes in one step, while
- * the simulator's own time stands still. The other checkers measure in the simulator's time, which is why the outages
+ * the simulator's own time is paused. The other checkers measure in the simulator's time, which is why the outages
  * have a cluster of their own. Its clocks do not drift, because months of drift would hide errors of hours.
  */
 import { assert, must, type NodeId } from "@kqueuey/base";

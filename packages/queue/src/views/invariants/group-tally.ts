@@ -1,5 +1,5 @@
 /**
- * Holds recounted figures for each message group. A node can store millions of groups outside the heap, and recounts
+ * Holds recomputed counts for each message group. A node can store millions of groups outside the heap, and recounts
  * them whenever it loads a checkpoint, so an object for each group would exhaust the heap.
  */
 
@@ -11,7 +11,7 @@ const CHUNK_GROUPS = 64;
 
 type Counter = "messages" | "ready" | "inFlight";
 
-/** The figures of one queue, by the number of the group. */
+/** The counts of one queue, by the number of the group. */
 export class GroupTally {
   /** The groups that have messages. Group 0 stands for the messages that have a priority but no group. */
   readonly groups: number[] = [];

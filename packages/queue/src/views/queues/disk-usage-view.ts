@@ -1,6 +1,6 @@
 /**
  * The disk space that the messages of each queue take, and the queues to which a command would add. The leader uses
- * these figures for admission control when the disks run low. A body that several messages share counts for each.
+ * these sizes for admission control when the disks run low. A body that several messages share counts for each.
  */
 
 import { ByteReader } from "@kqueuey/base";
