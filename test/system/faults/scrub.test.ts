@@ -6,9 +6,9 @@ import { createCluster } from "../harness/cluster.ts";
 import { until } from "../harness/until.ts";
 import { filesOf } from "../nemesis/corruption.ts";
 
-const BODY = "the body that nobody reads";
+const BODY = "the body that no client reads";
 
-test("a node with a corrupt body that nobody reads repairs it by itself", async () => {
+test("a node with a corrupt body that no client reads repairs it by itself", async () => {
   const cluster = await createCluster();
   onTestFinished(() => cluster.stop());
   onTestFailed(() => console.log(cluster.logs()));

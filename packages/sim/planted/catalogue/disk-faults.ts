@@ -65,7 +65,7 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "scrub-skips-covered-bodies",
-    promise: "a corrupt body that nobody reads is repaired",
+    promise: "a corrupt body that no client reads is repaired",
     patches: [
       {
         file: "storage/src/repair/group-scrub.ts",
@@ -80,7 +80,7 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "scrub-only-after-a-start",
-    promise: "a corrupt body that nobody reads is repaired",
+    promise: "a corrupt body that no client reads is repaired",
     patches: [
       {
         file: "storage/src/repair/scrubber.ts",

@@ -98,7 +98,7 @@ export function lateRepairResponse(): readonly Violation[] {
   return violationOf(PROMISE, `sent ${kept.join(", ")}, but delivered ${names.join(", ")}`);
 }
 
-/** An old body that nobody reads becomes corrupt on each node in turn, with time for a scrub in between. */
+/** An old body that no client reads becomes corrupt on each node in turn, with time for a scrub in between. */
 export function unreadCorruption(): readonly Violation[] {
   const scrub = { delayMs: 0, intervalMs: 1_000 };
   const fixture = new CorruptibleCluster({ scrub, ...SMALL_FILES });
@@ -108,5 +108,5 @@ export function unreadCorruption(): readonly Violation[] {
     fixture.cluster.world.runFor(2 * scrub.intervalMs);
   }
   if (fixture.drain(1_000).includes(name)) return NO_VIOLATIONS;
-  return violationOf("a corrupt body that nobody reads is repaired", `${name} was lost`);
+  return violationOf("a corrupt body that no client reads is repaired", `${name} was lost`);
 }

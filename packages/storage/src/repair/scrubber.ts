@@ -1,5 +1,5 @@
 /**
- * The background scrub finds corruption in data that nobody reads, while other replicas still have an intact copy.
+ * The background scrub finds corruption in data that no client reads, while other replicas still have an intact copy.
  * Recovery does not read old message bodies, so the first pass begins soon after a start. Later passes find the
  * corruption that develops while the node runs.
  *
