@@ -4,7 +4,7 @@
  * V8's memory reducer runs full collections when a process allocates little. They also free the hidden classes of
  * objects that exist only during a request, and with them the optimised code that depends on those classes.
  *
- * V8 reads `--no-memory-reducer` only from Node's command line, which belongs to whoever starts the process. However,
+ * V8 reads `--no-memory-reducer` only from Node's command line, which the program does not control. However,
  * the reducer has a single timer, which V8 starts when the heap first grows by 1 MiB. If that timer never fires, the
  * reducer never runs.
  */
