@@ -10,7 +10,7 @@ import { installProject, NODE_MODULES, type Project, ROOT } from "./installed.ts
 import { copyPrograms, deadLinks } from "./readme.ts";
 
 /** Packing bundles the type declarations, which is slow on a busy machine. */
-const PACKING_TIMEOUT_MS = 240_000;
+const PACKING_TIMEOUT_MS = 900_000;
 
 let cluster: Cluster;
 let project: Project;
