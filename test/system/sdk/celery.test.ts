@@ -43,6 +43,5 @@ test("Celery completes 500 tasks while the leader is killed", { timeout: 400_000
   await send(TASKS / 2, TASKS);
   await until(() => done() === TASKS, {
     what: () => `all tasks to complete (${done()} did)`,
-    timeoutMs: 60_000,
   });
 });
