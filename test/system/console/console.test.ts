@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createClient } from "@kqueuey/client";
 import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { type Cluster, createCluster } from "../harness/cluster.ts";
+import { type Cluster, createCluster, STABLE_LEADERS } from "../harness/cluster.ts";
 import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
@@ -30,7 +30,7 @@ describe("the console", () => {
     if (browserPath === undefined) return;
     [browser, cluster] = await Promise.all([
       openBrowser(),
-      createCluster({ id: "orders-production" }),
+      createCluster({ id: "orders-production", flags: STABLE_LEADERS }),
     ]);
     cluster.startAll();
     await cluster.leader();
@@ -110,7 +110,7 @@ describe("the console", () => {
     await page.getByRole("tab", { name: "Messages" }).click();
     await page.locator("summary").click();
     const body = page.locator("details").getByRole("textbox", { name: "Body" });
-    expect(await body.inputValue()).toContain('"to": "<img src=x onerror=alert(1)>"');
+    await expect.poll(() => body.inputValue()).toContain('"to": "<img src=x onerror=alert(1)>"');
 
     await chooseMore(page, "letters", "Purge …");
     await page.getByLabel("Type the name to confirm").fill("letters");

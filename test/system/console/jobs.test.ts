@@ -134,8 +134,8 @@ describe("job control in the console", () => {
     await api("QueueService/Extend", { queue, entries });
     await content.getByText("page 3 of 9").waitFor();
     await page.getByText("A worker is processing the message").waitFor();
-    expect(await button(page, "Reschedule …").isDisabled()).toBe(true);
-    expect(await button(page, "Cancel …").isDisabled()).toBe(false);
+    await expect.poll(() => button(page, "Reschedule …").isDisabled()).toBe(true);
+    await expect.poll(() => button(page, "Cancel …").isDisabled()).toBe(false);
     await api("JobService/Complete", { queue, receiptHandle, text: "9 pages" });
     expect(await page.getByRole("textbox", { name: "Returned value" }).inputValue()).toBe(
       "9 pages",

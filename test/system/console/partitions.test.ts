@@ -30,8 +30,8 @@ test("the console partitions a FIFO queue and shows the progress", async ({ skip
   await page.getByRole("button", { name: "Save" }).click();
   await page.getByRole("tab", { name: "Statistics" }).click();
   await partitions.getByText("draining, with 6 messages left").waitFor();
-  expect(await partitions.getByRole("cell", { name: "open" }).count()).toBe(3);
-  expect(await partitions.getByRole("cell", { name: "draining" }).count()).toBe(2);
+  await expect.poll(() => partitions.getByRole("cell", { name: "open" }).count()).toBe(3);
+  await expect.poll(() => partitions.getByRole("cell", { name: "draining" }).count()).toBe(2);
   expect(await accessibilityViolations(page)).toEqual([]);
 
   await client.purgeQueue("orders.fifo");

@@ -90,10 +90,12 @@ test("the console subscribes, explains filters, publishes, and shows backlogs an
   await page.getByRole("link", { name: "Overview" }).click();
   await page.getByRole("link", { name: "Topic orders has dropped 1 copy" }).click();
   await page.getByText("Queue slow does not exist").waitFor();
-  expect(await page.locator(".branch").count()).toBe(20);
+  await expect.poll(() => page.locator(".branch").count()).toBe(20);
   expect(await page.locator(".branch").first().textContent()).toContain("missing");
   await page.setViewportSize({ width: 360, height: 700 });
-  expect(await page.evaluate("document.documentElement.scrollWidth")).toBeLessThanOrEqual(360);
+  await expect
+    .poll(() => page.evaluate("document.documentElement.scrollWidth"))
+    .toBeLessThanOrEqual(360);
   await page.getByLabel("Search by queue").fill("21-");
   await page.getByText("Showing 1 of").waitFor();
 
