@@ -7,7 +7,7 @@ import type { MonotonicMs, WallTimeMs } from "@kqueuey/base";
 import { IDLE_AFTER_MS, SLEEP_MS_MAX } from "../clock/tick-intervals.ts";
 import type { Replica } from "../group/replica.ts";
 
-/** The bytes that a checkpoint copies per tick, which takes well under a millisecond. */
+/** The bytes that a checkpoint copies per tick, which takes a few milliseconds at most. */
 const PUMP_BYTES = 128 * 1024;
 
 /** Ticks and runs the replicas of one node. */

@@ -25,7 +25,7 @@ const OFFSET_MAX = 0xff_ffff;
 /** The position of the bits in the fourth and last byte of an offset's varint. */
 const OFFSET_SHIFT_MAX = 21;
 
-/** The validated runs of a page, with the figures that are needed before its rows are. */
+/** The validated runs of a page, with the totals that are needed before its rows are. */
 export interface PageRuns {
   readonly bytes: Uint8Array;
   /** The positions in `bytes` of the messages, and of the start and the end of the run table. */

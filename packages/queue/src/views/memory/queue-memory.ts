@@ -12,7 +12,7 @@ const SAMPLED_PAGES = 64;
 /** The heap of a page with its entries in the page tables, and of each of its typed arrays. */
 const HEAP_BYTES = { page: 350, array: 250, outboxMessage: 16, receiveCount: 64 } as const;
 
-/** Memory in bytes. The first three classes are disjoint, and the other figures are parts of them. */
+/** Memory in bytes. The first three classes are disjoint, and the other values are parts of them. */
 export class MemoryUsage {
   /** What draining frees: the index, message groups, job state, schedules and the current ids of FIFO queues. */
   backlog = 0;
