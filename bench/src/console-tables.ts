@@ -70,6 +70,7 @@ function warmUpWarnings(comparisons: readonly Comparison[]): string[] {
 function cell(ofRow: readonly Result[], system: System, metric: ComparedMetric): string {
   const value = ofRow.find((result) => belongsTo(result, system))?.median;
   if (value === undefined) return "failed";
+  if (metric.moreIsBetter === undefined) return formatValue(value);
   const ours = ofRow.find((result) => belongsTo(result, kqueuey))?.median ?? 0;
   if (system === kqueuey || ours === 0 || value === 0) return formatValue(value);
   const ratio = metric.moreIsBetter ? ours / value : value / ours;

@@ -61,7 +61,7 @@ function measure(
     case "fill":
       return fill(driver, { ...assignment, ...work });
     case "latency":
-      return latency(driver, { ...assignment, ...work });
+      return latency(driver, { ...assignment, ...work }, milestones);
     case "callers":
       return callers(driver, { ...assignment, ...work }, milestones);
     case "failover":

@@ -1,10 +1,11 @@
-/** The entry point of `npm run bench`. It runs the selected workloads on KQueuey and its peers, and compares them. */
+/** The entry point of `npm run bench`. It runs the main benchmarks, or compares KQueuey with its peers. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { formatComparisonTable, formatMetrics } from "./console-tables.ts";
 import { describeMachine } from "./machine.ts";
 import { readOptions } from "./options.ts";
+import { runRows } from "./paired/run-rows.ts";
 import { formatDuration, Progress } from "./progress.ts";
 import { writePage } from "./report.ts";
 import type { Result, Results } from "./results.ts";
@@ -24,6 +25,8 @@ exitOnSignals();
 const machine = describeMachine(ROOT);
 console.log(`${machine.cpu}, ${machine.cores} cores, ${machine.memoryGiB} GiB, ${machine.system}`);
 console.log(`Node ${machine.node}, commit ${machine.commit}; servers and load share this machine`);
+
+if (options.main !== undefined) process.exit((await runRows(ROOT, machine, options.main)) ? 0 : 1);
 
 const available: System[] = [];
 const skipped: Results["skipped"][number][] = [];

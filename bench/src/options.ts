@@ -1,5 +1,8 @@
 /** Parses the command line of `npm run bench`. */
 import { exitWithUsageError, integerFlag, readFlags } from "../../scripts/flags.ts";
+import { builtCheckout } from "./paired/checkout.ts";
+import { createMethod, DEFAULT_PAIRS, PAIRED_WARM_UP_SECONDS, ROWS } from "./paired/method.ts";
+import type { RowOptions } from "./paired/run-rows.ts";
 import { SYSTEMS, workloads } from "./plan.ts";
 import { JVM_WARM_UP_SECONDS } from "./systems/java.ts";
 import type { System } from "./systems/system.ts";
@@ -12,6 +15,8 @@ export const QUICK_WARM_UP_LIMIT_SECONDS = 25;
 
 /** What the user asked for, with the defaults filled in. */
 export interface Options {
+  /** The settings of the main benchmarks. If they are undefined, the other fields describe a comparison with peers. */
+  readonly main: RowOptions | undefined;
   readonly workloads: readonly Workload[];
   readonly systems: readonly System[];
   /** A quick run uses one variant of each peer, has no tuning sweep, and prints no diagnostic metrics. */
@@ -30,15 +35,30 @@ export interface Options {
   readonly profile: string | undefined;
 }
 
+const MAIN_FLAGS = ["rows", "baseline", "pairs", "scale"] as const;
+const SHARED_FLAGS = ["warm-up", "json"] as const;
+type MainFlag = (typeof MAIN_FLAGS)[number] | (typeof SHARED_FLAGS)[number];
+
 const HELP = `npm run bench -- [flags]
 
-Benchmarks KQueuey and its peers on this machine, and ends with a comparison table. Without flags it makes a quick
-run of about five minutes. Peers that are not installed are skipped; bench/README.md explains how to install them.
-If Java and Maven are installed, the first run downloads Kafka and ElasticMQ.
+Benchmarks KQueuey on this machine, and ends with a table. Peers that are not installed are skipped; bench/README.md
+explains how to install them. If Java and Maven are installed, Kafka and ElasticMQ are downloaded when first needed.
+
+Without flags it runs the main benchmarks, which take about twelve minutes on two cores and need 10 GiB of disk:
+${ROWS.map(({ name, title }) => `    ${name.padEnd(18)}${title}`).join("\n")}
+
+  --rows NAME,…       rows to measure (default: all)
+  --baseline FOLDER   also measure the version in this built checkout, in alternating pairs
+  --pairs COUNT       samples of each system (default: ${DEFAULT_PAIRS}); "backlog" takes half as many, and "restart" a quarter
+  --scale PERCENT     scale the backlogs and the idle time (default: 100)
+  --warm-up COUNT     seconds of load on each system before its first sample (default: ${PAIRED_WARM_UP_SECONDS})
+  --json FILE         write the results and all samples to FILE as JSON
+
+Any other flag selects the comparison with peers:
 
   --full              run every workload on every variant of every peer, with a tuning sweep; this takes hours.
                       --workloads, --peers, --runs, --growth and --docs imply it, and the first two narrow it
-  --quick             keep the quick method with those flags: one run, no sweep, one variant of each peer
+  --quick             one run, no sweep and one variant of each peer, also with those flags; about five minutes
   --no-sweep          use each system's first tuning in a full run too
   --workloads NAME,…  workloads to run, by name or alias (see below)
   --peers NAME,…      peers to run, or "none" for KQueuey alone:
@@ -58,6 +78,7 @@ Workloads (docs/benchmarks.md defines them, and * marks those of a quick run):
 ${workloads().map(describe).join("\n")}
 
 Examples:
+  npm run bench -- --rows sqs,idle --baseline ../older
   npm run bench -- --quick --peers none
   npm run bench -- --workloads batches,latency --peers nats`;
 
@@ -65,6 +86,10 @@ Examples:
 export function readOptions(): Options {
   const { values: flags } = readFlags(HELP, {
     options: {
+      rows: { type: "string" },
+      baseline: { type: "string" },
+      pairs: { type: "string" },
+      scale: { type: "string" },
       full: { type: "boolean" },
       quick: { type: "boolean" },
       "no-sweep": { type: "boolean" },
@@ -91,6 +116,7 @@ export function readOptions(): Options {
   const quick = flags.quick ?? implyFull.every((flag) => flag === undefined);
   const warmUp = flags["warm-up"];
   return {
+    main: readMainOptions(flags),
     workloads:
       flags.workloads === undefined
         ? workloads().filter((workload) => !quick || workload.quick)
@@ -108,6 +134,31 @@ export function readOptions(): Options {
     json: flags.json,
     docs: flags.docs ?? false,
     profile: flags.profile,
+  };
+}
+
+/** Returns the settings of the main benchmarks, or undefined if a flag selects the comparison with peers. */
+function readMainOptions(
+  flags: { readonly [Flag in MainFlag]?: string | undefined },
+): RowOptions | undefined {
+  const accepted: readonly string[] = [...MAIN_FLAGS, ...SHARED_FLAGS];
+  const peerFlag = Object.keys(flags).find((flag) => !accepted.includes(flag));
+  if (peerFlag !== undefined) {
+    const mainFlag = MAIN_FLAGS.find((flag) => flags[flag] !== undefined);
+    if (mainFlag !== undefined)
+      exitWithUsageError(`--${mainFlag} and --${peerFlag} cannot be combined`);
+    return undefined;
+  }
+  const rows = flags.rows === undefined ? ROWS : selectByName("rows", flags.rows, ROWS);
+  const chosen = {
+    rows: rows.map(({ name }) => name),
+    pairs: integerFlag("pairs", flags.pairs ?? String(DEFAULT_PAIRS), 1),
+    warmUpSeconds: integerFlag("warm-up", flags["warm-up"] ?? String(PAIRED_WARM_UP_SECONDS)),
+  };
+  return {
+    method: createMethod(chosen, integerFlag("scale", flags.scale ?? "100", 1)),
+    baseline: flags.baseline === undefined ? undefined : builtCheckout(flags.baseline),
+    json: flags.json,
   };
 }
 

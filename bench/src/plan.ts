@@ -1,22 +1,27 @@
 /** Defines the workloads (see docs/benchmarks.md) and the systems that take part in each. */
 
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import type { JobFeature, Measurements, Tuning, WorkloadSpec } from "./load-protocol.ts";
+import type { JobsSpec, Measurements, Tuning, WorkloadSpec } from "./load-protocol.ts";
 import { metadataCosts } from "./metadata-costs.ts";
 import { OUTBOX } from "./outbox.ts";
 import { PYTHON_JOBS } from "./python/python-jobs.ts";
 import { plainServerMicros } from "./sqs/plain-server.ts";
+import { CREDENTIALS } from "./sqs/signer.ts";
 import { elasticmq } from "./systems/elasticmq.ts";
 import { kafkaSystems } from "./systems/kafka.ts";
-import { kqueuey, kqueueyWith } from "./systems/kqueuey.ts";
+import { kqueuey, kqueueyWith, signatureFlags } from "./systems/kqueuey.ts";
 import { natsSystems } from "./systems/nats.ts";
 import { rabbitmq } from "./systems/rabbitmq.ts";
 import { celerySystems, singleServerSystems } from "./systems/single-server.ts";
 import type { RunningSystem, System } from "./systems/system.ts";
 import { TOPIC_COSTS } from "./topic-costs.ts";
 import { QUEUE, runLoad, runTrial, withSystem } from "./trial.ts";
-import type { ComparedMetric, Settings, Workload } from "./workload.ts";
+import {
+  type ComparedMetric,
+  MACHINE_CPU,
+  PACED_RATES,
+  type Settings,
+  type Workload,
+} from "./workload.ts";
 
 /** Every system configuration that the benchmark can run. A quick run prefers the peers that come first. */
 export const SYSTEMS: readonly System[] = [
@@ -51,15 +56,7 @@ export function workloads(): readonly Workload[] {
     }),
     metadataCosts(128, WINDOW),
     metadataCosts(1_024, WINDOW),
-    loadWorkload({
-      name: "latency",
-      alias: "W2",
-      title: "latency at 500 messages/s",
-      appliesTo: hasNativeClient,
-      metrics: [lower("confirmP50Ms", "send p50, ms"), lower("confirmP99Ms", "send p99, ms")],
-      quick: true,
-      work: ({ seconds }) => ({ kind: "latency", seconds, rate: 500 }),
-    }),
+    ...PACED_RATES.map(latency),
     loadWorkload({
       name: "single-messages",
       alias: "W3",
@@ -84,15 +81,22 @@ export function workloads(): readonly Workload[] {
     sqsCalls({ name: "sqs-signed", alias: "W7b" }, "raw", true),
     sqsCalls({ name: "sqs-sdk", alias: "W7c" }, "sdk", false),
     sqsCalls({ name: "sqs-sdk-signed", alias: "W7d" }, "sdk", true),
-    jobs({ name: "jobs", alias: "W8" }, "job throughput and latency"),
-    jobs({ name: "jobs-priorities", alias: "W8b" }, "jobs with three priorities", "priorities"),
-    jobs(
-      { name: "jobs-limited", alias: "W8c" },
-      "jobs under a rate limit that is not reached",
-      "limit",
-    ),
+    ...PACED_RATES.map((rate) => ({
+      ...jobs({ name: "jobs", alias: "W8" }, `job throughput, and latency at ${rate} jobs/s`, {
+        rate,
+      }),
+      size: `${rate}/s`,
+    })),
+    jobs({ name: "jobs-priorities", alias: "W8b" }, "jobs with three priorities", {
+      feature: "priorities",
+    }),
+    jobs({ name: "jobs-limited", alias: "W8c" }, "jobs under a rate limit that is not reached", {
+      feature: "limit",
+    }),
     ...jobControl(),
-    jobs({ name: "jobs-history", alias: "W8g" }, "jobs with a history of finished jobs", "history"),
+    jobs({ name: "jobs-history", alias: "W8g" }, "jobs with a history of finished jobs", {
+      feature: "history",
+    }),
     fanOut(),
     ...TOPIC_COSTS,
     PYTHON_JOBS,
@@ -113,6 +117,23 @@ function batches(bodyBytes: number): Workload {
     metrics: [MESSAGE_RATE],
     swept: true,
     work: ({ seconds }) => ({ kind: "throughput", seconds, window: WINDOW }),
+  });
+}
+
+function latency(rate: number): Workload {
+  return loadWorkload({
+    name: "latency",
+    alias: "W2",
+    title: `latency at ${rate} messages/s`,
+    size: `${rate}/s`,
+    appliesTo: hasNativeClient,
+    metrics: [
+      lower("confirmP50Ms", "send p50, ms"),
+      lower("confirmP99Ms", "send p99, ms"),
+      MACHINE_CPU,
+    ],
+    quick: rate === PACED_RATES[0],
+    work: ({ seconds }) => ({ kind: "latency", seconds, rate }),
   });
 }
 
@@ -146,21 +167,30 @@ function fanOut(): Workload {
 }
 
 /** W8: compares KQueuey's worker with job libraries. */
-function jobs(names: Names, title: string, feature?: JobFeature): Workload {
-  const systems = ["kqueuey", "bullmq", ...(feature === undefined ? ["pg-boss"] : [])];
+function jobs(
+  names: Names,
+  title: string,
+  variant: Partial<Pick<JobsSpec, "feature" | "rate">>,
+): Workload {
+  const systems = ["kqueuey", "bullmq", ...(variant.feature === undefined ? ["pg-boss"] : [])];
   return loadWorkload({
     ...names,
     title,
     bodyBytes: 1_024,
     appliesTo: only(...systems),
-    metrics: [higher("perSecond", "jobs/s")],
+    metrics: [
+      higher("perSecond", "jobs/s"),
+      lower("handlerP50Ms", "time to handler p50, ms"),
+      lower("handlerP99Ms", "time to handler p99, ms"),
+      { ...MACHINE_CPU, name: "pacedMachineCpuPercent" },
+    ],
     work: ({ seconds }) => ({
       kind: "jobs",
       seconds,
       window: WINDOW,
       concurrency: 50,
       rate: 500,
-      ...(feature !== undefined && { feature }),
+      ...variant,
     }),
   });
 }
@@ -196,13 +226,7 @@ const SQS_BODY_BYTES = 128;
 /** W7: calls the leader's SQS API with raw HTTP or the AWS SDK, with or without signature verification. */
 function sqsCalls(names: Names, generator: "raw" | "sdk", signed: boolean): Workload {
   const clientName = generator === "raw" ? "raw HTTP" : "@aws-sdk/client-sqs";
-  const credentials = { accessKeyId: "BENCH", secretAccessKey: "secret" };
-  const server = kqueueyWith((folder) => {
-    if (!signed) return [];
-    const file = join(folder, "access-keys.yaml");
-    writeFileSync(file, `${credentials.accessKeyId}: ${credentials.secretAccessKey}\n`);
-    return ["--auth", "keys", "--access-keys-file", file];
-  });
+  const server = signed ? kqueueyWith(signatureFlags) : kqueuey;
   return {
     ...names,
     title: `SQS API, ${SQS_CALLERS} callers, ${clientName}, signatures ${signed ? "verified" : "not verified"}`,
@@ -227,7 +251,7 @@ function sqsCalls(names: Names, generator: "raw" | "sdk", signed: boolean): Work
           callers: SQS_CALLERS,
           calls: quick ? QUICK_SQS_CALLS : SQS_CALLS,
           generator,
-          ...(signed ? { credentials } : {}),
+          ...(signed ? { credentials: CREDENTIALS } : {}),
         },
       } as const;
       return await withSystem(isKqueuey ? server : system, async (running) => {
@@ -274,7 +298,11 @@ function loadWorkload({ work, bodyBytes = 128, ...definition }: LoadWorkload): W
     ...definition,
     title: `${definition.title}, ${bodyBytes} B`,
     bodyBytes,
-    loadSeconds: (settings) => settings.warmUpSeconds + measuredSeconds(work(settings)),
+    loadSeconds: (settings) => {
+      const spec = work(settings);
+      const phases = spec.kind === "jobs" ? 2 : 1;
+      return phases * (settings.warmUpSeconds + measuredSeconds(spec));
+    },
     run: (system, tuning, settings) => {
       const { warmUpSeconds } = settings;
       return runTrial({ system, tuning, bodyBytes, warmUpSeconds, work: work(settings) });
@@ -282,9 +310,8 @@ function loadWorkload({ work, bodyBytes = 128, ...definition }: LoadWorkload): W
   };
 }
 
-/** Estimates the duration of a load after its warm-up. */
+/** Estimates the duration of one phase of a load after its warm-up. */
 function measuredSeconds(work: WorkloadSpec): number {
-  if (work.kind === "jobs") return 2 * work.seconds;
   // W8e creates its schedules, and then waits between 30 and 90 seconds for the start of a minute.
   if (work.kind === "job-control")
     return { rate: 2 * work.seconds, schedules: 80, groups: work.seconds }[work.scenario];
@@ -331,6 +358,8 @@ async function measureBacklogs(
     measurements[`residentMiBAt${target}`] = residentMiB;
     if (emptyQueueRate > 0) measurements["rateRatio"] = perSecond / emptyQueueRate;
   }
-  if (running.restart !== undefined) measurements["restartMs"] = await running.restart(QUEUE);
-  return measurements;
+  const restart = (await running.restart?.(QUEUE)) ?? {};
+  const storedGiB = (waiting * common.bodyBytes) / 2 ** 30;
+  if (storedGiB > 0) measurements["restartPerGiBMs"] = (restart["restartMs"] ?? 0) / storedGiB;
+  return { ...measurements, ...restart };
 }

@@ -12,6 +12,8 @@ saved. The runs must be of the same commit and Node version, and of different wo
 
 const { positionals: files } = readFlags(HELP, { options: {}, allowPositionals: true });
 const runs = files.map((file): Results => JSON.parse(readFileSync(file, "utf8")));
+if (runs.some((run) => !Array.isArray(run.results)))
+  exitWithUsageError("every file must come from a comparison with peers (--quick or --full)");
 const first = runs[0] ?? exitWithUsageError("name at least one file of results");
 const versions = new Set(runs.map(({ machine }) => `${machine.commit} on Node ${machine.node}`));
 if (versions.size > 1)

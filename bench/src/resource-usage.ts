@@ -1,8 +1,9 @@
 /**
- * Reads the CPU, memory and disk usage of processes from `/proc` and `/sys`. On systems other than Linux, all values
- * are 0.
+ * Reads the CPU, memory and disk usage of processes from `/proc` and `/sys`. On systems other than Linux, these
+ * values are 0.
  */
 import { readdirSync, readFileSync, statSync } from "node:fs";
+import { cpus } from "node:os";
 
 /** The cumulative CPU time and current resident memory of a set of processes. */
 export interface Usage {
@@ -55,12 +56,40 @@ export function threadCpuMicros(pids: readonly number[]): ReadonlyMap<string, nu
   return micros;
 }
 
+/** Returns the cumulative CPU time of the JIT compiler threads of those processes that are JVMs. */
+export function jvmCompilerSeconds(pids: readonly number[]): number {
+  return [...threadCpuMicros(pids)]
+    .filter(([thread]) => /^C[12] Compiler/.test(read(`/proc/${thread}/comm`)))
+    .reduce((sum, [, micros]) => sum + micros / 1e6, 0);
+}
+
+/** Returns the most MiB that one of the processes has read, whether from a disk, the page cache or a socket. */
+export function largestReadMiB(pids: readonly number[]): number {
+  return Math.max(0, ...pids.map((pid) => numberIn(`/proc/${pid}/io`, /^rchar: (\d+)/m) / 2 ** 20));
+}
+
+/** Returns a function that tells how busy all cores of the machine have been since this call, in percent. */
+export function machineCpuMeter(): () => number {
+  const busyMs = (): number =>
+    cpus().reduce(
+      (sum, { times }) => sum + times.user + times.nice + times.sys + times.irq,
+      softInterruptMs(),
+    );
+  const [beforeMs, startedMs] = [busyMs(), performance.now()];
+  return () => (100 * (busyMs() - beforeMs)) / ((performance.now() - startedMs) * cpus().length);
+}
+
 /** Returns the disk space allocated to a file, or to the files in a folder. Files may be deleted during the call. */
 export function allocatedBytes(path: string): number {
   const entry = statSync(path, { throwIfNoEntry: false });
   if (entry === undefined) return 0;
   if (!entry.isDirectory()) return entry.blocks * SECTOR_BYTES;
   return list(path).reduce((sum, name) => sum + allocatedBytes(`${path}/${name}`), 0);
+}
+
+/** Linux processes loopback traffic in soft interrupts, which `os.cpus` leaves out. */
+function softInterruptMs(): number {
+  return (numberIn("/proc/stat", /^cpu +(?:\d+ ){6}(\d+)/) * 1_000) / TICKS_PER_SECOND;
 }
 
 function cpuSecondsOf(pid: number): number {

@@ -65,10 +65,15 @@ export function summarize(
 
 /** Returns the median, or 0 for an empty list. For an even count it is the mean of the two middle values. */
 export function median(values: readonly number[]): number {
-  const sorted = [...values].sort((a, b) => a - b);
-  const middle = sorted.length >> 1;
-  const upper = sorted[middle] ?? 0;
-  return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] ?? 0) + upper) / 2;
+  return quantile(values, 0.5);
+}
+
+/** Returns a quantile by linear interpolation between the two nearest values, or 0 for an empty list. */
+export function quantile(values: readonly number[], fraction: number): number {
+  const sorted = values.toSorted((a, b) => a - b);
+  const position = (sorted.length - 1) * fraction;
+  const [below = 0, above = 0] = [sorted[Math.floor(position)], sorted[Math.ceil(position)]];
+  return below === above ? below : below + (above - below) * (position % 1);
 }
 
 function unitOf(metric: string): string {
@@ -77,6 +82,7 @@ function unitOf(metric: string): string {
   if (metric === "yardstick") return "µs";
   if (/PerSecond|^perSecond/.test(metric)) return "messages/s";
   if (/CpuPerMillion/.test(metric)) return "CPU s per million";
+  if (/Percent$/.test(metric)) return "%";
   if (/MiB/.test(metric)) return "MiB";
   if (/Ms$|Stall|Work$|loopDelay/.test(metric)) return "ms";
   return "";

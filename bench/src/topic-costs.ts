@@ -1,8 +1,7 @@
 /** Defines the workloads that measure the cost of a topic as the ratio of two trials, each on a new cluster. */
-import type { WorkloadSpec } from "./load-protocol.ts";
 import { kqueuey } from "./systems/kqueuey.ts";
 import { runTrial } from "./trial.ts";
-import type { Workload } from "./workload.ts";
+import { MACHINE_CPU, PACED_RATES, type Workload } from "./workload.ts";
 
 /** These bodies fill more than one WAL segment, so the result includes checkpoints and the preparation of segments. */
 const FILL = { kind: "fill", messages: 30_000 } as const;
@@ -28,24 +27,37 @@ const bytesWritten: Workload = {
   },
 };
 
-const deliveryLatency: Workload = {
-  name: "fan-out-latency",
-  alias: "W9c",
-  title: "time from publish to delivery at 500 messages/s, 128 B",
-  bodyBytes: 128,
-  metrics: [{ name: "latencyRatio", label: "p50 relative to a direct send", moreIsBetter: false }],
-  appliesTo: (system) => system === kqueuey,
-  loadSeconds: ({ warmUpSeconds, seconds }) => 2 * (warmUpSeconds + seconds),
-  async run(system, tuning, { warmUpSeconds, seconds }) {
-    const trial = { system, tuning, bodyBytes: this.bodyBytes, warmUpSeconds };
-    const medianOf = async (work: WorkloadSpec): Promise<number> =>
-      (await runTrial({ ...trial, work }))["endToEndP50Ms"] ?? 0;
-    const load = { kind: "latency", seconds, rate: 500 } as const;
-    const directP50Ms = await medianOf(load);
-    const endToEndP50Ms = await medianOf({ kind: "fan-out", subscribers: 1, load });
-    return { directP50Ms, endToEndP50Ms, latencyRatio: endToEndP50Ms / directP50Ms };
-  },
-};
+function deliveryLatency(rate: number): Workload {
+  return {
+    name: "fan-out-latency",
+    alias: "W9c",
+    title: `time from publish to delivery at ${rate} messages/s, 128 B`,
+    size: `${rate}/s`,
+    bodyBytes: 128,
+    metrics: [
+      { name: "latencyRatio", label: "p50 relative to a direct send", moreIsBetter: false },
+      MACHINE_CPU,
+    ],
+    appliesTo: (system) => system === kqueuey,
+    loadSeconds: ({ warmUpSeconds, seconds }) => 2 * (warmUpSeconds + seconds),
+    async run(system, tuning, { warmUpSeconds, seconds }) {
+      const trial = { system, tuning, bodyBytes: this.bodyBytes, warmUpSeconds };
+      const load = { kind: "latency", seconds, rate } as const;
+      const { endToEndP50Ms: directP50Ms = 0, machineCpuPercent: directMachineCpuPercent = 0 } =
+        await runTrial({ ...trial, work: load });
+      const work = { kind: "fan-out", subscribers: 1, load } as const;
+      const { endToEndP50Ms = 0, machineCpuPercent = 0 } = await runTrial({ ...trial, work });
+      const latencyRatio = endToEndP50Ms / directP50Ms;
+      return {
+        directP50Ms,
+        directMachineCpuPercent,
+        endToEndP50Ms,
+        machineCpuPercent,
+        latencyRatio,
+      };
+    },
+  };
+}
 
 /** W9b and W9c. */
-export const TOPIC_COSTS: readonly Workload[] = [bytesWritten, deliveryLatency];
+export const TOPIC_COSTS: readonly Workload[] = [bytesWritten, ...PACED_RATES.map(deliveryLatency)];

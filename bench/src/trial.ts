@@ -18,7 +18,13 @@ import type {
   Tuning,
   WorkloadSpec,
 } from "./load-protocol.ts";
-import { deviceBytesWritten, largestResidentMiB, type Usage, usageOf } from "./resource-usage.ts";
+import {
+  deviceBytesWritten,
+  largestResidentMiB,
+  machineCpuMeter,
+  type Usage,
+  usageOf,
+} from "./resource-usage.ts";
 import { killOnExit, type RunningSystem, type System } from "./systems/system.ts";
 
 /** One run of one workload on one system. */
@@ -56,6 +62,7 @@ export async function withSystem(
   const calibrationMicros = calibrateCpuMicros();
   try {
     running = await system.start(folder);
+    const idleResidentMiB = largestResidentMiB(running.pids);
     bystander = startBystander(folder);
     const measurements = await use(running);
     const systemStats = (await running.stats?.()) ?? {};
@@ -63,6 +70,7 @@ export async function withSystem(
     const { longestMs } = JSON.parse(text);
     return {
       ...measurements,
+      idleResidentMiB,
       ...systemStats,
       bystanderStall: Number(longestMs),
       yardstick: calibrationMicros,
@@ -102,6 +110,7 @@ export async function runLoad(
       servers: usageOf(running.pids),
       load: usageOf([child.pid ?? 0]),
       diskBytes: deviceBytesWritten(running.folder),
+      machineCpuPercentSince: machineCpuMeter(),
     });
     const onReport = (report: Report): void => {
       if (report.kind === "begin") before = sample();
@@ -158,6 +167,7 @@ interface Sample {
   readonly servers: Usage;
   readonly load: Usage;
   readonly diskBytes: number;
+  readonly machineCpuPercentSince: () => number;
 }
 
 function costPerCall(phase: Phase, before: Sample, after: Sample): Measurements {
@@ -168,6 +178,7 @@ function costPerCall(phase: Phase, before: Sample, after: Sample): Measurements 
     [`${name}LeaderCpuMicros`]: micros("first"),
     [`${name}ServersCpuMicros`]: micros("servers"),
     [`${name}DriverCpuMicros`]: micros("load"),
+    [`${name}MachineCpuPercent`]: before.machineCpuPercentSince(),
   };
 }
 
@@ -176,6 +187,7 @@ function costOf(before: Sample, after: Sample): Measurements {
     serverCpuSeconds: after.servers.cpuSeconds - before.servers.cpuSeconds,
     driverCpuSeconds: after.load.cpuSeconds - before.load.cpuSeconds,
     diskBytes: after.diskBytes - before.diskBytes,
+    machineCpuPercent: before.machineCpuPercentSince(),
   };
 }
 

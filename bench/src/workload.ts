@@ -17,8 +17,18 @@ export interface ComparedMetric {
   readonly name: string;
   /** Says what the value is, including its unit. */
   readonly label: string;
-  readonly moreIsBetter: boolean;
+  /** It is absent for a metric that only explains the others, and for which the table shows no ratio. */
+  readonly moreIsBetter?: boolean;
 }
+
+/** The messages per second at which latency is measured. The higher rate can saturate a machine with two cores. */
+export const PACED_RATES: readonly number[] = [500, 100];
+
+/** How busy all cores were. Near 100 %, a latency mostly measures the wait for a core. */
+export const MACHINE_CPU: ComparedMetric = {
+  name: "machineCpuPercent",
+  label: "machine's CPU use, %",
+};
 
 /** A workload at one size, which is run on each participating system. */
 export interface Workload {
@@ -33,7 +43,7 @@ export interface Workload {
   readonly metrics: readonly [ComparedMetric, ...ComparedMetric[]];
   /** Whether each system's tunings are tried first, to select the best one. */
   readonly swept?: boolean;
-  /** Whether the workload is part of the default run. */
+  /** Whether the workload is part of a quick run. */
   readonly quick?: boolean;
   /** A warm-up that is part of the workload's definition, and that `--warm-up` does not change. */
   readonly fixedWarmUpSeconds?: number;

@@ -19,6 +19,7 @@ final class Latency {
     Random random = new Random();
     long start = System.nanoTime();
     for (int i = 0; i < count; i++) {
+      if (i == skipped) Reports.begin();
       int index = i;
       byte[] body = new byte[bodyBytes];
       random.nextBytes(body);
@@ -27,6 +28,7 @@ final class Latency {
       while (System.nanoTime() < due[index]) LockSupport.parkNanos(due[index] - System.nanoTime());
       topic.send(body, () -> confirmed[index] = System.nanoTime());
     }
+    Reports.end();
     topic.drain();
     Map<String, Double> measurements = new HashMap<>(percentiles("confirm", confirmed, due, skipped));
     measurements.putAll(percentiles("endToEnd", delivered, due, skipped));

@@ -39,14 +39,17 @@ export class RawConnection {
     return this.#host;
   }
 
-  /** Posts an ASCII `body` to "/" and returns the response body. Rejects unless the status is 200. */
+  get isOpen(): boolean {
+    return this.#socket.writable;
+  }
+
+  /** Posts an ASCII `body` with all its header lines, and returns the response body. Rejects any status but 200. */
   post(headers: string, body: string): Promise<string> {
-    const head = `POST / HTTP/1.1\r\nHost: ${this.#host}\r\n${headers}Content-Length: ${body.length}`;
     return new Promise((resolve, reject) => {
       if (this.#socket.destroyed)
         throw new Error("cannot send the request: the connection is closed");
       this.#pending = { resolve, reject };
-      this.#socket.write(head + HEAD_END + body, "latin1");
+      this.#socket.write(`POST / HTTP/1.1\r\n${headers}\r\n${body}`, "latin1");
     });
   }
 

@@ -1,18 +1,16 @@
 /**
  * The raw HTTP driver for the SQS workload. It builds requests as strings and parses as little of a response as
- * possible.
+ * possible. Like an SDK, it signs every request, whether or not the server verifies signatures.
  */
 import { BATCH, type SqsDriver } from "./driver.ts";
 import { RawConnection } from "./raw-connection.ts";
-import { type Credentials, Signer } from "./signer.ts";
-
-const CONTENT_TYPE = "application/x-amz-json-1.0";
+import { CREDENTIALS, type Credentials, Signer } from "./signer.ts";
 
 /** An `SqsDriver` for one caller. */
 export class RawSqsDriver implements SqsDriver {
   readonly #connection: RawConnection;
   readonly #queueUrl: string;
-  readonly #signer: Signer | undefined;
+  readonly #signer: Signer;
 
   private constructor(
     connection: RawConnection,
@@ -21,7 +19,7 @@ export class RawSqsDriver implements SqsDriver {
   ) {
     this.#connection = connection;
     this.#queueUrl = queueUrl;
-    this.#signer = credentials === undefined ? undefined : new Signer(credentials);
+    this.#signer = new Signer(credentials ?? CREDENTIALS);
   }
 
   /** Opens a dedicated connection to `url`. */
@@ -31,6 +29,10 @@ export class RawSqsDriver implements SqsDriver {
     credentials: Credentials | undefined,
   ): Promise<RawSqsDriver> {
     return new RawSqsDriver(await RawConnection.open(url), queueUrl, credentials);
+  }
+
+  get isOpen(): boolean {
+    return this.#connection.isOpen;
   }
 
   /** Creates the queue that the driver's queue URL names. */
@@ -52,9 +54,13 @@ export class RawSqsDriver implements SqsDriver {
     checkBatch(response);
   }
 
-  async receive(): Promise<readonly string[]> {
-    const response = await this.#call("ReceiveMessage", `"MaxNumberOfMessages":${BATCH}`);
+  async receive(max: number = BATCH): Promise<readonly string[]> {
+    const response = await this.#call("ReceiveMessage", `"MaxNumberOfMessages":${max}`);
     return [...response.matchAll(/"ReceiptHandle":"([^"]+)"/g)].map(([, handle = ""]) => handle);
+  }
+
+  async delete(handle: string): Promise<void> {
+    await this.#call("DeleteMessage", `"ReceiptHandle":"${handle}"`);
   }
 
   async deleteBatch(handles: readonly string[]): Promise<void> {
@@ -72,12 +78,7 @@ export class RawSqsDriver implements SqsDriver {
   }
 
   #post(action: string, body: string): Promise<string> {
-    const target = `AmazonSQS.${action}`;
-    const { host } = this.#connection;
-    const signature = this.#signer?.sign({ contentType: CONTENT_TYPE, host, target, body }) ?? "";
-    const headers =
-      `Content-Type: ${CONTENT_TYPE}\r\nX-Amz-Target: ${target}\r\n` +
-      `x-amzn-query-mode: true\r\n${signature}`;
+    const headers = this.#signer.headers(this.#connection.host, `AmazonSQS.${action}`, body);
     return this.#connection.post(headers, body);
   }
 }

@@ -1,5 +1,8 @@
-/** AWS Signature Version 4 for the raw HTTP driver. It supports only a POST to "/" with a fixed set of headers. */
-import { createHash, createHmac } from "node:crypto";
+/**
+ * Builds the request headers of the raw HTTP driver. They are the thirteen that the AWS SDK for JavaScript sends, of
+ * which ten are signed with Signature Version 4. It supports only a POST of an ASCII body to "/".
+ */
+import { createHmac, hash, randomUUID } from "node:crypto";
 
 /** An access key id and its secret. */
 export interface Credentials {
@@ -7,8 +10,17 @@ export interface Credentials {
   readonly secretAccessKey: string;
 }
 
+/** The access key that the benchmark's servers know. */
+export const CREDENTIALS: Credentials = { accessKeyId: "BENCH", secretAccessKey: "secret" };
+
 const REGION = "us-east-1";
-const SIGNED_HEADERS = "content-type;host;x-amz-date;x-amz-target";
+const CONTENT_TYPE = "application/x-amz-json-1.0";
+const SDK = "aws-sdk-js/3.1169.0";
+const USER_AGENT = `${SDK} ua/2.1 os/linux#6.8.0 lang/js md/nodejs#20.20.2 api/sqs#3.1169.0 m/N,E,e`;
+const ATTEMPT = "attempt=1; max=3";
+const SIGNED_HEADERS =
+  "amz-sdk-invocation-id;amz-sdk-request;content-length;content-type;host;" +
+  "x-amz-content-sha256;x-amz-date;x-amz-target;x-amz-user-agent;x-amzn-query-mode";
 
 /** Signs requests, and caches the signing key of the current day. */
 export class Signer {
@@ -19,26 +31,29 @@ export class Signer {
     this.#credentials = credentials;
   }
 
-  /** Returns the `X-Amz-Date` and `Authorization` header lines for the request, using the current time. */
-  sign(request: {
-    readonly contentType: string;
-    readonly host: string;
-    readonly target: string;
-    readonly body: string;
-  }): string {
+  /** Returns all header lines of a request, signed with the current time. */
+  headers(host: string, target: string, body: string): string {
+    const invocation = randomUUID();
+    const digest = hash("sha256", body);
     const date = new Date().toISOString().replace(/[-:]|\.\d{3}/g, "");
     const scope = `${date.slice(0, 8)}/${REGION}/sqs/aws4_request`;
     const canonical =
-      `POST\n/\n\ncontent-type:${request.contentType}\nhost:${request.host}\n` +
-      `x-amz-date:${date}\nx-amz-target:${request.target}\n\n${SIGNED_HEADERS}\n${sha256(request.body)}`;
-    const text = `AWS4-HMAC-SHA256\n${date}\n${scope}\n${sha256(canonical)}`;
+      `POST\n/\n\namz-sdk-invocation-id:${invocation}\namz-sdk-request:${ATTEMPT}\n` +
+      `content-length:${body.length}\ncontent-type:${CONTENT_TYPE}\nhost:${host}\n` +
+      `x-amz-content-sha256:${digest}\nx-amz-date:${date}\nx-amz-target:${target}\n` +
+      `x-amz-user-agent:${SDK}\nx-amzn-query-mode:true\n\n${SIGNED_HEADERS}\n${digest}`;
+    const text = `AWS4-HMAC-SHA256\n${date}\n${scope}\n${hash("sha256", canonical)}`;
     const signature = createHmac("sha256", this.#signingKey(date.slice(0, 8)))
       .update(text)
       .digest("hex");
     const credential = `${this.#credentials.accessKeyId}/${scope}`;
     return (
-      `X-Amz-Date: ${date}\r\nAuthorization: AWS4-HMAC-SHA256 Credential=${credential}, ` +
-      `SignedHeaders=${SIGNED_HEADERS}, Signature=${signature}\r\n`
+      `content-type: ${CONTENT_TYPE}\r\nx-amz-target: ${target}\r\nx-amzn-query-mode: true\r\n` +
+      `content-length: ${body.length}\r\nx-amz-user-agent: ${SDK}\r\nuser-agent: ${USER_AGENT}\r\n` +
+      `host: ${host}\r\namz-sdk-invocation-id: ${invocation}\r\namz-sdk-request: ${ATTEMPT}\r\n` +
+      `x-amz-date: ${date}\r\nx-amz-content-sha256: ${digest}\r\n` +
+      `authorization: AWS4-HMAC-SHA256 Credential=${credential}, ` +
+      `SignedHeaders=${SIGNED_HEADERS}, Signature=${signature}\r\nConnection: keep-alive\r\n`
     );
   }
 
@@ -51,8 +66,4 @@ export class Signer {
     this.#key = { day, bytes };
     return bytes;
   }
-}
-
-function sha256(text: string): string {
-  return createHash("sha256").update(text).digest("hex");
 }

@@ -1,14 +1,17 @@
-/** Runs a three-node KQueuey cluster for the benchmark, with an event-loop monitor preloaded into each node. */
-import { readFileSync } from "node:fs";
+/** Runs a three-node KQueuey cluster for the benchmark, either with an event-loop monitor or as a user would. */
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   type Cluster,
+  type ClusterOptions,
   createCluster,
   FIRST_DATA_GROUP,
 } from "../../../test/system/harness/cluster.ts";
 import { call, listAt } from "../../../test/system/harness/rpc.ts";
-import { until } from "../../../test/system/harness/until.ts";
-import type { RunningSystem, System } from "./system.ts";
+import { largestReadMiB, usageOf } from "../resource-usage.ts";
+import { CREDENTIALS } from "../sqs/signer.ts";
+import { QUEUE } from "../trial.ts";
+import { eventually, type RunningSystem, type System } from "./system.ts";
 
 const PROFILER = new URL("../profiler.mjs", import.meta.url).href;
 const MONITOR = new URL("../loop-monitor.mjs", import.meta.url).href;
@@ -31,21 +34,53 @@ export const kqueuey: System = kqueueyWith(() => []);
 
 /** Returns KQueuey with additional server flags. `flags` receives the trial's temporary folder. */
 export function kqueueyWith(flags: (folder: string) => readonly string[]): System {
-  return { ...BASE, start: (folder) => start(flags(folder)) };
+  const env = (folder: string): Record<string, string> => ({
+    NODE_OPTIONS: `--import ${MONITOR} --import ${PROFILER}`,
+    LOOP_MONITOR_FOLDER: folder,
+  });
+  const findLeader = (cluster: Cluster): Promise<number> =>
+    cluster.leader({ group: FIRST_DATA_GROUP });
+  return { ...BASE, start: (folder) => start({ flags: flags(folder), env }, findLeader) };
 }
 
-async function start(flags: readonly string[]): Promise<RunningSystem> {
-  const cluster = await createCluster({
-    flags: ["--wal-segment-bytes", "64MiB", ...flags],
-    env: (folder) => ({
-      NODE_OPTIONS: `--import ${MONITOR} --import ${PROFILER}`,
-      LOOP_MONITOR_FOLDER: folder,
-    }),
+/**
+ * Returns the version in a built checkout, which starts with the benchmark's queue. Nothing is preloaded into its
+ * nodes, because the monitor's timers would keep them from being idle.
+ */
+export function kqueueyAt(
+  checkout: string,
+  flags: (folder: string) => readonly string[] = () => [],
+): System {
+  const program = join(checkout, "packages/cli/bin/kqueuey.js");
+  const createQueue = async (cluster: Cluster): Promise<number> => {
+    const url = cluster.url(await cluster.leader());
+    await eventually(`the creation of queue ${QUEUE}`, () =>
+      call(url, "QueueService/CreateQueue", { queue: QUEUE }),
+    );
+    return await cluster.leader({ queue: QUEUE });
+  };
+  return { ...BASE, start: (folder) => start({ flags: flags(folder), program }, createQueue) };
+}
+
+/** Writes the benchmark's access key into `folder`, and returns the flags that make a node verify SQS signatures. */
+export function signatureFlags(folder: string): readonly string[] {
+  const file = join(folder, "access-keys.yaml");
+  writeFileSync(file, `${CREDENTIALS.accessKeyId}: ${CREDENTIALS.secretAccessKey}\n`, {
+    mode: 0o600,
   });
+  return ["--auth", "keys", "--access-keys-file", file];
+}
+
+async function start(
+  options: ClusterOptions,
+  findLeader: (cluster: Cluster) => Promise<number>,
+): Promise<RunningSystem> {
+  // The harness would otherwise use smaller segments than the default.
+  const flags = ["--wal-segment-bytes", "64MiB", ...(options.flags ?? [])];
+  const cluster = await createCluster({ ...options, flags });
   try {
     cluster.startAll();
-    const leader = await cluster.leader({ group: FIRST_DATA_GROUP });
-    return wrapCluster(cluster, leader);
+    return wrapCluster(cluster, await findLeader(cluster));
   } catch (error) {
     console.error(cluster.logs());
     await cluster.stop();
@@ -61,10 +96,14 @@ function wrapCluster(cluster: Cluster, leader: number): RunningSystem {
   const ids = cluster.nodes.map(({ id }) => id);
   const ordered = [leader, ...ids.filter((id) => id !== leader)];
   const addresses = ordered.map((id) => cluster.url(id));
+  const pids = (): number[] => ordered.map((id) => cluster.program(id).pid);
+  const killAll = async (): Promise<void> => {
+    await Promise.all(ids.map((id) => cluster.kill(id)));
+  };
   return {
     target: { driver: "kqueuey", addresses, replicas: 3 },
     get pids() {
-      return ordered.map((id) => cluster.program(id).pid);
+      return pids();
     },
     folder: cluster.folder,
     killLeader: async (queue) => {
@@ -73,13 +112,18 @@ function wrapCluster(cluster: Cluster, leader: number): RunningSystem {
       return `node ${leader}`;
     },
     leaderIndex: async (queue) => ordered.indexOf(await cluster.leader({ queue })),
+    killAll,
     restart: async (queue) => {
       beforeRestart = await collectLoopStats(cluster);
-      await Promise.all(cluster.nodes.map(({ id }) => cluster.kill(id)));
+      await killAll();
       const startedMs = performance.now();
       cluster.startAll();
       await untilServed(cluster.url(leader), queue);
-      return performance.now() - startedMs;
+      return {
+        restartMs: performance.now() - startedMs,
+        restartReadMiB: largestReadMiB(pids()),
+        restartCpuSeconds: usageOf(pids()).cpuSeconds,
+      };
     },
     stats: async () => beforeRestart ?? (await collectLoopStats(cluster)),
     stop: async () => {
@@ -91,11 +135,10 @@ function wrapCluster(cluster: Cluster, leader: number): RunningSystem {
 
 /** Waits for a send and a delivery. A node can be ready before the queue's group has replayed its log. */
 async function untilServed(url: string, queue: string): Promise<void> {
-  const isServed = async (): Promise<boolean> => {
+  await eventually(`a delivery from queue ${queue}`, async () => {
     await call(url, "QueueService/Send", { queue, messages: [{ text: "restarted" }] });
-    return listAt(await call(url, "QueueService/Receive", { queue }), "messages").length > 0;
-  };
-  await until(isServed, { what: `a delivery from queue ${queue}` });
+    return listAt(await call(url, "QueueService/Receive", { queue }), "messages")[0];
+  });
 }
 
 /** Stops the nodes with SIGTERM, which makes `profiler.mjs` write its files. */
@@ -130,9 +173,9 @@ async function collectLoopStats(cluster: Cluster): Promise<Record<string, number
     syncsPerCommit: 0,
   };
   for (const { id, clientUrl } of cluster.nodes) {
-    // Skip a node that the workload killed.
-    if (!cluster.program(id).running) continue;
     const file = join(cluster.folder, `loop-${cluster.program(id).pid}.json`);
+    // Skip a node that the workload killed, or that has no monitor.
+    if (!cluster.program(id).running || !existsSync(file)) continue;
     const loop: LoopStats = JSON.parse(readFileSync(file, "utf8"));
     const health = await fetch(`${clientUrl}/healthz`);
     const { longestTurn, log } = JSON.parse(await health.text());

@@ -115,7 +115,7 @@ async function start(
       const startedMs = performance.now();
       for (const node of nodes) node.process = node.begin();
       await eventually("the JetStream cluster to restart", ready);
-      return performance.now() - startedMs;
+      return { restartMs: performance.now() - startedMs };
     },
     stop: async () => {
       await Promise.all(nodes.map((node) => stopServer(node.process, "SIGKILL")));

@@ -69,7 +69,7 @@ async function start(folder: string, createLinks?: LinksFactory): Promise<Runnin
       const startedMs = performance.now();
       for (const node of nodes) launch(node);
       for (const node of nodes) await awaitStart(node);
-      return performance.now() - startedMs;
+      return { restartMs: performance.now() - startedMs };
     },
     stop: () => {
       for (const node of nodes) killQuietly(pidOf(node));

@@ -127,7 +127,7 @@ function singleServer(name: string, variant: string, server: ServerDefinition): 
           await eventually(`${server.program} to accept connections`, () =>
             acceptsConnections(port),
           );
-          return performance.now() - startedMs;
+          return { restartMs: performance.now() - startedMs };
         },
         stop: () => stopServer(child, "SIGKILL"),
       };

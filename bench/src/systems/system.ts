@@ -9,7 +9,7 @@ import { connect } from "node:net";
 import { constants } from "node:os";
 import { delimiter, join } from "node:path";
 import type { LinksFactory } from "../../../test/system/lab/links.ts";
-import type { Assignment, Report, Target, Tuning } from "../load-protocol.ts";
+import type { Assignment, Measurements, Report, Target, Tuning } from "../load-protocol.ts";
 
 /** A system whose servers have started. */
 export interface RunningSystem {
@@ -22,8 +22,10 @@ export interface RunningSystem {
   killLeader?(queue: string): Promise<string>;
   /** Returns the position of the leader of `queue` in `pids`, or -1. Only `sqs` and `bench:failover` use it. */
   leaderIndex?(queue: string): Promise<number>;
-  /** Kills and restarts all servers, and returns the ms until `queue` is available. Only `backlog` needs it. */
-  restart?(queue: string): Promise<number>;
+  /** Kills all servers with SIGKILL and keeps their data. Only KQueuey has it. */
+  killAll?(): Promise<void>;
+  /** Kills and restarts all servers, and measures at least `restartMs`, the time until `queue` is available. */
+  restart?(queue: string): Promise<Measurements>;
   /** Starts the system's own load process instead of `load.ts`, for a client that does not run on Node. */
   startLoad?(assignment: Assignment, onReport: (report: Report) => void): ChildProcess;
   /** Returns additional system-specific measurements by name. */

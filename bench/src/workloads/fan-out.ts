@@ -19,7 +19,8 @@ export async function fanOut(
   while (subscribers.length < spec.subscribers)
     subscribers.push(await openSubscriber(assignment, subscribers.length));
   const { load } = spec;
-  if (load.kind === "latency") return await latency(publisher, { ...assignment, ...load });
+  if (load.kind === "latency")
+    return await latency(publisher, { ...assignment, ...load }, milestones);
   if (load.kind === "throughput") {
     const receivers = Math.min(assignment.tuning.receivers, RECEIVERS_PER_QUEUE_MAX);
     const tuning = { ...assignment.tuning, receivers };

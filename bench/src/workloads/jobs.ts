@@ -1,7 +1,8 @@
 /**
  * Workload W8: the typical use of a job library, where a producer adds jobs and the library's worker runs a handler for
  * each. The first phase measures maximum throughput. The second sends single jobs at a fixed rate and measures the time
- * from each job's scheduled send to the start of its handler.
+ * from each job's scheduled send to the start of its handler. Each phase has its own warm-up, because single jobs run
+ * other code than batches, and the first phase leaves background work behind.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import hdr from "hdr-histogram-js";
@@ -33,23 +34,28 @@ export async function jobs(
   driver.work(options.concurrency, handle).catch(fail);
   const rate = await measureThroughput(driver, { ...options, handled: () => handled }, milestones);
   const latencies = hdr.build({ lowestDiscernibleValue: 1, highestTrackableValue: 120_000_000 });
-  const count = options.seconds * options.rate;
+  const skipped = options.warmUpSeconds * options.rate;
+  const count = skipped + options.seconds * options.rate;
   const before = handled;
   const timer = await PreciseTimer.start();
   const startedMs = performance.now();
   const dueMs = (index: number): number => startedMs + (index * 1_000) / options.rate;
   onHandlerStart = (body) => {
-    const lateMs = performance.now() - dueMs(numberOf(body));
+    const index = numberOf(body);
+    if (index < skipped) return;
+    const lateMs = performance.now() - dueMs(index);
     latencies.recordValue(Math.max(1, Math.round(lateMs * 1_000)));
   };
   const bodies = bodySource(options.bodyBytes);
   const sending: Promise<void>[] = [];
   for (let index = 0; index < count; index++) {
+    if (index === skipped) milestones.begin();
     await timer.until(dueMs(index));
     sending.push(driver.send([numberedBody(index, bodies)]));
   }
   await Promise.all(sending);
   while (handled - before < count) await pause(10);
+  milestones.end({ name: "paced", calls: count - skipped });
   await timer.stop();
   return {
     ...rate,

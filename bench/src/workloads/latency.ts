@@ -5,7 +5,7 @@
 import hdr, { type Histogram } from "hdr-histogram-js";
 import { bodySource, numberedBody, numberOf } from "../bodies.ts";
 import type { Driver } from "../driver.ts";
-import type { Measurements } from "../load-protocol.ts";
+import type { Measurements, Milestones } from "../load-protocol.ts";
 import { PreciseTimer } from "../precise-timer.ts";
 
 /** Runs W2 and returns percentiles of the time until the send is confirmed and until the message is received. */
@@ -17,6 +17,7 @@ export async function latency(
     readonly seconds: number;
     readonly rate: number;
   },
+  milestones?: Milestones,
 ): Promise<Measurements> {
   const bodies = bodySource(options.bodyBytes);
   const confirmed = histogram();
@@ -45,12 +46,14 @@ export async function latency(
   const draining = drain();
   const pending: Promise<void>[] = [];
   for (let index = 0; index < count; index += 1) {
+    if (index === skipped) milestones?.begin();
     await timer.until(dueMs(index));
     const sending = driver.send([numberedBody(index, bodies)]).then(() => record(confirmed, index));
     pending.push(sending);
   }
   await Promise.all(pending);
   await draining;
+  milestones?.end();
   await Promise.all(acknowledging);
   await timer.stop();
   return { ...percentiles("confirm", confirmed), ...percentiles("endToEnd", delivered) };
