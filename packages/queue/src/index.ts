@@ -353,7 +353,12 @@ export {
   encodeRemoveSubscription,
   encodeTopicBarrier,
 } from "./format/topics/subscription-commands.ts";
-export { countDeliveredCopies, countPublishedCopies } from "./format/transfers/copy-counts.ts";
+export {
+  countDeliveredCopies,
+  countFollowUpCopies,
+  countPublishedCopies,
+  countShippableFollowUps,
+} from "./format/transfers/copy-counts.ts";
 export { encodeKeyedFollowUp, isKeyedFollowUp } from "./format/transfers/keyed-follow-up.ts";
 export type { DeliveredMessage } from "./format/transfers/transfer-commands.ts";
 export {

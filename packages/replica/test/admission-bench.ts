@@ -72,6 +72,8 @@ export class AdmissionBench {
         barrier: new DeliveryBarrier({ machine: () => this.log.machine, nowMs: () => 0 }),
         publishes: {
           expect: (_topic, _command, pending) => pending,
+          expectFollowUps: (_deliver, pending) => pending,
+          read: (_ticket, _topics, serve) => serve(),
           reply: (ticket, reply) => ticket.reply(reply),
         },
         results: { submit: () => undefined },

@@ -9,6 +9,7 @@
 import { ByteWriter, type GroupId, type MonotonicMs, monotonic } from "@kqueuey/base";
 import type {
   Lane,
+  LaneRange,
   OutboxItem,
   OutboxMessage,
   QueueMachine,
@@ -29,9 +30,11 @@ import type { BudgetedRead } from "../budgets/response-budget.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import type { BodyStatus } from "../repair/lost-bodies.ts";
+import { Arrivals } from "./arrivals.ts";
 import { Destinations } from "./destinations.ts";
 import type { DroppedDuplicates } from "./dropped-duplicates.ts";
-import type { ExpectedCopies } from "./expected-copies.ts";
+import type { ExpectedMessages } from "./expected-messages.ts";
+import { FollowUpRuns } from "./follow-up-runs.ts";
 import { KeyedSender } from "./keyed-sender.ts";
 import { LaneRotation } from "./lane-rotation.ts";
 import type { LaneTargetsDeps } from "./lane-targets.ts";
@@ -74,7 +77,7 @@ export interface CourierDeps {
   readonly node: CourierNode;
   readonly duplicates: DroppedDuplicates;
   readonly followUps?: TopicFollowUps | undefined;
-  machine(): Pick<QueueMachine, "transfers" | "topics" | "appliedIndex">;
+  machine(): Pick<QueueMachine, "transfers" | "transit" | "topics" | "appliedIndex" | "level">;
   propose(command: Uint8Array, operations: number, pending: PendingCommand): void;
   /** Returns the cluster time. */
   clusterNow(): number;
@@ -85,6 +88,8 @@ export interface CourierDeps {
 
 /** The courier of one period of leadership. */
 export class Courier implements LeaderTask {
+  readonly arrivals: Arrivals = new Arrivals(() => this.#deps.machine());
+  readonly followUpRuns: FollowUpRuns;
   readonly #deps: CourierDeps;
   /** The target groups for which a command, a read or a call is in progress. */
   readonly #busy = new Set<GroupId>();
@@ -100,7 +105,7 @@ export class Courier implements LeaderTask {
   );
   readonly #subscriptions: SubscriptionLanes;
   readonly #addresses: ShipmentAddresses;
-  /** The results of the shipments with copies that are being settled. The next `ship` need not wait for that commit. */
+  /** The results for the copies of each shipment whose settlement the next `ship` need not wait for. */
   readonly #settling = new Map<GroupId, LaneResults>();
   /** When this leader first sent each shipment that has no results yet. */
   readonly #unansweredSinceMs = new Map<GroupId, number>();
@@ -109,13 +114,14 @@ export class Courier implements LeaderTask {
   #isRecalling = false;
   #isStopped = false;
   #seenChanges = -1;
-  #seenSubscriptionChanges = 0;
+  #seenLeaderChanges = 0;
   #nextPollMs = 0;
   #pausedUntilMs = 0;
   #nowMs: MonotonicMs = monotonic(0);
 
   constructor(deps: CourierDeps) {
     this.#deps = deps;
+    this.followUpRuns = new FollowUpRuns(deps);
     this.#keyed = new KeyedSender({
       node: deps.node,
       duplicates: deps.duplicates,
@@ -149,14 +155,19 @@ export class Courier implements LeaderTask {
   }
 
   /** The copies of the publishes in flight, which the leader keeps up to date. */
-  get expected(): ExpectedCopies {
+  get expected(): ExpectedMessages {
     return this.#subscriptions.expected;
   }
 
   /** Whether the lane of a subscription leads to a group that has stopped answering. */
   isUnreachable(laneId: number): boolean {
     const group = this.#subscriptions.groupOf(laneId);
-    const sinceMs = group === undefined ? undefined : this.#unansweredSinceMs.get(group);
+    return group !== undefined && this.hasStoppedAnswering(group);
+  }
+
+  /** Whether a group has not answered a shipment for `STALLED_AFTER_MS`. */
+  hasStoppedAnswering(group: GroupId): boolean {
+    const sinceMs = this.#unansweredSinceMs.get(group);
     return sinceMs !== undefined && this.#nowMs - sinceMs >= STALLED_AFTER_MS;
   }
 
@@ -164,15 +175,16 @@ export class Courier implements LeaderTask {
   run(nowMs: MonotonicMs): void {
     const { transfers } = this.#deps.machine();
     this.#rooms.run(transfers.roomRequests());
-    if (transfers.isIdle && this.expected.bytes === 0) {
+    const followUps = this.followUpRuns.expected;
+    if (transfers.isIdle && this.expected.bytes + followUps.bytes === 0) {
       this.#destinations.forget();
       return;
     }
     this.#nowMs = nowMs;
     if (nowMs < this.#pausedUntilMs) return;
-    const { changes } = this.#subscriptions;
-    if (changes !== this.#seenSubscriptionChanges) this.#nextPollMs = 0;
-    this.#seenSubscriptionChanges = changes;
+    const changes = this.#subscriptions.changes + followUps.changes;
+    if (changes !== this.#seenLeaderChanges) this.#nextPollMs = 0;
+    this.#seenLeaderChanges = changes;
     if (transfers.changes === this.#seenChanges && nowMs < this.#nextPollMs) return;
     this.#seenChanges = transfers.changes;
     this.#nextPollMs = nowMs + POLL_EVERY_MS;
@@ -198,11 +210,15 @@ export class Courier implements LeaderTask {
     this.#sendKeyed(ofQueues);
     const sorted = this.#sortLanes(ofQueues);
     const copies = this.#subscriptions.route(ofTopics, (group) => this.#canShip(group));
+    const runs = this.followUpRuns.plan((target) =>
+      this.#queuePauses.isPaused(target, this.#nowMs),
+    );
     for (const [where, lanes] of sorted) {
       if (where === "gone") this.#recall("target-gone", this.#waitingIn(lanes));
-      else if (where !== "unknown") this.#ship(where, lanes, copies.get(where));
+      else if (where !== "unknown") this.#ship(where, lanes, copies.get(where), runs.get(where));
     }
-    for (const [group, lanes] of copies) if (!sorted.has(group)) this.#ship(group, [], lanes);
+    for (const group of new Set([...copies.keys(), ...runs.keys()]))
+      if (!sorted.has(group)) this.#ship(group, [], copies.get(group), runs.get(group));
   }
 
   /** Starts the sends of the lanes that begin with keyed follow-up messages. */
@@ -271,7 +287,12 @@ export class Courier implements LeaderTask {
     return !this.#deps.machine().transfers.inFlight.has(group);
   }
 
-  #ship(group: GroupId, all: readonly Lane[], ofTopics: RoutedLanes | undefined): void {
+  #ship(
+    group: GroupId,
+    all: readonly Lane[],
+    ofTopics: RoutedLanes | undefined,
+    expected: readonly LaneRange[] = [],
+  ): void {
     const { transfers } = this.#deps.machine();
     if (!this.#canShip(group)) return;
     // A pending shipment's messages still appear to wait. If their partition has changed since, a later message of the
@@ -280,7 +301,7 @@ export class Courier implements LeaderTask {
       ({ target }) =>
         this.#shipsPending === 0 || this.#addresses.target(target)?.partitions === undefined,
     );
-    if (lanes.length === 0 && ofTopics === undefined) return;
+    if (lanes.length + expected.length === 0 && ofTopics === undefined) return;
     const statusOf = this.#deps.bodyStatuses();
     const number = transfers.lastNumber(group) + 1;
     const { messages: planned, discarded } = planShipment(transfers, lanes, {
@@ -289,21 +310,27 @@ export class Courier implements LeaderTask {
       goesElsewhere: (message) => this.#addresses.offerOf(group, message) === "omitted",
     });
     const messages = this.#deps.followUps?.limit(planned) ?? planned;
-    const options = { turn: number, statusOf, copiesMax: SHIPMENT_ITEMS_MAX - messages.length };
+    // The waiting messages may have used up the limits of the delivery.
+    const runs = messages.length === 0 ? expected : [];
+    const fromQueues = runs.reduce((sum, { count }) => sum + count, messages.length);
+    const options = { turn: number, statusOf, copiesMax: SHIPMENT_ITEMS_MAX - fromQueues };
     const copies =
       ofTopics && this.#subscriptions.plan(group, ofTopics, options, this.#settling.get(group));
     this.#recall("discarded", [...discarded, ...(copies?.discarded ?? [])]);
-    const count = messages.length + (copies?.count ?? 0);
+    const count = fromQueues + (copies?.count ?? 0);
     if (count === 0) return;
     this.#busy.add(group);
     this.#settling.delete(group);
     const writer = new ByteWriter();
     const items = [...messages, ...(copies?.items ?? [])];
-    encodeShip(writer, { group, number, items, ranges: copies?.ranges });
+    encodeShip(writer, { group, number, items, ranges: [...runs, ...(copies?.ranges ?? [])] });
     this.#addresses.begin(group, number);
-    if (messages.length > 0) this.#shipsPending += 1;
+    this.arrivals.begin(group, number);
+    if (fromQueues > 0) this.#shipsPending += 1;
     this.#propose(writer.take(), count, () => {
-      if (messages.length > 0) this.#shipsPending -= 1;
+      if (fromQueues > 0) this.#shipsPending -= 1;
+      // The runs may have found no message, and other lanes may have waited for this `ship`.
+      if (runs.length > 0) this.#nextPollMs = 0;
       this.#busy.delete(group);
       if (copies !== undefined) this.#subscriptions.onShipEnded(group);
     });
@@ -384,7 +411,13 @@ export class Courier implements LeaderTask {
     if (results.some(isRefusal)) this.#recordRefusals(group, number, results);
     this.#deps.followUps?.recordResults(group, results);
     const copies = this.#subscriptions.recordResults(group, results);
-    if (copies.size > 0) {
+    this.arrivals.record(group, results);
+    // The copies of a follow-up message for a topic in this group may need the same stream next.
+    const overlapsNext =
+      copies.size > 0 ||
+      (group === this.#deps.group &&
+        this.#deps.machine().transfers.shippedFollowUps(group).length > 0);
+    if (overlapsNext) {
       this.#settling.set(group, copies);
       this.#nextPollMs = 0;
     }
@@ -392,7 +425,7 @@ export class Courier implements LeaderTask {
     encodeSettleShipment(writer, { group, number, results });
     this.#propose(writer.take(), results.length, () => {
       // If the next `ship` has been proposed meanwhile, the group stays busy.
-      if (copies.size === 0 || this.#settling.delete(group)) this.#busy.delete(group);
+      if (!overlapsNext || this.#settling.delete(group)) this.#busy.delete(group);
     });
   }
 

@@ -11,6 +11,8 @@ import type { LaneScope, LaneTail, QueueMachine } from "@kqueuey/queue";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
+import type { PendingCommand } from "../proposals/proposals.ts";
+import type { Courier } from "./courier.ts";
 import { DroppedDuplicates } from "./dropped-duplicates.ts";
 import { REPEAT_REQUEST, ReplyWaits, WAIT_MS_MAX, type WaitEnd } from "./reply-waits.ts";
 import type { CopyWatch, TopicFollowUps } from "./topic-follow-ups.ts";
@@ -30,11 +32,14 @@ export interface AwaitedMessages {
   readonly waitMsMax?: number;
   /** The size of the message bodies in the reply. */
   readonly bytes?: number;
+  /** Set if the reply does not show the outbox, so follow-up messages need only be stored, and not yet settled. */
+  readonly endsOnArrival?: boolean;
 }
 
 /** The collaborators of {@link DeliveryBarrier}. */
 export interface DeliveryBarrierDeps {
   readonly followUps?: TopicFollowUps;
+  courier?(): Pick<Courier, "arrivals" | "followUpRuns">;
   machine(): Pick<QueueMachine, "appliedIndex" | "transit" | "transfers" | "topics">;
   /** Returns the monotonic time. */
   nowMs(): number;
@@ -52,6 +57,7 @@ interface Wait {
   readonly tails: readonly LaneTail[];
   readonly untilMs: number;
   readonly bytes: number;
+  readonly endsOnArrival: boolean;
   readonly done: (end: WaitEnd) => void;
 }
 
@@ -71,7 +77,7 @@ export class DeliveryBarrier implements LeaderTask {
     },
   });
   #bytes = 0;
-  #seenWatches = 0;
+  #seenChanges = 0;
 
   constructor(deps: DeliveryBarrierDeps) {
     this.#deps = deps;
@@ -89,11 +95,16 @@ export class DeliveryBarrier implements LeaderTask {
     );
   }
 
+  /** Announces a valid `complete` that is about to be proposed. Returns the callbacks to use instead of `pending`. */
+  expect(queue: number, complete: Uint8Array, pending: PendingCommand): PendingCommand {
+    return this.#deps.courier?.().followUpRuns.expect(queue, complete, pending) ?? pending;
+  }
+
   /** Sends a reply once the selected messages of a queue have been delivered. */
   reply(ticket: Ticket, reply: EngineReply, queue: number, scope: LaneScope): void {
     if (this.isClear(queue)) ticket.reply(this.duplicates.correct(reply));
     else
-      this.wait({ queue, scope }, (end) =>
+      this.wait({ queue, scope, endsOnArrival: true }, (end) =>
         ticket.reply(end === "stepped-down" ? REPEAT_REQUEST : this.duplicates.correct(reply)),
       );
   }
@@ -115,16 +126,26 @@ export class DeliveryBarrier implements LeaderTask {
     const nowMs = this.#deps.nowMs();
     const waitMs = this.#bytes + bytes > WAITING_BYTES_MAX ? 0 : Math.min(waitMsMax, WAIT_MS_MAX);
     const watches = scope === "in-transit" ? undefined : [];
-    const wait: Wait = { queue, watches, tails, untilMs: nowMs + waitMs, bytes, done };
+    const { endsOnArrival = false } = awaited;
+    const wait: Wait = {
+      queue,
+      watches,
+      tails,
+      untilMs: nowMs + waitMs,
+      bytes,
+      endsOnArrival,
+      done,
+    };
     this.#bytes += bytes;
     return this.#waits.add(wait, nowMs);
   }
 
   /** Ends the waits that are over. The leader calls it after applying entries, and at least once per tick. */
   run(): void {
-    const seen = this.#seenWatches;
-    this.#seenWatches = this.followUps?.changes ?? 0;
-    this.#waits.run(this.#seenWatches !== seen);
+    const seen = this.#seenChanges;
+    this.#seenChanges =
+      (this.followUps?.changes ?? 0) + (this.#deps.courier?.().arrivals.changes ?? 0);
+    this.#waits.run(this.#seenChanges !== seen);
   }
 
   /** Ends all waits after a step-down. */
@@ -135,11 +156,12 @@ export class DeliveryBarrier implements LeaderTask {
   #endOf(wait: Wait, nowMs: number): WaitEnd | undefined {
     const { queue, tails, untilMs } = wait;
     const { transit } = this.#deps.machine();
+    const arrivals = wait.endsOnArrival ? this.#deps.courier?.().arrivals : undefined;
     let end: WaitEnd | undefined = "delivered";
     // Every lane is looked at, so that the lanes of one wait stall together and not one after another.
     for (const { lane, number } of tails) {
       const head = transit.headNumber(lane);
-      if (head > number) continue;
+      if (head > number || arrivals?.hasStoredBelow(lane, number + 1)) continue;
       if (!this.#waits.isStalled(lane, head, nowMs) && nowMs < untilMs) end = undefined;
       else end &&= "undelivered";
     }

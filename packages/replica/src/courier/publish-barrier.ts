@@ -4,8 +4,12 @@
  * reply-waits.ts, but waits only for the lanes that the publish has used, and never for a full one.
  *
  * A publish can use a thousand lanes, so a reply looks at one lane at a time and never returns to a finished one.
+ *
+ * The reply can precede the commit that counts the copies as delivered, so reads of those counts wait here too.
  */
+import type { GroupId } from "@kqueuey/base";
 import {
+  countFollowUpCopies,
   countPublishedCopies,
   type LaneTail,
   type Outcome,
@@ -15,20 +19,16 @@ import type { EngineReply } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
-import type { ExpectedCopies } from "./expected-copies.ts";
-import { REPEAT_REQUEST, ReplyWaits, WAIT_MS_MAX } from "./reply-waits.ts";
+import type { Courier } from "./courier.ts";
+import { REPEAT_REQUEST, ReplyWaits, STALLED_AFTER_MS, WAIT_MS_MAX } from "./reply-waits.ts";
 
 /** All lanes and waits are checked this often. The waits are also checked after each log entry. */
 const CHECK_EVERY_MS = 50;
 
 /** The collaborators of {@link PublishBarrier}. */
 export interface PublishBarrierDeps {
-  courier(): {
-    readonly expected: ExpectedCopies;
-    /** Whether a lane leads to a group that has not answered for `STALLED_AFTER_MS`. */
-    isUnreachable(laneId: number): boolean;
-  };
-  machine(): Pick<QueueMachine, "appliedIndex" | "transit" | "topics">;
+  courier(): Pick<Courier, "arrivals" | "expected" | "isUnreachable" | "hasStoppedAnswering">;
+  machine(): Pick<QueueMachine, "appliedIndex" | "transfers" | "transit" | "topics">;
   /** Returns the monotonic time. */
   nowMs(): number;
 }
@@ -46,20 +46,33 @@ interface Wait {
   readonly untilMs: number;
 }
 
+/** A read of the counts of topics, which waits until some shipments are settled. */
+interface WaitingRead extends Pick<Wait, "ticket" | "untilMs"> {
+  readonly shipments: readonly { readonly group: GroupId; readonly number: number }[];
+  serve(): void;
+}
+
 /** The waiting replies of one period of leadership. */
 export class PublishBarrier implements LeaderTask {
   readonly #deps: PublishBarrierDeps;
   /** The lanes of the publish whose outcome is being reported. */
   readonly #usedLanes = new Map<Outcome, ReadonlyMap<number, number>>();
-  readonly #waits = new ReplyWaits<Wait>({
+  readonly #waits = new ReplyWaits<Wait | WaitingRead>({
     follows: "topics",
     checkEveryMs: CHECK_EVERY_MS,
     machine: () => this.#deps.machine(),
     nowMs: () => this.#deps.nowMs(),
-    endOf: (wait, nowMs) => (this.#isOver(wait, nowMs) ? "delivered" : undefined),
-    finish: ({ ticket, reply }, end) =>
-      ticket.reply(end === "stepped-down" ? REPEAT_REQUEST : reply),
+    endOf: (wait, nowMs) => {
+      const isOver = "serve" in wait ? this.#mayServe(wait, nowMs) : this.#isOver(wait, nowMs);
+      return isOver ? "delivered" : undefined;
+    },
+    finish: (wait, end) => {
+      if (end === "stepped-down") wait.ticket.reply(REPEAT_REQUEST);
+      else if ("serve" in wait) wait.serve();
+      else wait.ticket.reply(wait.reply);
+    },
   });
+  #seenArrivals = 0;
 
   constructor(deps: PublishBarrierDeps) {
     this.#deps = deps;
@@ -68,22 +81,37 @@ export class PublishBarrier implements LeaderTask {
   /** Announces a valid publish that is about to be proposed. Returns the callbacks to use instead of `pending`. */
   expect(topic: number, command: Uint8Array, pending: PendingCommand): PendingCommand {
     const { expected } = this.#deps.courier();
-    const publish = { topic, copies: countPublishedCopies(command), bytes: command.length };
-    expected.add(publish);
-    return {
+    const publish = { source: topic, counts: countPublishedCopies(command), bytes: command.length };
+    return expected.track(publish, {
       settled: (outcome) => {
-        expected.remove(publish);
         // The original of a retry or a duplicate may have matched other subscriptions.
         const isNew = outcome.kind === "sent" && !outcome.replayed && outcome.newFrom === undefined;
-        if (isNew) this.#usedLanes.set(outcome, publish.copies);
+        if (isNew) this.#usedLanes.set(outcome, publish.counts);
         pending.settled(outcome);
         this.#usedLanes.delete(outcome);
       },
-      lost: () => {
-        expected.remove(publish);
-        pending.lost();
-      },
-    };
+      lost: () => pending.lost(),
+    });
+  }
+
+  /** Like `expect`, for the follow-up messages that a valid `deliver` publishes. */
+  expectFollowUps(deliver: Uint8Array, pending: PendingCommand): PendingCommand {
+    const { expected } = this.#deps.courier();
+    let tracked = pending;
+    for (const [source, counts] of countFollowUpCopies(deliver))
+      tracked = expected.track({ source, counts, bytes: deliver.length }, tracked);
+    return tracked;
+  }
+
+  /** Calls `serve` once the counts of these topics include every arrival that a publisher may have been told of. */
+  read(ticket: Wait["ticket"], topics: ReadonlySet<number>, serve: () => void): void {
+    const { transfers } = this.#deps.machine();
+    const shipments = [...transfers.inFlight]
+      .filter((group) => this.#deps.courier().arrivals.mayHaveReplied(group))
+      .filter((group) => transfers.items(group).some(({ queue }) => topics.has(queue)))
+      .map((group) => ({ group, number: transfers.lastNumber(group) }));
+    const nowMs = this.#deps.nowMs();
+    this.#waits.add({ ticket, shipments, untilMs: nowMs + STALLED_AFTER_MS, serve }, nowMs);
   }
 
   /** Sends a reply once its copies have arrived. It waits for all lanes, unless it answers a new publish. */
@@ -105,12 +133,25 @@ export class PublishBarrier implements LeaderTask {
 
   /** Ends the waits that are over. The leader calls it after applying entries, and at least once per tick. */
   run(): void {
-    this.#waits.run();
+    const seen = this.#seenArrivals;
+    this.#seenArrivals = this.#deps.courier().arrivals.changes;
+    this.#waits.run(this.#seenArrivals !== seen);
   }
 
   /** Redirects the waiting calls after a step-down. They wait again at the next leader. */
   stop(): void {
     this.#waits.stop();
+  }
+
+  #mayServe({ shipments, untilMs }: WaitingRead, nowMs: number): boolean {
+    const { transfers } = this.#deps.machine();
+    const isAwaited = shipments.some(
+      ({ group, number }) =>
+        transfers.inFlight.has(group) &&
+        transfers.lastNumber(group) === number &&
+        !this.#deps.courier().hasStoppedAnswering(group),
+    );
+    return !isAwaited || nowMs >= untilMs;
   }
 
   #isOver({ topic, lanes, before, deadLetters, untilMs }: Wait, nowMs: number): boolean {
@@ -136,6 +177,7 @@ export class PublishBarrier implements LeaderTask {
     const { transit, topics } = this.#deps.machine();
     const number = transit.headNumber(lane);
     if (number >= before || topics.isLaneFull(lane.source, lane.target)) return false;
+    if (this.#deps.courier().arrivals.hasStoredBelow(lane, before)) return false;
     const isStalled = this.#waits.isStalled(lane, number, nowMs);
     return !isStalled && !this.#deps.courier().isUnreachable(lane.target);
   }

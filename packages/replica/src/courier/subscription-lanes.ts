@@ -15,7 +15,7 @@ import {
   planCopies,
 } from "./copy-plan.ts";
 import type { Destinations, Offer } from "./destinations.ts";
-import { ExpectedCopies } from "./expected-copies.ts";
+import { ExpectedMessages } from "./expected-messages.ts";
 import { FullLanes } from "./full-lanes.ts";
 import {
   type AcceptingQueue,
@@ -65,7 +65,7 @@ interface LaneRoutes {
 
 /** The lanes of the topics in one Raft group, during one period of leadership. */
 export class SubscriptionLanes {
-  readonly expected: ExpectedCopies = new ExpectedCopies();
+  readonly expected: ExpectedMessages = new ExpectedMessages();
   readonly #deps: SubscriptionLanesDeps;
   readonly #targets: LaneTargets;
   readonly #read: MetadataRead;
@@ -192,7 +192,7 @@ export class SubscriptionLanes {
   #openingLanes(): readonly Lane[] {
     const { transfers } = this.#deps.machine();
     const lanes: Lane[] = [];
-    for (const [source, counts] of this.expected.topics) {
+    for (const [source, counts] of this.expected.sources) {
       for (const target of counts.keys())
         if (transfers.lane(source, target) === undefined) lanes.push({ source, target });
     }

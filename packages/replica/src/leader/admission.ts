@@ -38,7 +38,7 @@ import { WaitingCompletions } from "./waiting-completions.ts";
 export interface RequestAdmissionDeps extends QueryHandlerDeps {
   readonly receives: Pick<ReceiveHandler, "submit" | "expectSend"> & QueryHandlerDeps["receives"];
   readonly grants: Pick<GrantDelivery, "mayUndo">;
-  readonly publishes: Pick<PublishBarrier, "expect" | "reply">;
+  readonly publishes: Pick<PublishBarrier, "expect" | "expectFollowUps" | "reply" | "read">;
   readonly reconciler: Pick<Reconciler, "reply">;
   readonly schedules: Pick<ScheduleReplies, "reply">;
   readonly holdCopier: Pick<HoldCopier, "delays" | "watch">;
@@ -204,12 +204,16 @@ export class RequestAdmission {
     stores: boolean,
     pending: PendingCommand,
   ): PendingCommand {
-    const { publishes, receives, holdCopier } = this.#deps;
+    const { barrier, publishes, receives, holdCopier } = this.#deps;
     const { kind } = commandSpec(command);
     if (isPublish(kind)) return publishes.expect(queueId, command, pending);
-    if (stores && queueId !== 0) return receives.expectSend(queueId, command, pending);
+    if (stores && queueId !== 0) {
+      const announced = kind === "complete" ? barrier.expect(queueId, command, pending) : pending;
+      return receives.expectSend(queueId, command, announced);
+    }
     if (kind !== "deliver") return holdCopier.watch(command, pending);
-    return expectDelivery(receives, this.#deps.machine(), command, pending);
+    const announced = publishes.expectFollowUps(command, pending);
+    return expectDelivery(receives, this.#deps.machine(), command, announced);
   }
 
   /** Returns true if the command has been refused, or waits, because the disks have no room for what it stores. */

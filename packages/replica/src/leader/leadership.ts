@@ -82,6 +82,7 @@ export class Leadership {
       machine: () => this.#deps.applier.machine,
       nowMs: () => this.#deps.nowMs(),
     }),
+    courier: () => this.#courier,
     machine: () => this.#deps.applier.machine,
     nowMs: () => this.#deps.nowMs(),
   });

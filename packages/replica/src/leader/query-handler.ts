@@ -28,7 +28,7 @@ import type { PendingReads } from "./pending-reads.ts";
 /** The collaborators of {@link QueryHandler}. */
 export interface QueryHandlerDeps {
   readonly receives: Pick<ReceiveHandler, "watch" | "knows"> & InspectorDeps["receives"];
-  readonly publishes: Pick<PublishBarrier, "reply">;
+  readonly publishes: Pick<PublishBarrier, "reply" | "read">;
   readonly raft: Pick<Raft, "readIndex">;
   readonly results: Pick<ResultWaits, "submit">;
   readonly barrier: DeliveryBarrier;
@@ -149,6 +149,11 @@ export class QueryHandler {
       return;
     }
     const execute = (): void => this.#inspector.execute(query, (reply) => ticket.reply(reply));
+    if (query.kind === "topics") {
+      const topics = new Set(query.selections.map(({ queueId }) => queueId));
+      this.#deps.publishes.read(ticket, topics, execute);
+      return;
+    }
     if (query.kind !== "peek" && query.kind !== "explain" && query.kind !== "finished") {
       execute();
       return;

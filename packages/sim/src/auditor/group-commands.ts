@@ -55,9 +55,9 @@ export interface OutboxItem {
   readonly target: number;
 }
 
-/** Up to `count` copies from the head of a lane. */
+/** Up to `count` copies or follow-up messages from the head of a lane. */
 export interface LaneRange {
-  readonly topic: number;
+  readonly source: number;
   readonly lane: number;
   readonly count: number;
 }
@@ -219,7 +219,7 @@ function readItems(reader: ByteReader): OutboxItem[] {
 
 function readRuns(reader: ByteReader): LaneRange[] {
   return Array.from({ length: reader.remaining > 0 ? reader.u16() : 0 }, () => ({
-    topic: reader.u48(),
+    source: reader.u48(),
     lane: reader.u48(),
     count: reader.u16(),
   }));

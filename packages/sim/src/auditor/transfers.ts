@@ -4,7 +4,7 @@
  */
 import { must } from "@kqueuey/base";
 import { messageIdOf } from "../workload/response.ts";
-import type { Envelope, OutboxItem, TransferCommand } from "./group-commands.ts";
+import type { Envelope, LaneRange, OutboxItem, TransferCommand } from "./group-commands.ts";
 import { carriedJob } from "./jobs/job-model.ts";
 import { JobStore } from "./jobs/job-store.ts";
 import { resumeJob } from "./jobs/moved-jobs.ts";
@@ -89,11 +89,27 @@ export class Transfers {
     const departures = this.#waiting(items);
     for (const departure of departures) departure.state = "shipped";
     for (const run of runs) {
-      const copies = this.#topics.findRun(run);
-      for (const copy of copies) copy.state = "shipped";
-      departures.push(...copies);
+      const isOfTopic = this.#rules.topicIds.has(run.source);
+      const taken = isOfTopic ? this.#topics.findRun(run) : this.#findFollowUps(run);
+      for (const each of taken) each.state = "shipped";
+      departures.push(...taken);
     }
     if (departures.length > 0) this.#outgoing.set(group, { number, departures });
+  }
+
+  /** Returns the follow-up messages that wait at the head of a queue's lane. The workload sends no keyed ones. */
+  #findFollowUps({ source, lane, count }: LaneRange): Departure[] {
+    const queue = this.#rules.queues.get(source) ?? this.#rules.remnants.get(source);
+    const isInLane = (departure: Departure): boolean => {
+      const { message, target } = departure;
+      if (message.state !== "outbox" || message.queue !== queue) return false;
+      return target === lane && message.departures.at(-1) === departure;
+    };
+    const head = this.#rules.departures.filter(isInLane).slice(0, count);
+    const end = head.findIndex(
+      ({ state, purpose }) => state !== "waiting" || purpose !== "follow-up",
+    );
+    return end < 0 ? head : head.slice(0, end);
   }
 
   #waiting(items: readonly OutboxItem[]): (Departure | Copy)[] {

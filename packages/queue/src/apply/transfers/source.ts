@@ -4,6 +4,7 @@
  */
 
 import { must } from "@kqueuey/base";
+import { isKeyedFollowUp } from "../../format/transfers/keyed-follow-up.ts";
 import {
   DELIVERY,
   isOnlyForCopies,
@@ -60,17 +61,25 @@ export function applyShip(core: Core, call: Call): void {
 }
 
 function shipRange(core: Core, { queue, target, count }: LaneRange, items: ShippedItem[]): void {
-  const topic = core.outboxOwner(queue);
-  const lane = topic?.lanes?.get(target);
-  if (topic?.topic === undefined || lane === undefined) return;
+  const source = core.outboxOwner(queue);
+  const lane = source?.lanes?.get(target);
+  if (source === undefined || lane === undefined) return;
+  const purpose = source.topic === undefined ? "follow-up" : "copy";
+  if (purpose === "follow-up" && !core.rules.shipsFollowUpRuns) return;
   for (let position = 0; position < Math.min(count, lane.length); position++) {
     const sequence = lane.at(position);
-    const page = must(topic.find(sequence), "a page for each element of a lane");
-    const copy = { page, slot: sequence - page.firstSequence };
-    if (isShipped(copy)) return;
-    setShipped(core, copy, true);
-    items.push({ queue, sequence, target, purpose: "copy", queuedAt: page.visibleAt(copy.slot) });
+    const page = must(source.find(sequence), "a page for each element of a lane");
+    const message = { page, slot: sequence - page.firstSequence };
+    if (isShipped(message) || (purpose === "follow-up" && !isShippableFollowUp(message))) return;
+    setShipped(core, message, true);
+    items.push({ queue, sequence, target, purpose, queuedAt: page.visibleAt(message.slot) });
   }
+}
+
+/** A keyed follow-up message must leave as a send, because a delivery would not check its key. */
+function isShippableFollowUp(message: Located): boolean {
+  const followUp = message.page.job(message.slot)?.followUp;
+  return purposeOf(message) === "follow-up" && !isKeyedFollowUp(followUp);
 }
 
 /** Applies `settleShipment`. */

@@ -1,17 +1,16 @@
-/** Counts the copies in a command that has not been applied yet, so that a leader can prepare their next step. */
+/** Counts the copies and follow-up messages in an unapplied command, so that a leader can prepare their next step. */
+import { readComplete } from "../commands/job-commands.ts";
 import { storedCopyOptions } from "../messages/body-record.ts";
 import { fieldsOf } from "../routing/addressing.ts";
 import { MATCH_BYTES, readPublish, subscriptionAt } from "../topics/publish-commands.ts";
 import { CopyRow } from "./copy-table.ts";
-import { readDeliver } from "./transfer-commands.ts";
+import { isKeyedFollowUp } from "./keyed-follow-up.ts";
+import { readDeliver, readDeliveredMessages } from "./transfer-commands.ts";
 
 /** Returns the number of copies that a valid publish has for each subscription. */
 export function countPublishedCopies(publish: Uint8Array): ReadonlyMap<number, number> {
   const counts = new Map<number, number>();
-  for (const { matches } of readPublish(fieldsOf(publish))) {
-    for (let at = 0; at < matches.length; at += MATCH_BYTES)
-      increment(counts, subscriptionAt(matches, at));
-  }
+  for (const { matches } of readPublish(fieldsOf(publish))) addMatches(counts, matches);
   return counts;
 }
 
@@ -26,6 +25,33 @@ export function countDeliveredCopies(deliver: Uint8Array): ReadonlyMap<number, n
   for (const row = new CopyRow(copies); row.next(); )
     if (delays[row.index] === 0) increment(counts, row.target);
   return counts;
+}
+
+/** Returns the number of copies that a valid `deliver` publishes, by topic and subscription. */
+export function countFollowUpCopies(
+  deliver: Uint8Array,
+): ReadonlyMap<number, ReadonlyMap<number, number>> {
+  const topics = new Map<number, Map<number, number>>();
+  for (const message of readDeliveredMessages(fieldsOf(deliver)).messages) {
+    if (message?.publish === undefined) continue;
+    const counts = topics.get(message.envelope.target) ?? new Map<number, number>();
+    addMatches(counts, message.publish.matches);
+    topics.set(message.envelope.target, counts);
+  }
+  return topics;
+}
+
+/** Returns the number of follow-up messages that a valid `complete` has for each target, without the keyed ones. */
+export function countShippableFollowUps(complete: Uint8Array): Map<number, number> {
+  const counts = new Map<number, number>();
+  for (const message of readComplete(fieldsOf(complete)).messages)
+    if (!isKeyedFollowUp(message)) increment(counts, message.target);
+  return counts;
+}
+
+function addMatches(counts: Map<number, number>, matches: Uint8Array): void {
+  for (let at = 0; at < matches.length; at += MATCH_BYTES)
+    increment(counts, subscriptionAt(matches, at));
 }
 
 function increment(counts: Map<number, number>, key: number): void {

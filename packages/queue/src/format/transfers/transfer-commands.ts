@@ -71,7 +71,10 @@ export interface ShipmentId {
   readonly number: number;
 }
 
-/** Selects up to `count` copies at the head of a topic's lane, and none from the first shipped copy on. */
+/**
+ * Selects up to `count` messages at the head of a lane, and none from the first shipped one on. In a queue's lane, it
+ * needs feature level 7, and ends before any message other than a follow-up message that is not keyed.
+ */
 export interface LaneRange extends Pick<OutboxItem, "queue" | "target"> {
   readonly count: number;
 }
@@ -238,14 +241,20 @@ export function countShipped({ items, ranges = [] }: ShipCommand): number {
 export function readDeliver(
   reader: ByteReader,
 ): DeliverCommand<LocatedMessage> & { readonly copies?: CopyTable } {
-  const id = readShipmentId(reader);
-  const messages: (LocatedMessage | undefined)[] = [];
-  for (let left = readCount(reader); left > 0; left--) messages.push(readMessage(reader));
+  const { messages, ...id } = readDeliveredMessages(reader);
   return {
     messages,
     ...id,
     ...(reader.remaining > 0 && { copies: readCopyTable(reader, messages) }),
   };
+}
+
+/** Like `readDeliver`, but stops before the table of copies. */
+export function readDeliveredMessages(reader: ByteReader): DeliverCommand<LocatedMessage> {
+  const id = readShipmentId(reader);
+  const messages: (LocatedMessage | undefined)[] = [];
+  for (let left = readCount(reader); left > 0; left--) messages.push(readMessage(reader));
+  return { messages, ...id };
 }
 
 /** Validates a `deliver` and returns its operations, which include the copies that it publishes. */

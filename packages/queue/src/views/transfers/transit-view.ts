@@ -51,6 +51,12 @@ export class TransitView {
     return head?.page.token(head.slot) ?? Number.POSITIVE_INFINITY;
   }
 
+  /** Returns the outbox number of the message at a position of a lane, or the next number if the lane is shorter. */
+  numberAt(lane: OutboxLane, position: number): number {
+    const message = position < lane.length ? this.#messageAt(lane, position) : undefined;
+    return message?.page.token(message.slot) ?? this.nextNumber(lane.source);
+  }
+
   /** Returns the last message of each selected lane of a queue. */
   tails(source: number, scope: LaneScope): readonly LaneTail[] {
     const queue = this.#core.outboxOwner(source);

@@ -67,8 +67,8 @@ export class TopicRules {
   }
 
   /** Returns the copies at the head of a lane, up to the first one that is shipped. */
-  findRun({ topic, lane, count }: LaneRange): Copy[] {
-    const head = this.all.get(topic)?.lane(lane).slice(0, count) ?? [];
+  findRun({ source, lane, count }: LaneRange): Copy[] {
+    const head = this.all.get(source)?.lane(lane).slice(0, count) ?? [];
     const shipped = head.findIndex(({ state }) => state === "shipped");
     return shipped < 0 ? head : head.slice(0, shipped);
   }
