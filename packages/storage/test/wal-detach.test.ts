@@ -1,10 +1,11 @@
 /** Tests detached WAL segments: what a restart reads, and what it recovers without reading them. */
+import { crc32 } from "node:zlib";
 import { groupId, logIndex, must } from "@kqueuey/base";
 import { describe, expect, test, vi } from "vitest";
 import { type BodyRef, LOST_BODY } from "../src/api/store-types.ts";
 import { body } from "../src/testing/body-fixture.ts";
 import type { MemoryDisk } from "../src/testing/memory-disk.ts";
-import type { ToyNode } from "../src/testing/toy-node.ts";
+import { ToyNode } from "../src/testing/toy-node.ts";
 import type { SegmentId } from "../src/wal/types.ts";
 import { KIB, sparse, started } from "./store-fixture.ts";
 import {
@@ -186,6 +187,16 @@ describe("Wal.detach", () => {
     fixture.fill(11, 11);
     expect(fixture.wal.compacted(GROUP).index).toBe(7);
   });
+});
+
+test("a quiet store with a long log to replay asks for a checkpoint, unless a follower is away", () => {
+  const node = new ToyNode(crc32, { wal: { aheadSegments: 1 } });
+  node.start();
+  const applied = node.append("noop", new Uint8Array(16 * 1024 * KIB));
+  expect(node.store.isCheckpointWorthwhile(applied)).toBe(false);
+  node.run(1_000);
+  expect(node.store.isCheckpointWorthwhile(applied, true)).toBe(false);
+  expect(node.store.isCheckpointWorthwhile(applied)).toBe(true);
 });
 
 test("the active segment is read once, unless it has too many records to keep in memory", () => {
