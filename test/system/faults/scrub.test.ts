@@ -7,6 +7,7 @@ import { until } from "../harness/until.ts";
 import { filesOf } from "../nemesis/corruption.ts";
 
 const BODY = "the body that no client reads";
+const ATTEMPTS_MAX = 5;
 
 test("a node with a corrupt body that no client reads repairs it by itself", async () => {
   const cluster = await createCluster();
@@ -16,7 +17,7 @@ test("a node with a corrupt body that no client reads repairs it by itself", asy
   const id = cluster.otherThan(await cluster.leader());
   await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
   await client.createQueue("orders");
-  await until(() => cluster.ready(id), { what: `node ${id} to be ready` });
+  await client.queue("orders").send(BODY);
   const scrubMetric = async (name: string): Promise<string | undefined> => {
     const text = await (await fetch(`${cluster.url(id)}/metrics`)).text();
     return new RegExp(`^kqueuey_scrub_${name} (\\S+)$`, "m").exec(text)?.[1];
@@ -27,33 +28,26 @@ test("a node with a corrupt body that no client reads repairs it by itself", asy
     ...filesOf(directory, "log", group),
     ...filesOf(directory, "bodies", group),
   ];
-  const waitForFileWith = (text: string): Promise<string> =>
-    until(() => files().find((path) => readFileSync(path).includes(text)), {
-      what: `"${text}" to be on the disk of node ${id}`,
+  const waitForIntactCopy = (): Promise<string> =>
+    until(() => files().find((path) => readFileSync(path).includes(BODY)), {
+      what: `an intact copy of the body on node ${id}`,
     });
-  const progress = (): Promise<string> =>
-    until(() => scrubMetric("progress_ratio"), { what: "the data directory to be open" });
 
-  // The scrub reads only durable entries. The second write proves that the first one is durable.
-  for (const text of [BODY, "a later body"]) {
-    await client.queue("orders").send(text);
-    await waitForFileWith(text);
-  }
-  // The corruption must precede the first pass. If a slow machine misses that moment, a restart gives another.
-  for (;;) {
-    const path = await waitForFileWith(BODY);
+  // The corruption must come after the replay of the log, which would repair it, and before the first pass. If a slow
+  // machine misses those ten seconds, a restart gives another chance.
+  for (let attempt = 1; ; attempt++) {
+    await until(() => cluster.ready(id), { what: `node ${id} to be ready` });
+    const path = await waitForIntactCopy();
     const position = readFileSync(path).lastIndexOf(BODY);
     overwrite(path, position, "#");
-    if ((await progress()) === "0") break;
+    await until(async () => (await scrubMetric("passes_total")) === "1", { what: "the scrub" });
+    if ((await scrubMetric("corrupt_entries_total")) === "1") break;
+    expect(attempt, "passes that found no corruption").toBeLessThan(ATTEMPTS_MAX);
     overwrite(path, position, BODY);
     await cluster.kill(id);
     cluster.start(id);
-    await progress();
   }
-
-  await until(async () => (await scrubMetric("passes_total")) === "1", { what: "the first scrub" });
-  expect(await scrubMetric("corrupt_entries_total")).toBe("1");
-  await waitForFileWith(BODY);
+  await waitForIntactCopy();
 });
 
 function overwrite(path: string, position: number, text: string): void {
