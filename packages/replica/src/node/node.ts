@@ -34,17 +34,18 @@ import type { Plan } from "../placement/plan.ts";
 import type { PlannerSettings } from "../placement/planner-settings.ts";
 import { PausedQueues } from "../receives/paused-queues.ts";
 import type { PeerRepair } from "../repair/peer-repair.ts";
-import { CommandStager } from "../routing/command-stager.ts";
-import { FrameDispatcher } from "../routing/frame-dispatcher.ts";
+import type { CommandStager } from "../routing/command-stager.ts";
+import type { FrameDispatcher } from "../routing/frame-dispatcher.ts";
 import { createPeerRepair } from "../routing/group-senders.ts";
 import { GroupTable } from "../routing/group-table.ts";
-import { Router } from "../routing/router.ts";
+import type { Router } from "../routing/router.ts";
 import { isAbandoned } from "../startup/hosting.ts";
 import { type Phase, Startup } from "../startup/startup.ts";
 import { FatalErrors } from "./fatal-errors.ts";
 import { IdleDetector } from "./idle-detector.ts";
 import { NodePeers } from "./node-peers.ts";
 import { NodeReadiness } from "./node-readiness.ts";
+import { createNodeRouting } from "./node-routing.ts";
 import { NodeTimers } from "./node-timers.ts";
 import { PlacementController } from "./placement-controller.ts";
 import { ReplicaSet } from "./replica-set.ts";
@@ -98,37 +99,22 @@ export class NodeEngine {
     const ports = { ...hostPorts, net: this.#peers.net };
     this.#ports = ports;
     this.#replicas = this.#createReplicaSet();
-    const { links } = this.#peers;
-    this.#stager = new CommandStager({
-      links,
-      id: config.id,
-      bytesMax: config.limits.proposedBytesMax,
-      replica: (group) => this.#replicas.get(group),
+    const { stager, router, dispatcher } = createNodeRouting(config, this, {
+      ports,
+      events,
+      peers: this.#peers,
+      replicas: this.#replicas,
+      migration: this.#migration,
+      responseBudget: this.#responseBudget,
+      repair: () => this.#repair,
+      startup: () => this.#startup,
     });
-    this.#router = new Router(
-      { timeoutMs: config.requestTimeoutMs, callsMax: config.callsMax },
-      {
-        id: config.id,
-        links,
-        stager: this.#stager,
-        random: ports.random,
-        replica: (group) => this.#replicas.get(group),
-        isMetadataCurrent: () => this.isMetadataCurrent,
-        isCutOffFrom: (group) => this.health.isolation.isCutOffFrom(this.leaderOf(group)),
-        mustWait: (request) => this.#migration.delays(request),
-        reportedLeader: (group) => this.groups.leaderOf(group),
-        send: (to, frame, urgency) => ports.net.send(to, "main", frame, urgency),
-        released: (records) => {
-          ports.buffers?.endLoan(records);
-          this.#responseBudget.release(records);
-        },
-        served: (call) => events.served?.(call),
-      },
-    );
+    this.#stager = stager;
+    this.#router = router;
+    this.#dispatcher = dispatcher;
     this.partitions = createPartitionRouter(config, this, this.#replicas.budgets, ports);
-    this.#dispatcher = this.#createDispatcher();
     this.#repair = createPeerRepair(ports, {
-      links,
+      links: this.#peers.links,
       peers: (group) => this.#replicas.otherMembers(group),
       isAbandoned: (group) => isAbandoned(this.layout, group),
       hasIntactLog: (group, entry) => {
@@ -548,26 +534,6 @@ export class NodeEngine {
       whyMigrationIsIncomplete: () => this.#migration.whyIncomplete(),
       hasGroups: this.hasPlacement,
       report: (peer) => this.#peers.statuses.report(peer, this.#nowMs),
-    });
-  }
-
-  #createDispatcher(): FrameDispatcher {
-    return new FrameDispatcher({
-      buffers: this.#ports.buffers,
-      router: this.#router,
-      health: this.health,
-      memoryMonitor: this.#replicas.memoryMonitor,
-      features: this.#peers.features,
-      peers: this.#peers.statuses,
-      addressBook: this.#peers.addressBook,
-      repair: () => this.#repair,
-      replica: (group) => this.#replicas.get(group),
-      isOfOtherEra: (peer, group) => this.#replicas.isOfOtherEra(peer, group),
-      onBackupMessage: (from, group, message) => this.backups.onFrame(from, group, message),
-      greeted: (from, frame) => this.#startup.greeted(from, frame),
-      groupsReported: (from, frame) => this.#peers.groupReporter.onReport(from, frame),
-      statusReceived: () => this.#replicas.reportLostEntries(),
-      reportUnknownKind: (from, of, kind) => this.#peers.reportUnknownKind(from, of, kind),
     });
   }
 

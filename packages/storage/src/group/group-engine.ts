@@ -26,25 +26,26 @@ import type {
   GroupRecovered,
   LiveBodies,
 } from "../api/store-types.ts";
-import { BodyReader } from "../bodies/body-reader.ts";
-import { Compactor } from "../bodies/compactor.ts";
+import type { Compactor } from "../bodies/compactor.ts";
 import { EntryCache } from "../bodies/entry-cache.ts";
 import type { SegmentRef } from "../bodies/segment-ledger.ts";
-import { Checkpointer, type CheckpointerDeps } from "../checkpoint/checkpointer.ts";
 import { type LoadedGeneration, loadUnits } from "../checkpoint/load-generation.ts";
 import { RestartCostDetector } from "../checkpoint/restart-cost-detector.ts";
 import { SparseLogDetector } from "../checkpoint/sparse-log-detector.ts";
 import type { Disk } from "../io/disk.ts";
 import type { StoreDone, StoreFailure, StoreResult } from "../io/store-result.ts";
-import { BodyRepairer } from "../repair/body-repair.ts";
 import type { ScrubTarget } from "../repair/group-scrub.ts";
-import { createRepairSource } from "../repair/repair-source.ts";
 import { SnapshotProvider } from "../snapshot/snapshot-provider.ts";
 import { SnapshotReceiver } from "../snapshot/snapshot-receiver.ts";
-import { type Components, findIdleBodySegments, type IdleBodySegment } from "./components.ts";
+import {
+  type Components,
+  createCompactor,
+  createComponents,
+  findIdleBodySegments,
+  type IdleBodySegment,
+} from "./components.ts";
 import { writeCorruptionMarker } from "./corruption-reset.ts";
 import type { OpenedGroup } from "./log-recovery.ts";
-import { LogTail } from "./log-tail.ts";
 
 /** Checkpoint bytes that each `tick` writes, so that a checkpoint progresses even without calls to `pump`. */
 const TICK_BYTES = 64 * 1024;
@@ -152,28 +153,11 @@ export class GroupEngine implements GroupStore {
 
   finishRestore(live: LiveBodies): void {
     assert(this.#compactor === undefined, "finishRestore is called once");
-    const { map, source, generation, reader, checkpointer, repairer } = this.#components;
-    map.markUnreportedDead();
+    this.#components.map.markUnreportedDead();
     this.#live = live;
-    const { disk, crc32, group, framing, reserve, limits } = this.#deps;
-    this.#compactor = new Compactor({
-      disk,
-      crc32,
-      group,
-      framing,
-      reserve,
-      map,
-      source,
-      live,
-      folder: generation.folder,
-      segmentBytesMax: limits.bodySegmentBytes,
-      minFreeBytes: limits.reserveBytes / 2,
-      lastRead: () => reader.lastNumber,
-      readsPast: (number) => reader.isPast(number),
-      nextSequence: () => checkpointer.nextSequence,
-      failed: (failure) => this.#fail(failure),
-      repairer,
-    });
+    this.#compactor = createCompactor(this.#deps, this.#components, live, (failure) =>
+      this.#fail(failure),
+    );
   }
 
   bodiesAdded(entry: LogIndex, count: number, areShared?: boolean): void {
@@ -461,40 +445,13 @@ export class GroupEngine implements GroupStore {
   }
 
   #build(opened: Omit<OpenedGroup, "recovered">): Components {
-    const { generation, map, source, log } = opened;
-    const { wal, group, crc32, framing, disk, reserve } = this.#deps;
-    const cache = this.#cache;
-    const failed = (failure: StoreFailure): void => this.#fail(failure);
-    const covered = (): number => generation.meta?.index ?? 0;
-    const deps = { map, cache, source, framing, crc32, covered };
-    const repairer = new BodyRepairer({
-      ...deps,
-      ...this.#deps,
-      folder: generation.folder,
+    return createComponents(this.#deps, opened, {
+      cache: this.#cache,
       live: () => this.#live,
-      wantedOf: (index) => reader.wantedOf(index),
-      nextSequence: () => checkpointer.nextSequence,
-      changed: () => reader.forget(),
-      failed,
-    });
-    const reader: BodyReader = new BodyReader({ repairer, ...deps });
-    this.#deps.peers?.serveFrom(createRepairSource(deps));
-    const tail = new LogTail({ wal, group, failed, repairer: repairer.entries, ...deps }, log);
-    const checkpointerDeps: CheckpointerDeps = {
-      disk,
-      crc32,
-      reserve,
-      generation,
-      map,
-      durableIndex: () => tail.durableIndex,
-      bodySegments: () => source.bodySegments(),
+      isPlanningSnapshot: () => this.#snapshotProvider.planning,
       published: (meta) => this.#published(meta),
-      mayReleaseDead: (number) => reader.isPast(number) && !this.#snapshotProvider.planning,
-      lastRead: () => reader.lastNumber,
-      failed,
-    };
-    const checkpointer = new Checkpointer(checkpointerDeps);
-    return { generation, map, source, reader, tail, checkpointer, repairer };
+      failed: (failure) => this.#fail(failure),
+    });
   }
 
   #published(meta: CheckpointMeta): void {
