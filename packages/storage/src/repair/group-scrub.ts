@@ -91,11 +91,18 @@ export class GroupScrub {
     deps.source.read({ segment, position, length }, (read) => {
       if (deps.repairer.isStopped) return;
       if (read.ok) this.#verify(run, read.value, position);
-      else {
-        this.#isBusy = false;
-        deps.failed(read.failure);
-      }
+      else this.#readFailed(read.failure);
     });
+  }
+
+  /**
+   * A corrupt file fails the store, and the next start rebuilds the replica. An I/O error is only counted, because a
+   * restart would meet it again. It may also be transient, so a repair could replace intact data with a partial copy.
+   */
+  #readFailed(failure: StoreFailure): void {
+    this.#isBusy = false;
+    if (failure.code === "io") this.#deps.foundCorruption();
+    else this.#deps.failed(failure);
   }
 
   /** Advances within the current chunk, and returns the needed entries that one read can cover. */

@@ -94,14 +94,30 @@ test("the scrub ignores a deleted body that a checkpoint covers", () => {
   expect(stats()).toEqual({ passes: 1, progress: 1, corruptEntries: 0 });
 });
 
-test("a read error in the scrub fails the store, as any other read error does", () => {
-  const { node } = setUp();
+test("a read error in the scrub is counted and does not stop the node", () => {
+  const { node, stats } = setUp();
   node.add([MARKED]);
   vi.spyOn(node.disk, "read").mockImplementation((_file, _position, _length, done) =>
     done({ ok: false, error: { code: "io", message: "bad sector" } }),
   );
   node.run(2 * limits.scrubDelayMs);
-  expect(node.failures).toMatchObject([{ code: "io" }]);
+  expect(node.failures).toEqual([]);
+  expect(stats()).toEqual({ passes: 1, progress: 1, corruptEntries: 1 });
+});
+
+test("a corrupt file header fails the store only once, because the next start resets the replica", () => {
+  const { node, stats } = setUp();
+  const refs = Array.from({ length: 30 }, (_, at) => node.add([body(at, 6 * KIB)])).flat();
+  node.add([], refs.slice(1));
+  node.checkpoint();
+  node.run(20_000);
+  node.disk.contents("groups/00000/gen-00000001/bodies-00000001").fill(0, 0, 8);
+  for (let start = 0; start < 2; start++) {
+    node.start();
+    node.run(2 * limits.scrubDelayMs);
+    expect(node.failures).toMatchObject([{ code: "damaged" }]);
+  }
+  expect([node.store.recovered.corruption?.code, stats().passes]).toEqual(["damaged", 1]);
 });
 
 test("a directory that an offline tool has opened is not scrubbed", () => {

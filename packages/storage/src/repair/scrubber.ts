@@ -19,7 +19,7 @@ export interface ScrubStats {
   readonly passes: number;
   /** The completed fraction of the current pass: 0 before the first pass, and 1 between passes. */
   readonly progress: number;
-  /** The number of corrupt entries found. An entry that cannot be repaired counts again in each pass. */
+  /** The number of corrupt entries and failed reads. An entry that cannot be repaired counts again in each pass. */
   readonly corruptEntries: number;
 }
 
