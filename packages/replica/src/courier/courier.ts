@@ -162,13 +162,13 @@ export class Courier implements LeaderTask {
   /** Whether the lane of a subscription leads to a group that has stopped answering. */
   isUnreachable(laneId: number): boolean {
     const group = this.#subscriptions.groupOf(laneId);
-    return group !== undefined && this.hasStoppedAnswering(group);
+    return group !== undefined && this.hasStoppedAnswering(group, STALLED_AFTER_MS);
   }
 
-  /** Whether a group has not answered a shipment for `STALLED_AFTER_MS`. */
-  hasStoppedAnswering(group: GroupId): boolean {
+  /** Whether a group has not answered a shipment for this long. */
+  hasStoppedAnswering(group: GroupId, forMs: number): boolean {
     const sinceMs = this.#unansweredSinceMs.get(group);
-    return sinceMs !== undefined && this.#nowMs - sinceMs >= STALLED_AFTER_MS;
+    return sinceMs !== undefined && this.#nowMs - sinceMs >= forMs;
   }
 
   /** Begins the steps that are due. The leader calls it after applying entries, and at least once per tick. */

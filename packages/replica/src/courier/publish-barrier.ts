@@ -24,6 +24,8 @@ import { REPEAT_REQUEST, ReplyWaits, STALLED_AFTER_MS, WAIT_MS_MAX } from "./rep
 
 /** All lanes and waits are checked this often. The waits are also checked after each log entry. */
 const CHECK_EVERY_MS = 50;
+/** How long reads wait for a silent target. The description of a subscribed queue omits its topics after a second. */
+const READ_UNANSWERED_MS_MAX = 800;
 
 /** The collaborators of {@link PublishBarrier}. */
 export interface PublishBarrierDeps {
@@ -149,7 +151,7 @@ export class PublishBarrier implements LeaderTask {
       ({ group, number }) =>
         transfers.inFlight.has(group) &&
         transfers.lastNumber(group) === number &&
-        !this.#deps.courier().hasStoppedAnswering(group),
+        !this.#deps.courier().hasStoppedAnswering(group, READ_UNANSWERED_MS_MAX),
     );
     return !isAwaited || nowMs >= untilMs;
   }

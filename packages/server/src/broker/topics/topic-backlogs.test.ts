@@ -144,6 +144,16 @@ test("the copies of a removed subscription and of a deleted topic stay visible, 
   expect(await bench.describe("q")).not.toHaveProperty("topics");
 });
 
+test("a queue reports its waiting copies directly after a new leader has inherited their shipment", async () => {
+  const bench = await Bench.start(3);
+  const { cluster } = bench;
+  bench.fail();
+  await bench.publishEach("t", ["a"]);
+  cluster.crash(cluster.leaderOf(bench.groupOf("#t")));
+  cluster.advanceUntil("every group has a leader", () => cluster.isServing);
+  expect((await bench.describe("q")).topics).toMatchObject({ waiting: { count: 1 } });
+});
+
 test("while a topic does not report, its queues are still described and its subscriptions are not forgotten", async () => {
   const bench = await Bench.start(1);
   bench.fail((request) => request.kind === "inspect" && request.query.kind === "topics");
