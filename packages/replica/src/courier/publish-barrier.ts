@@ -105,7 +105,7 @@ export class PublishBarrier implements LeaderTask {
     return tracked;
   }
 
-  /** Calls `serve` once the counts of these topics include every arrival that a publisher may have been told of. */
+  /** Calls `serve` once the counts of these topics include every arrival that a reply may have confirmed. */
   read(ticket: Wait["ticket"], topics: ReadonlySet<number>, serve: () => void): void {
     const { transfers } = this.#deps.machine();
     const shipments = [...transfers.inFlight]

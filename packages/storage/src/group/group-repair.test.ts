@@ -141,6 +141,8 @@ describe("a body that is released while it is being read", () => {
     read(dying);
     node.disk.read = readFile;
     node.add([], [dying]);
+    // Another read would wait for the stalled one, so the scrub has to find the corrupt neighbour.
+    node.run(20_000);
     read(corrupted);
     expect([late.length, results.length]).toEqual([1, 2]);
     for (const go of late) go();

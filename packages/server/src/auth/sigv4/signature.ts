@@ -43,7 +43,7 @@ const CACHED_LENGTH_MAX = 640;
 
 /**
  * Parsed Authorization headers by their text before the signature. The entries are not verified and grant nothing, so
- * a caller who fills the cache only causes other headers to be parsed again.
+ * a client that fills the cache only causes other headers to be parsed again.
  */
 const parsedHeaders = new RecentMap<string, Signature>(CACHED_HEADERS_MAX);
 
