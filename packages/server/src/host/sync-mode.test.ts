@@ -16,7 +16,7 @@ function measureOn(requestMs: {
   readonly sync: number;
   readonly dsync?: number;
   readonly busy?: number;
-}): SyncMeasurement {
+}): SyncMeasurement & { readonly writes: number } {
   const disk = new MemoryDisk();
   let nowMs = 0;
   let writes = 0;
@@ -36,7 +36,7 @@ function measureOn(requestMs: {
   });
   disk.run();
   if (measured === undefined) throw new Error("not measured");
-  return measured;
+  return { writes, ...measured };
 }
 
 test("the faster sync mode is chosen and both latencies are reported", () => {
@@ -56,6 +56,23 @@ test("a burst of unrelated disk activity does not change the choice", () => {
     expect(measureOn({ dsync: 3, write: 2, sync: 2, busy }).mode).toBe("dsync");
     expect(measureOn({ dsync: 9, write: 2, sync: 2, busy }).mode).toBe("fdatasync");
   }
+});
+
+test.each([
+  { latencyMs: 5, writes: 80 },
+  { latencyMs: 40, writes: 26 },
+  { latencyMs: 300, writes: 10 },
+])(
+  "a disk that takes $latencyMs ms delays the start by $writes writes",
+  ({ latencyMs, writes }) => {
+    const measured = measureOn({ write: latencyMs, sync: 0 });
+    expect(measured.writes).toBe(writes);
+    expect(measured.rounds.dsync).toEqual({ medianMs: latencyMs, slowestMs: latencyMs });
+  },
+);
+
+test("a stall during the first write does not decide the choice", () => {
+  expect(measureOn({ dsync: 300, write: 200, sync: 200, busy: 1 }).mode).toBe("dsync");
 });
 
 test("a write failure is reported and the scratch file is removed", () => {

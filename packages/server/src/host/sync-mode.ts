@@ -20,7 +20,10 @@ export interface SyncMeasuringPorts {
 }
 
 const SCRATCH_NAME = "sync-measurement";
-const ROUNDS = 40;
+/** A round writes one block in each mode. The minimum keeps a single stall from deciding the choice. */
+const ROUNDS = { min: 5, max: 40 };
+/** The node is unreachable while it measures, so it begins no round beyond the minimum after this long. */
+const BUDGET_MS = 1_000;
 const BLOCK = new Uint8Array(4096);
 /**
  * `fdatasync` is chosen only if it takes less than this fraction of O_DSYNC's time. A wrong choice costs 10 % of
@@ -29,7 +32,7 @@ const BLOCK = new Uint8Array(4096);
 const CLEARLY_FASTER = 0.7;
 
 /**
- * Writes `ROUNDS` blocks in each sync mode and picks a mode. O_DSYNC, which needs one request instead of two, is
+ * Writes some blocks in each sync mode and picks a mode. O_DSYNC, which needs one request instead of two, is
  * preferred unless `fdatasync` is clearly faster. Only on Linux are O_DSYNC writes fully durable, so other platforms
  * always use `fdatasync`, for which Node does a full flush.
  */
@@ -47,7 +50,7 @@ export function measureSyncMode(
     if (!removed.ok) return fail(removed.error);
     disk.open(SCRATCH_NAME, { mode: "create" }, (made) => {
       if (!made.ok) return fail(made.error);
-      disk.allocate(made.value, { from: 0, to: ROUNDS * BLOCK.length }, (allocated) => {
+      disk.allocate(made.value, { from: 0, to: ROUNDS.max * BLOCK.length }, (allocated) => {
         disk.close(made.value, () => {
           if (allocated.ok) measureAll(ports, modes, finish);
           else fail(allocated.error);
@@ -106,9 +109,12 @@ function measureRounds(
   samples: readonly ModeSamples[],
   done: DiskDone<undefined>,
 ): void {
+  const deadlineMs = monotonicMs() + BUDGET_MS;
+  const hasEnough = ({ rounds }: ModeSamples): boolean =>
+    rounds.length >= (monotonicMs() < deadlineMs ? ROUNDS.max : ROUNDS.min);
   const round = (at: number): void => {
     const sample = samples[at % samples.length];
-    if (sample === undefined || sample.rounds.length === ROUNDS) {
+    if (sample === undefined || (sample === samples[0] && hasEnough(sample))) {
       done({ ok: true, value: undefined });
       return;
     }
