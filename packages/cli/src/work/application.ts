@@ -1,4 +1,5 @@
 /** The interface between `kqueuey work` and the user's application, which is a command or an HTTP server. */
+import type { IncomingHttpHeaders } from "node:http";
 import type { Message } from "@kqueuey/client";
 import { formatDurationText } from "@kqueuey/contract";
 import type { JobOutput } from "./job-output.ts";
@@ -15,7 +16,43 @@ export interface Application {
   close(): void;
 }
 
-/** The settings of both kinds of application. */
+/** A program that processes several jobs at once. It transports bytes, and a `BatchFormat` gives them their meaning. */
+export interface BatchApplication extends Omit<Application, "run"> {
+  /** Runs one batch. It rejects as `Application.run` does, and the error then applies to the batch as a whole. */
+  runBatch(batch: Batch, signal: AbortSignal): Promise<BatchResponse>;
+}
+
+/** The jobs of one process or request. */
+export interface Batch {
+  readonly queue: string;
+  /** At least one message. */
+  readonly messages: readonly Message[];
+  /** The JSON text that `BatchFormat.encode` returned for the messages. */
+  readonly body: Uint8Array;
+}
+
+/** What an application returned for a batch that did not fail as a whole. */
+export interface BatchResponse {
+  /** The response body or the result file. It may be empty, or cut off somewhere after `OUTPUT_BYTES_MAX`. */
+  readonly body: Buffer;
+  /** The headers, if the response came from the server of `--post`. */
+  readonly headers?: IncomingHttpHeaders;
+}
+
+/**
+ * The outcomes of a batch's jobs, by message id. An error has its usual meaning for a worker, and any other job is
+ * acknowledged, including one that has no entry.
+ */
+export type BatchOutcomes = ReadonlyMap<string, JobOutput | Error>;
+
+/** How a batch and its outcomes are written. */
+export interface BatchFormat {
+  encode(messages: readonly Message[]): Uint8Array;
+  /** Throws if the batch has failed as a whole, or if the response does not show which jobs have failed. */
+  decode(response: BatchResponse, messages: readonly Message[]): BatchOutcomes;
+}
+
+/** The settings of every kind of application. */
 export interface ApplicationOptions {
   readonly jobTimeoutMs: number | undefined;
   /** Aborted when the graceful shutdown begins. */
