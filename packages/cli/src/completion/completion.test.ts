@@ -74,4 +74,11 @@ describe("completion", () => {
     const script = `${SCRIPTS.bash}\n${program}\n${call}`;
     expect(execFileSync("bash", ["-c", script], { encoding: "utf8" })).toBe("one two\n");
   });
+
+  it("the bash script completes file names without compopt", () => {
+    const program = "enable -n compopt 2>/dev/null; kqueuey() { echo :files; }";
+    const script = `${SCRIPTS.bash}\n${program}\n_kqueuey kqueuey scripts. 2>&1; echo "$COMPREPLY"`;
+    const cwd = new URL(".", import.meta.url);
+    expect(execFileSync("bash", ["-c", script], { cwd, encoding: "utf8" })).toBe("scripts.ts\n");
+  });
 });

@@ -15,9 +15,11 @@ _kqueuey() {
   COMPREPLY=($(kqueuey complete bash -- "\${COMP_LINE:0:COMP_POINT}" 2>/dev/null))
   if [[ \${COMPREPLY[0]} == ${FILES} ]]; then
     COMPREPLY=()
-    compopt -o default
+    # Bash 3.2, which macOS ships, has no compopt.
+    compopt -o default 2>/dev/null ||
+      COMPREPLY=($(compgen -f -- "$2" | while read -r file; do printf '%q\\n' "$file"; done))
   elif [[ \${COMPREPLY[0]} == *= ]]; then
-    compopt -o nospace
+    compopt -o nospace 2>/dev/null
   fi
 }
 complete -F _kqueuey kqueuey
