@@ -3,6 +3,7 @@
  * launcher (the `kqueuey dev` process), so that a second launcher does not start on the same data. The file is replaced
  * atomically.
  */
+import { spawnSync } from "node:child_process";
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 
 /** The default data directory of `kqueuey dev`. */
@@ -51,7 +52,9 @@ export function runningLauncher(path: string): number | undefined {
   if (launcher === undefined || !isAlive(launcher.pid)) return undefined;
   // The operating system reuses pids, and a container does so immediately, so the process start time must match too.
   const startedAt = processStart(launcher.pid);
-  return startedAt === launcher.startedAt ? launcher.pid : undefined;
+  const isUnknown =
+    process.platform !== "linux" && (startedAt === null || launcher.startedAt === null);
+  return isUnknown || startedAt === launcher.startedAt ? launcher.pid : undefined;
 }
 
 /** Returns the client addresses in this state file, or undefined if its launcher is not running. */
@@ -106,8 +109,13 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** Returns a process's start time in clock ticks since boot, or null where /proc is not available. */
+/** Returns a process's start time in the platform's own form, or null if it is not available. */
 export function processStart(pid: number): string | null {
+  if (process.platform !== "linux") {
+    const env = { LC_ALL: "C", TZ: "UTC" };
+    const ps = spawnSync("/bin/ps", ["-o", "lstart=", "-p", `${pid}`], { env, encoding: "utf8" });
+    return ps.status === 0 ? ps.stdout.trim() : null;
+  }
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
     // The command name in parentheses may contain anything. The start time is the 20th field after it (proc(5)).

@@ -98,6 +98,30 @@ describe("lockDirectory", () => {
     await (await lockDirectory(root))();
   });
 
+  test.runIf(fs.existsSync("/bin/ps"))(
+    "a reused process id is also detected without /proc",
+    async ({ onTestFinished }) => {
+      const { readFile } = fs.promises;
+      const spy = vi
+        .spyOn(fs.promises, "readFile")
+        .mockImplementation((file, options) =>
+          typeof file === "string" && file.startsWith("/proc/")
+            ? Promise.reject(new Error("ENOENT"))
+            : readFile(file, options),
+        );
+      onTestFinished(() => spy.mockRestore());
+      const release = await lockDirectory(root);
+      await expect(lockDirectory(root)).rejects.toThrow("in use by process");
+      await release();
+      const holder = await lockOf(root);
+      expect(holder).toMatchObject({ started: "", startDate: expect.stringMatching(/\d{4}$/) });
+      leaveLock(JSON.stringify({ ...holder, startDate: undefined }));
+      await expect(lockDirectory(root)).rejects.toThrow("in use by process");
+      leaveLock(JSON.stringify({ ...holder, startDate: "Mon Jan  1 00:00:00 2024" }));
+      await (await lockDirectory(root))();
+    },
+  );
+
   onLinux("a lock from an earlier boot or a stopped container can be taken over", async () => {
     leaveLock(JSON.stringify({ ...(await lockOf(root)), space: "another boot pid:[1]" }));
     await (await lockDirectory(root))();

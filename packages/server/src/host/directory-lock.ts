@@ -9,10 +9,12 @@
  * keeps touching its file, whatever its clock shows. A holder is notified if its file disappears. A lock file records
  * the directory that it was created for, so a lock file that was copied along with a directory is recognised.
  */
+import { execFile } from "node:child_process";
 import { randomInt, randomUUID } from "node:crypto";
 import fs from "node:fs/promises";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import { errorMessage, KQueueyError } from "@kqueuey/contract";
 
 /** The JSON content of a lock file. */
@@ -20,6 +22,8 @@ interface Holder {
   readonly pid: number;
   /** The process's start time in clock ticks since boot, or "" if the platform does not expose it. */
   readonly started: string;
+  /** Where `started` is "", the start time as `ps` prints it, or "" if `ps` failed. Older versions omit it. */
+  readonly startDate?: string;
   /** The boot id and PID namespace to which `pid` belongs, or "" if the platform does not expose them. */
   readonly space: string;
   /** The device and inode of the locked directory. Older versions omit it. */
@@ -36,6 +40,7 @@ const POLL_INTERVAL_MS = 500;
 /** Two processes that start simultaneously both withdraw, and retry after a random backoff. */
 const ATTEMPTS_MAX = 4;
 const BACKOFF_MS = 50;
+const PS_TIMEOUT_MS = 30_000;
 
 /**
  * Creates the directory if needed, locks it for this process and returns the function that unlocks it. Rejects with
@@ -153,19 +158,23 @@ async function readHolder(file: string): Promise<Holder | "missing" | undefined>
 
 function isHolder(value: unknown): value is Holder {
   if (typeof value !== "object" || value === null) return false;
-  const { pid, started, space, place, id } = value as Partial<Record<keyof Holder, unknown>>;
-  const texts = [started, space, place ?? "", id].every((text) => typeof text === "string");
+  const { pid, started, startDate, space, place, id } = value as Partial<
+    Record<keyof Holder, unknown>
+  >;
+  const texts = [started, startDate ?? "", space, place ?? "", id].every(
+    (text) => typeof text === "string",
+  );
   return typeof pid === "number" && Number.isInteger(pid) && pid > 0 && texts;
 }
 
 async function isAlive(lock: string, found: Holder): Promise<boolean> {
   const space = await pidNamespace();
-  if (found.space === space) return await isRunning(found);
+  if (found.space === space) return await isRunning(lock, found);
   return await isRefreshed(lock);
 }
 
 /** Returns whether the process that took the lock is still running. */
-async function isRunning(found: Holder): Promise<boolean> {
+async function isRunning(lock: string, found: Holder): Promise<boolean> {
   try {
     process.kill(found.pid, 0);
   } catch (error) {
@@ -173,7 +182,11 @@ async function isRunning(found: Holder): Promise<boolean> {
     if (!hasCode(error, "EPERM")) return false;
   }
   const started = await startOf(found.pid);
-  return started === found.started;
+  if (started !== found.started) return false;
+  if ((found.startDate ?? "") === "") return true;
+  const startDate = await startDateOf(found.pid);
+  // Some systems derive the date from the wall clock, which can be stepped, so a different date is no proof.
+  return startDate === found.startDate || startDate === "" || (await isRefreshed(lock));
 }
 
 /**
@@ -208,7 +221,8 @@ async function describeSelf(directory: string): Promise<Holder> {
   const { pid } = process;
   const [started, space] = await Promise.all([startOf(pid), pidNamespace()]);
   const { dev, ino } = await fs.stat(directory, { bigint: true });
-  return { pid, started, space, place: `${dev}:${ino}`, id: randomUUID() };
+  const startDate = started === "" ? await startDateOf(pid) : "";
+  return { pid, started, startDate, space, place: `${dev}:${ino}`, id: randomUUID() };
 }
 
 /** Returns the start time, field 22 of /proc/<pid>/stat. The name in field 2 may contain spaces and parentheses. */
@@ -219,6 +233,21 @@ async function startOf(pid: number): Promise<string> {
     const state = afterName[0];
     // A zombie process no longer holds the lock.
     return state === "Z" ? "ended" : (afterName[19] ?? "");
+  } catch {
+    return "";
+  }
+}
+
+/** Returns the start time on systems without /proc, such as macOS, independently of the user's locale and time zone. */
+async function startDateOf(pid: number): Promise<string> {
+  try {
+    const options = { env: { LC_ALL: "C", TZ: "UTC" }, timeout: PS_TIMEOUT_MS };
+    const { stdout } = await promisify(execFile)(
+      "/bin/ps",
+      ["-o", "lstart=", "-p", `${pid}`],
+      options,
+    );
+    return stdout.trim();
   } catch {
     return "";
   }
