@@ -3,6 +3,7 @@
 import type { JobsSpec, Measurements, Tuning, WorkloadSpec } from "./load-protocol.ts";
 import { metadataCosts } from "./metadata-costs.ts";
 import { OUTBOX } from "./outbox.ts";
+import { PYTHON_BATCHES } from "./python/python-batches.ts";
 import { PYTHON_JOBS } from "./python/python-jobs.ts";
 import { plainServerMicros } from "./sqs/plain-server.ts";
 import { CREDENTIALS } from "./sqs/signer.ts";
@@ -101,6 +102,7 @@ export function workloads(): readonly Workload[] {
     ...TOPIC_COSTS,
     PYTHON_JOBS,
     OUTBOX,
+    PYTHON_BATCHES,
   ];
 }
 

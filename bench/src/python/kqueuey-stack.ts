@@ -6,34 +6,38 @@ import { TOOLS } from "../../../test/system/tools/catalogue.ts";
 import { type RunningSystem, startServer, stopServer, waitForListener } from "../systems/system.ts";
 import { installPython, type ProcessOptions, type Stack } from "./stack.ts";
 
-const QUEUE = "bench";
-/** The same as in the workload `jobs`. */
-const CONCURRENCY = 50;
+interface WorkerOptions {
+  readonly queue: string;
+  /** The Python module, and the arguments that follow the port. */
+  readonly handler: readonly [string, ...string[]];
+  readonly flags: readonly string[];
+}
 
 /** Creates the queue, and starts the handler and the worker. */
 export async function startKqueueyStack(
   running: RunningSystem,
   options: ProcessOptions,
+  { queue, handler: [module, ...args], flags }: WorkerOptions,
 ): Promise<Stack> {
   const python = await installPython(TOOLS.pythonApp);
   const endpoints = running.target.addresses;
   const client = createClient({ endpoints, name: "bench", timeoutMs: 60_000 });
-  await client.createQueue(QUEUE);
+  await client.createQueue(queue);
   const [port = 0] = await freePorts(1);
-  const handler = startServer(python, ["-m", "handler", String(port)], options);
+  const handler = startServer(python, ["-m", module, String(port), ...args], options);
   await waitForListener("the Python handler", { child: handler, port, log: options.log });
   const worker = new Program([
-    ...["work", QUEUE, "--post", `http://127.0.0.1:${port}/`],
-    ...["--concurrency", String(CONCURRENCY), "--endpoint", endpoints.join(",")],
+    ...["work", queue, "--post", `http://127.0.0.1:${port}/`],
+    ...[...flags, "--endpoint", endpoints.join(",")],
   ]);
   return {
     workerPids: [worker.pid, handler.pid ?? 0],
     send: async (texts) => {
-      await client.queue(QUEUE).sendBatch(texts.map((text) => JSON.stringify({ text })));
+      await client.queue(queue).sendBatch(texts.map((text) => JSON.stringify({ text })));
     },
     unacknowledged: async () => {
       if (!worker.running) throw new Error(`kqueuey work exited:\n${worker.output}`);
-      const { available, inFlight, delayed } = await client.describeQueue(QUEUE);
+      const { available, inFlight, delayed } = await client.describeQueue(queue);
       return available + inFlight + delayed;
     },
     stop: async () => {

@@ -1,4 +1,4 @@
-/** What the two sides of the workload `python-jobs` share: their interface and their Python environment. */
+/** What the Python workloads share: the interface of their workers, and the Python environment. */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { install, isInstalled, requireTool, type Tool } from "../../../test/system/tools/cache.ts";
@@ -19,8 +19,11 @@ export interface ProcessOptions {
   readonly env: Readonly<Record<string, string>>;
 }
 
-/** The folder of the Python modules. */
-export const PYTHON_SOURCES: string = fileURLToPath(new URL("../../python", import.meta.url));
+/** The variables with which Python finds the benchmark's modules. */
+export const PYTHON_ENV: ProcessOptions["env"] = {
+  PYTHONPATH: fileURLToPath(new URL("../../python", import.meta.url)),
+  PYTHONDONTWRITEBYTECODE: "1",
+};
 
 /** Returns the interpreter of a virtual environment, which the first call installs. */
 export async function installPython(tool: Tool): Promise<string> {
