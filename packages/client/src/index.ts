@@ -34,6 +34,7 @@ export type {
   RetryPolicy,
   WantedQueueAttributes,
 } from "./api/attribute-types.ts";
+export type { BatchContext, BatchHandler, BatchHandlerOptions } from "./api/batch-handler-types.ts";
 export type {
   BatchOptions,
   Client,
@@ -166,4 +167,5 @@ export { Postpone } from "./failures/postpone.ts";
 export { RetryLater, type RetryLaterOptions } from "./failures/retry-later.ts";
 export { linesOf } from "./producer/lines.ts";
 export { type DataIssue, InvalidDataError } from "./validation/data-schema.ts";
+export { batchHandler } from "./worker/batch-handler.ts";
 export { DeadLetter } from "./worker/dead-letters.ts";
