@@ -33,7 +33,7 @@ export interface Batch {
 
 /** What an application returned for a batch that did not fail as a whole. */
 export interface BatchResponse {
-  /** The response body or the result file. It may be empty, or cut off somewhere after `OUTPUT_BYTES_MAX`. */
+  /** The response body or the result file. It may be empty, and is incomplete beyond `OUTPUT_BYTES_MAX`. */
   readonly body: Buffer;
   /** The headers, if the response came from the server of `--post`. */
   readonly headers?: IncomingHttpHeaders;

@@ -1,4 +1,4 @@
-/** Runs each job as an HTTP request, and converts the response to the job's outcome. */
+/** Runs each job or batch as an HTTP request, and converts the response to its outcome. */
 import { unescape as percentDecode } from "node:querystring";
 import { DeadLetter, type Message, Postpone } from "@kqueuey/client";
 import { JOB_LIMITS } from "@kqueuey/contract";
@@ -6,10 +6,14 @@ import { bodyText } from "../render/json.ts";
 import {
   type Application,
   type ApplicationOptions,
+  type Batch,
+  type BatchApplication,
+  type BatchResponse,
   JobFailure,
   Unavailable,
 } from "./application.ts";
-import { HttpEndpoint, type PostResponse } from "./http-endpoint.ts";
+import { HttpBackoff } from "./http-backoff.ts";
+import { HttpEndpoint, type Post, type PostResponse } from "./http-endpoint.ts";
 import { appendJobHeaders } from "./job-metadata.ts";
 import { type JobOutput, parseResponseBody } from "./job-output.ts";
 import { SuspectJobs } from "./suspect-jobs.ts";
@@ -18,11 +22,6 @@ import type { WorkLog } from "./work-log.ts";
 const RETRY_AFTER_DEFAULT_MS = 5_000;
 /** A postponement uses no attempt, so a delay of zero would repeat the job in an endless busy loop. */
 const RETRY_AFTER_MIN_MS = 1_000;
-/**
- * This many consecutive 503 responses count as an outage. Otherwise the worker would cycle through the whole backlog at
- * full speed for as long as a reverse proxy has no application behind it.
- */
-const CONSECUTIVE_503_MAX = 100;
 const SPACE = 0x20;
 const REASON_BYTES_MAX = 1_000;
 
@@ -32,19 +31,30 @@ interface HttpOptions extends ApplicationOptions {
   readonly log: WorkLog;
 }
 
+/** A response with an error status. Lambda's runtime emulator describes the error in the body. */
+class StatusFailure extends JobFailure {
+  readonly body: Buffer;
+
+  constructor(status: number, detail: string, body: Buffer) {
+    super(`HTTP ${status}`, detail);
+    this.body = body;
+  }
+}
+
 /** The application of `kqueuey work QUEUE --post URL`. */
-export class HttpApplication implements Application {
+export class HttpApplication implements Application, BatchApplication {
   readonly name: string;
   readonly #endpoint: HttpEndpoint;
   readonly #suspects: SuspectJobs;
   readonly #headers: readonly string[];
   readonly #hasContentType: boolean;
-  #consecutive503 = 0;
+  readonly #backoff: HttpBackoff;
 
   constructor(url: URL, { headers, jobTimeoutMs, stopping, log }: HttpOptions) {
     this.name = `${url.origin}${url.pathname}`;
     this.#endpoint = new HttpEndpoint(url, jobTimeoutMs);
     this.#suspects = new SuspectJobs(this.#endpoint, stopping, log);
+    this.#backoff = new HttpBackoff(log, () => performance.now());
     this.#hasContentType = "content-type" in headers;
     const login = percentDecode(`${url.username}:${url.password}`);
     this.#headers = Object.entries({
@@ -55,27 +65,43 @@ export class HttpApplication implements Application {
   }
 
   async check(): Promise<string | undefined> {
-    const problem = await this.#endpoint.probe();
+    const problem = this.#backoff.pauseReason ?? (await this.#endpoint.probe());
     if (problem === undefined) this.#suspects.forgetProbe();
     return problem;
   }
 
   async run(message: Message, signal: AbortSignal): Promise<JobOutput | undefined> {
-    if (this.#consecutive503 >= CONSECUTIVE_503_MAX) {
-      this.#consecutive503 = 0;
-      throw new Unavailable("it responds to every job with HTTP 503");
-    }
     const { body } = message;
     const headers = [...this.#headers, "Content-Length", `${body.length}`];
     if (!this.#hasContentType) headers.push("Content-Type", contentTypeOf(body));
     appendJobHeaders(headers, message);
-    const response = await this.#suspects.post(message.id, { headers, body, signal });
-    this.#consecutive503 = response.head.statusCode === 503 ? this.#consecutive503 + 1 : 0;
-    return outcomeOf(response);
+    const response = await this.#post([message.id], { headers, body, signal });
+    return parseResponseBody(response.body);
+  }
+
+  async runBatch({ queue, messages, body }: Batch, signal: AbortSignal): Promise<BatchResponse> {
+    const headers = [...this.#headers, "Content-Length", `${body.length}`, "KQueuey-Queue", queue];
+    if (!this.#hasContentType) headers.push("Content-Type", "application/json");
+    const ids = messages.map(({ id }) => id);
+    const response = await this.#post(ids, { headers, body, signal });
+    return { body: response.body, headers: response.head.headers };
   }
 
   close(): void {
     this.#endpoint.close();
+  }
+
+  /** Resolves only to a response that reports success. */
+  async #post(ids: readonly string[], post: Post): Promise<PostResponse> {
+    const { pauseReason } = this.#backoff;
+    if (pauseReason !== undefined) throw new Unavailable(pauseReason);
+    const response = await this.#suspects.post(ids, post);
+    const error = errorOf(response);
+    if (error instanceof Postpone)
+      this.#backoff.recordPostponed(ids.length, response.head.statusCode ?? 0, error.delayMs);
+    else this.#backoff.recordAccepted();
+    if (error !== undefined) throw error;
+    return response;
   }
 }
 
@@ -95,18 +121,19 @@ function isValidJson(text: string): boolean {
   }
 }
 
-function outcomeOf({ head, body }: PostResponse): JobOutput | undefined {
+function errorOf({ head, body }: PostResponse): Error | undefined {
   const { statusCode: status = 0, headers } = head;
   const reason = headers["kqueuey-dead-letter"];
-  if (reason !== undefined) throw new DeadLetter(percentDecode(String(reason)) || `HTTP ${status}`);
-  if (status >= 200 && status < 300) return body.length === 0 ? undefined : parseResponseBody(body);
+  if (reason !== undefined)
+    return new DeadLetter(percentDecode(String(reason)) || `HTTP ${status}`);
+  if (status >= 200 && status < 300) return undefined;
   if (status === 429 || status === 503)
-    throw new Postpone({ delayMs: retryAfterMs(headers["retry-after"] ?? "", Date.now()) });
+    return new Postpone({ delayMs: retryAfterMs(headers["retry-after"] ?? "", Date.now()) });
   const detail =
     status < 400 && headers.location !== undefined
       ? `the worker does not follow the redirect to ${headers.location}`
       : body.toString("utf8", 0, REASON_BYTES_MAX).trim();
-  throw new JobFailure(`HTTP ${status}`, detail);
+  return new StatusFailure(status, detail, body);
 }
 
 /** Converts a `Retry-After` header, which is a number of seconds or an HTTP date, to a delay within the limits. */

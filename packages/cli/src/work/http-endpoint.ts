@@ -16,6 +16,8 @@ const IDLE_TIMEOUT_MS = 1_000;
 const TCP_KEEP_ALIVE_MS = 30_000;
 /** How long a probe must stay connected. A TCP proxy accepts and then closes if its target is down. */
 const PROBE_MS = 100;
+/** Debugging tools write headers far beyond Node's default limit of 16 KiB. */
+const HEADER_BYTES_MAX = 1_024 * 1_024;
 
 /** The connection closed before the response was complete. The application may or may not have seen the request. */
 export class BrokenConnection extends JobFailure {}
@@ -28,7 +30,7 @@ export interface Post {
   readonly signal: AbortSignal;
 }
 
-/** A complete response. A body that exceeds `OUTPUT_BYTES_MAX` is cut off somewhere after that limit. */
+/** A complete response. Of a very large body, about the first and the last `OUTPUT_BYTES_MAX` are kept. */
 export interface PostResponse {
   readonly head: IncomingMessage;
   readonly body: Buffer;
@@ -43,6 +45,8 @@ export class HttpEndpoint {
   readonly #isTls: boolean;
   readonly #timeoutMs: number | undefined;
   readonly #agents: { readonly pooled: Agent; readonly fresh: Agent };
+  /** Stray bytes after a response could arrive during the next job, so such a server's connections are not reused. */
+  #sendsStrayBytes = false;
 
   constructor(url: URL, timeoutMs: number | undefined) {
     this.#protocol = url.protocol;
@@ -89,8 +93,11 @@ export class HttpEndpoint {
         host: this.#host,
         port: this.#port,
         path: this.#path,
-        agent: this.#agents[connection],
+        agent: this.#agents[this.#sendsStrayBytes ? "fresh" : connection],
         headers,
+        maxHeaderSize: HEADER_BYTES_MAX,
+        // Strict parsing protects proxies from smuggled messages. Here it would repeat a job because of a line ending.
+        insecureHTTPParser: true,
       });
       let isConnected = false;
       let timer: NodeJS.Timeout | undefined;
@@ -113,7 +120,11 @@ export class HttpEndpoint {
       if (outgoing.reusedSocket) onConnected();
       else outgoing.on("socket", (socket) => this.#whenConnected(socket, onConnected));
       signal.addEventListener("abort", onAbort);
+      outgoing.on("error", ({ code }: NodeJS.ErrnoException) => {
+        if (code?.startsWith("HPE_") === true) this.#sendsStrayBytes = true;
+      });
       readResponse(outgoing, fail, (response) => {
+        if (announcesForbiddenBody(response.head)) this.#sendsStrayBytes = true;
         cleanUp();
         resolve(response);
       });
@@ -146,25 +157,45 @@ function readResponse(
   fail: (error: Error) => void,
   done: (response: PostResponse) => void,
 ): void {
-  outgoing.on("error", fail);
+  let response: IncomingMessage | undefined;
+  outgoing.on("error", (error) => {
+    // Whatever follows a complete response, such as surplus bytes or a reset, does not change the job's outcome.
+    if (response?.complete !== true) fail(error);
+  });
   outgoing.on("upgrade", (_head, socket) => {
     socket.destroy();
     fail(new JobFailure("HTTP 101"));
   });
   outgoing.on("response", (head) => {
-    const chunks: Buffer[] = [];
-    let bytes = 0;
+    response = head;
+    const first: Buffer[] = [];
+    const last: Buffer[] = [];
+    let firstBytes = 0;
+    let lastBytes = 0;
     head.on("error", fail);
     head.on("data", (chunk: Buffer) => {
-      if (bytes <= OUTPUT_BYTES_MAX) chunks.push(chunk);
-      bytes += chunk.length;
+      if (firstBytes <= OUTPUT_BYTES_MAX) {
+        first.push(chunk);
+        firstBytes += chunk.length;
+        return;
+      }
+      // The end of an oversized document shows whether follow-up messages come after its large part.
+      last.push(chunk);
+      lastBytes += chunk.length;
+      while (lastBytes > OUTPUT_BYTES_MAX) lastBytes -= last.shift()?.length ?? lastBytes;
     });
     head.on("end", () => {
-      done({ head, body: Buffer.concat(chunks) });
+      done({ head, body: Buffer.concat(first.concat(last)) });
       // The server has responded without reading the whole request, so the connection cannot be used again.
       if (!outgoing.writableFinished) outgoing.destroy();
     });
   });
+}
+
+function announcesForbiddenBody({ statusCode, headers }: IncomingMessage): boolean {
+  return (
+    statusCode === 204 && (Number(headers["content-length"]) > 0 || "transfer-encoding" in headers)
+  );
 }
 
 function failureOf(error: Error): JobFailure {

@@ -22,9 +22,41 @@ test.each(["OK", '{"ok":true}', '["send"]', '<p id="result">', '{"send":null,"a"
 );
 
 test.each([
-  ['{"result": NaN}', "JSON"],
-  ['{"send": {}}', "must be an array"],
-  ['{"send": [1]}', "must be a JSON object"],
+  '{"ok":true,"send":"email"}',
+  '{"send":["email",{"to":"a"}]}',
+  '{"action":"send","score":NaN}',
+  '{"result": NaN}',
+  '{"result": "caf\xe9"}',
+])("the document %s acknowledges its job with a warning", (document) => {
+  for (const parse of [parseResultFile, parseResponseBody])
+    expect(parse(Buffer.from(document, "latin1"))).toEqual({
+      followUps: [],
+      warning: expect.stringContaining("ignored"),
+    });
+});
+
+const SEND = '"send": [{"queue": "q", "body": "}"}]';
+
+test("text after a document does not affect its result and follow-up messages", () => {
+  expect(parseResponseBody(Buffer.from(`{"result":1,${SEND}}\n<b>#0 {main}</b>`))).toMatchObject({
+    result: Buffer.from("1"),
+    followUps: [{ name: "q" }],
+  });
+});
+
+test("a result of more than 64 KiB is dropped, and the follow-up messages are kept", () => {
+  const parse = (bytes: number) =>
+    parseResponseBody(Buffer.from(`{"result":"${"x".repeat(bytes - 2)}",${SEND}}`));
+  expect(parse(65_536)?.result).toHaveLength(65_536);
+  expect(parse(65_537)).toMatchObject({ result: undefined, followUps: [{ name: "q" }] });
+});
+
+test.each([
+  [`{"result": NaN, ${SEND}}`, "JSON"],
+  [`Warning: {${SEND}}`, "must be a JSON object"],
+  [`{}{${SEND}}`, "a single JSON object"],
+  ['{"send": {"queue": "q", "body": "a"}}', "must be an array"],
+  ['{"send": [1, {"queue": "q", "body": "a"}]}', "must be a JSON object"],
   ['{"send": [{"body": "a"}]}', "either a queue or a topic"],
   ['{"send": [{"queue": "q", "topic": "t", "body": "a"}]}', "either a queue or a topic"],
   ['{"send": [{"queue": "q", "body": "a", "data": 1}]}', "exactly one of data"],
@@ -34,12 +66,13 @@ test.each([
     expect(() => parse(Buffer.from(document))).toThrow(text);
 });
 
-test("a result file with an unknown field is refused", () => {
-  expect(() => parseResultFile(Buffer.from('{"sent": []}'))).toThrow("unknown field sent");
+test("a result file with messages in an unknown field is refused", () => {
+  const file = Buffer.from('{"sent": [{"queue": "q", "body": "a"}]}');
+  expect(() => parseResultFile(file)).toThrow("unknown field sent");
 });
 
-test("an oversized object is refused, because its unread part may have follow-up messages", () => {
-  const body = Buffer.alloc(OUTPUT_BYTES_MAX + 1, "x");
-  expect(parseResponseBody(body)).toBeUndefined();
-  expect(() => parseResponseBody(body.fill("{", 0, 1))).toThrow("larger than 8 MiB");
+test("an oversized response is refused only if it has follow-up messages", () => {
+  const start = `{"result":"${"x".repeat(OUTPUT_BYTES_MAX)}"`;
+  expect(parseResponseBody(Buffer.from(`${start}}`))?.warning).toContain("larger than 8 MiB");
+  expect(() => parseResponseBody(Buffer.from(`${start},${SEND}}`))).toThrow("larger than 8 MiB");
 });

@@ -1,7 +1,10 @@
-/** Parses the JSON document in which an application returns a job's result and follow-up messages. */
+/**
+ * Parses the JSON document in which an application returns a job's result and follow-up messages. The job has already
+ * done its work, so a flaw in the document fails it only if an acknowledgement would lose follow-up messages.
+ */
 import { errorMessage, isRecord, JOB_LIMITS } from "@kqueuey/contract";
 import { type MessageObject, parseJsonMessage } from "../args/input/json-message.ts";
-import { memberSources, partSources } from "./json-source.ts";
+import { leadingObjectSource, memberSources, partSources } from "./json-source.ts";
 
 /** The size limit of a document. It has room for 4 MiB of follow-up messages in Base64. */
 export const OUTPUT_BYTES_MAX: number = 8 * 1_024 * 1_024;
@@ -11,6 +14,8 @@ export interface JobOutput {
   /** The result as JSON text. */
   readonly result: Uint8Array | undefined;
   readonly followUps: readonly FollowUp[];
+  /** Says which part of the document was ignored, and why. */
+  readonly warning?: string;
 }
 
 interface FollowUp {
@@ -19,41 +24,96 @@ interface FollowUp {
   readonly message: MessageObject;
 }
 
+/** The source text of each member of a JSON object. */
+export type Members = ReadonlyMap<string, string>;
+
+/** These fields distinguish a follow-up message from an application's own use of the name `send`. */
+const MESSAGE_FIELD = /"(queue|topic|body|bodyBase64|data)"\s*:/i;
+const SEND_FIELD = /"send"\s*:\s*[[{]/;
+
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
-/** Parses the content of a command's result file. Throws unless it is empty or a valid document. */
+/** Parses a command's result file. It is written only for the worker, so an unknown field is a mistake. */
 export function parseResultFile(bytes: Buffer): JobOutput | undefined {
-  return bytes.length === 0 ? undefined : parseDocument(bytes, "refuse");
+  if (bytes.length === 0) return undefined;
+  const members = readDocument(bytes);
+  if (members instanceof Error) {
+    // The rest of an oversized file has not been read.
+    const mayHaveMessages = bytes.length > OUTPUT_BYTES_MAX || MESSAGE_FIELD.test(bytes.toString());
+    if (mayHaveMessages) throw invalidDocument(members);
+    return ignoredDocument(members);
+  }
+  return outputOf(members, ["result", "send"]);
 }
 
 /** Parses the body of a successful response. Handlers often return `OK` or an unrelated object, which is ignored. */
 export function parseResponseBody(bytes: Buffer): JobOutput | undefined {
-  const mayHaveOutput =
-    bytes.length > OUTPUT_BYTES_MAX || bytes.includes('"result"') || bytes.includes('"send"');
-  if (!mayHaveOutput || !bytes.toString().trimStart().startsWith("{")) return undefined;
-  return parseDocument(bytes, "ignore");
+  if (!bytes.includes('"result"') && !bytes.includes('"send"')) return undefined;
+  const members = readDocument(bytes);
+  if (!(members instanceof Error)) return outputOf(members);
+  const text = bytes.toString();
+  const sendAt = text.search(SEND_FIELD);
+  if (sendAt >= 0 && MESSAGE_FIELD.test(text.slice(sendAt))) throw invalidDocument(members);
+  return ignoredDocument(members);
 }
 
-function parseDocument(bytes: Buffer, unknownFields: "refuse" | "ignore"): JobOutput {
+/** Reads the JSON object at the start of `bytes`, or returns why it cannot. PHP may print warnings after it. */
+export function readDocument(bytes: Buffer): Members | Error {
+  if (bytes.length > OUTPUT_BYTES_MAX) return new Error("it is larger than 8 MiB");
   try {
-    if (bytes.length > OUTPUT_BYTES_MAX) throw new Error("it is larger than 8 MiB");
-    const source = decoder.decode(bytes);
-    const { result: _, send, ...others } = parseObject(source, "it");
-    const [unknown] = Object.keys(others);
-    if (unknown !== undefined && unknownFields === "refuse")
-      throw new Error(`unknown field ${unknown}; the fields are result and send`);
+    const text = decoder.decode(bytes).trimStart();
+    if (!text.startsWith("{")) return new Error("it must be a JSON object");
+    const source = leadingObjectSource(text);
+    JSON.parse(source);
+    // A second document may have follow-up messages or failures of its own.
+    if (text.includes('":', source.length)) return new Error("it must be a single JSON object");
+    return memberSources(source);
+  } catch (error) {
+    return new Error(errorMessage(error));
+  }
+}
+
+/** Converts the members `result` and `send`. If `fields` is given, any other member is reported as a mistake. */
+export function outputOf(members: Members, fields?: readonly string[]): JobOutput {
+  const warnings: string[] = [];
+  for (const [name, source] of members) {
+    if (fields === undefined || fields.includes(name)) continue;
+    const text = `unknown field ${name}; the fields are ${fields.join(", ")}`;
+    if (MESSAGE_FIELD.test(source)) throw invalidDocument(new Error(text));
+    warnings.push(`ignored the ${text}`);
+  }
+  const send = members.get("send") ?? "null";
+  const hasMessages = MESSAGE_FIELD.test(send);
+  if (!hasMessages && !/^(null|\[\s*\])$/.test(send))
+    warnings.push("ignored the field send, because it is not a list of messages");
+  const result = members.get("result");
+  const isTooLarge = Buffer.byteLength(result ?? "") > JOB_LIMITS.resultBytes.max;
+  if (isTooLarge) warnings.push("ignored the result, because it is larger than 64 KiB");
+  return {
+    result: result === undefined || isTooLarge ? undefined : Buffer.from(result),
+    followUps: hasMessages ? parseFollowUps(send) : [],
+    ...(warnings.length > 0 ? { warning: warnings.join("; ") } : {}),
+  };
+}
+
+/** Creates the error that fails a job because of its document. */
+export function invalidDocument(cause: unknown): Error {
+  return new Error(`the result document is invalid: ${errorMessage(cause)}`, { cause });
+}
+
+function ignoredDocument({ message }: Error): JobOutput {
+  return { result: undefined, followUps: [], warning: `ignored the result document: ${message}` };
+}
+
+function parseFollowUps(source: string): FollowUp[] {
+  try {
     const { max } = JOB_LIMITS.followUpMessages;
-    const list = send ?? [];
-    if (!Array.isArray(list) || list.length > max)
+    const parts = partSources(source);
+    if (!source.startsWith("[") || parts.length > max)
       throw new Error(`send must be an array of at most ${max} messages`);
-    const members = memberSources(source);
-    const result = members.get("result");
-    return {
-      result: result === undefined ? undefined : Buffer.from(result),
-      followUps: partSources(members.get("send") ?? "[]").map(parseFollowUp),
-    };
+    return parts.map(parseFollowUp);
   } catch (cause) {
-    throw new Error(`the result document is invalid: ${errorMessage(cause)}`, { cause });
+    throw invalidDocument(cause);
   }
 }
 
@@ -73,7 +133,8 @@ function parseFollowUp(source: string): FollowUp {
   return { kind: queue === undefined ? "topic" : "queue", name, message };
 }
 
-function parseObject(source: string, subject: string): Readonly<Record<string, unknown>> {
+/** Parses a JSON object, and names it as `subject` in the error for any other value. */
+export function parseObject(source: string, subject: string): Readonly<Record<string, unknown>> {
   const value: unknown = JSON.parse(source);
   if (isRecord(value) && !Array.isArray(value)) return value;
   throw new Error(`${subject} must be a JSON object`);

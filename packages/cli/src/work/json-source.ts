@@ -33,6 +33,20 @@ export function partSources(source: string): string[] {
   return parts.filter((part) => part !== "");
 }
 
+/** Returns `text` up to the brace that closes its first object, or all of it. The text need not be valid JSON. */
+export function leadingObjectSource(text: string): string {
+  let depth = 0;
+  for (let at = 0; at < text.length; at += 1) {
+    if (text[at] === '"') at = closingQuote(text, at);
+    else if (text[at] === "{") depth += 1;
+    else if (text[at] === "}") {
+      depth -= 1;
+      if (depth === 0) return text.slice(0, at + 1);
+    }
+  }
+  return text;
+}
+
 function closingQuote(source: string, opening: number): number {
   let at = opening + 1;
   while (at < source.length && source[at] !== '"') at += source[at] === "\\" ? 2 : 1;

@@ -17,7 +17,7 @@ test("a suspect does not start until the previous one has ended or has run for f
   const { signal } = new AbortController();
   const suspects = new SuspectJobs(endpoint, signal, () => undefined);
   const post = { headers: [], body: new Uint8Array(), signal };
-  void Promise.allSettled(["a", "b", "c"].map((id) => suspects.post(id, post)));
+  void Promise.allSettled(["a", "b", "c"].map((id) => suspects.post([id], post)));
   await vi.advanceTimersByTimeAsync(4_999);
   expect(started).toHaveLength(1);
   await vi.advanceTimersByTimeAsync(1);

@@ -4,7 +4,8 @@
  * The worker cannot see why a connection broke. It may have been stale, the application may have been restarted, or any
  * of the running jobs may have crashed it. The first break uses no attempt, and only makes the job a *suspect*.
  * Suspects run one after another, each on a new connection to an application that has just passed a probe. If that
- * connection breaks too, the attempt counts. A job remains a suspect until the application responds to it.
+ * connection breaks too, the attempt counts. A job remains a suspect until the application responds to it. A batch
+ * is treated as one job, which is a suspect if any of its messages is.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Unavailable } from "./application.ts";
@@ -46,20 +47,23 @@ export class SuspectJobs {
     this.#stopping = stopping;
   }
 
-  async post(id: string, post: Post): Promise<PostResponse> {
-    if (!this.#ids.has(id)) {
+  /** Sends the request for the messages with these ids. */
+  async post(ids: readonly string[], post: Post): Promise<PostResponse> {
+    if (!ids.some((id) => this.#ids.has(id))) {
       try {
         return await this.#endpoint.post(post, "pooled");
       } catch (error) {
         if (!(error instanceof BrokenConnection)) throw error;
-        this.#recordBreak(id);
-        const text = `the connection broke (${error.message}), so the job is repeated without using an attempt`;
-        this.#log("repeated", `message ${id}: ${text}`, { messageId: id });
+        this.#recordBreak(ids);
+        const [messageId] = ids;
+        const subject = ids.length === 1 ? "the job" : `its batch of ${ids.length} jobs`;
+        const text = `the connection broke (${error.message}), so ${subject} is repeated without using an attempt`;
+        this.#log("repeated", `message ${messageId}: ${text}`, { messageId });
       }
     }
     const earlier = this.#turns;
     const ready = waitAtMost(earlier, WAIT_MS_MAX, this.#stopping).then(() => this.#checkIsUp());
-    const response = ready.then(() => this.#postSuspect(id, post));
+    const response = ready.then(() => this.#postSuspect(ids, post));
     const turn = ready.then(() => waitAtMost(response, TURN_MS, this.#stopping));
     this.#turns = turn.catch(() => undefined);
     return response;
@@ -70,25 +74,27 @@ export class SuspectJobs {
     this.#probe = undefined;
   }
 
-  async #postSuspect(id: string, post: Post): Promise<PostResponse> {
+  async #postSuspect(ids: readonly string[], post: Post): Promise<PostResponse> {
     post.signal.throwIfAborted();
     try {
       const response = await this.#endpoint.post(post, "fresh");
-      this.#ids.delete(id);
+      for (const id of ids) this.#ids.delete(id);
       return response;
     } catch (error) {
-      if (error instanceof BrokenConnection) this.#recordBreak(id);
+      if (error instanceof BrokenConnection) this.#recordBreak(ids);
       throw error;
     }
   }
 
-  #recordBreak(id: string): void {
+  #recordBreak(ids: readonly string[]): void {
     // The application is usually stopped together with its worker.
     this.#throwIfStopping();
     this.forgetProbe();
-    this.#ids.add(id);
-    const [oldest = id] = this.#ids;
-    if (this.#ids.size > SUSPECTS_MAX) this.#ids.delete(oldest);
+    for (const id of ids) this.#ids.add(id);
+    for (const oldest of this.#ids) {
+      if (this.#ids.size <= SUSPECTS_MAX) break;
+      this.#ids.delete(oldest);
+    }
   }
 
   async #checkIsUp(): Promise<void> {
