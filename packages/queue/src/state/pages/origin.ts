@@ -12,6 +12,8 @@ export interface Origin {
   readonly source: number;
   readonly enqueuedSecond: number;
   readonly countOnArrival: number;
+  /** How often workers have postponed the message in this queue. A move does not carry it. */
+  readonly postponements?: number;
   /** The key of the message's group, if it has one. */
   readonly groupKey?: Key | undefined;
   /** Set for a message that is received in an SNS envelope. It has a plane of its own. */

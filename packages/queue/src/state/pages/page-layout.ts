@@ -20,7 +20,7 @@
  * origin plane, 28 bytes, in pages that hold a moved message or one whose retention period was restarted:
  *     0, 1, 2  low 32 bits of origin queue, origin sequence, source queue
  *     3  origin queue, high 16 | origin sequence, high 16 << 16
- *     4  source queue, high 16 | enqueue second, high 16 << 16
+ *     4  source queue, high 16 | enqueue second, high 9 << 16 | postponements (7 bits) << 25
  *     5  enqueue second, low 32 (biased by 2^40, because it may precede this Raft group's time 0)
  *     6  receive count on arrival
  *

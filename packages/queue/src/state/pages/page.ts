@@ -37,6 +37,8 @@ import { expandRuns, type PageRuns } from "./page-runs.ts";
 
 const HIGH = 0x1_0000_0000;
 const SECOND_BIAS = 0x100_0000_0000;
+const SECOND_HIGH_MASK = 0x1ff;
+const POSTPONEMENTS_SHIFT = 25;
 
 /** The parts of its queue that a page needs. */
 export interface PageOwner {
@@ -255,7 +257,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   enqueuedSecond(slot: number): number {
     if ((this.flags(slot) & FLAG_ORIGIN) !== 0 && this.origin !== undefined) {
       const at = this.row(slot) * ORIGIN_WORDS;
-      const high = (this.origin[at + 4] ?? 0) >>> 16;
+      const high = ((this.origin[at + 4] ?? 0) >>> 16) & SECOND_HIGH_MASK;
       return (this.origin[at + 5] ?? 0) + high * HIGH - SECOND_BIAS;
     }
     return this.baseSecond + ((this.base[this.row(slot) * BASE_WORDS + 5] ?? 0) & 0xffff);
@@ -451,6 +453,12 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.#originPart(slot, 2, this.#originWord(slot, 4) & 0xffff);
   }
 
+  /** Returns how often workers have postponed the message in this queue. */
+  postponements(slot: number): number {
+    if ((this.flags(slot) & FLAG_ORIGIN) === 0) return 0;
+    return this.#originWord(slot, 4) >>> POSTPONEMENTS_SHIFT;
+  }
+
   #originPart(slot: number, word: number, high: number): number {
     if ((this.flags(slot) & FLAG_ORIGIN) === 0) return 0;
     return this.#originWord(slot, word) + high * HIGH;
@@ -470,7 +478,10 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.origin[at + 2] = origin.source;
     this.origin[at + 3] =
       Math.floor(origin.queue / HIGH) | (Math.floor(origin.sequence / HIGH) << 16);
-    this.origin[at + 4] = Math.floor(origin.source / HIGH) | (Math.floor(second / HIGH) << 16);
+    this.origin[at + 4] =
+      Math.floor(origin.source / HIGH) |
+      (Math.floor(second / HIGH) << 16) |
+      ((origin.postponements ?? 0) << POSTPONEMENTS_SHIFT);
     this.origin[at + 5] = second;
     this.origin[at + 6] = origin.countOnArrival;
     this.setFlag(slot, FLAG_ORIGIN);

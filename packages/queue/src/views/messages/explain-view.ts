@@ -61,6 +61,8 @@ export interface ExplainView {
   readonly fate?: "expired" | "ttl-expired" | "removed" | undefined;
   /** Set if a limit or a hold keeps a ready message from being leased now. */
   readonly restriction?: Restriction;
+  /** How often workers have postponed the message in this queue. Absent if they never have. */
+  readonly postponements?: number;
 }
 
 /** The location of a message. */
@@ -91,7 +93,10 @@ export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainVi
   if (queue === undefined) return undefined;
   const own = ownSequence(core, queue, id);
   const found = findById(core, queue, { id, own });
-  if (found !== undefined) return explainFound(core, found);
+  if (found !== undefined) {
+    const postponements = found.page.postponements(found.slot);
+    return { ...explainFound(core, found), ...(postponements > 0 && { postponements }) };
+  }
   const deadLetterQueue = core.queues.get(queue.attributes.deadLetter?.queueId ?? 0);
   const deadLetter =
     deadLetterQueue &&
