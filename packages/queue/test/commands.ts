@@ -25,6 +25,7 @@ import {
   encodeSetQueue,
   encodeStartMove,
   encodeTombstone,
+  encodeTombstoneEarlier,
   encodeTombstoneRanges,
   encodeUndelivered,
   fencingToken,
@@ -84,6 +85,8 @@ export type TestCommand = { readonly id?: TestRequest } & (
       readonly revives?: boolean | undefined;
       /** Encodes a `tombstone` as `tombstoneRanges`. */
       readonly usesRanges?: boolean | undefined;
+      /** Encodes a `tombstone` as `tombstoneEarlier`. */
+      readonly acceptsEarlier?: boolean | undefined;
       /** The reason for `fail`. By default it is derived from each token by `failureOf`. */
       readonly failure?: string | undefined;
     }
@@ -278,6 +281,8 @@ function encodeLeases(
   const whole = { requestId, queueId: queueId(command.queue), leases, revives };
   if (command.op === "tombstone" && command.usesRanges === true)
     encodeTombstoneRanges(writer, whole);
+  else if (command.op === "tombstone" && command.acceptsEarlier === true)
+    encodeTombstoneEarlier(writer, whole);
   else if (command.op === "tombstone") encodeTombstone(writer, whole);
   else if (command.op === "undelivered") encodeUndelivered(writer, whole);
   else if (command.op === "extend") encodeExtend(writer, whole);

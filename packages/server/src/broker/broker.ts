@@ -214,6 +214,8 @@ export interface ReceiveOptions {
   readonly attemptId?: string;
   /** The name that the worker gives itself. */
   readonly worker?: string | undefined;
+  /** Asks for receipt handles in the alphabet of Amazon SQS. Every call accepts both forms. */
+  readonly usesSqsHandles?: boolean;
 }
 
 /** One delivered message with its receipt and lease. */
@@ -472,6 +474,10 @@ export interface Broker extends InspectApi, JobApi, PublishApi, SamplesApi, Topi
     context: CallContext,
     queue: string,
     receiptHandles: readonly string[],
+    options?: {
+      /** In a standard queue, the receipt of an earlier delivery also ends its message. */
+      readonly acceptsEarlier: boolean;
+    },
   ): Promise<readonly ReceiptResult[]>;
   /**
    * Acknowledges messages like `tombstone`, but takes packed receipts. The results are in the order of the receipts.

@@ -16,7 +16,7 @@ import { recordCancellation } from "../dedup/cancelled-keys.ts";
 import { outlivesRetention } from "../leases/retry.ts";
 import { raiseLevelFor } from "../levels/raise-level.ts";
 import { cancelLease } from "../messages/cancelled-lease.ts";
-import { hasExpired, startTimeToLive } from "../messages/job-index.ts";
+import { hasExpired, isAcknowledged, startTimeToLive } from "../messages/job-index.ts";
 import { restartRetention } from "../messages/retention.ts";
 import { detach, putDue } from "../messages/state-transitions.ts";
 import { canTakeFrom, moveAsNew } from "../moves/move.ts";
@@ -49,6 +49,7 @@ function change(
   const found = sequence === undefined ? undefined : locate(queue, sequence);
   const state = found?.page.state(found.slot) ?? STATE.dead;
   if (found === undefined || state === STATE.dead) return "gone";
+  if (isAcknowledged(found.page, found.slot)) return "gone";
   const actual = origin && originFor(found.page, found.slot);
   if (actual?.queue !== origin?.queue || actual?.sequence !== origin?.sequence) return "gone";
   if (state === STATE.leased && !includesRunning) return "in-flight";

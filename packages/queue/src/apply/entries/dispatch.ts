@@ -21,6 +21,7 @@ import { applyRecoverGroup } from "../cluster/recover-group.ts";
 import { applyClaimKey } from "../dedup/claim-key.ts";
 import { applyComplete } from "../follow-ups/complete.ts";
 import { applyStoreExcerpts } from "../history/recording.ts";
+import { applyTombstoneEarlier } from "../leases/earlier-receipts.ts";
 import { applySettle } from "../leases/settle.ts";
 import { applyExtendJobs, applyReleaseJobs, applyStoreTraces } from "../leases/settle-jobs.ts";
 import { applyTombstone } from "../leases/tombstone.ts";
@@ -58,6 +59,7 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   receive: applyReceive,
   tombstone: applyTombstone,
   tombstoneRanges: applyTombstone,
+  tombstoneEarlier: applyTombstoneEarlier,
   extend: (core, call) => applySettle(core, call, "extend"),
   release: (core, call) => applySettle(core, call, "release"),
   undelivered: (core, call) => applySettle(core, call, "undelivered"),

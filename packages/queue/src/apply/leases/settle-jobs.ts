@@ -83,7 +83,8 @@ export function applyStoreTraces(core: Core, call: Call): void {
   });
 }
 
-function settleEach<Lease extends { readonly sequence: number }>(
+/** Applies a command whose result for each lease is what `act` returns. */
+export function settleEach<Lease extends { readonly sequence: number }>(
   core: Core,
   call: Call,
   leases: readonly Lease[],

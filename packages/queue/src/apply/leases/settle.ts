@@ -27,7 +27,7 @@ import {
 import { recordFinished } from "../history/recording.ts";
 import { storeFailure } from "../limits/memory-cap.ts";
 import { dropIfCancelled } from "../messages/cancelled-lease.ts";
-import { isCancelled, recordFailedAttempt } from "../messages/job-index.ts";
+import { isAcknowledged, isCancelled, recordFailedAttempt } from "../messages/job-index.ts";
 import { deleteMessage, detach, putDelayed, putLeased } from "../messages/state-transitions.ts";
 import { hasToken } from "../receives/granting.ts";
 import { storeResult } from "../results/results.ts";
@@ -96,13 +96,7 @@ export function settle(core: Core, queue: QueueState, lease: Lease): number {
       // An expired lease can still be acknowledged until the message is leased again. FIFO queues do not allow this,
       // because the expiry has already unlocked the message group.
       if (queue.fifo !== undefined && hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
-      core.touch(page);
-      detach(core, page, slot);
-      if (dropIfCancelled(core, page, slot)) return SETTLED.ok;
-      if (page.jobs !== undefined) storeResult(core, { page, slot }, "done");
-      else if (queue.history !== undefined) recordFinished(core, page, slot, "done");
-      deleteMessage(core, page, slot);
-      return SETTLED.ok;
+      return acknowledge(core, page, slot);
     case "undelivered":
       if ((page.flags(slot) & FLAG_REISSUED) !== 0) return SETTLED.stale;
       return undoLease(core, page, slot);
@@ -126,6 +120,19 @@ export function settle(core: Core, queue: QueueState, lease: Lease): number {
       if (lease.ms === DEAD_LETTER_NOW) return deadLetterNow(core, page, slot);
       return release(core, page, { slot, ms: lease.ms });
   }
+}
+
+/** Deletes an acknowledged message. The result is `SETTLED.gone` if this is not its first acknowledgement. */
+export function acknowledge(core: Core, page: QueuePage, slot: number): number {
+  const { queue } = page;
+  const result = isAcknowledged(page, slot) ? SETTLED.gone : SETTLED.ok;
+  core.touch(page);
+  detach(core, page, slot);
+  if (dropIfCancelled(core, page, slot)) return result;
+  if (page.jobs !== undefined) storeResult(core, { page, slot }, "done");
+  else if (queue.history !== undefined) recordFinished(core, page, slot, "done");
+  deleteMessage(core, page, slot);
+  return result;
 }
 
 /** Whether the message is no longer leased, or its lease has expired. */

@@ -3,7 +3,7 @@
  *
  * The message is only marked, and keeps its lease. It therefore still occupies its slot, its FIFO group and its share
  * of an in-flight limit while its handler winds down. Every extension reports the mark to the worker. However the lease
- * ends, the message then ends as cancelled.
+ * ends, the message then ends as cancelled, or as done if the mark came from earlier-receipts.ts.
  */
 
 import { PLAIN_JOB } from "../../format/messages/job-record.ts";
@@ -13,24 +13,29 @@ import type { QueuePage } from "../../state/queue.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { recordCancellation } from "../dedup/cancelled-keys.ts";
 import { storeResult } from "../results/results.ts";
-import { isCancelled } from "./job-index.ts";
+import { isAcknowledged, isCancelled } from "./job-index.ts";
 import { deleteMessage } from "./state-transitions.ts";
 
 /** Marks a leased message as cancelled. */
 export function cancelLease(core: Core, { page, slot }: Located): void {
   if (isCancelled(page, slot)) return;
   core.touch(page.queue);
-  core.touch(page);
-  core.chain.number(page.firstSequence + slot);
+  markLease(core, { page, slot }, "cancelled");
   countEvent(page.queue, "cancelled");
   recordCancellation(core, { page, slot });
-  page.setJob(slot, { ...(page.job(slot) ?? PLAIN_JOB), isCancelled: true });
+}
+
+/** Records how a leased message ends when its lease does. The caller must have touched the queue. */
+export function markLease(core: Core, { page, slot }: Located, endsAs: "cancelled" | "done"): void {
+  core.touch(page);
+  core.chain.number(page.firstSequence + slot);
+  page.setJob(slot, { ...(page.job(slot) ?? PLAIN_JOB), endsAs });
 }
 
 /** Deletes a detached message if it was cancelled during its lease. Returns whether it did. */
 export function dropIfCancelled(core: Core, page: QueuePage, slot: number): boolean {
   if (!isCancelled(page, slot)) return false;
-  storeResult(core, { page, slot }, "cancelled");
+  storeResult(core, { page, slot }, isAcknowledged(page, slot) ? "done" : "cancelled");
   deleteMessage(core, page, slot);
   return true;
 }

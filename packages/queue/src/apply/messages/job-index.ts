@@ -67,9 +67,14 @@ export function hasExpired(core: Core, page: QueuePage, slot: number): boolean {
   return expiresAt > 0 && expiresAt <= core.now;
 }
 
-/** Whether the message was cancelled during its current lease. */
+/** Whether the current lease of the message has been cancelled: see cancelled-lease.ts. */
 export function isCancelled(page: QueuePage, slot: number): boolean {
-  return page.jobs?.options(slot)?.isCancelled === true;
+  return page.jobs?.options(slot)?.endsAs !== undefined;
+}
+
+/** Whether an earlier delivery has acknowledged the message, which only stays until its current lease ends. */
+export function isAcknowledged(page: QueuePage, slot: number): boolean {
+  return page.jobs?.options(slot)?.endsAs === "done";
 }
 
 /** Takes the job record from a message. Returns the message that was waiting for it in its slot, if there is one. */

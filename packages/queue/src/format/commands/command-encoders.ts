@@ -203,6 +203,11 @@ export function encodeTombstone(writer: ByteWriter, command: LeasesCommand): voi
   encodeLeases(writer, COMMAND.tombstone, command);
 }
 
+/** Appends a `tombstoneEarlier`, which is a `tombstone` that also accepts the receipts of earlier deliveries. */
+export function encodeTombstoneEarlier(writer: ByteWriter, command: LeasesCommand): void {
+  encodeLeases(writer, COMMAND.tombstoneEarlier, command);
+}
+
 /** Appends an `undelivered`, which undoes leases that never reached a consumer and restores the receive counts. */
 export function encodeUndelivered(writer: ByteWriter, command: LeasesCommand): void {
   encodeLeases(writer, COMMAND.undelivered, command);

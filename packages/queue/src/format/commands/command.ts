@@ -87,6 +87,7 @@ export const COMMAND = {
   discardCopies: 112,
   tombstoneRanges: 120,
   sendBatch: 121,
+  tombstoneEarlier: 122,
 } as const;
 
 /** The name of a command. */

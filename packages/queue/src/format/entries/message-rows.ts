@@ -52,6 +52,7 @@ export const MESSAGE_ROWS: CommandRows<
   | "receive"
   | "tombstone"
   | "tombstoneRanges"
+  | "tombstoneEarlier"
   | "extend"
   | "release"
   | "undelivered"
@@ -129,6 +130,14 @@ export const MESSAGE_ROWS: CommandRows<
     bodies: "none",
     replay: "settled",
     recordedAs: "tombstone",
+  },
+  tombstoneEarlier: {
+    version: 8,
+    target: "queue",
+    walk: (reader) => walkLeases("tombstone", reader),
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
   },
   extend: {
     version: extendVersion,

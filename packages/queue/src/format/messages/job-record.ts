@@ -62,8 +62,10 @@ export interface Job {
   /** When a message that waits for the in-flight message of its slot is due. */
   readonly dueAt: number;
   readonly progress: string;
-  /** Set only while the message is leased: see cancelled-lease.ts. */
-  readonly isCancelled: boolean;
+  /** How the message will end if its current lease has been cancelled: see cancelled-lease.ts. */
+  readonly endsAs: "cancelled" | "done" | undefined;
+  /** Set if the message has taken the position of another in its slot. Lower fencing tokens are not its own. */
+  readonly tokenMin?: number;
   /** The most recent failed attempts, oldest first. */
   readonly attempts: readonly Attempt[];
   readonly followUp: FollowUp | undefined;
@@ -81,7 +83,7 @@ export const PLAIN_JOB: Job = {
   firstSentAt: 0,
   dueAt: 0,
   progress: "",
-  isCancelled: false,
+  endsAs: undefined,
   attempts: [],
   followUp: undefined,
 };
@@ -93,8 +95,12 @@ const PRIORITY_ONLY: Readonly<Record<Priority, Job | undefined>> = {
 };
 /** Added to the priority's index if the other fields follow. */
 const HAS_FIELDS = 4;
-/** Added to the first byte for `isCancelled`, from feature level 6. */
+/** Added to the first byte if `endsAs` is set, from feature level 6. */
 const IS_CANCELLED = 8;
+/** Added as well if `endsAs` is "done", from feature level 7. */
+const IS_DONE = 16;
+/** Added to the first byte if `tokenMin` follows it, from feature level 7. */
+const HAS_TOKEN_MIN = 32;
 /** The tags of the last part of a record. A follow-up message has not been in a slot yet, so it has no moved slot. */
 const FOLLOW_UP = 1;
 const MOVED_SLOT = 2;
@@ -132,9 +138,12 @@ export function encodeJob(writer: ByteWriter, job: Job): void {
   writer.u8(
     PRIORITIES.indexOf(job.priority) +
       (isShared ? 0 : HAS_FIELDS) +
-      (job.isCancelled ? IS_CANCELLED : 0),
+      (job.endsAs === undefined ? 0 : IS_CANCELLED) +
+      (job.endsAs === "done" ? IS_DONE : 0) +
+      (job.tokenMin === undefined ? 0 : HAS_TOKEN_MIN),
   );
   if (isShared) return;
+  if (job.tokenMin !== undefined) writer.u48(job.tokenMin);
   writer.u32(job.ttlMs);
   writer.u48(job.expiresAt);
   encodeResultOptions(writer, job.keepResultMs, job.owner);
@@ -167,11 +176,13 @@ function encodeAttempts(writer: ByteWriter, attempts: readonly Attempt[]): void 
 /** Reads a job record. Invalid fields fail the reader. */
 export function decodeJob(reader: ByteReader): Job {
   const byte = reader.u8();
-  const first = byte & ~IS_CANCELLED;
+  const first = byte & ~(IS_CANCELLED | IS_DONE | HAS_TOKEN_MIN);
   const priority = PRIORITIES[first < HAS_FIELDS ? first : first - HAS_FIELDS];
   const shared = priority && PRIORITY_ONLY[priority];
   if (first < HAS_FIELDS && shared !== undefined) return shared;
   if (first < HAS_FIELDS || priority === undefined) reader.fail();
+  const tokenMin = (byte & HAS_TOKEN_MIN) === 0 ? undefined : reader.u48();
+  const ending = (byte & IS_DONE) === 0 ? "cancelled" : "done";
   const job: Job = {
     priority: priority ?? "normal",
     ttlMs: reader.u32(),
@@ -181,13 +192,13 @@ export function decodeJob(reader: ByteReader): Job {
     firstSentAt: reader.u48(),
     dueAt: reader.u48(),
     progress: decodeShortText(reader),
-    isCancelled: (byte & IS_CANCELLED) !== 0,
+    endsAs: (byte & IS_CANCELLED) === 0 ? undefined : ending,
     attempts: decodeAttempts(reader),
     ...decodeLastPart(reader),
   };
   if (job.keepResultMs > KEEP_RESULT_MS_MAX) reader.fail();
   if (job.dueAt > CLUSTER_TIME_END + DELAY_MS_MAX) reader.fail();
-  return job;
+  return tokenMin === undefined ? job : { tokenMin, ...job };
 }
 
 function decodeAttempts(reader: ByteReader): Attempt[] {
