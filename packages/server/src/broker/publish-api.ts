@@ -21,6 +21,8 @@ export interface PublishOptions {
   readonly address?: TopicAddress | undefined;
   /** If true, one invalid message fails the whole call, as it always does on a FIFO topic. */
   readonly isAllOrNothing?: boolean | undefined;
+  /** The size of an SNS call as SNS counts it. Above the topic's limit, the call fails with MESSAGE_TOO_LARGE. */
+  readonly snsBytes?: number | undefined;
 }
 
 /** Publishing to topics. */

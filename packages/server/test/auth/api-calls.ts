@@ -132,7 +132,7 @@ async function callAws(
   });
   const text = await response.text();
   if (/UnrecognizedClient|InvalidClientTokenId|Signature/.test(text)) return "unauthenticated";
-  if (/Throttled/.test(text)) return "throttled";
+  if (/RequestThrottled|Throttling/.test(text)) return "throttled";
   if (!/AccessDenied|AuthorizationError/.test(text)) return "allowed";
   return /The access key/.test(text) ? "denied" : "unauthenticated";
 }

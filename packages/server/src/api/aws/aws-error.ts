@@ -79,10 +79,10 @@ export type AwsErrorName =
   | "FilterPolicyLimitExceeded"
   | "NotFound"
   | "SnsResourceNotFound"
-  | "Throttled";
+  | "Throttling";
 
 /** Every error that this server returns, by internal name. */
-const AWS_ERRORS: Readonly<Record<AwsErrorName, AwsErrorSpec>> = {
+export const AWS_ERRORS: Readonly<Record<AwsErrorName, AwsErrorSpec>> = {
   QueueDoesNotExist: modelled("QueueDoesNotExist", "AWS.SimpleQueueService.NonExistentQueue"),
   QueueNameExists: modelled("QueueNameExists", "QueueAlreadyExists"),
   QueueDeletedRecently: simple("QueueDeletedRecently"),
@@ -128,7 +128,8 @@ const AWS_ERRORS: Readonly<Record<AwsErrorName, AwsErrorSpec>> = {
   FilterPolicyLimitExceeded: sns("FilterPolicyLimitExceeded", 403),
   NotFound: sns("NotFound", 404),
   SnsResourceNotFound: sns("ResourceNotFound", 404),
-  Throttled: sns("Throttled", 429),
+  // The model has `Throttled`, which several SDKs do not retry. This is the error of Amazon's own rate limits.
+  Throttling: sns("Throttling"),
 };
 
 /** The error of a request or batch entry. It is thrown and caught only within the SQS and SNS APIs. */
@@ -164,7 +165,7 @@ export class AwsError extends Error {
 
   /** Whether the request itself is at fault. If not, a retry may succeed. */
   get senderFault(): boolean {
-    return this.status < 500 && this.kind !== "RequestThrottled" && this.kind !== "Throttled";
+    return this.status < 500 && this.kind !== "RequestThrottled" && this.kind !== "Throttling";
   }
 }
 

@@ -6,7 +6,7 @@ import { sqsErrorOf } from "../sqs/broker-errors.ts";
 /** The SNS error for each SQS error that SNS does not have. */
 const KINDS: Readonly<Partial<Record<AwsErrorName, AwsErrorName>>> = {
   AccessDenied: "AuthorizationError",
-  RequestThrottled: "Throttled",
+  RequestThrottled: "Throttling",
   EmptyBatchRequest: "SnsEmptyBatchRequest",
   TooManyEntriesInBatchRequest: "SnsTooManyEntriesInBatchRequest",
   BatchEntryIdsNotDistinct: "SnsBatchEntryIdsNotDistinct",

@@ -10,10 +10,9 @@ import { parseJsonObject } from "./attribute-values.ts";
 import type { SnsCall } from "./call.ts";
 import { invalidParameter } from "./errors.ts";
 
-/** The maximum size of a message with its attributes, and of all messages of a batch together. */
-export const PUBLISH_BYTES_MAX = 262_144;
 const ATTRIBUTES_MAX = 64;
-const SUBJECT = /^\P{Cc}{1,99}$/u;
+/** Amazon SNS accepts 100 characters, although its documentation says "less than 100". */
+const SUBJECT = /^\P{Cc}{1,100}$/u;
 
 /** The size of a message and the names, types and values of its attributes. The message need not be valid. */
 export function publishedBytes(input: Members): number {
@@ -29,7 +28,7 @@ function memberBytes(input: Members, name: string, encoding?: "base64"): number 
   return Buffer.byteLength(optionalString(input, name) ?? "", encoding);
 }
 
-/** Reads a message whose size the caller has checked. Throws `AwsError`. */
+/** Reads a message without checking its size. Throws `AwsError`. */
 export function readPublishedMessage(
   { traceHeader }: SnsCall,
   input: Members,
@@ -38,7 +37,10 @@ export function readPublishedMessage(
   const body = Buffer.from(readBody(input));
   const subject = optionalString(input, "Subject");
   if (subject !== undefined && !SUBJECT.test(subject)) {
-    throw invalidParameter("Subject", "It must have 1 to 99 characters and no control characters.");
+    throw invalidParameter(
+      "Subject",
+      "It must have 1 to 100 characters and no control characters.",
+    );
   }
   const message = {
     body,

@@ -92,6 +92,7 @@ test.each([
   ["AttributeName", `${SET}__proto__&AttributeValue=a`],
   ["Policy", `${SET}Policy&AttributeValue={}`],
   ["SignatureVersion", `${SET}SignatureVersion&AttributeValue=3`],
+  ["MaximumMessageSize", `${SET}MaximumMessageSize&AttributeValue=2e3`],
   ["TopicArn", `DeleteTopic&TopicArn=${Q}`],
   ["SubscriptionArn", `Unsubscribe&SubscriptionArn=${T}`],
   ["NextToken", "ListTopics&NextToken=abcd"],
@@ -114,7 +115,7 @@ test.each([
   ["too long", `${PUBLISH}${"x".repeat(262_136)}${attribute("a")}`],
   ["Subject", `${PUBLISH}&Subject=`],
   ["Subject", `${PUBLISH}&Subject=a%0Ab`],
-  ["Subject", `${PUBLISH}&Subject=${"s".repeat(100)}`],
+  ["Subject", `${PUBLISH}&Subject=${"s".repeat(101)}`],
   ["default", `${PUBLISH}&MessageStructure=json&Message={"sqs":"a"}`],
   ["MessageDeduplicationId", `${PUBLISH}&MessageDeduplicationId=a`],
   ["MessageGroupId", `${PUBLISH}&TopicArn=${T}.fifo`],
@@ -140,7 +141,8 @@ test.each([
   ["TooManyEntriesInBatchRequest", 400, BATCH + times(11, entry)],
   ["BatchEntryIdsNotDistinct", 400, BATCH + entry(1) + entry(2, "", "e1")],
   ["InvalidBatchEntryId", 400, BATCH + entry(1, "x", "a.b")],
-  ["BatchRequestTooLong", 400, BATCH + entry(1, "") + entry(2, "x".repeat(262_145))],
+  ["BatchRequestTooLong", 400, BATCH + entry(1, "") + entry(2, "x".repeat(1_048_577))],
+  ["BatchRequestTooLong", 400, BATCH + entry(1) + entry(2, "x".repeat(262_144))],
   ["TagLimitExceeded", 400, `TagResource&ResourceArn=${T}${times(51, (at) => tag(`k${at}`, at))}`],
   ["NotFound", 404, `${PUBLISH}&TopicArn=${T}2`],
   ["NotFound", 404, `${SUBSCRIBE}&TopicArn=${T}2`],
@@ -161,7 +163,7 @@ test.each([
   ["SubscriptionLimitExceeded", 403, limitError("subscriptions")],
   ["FilterPolicyLimitExceeded", 403, limitError("filters")],
   ["AuthorizationError", 403, new KQueueyError("ACCESS_DENIED", "")],
-  ["Throttled", 429, errorWithReason("backlog-full", "the backlog of t is full")],
+  ["Throttling", 400, errorWithReason("backlog-full", "the backlog of t is full")],
   ["InternalError", 500, new TypeError("a bug")],
   ["ServiceUnavailable", 503, new KQueueyError("OUTCOME_UNKNOWN", "")],
 ])("a broker error becomes %s with status %i", (code, status, error) => {
@@ -180,6 +182,7 @@ test.each([
 
 test.each([
   ["the maximum size", `${PUBLISH}${"x".repeat(262_135)}${attribute("a")}`],
+  ["a subject of 100 characters", `${PUBLISH}&Subject=${"s".repeat(100)}`],
   ["64 attributes", PUBLISH + times(64, (at) => attribute(`a${at}`, "String. any.", at))],
   [
     "a TargetArn in another region",
@@ -206,3 +209,21 @@ test.each([
   expect(await attempt(2)).toMatchObject({ status: 200, text });
   expect((await receiveAll()) ?? []).toHaveLength(copies);
 });
+
+test.each([1_024, 1_048_576])(
+  "a MaximumMessageSize of %i limits messages and batches, and is returned only while it is set",
+  async (bytes) => {
+    const attributes = async () => (await call(`GetTopicAttributes&TopicArn=${T}`)).text;
+    const largest = "x".repeat(bytes);
+    await call(`${SET}MaximumMessageSize&AttributeValue=${bytes}`);
+    expect(await attributes()).toContain(`<key>MaximumMessageSize</key><value>${bytes}</value>`);
+    expect((await call(PUBLISH + largest)).text).toContain("Message too long");
+    expect((await call(BATCH + entry(1) + entry(2, largest))).text).toContain(
+      "BatchRequestTooLong",
+    );
+    await call(`${PUBLISH}&Message=${largest}`);
+    expect(await receiveAll()).toHaveLength(1);
+    await call(`${SET}MaximumMessageSize`);
+    expect(await attributes()).not.toContain("MaximumMessageSize");
+  },
+);

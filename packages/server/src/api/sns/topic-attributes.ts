@@ -1,7 +1,9 @@
 /** Converts between the attributes of an SNS topic and the broker's settings. */
+import { SNS_MESSAGE_BYTES } from "../../broker/publish/sns-size-limit.ts";
 import type { TopicChanges, TopicSummary } from "../../broker/topic-api.ts";
 import type { Members } from "../aws/input.ts";
 import type { SqsIdentity } from "../sqs/call.ts";
+import { isWithinRange } from "../sqs/limits.ts";
 import { topicArn } from "./arns.ts";
 import {
   invalidValue,
@@ -76,6 +78,13 @@ function readAttribute(name: string, text: string): TopicChanges {
     case "Partitions":
       if (/^\d{1,9}$/.test(text)) return { partitions: Number(text) };
       throw invalidValue(name, text, "a whole number");
+    case "MaximumMessageSize":
+      if (
+        text === "" ||
+        (/^[1-9]\d*$/.test(text) && isWithinRange(SNS_MESSAGE_BYTES, Number(text)))
+      )
+        return { extra: { [name]: text } };
+      throw invalidValue(name, text, `${SNS_MESSAGE_BYTES.min} to ${SNS_MESSAGE_BYTES.max}`);
     case "DeliveryPolicy":
       if (text !== "") readJsonObject(name, text);
       return { extra: { [name]: text } };

@@ -41,6 +41,8 @@ export interface Batch {
   readonly key?: string;
   /** The request id of the call if it is a batch key. */
   readonly batchKey?: string | undefined;
+  /** See `PublishOptions`. */
+  readonly snsBytes?: number | undefined;
   readonly sender: string;
   readonly address: TopicAddress;
   readonly signal: CallSignal;

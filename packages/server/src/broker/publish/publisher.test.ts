@@ -57,6 +57,23 @@ test("a node that has not applied a topic, a subscription or a setting catches u
   expect(bodiesOf(await bench.drain("q"))).toEqual(numbered("m", 3));
 });
 
+test("a node with a stale MaximumMessageSize applies the current one, and only to SNS calls", async () => {
+  const bench = await open();
+  const node = bench.cluster.follower;
+  const view = must(node.engine.replica(METADATA_GROUP), "group 0").machine.subscriptions;
+  const batch = [message("x".repeat(2_000))];
+  const publishAfterSetting = async (MaximumMessageSize: string) => {
+    const stale = view.topic("t");
+    await bench.setTopic("t", { extra: { MaximumMessageSize } });
+    vi.spyOn(view, "topic").mockReturnValueOnce(stale).mockReturnValueOnce(stale);
+    return bench.run((broker) => broker.publish(context(), "t", batch, { snsBytes: 2_000 }), node);
+  };
+  await expect(publishAfterSetting("1999")).rejects.toMatchObject({ code: "MESSAGE_TOO_LARGE" });
+  await bench.publish("t", batch);
+  await publishAfterSetting("2000");
+  expect(await bench.drain("q")).toHaveLength(2);
+});
+
 test("a publish reaches neither a deleted topic nor a queue of that name", async () => {
   const bench = await open();
   await bench.run((broker) => broker.deleteTopic(context(), "t"));

@@ -38,6 +38,7 @@ import {
   findMissingKey,
   validatePublished,
 } from "./published-message.ts";
+import { validateSnsSize } from "./sns-size-limit.ts";
 import { isSameVersion, type TopicRoute, type TopicSource } from "./topic-source.ts";
 
 /** The checksum, clocks and settings that `Publisher` uses. */
@@ -77,7 +78,7 @@ export class Publisher implements PublishApi {
     context: CallContext,
     topic: string,
     given: readonly PublishedMessage[],
-    { address = addressOf(this.#deps, topic), isAllOrNothing }: PublishOptions = {},
+    { address = addressOf(this.#deps, topic), isAllOrNothing, snsBytes }: PublishOptions = {},
   ): Promise<readonly SendResult[]> {
     const { bytes: secret } = this.#calls.secret.get();
     const isFifo = topic.endsWith(".fifo");
@@ -94,6 +95,7 @@ export class Publisher implements PublishApi {
       batchKey,
       messages,
       address,
+      snsBytes,
       sender: context.principal,
       signal: context.signal,
     };
@@ -152,7 +154,8 @@ export class Publisher implements PublishApi {
     let route =
       this.#topics.local(topic) ?? (await this.#topics.refresh(context, topic, undefined));
     for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
-      const invalid = findMissingKey(batch.messages, route);
+      const invalid =
+        validateSnsSize(batch.snsBytes, route.snsBytesMax) ?? findMissingKey(batch.messages, route);
       if (invalid === undefined) {
         const command = await encodePart(this.#deps, batch, route, from);
         if (command === undefined) throw await this.#tooManyCopies(context, topic);

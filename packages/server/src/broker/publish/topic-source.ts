@@ -6,6 +6,7 @@ import type { GroupId } from "@kqueuey/base";
 import type { QueueAttributes, QueueId, Subscription, TopicEntry } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import type { TopicCatalogue } from "../topics/topic-catalogue.ts";
+import { snsBytesMaxOf } from "./sns-size-limit.ts";
 
 /** Identifies one state of a topic. */
 export interface TopicVersion {
@@ -18,6 +19,7 @@ export interface TopicVersion {
 /** What a publish needs to know about its topic, as plain data. */
 export interface TopicRoute extends TopicVersion {
   readonly fifo: QueueAttributes["fifo"];
+  readonly snsBytesMax: number;
   readonly subscriptions: readonly Subscription[];
 }
 
@@ -56,5 +58,6 @@ export function isSameVersion(one: TopicVersion, other: TopicVersion | undefined
 
 function topicRouteOf({ entry, version, definition, subscriptions }: TopicEntry): TopicRoute {
   const { queueId, group } = entry;
-  return { queueId, group, version, fifo: definition.attributes.fifo, subscriptions };
+  const snsBytesMax = snsBytesMaxOf(definition.extra);
+  return { queueId, group, version, fifo: definition.attributes.fifo, snsBytesMax, subscriptions };
 }

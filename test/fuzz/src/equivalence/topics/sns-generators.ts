@@ -38,6 +38,21 @@ const ATTRIBUTES = onRoute(1, (choices, { topic }) => {
   ];
 });
 
+/** Every node must apply a lowered limit to the next publish. All other generated batches are far smaller. */
+const SIZE_LIMIT = onRoute(1, (choices, { topic }) => {
+  const TopicArn = topicArn(topic);
+  const bytes = 8_192 - Number(choices.newLabel().replace(/\D/g, ""));
+  const change = { AttributeName: "MaximumMessageSize", AttributeValue: String(bytes) };
+  const input = { TopicArn, Message: "x".repeat(bytes + 1), MessageGroupId: "a" };
+  return [
+    step(callText("sns:SetTopicAttributes", topic, change), async (caller) => {
+      await callSns(caller, "SetTopicAttributes", { TopicArn, ...change });
+      return callSns(caller, "Publish", input).catch(describeFailure);
+    }),
+    call("GetTopicAttributes", { TopicArn }),
+  ];
+});
+
 const TAGS = onRoute(1, ({ random }, { topic }) => {
   const ResourceArn = topicArn(topic);
   return [
@@ -115,7 +130,7 @@ export const SNS_GENERATORS: Readonly<Record<string, Generator>> = {
   "sns:CreateTopic": RECREATE_TOPIC,
   "sns:DeleteTopic": RECREATE_TOPIC,
   "sns:GetTopicAttributes": ATTRIBUTES,
-  "sns:SetTopicAttributes": ATTRIBUTES,
+  "sns:SetTopicAttributes": SIZE_LIMIT,
   "sns:GetSubscriptionAttributes": CHANGE_SUBSCRIPTION,
   "sns:SetSubscriptionAttributes": CHANGE_SUBSCRIPTION,
   "sns:TagResource": TAGS,

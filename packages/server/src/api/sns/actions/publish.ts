@@ -2,6 +2,7 @@
 import { must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { SendResult } from "../../../broker/broker.ts";
+import { SNS_MESSAGE_BYTES } from "../../../broker/publish/sns-size-limit.ts";
 import { AwsError } from "../../aws/aws-error.ts";
 import { hasMember, type Members } from "../../aws/input.ts";
 import { readEntries } from "../../sqs/actions/batch.ts";
@@ -9,21 +10,14 @@ import { SQS_LIMITS } from "../../sqs/limits.ts";
 import { readTopic, readTopicArn } from "../arns.ts";
 import type { SnsAction, SnsCall } from "../call.ts";
 import { invalidParameter } from "../errors.ts";
-import { PUBLISH_BYTES_MAX, publishedBytes, readPublishedMessage } from "../published-message.ts";
+import { publishedBytes, readPublishedMessage } from "../published-message.ts";
 
 /** Publishes one message and returns its id. */
 export const publish: SnsAction = async (call, input) => {
   const member = targetMember(input);
   const topic = readTopic(input, member);
-  if (publishedBytes(input) > PUBLISH_BYTES_MAX) {
-    throw invalidParameter(
-      "Message",
-      `Message too long. With its attributes, it can have ${PUBLISH_BYTES_MAX} bytes.`,
-    );
-  }
-  const [result] = await publishAll(call, topic, readTopicArn(call.identity, input, member), [
-    input,
-  ]);
+  const topicArn = readTopicArn(call.identity, input, member);
+  const [result] = await publishAll(call, { topic, topicArn }, [input], messageTooLong);
   return writeResult(result);
 };
 
@@ -32,12 +26,8 @@ export const publishBatch: SnsAction = async (call, input) => {
   const topic = readTopic(input);
   const entries = readEntries(input, "PublishBatchRequestEntry", SQS_LIMITS.aws);
   const inputs = entries.map((entry) => entry.input);
-  const bytes = inputs.reduce((sum, each) => sum + publishedBytes(each), 0);
-  if (bytes > PUBLISH_BYTES_MAX) {
-    const text = `The messages of a batch can have ${PUBLISH_BYTES_MAX} bytes in total. You have sent ${bytes} bytes.`;
-    throw new AwsError("SnsBatchRequestTooLong", text);
-  }
-  const results = await publishAll(call, topic, readTopicArn(call.identity, input), inputs);
+  const topicArn = readTopicArn(call.identity, input);
+  const results = await publishAll(call, { topic, topicArn }, inputs, batchTooLong);
   return {
     Successful: entries.map(({ id }, at) => ({ Id: id, ...writeResult(results[at]) })),
     Failed: [],
@@ -58,21 +48,34 @@ function targetMember(input: Members): string {
 
 function publishAll(
   call: SnsCall,
-  topic: string,
-  topicArn: string,
+  { topic, topicArn }: { readonly topic: string; readonly topicArn: string },
   inputs: readonly Members[],
+  tooLong: (reason: string) => AwsError,
 ): Promise<readonly SendResult[]> {
+  const snsBytes = inputs.reduce((sum, each) => sum + publishedBytes(each), 0);
+  const { max } = SNS_MESSAGE_BYTES;
+  if (snsBytes > max)
+    throw tooLong(
+      `${snsBytes} bytes, including attributes, exceed the highest possible MaximumMessageSize of ${max}`,
+    );
   const messages = inputs.map((input) => readPublishedMessage(call, input, topic));
   const address = { topicArn, baseUrl: call.origin };
   return call.broker
-    .publish(call.context, topic, messages, { address, isAllOrNothing: true })
-    .catch(throwLimitAsThrottled);
+    .publish(call.context, topic, messages, { address, isAllOrNothing: true, snsBytes })
+    .catch((error: unknown) => {
+      if (!KQueueyError.is(error)) throw error;
+      if (error.code === "MESSAGE_TOO_LARGE") throw tooLong(error.message);
+      // A topic's limits on message groups and deduplication ids clear with time, so the SDK should retry.
+      throw error.code === "LIMIT_REACHED" ? new AwsError("Throttling", error.message) : error;
+    });
 }
 
-/** A topic's limits on message groups and deduplication ids clear with time, so the SDK should retry. */
-function throwLimitAsThrottled(error: unknown): never {
-  const isLimit = KQueueyError.is(error) && error.code === "LIMIT_REACHED";
-  throw isLimit ? new AwsError("Throttled", error.message) : error;
+function messageTooLong(reason: string): AwsError {
+  return invalidParameter("Message", `Message too long: ${reason}.`);
+}
+
+function batchTooLong(reason: string): AwsError {
+  return new AwsError("SnsBatchRequestTooLong", `The batch is too long: ${reason}.`);
 }
 
 function writeResult(given: SendResult | undefined): Members {
