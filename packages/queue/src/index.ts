@@ -354,6 +354,11 @@ export {
   encodeTopicBarrier,
 } from "./format/topics/subscription-commands.ts";
 export {
+  type UndeliverableCause,
+  undeliverableCauseOf,
+  undeliverableReason,
+} from "./format/topics/undeliverable-cause.ts";
+export {
   countDeliveredCopies,
   countFollowUpCopies,
   countPublishedCopies,

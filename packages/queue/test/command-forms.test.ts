@@ -104,6 +104,7 @@ publish                         80     d6233ca0  7              4           [53]
 publishFifo                     96     f1f70033  7              2           [78]          3
 discardCopies                   26     fe0244a9  7              4096        []            3
 deliver, copies                 174    e89e6bc3  7              2           [81 136]      6
+deliver, copy with a reason     106    960360ee  8              1           [60]          6
 deliver, notification           106    aea5c1e5  7              1           [88]          6
 settleShipment, unsuitable      23     56ee8fed  7              1           []            3
 recall, forbidden               33     94eff589  7              1           []            3

@@ -180,6 +180,16 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
       arriving(queue),
     ),
   ),
+  "deliver, copy with a reason": command(
+    deliver(
+      1,
+      arriving(queue, {
+        originSequence: 2,
+        copy: { distance: 1, isDeadLetter: true },
+        failure: "why",
+      }),
+    ),
+  ),
   "deliver, notification": command(
     deliver(
       1,

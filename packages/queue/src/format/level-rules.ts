@@ -79,6 +79,8 @@ const RULES = {
   movesSelectSources: [0, 0, 0, 0, 0, 1, 1],
   /** An update of a remote queue removes a dead-letter policy whose target has been deleted. */
   dropsDeletedDeadLetterTarget: [0, 0, 0, 0, 0, 1, 1],
+  /** A `deliver` can have the failure reasons of the dead letters of subscriptions. */
+  explainsUndeliverableCopies: [0, 0, 0, 0, 0, 0, 1],
 
   // Schedules
   /** Schedules are stored with their queues, so leaving this level starts their handover to group 0. */

@@ -5,6 +5,7 @@
 
 import type { GroupId } from "@kqueuey/base";
 import type { Lane, OutboxMessage, TransferTarget } from "@kqueuey/queue";
+import { firstLevelWith, undeliverableReason } from "@kqueuey/queue";
 import type { Destinations, Offer } from "./destinations.ts";
 import type { LaneTargetsDeps } from "./lane-targets.ts";
 import type { Shipment } from "./shipment-bodies.ts";
@@ -16,6 +17,8 @@ interface ShipmentAddressesDeps {
   readonly destinations: Destinations;
   readonly subscriptions: Pick<SubscriptionLanes, "offerOf" | "recordRefusal">;
 }
+
+const REASONS_LEVEL = firstLevelWith("explainsUndeliverableCopies");
 
 /** The addresses of the shipments of one period of leadership. */
 export class ShipmentAddresses {
@@ -74,8 +77,19 @@ export class ShipmentAddresses {
       if (message === undefined || offer === "omitted") return undefined;
       if (offer === "queue") return message;
       const target = typeof offer === "number" ? offer : offer.queueId;
-      return { ...message, envelope: { ...message.envelope, target } };
+      const failure = this.#failureOf(message);
+      return { ...message, envelope: { ...message.envelope, target, failure } };
     });
+  }
+
+  /** The dead letter of a subscription gets its reason here, because only group 0 has the subscribed queue's name. */
+  #failureOf({ target, envelope }: OutboxMessage): string {
+    const cause = envelope.copy?.cause;
+    if (cause === undefined) return envelope.failure;
+    const metadata = this.#deps.node.metadata();
+    if (metadata === undefined || metadata.level < REASONS_LEVEL) return "";
+    const lane = metadata.subscriptions.lane(target);
+    return lane === undefined ? "" : undeliverableReason(cause, lane.subscription.queue);
   }
 
   /** Records that a partition has turned a message away. Returns true if it can go on to a newer one at once. */

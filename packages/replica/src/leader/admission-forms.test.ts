@@ -88,6 +88,7 @@ publish                         6        STORAGE_FULL     direct
 publishFifo                     6        STORAGE_FULL     direct
 discardCopies                   6        admitted         direct
 deliver, copies                 6        STORAGE_FULL     direct
+deliver, copy with a reason     7        STORAGE_FULL     direct
 deliver, notification           6        STORAGE_FULL     direct
 settleShipment, unsuitable      6        admitted         direct
 recall, forbidden               6        admitted         direct

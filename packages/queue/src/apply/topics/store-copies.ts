@@ -22,6 +22,7 @@ import type { QueueState } from "../../state/queue.ts";
 import { recordCopy } from "../../state/statistics/fates.ts";
 import { NO_GROUP_KEY } from "../dead-letters/dead-letter.ts";
 import { raiseLevelFor } from "../levels/raise-level.ts";
+import { storeFailure } from "../limits/memory-cap.ts";
 import { restartRetention } from "../messages/retention.ts";
 import { appendMessage, openPage, putDue } from "../messages/state-transitions.ts";
 import { joinTenant } from "../order/fair.ts";
@@ -104,6 +105,7 @@ function store(core: Core, queue: QueueState, row: CopyRow, published: Measured)
   recordCopy(queue, message.topic, message.sequence + row.distance);
   if (hasEnvelope) setNotification(page, slot, row);
   else if (subscription !== 0) setNotification(page, slot, { subscription, distance: NO_ENVELOPE });
+  if (row.failure !== "") storeFailure(core, page, slot, row.failure);
   if (queue.fifo !== undefined) joinGroup(core.pool, page, slot, groupKey ?? NO_GROUP_KEY);
   else if (groupKey !== undefined) joinTenant(core, page, slot, groupKey);
   const publishedAt = core.now - message.ageMs;

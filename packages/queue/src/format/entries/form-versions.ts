@@ -150,9 +150,13 @@ export function raiseLevelVersion(command: Uint8Array, fields: number): number {
   return entryVersionOfLevel(command[fields] ?? 0);
 }
 
-/** A `deliver` needs version 6 if a message uses job control, and version 7 for a moved slot or as a `complete` does. */
+/**
+ * A `deliver` needs version 6 if a message uses job control, version 7 for a moved slot or as a `complete` does, and
+ * version 8 if a copy has a failure reason.
+ */
 export function deliverVersion(command: Uint8Array, fields: number): number {
   const { messages, copies } = readDeliver(new ByteReader(command, fields));
+  if (copies?.failures !== undefined) return 8;
   if (messages.length > SHIPMENT_MESSAGES_MAX) return 7;
   if (copies !== undefined || messages.some((each) => each?.envelope.notification ?? each?.publish))
     return 7;

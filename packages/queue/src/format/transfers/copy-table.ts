@@ -2,19 +2,25 @@
  * The table with which a `deliver` ends if its shipment has copies of published messages. It has the body of each
  * message once, and a row of a fixed size for each copy, which is decoded without an allocation.
  *
- *     table    u16 count · published messages · u16 count · rows, by ascending position
+ *     table    u16 count · published messages · u16 count · rows, by ascending position · [u16 count · failures]
  *     message  u8 flags · u48 topic · u48 sequence · u48 age · [16 bytes group key] · body record
  *     row      u16 position in the shipment · u16 index of the message · u48 target queue
  *              u16 distance, plus 32,768 for a dead letter and 16,384 more if that is raw
  *              u48 subscription, or 0 for a raw copy that is not a dead letter
+ *     failure  u16 position · text
+ *
+ * A failure gives the reason of the copies from its position up to that of the next failure, so the dead letters of a
+ * lane share one text. Failures need feature level 7.
  */
 
-import type { ByteReader, ByteWriter } from "@kqueuey/base";
+import { type ByteReader, type ByteWriter, encodeUtf8 } from "@kqueuey/base";
 import type { Notification } from "../envelopes/notification.ts";
 import { ID_END } from "../ids.ts";
 import type { Key } from "../keys.ts";
 import { KEY_WORDS } from "../keys.ts";
+import { FAILURE_BYTES_MAX } from "../limits.ts";
 import { walkBodyRecord } from "../messages/body-record.ts";
+import type { UndeliverableCause } from "../topics/undeliverable-cause.ts";
 
 const FIFO = 1;
 const GROUPED = 2;
@@ -38,6 +44,8 @@ export interface CopyFields {
     | {
         readonly distance: number;
         readonly isDeadLetter: boolean;
+        /** The cause of a dead letter. The table stores only the failure reason that the courier derives from it. */
+        readonly cause?: UndeliverableCause | undefined;
         /** The subscription of a dead letter that has no notification. */
         readonly subscription?: number | undefined;
       }
@@ -47,7 +55,7 @@ export interface CopyFields {
 }
 
 interface MessageToWrite {
-  readonly envelope: CopyFields;
+  readonly envelope: CopyFields & { readonly failure: string };
   readonly record: Uint8Array;
 }
 
@@ -63,23 +71,35 @@ export interface SharedMessage extends Pick<CopyFields, "isFifo" | "ageMs" | "gr
 export interface CopyTable {
   readonly messages: readonly SharedMessage[];
   readonly rows: Uint8Array;
+  /** The failure reasons, by the position of the first copy to which each applies. */
+  readonly failures: ReadonlyMap<number, string> | undefined;
 }
 
 /** A cursor over the rows of a table. It decodes only the fields that are read. */
 export class CopyRow {
   readonly #view: DataView;
   readonly #end: number;
+  readonly #failures: CopyTable["failures"];
   #at = -ROW_BYTES;
+  #failure = "";
 
-  constructor({ rows }: CopyTable) {
+  constructor({ rows, failures }: CopyTable) {
     this.#view = new DataView(rows.buffer, rows.byteOffset, rows.length);
     this.#end = rows.length;
+    this.#failures = failures;
   }
 
   /** Moves to the next row, or returns false at the end. */
   next(): boolean {
     this.#at += ROW_BYTES;
-    return this.#at + ROW_BYTES <= this.#end;
+    if (this.#at + ROW_BYTES > this.#end) return false;
+    this.#failure = this.#failures?.get(this.position) ?? this.#failure;
+    return true;
+  }
+
+  /** The failure reason, or "" if there is none. */
+  get failure(): string {
+    return this.#failure;
   }
 
   get position(): number {
@@ -149,6 +169,25 @@ export function writeCopyTable(
     );
     writer.u48(envelope.notification?.subscription ?? subscription);
   }
+  writeFailures(writer, messages);
+}
+
+function writeFailures(
+  writer: ByteWriter,
+  messages: readonly (MessageToWrite | undefined)[],
+): void {
+  const failures: [position: number, text: string][] = [];
+  for (let position = 0, current = ""; position < messages.length; position++) {
+    const envelope = messages[position]?.envelope;
+    if (envelope?.copy === undefined || envelope.failure === current) continue;
+    current = envelope.failure;
+    failures.push([position, current]);
+  }
+  if (failures.length > 0) writer.u16(failures.length);
+  for (const [position, text] of failures) {
+    writer.u16(position);
+    writer.text(text);
+  }
 }
 
 /** Returns the first copy of each published message, and for every copy the index of its message among those. */
@@ -184,15 +223,33 @@ export function readCopyTable(reader: ByteReader, others: readonly unknown[]): C
   if (count > others.length) reader.fail();
   const messages: SharedMessage[] = [];
   while (messages.length < count && reader.ok) messages.push(readShared(reader));
-  const table = { messages, rows: reader.raw(reader.u16() * ROW_BYTES) };
-  if (table.rows.length === 0) reader.fail();
+  const rows = reader.raw(reader.u16() * ROW_BYTES);
+  if (rows.length === 0) reader.fail();
+  const table = { messages, rows, failures: readFailures(reader) };
+  let failuresWithoutRow = table.failures?.size ?? 0;
   for (let row = new CopyRow(table), least = 0; row.next(); least = row.position + 1) {
     const { position, target, distance } = row;
     const isFree = position >= least && position < others.length && others[position] === undefined;
     const sequence = (messages[row.index]?.sequence ?? ID_END) + distance;
     if (!isFree || target === 0 || distance === 0 || sequence >= ID_END) reader.fail();
+    if (table.failures?.has(position)) failuresWithoutRow -= 1;
   }
+  if (failuresWithoutRow > 0) reader.fail();
   return table;
+}
+
+function readFailures(reader: ByteReader): CopyTable["failures"] {
+  if (reader.remaining === 0) return undefined;
+  const failures = new Map<number, string>();
+  for (let left = reader.u16(), least = 0; left > 0 && reader.ok; left--) {
+    const position = reader.u16();
+    const text = reader.text();
+    if (position < least || encodeUtf8(text).length > FAILURE_BYTES_MAX) reader.fail();
+    failures.set(position, text);
+    least = position + 1;
+  }
+  if (failures.size === 0) reader.fail();
+  return failures;
 }
 
 function readShared(reader: ByteReader): SharedMessage {

@@ -49,7 +49,8 @@ export function envelopeOfCopy(copy: Located, nowMs: number): Envelope {
   const distance = distanceOf(copy);
   const group = page.group(slot);
   const hasEnvelope = (page.leaseMs(slot) & HAS_ENVELOPE) !== 0;
-  const isDeadLetter = causeOf(copy) !== undefined;
+  const cause = causeOf(copy);
+  const isDeadLetter = cause !== undefined;
   return {
     target: page.targetQueue(slot),
     isFifo: queue.fifo !== undefined,
@@ -64,6 +65,7 @@ export function envelopeOfCopy(copy: Located, nowMs: number): Envelope {
     copy: {
       distance,
       isDeadLetter,
+      cause,
       subscription: isDeadLetter && !hasEnvelope ? subscriptionOf(copy) : undefined,
     },
     notification: hasEnvelope ? { subscription: subscriptionOf(copy), distance } : undefined,

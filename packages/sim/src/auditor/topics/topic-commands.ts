@@ -53,6 +53,7 @@ export interface ShippedCopy extends AuditedRecord {
   readonly group: string;
   readonly ageMs: number;
   readonly isDeadLetter: boolean;
+  readonly failure: string;
 }
 
 /** The fields of a decoded command of either kind. */
@@ -129,15 +130,23 @@ export function readCopies(reader: ByteReader, readBody: () => AuditedRecord): S
     const group = (flags & HAS_GROUP) === 0 ? "" : toHex(reader.raw(KEY_BYTES));
     return { topic, sequence, ageMs, group, ...readBody() };
   });
-  return Array.from({ length: reader.u16() }, () => {
-    // No rule of the target depends on the copy's position in the shipment, or on the subscription in its envelope.
-    reader.skip(2);
+  const rows = Array.from({ length: reader.u16() }, () => {
+    const position = reader.u16();
     const message = must(messages[reader.u16()], "a message for each copy");
     const [target, word] = [reader.u48(), reader.u16()];
+    // No rule of the target depends on the subscription.
     reader.skip(6);
     const sequence = message.sequence + (word % DISTANCE_END);
-    return { ...message, sequence, target, isDeadLetter: word >= IS_DEAD_LETTER };
+    return { ...message, position, sequence, target, isDeadLetter: word >= IS_DEAD_LETTER };
   });
+  const failures = Array.from({ length: reader.remaining === 0 ? 0 : reader.u16() }, () => ({
+    from: reader.u16(),
+    text: reader.text(),
+  }));
+  return rows.map((row) => ({
+    failure: failures.findLast(({ from }) => from <= row.position)?.text ?? "",
+    ...row,
+  }));
 }
 
 function readSettings(reader: ByteReader): SubscriptionSettings {

@@ -7,6 +7,7 @@ import type { TextsByName } from "../attribute-reader.ts";
 import { MOVED } from "../fifo-rules.ts";
 import type { Envelope, LaneRange } from "../group-commands.ts";
 import { NO_OPTIONS, type SendOptions } from "../jobs/job-commands.ts";
+import { storeFailure } from "../jobs/job-rules.ts";
 import { JobStore } from "../jobs/job-store.ts";
 import type { Message, Moment, Queue } from "../model.ts";
 import { type AuditedOutcome, done, rejected } from "../outcome.ts";
@@ -22,6 +23,7 @@ export interface Offer {
   readonly index: number;
   readonly result: Result;
   readonly isDeadLetter: boolean;
+  readonly failure: string;
   readonly options: SendOptions;
   /** The record in the queue, if the copy was stored. */
   readonly message: Message | undefined;
@@ -112,7 +114,7 @@ export class TopicRules {
 
   /** Stores a copy from a new shipment, unless its queue refuses it. */
   offer(copy: ShippedCopy, at: Moment): void {
-    const { body, bytes, offset, group, isDeadLetter } = copy;
+    const { body, bytes, offset, group, isDeadLetter, failure } = copy;
     const options = optionsOf(copy);
     const id = messageIdOf(copy.topic, copy.sequence);
     const queue = this.#rules.queues.get(copy.target);
@@ -121,7 +123,8 @@ export class TopicRules {
     if (queue !== undefined && result === "stored")
       this.#store.store(queue, { ...options, id, body, bytes, offset, group }, at);
     const message = this.#rules.messages[position];
-    this.offers.push({ id, index: at.index, result, isDeadLetter, options, message });
+    if (message !== undefined) storeFailure(message, failure);
+    this.offers.push({ id, index: at.index, result, isDeadLetter, failure, options, message });
   }
 
   #resultIn(queue: Queue, copy: ShippedCopy, at: Moment): Result {

@@ -1,9 +1,10 @@
 /**
  * Checks the end of every copy. A delivered or dead-lettered copy has arrived once and unchanged, in a queue that its
  * subscription named and that permitted it. A dropped copy has arrived nowhere. A copy misses its queue only for a
- * cause that was true at some time after its publish, and is dropped only if no dead-letter queue could take it.
+ * cause that was true at some time after its publish, and is dropped only if no dead-letter queue could take it. Only a
+ * dead letter has a failure reason, which states that cause.
  */
-import type { Copy, Diversion } from "../../auditor/topics/topic-model.ts";
+import type { Cause, Copy, Diversion } from "../../auditor/topics/topic-model.ts";
 import {
   type Arrival,
   describeCopy,
@@ -15,6 +16,15 @@ import {
 
 /** While the cluster is calm, every node knows a change of group 0 within this time. */
 const CATALOGUE_LAG_MS = 300;
+
+/** The words with which a failure reason states each cause of a dead letter. */
+const CAUSE_WORDS: Readonly<Partial<Record<Cause, RegExp>>> = {
+  "target-gone": / did not exist$/,
+  forbidden: / did not permit /,
+  full: / was full$/,
+  overflow: / was full$/,
+  unsuitable: / refused the size /,
+};
 
 /** Pairs the copies of all topics with the arrivals in all queues. */
 export const copyFate: TopicCheck = {
@@ -30,6 +40,7 @@ export const copyFate: TopicCheck = {
         checkArrivals(facts, copy),
         checkResults(facts, copy),
         ...copy.diversions.map((diversion) => checkDiversion(facts, copy, diversion)),
+        checkReasons(facts, copy),
       ];
       const what = problems.find((each) => each !== undefined);
       if (what !== undefined) yield `${describeCopy(copy)} ${what}`;
@@ -90,6 +101,18 @@ function checkDiversion(facts: TopicFacts, copy: Copy, diversion: Diversion): st
   if (!isDropped || isDeadLetter) return undefined;
   const mayDrop = facts.hadTarget({ copy, isDeadLetter: true }, period, ({ isOpen }) => !isOpen);
   return mayDrop ? undefined : `${event}, and was dropped despite its dead-letter queue`;
+}
+
+/** A dead letter has no reason if its courier has not seen feature level 7 yet. */
+function checkReasons({ offers }: TopicFacts, copy: Copy): string | undefined {
+  const cause = copy.diversions[0]?.cause;
+  const words = cause && CAUSE_WORDS[cause];
+  const wrong = offers
+    .get(idOf(copy))
+    ?.find(
+      ({ failure, isDeadLetter }) => failure !== "" && !(isDeadLetter && words?.test(failure)),
+    );
+  return wrong && `has the cause ${cause ?? "none"}, but the failure reason "${wrong.failure}"`;
 }
 
 function wasFull({ publication, subscription }: Copy): boolean {

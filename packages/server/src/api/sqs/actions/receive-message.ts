@@ -1,6 +1,6 @@
 /** The SQS ReceiveMessage action. */
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
-import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import { KQueueyError } from "@kqueuey/contract";
 import type {
   Delivery,
   MessageAttribute,
@@ -11,6 +11,7 @@ import { hasAllowedCharacters } from "../../aws/characters.ts";
 import { type Members, optionalInteger, optionalString } from "../../aws/input.ts";
 import { replaceForbidden } from "../../aws/xml.ts";
 import type { SqsAction, SqsCall } from "../call.ts";
+import { withReason } from "../dead-letter-attributes.ts";
 import { invalidParameter } from "../errors.ts";
 import { isWithinRange, type SqsLimits } from "../limits.ts";
 import { attributesDigest, hexOf, isBinary } from "../protocol/message-digest.ts";
@@ -136,19 +137,6 @@ function writeMessage(call: SqsCall, message: ReceivedMessage, selections: Selec
           MessageAttributes: writeMessageAttributes(attributes),
         }),
   };
-}
-
-const REASON_ATTRIBUTE = "DeadLetterReason";
-
-/** Adds a dead-lettered message's last error as a message attribute, because SQS has no field for it. */
-function withReason(message: ReceivedMessage): readonly MessageAttribute[] {
-  const { attributes, deadLetterSource, lastFailure } = message;
-  if (deadLetterSource === undefined || lastFailure === undefined) return attributes;
-  // Stay within the attribute limit, so that the message can be sent again exactly as it was received.
-  const isFull = attributes.length >= RELAXED_LIMITS.attributesPerMessage.max;
-  if (isFull || attributes.some(({ name }) => name === REASON_ATTRIBUTE)) return attributes;
-  const value = encodeUtf8(replaceForbidden(lastFailure));
-  return [...attributes, { name: REASON_ATTRIBUTE, type: "String", value }];
 }
 
 const lossyDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
