@@ -47,6 +47,8 @@ const RULES = {
   // Leases
   /** A worker can end a lease without using up an attempt. */
   canPostpone: [0, 0, 0, 0, 0, 1, 1],
+  /** The origin row of a message counts how often workers have postponed it. */
+  countsPostponements: [0, 0, 0, 0, 0, 0, 1],
   /** An expired lease can still be renewed during the backoff that follows it. */
   renewsDuringBackoff: [0, 0, 0, 0, 0, 1, 1],
   /** The outcome of a receive says which messages are on their last attempt. */
