@@ -66,9 +66,13 @@ export class Unavailable extends Error {
 
 /** A failed attempt. The worker stores it as `outcome: detail`, such as `exit code 1: no such user`. */
 export class JobFailure extends Error {
-  constructor(outcome: string, detail = "") {
+  /** The application's stack trace, which the client stores instead of the frames of this process. */
+  readonly foreignStack: string | undefined;
+
+  constructor(outcome: string, detail = "", foreignStack?: string) {
     super(detail);
     this.name = outcome;
+    this.foreignStack = foreignStack;
     // The frames of this process say nothing about the job, and a queue with history would store them.
     this.stack = "";
   }
