@@ -86,6 +86,7 @@ export {
   encodeSetQueue,
   encodeStartMove,
   encodeTombstone,
+  encodeTombstoneEarlier,
   encodeUndelivered,
 } from "./format/commands/command-encoders.ts";
 export {

@@ -85,6 +85,7 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
     leases: [...leases, [5, 8]],
     usesRanges: true,
   }),
+  tombstoneEarlier: command({ op: "tombstone", queue, leases, acceptsEarlier: true }),
   extend: command({ op: "extend", queue, leases }),
   "extend, reviving": command({ op: "extend", queue, leases, revives: true, id: "a" }),
   release: command({ op: "release", queue, leases }),

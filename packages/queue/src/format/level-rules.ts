@@ -53,6 +53,10 @@ const RULES = {
   renewsDuringBackoff: [0, 0, 0, 0, 0, 1, 1],
   /** The outcome of a receive says which messages are on their last attempt. */
   reportsLastAttempts: [0, 0, 0, 0, 0, 1, 1],
+  /** `tombstoneEarlier` exists, so a message that takes another's position records its lowest fencing token. */
+  acceptsEarlierReceipts: [0, 0, 0, 0, 0, 0, 1],
+  /** Every node reads receipt handles in the alphabet of Amazon SQS. */
+  readsSqsHandles: [0, 0, 0, 0, 0, 0, 1],
 
   // Bounds on the work of one entry
   /** The time until which a message group is parked is replicated, so an entry can leave groups to the next. */

@@ -95,6 +95,7 @@ function readOptions(input: Members, queue: string, limits: SqsLimits): ReceiveO
   }
   return {
     maxMessages,
+    usesSqsHandles: true,
     ...(visibilitySeconds === undefined ? {} : { visibilityTimeoutMs: visibilitySeconds * 1_000 }),
     ...(waitSeconds === undefined ? {} : { waitMs: waitSeconds * 1_000 }),
     ...(inFlightMax === undefined ? {} : { inFlightMax }),
