@@ -24,7 +24,7 @@ import { raiseLevelFor } from "../levels/raise-level.ts";
 import { holdGroup } from "../limits/delivery-limits.ts";
 import { dropsDetail, storeFailure } from "../limits/memory-cap.ts";
 import { isCancelled, recordFailedAttempt } from "../messages/job-index.ts";
-import { restartRetention } from "../messages/retention.ts";
+import { countPostponement, restartRetention } from "../messages/retention.ts";
 import { detach } from "../messages/state-transitions.ts";
 import { policyDelayMs, retryAfter } from "./retry.ts";
 import { checkLease, completeSettle, hasLeaseEnded, settle, uncountReceive } from "./settle.ts";
@@ -136,6 +136,7 @@ function postpone(core: Core, message: Located, { ms, holdGroupMs }: JobRelease)
   detach(core, page, slot);
   uncountReceive(page, slot);
   restartRetention(core, message, core.now + ms);
+  if (core.rules.countsPostponements) countPostponement(message);
   const isDelayed = retryAfter(core, page, slot, ms);
   // The receive count may be 0 again, so a change of the queue's delay would take this for the initial delay.
   if (isDelayed && page.queue.fifo !== undefined) page.setFlag(slot, FLAG_BACKOFF);
