@@ -36,7 +36,7 @@ export interface CliContext {
    * Marks the process as a long-running service. From then on SIGHUP, SIGUSR1 and SIGUSR2 call `reload`, a closed
    * standard output no longer ends the process, and the exit of a parent npm process does.
    */
-  readonly becomeService: (reload: () => void) => void;
+  readonly becomeService: (reload: () => void, worker?: WorkerHooks) => void;
   /** The client addresses of the `kqueuey dev` cluster that runs in the current folder, if there is one. */
   readonly devCluster?: () => readonly string[] | undefined;
   /** A monotonic clock in milliseconds. */
@@ -45,6 +45,18 @@ export interface CliContext {
   readonly mainPath: string;
   /** The name or path with which the user starts the standalone archive. Undefined in other installations. */
   readonly launcher?: string;
+}
+
+/** Connects the process to a service that holds leases, which an abrupt exit or a blocked event loop would lose. */
+export interface WorkerHooks {
+  /** Writes to standard error without blocking. */
+  err(text: string): void;
+  /** Resolves when the buffered output has been written, or its reader has stalled. */
+  flushed(): Promise<unknown>;
+  /** Called on a second request to stop, a few seconds before the process exits. */
+  forceStop(): void;
+  /** Called on Ctrl-Z, which no longer suspends the process. */
+  suspendIgnored(): void;
 }
 
 /** The options with which a command creates its client. */

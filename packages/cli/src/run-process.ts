@@ -4,11 +4,12 @@ import { closeSync, fstatSync, openSync, readFileSync, writeSync } from "node:fs
 import { extname } from "node:path";
 import { createInterface } from "node:readline";
 import type { Writable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
 import { isatty } from "node:tty";
 import { fileURLToPath } from "node:url";
 import { createClient, linesOf } from "@kqueuey/client";
 import { DEV_FOLDER, DEV_STATE, runningEndpoints } from "./dev/state-file.ts";
-import type { CliContext } from "./environment.ts";
+import type { CliContext, WorkerHooks } from "./environment.ts";
 import { EXIT_CODE } from "./errors/exit-code.ts";
 import { isInteractive } from "./process/interactive.ts";
 import { takeLauncherVariables } from "./process/launcher.ts";
@@ -18,31 +19,52 @@ import { runCli } from "./program.ts";
 
 /** Reloads the configuration files. Set only after the command has called `becomeService`, as `serve` and `dev` do. */
 let reload: (() => void) | undefined;
+/** Set only by `kqueuey work`. */
+let worker: WorkerHooks | undefined;
 
 const stopping = new AbortController();
 // Every call in flight listens to this signal, so many listeners are not a leak.
 setMaxListeners(0, stopping.signal);
 
-/** Requests a graceful stop. A second request, such as a second Ctrl-C, exits immediately. */
-function stop(reason: string): void {
-  if (stopping.signal.aborted) process.exit(EXIT_CODE.interrupted);
-  stopping.abort(reason);
+/** Signals within this time are one request. A launcher such as npm forwards the Ctrl-C that this process also gets. */
+const REPEATED_SIGNAL_MS = 1_000;
+/** How long a worker has to return its jobs after a second request to stop. */
+const FORCED_STOP_MS = 3_000;
+
+let firstSignalMs: number | undefined;
+
+/** Requests a graceful stop. A second request, such as a second Ctrl-C, exits without waiting for running work. */
+function stop(signal: NodeJS.Signals): void {
+  const nowMs = performance.now();
+  firstSignalMs ??= nowMs;
+  stopping.abort(signal);
+  if (nowMs - firstSignalMs < REPEATED_SIGNAL_MS) return;
+  if (worker === undefined) process.exit(EXIT_CODE.interrupted);
+  process.exitCode = EXIT_CODE.interrupted;
+  setTimeout(() => process.exit(), FORCED_STOP_MS).unref();
+  worker.forceStop();
 }
 
 function listenToSignals(): void {
   for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => stop(name));
   process.on("SIGHUP", () => {
-    if (reload === undefined || isTerminalLost()) stop("SIGHUP");
+    if (reload === undefined) stop("SIGHUP");
+    // Closing the terminal of a service that is already stopping does not cut its shutdown short.
+    else if (isTerminalLost()) stopping.abort("SIGHUP");
     else reload();
   });
   // Without listeners, SIGUSR1 makes Node open its debugger port and SIGUSR2 terminates the process.
   for (const name of ["SIGUSR1", "SIGUSR2"] as const) process.on(name, () => reload?.());
   // A node started by `kqueuey dev` stops when the launcher exits, even if the launcher was killed.
   if (process.connected) {
-    process.on("disconnect", () => {
-      if (!stopping.signal.aborted) stop("the parent process exited");
-    });
+    process.on("disconnect", () => stopping.abort("the parent process exited"));
   }
+}
+
+/** By default, these signals would end or suspend a worker, and each expired lease would use an attempt of its job. */
+function listenToWorkerSignals(hooks: WorkerHooks): void {
+  process.on("SIGQUIT", () => stop("SIGQUIT"));
+  process.on("SIGTSTP", () => hooks.suspendIgnored());
 }
 
 /** How often a long-running command that npm started checks whether npm is still running. */
@@ -55,7 +77,7 @@ function stopWhenParentExits(): void {
   const timer = setInterval(() => {
     if (!parentWatch.hasExited) return;
     clearInterval(timer);
-    if (!stopping.signal.aborted) stop("the process that started this one exited");
+    stopping.abort("the process that started this one exited");
   }, PARENT_CHECK_INTERVAL_MS);
   timer.unref();
 }
@@ -160,7 +182,8 @@ const context: CliContext = {
   },
   outTaken: () => outputFlushed(output, stopping.signal),
   err: (text) => {
-    process.stderr.write(text);
+    if (worker === undefined) process.stderr.write(text);
+    else worker.err(text);
   },
   outIsTerminal: process.stdout.isTTY === true,
   errIsTerminal: process.stderr.isTTY === true,
@@ -185,8 +208,10 @@ const context: CliContext = {
       ...(onWaiting === undefined ? {} : { onWaiting }),
     }),
   signal: stopping.signal,
-  becomeService: (listener) => {
+  becomeService: (listener, hooks) => {
     reload = listener;
+    worker = hooks;
+    if (hooks !== undefined) listenToWorkerSignals(hooks);
     stopWhenParentExits();
   },
   devCluster: () => runningEndpoints(`${DEV_FOLDER}/${DEV_STATE}`),
@@ -196,10 +221,16 @@ const context: CliContext = {
 
 /** How long open handles, such as the sockets of a failed node, may delay the exit of a finished process. */
 const LINGER_MS = 1_000;
+/** How long a worker that has settled its jobs waits for a slow reader of their output. */
+const WORKER_FLUSH_MS = 5_000;
 
 /** Runs the command. A top-level await would deadlock in the bundle, where the commands import from this chunk. */
 export async function runProcess(): Promise<void> {
-  process.exitCode = await runCli(process.argv.slice(2), context);
+  const exitCode = await runCli(process.argv.slice(2), context);
+  // A forced stop has already set its own code.
+  process.exitCode ??= exitCode;
+  if (worker !== undefined)
+    await Promise.race([worker.flushed(), sleep(WORKER_FLUSH_MS, undefined, { ref: false })]);
   // Wait until the output has been read, except in `serve` and `dev`, whose shutdown must not depend on a reader.
   if (reload === undefined) await outputFlushed(output, stopping.signal);
   // The IPC channel to `kqueuey dev` would keep the process alive.
