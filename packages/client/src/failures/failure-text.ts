@@ -29,16 +29,18 @@ const ERRORS_MAX = 5;
  * accepts any thrown value and never throws.
  */
 export function failureText(error: unknown): string {
-  let text = summarise(error);
-  for (const [secret, replacement] of SECRETS) text = text.replace(secret, replacement);
-  return truncateFailure(text);
+  return truncateFailure(redact(summarise(error)));
 }
 
-/** Returns the frames of an error's stack trace without its message, which may hold secrets. It never throws. */
+/**
+ * Returns the frames of an error's stack trace without its message, which may hold secrets. It never throws. An error
+ * from another program, as in `kqueuey work`, has that program's trace in `foreignStack`, which is redacted instead.
+ */
 export function stackFrames(error: unknown): string | undefined {
   try {
     if (!isRecord(error)) return undefined;
-    const { stack, message } = error;
+    const { stack, message, foreignStack } = error;
+    if (typeof foreignStack === "string") return redact(foreignStack.slice(0, STACK_LENGTH_MAX));
     if (typeof stack !== "string") return undefined;
     const rest = typeof message === "string" ? stack.replace(message, "") : stack;
     return rest
@@ -49,6 +51,10 @@ export function stackFrames(error: unknown): string | undefined {
     // A getter or proxy trap threw.
     return undefined;
   }
+}
+
+function redact(text: string): string {
+  return SECRETS.reduce((rest, [secret, replacement]) => rest.replace(secret, replacement), text);
 }
 
 /** Joins the descriptions of an error and its causes, and skips those that the text already contains. */
