@@ -16,6 +16,7 @@ import { inheritedEnvironment, traceContext } from "./job-metadata.ts";
 import type { JobOutput } from "./job-output.ts";
 import { OutageMonitor } from "./outage-monitor.ts";
 import { createWorkLog, type WorkLog } from "./work-log.ts";
+import { becomeWorker, type WorkerHost } from "./worker-host.ts";
 
 const ATTRIBUTES_MAX = 10;
 
@@ -40,12 +41,11 @@ interface WorkerDeps {
 /** Processes jobs, and resolves after the graceful shutdown. */
 export async function runWorker(context: CliContext, options: WorkCommandOptions): Promise<void> {
   const log = createWorkLog(context, options.queue, options.json === true);
-  const application = openApplication(context, options, log);
+  const application = openApplication(context, options, log, becomeWorker(context, log));
   const close = (): void => application.close();
   // A second signal exits the process without returning here.
   process.once("exit", close);
   try {
-    context.becomeService(() => undefined);
     await withClient(context, options, async (client) => {
       await checkQueue(client, options.queue, context.signal);
       await processJobs(context, { client, application, log }, options);
@@ -60,9 +60,10 @@ function openApplication(
   context: CliContext,
   options: WorkCommandOptions,
   log: WorkLog,
+  host: WorkerHost,
 ): Application {
   const { target, headers, stopTimeout: stopTimeoutMs } = options;
-  const common = { jobTimeoutMs: options.jobTimeout, stopping: context.signal };
+  const common = { host, jobTimeoutMs: options.jobTimeout, stopping: context.signal };
   if (target instanceof URL) return new HttpApplication(target, { headers, log, ...common });
   if (process.platform === "win32")
     throw new UsageError("commands need process groups, which Windows lacks: use --post");
