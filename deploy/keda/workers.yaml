@@ -1,18 +1,20 @@
-# Scales the workers of the queue `orders` by its depth: one worker per 100 available or in-flight messages, and zero
-# while there are none. KEDA reads the depth from Prometheus, which scrapes the nodes' /metrics.
+# Scales the workers of the queue `orders` by the jobs that are running or could start now. A backlog that waits for a
+# pause, a limit or an earlier message of its FIFO group adds no workers, because they could not receive it.
+# KEDA reads the counts from Prometheus, which scrapes the nodes' /metrics.
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
 metadata:
   name: orders-worker
 spec:
-  # The Deployment that runs the workers.
+  # The Deployment that runs the workers. Kubernetes may stop a busy worker when it scales down, so the worker's stop
+  # timeout and the pod's terminationGracePeriodSeconds must allow for the longest job.
   scaleTargetRef:
     name: orders-worker
   minReplicaCount: 0
   maxReplicaCount: 20
   # Waits two minutes before scaling to zero, to avoid flapping. A stopping worker releases the messages that it holds.
   cooldownPeriod: 120
-  # Runs this many workers while the depth is unknown, for example because Prometheus cannot scrape the leader.
+  # Runs this many workers while the count is unknown, for example because Prometheus cannot scrape the leader.
   fallback:
     failureThreshold: 3
     replicas: 2
@@ -22,8 +24,17 @@ spec:
         serverAddress: http://prometheus.monitoring:9090
         # Selects the Helm release `orders` in the namespace `prod`. Outside Kubernetes, select the label `cluster`.
         # With more than 500 queues, also list the queue in the chart's serviceMonitor.queues.
-        query: sum(max by (partition, state) (kqueuey_queue_messages{namespace="prod",service="orders",queue="orders",state=~"available|in_flight"}))
+        query: sum(max by (partition, state) (kqueuey_queue_runnable_jobs{namespace="prod",service="orders",queue="orders"}))
         # A missing series is an error. By default KEDA would read it as 0, and stop all workers.
         ignoreNullValues: "false"
-        threshold: "100"
+        # The number of jobs that one worker runs at once. A higher value would leave limited and FIFO queues short of
+        # workers. 10 is the default concurrency of `kqueuey work`.
+        threshold: "10"
         activationThreshold: "0"
+    # Keeps one worker while the queue delivers messages. Under a rate limit, short jobs start as soon as they may and
+    # end between two scrapes, so the first trigger can read 0 although there is a backlog.
+    - type: prometheus
+      metadata:
+        serverAddress: http://prometheus.monitoring:9090
+        query: sum(rate(kqueuey_queue_received_total{namespace="prod",service="orders",queue="orders"}[2m])) > bool 0
+        threshold: "1"

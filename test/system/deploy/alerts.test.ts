@@ -161,6 +161,9 @@ test("the scaler, the dashboard and the alerts add up partitions, and count one 
 }) => {
   const partition = (name: string, messages: number): Metrics => ({
     [`${AVAILABLE.replace('"q"', '"orders"')},partition="${name}",namespace="prod"`]: `${messages}x30`,
+    [`kqueuey_queue_runnable_jobs queue="orders",state="startable",partition="${name}",namespace="prod"`]: `${messages - 1}x30`,
+    [`kqueuey_queue_runnable_jobs queue="orders",state="running",partition="${name}",namespace="prod"`]:
+      "1x30",
     [`kqueuey_queue_dead_letters queue="orders",partition="${name}"`]: `${messages}x30`,
     [`kqueuey_queue_paused queue="orders",partition="${name}"`]: "1x30",
   });
@@ -173,11 +176,23 @@ test("the scaler, the dashboard and the alerts add up partitions, and count one 
   const sums = [
     queryIn("keda/workers.yaml", /query: (.*)/),
     queryIn("grafana/kqueuey.json", /"expr": "(.*\(kqueuey_queue_messages\).*)"/),
+    queryIn("grafana/kqueuey.json", /"expr": "(.*\(kqueuey_queue_runnable_jobs\).*)"/),
     queryIn("prometheus/alerts.yaml", /expr: (.*kqueuey_queue_dead_letters.*)/),
   ].map((query) => expectation(`sum(${query}) == bool 7`, ["{}"]));
   const paused = expectation('count(ALERTS{alertname="KQueueyQueuePaused"}) == bool 1', ["{}"]);
   const input = cluster("service", "orders", nodes);
   await evaluate([{ input_series: input, promql_expr_test: [...sums, paused] }], skip);
+});
+
+test("the scaler keeps one worker only while the queue delivers messages", async ({ skip }) => {
+  const scaler = readFileSync(join(DEPLOY, "keda/workers.yaml"), "utf8");
+  const query = /query: (.*received_total.*)/.exec(scaler)?.[1];
+  const received = 'kqueuey_queue_received_total queue="orders",namespace="prod"';
+  const tests = Object.entries({ "0+600x30": 1, "600x30": 0 }).map(([values, workers]) => ({
+    input_series: cluster("service", "orders", [{ [received]: values }]),
+    promql_expr_test: [expectation(`(${query}) == bool ${workers}`, ["{}"])],
+  }));
+  await evaluate(tests, skip);
 });
 
 test("a Prometheus without any target raises a critical alert", async ({ skip }) => {

@@ -11,6 +11,7 @@ import { idOfMoved } from "../state/message-location.ts";
 import type { EndedMessage } from "../state/queue-jobs.ts";
 import type { JobEventCounts } from "../state/statistics/job-events.ts";
 import { growsSchedules, type JobMemory, measureJobMemory } from "./queues/job-memory.ts";
+import { type RunnableJobs, viewRunnable } from "./queues/runnable-view.ts";
 import type { ResultView } from "./results/result-view.ts";
 import { viewResult } from "./results/result-view.ts";
 import { RegistryView } from "./schedules/registry-view.ts";
@@ -102,6 +103,12 @@ export class JobsView {
       slots: jobs?.slots.size ?? 0,
       results: jobs?.results.size ?? 0,
     };
+  }
+
+  /** Counts the jobs that run or could start at the cluster time `nowMs`. Returns undefined for an unknown queue. */
+  runnable(queueId: QueueId, nowMs: number): RunnableJobs | undefined {
+    const queue = this.#core.queues.get(queueId);
+    return queue && viewRunnable(queue, Math.max(nowMs, this.#core.now));
   }
 
   /** Estimates the memory of each queue's job state. */

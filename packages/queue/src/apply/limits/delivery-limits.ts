@@ -38,7 +38,7 @@ export const RESTRICTIONS = [
 ] as const;
 
 /** Returns how many leases the queue's own limit allows now. */
-export function queueAllowance(core: Core, queue: QueueState): number {
+export function queueAllowance(core: Pick<Core, "now">, queue: QueueState): number {
   const limit = queue.attributes.jobs?.limit;
   if (limit === undefined || queue.jobs === undefined) return Number.POSITIVE_INFINITY;
   const free = limit.inFlight === 0 ? Number.POSITIVE_INFINITY : limit.inFlight - queue.inFlight;
@@ -116,6 +116,18 @@ export function groupRestriction(
   const most = limit?.inFlight ?? 0;
   const isBusy = most > 0 && (queue.fair?.inFlight(group) ?? 0) >= most;
   return isBusy ? { reason: "group-in-flight", untilMs: undefined } : undefined;
+}
+
+/** Returns how many leases the limit and the hold of a message group allow at the cluster time `now`. */
+export function groupAllowance(queue: QueueState, group: number, now: number): number {
+  const key = keyOf(queue, group);
+  const bucket = queue.jobs?.buckets.get(key);
+  if (bucket !== undefined && bucket.heldUntil > now) return 0;
+  const { inFlight = 0, rate } = limitOfKey(queue, key) ?? {};
+  const leased = queue.fair?.inFlight(group) ?? 0;
+  const free = inFlight === 0 ? Number.POSITIVE_INFINITY : inFlight - leased;
+  const tokens = rate && (bucket === undefined ? rate.burst : tokensIn(bucket, rate, now));
+  return Math.max(0, Math.min(free, tokens ?? free));
 }
 
 /** Returns what keeps a ready message of this group, or of none (0), from being leased now. */

@@ -45,6 +45,10 @@ export class FairState {
   readonly parked: Set<number> = new Set();
   /** The number of ready messages of the parked tenants. */
   parkedReady = 0;
+  /** The number of ready messages of all tenants. */
+  groupedReady = 0;
+  /** The number of tenants that have ready messages, including the parked ones. */
+  readyTenants = 0;
   readonly #normal: ReadyLevel;
   /** The levels of the other priorities, each from its first message. */
   readonly #others: Map<Priority, { level: ReadyLevel; words: SeparateWords }> = new Map();
@@ -98,6 +102,14 @@ export class FairState {
     return this.tenants.word(tenant, IN_FLIGHT);
   }
 
+  /** Returns up to `max` of the tenants that have ready messages and are not parked. */
+  listedTenants(max: number): ReadonlySet<number> {
+    const found = new Set<number>();
+    this.#normal.collectListed(found, max);
+    for (const { level } of this.#others.values()) level.collectListed(found, max);
+    return found;
+  }
+
   /** Excludes these tenants from `firstOfAll` of every level, replacing the previous exclusion. */
   exclude(tenants: readonly number[]): void {
     for (const tenant of this.#excluded) {
@@ -135,7 +147,10 @@ export class FairState {
     const isListed = !isParked && !this.#excluded.includes(tenant);
     (this.level(priority) ?? this.#addLevel(priority)).change(tenant, reference, by, isListed);
     if (tenant === 0) return;
-    this.tenants.setWord(tenant, READY, this.ready(tenant) + by);
+    const before = this.ready(tenant);
+    this.tenants.setWord(tenant, READY, before + by);
+    this.groupedReady += by;
+    if (before === 0 || before + by === 0) this.readyTenants += by;
     if (!isParked) return;
     this.parkedReady += by;
     if (this.ready(tenant) > 0) return;

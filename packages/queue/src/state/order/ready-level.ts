@@ -98,6 +98,16 @@ export class ReadyLevel {
       this.#top = removeNode(this.#tenants, this.#top, tenant);
   }
 
+  /** Adds listed tenants other than tenant 0 to `found`, until it has `max` of them. */
+  collectListed(found: Set<number>, max: number): void {
+    const open = [this.#top];
+    for (let tenant = open.pop(); tenant !== undefined && found.size < max; tenant = open.pop()) {
+      if (tenant === NO_REFERENCE) continue;
+      if (tenant !== 0) found.add(tenant);
+      open.push(this.#tenants.left(tenant), this.#tenants.right(tenant));
+    }
+  }
+
   /**
    * Yields ready messages in receive order, either of the `noisy` tenants or of all other listed ones. Each message
    * takes a few steps, regardless of the size of the backlog.

@@ -65,6 +65,11 @@ export const METRICS = {
     help: "Number of messages in a queue, by state (reported by the queue's leader only, for the largest queues).",
     labels: ["queue", "partition", "state"],
   },
+  kqueuey_queue_runnable_jobs: {
+    type: "gauge",
+    help: "Number of jobs that workers hold (running), or that pauses, limits and FIFO order allow to start now (startable). A FIFO group counts as one job (reported by the queue's leader only).",
+    labels: ["queue", "partition", "state"],
+  },
   kqueuey_queue_oldest_seconds: {
     type: "gauge",
     help: "Age of the oldest message in the queue that is not delayed, or 0 if there is none (reported by the queue's leader only).",

@@ -15,6 +15,8 @@ interface Rules {
 }
 
 interface Panel {
+  readonly title: string;
+  readonly options?: { readonly textMode?: string };
   readonly targets: readonly { readonly expr: string }[];
   /** The panels of a collapsed row. */
   readonly panels?: readonly Panel[];
@@ -71,3 +73,15 @@ test("the dashboard and alerts together use exactly the metrics that are not dep
   const current = Object.entries(METRICS).filter(([, { help }]) => !help.startsWith("Deprecated"));
   expect([...new Set(metricsOf(queries))].sort()).toEqual(current.map(([name]) => name).sort());
 });
+
+// In its automatic text mode, Grafana hides the name of a panel's only series.
+test.each(["Leader", "Active conditions", "Versions"])(
+  "the panel %s shows the name of its series even if there is only one",
+  (title) => {
+    const text = readFileSync(new URL("grafana/kqueuey.json", DEPLOY), "utf8");
+    const dashboard: unknown = JSON.parse(text);
+    if (!isDashboard(dashboard)) throw new Error("the dashboard has an unexpected structure");
+    const panel = dashboard.panels.find((each) => each.title === title);
+    expect(["name", "value_and_name"]).toContain(panel?.options?.textMode);
+  },
+);

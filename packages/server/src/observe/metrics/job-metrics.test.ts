@@ -2,7 +2,7 @@
 import { monotonic } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
-import { context, numbered } from "../../../test/partition-bench.ts";
+import { context, FIFO, message, numbered } from "../../../test/partition-bench.ts";
 import { ExpiryLog } from "../expiry-log.ts";
 import { Exposition } from "./exposition.ts";
 import { addLedQueueMetrics } from "./queue-metrics.ts";
@@ -75,3 +75,65 @@ test("beyond the limit of queues, only the size of a dead-letter queue is export
   ]);
   expect(await scrape(bench, /_dead_letters/)).toHaveLength(1);
 });
+
+/** Returns the numbers of startable and running jobs, summed over all partitions. */
+async function runnableJobs(bench: JobBench): Promise<number[]> {
+  const lines = await scrape(bench, /^kqueuey_queue_runnable_jobs/);
+  return ["startable", "running"].map((state) =>
+    lines
+      .filter((line) => line.includes(`state="${state}"`))
+      .reduce((sum, line) => sum + Number(line.split(" ")[1]), 0),
+  );
+}
+
+test("a queue's limit caps its startable jobs, and its running jobs count towards that limit", async () => {
+  const bench = new JobBench({ nodes: 1 });
+  await bench.create("q", { jobs: { limit: { inFlight: 2 } } });
+  await bench.sendEach("q", numbered("m", 5));
+  expect(await runnableJobs(bench)).toEqual([2, 0]);
+  await bench.receiveOne("q");
+  expect(await runnableJobs(bench)).toEqual([1, 1]);
+});
+
+test.each([
+  ["no limit", {}, 27],
+  ["a group limit", { jobs: { groupLimit: { inFlight: 2 } } }, 12],
+  ["FIFO order", FIFO, 6],
+])(
+  "with %s, the startable jobs of old and new partitions match the receives, and a pause leaves only the running jobs",
+  async (_what, attributes, expected) => {
+    const bench = new JobBench({ nodes: 1 });
+    const sendToGroups = async (count: number): Promise<void> => {
+      for (const body of numbered(`${count}-`, 3))
+        await bench.send(
+          "q",
+          numbered("g", count).map((groupId) => message(body, { groupId })),
+        );
+    };
+    await bench.create("q", attributes);
+    await sendToGroups(3);
+    await bench.set("q", { partitions: 3 });
+    await sendToGroups(6);
+    expect(await runnableJobs(bench)).toEqual([expected, 0]);
+    await bench.receiveOne("q");
+    await bench.run((broker) => broker.pauseQueue(context(), "q", true));
+    expect(await runnableJobs(bench)).toEqual([0, 1]);
+    await bench.run((broker) => broker.pauseQueue(context(), "q", false));
+    for (let running = 1; running < expected; running++) await bench.receiveOne("q");
+    expect(await bench.receive("q")).toEqual([]);
+    expect(await runnableJobs(bench)).toEqual([0, expected]);
+  },
+);
+
+test.each(["limit", "groupLimit"])(
+  "jobs that wait for the rate of a %s become startable although no worker is polling",
+  async (name) => {
+    const bench = new JobBench({ nodes: 1 });
+    await bench.create("q", { jobs: { [name]: { rate: { count: 2, perMs: 4_000, burst: 2 } } } });
+    for (const body of numbered("m", 5)) await bench.sendOne("q", body, { groupId: "g" });
+    await bench.drain("q");
+    expect(await runnableJobs(bench)).toEqual([0, 0]);
+    bench.cluster.advance(4_500);
+    expect(await runnableJobs(bench)).toEqual([2, 0]);
+  },
+);

@@ -29,7 +29,8 @@ export interface QueueMetricSources {
 /** A group that this node leads. */
 interface LedGroup {
   readonly machine: Pick<QueueMachine, "backlog" | "jobs">;
-  readonly nowSecond: number;
+  /** In cluster time. */
+  readonly nowMs: number;
 }
 
 /** What the catalogue says about the queues that are in data groups or have partitions. */
@@ -47,6 +48,7 @@ interface RemoteQueues {
 /** What the per-queue metrics need besides the queues' statistics. */
 interface QueueContext {
   readonly groupOf: ReadonlyMap<QueueId, LedGroup>;
+  readonly paused: ReadonlySet<QueueId>;
   /** The ids of the queues that are the dead-letter queue of another queue or of a subscription. */
   readonly deadLetterQueues: ReadonlySet<number>;
   /** The number of expired messages by queue id. */
@@ -86,17 +88,19 @@ export async function addLedQueueMetrics(
     remote.queues.has(id) || remote.partitions.has(id);
   const loads: QueueStats[] = [];
   const groupOf = new Map<QueueId, LedGroup>();
+  const paused = new Set<QueueId>();
   for (const replica of led) {
     const { machine } = replica;
     const found = replica === catalogue ? own : await readLoads(machine);
-    const group = { machine, nowSecond: replica.clusterNow(sources.monotonicMs()) / 1_000 };
+    const group = { machine, nowMs: replica.clusterNow(sources.monotonicMs()) };
     await forEachInBatches(found, (load) => {
       // A data group may still hold a deleted queue whose name is in use again, which would give duplicate series.
       if (replica !== catalogue && !isCurrent(load)) return;
       loads.push(load);
       groupOf.set(load.id, group);
-      if (engine.paused.has(load.id) || machine.isPaused(load.id))
-        exposition.add("kqueuey_queue_paused", 1, labelsOf(load, remote));
+      if (!engine.paused.has(load.id) && !machine.isPaused(load.id)) return;
+      paused.add(load.id);
+      exposition.add("kqueuey_queue_paused", 1, labelsOf(load, remote));
     });
   }
   for (const state of STATES) {
@@ -127,7 +131,7 @@ export async function addLedQueueMetrics(
     if (!reportedNames.has(load.name))
       exposition.add("kqueuey_queue_dead_letters", sizeOf(load), labelsOf(load, remote));
   }
-  const context = { groupOf, deadLetterQueues, expired, remote };
+  const context = { groupOf, paused, deadLetterQueues, expired, remote };
   for (let at = 0; at < reported.length; at += QUEUES_PER_BATCH) {
     await yieldToEventLoop();
     addQueueMetrics(exposition, reported.slice(at, at + QUEUES_PER_BATCH), context);
@@ -226,17 +230,18 @@ function yieldToEventLoop(): Promise<void> {
 function addQueueMetrics(
   exposition: Exposition,
   loads: readonly QueueStats[],
-  { groupOf, deadLetterQueues, expired, remote }: QueueContext,
+  { groupOf, paused, deadLetterQueues, expired, remote }: QueueContext,
 ): void {
   const queues = loads.map((load) => {
-    const { machine, nowSecond } = must(groupOf.get(load.id), "a reported queue has a group");
+    const { machine, nowMs } = must(groupOf.get(load.id), "a reported queue has a group");
     const partition = remote.partitions.get(load.id);
     const suffix = partition === undefined ? "" : `,partition="${partition}"`;
     const label = `queue="${escapeLabelValue(load.name)}"${suffix}`;
     return {
       load,
       label,
-      nowSecond,
+      nowSecond: nowMs / 1_000,
+      runnable: machine.jobs.runnable(load.id, nowMs),
       jobs: machine.jobs,
       schedules: remote.schedules.get(load.id),
       backlog: machine.backlog(load.id),
@@ -248,7 +253,13 @@ function addQueueMetrics(
       queues.map((queue) => `${name}{${queue.label}} ${read(queue)}`),
     );
   const messages: string[] = [];
-  for (const { load, label } of queues) {
+  const jobs: string[] = [];
+  for (const { load, label, runnable } of queues) {
+    const startable = paused.has(load.id) ? 0 : (runnable?.startable ?? 0);
+    jobs.push(
+      `kqueuey_queue_runnable_jobs{${label},state="startable"} ${startable}`,
+      `kqueuey_queue_runnable_jobs{${label},state="running"} ${runnable?.running ?? 0}`,
+    );
     for (const state of STATES) {
       messages.push(`kqueuey_queue_messages{${label},state="${LABELS[state]}"} ${load[state]}`);
     }
@@ -257,6 +268,7 @@ function addQueueMetrics(
     }
   }
   exposition.addLines("kqueuey_queue_messages", messages);
+  exposition.addLines("kqueuey_queue_runnable_jobs", jobs);
   add("kqueuey_queue_oldest_seconds", ({ backlog, nowSecond }) =>
     Math.max(0, Math.round(nowSecond - (backlog.waitingSince ?? nowSecond))),
   );
