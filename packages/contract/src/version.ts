@@ -108,7 +108,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 18,
-    schemas: "34b7d2b36d1e74d6",
-    summary: "Request ids for pausing and resuming a queue.",
+    schemas: "ae49db2499db5139",
+    summary: "Request ids for pausing and resuming a queue, postponements in explanations.",
   },
 ];

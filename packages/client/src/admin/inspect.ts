@@ -85,7 +85,7 @@ export class Inspector {
     const queue = checkQueueName(name);
     checkMessageId(messageId);
     const response = await this.#admin.exchange("explainMessage", { queue, messageId }, options);
-    const { text, reason, receiveCount, sequence, remainingMs } = response;
+    const { text, reason, receiveCount, sequence, remainingMs, postponements } = response;
     return {
       text,
       reason,
@@ -94,6 +94,7 @@ export class Inspector {
       remainingMs: remainingMs === undefined ? undefined : Number(remainingMs),
       blockedBy: response.blockedBy,
       deadLetterQueue: response.deadLetterQueue,
+      ...(postponements !== undefined && { postponements }),
       ...(response.job === undefined ? {} : { job: jobDetailsOf(response.job) }),
       ...(response.record && { record: peekedOf(response.record) }),
       ...coverageOf(response.history),

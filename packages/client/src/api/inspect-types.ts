@@ -110,6 +110,8 @@ export interface Explanation {
   readonly reason: string;
   readonly sequence: number | undefined;
   readonly receiveCount: number;
+  /** How often workers have postponed the message in this queue. The count stops at 100, and is absent if it is 0. */
+  readonly postponements?: number;
   /** The milliseconds until the delay or lease that holds the message back ends. */
   readonly remainingMs: number | undefined;
   /** The id of the message that blocks this message's group. */

@@ -23,6 +23,20 @@ describe.each(QUEUE_KINDS)("a %s queue", (kind) => {
     expect([errors.length, worker.stats().failed, await deadLetters()]).toEqual([2, 2, 1]);
   });
 
+  test("the explanation of a message counts its postponements", async () => {
+    const { kq, client, queue, send } = await startKindOfQueue(kind, 1);
+    await send("a");
+    let messageId = "";
+    queue.work(({ id }) => {
+      messageId = id;
+      throw new Postpone({ delayMs: 1_000 });
+    });
+    await kq.advance(1_800);
+    const explanation = await client.explainMessage(queue.name, messageId);
+    expect(explanation).toMatchObject({ reason: "delayed", receiveCount: 0, postponements: 2 });
+    expect(explanation.text).toMatch(/postponed this message 2 times since it was sent \d s ago$/);
+  });
+
   test("a postponement with a hold suspends the group, also on the only attempt", async () => {
     const { kq, queue, send } = await startKindOfQueue(kind, 1);
     const runs: string[] = [];

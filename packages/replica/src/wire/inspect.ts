@@ -141,9 +141,12 @@ function writeExplained(
       why.fate === "removed",
       why.restriction !== undefined,
       why.fate === "ttl-expired",
+      why.postponements !== undefined,
     ]),
   );
   if (why.restriction !== undefined) RESTRICTION.write(writer, why.restriction);
+  // Postponements are counted only from feature level 7, so no node of an earlier release receives this byte.
+  if (why.postponements !== undefined) writer.u8(why.postponements);
   writer.u32(result.waiting);
   writer.u48(result.lastReceiveAgoMs === undefined ? 0 : Math.floor(result.lastReceiveAgoMs) + 1);
   writer.u8(message === undefined ? 0 : 1);
@@ -158,6 +161,7 @@ function readExplained(reader: ByteReader): InspectResult | undefined {
   const ahead = reader.u48();
   const flags = reader.u8();
   const restriction = (flags & 32) === 0 ? undefined : RESTRICTION.read(reader);
+  const postponements = (flags & 128) === 0 ? undefined : reader.u8();
   const waiting = reader.u32();
   const lastReceive = reader.u48();
   const message = reader.u8() === 0 ? undefined : readMessage(reader);
@@ -173,6 +177,7 @@ function readExplained(reader: ByteReader): InspectResult | undefined {
     ...((flags & 16) === 0 ? {} : { fate: "removed" as const }),
     ...((flags & 64) === 0 ? {} : { fate: "ttl-expired" as const }),
     ...(restriction && { restriction }),
+    ...(postponements !== undefined && { postponements }),
   };
   const lastReceiveAgoMs = lastReceive === 0 ? undefined : lastReceive - 1;
   return { kind: "explained", why, message, blocker, waiting, lastReceiveAgoMs };

@@ -193,6 +193,17 @@ const INSPECT_RESULTS: Pinned<InspectResult> = [
     },
   ],
   [
+    "02000000000000000000000000800500",
+    {
+      kind: "explained",
+      why: { ...UNKNOWN, isNoisy: false, isFull: false, postponements: 5 },
+      message: { ...SEEN, view: PLAIN },
+      blocker: undefined,
+      waiting: 0,
+      lastReceiveAgoMs: 9,
+    },
+  ],
+  [
     "02000000000000000000000000040000",
     {
       kind: "explained",

@@ -110,6 +110,8 @@ export interface Explanation {
   readonly reason: ExplanationReason;
   readonly sequence: number | undefined;
   readonly receiveCount: number;
+  /** How often workers have postponed the message in this queue. Absent if they never have. */
+  readonly postponements?: number | undefined;
   /** Time left on the delay or lease that holds the message back. */
   readonly remainingMs: number | undefined;
   /** The id of the earlier message in the same FIFO group that blocks this message. */

@@ -37,3 +37,13 @@ test("a ready message is shown as receivable only if nothing holds it back", () 
   );
   expect(currentTextFor("blocked", 14_000n)).toBe("Held back for 14 s more.");
 });
+
+test("the timeline distinguishes a postponed message from one that was sent with a delay", () => {
+  const message = create(PeekedMessageSchema, { state: "delayed" });
+  const titles = (fields: { postponements?: number }): string[] =>
+    timelineOf(message, create(ExplainMessageResponseSchema, fields), undefined).map(
+      ({ title }) => title,
+    );
+  expect(titles({ postponements: 2 })).toEqual(["Sent", "Postponed", "Delayed"]);
+  expect(titles({})).toEqual(["Sent", "Delayed"]);
+});

@@ -51,6 +51,10 @@ export function timelineOf(
     const title = `Dead-lettered from ${message.deadLetterSource}`;
     steps.push({ title, text: "It was moved to the dead-letter queue.", when: "past" });
   }
+  if (explained.postponements !== undefined) {
+    const text = "A worker asked to run it later, which does not count as a receive.";
+    steps.push({ title: "Postponed", text, when: "past" });
+  }
   steps.push(currentStep(message, explained));
   const next = nextStep(message, receivesMax);
   return next === undefined ? steps : [...steps, next];

@@ -77,6 +77,7 @@ export const INSPECTION_HANDLERS: Handlers<
       remainingMs: remainingMs === undefined ? undefined : wholeMs(remainingMs),
       blockedBy,
       deadLetterQueue,
+      postponements: explanation.postponements,
       job: explanation.job && toJobDetails(explanation.job),
       record: explanation.record && toPeekedMessage(explanation.record),
       history: explanation.history && toCoverage(explanation.history),

@@ -165,3 +165,16 @@ test("a duration is formatted with at most two units", () => {
     "1 d 1 min",
   ]);
 });
+
+test.each([
+  [{ postponements: 1 }, "once"],
+  [{ postponements: 99 }, "99 times"],
+  [
+    { postponements: 100, sentAgoMs: 20 * 86_400_000 },
+    "at least 100 times since it was sent 20 d ago",
+  ],
+])("the explanation of a message with %o mentions its postponements", (facts, ending) => {
+  expect(textOf(facts, { state: "delayed", remainingMs: 5_000 })).toBe(
+    `delayed: delayed for 5 s more; a worker has postponed this message ${ending}`,
+  );
+});

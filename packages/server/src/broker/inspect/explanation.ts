@@ -2,7 +2,7 @@
  * Builds the one-sentence explanation of why a message is not being delivered, including what to do or how long to
  * wait.
  */
-import type { Restriction } from "@kqueuey/queue";
+import { POSTPONEMENTS_COUNTED_MAX, type Restriction } from "@kqueuey/queue";
 import type { Explanation, PeekedMessage } from "../inspect-api.ts";
 import type { JobDetails } from "../job-types.ts";
 import { formatDuration } from "../messages/durations.ts";
@@ -44,6 +44,10 @@ export interface ExplanationFacts {
   readonly restriction?:
     | { readonly reason: Restriction["reason"]; readonly remainingMs: number | undefined }
     | undefined;
+  /** Absent if no worker has postponed the message. */
+  readonly postponements?: number | undefined;
+  /** Absent if the message's record is lost, or the caller may not read it. */
+  readonly sentAgoMs?: number | undefined;
   readonly waiting: number;
   readonly lastReceiveAgoMs: number | undefined;
 }
@@ -75,17 +79,18 @@ const FINISHED = {
 
 /** Picks the most relevant reason and describes it. */
 export function buildExplanation(facts: ExplanationFacts): Explanation {
-  const { message, blocker, deadLetterQueue } = facts;
+  const { message, blocker, deadLetterQueue, postponements } = facts;
   const { reason, text, remainingMs } = diagnose(facts);
   return {
     reason,
-    text,
+    text: text + describePostponements(facts),
     remainingMs,
     sequence: message?.sequence,
     receiveCount: message?.receiveCount ?? 0,
     blockedBy: reason === "blocked" ? blocker?.messageId : undefined,
     deadLetterQueue,
     ...(message?.job !== undefined && { job: message.job }),
+    ...(postponements !== undefined && { postponements }),
   };
 }
 
@@ -203,6 +208,15 @@ function describeRestriction(
     case "group-held":
       return `a worker has put ${subject} on hold for ${formatRemaining(remainingMs)}`;
   }
+}
+
+/** A postponement leaves no receive and no failed attempt, so nothing else explains the age of such a message. */
+function describePostponements({ postponements, sentAgoMs }: ExplanationFacts): string {
+  if (postponements === undefined) return "";
+  const bound = postponements >= POSTPONEMENTS_COUNTED_MAX ? "at least " : "";
+  const since =
+    sentAgoMs === undefined ? "" : ` since it was sent ${formatDuration(sentAgoMs)} ago`;
+  return `; a worker has postponed this message ${bound}${times(postponements)}${since}`;
 }
 
 function formatAhead({ ahead, isAheadInGroups }: ExplanationFacts): string {

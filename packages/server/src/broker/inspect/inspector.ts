@@ -145,6 +145,10 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
         message: isReadable
           ? message
           : message && { ...message, lastFailure: undefined, groupId: undefined, job: undefined },
+        sentAgoMs:
+          isReadable && message?.isLost === false
+            ? this.#deps.wallMs() - message.sentAtMs
+            : undefined,
         isSubscribed: this.#isSubscribed(queue),
         waitsForSlot: seen?.view.job?.waitsForSlot,
         restriction: restriction && {
