@@ -103,24 +103,25 @@ test.each([
   "with %s, the startable jobs of old and new partitions match the receives, and a pause leaves only the running jobs",
   async (_what, attributes, expected) => {
     const bench = new JobBench({ nodes: 1 });
+    const queue = attributes === FIFO ? "q.fifo" : "q";
     const sendToGroups = async (count: number): Promise<void> => {
       for (const body of numbered(`${count}-`, 3))
         await bench.send(
-          "q",
+          queue,
           numbered("g", count).map((groupId) => message(body, { groupId })),
         );
     };
-    await bench.create("q", attributes);
+    await bench.create(queue, attributes);
     await sendToGroups(3);
-    await bench.set("q", { partitions: 3 });
+    await bench.set(queue, { partitions: 3 });
     await sendToGroups(6);
     expect(await runnableJobs(bench)).toEqual([expected, 0]);
-    await bench.receiveOne("q");
-    await bench.run((broker) => broker.pauseQueue(context(), "q", true));
+    await bench.receiveOne(queue);
+    await bench.run((broker) => broker.pauseQueue(context(), queue, true));
     expect(await runnableJobs(bench)).toEqual([0, 1]);
-    await bench.run((broker) => broker.pauseQueue(context(), "q", false));
-    for (let running = 1; running < expected; running++) await bench.receiveOne("q");
-    expect(await bench.receive("q")).toEqual([]);
+    await bench.run((broker) => broker.pauseQueue(context(), queue, false));
+    for (let running = 1; running < expected; running++) await bench.receiveOne(queue);
+    expect(await bench.receive(queue)).toEqual([]);
     expect(await runnableJobs(bench)).toEqual([0, expected]);
   },
 );
