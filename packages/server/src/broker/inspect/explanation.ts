@@ -2,7 +2,7 @@
  * Builds the one-sentence explanation of why a message is not being delivered, including what to do or how long to
  * wait.
  */
-import { POSTPONEMENTS_COUNTED_MAX, type Restriction } from "@kqueuey/queue";
+import { POSTPONEMENTS_COUNTED_MAX, type Restriction, undeliverableCauseOf } from "@kqueuey/queue";
 import type { Explanation, PeekedMessage } from "../inspect-api.ts";
 import type { JobDetails } from "../job-types.ts";
 import { formatDuration } from "../messages/durations.ts";
@@ -83,7 +83,7 @@ export function buildExplanation(facts: ExplanationFacts): Explanation {
   const { reason, text, remainingMs } = diagnose(facts);
   return {
     reason,
-    text: text + describePostponements(facts),
+    text: text + describeUndeliverable(facts) + describePostponements(facts),
     remainingMs,
     sequence: message?.sequence,
     receiveCount: message?.receiveCount ?? 0,
@@ -208,6 +208,13 @@ function describeRestriction(
     case "group-held":
       return `a worker has put ${subject} on hold for ${formatRemaining(remainingMs)}`;
   }
+}
+
+/** The dead letter of a subscription has no source queue in which it could be explained. */
+function describeUndeliverable({ message, deadLetterQueue }: ExplanationFacts): string {
+  const reason = message?.lastFailure ?? "";
+  if (deadLetterQueue !== undefined || undeliverableCauseOf(reason) === undefined) return "";
+  return `; it is a dead letter because ${reason}`;
 }
 
 /** A postponement leaves no receive and no failed attempt, so nothing else explains the age of such a message. */
