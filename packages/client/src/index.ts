@@ -167,5 +167,5 @@ export { Postpone } from "./failures/postpone.ts";
 export { RetryLater, type RetryLaterOptions } from "./failures/retry-later.ts";
 export { linesOf } from "./producer/lines.ts";
 export { type DataIssue, InvalidDataError } from "./validation/data-schema.ts";
-export { batchHandler } from "./worker/batch-handler.ts";
+export { batchHandler } from "./worker/batches/batch-handler.ts";
 export { DeadLetter } from "./worker/dead-letters.ts";

@@ -57,6 +57,7 @@ import {
   type RulesOf,
 } from "./validation/arguments.ts";
 import type { InvalidMessage } from "./validation/data-schema.ts";
+import { batchDefinitionOf } from "./worker/batches/batch-handler.ts";
 import { DeadLetters } from "./worker/dead-letters.ts";
 import { type Iteration, iterateMessages } from "./worker/message-iterator.ts";
 import { LAST_POLL_MS } from "./worker/shutdown.ts";
@@ -172,6 +173,7 @@ export class ClientQueue extends QueueHandle implements JobQueue {
       tracing,
       featureLevel: others.featureLevel,
       pacing: () => this.#receiver.pacing,
+      describe: () => others.describe(name),
       isClosed: () => rpc.closed,
       deadLetters: new DeadLetters(name, { timers, ...others }),
     };
@@ -244,7 +246,12 @@ export class ClientQueue extends QueueHandle implements JobQueue {
     }
     const options = checkOptions("work", given, WORK);
     const traced = this.#tracing?.handler(handler) ?? handler;
-    const worker = new QueueWorker(traced, options, this.#depsWith(prepare));
+    const worker = new QueueWorker(
+      traced,
+      options,
+      this.#depsWith(prepare),
+      batchDefinitionOf(handler),
+    );
     this.#workers.add(worker);
     void worker.finished.then(() => this.#workers.delete(worker));
     return worker;

@@ -310,7 +310,7 @@ export interface Worker extends AsyncDisposable {
   stats(): WorkerStats;
 }
 
-/** The counters of a worker. Totals count from the worker's start. */
+/** The counters of a worker. Totals count from the worker's start. With a batch handler, they count messages. */
 export interface WorkerStats {
   /** The number of handlers that are running now. */
   readonly running: number;

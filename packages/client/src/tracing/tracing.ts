@@ -21,6 +21,12 @@ export interface HandlerSpan {
   end(): void;
 }
 
+/** A call of a handler, which is given its span. */
+interface TracedCall {
+  readonly signal: AbortSignal;
+  span: HandlerSpan | undefined;
+}
+
 /** A collection of messages to send. */
 type Messages = Iterable<NewMessage> | AsyncIterable<NewMessage | InvalidMessage>;
 
@@ -83,7 +89,7 @@ export class Tracing {
   handler<Context extends JobContext>(
     handler: (message: Message, context: Context) => unknown,
   ): (message: Message, context: Context & { span: HandlerSpan | undefined }) => Promise<unknown> {
-    const { context, propagation, trace, ROOT_CONTEXT, SpanKind } = this.#api;
+    const { propagation, trace, ROOT_CONTEXT, SpanKind } = this.#api;
     return (message, running) => {
       const { queue, id, receiveCount } = message;
       const sent = propagation.extract(ROOT_CONTEXT, message.attributes);
@@ -96,21 +102,52 @@ export class Tracing {
       const links = sender === undefined ? [] : [{ context: sender }];
       const options = { kind: SpanKind.CONSUMER, attributes, links };
       const span = trace.getTracer(TRACER).startSpan(`process ${queue}`, options, sent);
-      const fail = (error: unknown): void => {
-        const { aborted, reason } = running.signal;
-        // A handler that is aborted by a graceful shutdown or a cancellation has not failed.
-        if (!aborted || !isAbort(reason, undefined)) this.#fail(span, error);
-      };
-      running.span = { fail, end: () => span.end() };
-      return context.with(trace.setSpan(sent, span), async () => {
-        try {
-          return await handler(message, running);
-        } catch (error) {
-          if (!Postpone.is(error)) fail(error);
-          throw error;
-        }
-      });
+      return this.#inConsumerSpan(span, sent, running, () => handler(message, running));
     };
+  }
+
+  /** Traces one call of a batch handler. A span has only one parent, so it starts a trace with links to the senders. */
+  batch(
+    queue: string,
+    messages: readonly Message[],
+    running: TracedCall,
+    call: () => unknown,
+  ): Promise<unknown> {
+    const { propagation, trace, ROOT_CONTEXT, SpanKind } = this.#api;
+    const links = messages.flatMap(({ id, attributes }) => {
+      const context = trace.getSpanContext?.(propagation.extract(ROOT_CONTEXT, attributes));
+      return context === undefined ? [] : [{ context, attributes: { "messaging.message.id": id } }];
+    });
+    const attributes = {
+      ...spanAttributes(queue, "process"),
+      "messaging.batch.message_count": messages.length,
+    };
+    const options = { kind: SpanKind.CONSUMER, attributes, links };
+    const span = trace.getTracer(TRACER).startSpan(`process ${queue}`, options, ROOT_CONTEXT);
+    return this.#inConsumerSpan(span, ROOT_CONTEXT, running, call);
+  }
+
+  #inConsumerSpan(
+    span: TelemetrySpan,
+    parent: object,
+    running: TracedCall,
+    call: () => unknown,
+  ): Promise<unknown> {
+    const { context, trace } = this.#api;
+    const fail = (error: unknown): void => {
+      const { aborted, reason } = running.signal;
+      // A handler that is aborted by a graceful shutdown or a cancellation has not failed.
+      if (!aborted || !isAbort(reason, undefined)) this.#fail(span, error);
+    };
+    running.span = { fail, end: () => span.end() };
+    return context.with(trace.setSpan(parent, span), async () => {
+      try {
+        return await call();
+      } catch (error) {
+        if (!Postpone.is(error)) fail(error);
+        throw error;
+      }
+    });
   }
 
   async #inProducerSpan<Result>(

@@ -20,6 +20,8 @@ export class ActiveHandler implements JobContext {
   span: HandlerSpan | undefined;
   /** Whether the handler has returned or thrown. */
   hasEnded = false;
+  /** Whether the handler has thrown, or the cluster has refused its outputs. */
+  hasThrown = false;
   /** Cancels the timer for the timeout or, after the timeout, for abandoning the handler. */
   cancelTimeout: (() => void) | undefined;
   /** Why the handler was aborted, if it was. */
@@ -61,6 +63,12 @@ export class ActiveHandler implements JobContext {
     if (this.abortReason !== undefined) return;
     this.abortReason = reason;
     this.#controller?.abort(reason);
+  }
+
+  /** Called once, when the handler no longer counts as running. */
+  end(): void {
+    this.span?.end();
+    this.cancelTimeout?.();
   }
 }
 

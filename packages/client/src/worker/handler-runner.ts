@@ -84,22 +84,22 @@ export class HandlerRunner {
       });
     }
     if (this.#settings.invalidData === "dead-letter" && message.dataError !== undefined) {
-      this.#handlerThrew(running, message.dataError);
+      this.handlerThrew(running, message.dataError);
       return;
     }
     let value: unknown;
     try {
       value = this.#deps.context.run(this.#callHandler, message, running);
     } catch (error) {
-      this.#handlerThrew(running, error);
+      this.handlerThrew(running, error);
       return;
     }
     if (value instanceof Promise) {
       value.then(
-        (result: unknown) => this.#handlerReturned(running, result),
-        (error: unknown) => this.#handlerThrew(running, error),
+        (result: unknown) => this.handlerReturned(running, result),
+        (error: unknown) => this.handlerThrew(running, error),
       );
-    } else this.#handlerReturned(running, value);
+    } else this.handlerReturned(running, value);
   }
 
   /** Releases a message for another attempt after `error`. */
@@ -117,7 +117,15 @@ export class HandlerRunner {
     return isPromiseLike(result) ? Promise.resolve(result) : result;
   };
 
-  #handlerReturned(running: ActiveHandler, value: unknown): void {
+  /** Returns a message of a batch to the queue without counting the receive, unless it is already settled. */
+  skip(running: ActiveHandler): void {
+    running.hasEnded = true;
+    if (!running.message.settled) this.#deps.releaser.releaseUnprocessed(running.message);
+    this.#deps.ended(running);
+  }
+
+  /** Acknowledges the message, together with its outputs. */
+  handlerReturned(running: ActiveHandler, value: unknown): void {
     const { message } = running;
     running.hasEnded = true;
     if (hasOutputs(running, value)) {
@@ -152,14 +160,16 @@ export class HandlerRunner {
       (error: unknown) => {
         message.settled = false;
         running.span?.fail(error);
-        this.#handlerThrew(running, error);
+        this.handlerThrew(running, error);
       },
     );
   }
 
-  #handlerThrew(running: ActiveHandler, error: unknown): void {
+  /** Retries, postpones or dead-letters the message. */
+  handlerThrew(running: ActiveHandler, error: unknown): void {
     const { message, abortReason } = running;
     running.hasEnded = true;
+    running.hasThrown = true;
     const isInterrupted = this.#isInterrupted(running, error);
     const isPostponed = Postpone.is(error);
     // Do not count or report an aborted handler. Either the worker is stopping, or the timeout or lost lease has

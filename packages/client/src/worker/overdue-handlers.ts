@@ -10,7 +10,7 @@ import type { Timers } from "../api/transport.ts";
 import type { ActiveHandler } from "./active-handlers.ts";
 
 /** How long a handler has to end after its timeout, before it may be abandoned to free its slot. */
-const GRACE_MS = 5_000;
+export const GRACE_MS = 5_000;
 /** How long after the grace period a handler is abandoned even though the worker has free slots. */
 const ABANDON_MS = 300_000;
 /** The number of abandoned handlers that occupy no slot, as a multiple of the concurrency. */
@@ -33,6 +33,8 @@ export class OverdueHandlers {
   /** The awaited handlers that timed out. A `needed` one is abandoned when its grace period ends. */
   readonly #timedOut = new Map<ActiveHandler, "grace" | "needed" | "hung">();
   readonly #abandoned = new Set<ActiveHandler>();
+  /** The number of abandoned calls of a batch handler that are still running. Their batches continue without them. */
+  #abandonedCalls = 0;
 
   constructor(concurrency: number, deps: OverdueHandlersDeps) {
     this.#concurrency = concurrency;
@@ -46,13 +48,24 @@ export class OverdueHandlers {
 
   /** Whether abandoned handlers occupy every slot. */
   get isStuck(): boolean {
-    return this.#abandoned.size - this.freedSlots >= this.#concurrency;
+    return this.#abandonedCount >= this.#concurrency * (ABANDONED_PER_SLOT_MAX + 1);
+  }
+
+  get #abandonedCount(): number {
+    return this.#abandoned.size + this.#abandonedCalls;
+  }
+
+  /** Counts an abandoned call of a batch handler until it has ended. */
+  async countCall(ended: Promise<void>): Promise<void> {
+    this.#abandonedCalls += 1;
+    await ended;
+    this.#abandonedCalls -= 1;
   }
 
   /** Creates the error that reports a stuck worker. */
   stuckError(): KQueueyError {
     const text =
-      `the worker has stopped receiving, because ${this.#abandoned.size} handlers are still running after ` +
+      `the worker has stopped receiving, because ${this.#abandonedCount} handlers are still running after ` +
       "their timeout: make the handler end when its signal is aborted, and restart the process";
     return new KQueueyError("THROTTLED", text);
   }

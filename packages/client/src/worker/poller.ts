@@ -16,6 +16,7 @@ import { noop } from "../async/noop.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Pacing, Receiver } from "../consumer/receiver.ts";
 import type { LeaseManagerDeps } from "../leases/lease-manager.ts";
+import type { BatchCollector } from "./batches/batch-collector.ts";
 import { GROUP_POLLS_MAX, type GroupPrefetch } from "./group-prefetch.ts";
 import type { GroupSequencer } from "./group-sequencer.ts";
 import { PollBackoff, pauseAfterEmpty } from "./poll-backoff.ts";
@@ -38,6 +39,8 @@ interface PollTarget {
   /** Set for FIFO queues only. */
   readonly groups: GroupSequencer | undefined;
   readonly groupPrefetch: GroupPrefetch;
+  /** Set for a batch handler only. */
+  readonly batches: BatchCollector | undefined;
   /** Returns the number of concurrency slots that handlers occupy. */
   running(): number;
   /** Whether the worker is paused, or every slot is occupied by a handler that ignored its timeout. */
@@ -109,7 +112,7 @@ export class Poller {
 
   /** The number of polls that may run concurrently right now. */
   get #pollsMax(): number {
-    if (!this.#isTrafficSparse) return 1;
+    if (!this.#isTrafficSparse || this.#worker.batches !== undefined) return 1;
     const { groups } = this.#worker;
     if (groups !== undefined) return GROUP_POLLS_MAX;
     if (this.#deps.pacing() === "limited") return 1;
@@ -123,6 +126,8 @@ export class Poller {
     const { concurrency } = this.#settings;
     const worker = this.#worker;
     const waiting = worker.waiting();
+    if (worker.batches !== undefined) return this.#batchPollSize(worker.batches);
+    if (worker.groups !== undefined) return this.#fifoPollSize(worker.groups);
     const capacity = concurrency + this.#prefetch;
     const held = worker.running() + waiting + this.#requested;
     // A small poll costs as much as a large poll, so wait until half of the prefetched messages are used up.
@@ -132,6 +137,12 @@ export class Poller {
     const avoidsPrefetch = worker.hasLastAttempt();
     if (avoidsPrefetch && (held >= concurrency || waiting > 0)) return 0;
     return Math.ceil(((avoidsPrefetch ? concurrency : capacity) - held) / freePolls);
+  }
+
+  /** Like `#pollSize`, for a batch handler. */
+  #batchPollSize({ pollMessages, freeSlots }: BatchCollector): number {
+    if (pollMessages === 0 || this.#worker.waiting() > 0) return 0;
+    return this.#worker.hasLastAttempt() ? freeSlots : pollMessages;
   }
 
   /** Like `#pollSize`, for a FIFO queue. */
@@ -159,13 +170,19 @@ export class Poller {
   #pollOnce(freePolls: number): boolean {
     if (this.#isStopped || this.#isPausing || this.#worker.isSuspended()) return false;
     const worker = this.#worker;
-    const { groups } = worker;
-    const wanted = groups === undefined ? this.#pollSize(freePolls) : this.#fifoPollSize(groups);
+    const wanted = this.#pollSize(freePolls);
     if (wanted === 0) return false;
     const { waitMs } = this.#settings;
     const visibilityTimeoutMs = this.#settings.visibilityTimeoutMs ?? worker.firstLeaseMs();
     const maxMessages = Math.min(wanted, RELAXED_LIMITS.receiveMessages.max);
-    const options = { maxMessages, visibilityTimeoutMs, waitMs, signal: this.#abort.signal };
+    const maxBytes = worker.batches?.pollBytes;
+    const options = {
+      maxMessages,
+      maxBytes,
+      visibilityTimeoutMs,
+      waitMs,
+      signal: this.#abort.signal,
+    };
     const { timers, receiver } = this.#deps;
     const startedMs = timers.nowMs();
     const messages = receiver.receive(options, this.#polls > 0);

@@ -57,6 +57,11 @@ export class PrefetchBuffer {
     return this.#messages.shift();
   }
 
+  /** Undoes `take`. */
+  putBack(message: DeliveredMessage): void {
+    this.#messages.unshift(message);
+  }
+
   /** Counts the messages up to and including the first match. Returns undefined if none matches. */
   countThrough(matches: (message: DeliveredMessage) => boolean): number | undefined {
     const index = this.#messages.findIndex(matches);

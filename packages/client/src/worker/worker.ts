@@ -5,6 +5,8 @@
  *
  *     received -> waiting -> running -> tombstoned (handler returned) or released (handler threw)
  *                     \-> released (waited too long, worker stopped), dropped (lease lost)
+ *
+ * With a batch handler, a message joins a batch instead of starting a handler, and each batch occupies one slot.
  */
 
 import type { KQueueyError } from "@kqueuey/contract";
@@ -19,6 +21,9 @@ import type { Receipts } from "../consumer/receipts.ts";
 import type { Pacing, Receiver } from "../consumer/receiver.ts";
 import { LeaseManager, type LeaseManagerDeps } from "../leases/lease-manager.ts";
 import { ActiveHandler, ActiveHandlers } from "./active-handlers.ts";
+import { BatchCollector } from "./batches/batch-collector.ts";
+import type { BatchDefinition } from "./batches/batch-handler.ts";
+import type { InFlightLimitsDeps } from "./batches/in-flight-limits.ts";
 import type { DeadLetters } from "./dead-letters.ts";
 import { FailurePolicy } from "./failure-policy.ts";
 import { GroupPrefetch } from "./group-prefetch.ts";
@@ -37,7 +42,7 @@ import { TimeSlice } from "./time-slice.ts";
 import { settingsOf, type WorkerSettings } from "./worker-settings.ts";
 
 /** The collaborators of a worker. */
-export interface WorkerDeps extends LeaseManagerDeps, HandlerOutputsDeps {
+export interface WorkerDeps extends LeaseManagerDeps, HandlerOutputsDeps, InFlightLimitsDeps {
   readonly queue: string;
   readonly receipts: Receipts;
   readonly receiver: Pick<Receiver, "receive" | "drained">;
@@ -72,6 +77,8 @@ export class QueueWorker implements Worker {
   readonly #groupPrefetch = new GroupPrefetch();
   readonly #releaser: Releaser;
   readonly #runner: HandlerRunner;
+  /** Set for a batch handler only. */
+  readonly #batches: BatchCollector | undefined;
   #lost = 0;
   readonly #prefetchTuner: PrefetchTuner;
   readonly #shutdown: Shutdown;
@@ -80,7 +87,12 @@ export class QueueWorker implements Worker {
   #endSignal: () => void = noop;
   #finish: () => void = noop;
 
-  constructor(handler: WorkerHandler, options: WorkOptions, deps: WorkerDeps) {
+  constructor(
+    handler: WorkerHandler,
+    options: WorkOptions,
+    deps: WorkerDeps,
+    batch?: BatchDefinition,
+  ) {
     this.#settings = settingsOf(deps.queue, options, deps.random);
     this.#deps = deps;
     this.#groups = deps.isFifo ? new GroupSequencer() : undefined;
@@ -108,20 +120,9 @@ export class QueueWorker implements Worker {
         this.#lost += 1;
         this.#report(error, message);
       },
-      tombstoned: (message, isDeleted) => this.#advanceGroup(message, isDeleted),
+      tombstoned: (message, isDeleted) =>
+        batch === undefined ? this.#advanceGroup(message, isDeleted) : message.done(isDeleted),
       ended: () => this.#shutdown.endIfIdle(),
-    });
-    this.#poller = new Poller(this.#settings, deps, {
-      prefetchTuner: this.#prefetchTuner,
-      groups: this.#groups,
-      groupPrefetch: this.#groupPrefetch,
-      running: () => this.#occupiedSlots,
-      isSuspended: () => this.#isPaused || this.#overdue.isStuck,
-      waiting: () => this.#waiting.length,
-      hasLastAttempt: () => this.#countUntilLastAttempt() !== undefined,
-      firstLeaseMs: () => this.#leases.firstLeaseMs,
-      deliver: (messages, requested) => this.#deliver(messages, requested),
-      failed: (error) => this.#pollFailed(error),
     });
     this.#waiting = this.#createBuffer();
     this.#shutdown = this.#createShutdown();
@@ -133,6 +134,8 @@ export class QueueWorker implements Worker {
       settlements: this.#settlements,
     });
     this.#runner = this.#createRunner(handler);
+    this.#batches = batch && this.#createBatches(batch);
+    this.#poller = this.#createPoller();
     this.finished = new Promise((resolve) => {
       this.#finish = resolve;
     });
@@ -146,9 +149,10 @@ export class QueueWorker implements Worker {
   }
 
   stats(): WorkerStats {
+    const filling = this.#batches?.filling ?? 0;
     return {
-      running: this.#running.size,
-      waiting: this.#waiting.length + (this.#groups?.blocked ?? 0),
+      running: this.#running.size - filling,
+      waiting: this.#waiting.length + (this.#groups?.blocked ?? 0) + filling,
       completed: this.#runner.completed,
       failed: this.#runner.failed,
       lost: this.#lost,
@@ -163,7 +167,7 @@ export class QueueWorker implements Worker {
   pause(): void {
     this.#isPaused = true;
     this.#poller.stopPrefetching();
-    this.#releaser.releaseWaiting();
+    this.#releaseWaiting();
   }
 
   resume(): void {
@@ -205,8 +209,50 @@ export class QueueWorker implements Worker {
     });
   }
 
+  #createBatches(definition: BatchDefinition): BatchCollector {
+    return new BatchCollector({
+      ...this.#deps,
+      definition,
+      settings: this.#settings,
+      context: this.#context,
+      leases: this.#leases,
+      outputs: this.#outputs,
+      handlers: this.#running,
+      groups: this.#groups,
+      releaser: this.#releaser,
+      runner: this.#runner,
+      isSuspended: () => this.#isSuspended,
+      report: (error) => this.#report(error, undefined),
+      abandoned: (ended) => {
+        void this.#overdue.countCall(ended).then(() => this.#resume());
+        this.#resumeUnlessStuck();
+      },
+      ended: () => this.#resume(),
+    });
+  }
+
+  #createPoller(): Poller {
+    return new Poller(this.#settings, this.#deps, {
+      prefetchTuner: this.#prefetchTuner,
+      groups: this.#groups,
+      groupPrefetch: this.#groupPrefetch,
+      batches: this.#batches,
+      running: () => this.#occupiedSlots,
+      isSuspended: () => this.#isPaused || this.#overdue.isStuck,
+      waiting: () => this.#waiting.length,
+      hasLastAttempt: () => this.#countUntilLastAttempt() !== undefined,
+      firstLeaseMs: () => this.#leases.firstLeaseMs,
+      deliver: (messages, requested) => this.#deliver(messages, requested),
+      failed: (error) => this.#pollFailed(error),
+    });
+  }
+
+  get #isSuspended(): boolean {
+    return this.#shutdown.hasBegun || this.#isPaused || this.#overdue.isStuck;
+  }
+
   get #occupiedSlots(): number {
-    return this.#running.size - this.#overdue.freedSlots;
+    return this.#batches?.running ?? this.#running.size - this.#overdue.freedSlots;
   }
 
   #pollFailed(error: unknown): void {
@@ -218,7 +264,7 @@ export class QueueWorker implements Worker {
   }
 
   #deliver(messages: readonly DeliveredMessage[], requested: number): void {
-    if (this.#shutdown.hasBegun || this.#isPaused || this.#overdue.isStuck) {
+    if (this.#isSuspended) {
       for (const message of messages) this.#releaser.releaseUnprocessed(message);
       this.#shutdown.endIfIdle();
       return;
@@ -240,13 +286,13 @@ export class QueueWorker implements Worker {
       if (hasExpired(message, nowMs)) this.#releaser.releaseUnprocessed(message);
       else if (isHead && isOverdue) this.#releaser.releaseLater(message);
       else if (isHead) this.#waiting.push(message);
-      else if (isOverdue || this.#deps.deadLetters.isLastAttempt(message))
+      else if (isOverdue || this.#isLastAttempt(message))
         this.#releaser.releaseUnprocessed(message);
     }
     const { concurrency, visibilityTimeoutMs } = this.#settings;
     const free = Math.max(0, concurrency - this.#occupiedSlots);
     // The poll may have been sent before the handlers became slow.
-    const isSlow = free === 0 && !this.#prefetchTuner.isActive;
+    const isSlow = free === 0 && this.#batches === undefined && !this.#prefetchTuner.isActive;
     const untilLast = isSlow ? 0 : this.#countUntilLastAttempt();
     if (untilLast !== undefined) {
       // Releasing the last attempt itself would resume prefetching, which would receive it again at once.
@@ -257,6 +303,7 @@ export class QueueWorker implements Worker {
     this.#leases.track(kept, visibilityTimeoutMs);
     // Only a blocked event loop can delay messages that all have a free handler. A release would waste their tokens.
     const keepsTokens =
+      this.#batches === undefined &&
       this.#deps.pacing() === "limited" &&
       this.#waiting.length <= free &&
       (groups?.blocked ?? 0) === 0;
@@ -278,11 +325,13 @@ export class QueueWorker implements Worker {
    * none. Prefetching stops there, so if it crashes the process, few other messages use up an attempt with it.
    */
   #countUntilLastAttempt(): number | undefined {
-    const { deadLetters } = this.#deps;
     for (const running of this.#running.all)
-      if (!this.#overdue.isAbandoned(running) && deadLetters.isLastAttempt(running.message))
-        return 0;
-    return this.#waiting.countThrough((message) => deadLetters.isLastAttempt(message));
+      if (!this.#overdue.isAbandoned(running) && this.#isLastAttempt(running.message)) return 0;
+    return this.#waiting.countThrough((message) => this.#isLastAttempt(message));
+  }
+
+  #isLastAttempt(message: DeliveredMessage): boolean {
+    return this.#batches?.runsAlone(message) ?? this.#deps.deadLetters.isLastAttempt(message);
   }
 
   #onLeaseLost(message: Leased, error: KQueueyError): void {
@@ -344,6 +393,7 @@ export class QueueWorker implements Worker {
       }
     }
     this.#starting = false;
+    if (this.#waiting.length === 0) this.#batches?.startOrWait();
     this.#overdue.reclaimSlots();
   }
 
@@ -355,13 +405,26 @@ export class QueueWorker implements Worker {
   #onAbandoned({ message, abortReason }: ActiveHandler): void {
     if (!message.settled && abortReason?.code !== "RECEIPT_STALE")
       this.#runner.retry(message, abortReason);
+    this.#resumeUnlessStuck();
+  }
+
+  #releaseWaiting(): void {
+    this.#releaser.releaseWaiting();
+    this.#batches?.releaseWaiting();
+  }
+
+  #resumeUnlessStuck(): void {
     if (this.#overdue.isStuck) {
-      this.#releaser.releaseWaiting();
+      this.#releaseWaiting();
       this.#report(this.#overdue.stuckError(), undefined);
     } else this.#resume();
   }
 
   #startHandler(message: DeliveredMessage, nowMs: number): void {
+    if (this.#batches !== undefined) {
+      if (!this.#batches.add(message, nowMs)) this.#waiting.putBack(message);
+      return;
+    }
     const running = new ActiveHandler(message, this.#leases, this.#outputs, nowMs);
     this.#running.add(running);
     message.isStarted = true;
@@ -372,8 +435,7 @@ export class QueueWorker implements Worker {
   }
 
   #handlerEnded(running: ActiveHandler): void {
-    running.span?.end();
-    running.cancelTimeout?.();
+    running.end();
     this.#leases.drop(running.message);
     this.#running.delete(running);
     this.#overdue.delete(running);
@@ -381,6 +443,8 @@ export class QueueWorker implements Worker {
       this.#shutdown.endIfIdle();
       return;
     }
+    // A batch frees its slot only when all its messages have ended.
+    if (this.#batches !== undefined) return;
     const nowMs = this.#deps.timers.nowMs();
     this.#prefetchTuner.recordHandler(running.startedMs, nowMs);
     if (this.#groups !== undefined) {
@@ -400,7 +464,7 @@ export class QueueWorker implements Worker {
     this.#endSignal();
     this.#poller.stop();
     this.#shutdown.begin(this.#settings.stopTimeoutMs);
-    this.#releaser.releaseWaiting();
+    this.#releaseWaiting();
     this.#settlements.flush();
   }
 

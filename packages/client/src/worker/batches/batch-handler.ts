@@ -4,15 +4,15 @@
  */
 
 import { RELAXED_LIMITS } from "@kqueuey/contract";
-import type { BatchHandler, BatchHandlerOptions } from "../api/batch-handler-types.ts";
-import type { JobHandler } from "../api/queue-handle-types.ts";
+import type { BatchHandler, BatchHandlerOptions } from "../../api/batch-handler-types.ts";
+import type { JobHandler } from "../../api/queue-handle-types.ts";
 import {
   checkOptions,
   integerInRange,
   invalidValue,
   numberInRange,
   type RulesOf,
-} from "../validation/arguments.ts";
+} from "../../validation/arguments.ts";
 import { BatchMarks } from "./batch-marks.ts";
 
 /** The symbol is registered, because the worker may come from another copy of this package. */

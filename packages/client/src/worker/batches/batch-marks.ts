@@ -1,10 +1,10 @@
 /** Records what a batch handler reports about single messages during one call. */
 
 import { KQueueyError } from "@kqueuey/contract";
-import type { BatchContext } from "../api/batch-handler-types.ts";
-import type { JobContext } from "../api/queue-handle-types.ts";
-import type { Message } from "../api/types.ts";
-import { invalidValue } from "../validation/arguments.ts";
+import type { BatchContext } from "../../api/batch-handler-types.ts";
+import type { JobContext } from "../../api/queue-handle-types.ts";
+import type { Message } from "../../api/types.ts";
+import { invalidValue } from "../../validation/arguments.ts";
 
 /** The failure of one message. */
 export interface Failure {

@@ -1,0 +1,131 @@
+/** Makes one call of a batch handler, with its abort signal, timeout and span, and says what it means for each message. */
+
+import { KQueueyError } from "@kqueuey/contract";
+import type { BatchHandler } from "../../api/batch-handler-types.ts";
+import type { Timers } from "../../api/transport.ts";
+import type { CallerContext } from "../../async/caller-context.ts";
+import { noop } from "../../async/noop.ts";
+import { Postpone } from "../../failures/postpone.ts";
+import type { LeaseManager } from "../../leases/lease-manager.ts";
+import type { HandlerSpan, Tracing } from "../../tracing/tracing.ts";
+import { GRACE_MS } from "../overdue-handlers.ts";
+import { BatchMarks } from "./batch-marks.ts";
+import type { BatchMember } from "./batch-member.ts";
+
+/** The collaborators of a `BatchCall`. */
+export interface BatchCallDeps {
+  readonly queue: string;
+  readonly timers: Timers;
+  readonly context: CallerContext;
+  readonly leases: LeaseManager;
+  readonly tracing: Tracing | undefined;
+  /** Called if the handler ignores its timeout. `ended` resolves if it ever returns or throws. */
+  abandoned(ended: Promise<void>): void;
+}
+
+/** What a call has shown about one message. An `undecided` message needs another call. */
+export type Verdict =
+  | { readonly kind: "succeeded"; readonly result: unknown }
+  | { readonly kind: "failed"; readonly error: unknown }
+  | { readonly kind: "undecided" };
+
+/** One call of a batch handler. */
+export class BatchCall {
+  readonly members: readonly BatchMember[];
+  /** Whether the handler has returned, has thrown or has been abandoned. */
+  hasEnded = false;
+  /** Set if the handler threw or was abandoned. */
+  thrown: { readonly error: unknown } | undefined;
+  timeoutError: KQueueyError | undefined;
+  span: HandlerSpan | undefined;
+  readonly #deps: BatchCallDeps;
+  readonly #marks: BatchMarks;
+  readonly #controller = new AbortController();
+  #cancelTimer: () => void = noop;
+
+  constructor(members: readonly BatchMember[], deps: BatchCallDeps) {
+    this.members = members;
+    this.#deps = deps;
+    this.#marks = new BatchMarks(new Map(members.map((member) => [member.message, member])), this);
+  }
+
+  get signal(): AbortSignal {
+    // A handler that blocks the event loop has no other way to learn that a lease is lost.
+    const { leases, timers } = this.#deps;
+    const nowMs = timers.nowMs();
+    for (const { message } of this.members)
+      if (!leases.isSafe(message, nowMs)) leases.checkLease(message);
+    return this.#controller.signal;
+  }
+
+  get isAborted(): boolean {
+    return this.#controller.signal.aborted;
+  }
+
+  /** Resolves when the call has ended, and never rejects. */
+  run(handler: BatchHandler, timeoutMs: number | undefined): Promise<void> {
+    for (const member of this.members) {
+      member.message.isStarted = true;
+      member.followUps = undefined;
+      member.abortCall = this.#abort;
+      member.cancelTimeout = this.#cancelTimeout;
+    }
+    return new Promise((resolve) => {
+      const end = (thrown: BatchCall["thrown"]): void => {
+        if (this.hasEnded) return;
+        this.hasEnded = true;
+        this.thrown = thrown;
+        this.#cancelTimer();
+        resolve();
+      };
+      if (timeoutMs !== undefined) {
+        this.#limitTime(timeoutMs, () => {
+          this.span?.fail(this.timeoutError);
+          end({ error: this.timeoutError });
+          this.#deps.abandoned(ended);
+        });
+      }
+      const ended = this.#deps.context.run(this.#invoke, handler, undefined).then(
+        () => end(undefined),
+        (error: unknown) => end({ error: this.timeoutError ?? error }),
+      );
+    });
+  }
+
+  verdictOf({ message }: BatchMember): Verdict {
+    const marked = this.#marks.failures.get(message);
+    const failure = this.thrown ?? marked;
+    if (failure === undefined)
+      return { kind: "succeeded", result: this.#marks.results.get(message) };
+    const { error } = failure;
+    const isCertain = this.thrown === undefined ? marked?.isCertain : Postpone.is(error);
+    if (isCertain || this.members.length === 1) return { kind: "failed", error };
+    // A message that the handler has acknowledged or released itself cannot be repeated.
+    return message.settled ? { kind: "succeeded", result: undefined } : { kind: "undecided" };
+  }
+
+  readonly #invoke = async (handler: BatchHandler): Promise<unknown> => {
+    const messages = this.members.map(({ message }) => message);
+    const call = (): unknown => handler(messages, this.#marks);
+    const { tracing, queue } = this.#deps;
+    return tracing === undefined ? call() : tracing.batch(queue, messages, this, call);
+  };
+
+  readonly #abort = (reason: KQueueyError): void => {
+    if (!this.hasEnded) this.#controller.abort(reason);
+  };
+
+  readonly #cancelTimeout = (): void => this.#cancelTimer();
+
+  /** The leases are still renewed after a timeout, because most of the messages are not at fault. */
+  #limitTime(handlerTimeoutMs: number, abandon: () => void): void {
+    const { timers } = this.#deps;
+    this.#cancelTimer = timers.schedule(handlerTimeoutMs, () => {
+      const text = `the handler timed out after ${handlerTimeoutMs} ms (handlerTimeoutMs)`;
+      const details = { handlerTimeoutMs };
+      this.timeoutError = new KQueueyError("DEADLINE_EXCEEDED", text, { details });
+      this.#cancelTimer = timers.schedule(GRACE_MS, abandon);
+      this.#abort(this.timeoutError);
+    });
+  }
+}

@@ -1,0 +1,34 @@
+/**
+ * A message from the time at which it joins a batch until it is settled. The worker tracks it like the message of a
+ * running handler, so lost leases, cancellations and the shutdown reach it in the same way.
+ */
+
+import type { KQueueyError } from "@kqueuey/contract";
+import { noop } from "../../async/noop.ts";
+import { ActiveHandler } from "../active-handlers.ts";
+
+/** One message of a batch. */
+export class BatchMember extends ActiveHandler {
+  /** The message's index in its batch. */
+  position = 0;
+  /** Aborts the latest call that had this message. */
+  abortCall: (reason: KQueueyError) => void = noop;
+  /** The error from the queue's schema. Without a schema, `dataError` appears only when a handler reads the data. */
+  readonly schemaError: KQueueyError | undefined = this.message.dataError;
+  /** Resolves when the message has been acknowledged, or released by the handler, to whether it was deleted. */
+  readonly deleted: Promise<boolean> = new Promise((resolve) => this.message.whenSettled(resolve));
+  #resolveEnded: () => void = noop;
+  /** Resolves when the message needs no further attention. */
+  readonly ended: Promise<void> = new Promise((resolve) => {
+    this.#resolveEnded = resolve;
+  });
+
+  override abort(reason: KQueueyError): void {
+    super.abort(reason);
+    this.abortCall(reason);
+  }
+
+  override end(): void {
+    this.#resolveEnded();
+  }
+}
