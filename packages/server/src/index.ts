@@ -1,6 +1,7 @@
 /** Public API of the server package: configuration, logging, backups, and starting a node (used by `kqueuey serve`). */
 
 export type { Salvage, VerifiedQueue } from "@kqueuey/replica";
+export { attributesDigest, isBinary } from "./api/sqs/protocol/message-digest.ts";
 export { type BackupHead, BackupReader } from "./backup/backup-file.ts";
 export type { BackupStore, StoredFile } from "./backup/backup-store.ts";
 export {
@@ -45,6 +46,7 @@ export {
 export type { DeclaredTopic } from "./declared/declared-topic.ts";
 export { runEdge } from "./edge/process/run-edge.ts";
 export { findZoneAmbiguity } from "./host/cron/time-zone.ts";
+export { nodeDigests } from "./host/digests.ts";
 export { findLockHolder } from "./host/directory-lock.ts";
 export { LOST_AND_FOUND } from "./host/staged-directory.ts";
 export { tuneV8 } from "./host/v8-tuning.ts";

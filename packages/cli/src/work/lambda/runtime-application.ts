@@ -1,0 +1,68 @@
+/**
+ * Runs batches in a pool of Lambda runtime processes. A process is started only when none is idle, so the worker's
+ * concurrency bounds the pool.
+ */
+import { errorMessage } from "@kqueuey/contract";
+import type { Batch, BatchApplication, BatchResponse } from "../application.ts";
+import { type CommandOptions, CommandRunner } from "../command/command-runner.ts";
+import { arnOf, lambdaEnvironment } from "./lambda-environment.ts";
+import { RuntimeProcess } from "./runtime-process.ts";
+
+/** Every invocation needs a deadline. This is the longest timeout that Lambda allows for a function. */
+const TIMEOUT_DEFAULT_MS = 900_000;
+
+interface RuntimeOptions extends CommandOptions {
+  readonly queue: string;
+}
+
+/** The application of `kqueuey work QUEUE --lambda -- COMMAND`. */
+export class RuntimeApplication implements BatchApplication {
+  readonly name: string;
+  readonly #runner: CommandRunner;
+  readonly #stopping: AbortSignal;
+  readonly #functionArn: string;
+  readonly #timeoutMs: number;
+  /** The runtimes that have no invocation. Those that have ended are dropped when they are next taken. */
+  readonly #idle: RuntimeProcess[] = [];
+
+  constructor(command: readonly string[], options: RuntimeOptions) {
+    const env = lambdaEnvironment(command, options.queue, options.env);
+    this.#timeoutMs = options.jobTimeoutMs ?? TIMEOUT_DEFAULT_MS;
+    this.#runner = new CommandRunner(command, { ...options, env, jobTimeoutMs: this.#timeoutMs });
+    this.#functionArn = arnOf("lambda", `function:${env["AWS_LAMBDA_FUNCTION_NAME"]}`, env);
+    this.#stopping = options.stopping;
+    this.name = this.#runner.name;
+  }
+
+  async check(): Promise<string | undefined> {
+    try {
+      this.#idle.push(await this.#takeRuntime(this.#stopping));
+      return undefined;
+    } catch (error) {
+      return errorMessage(error);
+    }
+  }
+
+  async runBatch({ messages, body }: Batch, signal: AbortSignal): Promise<BatchResponse> {
+    const invocation = { event: body, functionArn: this.#functionArn, timeoutMs: this.#timeoutMs };
+    const runtime = await this.#takeRuntime(signal);
+    try {
+      return { body: await runtime.invoke(invocation, messages.length === 1, signal) };
+    } finally {
+      this.#idle.push(runtime);
+    }
+  }
+
+  close(): void {
+    this.#runner.close();
+  }
+
+  async #takeRuntime(signal: AbortSignal): Promise<RuntimeProcess> {
+    for (let idle = this.#idle.pop(); idle !== undefined; idle = this.#idle.pop()) {
+      if (await idle.waitUntilIdle(signal)) return idle;
+    }
+    const runtime = new RuntimeProcess();
+    await runtime.start(this.#runner, signal);
+    return runtime;
+  }
+}

@@ -1,0 +1,53 @@
+/** Encodes messages as the event with which AWS Lambda invokes a function for an SQS queue. */
+import type { Message } from "@kqueuey/client";
+import type { HotAttribute } from "@kqueuey/contract";
+import { attributesDigest, isBinary, nodeDigests } from "@kqueuey/server";
+import type { Environment } from "../job-metadata.ts";
+import { arnOf, regionOf } from "./lambda-environment.ts";
+
+/** The client's messages also have their attributes with the data types, which its public interface leaves out. */
+interface TypedMessage extends Message {
+  readonly typedAttributes?: readonly HotAttribute[];
+}
+
+/** Returns the event as JSON. As in the SQS API, bytes of a body that are not valid UTF-8 become U+FFFD. */
+export function encodeSqsEvent(messages: readonly Message[], env: Environment): Uint8Array {
+  return Buffer.from(JSON.stringify({ Records: messages.map((each) => recordOf(each, env)) }));
+}
+
+function recordOf(message: TypedMessage, env: Environment): object {
+  const { text, deadLetterSource, typedAttributes = [] } = message;
+  return {
+    messageId: message.id,
+    receiptHandle: message.receiptHandle,
+    body: text,
+    attributes: {
+      ApproximateReceiveCount: `${message.receiveCount}`,
+      AWSTraceHeader: message.traceHeader,
+      SentTimestamp: `${message.sentAtMs}`,
+      SequenceNumber: message.sequenceNumber,
+      MessageGroupId: message.groupId,
+      SenderId: message.sender,
+      MessageDeduplicationId: message.deduplicationId,
+      ApproximateFirstReceiveTimestamp: `${message.firstReceivedAtMs}`,
+      DeadLetterQueueSourceArn: deadLetterSource && arnOf("sqs", deadLetterSource, env),
+    },
+    messageAttributes: Object.fromEntries(
+      typedAttributes.map((attribute) => [attribute.name, attributeValueOf(attribute)]),
+    ),
+    md5OfMessageAttributes:
+      typedAttributes.length === 0 ? undefined : attributesDigest(nodeDigests, typedAttributes),
+    md5OfBody: nodeDigests.md5(Buffer.from(text)),
+    eventSource: "aws:sqs",
+    eventSourceARN: arnOf("sqs", message.queue, env),
+    awsRegion: regionOf(env),
+  };
+}
+
+function attributeValueOf({ type, value }: HotAttribute): object {
+  const bytes = Buffer.from(value);
+  const content = isBinary(type)
+    ? { binaryValue: bytes.toString("base64") }
+    : { stringValue: bytes.toString() };
+  return { stringListValues: [], binaryListValues: [], dataType: type, ...content };
+}
