@@ -191,14 +191,70 @@ test("a job outlasts the idle timeout of its connection, and the job timeout clo
   });
 });
 
-test("the worker pauses while every response is a 503", async () => {
+test.each([429, 503])("the worker pauses while every response is a %d", async (refusal) => {
   const { queue, work, deadLetters } = await prepareWork(await cluster());
-  let status = 503;
+  let status = refusal;
   const app = await startApplication((_, response) =>
     response.writeHead(status, { "Retry-After": "1" }).end(),
   );
   await queue.sendBatch(Array.from({ length: 150 }, () => "a"));
-  await printed(await work(app.post), "every job with HTTP 503");
+  await printed(await work(app.post), `every job with HTTP ${refusal}`);
   status = 204;
   expect(await deadLetters()).toEqual({});
+});
+
+/** The long wait ensures that the first batch has all three jobs. */
+const BATCH_OF_THREE = ["--batch", "3", "--batch-wait", "10s", "--concurrency", "1"];
+
+test("a batch is a JSON array, and its response fails one job and completes another with outputs", async () => {
+  const { client, queue, work, deadLetters } = await prepareWork(await cluster());
+  await client.createQueue("after-batch");
+  const app = await startApplication((text, response) => {
+    const jobs: { messageId: string; body?: string }[] = JSON.parse(text);
+    const idOf = (body: string) => jobs.find((job) => job.body === body)?.messageId;
+    const outcomes = [
+      { messageId: idOf("bad"), error: "no such user" },
+      { messageId: idOf("good"), result: 7, send: [{ queue: "after-batch", body: "next" }] },
+    ];
+    response.end(JSON.stringify({ outcomes }));
+  });
+  await queue.sendBatch([{ body: Buffer.from([255]), attributes: { a: "b" } }, "bad"]);
+  const [{ data }] = await Promise.all([
+    queue.call("good"),
+    work([...app.post, ...BATCH_OF_THREE]),
+  ]);
+  expect([data, await deadLetters()]).toEqual([7, { bad: "failed: no such user" }]);
+  expect(await client.queue("after-batch").receive()).toMatchObject([{ text: "next" }]);
+  expect(app.requests.map(({ body }): unknown => JSON.parse(body.toString()))).toMatchObject([
+    [{ bodyBase64: "/w==", attributes: { a: "b" }, attempt: 1 }, { body: "bad" }, { body: "good" }],
+  ]);
+});
+
+test("a batch that gets an error status is split, and only its bad job uses an attempt", async () => {
+  const { queue, work, deadLetters } = await prepareWork(await cluster());
+  const app = await startApplication((text, response) =>
+    response.writeHead(text.includes("poison") ? 500 : 200).end("why"),
+  );
+  await queue.sendBatch(["a", "poison", "b"]);
+  await printed(await work([...app.post, ...BATCH_OF_THREE]), "a batch of 3 jobs failed");
+  expect(await deadLetters()).toEqual({ poison: "HTTP 500: why" });
+});
+
+test("a job whose batch causes an outage every time is dead-lettered, and the others are not", async () => {
+  const { client, queue, work, deadLetters } = await prepareWork(await cluster());
+  const app = await startApplication((text, response) => {
+    if (text.includes("poison")) app.stop();
+    else response.end();
+  });
+  await queue.sendBatch(["a", "b", "poison"]);
+  await work([...app.post, "--batch", "3", "--concurrency", "1"]);
+  // The application restarts only after the worker has given up waiting for it and has returned its jobs.
+  const restartUntilEmpty = async (): Promise<boolean> => {
+    const isDown = !app.server.listening;
+    const { available, inFlight, delayed } = await client.describeQueue(queue.name);
+    if (isDown && inFlight === 0) await app.start();
+    return available + inFlight + delayed === 0;
+  };
+  await until(restartUntilEmpty, { what: "the queue to be empty" });
+  expect(await deadLetters()).toEqual({ poison: expect.stringContaining("no complete response") });
 });

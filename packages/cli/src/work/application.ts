@@ -4,6 +4,10 @@ import type { Message } from "@kqueuey/client";
 import { formatDurationText } from "@kqueuey/contract";
 import type { JobOutput } from "./job-output.ts";
 
+/** A postponement uses no attempt, so a delay of zero would repeat the job in an endless busy loop. */
+export const POSTPONE_MIN_MS = 1_000;
+const TIMED_OUT = "timed out after";
+
 /** The program that processes the jobs. */
 export interface Application {
   /** The name for log output. It has no arguments, query or password, because those may be secret. */
@@ -16,7 +20,7 @@ export interface Application {
   close(): void;
 }
 
-/** A program that processes several jobs at once. It transports bytes, and a `BatchFormat` gives them their meaning. */
+/** A program that processes several jobs at once. It transports bytes, in KQueuey's format or in Lambda's. */
 export interface BatchApplication extends Omit<Application, "run"> {
   /** Runs one batch. It rejects as `Application.run` does, and the error then applies to the batch as a whole. */
   runBatch(batch: Batch, signal: AbortSignal): Promise<BatchResponse>;
@@ -27,7 +31,7 @@ export interface Batch {
   readonly queue: string;
   /** At least one message. */
   readonly messages: readonly Message[];
-  /** The JSON text that `BatchFormat.encode` returned for the messages. */
+  /** The JSON text that describes the messages. */
   readonly body: Uint8Array;
 }
 
@@ -37,19 +41,6 @@ export interface BatchResponse {
   readonly body: Buffer;
   /** The headers, if the response came from the server of `--post`. */
   readonly headers?: IncomingHttpHeaders;
-}
-
-/**
- * The outcomes of a batch's jobs, by message id. An error has its usual meaning for a worker, and any other job is
- * acknowledged, including one that has no entry.
- */
-export type BatchOutcomes = ReadonlyMap<string, JobOutput | Error>;
-
-/** How a batch and its outcomes are written. */
-export interface BatchFormat {
-  encode(messages: readonly Message[]): Uint8Array;
-  /** Throws if the batch has failed as a whole, or if the response does not show which jobs have failed. */
-  decode(response: BatchResponse, messages: readonly Message[]): BatchOutcomes;
 }
 
 /** The settings of every kind of application. */
@@ -80,5 +71,10 @@ export class JobFailure extends Error {
 
 /** Describes the outcome of a job that exceeded `--job-timeout`. */
 export function timeoutOutcome(jobTimeoutMs: number): string {
-  return `timed out after ${formatDurationText(jobTimeoutMs)}`;
+  return `${TIMED_OUT} ${formatDurationText(jobTimeoutMs)}`;
+}
+
+/** Whether `error` is a failure with such an outcome. */
+export function isTimeout(error: unknown): boolean {
+  return error instanceof JobFailure && error.name.startsWith(TIMED_OUT);
 }

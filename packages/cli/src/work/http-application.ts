@@ -10,6 +10,7 @@ import {
   type BatchApplication,
   type BatchResponse,
   JobFailure,
+  POSTPONE_MIN_MS,
   Unavailable,
 } from "./application.ts";
 import { HttpBackoff } from "./http-backoff.ts";
@@ -20,8 +21,6 @@ import { SuspectJobs } from "./suspect-jobs.ts";
 import type { WorkLog } from "./work-log.ts";
 
 const RETRY_AFTER_DEFAULT_MS = 5_000;
-/** A postponement uses no attempt, so a delay of zero would repeat the job in an endless busy loop. */
-const RETRY_AFTER_MIN_MS = 1_000;
 const SPACE = 0x20;
 const REASON_BYTES_MAX = 1_000;
 
@@ -141,5 +140,5 @@ export function retryAfterMs(header: string, nowMs: number): number {
   const untilDateMs = header.endsWith(" GMT") ? Date.parse(header) - nowMs : Number.NaN;
   const ms = /^\d+(\.\d+)?$/.test(header) ? Number(header) * 1_000 : untilDateMs;
   if (Number.isNaN(ms)) return RETRY_AFTER_DEFAULT_MS;
-  return Math.min(Math.max(ms, RETRY_AFTER_MIN_MS), JOB_LIMITS.retryDelayMs.max);
+  return Math.min(Math.max(ms, POSTPONE_MIN_MS), JOB_LIMITS.retryDelayMs.max);
 }

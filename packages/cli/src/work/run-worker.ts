@@ -1,6 +1,12 @@
 /** Connects the client's worker to an application, and runs it until the process is asked to stop. */
-import { type JobClient, type JobContext, type Message, Postpone } from "@kqueuey/client";
-import { errorMessage, KQueueyError } from "@kqueuey/contract";
+import {
+  type BatchHandler,
+  batchHandler,
+  type JobClient,
+  type JobHandler,
+  type Worker,
+} from "@kqueuey/client";
+import { KQueueyError } from "@kqueuey/contract";
 import { UsageError } from "../args/usage-error.ts";
 import { type ClusterOptions, withClient } from "../cluster/cluster-command.ts";
 import { accessKeyOf } from "../contexts/access-key.ts";
@@ -8,17 +14,17 @@ import { targetOf } from "../contexts/target.ts";
 import type { CliContext } from "../environment.ts";
 import { whenAborted } from "../process/when-aborted.ts";
 import { escapeControls } from "../render/table.ts";
-import { type Application, JobFailure, Unavailable } from "./application.ts";
+import type { Application, BatchApplication } from "./application.ts";
 import { CommandApplication } from "./command-application.ts";
 import { checkCommand } from "./command-check.ts";
 import { HttpApplication } from "./http-application.ts";
-import { inheritedEnvironment, traceContext } from "./job-metadata.ts";
-import type { JobOutput } from "./job-output.ts";
+import { describeError, JobHandlers } from "./job-handlers.ts";
+import { inheritedEnvironment } from "./job-metadata.ts";
+import { runLambdaBatch } from "./lambda/lambda-batch.ts";
+import { RuntimeApplication } from "./lambda/runtime-application.ts";
 import { OutageMonitor } from "./outage-monitor.ts";
 import { createWorkLog, type WorkLog } from "./work-log.ts";
-import { becomeWorker, type WorkerHost } from "./worker-host.ts";
-
-const ATTRIBUTES_MAX = 10;
+import { becomeWorker, defaultStopTimeoutMs, type WorkerHost } from "./worker-host.ts";
 
 /** The arguments and options of `kqueuey work`. */
 export interface WorkCommandOptions extends ClusterOptions {
@@ -27,28 +33,40 @@ export interface WorkCommandOptions extends ClusterOptions {
   readonly target: URL | readonly string[];
   readonly headers: Readonly<Record<string, string>>;
   readonly concurrency: number;
+  /** The maximum number of jobs in a batch, or undefined for single jobs. */
+  readonly batch?: number | undefined;
+  readonly batchWait?: number;
+  readonly lambda?: boolean;
   readonly jobTimeout?: number;
-  readonly stopTimeout: number;
+  readonly stopTimeout?: number;
   readonly visibilityTimeout?: number;
 }
 
+/** A Lambda runtime takes only batches. */
+type AnyApplication = BatchApplication | (Application & BatchApplication);
+
 interface WorkerDeps {
   readonly client: Required<JobClient>;
-  readonly application: Application;
+  readonly application: AnyApplication;
   readonly log: WorkLog;
+  readonly host: WorkerHost;
+  readonly stopTimeoutMs: number;
 }
 
 /** Processes jobs, and resolves after the graceful shutdown. */
 export async function runWorker(context: CliContext, options: WorkCommandOptions): Promise<void> {
   const log = createWorkLog(context, options.queue, options.json === true);
-  const application = openApplication(context, options, log, becomeWorker(context, log));
+  const stopTimeoutMs = options.stopTimeout ?? defaultStopTimeoutMs(context.env);
+  const deps = { log, stopTimeoutMs, host: becomeWorker(context, log) };
+  const application = openApplication(context, options, deps);
   const close = (): void => application.close();
-  // A second signal exits the process without returning here.
+  void whenAborted(deps.host.forced).then(close);
+  // A second signal may exit the process without returning here.
   process.once("exit", close);
   try {
     await withClient(context, options, async (client) => {
       await checkQueue(client, options.queue, context.signal);
-      await processJobs(context, { client, application, log }, options);
+      await processJobs(context, { client, application, ...deps }, options);
     });
   } finally {
     process.off("exit", close);
@@ -59,11 +77,10 @@ export async function runWorker(context: CliContext, options: WorkCommandOptions
 function openApplication(
   context: CliContext,
   options: WorkCommandOptions,
-  log: WorkLog,
-  host: WorkerHost,
-): Application {
-  const { target, headers, stopTimeout: stopTimeoutMs } = options;
-  const common = { host, jobTimeoutMs: options.jobTimeout, stopping: context.signal };
+  { log, host, stopTimeoutMs }: Omit<WorkerDeps, "client" | "application">,
+): AnyApplication {
+  const { target, headers } = options;
+  const common = { jobTimeoutMs: options.jobTimeout, stopping: context.signal };
   if (target instanceof URL) return new HttpApplication(target, { headers, log, ...common });
   if (process.platform === "win32")
     throw new UsageError("commands need process groups, which Windows lacks: use --post");
@@ -71,7 +88,10 @@ function openApplication(
   const env = inheritedEnvironment(context.env, accessKey?.secret);
   const problem = checkCommand(target, env["PATH"]);
   if (problem !== undefined) throw new UsageError(escapeControls(problem));
-  return new CommandApplication(target, { env, stopTimeoutMs, ...common });
+  const settings = { env, host, stopTimeoutMs, ...common };
+  return options.lambda === true
+    ? new RuntimeApplication(target, { queue: options.queue, ...settings })
+    : new CommandApplication(target, settings);
 }
 
 /** Fails early for a mistyped queue or a wrong access key. The worker itself waits for an unavailable cluster. */
@@ -86,39 +106,37 @@ async function checkQueue(client: JobClient, queue: string, signal: AbortSignal)
 
 async function processJobs(
   context: CliContext,
-  { client, application, log }: WorkerDeps,
+  { client, application, log, host, stopTimeoutMs }: WorkerDeps,
   options: WorkCommandOptions,
 ): Promise<void> {
-  const { queue, concurrency } = options;
+  const { queue, concurrency, batch } = options;
   const { signal: stopping, nowMs } = context;
-  const handle = async (message: Message, job: JobContext): Promise<unknown> => {
-    try {
-      const output = await application.run(message, job.signal);
-      monitor.recordJobRan();
-      if (output !== undefined) addFollowUps(client, message, job, output);
-      return output?.result;
-    } catch (error) {
-      if (error instanceof JobFailure) monitor.recordJobRan();
-      if (!(error instanceof Unavailable)) throw error;
-      monitor.recordUnavailable(error.message);
-      throw new Postpone({ delayMs: 0 });
-    }
-  };
+  const controls = { pause: () => worker.pause?.(), resume: () => worker.resume?.() };
+  const monitor = new OutageMonitor({ application, worker: controls, stopping, log, nowMs });
+  const handlers = new JobHandlers({
+    client,
+    queue,
+    monitor,
+    log,
+    nowMs,
+    stopping,
+    forced: host.forced,
+  });
+  const handle = chooseHandler(context, application, handlers, options);
   const problem = await Promise.race([application.check(), whenAborted(stopping)]);
-  const worker = client.queue(queue).work(handle, {
+  const worker: Worker = client.queue(queue).work(handle, {
     concurrency,
     signal: stopping,
-    stopTimeoutMs: options.stopTimeout,
+    stopTimeoutMs,
     visibilityTimeoutMs: options.visibilityTimeout,
     onError: (error, message) => {
       const { id: messageId, receiveCount: attempt } = message ?? {};
       const job = message === undefined ? "" : `message ${messageId}, attempt ${attempt}: `;
-      const text = error instanceof JobFailure ? String(error) : errorMessage(error);
-      log("error", `${job}${text}`, { messageId, attempt });
+      log("error", `${job}${describeError(error)}`, { messageId, attempt });
     },
   });
-  const monitor = new OutageMonitor({ application, worker, stopping, log, nowMs });
-  log("started", `processing ${queue} with ${application.name}, ${concurrency} at a time`);
+  const unit = batch === undefined ? "" : ` in batches of up to ${batch}`;
+  log("started", `processing ${queue} with ${application.name}${unit}, ${concurrency} at a time`);
   if (problem !== undefined) monitor.recordUnavailable(problem);
   await whenAborted(stopping);
   const { running } = worker.stats();
@@ -128,21 +146,19 @@ async function processJobs(
   log("stopped", `stopped: ${completed} completed, ${failed} failed`, { completed, failed });
 }
 
-/** A follow-up message continues the job's trace, unless it has its own or has no room for more attributes. */
-function addFollowUps(
-  client: Required<JobClient>,
-  parent: Message,
-  job: JobContext,
-  { followUps }: JobOutput,
-): void {
-  const trace = Object.fromEntries(traceContext(parent));
-  for (const { kind, name, message } of followUps) {
-    const attributes = { ...trace, ...message.attributes };
-    const isTraced =
-      message.attributes?.["traceparent"] === undefined &&
-      Object.keys(attributes).length <= ATTRIBUTES_MAX;
-    const followUp = isTraced ? { ...message, attributes } : message;
-    if (kind === "topic") job.send(client.topic(name), followUp);
-    else job.send(name, followUp);
-  }
+function chooseHandler(
+  { env }: CliContext,
+  application: AnyApplication,
+  handlers: JobHandlers,
+  options: WorkCommandOptions,
+): JobHandler {
+  if (options.batch === undefined && "run" in application)
+    return (message, job) => handlers.runJob(application, message, job);
+  const handle: BatchHandler = (messages, batch) =>
+    options.lambda === true
+      ? handlers.superviseBatch(messages, batch, () =>
+          runLambdaBatch({ application, env }, messages, batch),
+        )
+      : handlers.runBatch(application, messages, batch);
+  return batchHandler(handle, { maxMessages: options.batch, maxWaitMs: options.batchWait });
 }

@@ -12,6 +12,8 @@ test.each([
   [[...POST, "--header", "Content-Length: 1"], "cannot set Content-Length"],
   [["--header", "A: b", "--", "true"], "requires --post"],
   [["--concurrency", "0", "--", "true"], "from 1 to 1000"],
+  [["--batch", "1001", "--", "true"], "from 1 to 1000"],
+  [["--batch-wait", "1s", "--", "true"], "requires --batch"],
   [["--", "no-such-command"], "no-such-command was not found"],
   [["--", "/"], "is not executable"],
   [["--", "sh", "-u", "no-such-script.sh"], "the script no-such-script.sh was not found"],
