@@ -1,12 +1,9 @@
 /** Tests the failure reasons in the table of copies. */
-import { ByteReader, ByteWriter, must } from "@kqueuey/base";
+import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { COMMAND_FORMS } from "../../../test/command-forms.ts";
+import { recordOf } from "../../../test/commands.ts";
 import { FAILURE_BYTES_MAX } from "../limits.ts";
 import { CopyRow, readCopyTable, writeCopyTable } from "./copy-table.ts";
-
-/** The body record within a pinned command. */
-const record = must(COMMAND_FORMS["deliver, copies"], "the command").subarray(136, 154);
 
 function encode(failures: readonly string[]): number[] {
   const writer = new ByteWriter();
@@ -20,7 +17,7 @@ function encode(failures: readonly string[]): number[] {
   };
   const copies = failures.map((failure) => ({
     envelope: { failure, copy: { distance: 1, isDeadLetter: failure !== "" }, ...route },
-    record,
+    record: recordOf(1),
   }));
   writeCopyTable(writer, copies);
   return [...writer.take()];

@@ -73,3 +73,12 @@ test.each([
   const shown = (await bench.drain("dead")).flatMap(withReason);
   expect(shown.slice(own.length).map(({ name }) => name)).toEqual(added);
 });
+
+test("the explanation of a subscription's dead letter states its cause", async () => {
+  const bench = await open();
+  await bench.publishEach("t", ["a"]);
+  const { messages } = await bench.run((api) => api.receive(context(), "dead", { maxMessages: 1 }));
+  const id = messages[0]?.messageId ?? "";
+  const { text } = await bench.run((api) => api.explainMessage(context(), "dead", id));
+  expect(text).toContain(ABSENT);
+});
