@@ -100,7 +100,8 @@ function messageOperations(
     send: (context, queue, messages) => sender.send(context, queue, messages),
     sendPacked: (context, queue, bodies) => sender.sendPacked(context, queue, bodies),
     receive: (context, queue, options) => receiver.receive(context, queue, options),
-    tombstone: (context, queue, handles) => receipts.tombstone(context, queue, handles),
+    tombstone: (context, queue, handles, options) =>
+      receipts.tombstone(context, queue, handles, options),
     tombstoneRuns: (context, queue, runs) => receipts.tombstoneRuns(context, queue, runs),
     extend: (context, queue, entries, options) =>
       receipts.extend(context, queue, { entries, revives: options?.revives === true }),

@@ -203,6 +203,22 @@ test.each([1, 3])(
   },
 );
 
+test("an edge issues SQS handles, and deletes with that of an earlier delivery", async () => {
+  const { edge } = await Fixture.open();
+  await edge.send(context(), "q", [message()]);
+  const first = await edge.receive(context(), "q", {
+    usesSqsHandles: true,
+    visibilityTimeoutMs: 0,
+    ...ONE,
+  });
+  const handles = first.messages.map(({ receiptHandle }) => receiptHandle);
+  expect(handles).toEqual([expect.stringMatching(/=$/)]);
+  await edge.receive(context(), "q", ONE);
+  expect(await edge.tombstone(context(), "q", handles, { acceptsEarlier: true })).toEqual([
+    { ok: true, effective: true },
+  ]);
+});
+
 test("a large response counts against the node's budget until it is written or its edge exits", async () => {
   const node = await Fixture.open();
   const released = vi.spyOn(node.cluster.node.engine, "released");

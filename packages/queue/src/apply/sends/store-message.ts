@@ -188,7 +188,9 @@ function replaceInPlace(core: Core, waiting: Located, message: NewMessage, job: 
     const enqueuedSecond = Math.floor(core.now / 1_000);
     page.setOrigin(slot, { source: 0, enqueuedSecond, countOnArrival: 0, ...origin });
   }
-  enqueue(core, waiting, sharesId ? { ...job, keepResultMs } : job, job.dueAt);
+  // The replaced message may have had deliveries that were undone, and their receipts name this position.
+  const own = core.rules.acceptsEarlierReceipts ? { tokenMin: page.queue.nextToken, ...job } : job;
+  enqueue(core, waiting, sharesId ? { ...job, keepResultMs } : own, job.dueAt);
   return sequence;
 }
 

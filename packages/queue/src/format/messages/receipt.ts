@@ -42,8 +42,8 @@ export interface Grant {
 }
 
 /**
- * A codec for unpadded base64url, which the host can replace with a faster one. `decode` returns undefined for invalid
- * input.
+ * A codec for unpadded base64url, which the host can replace with a faster one or with one for another alphabet.
+ * `decode` returns undefined for invalid input.
  */
 export interface Base64Url {
   /** `bytes` is only valid during the call. */
@@ -62,8 +62,8 @@ export function grantMac(grant: Grant, mac: Mac): Uint8Array {
 const scratch = new Uint8Array(RECEIPT_BYTES);
 
 /**
- * Returns the receipt handles of a grant's first `count` messages, in order. Each is 55 characters of base64url.
- * `mac16` is the result of `grantMac`.
+ * Returns the receipt handles of a grant's first `count` messages, in order. By default, each is 55 characters of
+ * base64url. `mac16` is the result of `grantMac`.
  */
 export function encodeGrantReceipts(
   grant: Grant,

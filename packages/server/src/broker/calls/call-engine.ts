@@ -3,15 +3,21 @@
  * provides it over its pipe, so everything that is added here must also be added to `RemoteEngine`.
  */
 import type { GroupId } from "@kqueuey/base";
-import type { QueueMachine } from "@kqueuey/queue";
-import type { NodeEngine } from "@kqueuey/replica";
+import { firstLevelWith, type QueueMachine } from "@kqueuey/queue";
+import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 
 /** The state of a replica that a call reads without asking the leader. It may be stale. */
 export interface LocalReplica {
   readonly isLeader: boolean;
   readonly machine: Pick<
     QueueMachine,
-    "secret" | "findQueue" | "catalogueEntry" | "attributes" | "nextSequence" | "isKnownRequestHash"
+    | "level"
+    | "secret"
+    | "findQueue"
+    | "catalogueEntry"
+    | "attributes"
+    | "nextSequence"
+    | "isKnownRequestHash"
   > & { readonly remoteQueues: Pick<QueueMachine["remoteQueues"], "parentOf"> };
 }
 
@@ -19,4 +25,12 @@ export interface LocalReplica {
 export interface CallEngine
   extends Pick<NodeEngine, "call" | "cancel" | "released" | "clusterNow"> {
   replica(group: GroupId): LocalReplica | undefined;
+}
+
+/** Whether this node knows that the cluster has reached the feature level that introduces a rule. */
+export function hasReached(
+  engine: CallEngine,
+  rule: Parameters<typeof firstLevelWith>[0],
+): boolean {
+  return (engine.replica(METADATA_GROUP)?.machine.level ?? 0) >= firstLevelWith(rule);
 }

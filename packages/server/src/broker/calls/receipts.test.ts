@@ -69,7 +69,7 @@ test("a receipt from another cluster or with altered text is rejected", () => {
   const rejected = [
     other.read(handle),
     other.readRun(run),
-    receipts.read(`${handle}=`),
+    receipts.read(`${handle}==`),
     receipts.read(`${handle} `),
     receipts.read(""),
   ];

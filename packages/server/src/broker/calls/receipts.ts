@@ -24,20 +24,20 @@ const MAC_CACHE_SIZE = 251;
 
 let viewed: { readonly bytes: Uint8Array; readonly view: Buffer } | undefined;
 
-/** Node's base64 is much faster than a portable one. Its decoder is lenient, so input is validated first. */
-const BASE64: Base64Url = {
-  encode: (bytes) => {
-    // The queue package encodes from the same buffer repeatedly, so one cached view is enough.
-    if (viewed?.bytes !== bytes) {
-      const view = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-      viewed = { bytes, view };
-    }
-    return viewed.view.toString("base64url");
-  },
-  decode: (text) => {
-    const bytes = /^[A-Za-z0-9_-]*$/.test(text) ? Buffer.from(text, "base64url") : undefined;
-    return bytes?.toString("base64url") === text ? bytes : undefined;
-  },
+/** The handles of the native API. Node's base64 is much faster than a portable one. */
+const NATIVE_CODEC: Base64Url = {
+  encode: (bytes) => viewOf(bytes).toString("base64url"),
+  decode: (text) => decodeExactly(text, "base64url"),
+};
+
+/**
+ * The same bytes in standard base64, which always ends in "=". Amazon SQS uses this alphabet, and libraries that wrap
+ * its handles rely on the absence of hyphens.
+ */
+const SQS_CODEC: Base64Url = {
+  encode: (bytes) => viewOf(bytes).toString("base64"),
+  // A plus sign arrives as a space if a Query request has the handle without URL encoding.
+  decode: (text) => decodeExactly(text.replaceAll(" ", "+"), "base64"),
 };
 
 /** Encodes and decodes the receipts of one cluster. */
@@ -63,11 +63,14 @@ export class Receipts {
   }
 
   /** Returns one receipt handle for each message of the grant, in order. */
-  make(group: GroupId, grant: GrantedOutcome): string[] {
+  make(group: GroupId, grant: GrantedOutcome, usesSqsHandles = false): string[] {
     const grantFirst = fencingToken(grant.grantFirst);
     const whole = { group, queueId: grant.queueId, grantFirst, grantCount: grant.grantCount };
     const mac = grantMac(whole, this.#mac);
-    return encodeGrantReceipts(whole, grant, { mac16: mac, base64: BASE64 });
+    return encodeGrantReceipts(whole, grant, {
+      mac16: mac,
+      base64: usesSqsHandles ? SQS_CODEC : NATIVE_CODEC,
+    });
   }
 
   /** Returns the receipts of a whole grant in packed form. */
@@ -83,11 +86,28 @@ export class Receipts {
     return result.ok ? result.grant : undefined;
   }
 
-  /** Decodes a handle. Returns undefined if this cluster did not issue it. */
+  /** Decodes a handle of either alphabet. Returns undefined if this cluster did not issue it. */
   read(handle: string): Receipt | undefined {
-    const result = decodeReceipt(handle, this.#mac, BASE64);
+    const result = decodeReceipt(
+      handle,
+      this.#mac,
+      handle.endsWith("=") ? SQS_CODEC : NATIVE_CODEC,
+    );
     return result.ok ? result.receipt : undefined;
   }
+}
+
+/** The queue package encodes from the same buffer repeatedly, so one cached view is enough. */
+function viewOf(bytes: Uint8Array): Buffer {
+  if (viewed?.bytes !== bytes)
+    viewed = { bytes, view: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength) };
+  return viewed.view;
+}
+
+/** Node's decoder is lenient, so the text is accepted only if its bytes encode to the same text. */
+function decodeExactly(text: string, encoding: "base64" | "base64url"): Uint8Array | undefined {
+  const bytes = Buffer.from(text, encoding);
+  return bytes.toString(encoding) === text ? bytes : undefined;
 }
 
 /** Returns the cache slot of an encoded grant: its bytes as a little-endian number, modulo the number of slots. */

@@ -30,6 +30,7 @@ export interface DeliveryContext {
   readonly isFifo: boolean;
   readonly secret: Uint8Array;
   readonly receipts: Receipts;
+  readonly usesSqsHandles?: boolean;
   readonly crc32: Crc32;
   /** The best available estimate of the group's cluster time, or undefined before the group is open. */
   clusterNow(): ClusterTimeMs | undefined;
@@ -202,7 +203,7 @@ function readMessages(granted: Granted, context: DeliveryContext): ReceivedMessa
   const { grant } = granted;
   if (grant.count === 0) return [];
   const records = decodeRecords(granted, context.crc32);
-  const handles = context.receipts.make(context.group, grant);
+  const handles = context.receipts.make(context.group, grant, context.usesSqsHandles);
   const now = context.clusterNow() ?? grant.nowMs;
   const messages: ReceivedMessage[] = [];
   for (let i = 0; i < grant.count; i++) {

@@ -10,6 +10,7 @@ import {
   encodeExtend,
   encodePackedTombstoneRanges,
   encodeTombstone,
+  encodeTombstoneEarlier,
   encodeTombstoneRanges,
   encodeUndelivered,
   RECEIPT_PART_BYTES,
@@ -23,6 +24,7 @@ import type {
   ReceiptResult,
   ReceiptRun,
 } from "../broker.ts";
+import { hasReached } from "../calls/call-engine.ts";
 import type { Holder } from "../calls/holders.ts";
 import type { CommandOutcome, MessageCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
@@ -69,9 +71,31 @@ export class ReceiptActions {
     context: CallContext,
     queue: string,
     handles: readonly string[],
+    options?: { readonly acceptsEarlier: boolean },
   ): Promise<readonly ReceiptResult[]> {
     const encode = handles.length > 1 ? encodeTombstoneRanges : encodeTombstone;
-    return this.#settle(context, queue, { action: "tombstone", handles, encode });
+    const fenced = this.#settle(context, queue, { action: "tombstone", handles, encode });
+    if (options?.acceptsEarlier !== true || queue.endsWith(".fifo")) return fenced;
+    return fenced.then((results) =>
+      results.includes(STALE) ? this.#tombstoneEarlier(context, queue, handles, results) : results,
+    );
+  }
+
+  /** Presents the stale handles again in a second command, so that all others keep the faster range tombstones. */
+  async #tombstoneEarlier(
+    context: CallContext,
+    queue: string,
+    handles: readonly string[],
+    fenced: readonly ReceiptResult[],
+  ): Promise<readonly ReceiptResult[]> {
+    if (!hasReached(this.#calls.engine, "acceptsEarlierReceipts")) return fenced;
+    const results = await this.#settle(context, queue, {
+      action: "tombstoneEarlier",
+      handles: handles.filter((_, at) => fenced[at] === STALE),
+      encode: encodeTombstoneEarlier,
+    });
+    let next = 0;
+    return fenced.map((result) => (result === STALE ? must(results[next++], "a result") : result));
   }
 
   extend(

@@ -7,6 +7,7 @@ import type { GrantedOutcome } from "@kqueuey/queue";
 import { encodeReceive, WORKER_BYTES_MAX } from "@kqueuey/queue";
 import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/replica";
 import type { CallContext, Delivery, ReceiveOptions } from "../broker.ts";
+import { hasReached } from "../calls/call-engine.ts";
 import { queueNotFound, rejectionError, unexpectedReply } from "../calls/engine-call.ts";
 import type { MessageCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
@@ -93,6 +94,8 @@ export class Receiver {
         isFifo: queue.endsWith(".fifo"),
         secret,
         receipts,
+        usesSqsHandles:
+          options.usesSqsHandles === true && hasReached(this.#calls.engine, "readsSqsHandles"),
         crc32: this.#deps.crc32,
         clusterNow: () => this.#calls.engine.clusterNow(group, this.#deps.monotonicMs()),
         nameOf: (id) => this.#calls.directory.nameOf(id),

@@ -94,9 +94,9 @@ function messageCalls(deps: EdgeBrokerDeps, node: NodeBroker): Pick<Broker, Mess
       }),
     receive: (context, queue, options) =>
       run(context, { method: "receive", queue }, (own) => receiver.receive(own, queue, options)),
-    tombstone: (context, queue, handles) =>
+    tombstone: (context, queue, handles, options) =>
       run(context, { method: "tombstone", queue }, (own) =>
-        receipts.tombstone(own, queue, handles),
+        receipts.tombstone(own, queue, handles, options),
       ),
     tombstoneRuns: (context, queue, runs) =>
       run(context, { method: "tombstoneRuns", queue }, (own) =>

@@ -37,7 +37,11 @@ export class NodeView {
     this.#leaderUrls = new Map(state.leaderUrls);
     this.#lookUp = lookUp;
     const secret = (): Uint8Array | undefined => this.#secret;
+    const level = (): number => this.#state.featureLevel;
     const machine: LocalReplica["machine"] = {
+      get level() {
+        return level();
+      },
       get secret() {
         return secret();
       },

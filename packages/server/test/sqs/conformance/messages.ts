@@ -308,7 +308,7 @@ const RECEIPTS: readonly Behaviour[] = [
     action: "DeleteMessage",
     behaviour: "an old receipt handle, after the message was redelivered to another consumer",
     service: "succeeds; the message may be deleted",
-    ours: "succeeds, but never deletes the message, because another consumer is processing it",
+    ours: "[always deletes the message](#receipt-handles) of a standard queue",
     test: async (sqs) => {
       await sqs.createQueue("q", { VisibilityTimeout: "1" });
       await sqs.sendMessage("q", "a");
@@ -317,7 +317,7 @@ const RECEIPTS: readonly Behaviour[] = [
       await receive(sqs, "q");
       await ok(sqs, "DeleteMessage", { QueueUrl: "q", ReceiptHandle });
       sqs.clock.advance(1_000);
-      assert.equal((await receive(sqs, "q")).length, 1);
+      assert.equal((await receive(sqs, "q")).length, 0);
     },
   },
   {

@@ -26,7 +26,9 @@ export const deleteMessageBatch: SqsAction = async (call, input) => {
       await cancelSlot(call, queue, first);
       return handles.map(() => ({}));
     }
-    const results = await call.broker.tombstone(call.context, queue, handles);
+    const results = await call.broker.tombstone(call.context, queue, handles, {
+      acceptsEarlier: true,
+    });
     return receiptOutcomes(handles, results, deletionErrorMapper(queue));
   };
   const outcomes = await performEach({ call, queue }, items, (handles) =>

@@ -12,8 +12,8 @@ import { isFifoQueueName, queueNameOf } from "../queue-url.ts";
 const SLOT_PREFIX = "slot:";
 
 /**
- * Deletes a message. As in Amazon SQS, the call also succeeds, without effect, if the message is already deleted or has
- * been redelivered to another consumer. The handle `slot:NAME` cancels the waiting message of that slot.
+ * Deletes a message. As in Amazon SQS, a standard queue also accepts the handle of an earlier delivery, and the call
+ * succeeds if the message is already deleted. The handle `slot:NAME` cancels the waiting message of that slot.
  */
 export const deleteMessage: SqsAction = async (call, input) => {
   const queue = queueNameOf(input);
@@ -22,7 +22,9 @@ export const deleteMessage: SqsAction = async (call, input) => {
     await cancelSlot(call, queue, handle);
     return NO_OUTPUT;
   }
-  const results = await call.broker.tombstone(call.context, queue, [handle]);
+  const results = await call.broker.tombstone(call.context, queue, [handle], {
+    acceptsEarlier: true,
+  });
   const error = deletionErrorMapper(queue)(handle, must(results[0], "a receipt has a result"));
   if (error !== undefined) throw error;
   return NO_OUTPUT;

@@ -58,13 +58,13 @@ describe("DeleteMessage", () => {
     expect(await isAvailable()).toBe(false);
   });
 
-  test("deleting with the receipt handle of an earlier delivery succeeds but deletes nothing", async () => {
+  test("the receipt handle of an earlier delivery deletes a redelivered message", async () => {
     const stale = await sqs.receiveHandle(url);
     sqs.clock.advance(30_000);
     await sqs.receiveHandle(url);
     expect(await remove(stale)).toBe("done");
     sqs.clock.advance(30_000);
-    expect(await isAvailable()).toBe(true);
+    expect(await isAvailable()).toBe(false);
   });
 
   test("a malformed handle, another queue's handle and a missing handle are rejected", async () => {
