@@ -19,7 +19,9 @@ interface Message {
   receives: number;
   expiresAt: number;
   firstSentAt: number;
-  isCancelled?: true;
+  /** The tokens of all its deliveries. */
+  tokens: number[];
+  endsAs?: "cancelled" | "done";
 }
 
 /** The model of one queue. */
@@ -81,6 +83,7 @@ export class JobModel {
       if (group !== undefined) this.#charge(group, this.#limitOf(group));
       message.receives += 1;
       message.token = this.#nextToken++;
+      message.tokens.push(message.token);
       this.#put(message, "leased", this.now + leaseMs);
       leased.push(message.sequence);
     }
@@ -94,9 +97,9 @@ export class JobModel {
     if (command.op !== "complete" && command.op !== "releaseJobs") throw new Error(command.op);
     const message = this.#leased(command.lease);
     if (typeof message === "string") return message;
-    if (message.isCancelled) this.#end(message, "cancelled");
+    if (message.endsAs) this.#end(message, message.endsAs);
     if (command.op === "complete") {
-      if (message.isCancelled) return "gone";
+      if (message.endsAs) return "gone";
       if (this.#level < 6 && this.#isFull(command.messages ?? [], 1)) return "queue-full";
       this.#end(message, "done");
       for (const job of command.messages ?? []) this.#store(job);
@@ -108,13 +111,31 @@ export class JobModel {
     const heldUntil = this.now + (command.holdGroupMs ?? 0);
     if (group !== undefined)
       this.#holds.set(group, Math.max(this.#holds.get(group) ?? 0, heldUntil));
-    if (message.isCancelled) return "ok";
+    if (message.endsAs) return "ok";
     if (command.isPostponed) {
       message.receives -= 1;
       message.token = 0;
       this.#retry(message, ms);
     } else if (ms === DEAD_LETTER_NOW) this.#end(message, "dead");
     else this.#retry(message, (command.usesRetryPolicy ? this.#backoff(message) : undefined) ?? ms);
+    return "ok";
+  }
+
+  /** Applies an acknowledgement that accepts the receipt of an earlier delivery. */
+  acknowledgeEarlier([sequence, token]: TestLease): string {
+    const message = this.messages.find((m) => m.sequence === sequence);
+    if (message === undefined) return "gone";
+    if (message.token === token) {
+      this.#end(message, message.endsAs ?? "done");
+      return message.endsAs === "done" ? "gone" : "ok";
+    }
+    const earlierReceives = message.receives - Math.sign(message.token);
+    if (earlierReceives === 0 || !message.tokens.includes(token)) return "stale";
+    if (message.endsAs) return "gone";
+    const { limit, groupLimit, groupOverrides } = this.#jobs;
+    const restriction = message.job.slot ?? limit ?? groupLimit ?? groupOverrides;
+    if (message.state === "leased" && restriction !== undefined) message.endsAs = "done";
+    else this.#end(message, "done");
     return "ok";
   }
 
@@ -213,6 +234,7 @@ export class JobModel {
       job,
       state: "blocked",
       token: 0,
+      tokens: [],
       receives: 0,
       ...times,
     };
@@ -228,9 +250,9 @@ export class JobModel {
     delayMs = 0,
   }: Extract<JobCommand, { op: "changeMessage" }>): string {
     const message = this.messages.findLast((m) => m.sequence === key || m.job.slot === key);
-    if (message === undefined) return "gone";
+    if (message === undefined || message.endsAs === "done") return "gone";
     const first = this.messages.find((m) => m.sequence === key || m.job.slot === key);
-    if (includesRunning && first?.state === "leased") first.isCancelled = true;
+    if (includesRunning && first?.state === "leased") first.endsAs ??= "cancelled";
     if (message.state === "leased") return includesRunning ? "cancelled" : "in-flight";
     if (action === "retry") return "not-dead-letter";
     if (action === "cancel") this.#end(message, "cancelled");
@@ -249,6 +271,7 @@ export class JobModel {
     this.#results.set(old.id, { status: "cancelled", until: this.now + keptMs });
     old.id = this.#nextSequence++;
     old.job = job;
+    old.tokens = [];
   }
 
   #start(message: Message, dueAt: number): void {
@@ -270,7 +293,7 @@ export class JobModel {
   }
 
   #retry(message: Message, delayMs: number): void {
-    if (message.isCancelled) this.#end(message, "cancelled");
+    if (message.endsAs) this.#end(message, message.endsAs);
     else if (message.receives >= this.#maximumReceives) this.#end(message, "dead");
     else if (this.#waitingIn(message.job.slot) !== undefined) this.#end(message, "cancelled");
     else if (message.expiresAt <= this.now) this.#expire(message);

@@ -125,6 +125,7 @@ function summary(outcome: PlainOutcome): unknown {
 interface Deviation {
   readonly attributes?: Partial<JobAttributes>;
   readonly job?: TestJob;
+  readonly acceptsEarlier?: false;
   readonly release?: { readonly holdGroupMs: number };
 }
 
@@ -140,7 +141,7 @@ function compareWithModel(seed: number, deviation: Deviation = {}): void {
   const jobs = draw.attributes();
   const attributes = { ...deadLettersTo(2, 3), jobs: { ...jobs, ...deviation.attributes } };
   const driver = new Level5Driver(attributes, {});
-  const level = 5 + (seed % 2);
+  const level = 5 + (seed % 3);
   driver.run([{ op: "raise", level }]);
   const model = new JobModel(
     new Level5Driver({ jobs }).machine.attributes(queueId(1))?.jobs ?? {},
@@ -158,6 +159,11 @@ function compareWithModel(seed: number, deviation: Deviation = {}): void {
       expect(leases.map(([number]) => number)).toEqual(model.receive(limit, leaseMs));
       // A receive that was not filled must leave nothing for the long polls, or they would spin.
       if (leases.length < limit) expect(driver.machine.receivable(queueId(1))).toBe(0);
+    } else if (level >= 7 && draw.below(5) === 0) {
+      const lease = draw.lease(1);
+      const { acceptsEarlier = true } = deviation;
+      const outcomes = driver.run([{ op: "tombstone", queue: 1, leases: [lease], acceptsEarlier }]);
+      expect(outcomes.map(summary)).toEqual([model.acknowledgeEarlier(lease)]);
     } else {
       const command = draw.command(1, end, level);
       expect(summary(driver.job(deviate(command, deviation)))).toEqual(model.apply(command));
@@ -286,7 +292,7 @@ describe("job control in random histories", () => {
   it("a standard queue has the outcomes, depths and results of the reference model", () => {
     fc.assert(
       fc.property(fc.noShrink(fc.nat()), (seed) => compareWithModel(seed)),
-      { numRuns: runs(40) },
+      { numRuns: runs(60) },
     );
   });
 
@@ -300,6 +306,7 @@ describe("job control in random histories", () => {
     ["an ignored queue limit", { attributes: { limit: atOnce(0) } }],
     ["an ignored group limit", { attributes: { groupLimit: atOnce(0) } }],
     ["an ignored maximum length", { attributes: { maxMessages: 0 } }],
+    ["an ignored earlier receipt", { acceptsEarlier: false }],
     ["starvation", { attributes: { strictPriority: true } }],
   ])("the comparison with the model detects %s", (_what, deviation) => {
     expect(() => {

@@ -15,6 +15,10 @@ const OPERATED: JobTuning = { clients: { operators: 2 }, load: BACKLOG };
 const SCHEDULED: JobTuning = { clients: { schedules: 2 }, load: { senders: 0, workers: 1 } };
 const FOLLOWED: JobTuning = { jobRates: { followUp: 3_000 }, hasSecondQueue: true };
 const WITH_HISTORY: JobTuning = { settings: { historyMs: 3_000 } };
+const SLOW_DELETES: JobTuning = {
+  jobRates: { slowDelete: 6_000 },
+  settings: { limit: { inFlight: 20, rate: undefined } },
+};
 const PRIORITIZED: JobTuning = { jobRates: { priority: 10_000 }, load: BACKLOG };
 
 const MESSAGE_BUGS: readonly PlantedBug[] = [
@@ -44,6 +48,34 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["cancelled-messages"],
     plan: tuned({ clients: { operators: 2 }, rates: { abandon: 3_000 } }),
+    seedsMax: 3,
+  },
+  {
+    name: "earlier-receipt-keeps-the-message",
+    promise: "a message that an earlier delivery has deleted is never delivered again",
+    patches: [
+      {
+        file: "queue/src/apply/leases/earlier-receipts.ts",
+        find: 'markLease(core, message, "done");',
+        replace: "",
+      },
+    ],
+    caughtBy: ["job-state"],
+    plan: tuned(SLOW_DELETES),
+    seedsMax: 3,
+  },
+  {
+    name: "earlier-receipt-frees-the-limit",
+    promise: "a running job counts towards its limit after an earlier delivery has deleted it",
+    patches: [
+      {
+        file: "queue/src/apply/leases/earlier-receipts.ts",
+        find: "hasSlot || hasLimits(queue.attributes.jobs)",
+        replace: "hasSlot",
+      },
+    ],
+    caughtBy: ["job-state"],
+    plan: tuned(SLOW_DELETES),
     seedsMax: 3,
   },
   {

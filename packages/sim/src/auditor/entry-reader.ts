@@ -53,6 +53,8 @@ export interface AuditedLease {
   readonly isDeadLetter?: boolean;
   /** For a failure: the error text that the next consumer sees. */
   readonly failure?: string;
+  /** For a tombstone: the receipt may be that of an earlier delivery. */
+  readonly acceptsEarlier?: boolean;
 }
 
 /** The commands that act on leases. */
@@ -254,6 +256,10 @@ function readOther(
 ): AuditedCommand | string {
   if (kind === 120)
     return { kind: "tombstone", hasRanges: true, leases: readLeaseRanges(reader), ...common };
+  if (kind === 122) {
+    const leases = readLeases(reader, false).map((each) => ({ acceptsEarlier: true, ...each }));
+    return { kind: "tombstone", leases, ...common };
+  }
   if (kind === 121) {
     const messages = readStoredBatch(data, reader).map((each) => ({
       delayMs: undefined,

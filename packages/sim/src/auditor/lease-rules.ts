@@ -3,6 +3,8 @@
 import { assert } from "@kqueuey/base";
 import type { Settled } from "../history/event.ts";
 import type { AuditedLease, SettleKind } from "./entry-reader.ts";
+import { limitsGroups } from "./jobs/job-attributes.ts";
+import { PLAIN_JOB } from "./jobs/job-model.ts";
 import { storeFailure } from "./jobs/job-rules.ts";
 import { endLease, type Message, type Moment, type Queue, reviveLease, setState } from "./model.ts";
 import type { Rules } from "./rules.ts";
@@ -21,14 +23,14 @@ export class LeaseRules {
   settle(queue: Queue, kind: SettleKind, lease: AuditedLease, at: Moment): Settled {
     const message = queue.live.get(lease.sequence);
     if (message === undefined || message.state === "outbox") return "gone";
-    if (message.token === 0 || message.token !== lease.token) return "stale";
+    if (message.token === 0 || message.token !== lease.token)
+      return lease.acceptsEarlier ? this.#acknowledgeEarlier(message, lease.token, at) : "stale";
     this.#rules.touched.add(queue);
     switch (kind) {
       case "tombstone":
         // In a FIFO queue the group may have advanced since the lease expired.
         if (queue.fifo !== undefined && isExpired(message, at)) return "not-in-flight";
-        this.#rules.remove(message, message.job?.isCancelled ? "cancelled" : "tombstoned", at);
-        return "ok";
+        return this.#acknowledge(message, at);
       case "undelivered":
         if (message.isRegranted) return "stale";
         return this.#undo(message, at);
@@ -46,13 +48,39 @@ export class LeaseRules {
     }
   }
 
+  #acknowledge(message: Message, at: Moment): Settled {
+    const endsAs = message.job?.endsAs;
+    this.#rules.remove(message, endsAs ?? "tombstoned", at);
+    return endsAs === "tombstoned" ? "gone" : "ok";
+  }
+
+  /** Unlike the state machine, the model knows to which message each token was granted. */
+  #acknowledgeEarlier(message: Message, token: number, at: Moment): Settled {
+    const { queue, job = PLAIN_JOB } = message;
+    const isOwn = queue.grants.some(
+      (each) => each.token === token && each.message.id === message.id,
+    );
+    const earlierReceives = message.count - message.countOnArrival - Math.sign(message.token);
+    if (queue.fifo !== undefined || !isOwn || earlierReceives === 0) return "stale";
+    if (job.endsAs) return "gone";
+    this.#rules.earlierReceipts += 1;
+    const { jobs } = queue.attributes;
+    const isLimited =
+      Number.isFinite(jobs.limit.inFlight) || jobs.limit.rate !== undefined || limitsGroups(jobs);
+    if (isExpired(message, at) || (job.slot === "" && !isLimited))
+      return this.#acknowledge(message, at);
+    this.#rules.touched.add(queue);
+    message.job = { ...job, endsAs: "tombstoned" };
+    return "ok";
+  }
+
   #extend(message: Message, ms: number, at: Moment): Settled {
     const { grant } = message;
     assert(grant !== undefined, "a leased message must have a grant");
     if (at.now + ms - grant.grantedAt > LEASE_TOTAL_MS_MAX) return "too-long";
     grant.deadlines.push(at.now + ms);
     this.#rules.hold(message, "leased", at.now + ms);
-    return message.job?.isCancelled ? "cancelled" : "ok";
+    return message.job?.endsAs ? "cancelled" : "ok";
   }
 
   /** Reactivates an expired lease, provided that the message has not been granted to another consumer. */

@@ -81,6 +81,8 @@ export class Rules {
   hasDataGroups = false;
   /** Whether a queue that has left this group may live on in partitions. */
   hasPartitions = false;
+  /** The number of messages that the receipt of an earlier delivery has ended. */
+  earlierReceipts = 0;
   /** Whether the group has feature level 6, from which results do not depend on where queues are stored. */
   isUniform = false;
   /** The leader's wall clock in the current entry. */
@@ -300,8 +302,8 @@ export class Rules {
 
   /** Dead-letters the message: within a Raft group, it leaves one queue and enters the other in the same entry. */
   deadLetter(message: Message, at: Moment, status: MessageStatus["status"] = "dead"): void {
-    if (message.job?.isCancelled) {
-      this.remove(message, "cancelled", at);
+    if (message.job?.endsAs) {
+      this.remove(message, message.job.endsAs, at);
       return;
     }
     const policy = this.#policyOf(message.queue);

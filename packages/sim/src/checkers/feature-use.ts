@@ -28,6 +28,7 @@ const FEATURES: Readonly<Record<string, Evidence>> = {
     isRow(auditor.at(entry)?.entry.data ?? new Uint8Array(0), offset),
   ),
   "range tombstones": ({ rangeTombstones }) => rangeTombstones > 0,
+  "earlier receipts": ({ rules }) => rules.earlierReceipts > 0,
   "batch keys": ({ executions }) =>
     [...executions].some(
       ([key, all]) => isBatchKey(key) && all.some(({ outcome }) => outcome.kind === "sent"),

@@ -22,7 +22,9 @@ export const receipts: Target = {
     const secret = Uint8Array.from({ length: 32 }, () => random.nextU32() & 0xff);
     const ours = new Receipts(secret);
     const other = new Receipts(new Uint8Array(32));
-    const handles = FIRST_TOKENS.flatMap((first) => ours.make(GROUP, grantFrom(first)));
+    const handles = FIRST_TOKENS.flatMap((first) =>
+      [false, true].flatMap((isSqs) => ours.make(GROUP, grantFrom(first), isSqs)),
+    );
     const foreign = other.make(GROUP, grantFrom(FIRST_TOKENS[0]));
     const issued = new Set(handles);
     return {
@@ -42,8 +44,9 @@ export const receipts: Target = {
 
 /**
  * Returns whether the receipt belongs to an issued grant. All receipts of a grant share one MAC, so the holder can pair
- * any message with one of the grant's tokens; the state machine rejects pairs that it did not issue. Tokens of other
- * grants cannot be forged.
+ * any message with one of the grant's tokens; the state machine rejects pairs that it did not issue, except in an SQS
+ * delete of a redelivered message, which the same permission could also cancel. Tokens of other grants cannot
+ * be forged.
  */
 function isGranted({ group, queueId: queue, token, grantFirst, grantCount }: Receipt): boolean {
   const issued = FIRST_TOKENS.some((first) => first === grantFirst) && grantCount === COUNT;

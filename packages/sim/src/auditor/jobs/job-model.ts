@@ -19,8 +19,8 @@ export interface Job {
   /** When a message that waits for the in-flight message of its slot is due. */
   readonly dueAt: number;
   readonly progress: string;
-  /** Set if the message was cancelled during its current lease. */
-  readonly isCancelled?: true;
+  /** Set if the message was cancelled, or acknowledged by an earlier delivery, during its current lease. */
+  readonly endsAs?: "cancelled" | "tombstoned";
   readonly attempts: readonly FailedAttempt[];
 }
 

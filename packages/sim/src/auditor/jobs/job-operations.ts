@@ -134,8 +134,8 @@ export class JobOperations {
     const message = heldBy(queue, completion);
     if (typeof message === "string") return jobOutcome(message);
     if (queue.fifo !== undefined && isExpired(message, at)) return jobOutcome("stale");
-    if (message.job?.isCancelled) {
-      this.#rules.remove(message, "cancelled", at);
+    if (message.job?.endsAs) {
+      this.#rules.remove(message, message.job.endsAs, at);
       return jobOutcome("gone");
     }
     const { messages, result } = completion;
@@ -183,11 +183,12 @@ export class JobOperations {
   ): string {
     const message =
       typeof which === "string" ? messagesInSlot(queue, which).at(-1) : queue.live.get(which);
-    if (message === undefined) return "gone";
+    if (message === undefined || message.job?.endsAs === "tombstoned") return "gone";
     for (const each of typeof which === "string" ? messagesInSlot(queue, which) : [message]) {
-      if (!includesRunning || each.state !== "leased") continue;
+      if (!includesRunning || each.state !== "leased" || each.job?.endsAs === "tombstoned")
+        continue;
       if (each.source === 0) releaseKey(each);
-      each.job = { ...(each.job ?? PLAIN_JOB), isCancelled: true };
+      each.job = { ...(each.job ?? PLAIN_JOB), endsAs: "cancelled" };
     }
     if (message.state === "leased") return includesRunning ? "cancelled" : "in-flight";
     if (message.state === "outbox") return "moving";
@@ -240,7 +241,7 @@ function stateOfLease(
   const message = heldBy(queue, lease);
   if (typeof message === "string") return message;
   if (isExpired(message, at)) return "not-in-flight";
-  return message.job?.isCancelled ? "cancelled" : "ok";
+  return message.job?.endsAs ? "cancelled" : "ok";
 }
 
 /** Returns the message of a receipt, or the reason why the receipt is not valid. */

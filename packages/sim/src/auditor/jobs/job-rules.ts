@@ -18,7 +18,11 @@ export interface JobRulesDeps {
   readonly touched: Set<Queue>;
   hold(message: Message, state: "delayed", untilMs: number): void;
   requeue(message: Message, at: Moment): void;
-  remove(message: Message, fate: "cancelled" | "replaced" | "expired", at: Moment): void;
+  remove(
+    message: Message,
+    fate: "tombstoned" | "cancelled" | "replaced" | "expired",
+    at: Moment,
+  ): void;
   deadLetter(message: Message, at: Moment, status?: "expired"): void;
   isExhausted(message: Message): boolean;
   hasDeadLetterQueue(queue: Queue): boolean;
@@ -86,7 +90,7 @@ export class JobRules {
 
   /** Removes a message that was cancelled, has a successor or is past its time to live. Returns whether it did. */
   dropIfObsolete(message: Message, at: Moment): boolean {
-    if (message.job?.isCancelled) this.#rules.remove(message, "cancelled", at);
+    if (message.job?.endsAs) this.#rules.remove(message, message.job.endsAs, at);
     else if (successorOf(message) !== undefined) this.#rules.remove(message, "replaced", at);
     else if (hasExpired(message, at)) this.#expire(message, at);
     else return false;

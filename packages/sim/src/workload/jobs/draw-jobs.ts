@@ -78,6 +78,7 @@ function drawJobWorkload(random: Prng, { partitions }: WorkloadPlan): WorkloadPl
         purge: rate(600),
         redrive: rate(2_000),
         owned: random.pick([5_000, 10_000]),
+        slowDelete: 1_500,
       },
     },
     managedQueues: 6_500,

@@ -39,6 +39,8 @@ export interface JobRates {
   readonly redrive?: number;
   /** A sender uses its access key, and so owns the messages and their results. The default is 0. */
   readonly owned?: number;
+  /** A worker loses its lease, and then deletes the message as a slow SQS consumer does. The default is 0. */
+  readonly slowDelete?: number;
 }
 
 /** The clients that use job control. Their senders and workers take the place of the ordinary ones. */

@@ -9,6 +9,7 @@ import {
   encodeExtendJobs,
   encodeReleaseJobs,
   encodeSendJobs,
+  encodeTombstoneEarlier,
   fencingToken,
   type JobAttributes,
   type JobMessage,
@@ -114,6 +115,14 @@ export function progressRequest(
 ): Request {
   return jobRequest("extend", receipt.queue, id, (writer, target) =>
     encodeExtendJobs(writer, { ...target, leases: [{ ...receipt, ...extension }] }),
+  );
+}
+
+/** Builds an acknowledgement that also takes effect if the message has been delivered again. */
+export function slowDeleteRequest(receipt: HeldReceipt, id: NamedRequestId): Request {
+  const leases = [{ sequence: sequence(receipt.sequence), token: fencingToken(receipt.token) }];
+  return jobRequest("slow delete", receipt.queue, id, (writer, target) =>
+    encodeTombstoneEarlier(writer, { ...target, leases }),
   );
 }
 

@@ -2,13 +2,18 @@
  * A simulated consumer that uses job control. It reports progress, releases messages with a backoff or a hold of their
  * group, and acknowledges them with results and follow-up messages. Occasionally it is late or abandons a message.
  */
-import { KEEP_DEADLINE } from "@kqueuey/queue";
+import { firstLevelWith, KEEP_DEADLINE } from "@kqueuey/queue";
 import { type HeldReceipt, type Request, receiveRequest, settleRequest } from "../commands.ts";
 import type { Client, WorkloadContext } from "../context.ts";
 import { receiptsOf } from "../worker.ts";
 import { DELAYS_MS, GROUP_MARK, type JobMaker } from "./job-maker.ts";
 import { FIRST_GROUP } from "./job-plan.ts";
-import { completeRequest, progressRequest, releaseJobRequest } from "./job-requests.ts";
+import {
+  completeRequest,
+  progressRequest,
+  releaseJobRequest,
+  slowDeleteRequest,
+} from "./job-requests.ts";
 
 const WORK_MS = [0, 10, 40, 150];
 const EXTENSIONS_MS = [0, 100, 600];
@@ -58,6 +63,10 @@ export class JobWorker {
     const { rates } = context.plan;
     const finish = (): void => context.submit(this.#client, this.#finish(receipt), () => undefined);
     if (this.#happens(rates.abandon)) return;
+    if (this.#deletesSlowly(receipt)) {
+      this.#deleteSlowly(receipt);
+      return;
+    }
     if (!this.#happens(rates.extend)) {
       finish();
       return;
@@ -69,6 +78,30 @@ export class JobWorker {
     context.submit(this.#client, progressRequest(receipt, extension, ids.next()), () =>
       context.later(random.pick(WORK_MS), finish),
     );
+  }
+
+  #deletesSlowly({ queue }: HeldReceipt): boolean {
+    const { cluster, plan } = this.#context;
+    const rate = plan.jobs?.rates.slowDelete ?? 0;
+    const level = firstLevelWith("acceptsEarlierReceipts");
+    return (
+      rate > 0 &&
+      cluster.views(queue.group).some(({ replica }) => replica.machine.level >= level) &&
+      this.#happens(rate)
+    );
+  }
+
+  /** Lets the lease expire or releases it, so that the delete finds the message in any later state. */
+  #deleteSlowly(receipt: HeldReceipt): void {
+    const context = this.#context;
+    const { random, ids } = this.#client;
+    const remove = (): void =>
+      context.submit(this.#client, slowDeleteRequest(receipt, ids.next()), () => undefined);
+    if (random.chance(1, 2)) context.later(LATE_MS, remove);
+    else
+      context.submit(this.#client, this.#release(receipt), () =>
+        context.later(random.pick(WORK_MS), remove),
+      );
   }
 
   #finish(receipt: HeldReceipt): Request {

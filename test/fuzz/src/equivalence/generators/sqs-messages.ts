@@ -5,7 +5,7 @@ import { inPromisedOrder } from "../freedoms.ts";
 import { callText, type Step, step } from "../step.ts";
 import { anyMessage, followUpMessage, type LabelledMessage } from "./arguments.ts";
 import type { Choices, Generator, Target } from "./choices.ts";
-import { isNotEmpty } from "./messages.ts";
+import { drain, isNotEmpty } from "./messages.ts";
 import { callSqs, sqsGenerator, urlOf } from "./sqs-calls.ts";
 
 /** The generators of the SQS actions on messages. */
@@ -152,6 +152,9 @@ function onReceipts(choices: Choices, action: string, parameters: object): Step[
   const isBatch = action.endsWith("Batch");
   return choices.receivedBatch().map(({ queue, labels: drawn }) => {
     const labels = isBatch ? drawn : drawn.slice(0, 1);
+    // The error of a FIFO queue would quote the earlier handle, which differs between deployments.
+    const mayBeSlow = action.startsWith("Delete") && !queue.endsWith(".fifo");
+    const redelivered = mayBeSlow ? labels.find((label) => /[02468]$/.test(label)) : undefined;
     const run = async (caller: Caller) => {
       const inFlight = async () => (await caller.client.describeQueue(queue)).inFlight;
       const Entries = labels.map((Id) => ({
@@ -160,14 +163,24 @@ function onReceipts(choices: Choices, action: string, parameters: object): Step[
         ...parameters,
       }));
       const input = { QueueUrl: urlOf(queue), ...(isBatch ? { Entries } : Entries[0]) };
+      const received = redelivered && (await redeliver(caller, queue, redelivered));
       const before = await inFlight();
       const output = await callSqs(caller, action, input).catch(describeFailure);
-      return { output, change: (await inFlight()) - before };
+      return { received, output, change: (await inFlight()) - before };
     };
     return step(
-      callText(`sqs.${action}`, queue, labels, parameters),
+      callText(`sqs.${action}`, queue, labels, {
+        ...parameters,
+        ...(redelivered && { redelivered }),
+      }),
       run,
       ({ change }) => change !== 0,
     );
   });
+}
+
+/** Releases a message and receives from its queue, which makes its receipt that of an earlier delivery. */
+async function redeliver(caller: Caller, queue: string, label: string): Promise<unknown> {
+  const [released] = await caller.queue(queue).release([caller.receipt(label)]);
+  return released?.outcome === "effective" ? drain(caller, queue) : [];
 }
