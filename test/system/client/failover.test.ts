@@ -1,5 +1,5 @@
 /** Tests the client library against a real cluster: discovery, failover, lease renewal and retries. */
-import { type Client, createClient, KQueueyError } from "@kqueuey/client";
+import { batchHandler, type Client, createClient, KQueueyError } from "@kqueuey/client";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
@@ -31,6 +31,28 @@ describe("the client", () => {
     await worker.stop();
     expect(seen.size).toBe(100);
     expect(await client.describeQueue("jobs")).toMatchObject({ available: 0, inFlight: 0 });
+  });
+
+  test("a batch handler that throws for 10 of 1,000 messages with one attempt dead-letters only those", async () => {
+    await using client = createClient({ endpoints: (await shared()).endpoints, timeoutMs: 60_000 });
+    await client.createQueue("rows", { attributes: { attempts: 1 } });
+    const queue = client.queue<number>("rows");
+    await queue.sendBatch(Array.from({ length: 1_000 }, (_, data) => ({ data })));
+    const bad = [0, 1, 49, 50, 99, 310, 390, 555, 998, 999];
+    const worker = queue.work(
+      batchHandler((messages) => {
+        for (const { data } of messages) if (bad.includes(data)) throw new Error(`row ${data}`);
+      }),
+      { onError: () => undefined },
+    );
+    const reasons = async () => {
+      const { messages } = await client.peekMessages("rows", { state: "dead_letters", limit: 100 });
+      return messages.map(({ lastError }) => lastError).sort();
+    };
+    await until(async () => worker.stats().completed === 990 && (await reasons()).length >= 10, {
+      what: "all jobs to end",
+    });
+    expect(await reasons()).toEqual(bad.map((row) => `Error: row ${row}`).sort());
   });
 
   test("a sender and a worker continue without loss or duplicates across two consecutive leader failures", async () => {

@@ -8,7 +8,7 @@ import {
   SimpleSpanProcessor,
 } from "@opentelemetry/sdk-trace-node";
 import { afterAll, beforeEach, expect, onTestFinished, test } from "vitest";
-import { Postpone } from "../index.ts";
+import { batchHandler, Postpone } from "../index.ts";
 import { startTestCluster } from "../testing/index.ts";
 
 const exporter = new InMemorySpanExporter();
@@ -157,4 +157,27 @@ test("a refused follow-up message fails the handler's span, and a postponement d
   await kq.until(() => worker.stats().failed === 1);
   const types = spansCalled("process first").map(({ attributes }) => attributes["error.type"]);
   expect(types).toEqual([undefined, "QUEUE_NOT_FOUND"]);
+});
+
+test("each call of a batch handler has a span with links to its senders", async () => {
+  await using kq = await startTestCluster();
+  const client = kq.client({ openTelemetry });
+  await client.createQueue("orders");
+  const orders = client.queue("orders");
+  for (const body of ["good", "bad"]) await orders.send(body);
+  const handler = batchHandler((messages) => {
+    if (messages.some(({ text }) => text === "bad")) throw new Error("no money");
+  });
+  orders.work(handler, { onError: () => undefined });
+  await kq.until(() => spansCalled("process orders").length >= 3);
+  const [good, bad] = spansCalled("send orders").map((span) => span.spanContext().spanId);
+  const calls = spansCalled("process orders").map(({ links, attributes }) => [
+    links.map(({ context }) => context.spanId),
+    attributes["error.type"],
+  ]);
+  expect(calls).toEqual([
+    [[good, bad], "Error"],
+    [[good], undefined],
+    [[bad], "Error"],
+  ]);
 });

@@ -1,4 +1,4 @@
-/** Makes one call of a batch handler, with its abort signal, timeout and span, and says what it means for each message. */
+/** Makes one call of a batch handler, with its signal, timeout and span, and gives a verdict on each message. */
 
 import { KQueueyError } from "@kqueuey/contract";
 import type { BatchHandler } from "../../api/batch-handler-types.ts";

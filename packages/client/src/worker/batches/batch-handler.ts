@@ -1,6 +1,6 @@
 /**
- * Wraps a batch handler as a `JobHandler` that a worker recognises. `JobQueue` thus needs no further method, which every
- * test double would have to implement.
+ * Wraps a batch handler as a `JobHandler` that a worker recognises. `JobQueue` thus needs no further method, which
+ * every test double would have to implement.
  */
 
 import { RELAXED_LIMITS } from "@kqueuey/contract";
