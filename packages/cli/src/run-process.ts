@@ -82,11 +82,16 @@ function stopWhenParentExits(): void {
   timer.unref();
 }
 
-const hadTerminal = [0, 1, 2].some((fd) => isatty(fd));
+const terminalFds = [0, 1, 2].filter((fd) => isatty(fd));
+
+/** Node restores the settings of its terminals when it exits, and aborts if one of them has been hung up. */
+function closeLostTerminals(): void {
+  for (const fd of terminalFds) if (!isatty(fd)) closeSync(fd);
+}
 
 /** Whether the controlling terminal has closed. This distinguishes a hangup from a SIGHUP that means "reload". */
 function isTerminalLost(): boolean {
-  if (!hadTerminal) return false;
+  if (terminalFds.length === 0) return false;
   try {
     closeSync(openSync("/dev/tty", "r"));
     return false;
@@ -167,9 +172,10 @@ function keys(pressed: (key: string) => void): () => void {
   };
 }
 
-const hasTerminals = [0, 1, 2].every((fd) => isatty(fd));
+const hasTerminals = terminalFds.length === 3;
 
 listenToSignals();
+process.on("exit", closeLostTerminals);
 const output = openOutput();
 exitOnOutputError(output);
 // Ignore a closed standard error: the command continues, and its exit code reports the outcome.
