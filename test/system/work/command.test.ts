@@ -15,6 +15,8 @@ const TRACEPARENT = `00-${"a".repeat(32)}-${"b".repeat(16)}-01`;
 const STUBBORN = shell(
   `trap 'exit 0' TERM; sh -c 'trap "" TERM; echo child $$; exec sleep 200 2>&-' & wait`,
 );
+const PATIENT = ["--stop-timeout", "10m"];
+const IS_LINUX = process.platform === "linux";
 
 function childOf(worker: Program): Promise<string> {
   return until(() => /child (\d+)/.exec(worker.stdout)?.[1], { what: "the job's child to start" });
@@ -82,7 +84,7 @@ test("the exit code decides the outcome, and the end of standard error is the re
       dead) echo "refused in attempt $KQUEUEY_ATTEMPT" >/dev/stderr; exit 65;;
       loud) head -c 2000000 /dev/zero | tr '\\0' x >&2; echo " token=abc attempt $KQUEUEY_ATTEMPT" >&2; exit 3;;
       kill) kill -s KILL $$;;
-      junk) echo '[]' >"$KQUEUEY_RESULT_FILE";;
+      junk) echo '[{"queue":"next","body":"a"}]' >"$KQUEUEY_RESULT_FILE";;
       lost) echo '{"send":[{"queue":"missing","body":"a"}]}' >"$KQUEUEY_RESULT_FILE";;
     esac`),
   );
@@ -116,7 +118,7 @@ test("SIGTERM lets the running job finish, starts no other, and leaves no proces
   const { queue, folder, work } = await prepareWork(await cluster());
   await queue.sendBatch(["a", "b"]);
   const script = "sleep 200 & echo child $!; until test -e finish; do sleep 0.05; done";
-  const worker = await work(["--concurrency", "1", "--json", ...shell(script)]);
+  const worker = await work(["--concurrency", "1", "--json", ...PATIENT, ...shell(script)]);
   const child = await childOf(worker);
   worker.signal("SIGTERM");
   await printed(worker, '"event":"stopping"');
@@ -158,3 +160,112 @@ test.each(["a cancellation", "a lost lease", "SIGKILL of the worker"])(
     await expect(exited(child)).resolves.toBeUndefined();
   },
 );
+
+test("an uncaught exception is the reason, and the history keeps its redacted stack trace", async () => {
+  const { client, queue, work, deadLetters } = await prepareWork(await cluster());
+  await client.setQueueAttributes(queue.name, { historyMs: 3_600_000 });
+  const { messageId } = await queue.send("node");
+  await queue.send("php");
+  await work(shell('if [ $(cat) = php ]; then echo "$PHP"; exit 255; fi; "$NODE" -e "$SCRIPT"'), {
+    NODE: process.execPath,
+    SCRIPT:
+      '(function charge() { throw Object.assign(new RangeError("no user"), { token: "hunter2" }) })()',
+    PHP: "\nFatal error: Uncaught Exception: no user in /job.php:3\nStack trace:\n#0 {main}",
+  });
+  expect(await deadLetters()).toEqual({ node: "RangeError: no user", php: "Exception: no user" });
+  const history = JSON.stringify(await client.explainMessage(queue.name, messageId));
+  expect(history).toMatch(/at charge .*token: '…'/);
+});
+
+test.runIf(IS_LINUX).each([
+  ["a closed pipe and a full disk", "3<>pipe >pipe 3<&- 2>/dev/full"],
+  ["a pipe that nobody reads", "1<>pipe 2>&1"],
+])("output to %s fails no job, and loses no reason", async (_what, redirection) => {
+  const { queue, work, deadLetters } = await prepareWork(await cluster());
+  await queue.sendBatch(["good", "bad"]);
+  const script = `yes | head -c 500000 | tee /dev/stderr >/dev/stdout; echo last words >&2; test $(cat) = good`;
+  const enter = ["sh", "-c", `mkfifo pipe; echo starting; exec "$@" ${redirection}`, "sh"];
+  await work(["--job-timeout", "10m", ...shell(script)], {}, enter);
+  expect(await deadLetters()).toEqual({ bad: "exit code 1: last words" });
+});
+
+/** Runs a program in a terminal, presses Ctrl-S, and closes the terminal on SIGUSR1. */
+const TERMINAL = `import os, pty, signal, sys
+pid, terminal = pty.fork()
+if pid == 0: os.execv(sys.argv[1], sys.argv[1:])
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+os.write(terminal, bytes([19]))
+print("starting", flush=True)
+signal.sigwait([signal.SIGUSR1])
+os.close(terminal)
+print("wait status", os.waitpid(pid, 0)[1])`;
+
+test.runIf(IS_LINUX)(
+  "Ctrl-S disables no timeout, and closing the terminal stops the worker gracefully",
+  async () => {
+    const { queue, work, deadLetters } = await prepareWork(await cluster());
+    await queue.send("a");
+    const args = ["--job-timeout", "200ms", ...shell("echo waiting >&2; exec sleep 200")];
+    const terminal = await work(args, {}, ["python3", "-c", TERMINAL]);
+    expect(await deadLetters()).toEqual({ a: expect.stringContaining("timed out after 200ms") });
+    terminal.signal("SIGUSR1");
+    await terminal.ended();
+    expect(terminal.stdout).toContain("wait status 0");
+  },
+);
+
+test("Ctrl-Z is ignored, and two signals that arrive together let the running job finish", async () => {
+  const { queue, folder, work } = await prepareWork(await cluster());
+  await queue.send("a");
+  const script = "echo child $$; until test -e finish; do sleep 0.05; done";
+  const worker = await work([...PATIENT, ...shell(script)]);
+  await childOf(worker);
+  worker.signal("SIGTSTP");
+  await printed(worker, "Ctrl-Z is ignored");
+  for (const signal of ["SIGSTOP", "SIGINT", "SIGQUIT", "SIGCONT"] as const) worker.signal(signal);
+  await printed(worker, "stopping");
+  writeFileSync(join(folder, "finish"), "");
+  expect((await worker.ended()).code).toBe(0);
+  expect(worker.output).toContain("1 completed");
+});
+
+test("a later Ctrl-C ends the running job, and returns it without using an attempt", async () => {
+  const { queue, work } = await prepareWork(await cluster(), { attempts: 2 });
+  await queue.send("a");
+  const worker = await work([...PATIENT, ...STUBBORN]);
+  const child = await childOf(worker);
+  const hasStopped = (): boolean => {
+    worker.signal("SIGINT");
+    return !worker.running;
+  };
+  await until(hasStopped, { what: "the worker to exit" });
+  await exited(child);
+  expect(await queue.receive({ waitMs: 20_000 })).toMatchObject([{ text: "a", receiveCount: 1 }]);
+});
+
+test("a SIGTERM to every process of the service uses no attempt, whatever the command's exit code", async () => {
+  const { queue, work } = await prepareWork(await cluster(), { attempts: 2 });
+  await queue.send("a");
+  const script = "trap 'exit 1' TERM; echo child $$; while :; do sleep 0.05; done";
+  const worker = await work([...PATIENT, ...shell(script)]);
+  const child = await childOf(worker);
+  worker.signal("SIGTERM");
+  await printed(worker, "stopping");
+  process.kill(Number(child), "SIGTERM");
+  expect((await worker.ended()).code).toBe(0);
+  expect(await queue.receive({ waitMs: 20_000 })).toMatchObject([{ text: "a", receiveCount: 1 }]);
+});
+
+test("a batch command fails single jobs, and a job that crashes it costs the others no attempt", async () => {
+  const { queue, folder, work, deadLetters } = await prepareWork(await cluster());
+  await queue.sendBatch(["a", "refuse", "b", "crash"]);
+  const script = `const jobs = JSON.parse(fs.readFileSync(0));
+    fs.appendFileSync("runs", jobs.map((job) => job.body) + "\\n");
+    if (jobs.some((job) => job.body === "crash")) throw new RangeError("no user");
+    const refused = jobs.filter((job) => job.body === "refuse");
+    const outcomes = refused.map(({ messageId }) => ({ messageId, error: "refused" }));
+    fs.writeFileSync(process.env.KQUEUEY_RESULT_FILE, JSON.stringify({ outcomes }));`;
+  await work(["--batch", "4", "--batch-wait", "5s", "--", process.execPath, "-e", script]);
+  expect(await deadLetters()).toEqual({ refuse: "failed: refused", crash: "RangeError: no user" });
+  expect(readFileSync(join(folder, "runs"), "utf8")).toMatch(/^a,refuse,b,crash\n/);
+});

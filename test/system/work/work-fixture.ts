@@ -14,8 +14,12 @@ export interface WorkFixture {
   readonly queue: JobQueue;
   /** The working directory and the temporary folder of the workers. */
   readonly folder: string;
-  /** Starts `kqueuey work` on the queue, and waits until it has started. */
-  readonly work: (args: readonly string[], env?: Record<string, string>) => Promise<Program>;
+  /** Starts `kqueuey work` on the queue, and waits until it has started. `enter` is a command prefix. */
+  readonly work: (
+    args: readonly string[],
+    env?: Record<string, string>,
+    enter?: readonly string[],
+  ) => Promise<Program>;
   /** Waits until the queue is empty, and returns the reasons of its dead letters by body. */
   readonly deadLetters: () => Promise<Record<string, string | undefined>>;
 }
@@ -42,8 +46,9 @@ export async function prepareWork(
     client,
     queue: client.queue(name),
     folder,
-    work: async (args, env) => {
+    work: async (args, env, enter = []) => {
       const worker = new Program(["work", name, ...args], {
+        enter,
         cwd: folder,
         env: { KQUEUEY_ENDPOINT: cluster.endpoints.join(), TMPDIR: folder, ...env },
       });
