@@ -1,11 +1,12 @@
 /**
  * The external tools of the full test suite. Programs come prebuilt from conda-forge, and libraries from their
- * language's registry. Only the repository's own small Go and Java programs are compiled.
+ * language's registry. Only the repository's own small Go and Java programs and one Node module are compiled.
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Tool } from "./cache.ts";
+import { lambdaClientTool } from "./lambda-client.ts";
 import { type RunResult, run } from "./run.ts";
 
 /** The installed Go toolchain must do: no other is downloaded. */
@@ -38,6 +39,12 @@ export const TOOLS = {
   awsCli: pythonTool("aws-cli", "awscli==1.46.3"),
   celery: pythonTool("celery", "celery[sqs]==5.7.0"),
   pythonApp: pythonTool("python-app", "aiohttp==3.14.5", "psycopg[binary]==3.3.11"),
+  lambdaPython: pythonTool("lambda-python", "awslambdaric==4.2.3", "aws-lambda-powertools==3.42.2"),
+  lambdaNode: lambdaClientTool(
+    "lambda-node",
+    "aws-lambda-ric@4.0.2",
+    "@aws-lambda-powertools/batch@2.35.0",
+  ),
   goClient: {
     name: "go-client",
     fingerprint: `${contentsOf("sdk/go")}${[...goGuidePrograms().values()].join("")}`,
