@@ -1,7 +1,7 @@
 /** Runs a private PostgreSQL server from Debian's packages. It listens on loopback and fsyncs every commit. */
 import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -17,33 +17,52 @@ const PROGRAMS = (existsSync(INSTALL_ROOT) ? readdirSync(INSTALL_ROOT) : [])
 /** Whether the PostgreSQL server is installed. */
 export const HAS_POSTGRES: boolean = PROGRAMS !== undefined;
 
+interface PostgresOptions {
+  /** The files to write into the data directory before the first start, by name. */
+  readonly files?: Readonly<Record<string, string>>;
+  /** Whether the server also listens on a Unix socket in its data directory. */
+  readonly hasSocket?: boolean;
+}
+
 /** A PostgreSQL server with a temporary data directory. */
 export class Postgres {
   readonly url: string;
-  readonly #port: number;
-  readonly #folder = mkdtempSync(join(tmpdir(), "kqueuey-postgres-"));
+  readonly port: number;
+  /** The data directory. */
+  readonly folder = mkdtempSync(join(tmpdir(), "kqueuey-postgres-"));
   /** PostgreSQL does not run as root. */
   readonly #identity = process.getuid?.() === 0 ? { uid: idOf("-u"), gid: idOf("-g") } : undefined;
+  readonly #socketFolder: string;
   #server: ChildProcess | undefined;
 
-  constructor(port: number) {
-    this.#port = port;
+  constructor(port: number, hasSocket: boolean) {
+    this.#socketFolder = hasSocket ? this.folder : "";
+    this.port = port;
     this.url = `postgres://postgres@127.0.0.1:${port}/postgres`;
   }
 
   /** Creates an empty database and starts its server. The caller must call `stop`. */
-  static async create(): Promise<Postgres> {
+  static async create({ files = {}, hasSocket = false }: PostgresOptions = {}): Promise<Postgres> {
     const [port = 0] = await freePorts(1);
-    const postgres = new Postgres(port);
-    await postgres.#initialize();
+    const postgres = new Postgres(port, hasSocket);
+    await postgres.#initialize(files);
     await postgres.start();
     return postgres;
   }
 
   /** Starts the server, also after a crash, and waits until it accepts queries. */
   async start(): Promise<void> {
-    const args = ["-D", this.#folder, "-h", "127.0.0.1", "-p", String(this.#port), "-k", ""];
-    const options = { cwd: this.#folder, stdio: "ignore", ...this.#identity } as const;
+    const args = [
+      "-D",
+      this.folder,
+      "-h",
+      "127.0.0.1",
+      "-p",
+      String(this.port),
+      "-k",
+      this.#socketFolder,
+    ];
+    const options = { cwd: this.folder, stdio: "ignore", ...this.#identity } as const;
     const server = spawn(programPath("postgres"), args, options);
     const quit = (): void => void server.kill("SIGQUIT");
     process.on("exit", quit);
@@ -79,20 +98,26 @@ export class Postgres {
   /** Ends the server and deletes its data. */
   async stop(): Promise<void> {
     await this.crash();
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.folder, { recursive: true, force: true });
   }
 
-  async #initialize(): Promise<void> {
-    if (this.#identity) chownSync(this.#folder, this.#identity.uid, this.#identity.gid);
+  async #initialize(files: Readonly<Record<string, string>>): Promise<void> {
+    if (this.#identity) chownSync(this.folder, this.#identity.uid, this.#identity.gid);
     const flags = ["--auth=trust", "--username=postgres", "--encoding=UTF8", "--no-locale"];
-    await promisify(execFile)(programPath("initdb"), [...flags, "--no-sync", this.#folder], {
-      cwd: this.#folder,
+    await promisify(execFile)(programPath("initdb"), [...flags, "--no-sync", this.folder], {
+      cwd: this.folder,
       ...this.#identity,
     });
+    for (const [name, text] of Object.entries(files)) {
+      const path = join(this.folder, name);
+      writeFileSync(path, text, { mode: 0o600 });
+      if (this.#identity) chownSync(path, this.#identity.uid, this.#identity.gid);
+    }
   }
 }
 
-function programPath(name: string): string {
+/** Returns the path of one of PostgreSQL's programs. */
+export function programPath(name: string): string {
   if (PROGRAMS === undefined) throw new Error("PostgreSQL is not installed");
   return join(PROGRAMS, name);
 }

@@ -1,6 +1,7 @@
 /** Runs `kqueuey outbox` between a real PostgreSQL server and a real cluster, and crashes each of the three. */
 import { readFileSync } from "node:fs";
 import { createClient, type Message } from "@kqueuey/client";
+import { Client } from "pg";
 import { afterAll, beforeEach, expect, onTestFailed, onTestFinished, test } from "vitest";
 import { run } from "../harness/commands.ts";
 import { shareCluster } from "../harness/fixture.ts";
@@ -151,6 +152,100 @@ test("rows wait for a full or missing queue, even for days, and hold up no other
   await untilCount(0);
   expectNumbers("full.fifo", [...early, ...(await drain("full.fifo"))], 35);
   expectNumbers("missing", await drain("missing"), 1_500);
+});
+
+test.for([
+  { encoding: "SQL_ASCII", good: "caf\\xc3\\xa9", bad: "\\xe9" },
+  { encoding: "WIN1252", good: "caf\\xe9", bad: "\\x81" },
+])(
+  "in $encoding, a row that is not UTF-8 in any column is marked and blocks only its FIFO group",
+  async ({ encoding, good, bad }) => {
+    const { postgres, client, startRelay, drain } = await setUp();
+    const name = encoding.toLowerCase();
+    const queue = `${name}.fifo`;
+    await client.ensureQueue(queue);
+    await postgres.query(`CREATE DATABASE ${name} TEMPLATE template0 ENCODING '${encoding}'`);
+    const url = postgres.url.replace(/postgres$/, name);
+    const database = await new Client(url).connect();
+    onTestFinished(() => database.end());
+    const inserts = ["key", "slot", "trace_header", "attributes"].map(
+      (column) => `INSERT INTO kqueuey_outbox (queue, group_id, body, ${column})
+      VALUES ('${queue}', '${column}', 'x', E'{"a": "${bad}"}');`,
+    );
+    await database.query(`${schema} ${inserts.join("")}
+    INSERT INTO kqueuey_outbox (queue, group_id, body) VALUES
+      (E'a${bad}', 'a', 'x'), ('${queue}', E'${bad}', 'x'), ('${queue}', 'a', 'before'),
+      ('${queue}', 'a', E'${bad}'), ('${queue}', 'a', 'behind'), ('${queue}', 'b', E'${good}')`);
+    startRelay("--database", url);
+    const states =
+      "SELECT split_part(error, ':', 1) AS code, count(*)::int FROM kqueuey_outbox GROUP BY 1 ORDER BY 1";
+    await expect
+      .poll(async () => (await database.query(states)).rows)
+      .toEqual([
+        { code: "INVALID_MESSAGE", count: 6 },
+        { code: "INVALID_QUEUE_NAME", count: 1 },
+        { code: null, count: 1 },
+      ]);
+    expect(textsOf(await drain(queue)).sort()).toEqual(["before", "café"]);
+    expect((await run(["outbox", "status", "--database", url])).stdout).toContain("UTF-8");
+  },
+);
+
+test("a read-only server and a missing standby show as stalls, and the relay resumes after each", async () => {
+  const { postgres, client, startRelay, untilCount, drain } = await setUp();
+  await client.ensureQueue("stalled");
+  const configure = async (change: string) => {
+    await postgres.query(`ALTER SYSTEM ${change}`);
+    await postgres.query("SELECT pg_reload_conf()");
+  };
+  onTestFinished(() => configure("RESET ALL"));
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const relay = startRelay("--metrics-listen", address);
+  const health = async () => {
+    const { status } = await fetch(`http://${address}/readyz`, { method: "HEAD" });
+    const page = await (await fetch(`http://${address}/metrics`)).text();
+    return [
+      status,
+      ...(page.match(/(?<=^kqueuey_outbox_)(stalled|database_up) \d/gm) ?? []),
+    ].join();
+  };
+  await expect.poll(health).toBe("200,stalled 0,database_up 1");
+
+  await configure("SET default_transaction_read_only = on");
+  await expect.poll(health).toBe("503,stalled 1,database_up 0");
+  await expect.poll(() => relay.stdout).toMatch(/outbox\.stalled.*read-only/);
+  await configure("SET synchronous_standby_names = 'absent'");
+  await configure("RESET default_transaction_read_only");
+  await expect.poll(() => relay.stdout).toContain("outbox.resumed");
+
+  // The checkpointer is the process that applies the list of standbys, and it does so before its next checkpoint.
+  await postgres.query("CHECKPOINT");
+  await postgres.query(`SET synchronous_commit = local; ${insertNumbers("stalled", 1, 5)}`);
+  await expect.poll(() => relay.stdout).toMatch(/outbox\.stalled.*synchronous standby/);
+  await expect.poll(health).toBe("503,stalled 1,database_up 1");
+  await configure("RESET ALL");
+  await untilCount(0);
+  await expect.poll(health).toBe("200,stalled 0,database_up 1");
+  expectNumbers("stalled", await drain("stalled"), 5);
+});
+
+test("applying the schema again restores a missing index, and otherwise locks nothing", async () => {
+  const { postgres, begin } = await setUp();
+  await postgres.query(`DROP INDEX kqueuey_outbox_failed; ${schema}`);
+  expect(
+    await postgres.query("SELECT FROM pg_indexes WHERE tablename = 'kqueuey_outbox'"),
+  ).toHaveLength(3);
+  await begin("LOCK kqueuey_outbox, kqueuey_outbox_batches");
+  await postgres.query(`SET lock_timeout = '5s'; ${schema}`);
+});
+
+test("under row security, the relay exits and names BYPASSRLS", async () => {
+  const { postgres, startRelay } = await setUp();
+  await postgres.query(`CREATE ROLE tenant LOGIN; CREATE SCHEMA AUTHORIZATION tenant; SET ROLE tenant;
+    ${schema} ALTER TABLE tenant.kqueuey_outbox ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY`);
+  const relay = startRelay("--database", postgres.url.replace("postgres@", "tenant@"));
+  expect((await relay.ended()).code).not.toBe(0);
+  expect(relay.output).toContain("BYPASSRLS");
 });
 
 test("stored but undeleted rows are not duplicated when the relay, the database and the leader crash", async () => {

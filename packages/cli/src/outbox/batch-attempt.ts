@@ -63,6 +63,11 @@ export async function attemptBatch(
   }
 }
 
+/** Returns whether the recorded error of a batch says that its target is full or missing. */
+export function isRefusalByTarget(error: string): boolean {
+  return CONCLUSIVE_ERRORS.some((code) => error.startsWith(`${code}:`));
+}
+
 async function send(
   client: Required<JobClient>,
   { target, key, createdAtMs }: Batch,
@@ -75,7 +80,8 @@ async function send(
     const error = new KQueueyError("INVALID_QUEUE_NAME", parsed.reason);
     return rows.map((_, index) => ({ index, error }));
   }
-  if (rows.some(({ bytes }) => bytes > ROW_BYTES_MAX)) return failWholeBatch(rows.map(sizeErrorOf));
+  const errors = rows.map(fetchErrorOf);
+  if (errors.some((error) => error !== undefined)) return failWholeBatch(errors);
   const batchKey = { id: key, createdAt: new Date(createdAtMs) };
   const options = { batchKey, failures: "return" } as const;
   const messages = rows.map(messageOf);
@@ -85,7 +91,13 @@ async function send(
   return failures;
 }
 
-function sizeErrorOf({ bytes }: OutboxRow): KQueueyError | undefined {
+/** Returns why a row's content was not fetched, if it was not. */
+function fetchErrorOf({ bytes, is_convertible }: OutboxRow): KQueueyError | undefined {
+  if (!is_convertible)
+    return new KQueueyError(
+      "INVALID_MESSAGE",
+      "the row has text that cannot be converted to UTF-8: correct it, or use binary_body",
+    );
   if (bytes <= ROW_BYTES_MAX) return undefined;
   const text = `the row has ${bytes} bytes; the limit is ${RELAXED_LIMITS.maximumMessageBytes.max}`;
   return new KQueueyError("MESSAGE_TOO_LARGE", text);

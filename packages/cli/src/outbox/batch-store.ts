@@ -5,13 +5,27 @@
  * - A batch never gains a row under its key. It may release rows after the cluster has refused it.
  * - Only the holder of a batch's lease can read its rows or settle it. The lease does not fence sends; the key does.
  * - `open_attempts` counts the attempts that may have stored the batch. Only a batch without any can get a new key.
+ * - Outside the database, the name of a target is always in its escaped form (see text-encoding.ts).
  */
 import { randomUUID } from "node:crypto";
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import { escapeLiteral } from "pg";
-import type { Database } from "./database.ts";
-import { type OutboxRow, ROW_BYTES, ROW_BYTES_MAX, ROW_COLUMNS } from "./outbox-row.ts";
+import { type Database, INSUFFICIENT_PRIVILEGE, sqlStateOf } from "./database.ts";
+import {
+  type OutboxRow,
+  ROW_BYTES,
+  ROW_BYTES_MAX,
+  ROW_COLUMNS,
+  SHORT_TEXT_COLUMNS,
+} from "./outbox-row.ts";
 import type { Tables } from "./schema.ts";
+import {
+  asciiLiteral,
+  escapedForm,
+  isConversionError,
+  literalOfEscaped,
+  selectUnconvertible,
+} from "./text-encoding.ts";
 
 /** The maximum number of rows in a batch. */
 export const BATCH_ROWS_MAX: number = RELAXED_LIMITS.batchEntries.max;
@@ -24,13 +38,17 @@ export const LEASE_MS = 3_000;
 const LEASE_END = `clock_timestamp() + interval '${LEASE_MS} ms'`;
 /** A batch that has only been refused is formed again at this age, so that it can wait for its target indefinitely. */
 const KEY_RENEWAL_AGE = "interval '1 hour'";
+const IS_SMALL = `${ROW_BYTES} <= ${ROW_BYTES_MAX}`;
 
 /** A target that has waiting rows. */
 export interface PolledTarget {
   readonly target: string;
-  /** Whether it has a row that is not blocked, and its batch is neither leased nor waiting for a retry. */
-  readonly isDue: boolean;
-  readonly isFailing: boolean;
+  /** The first of its rows that is not blocked in a FIFO group. */
+  readonly nextId: string | null;
+  /** Whether its batch is neither leased nor waiting for a retry. */
+  readonly isAvailable: boolean;
+  /** Why the last attempt of its batch failed. */
+  readonly error: string | null;
 }
 
 /** A batch that this relay has leased. */
@@ -64,6 +82,7 @@ export interface Settlement {
 export class BatchStore {
   readonly #database: Database;
   readonly #tables: Tables;
+  #mayReadActivity = true;
 
   constructor(database: Database, tables: Tables) {
     this.#database = database;
@@ -75,35 +94,56 @@ export class BatchStore {
     const { rows, batches } = this.#tables;
     await this.#database.transact(`
       UPDATE ${rows} SET error = NULL WHERE false;
-      DELETE FROM ${rows} WHERE false RETURNING target, ${ROW_COLUMNS};
+      DELETE FROM ${rows} WHERE false RETURNING target, group_id, ${SHORT_TEXT_COLUMNS.join()}, ${ROW_COLUMNS};
       INSERT INTO ${batches} (target) SELECT target FROM ${batches} WHERE false;
       UPDATE ${batches} SET lease = NULL WHERE false;
       DELETE FROM ${batches} WHERE false`);
   }
 
-  /** Lists the targets that sort after `after`. It skips through the index, so a backlog does not slow it down. */
+  /** Returns whether a relay's commit has waited for a synchronous standby for longer than a lease. */
+  async isWaitingForStandby(): Promise<boolean> {
+    if (!this.#mayReadActivity) return false;
+    try {
+      const sessions = await this.#database.inspect(`
+        SELECT FROM pg_stat_activity
+        WHERE wait_event = 'SyncRep' AND application_name = current_setting('application_name')
+          AND query_start < now() - interval '${LEASE_MS} ms'`);
+      return sessions.length > 0;
+    } catch (error) {
+      if (sqlStateOf(error) !== INSUFFICIENT_PRIVILEGE) throw error;
+      this.#mayReadActivity = false;
+      return false;
+    }
+  }
+
+  /**
+   * Lists the targets that sort after `after`. It skips through the index, so a backlog does not slow it down. It
+   * rejects on a read-only server, where an empty table does not mean that there is nothing to send.
+   */
   poll(after: string): Promise<PolledTarget[]> {
     const { rows, batches } = this.#tables;
     const next = (previous: string): string =>
-      `(SELECT target FROM ${rows} WHERE error IS NULL AND target > ${previous} ORDER BY target LIMIT 1)`;
-    return this.#database.transact(`
-      WITH RECURSIVE targets (name, position) AS (
-        SELECT ${next(escapeLiteral(after))}, 1
+      `(SELECT target, id FROM ${rows} WHERE error IS NULL AND target > ${previous} ORDER BY target, id LIMIT 1)`;
+    // An old snapshot keeps deleted rows in the index. Starting at `first_id` avoids a second pass over them.
+    return this.#database.inspect(`
+      ${requireWritable(this.#tables)};
+      WITH RECURSIVE targets (name, first_id, position) AS (
+        SELECT target, id, 1 FROM ${next(literalOfEscaped(after))} oldest
         UNION ALL
-        SELECT ${next("name")}, position + 1 FROM targets
-        WHERE name IS NOT NULL AND position < ${POLL_TARGETS_MAX}
+        SELECT target, id, position + 1 FROM targets, LATERAL ${next("name")} oldest
+        WHERE position < ${POLL_TARGETS_MAX}
       )
-      SELECT name AS target, batch.error IS NOT NULL AS "isFailing",
-        CASE WHEN available_at > now() THEN false
-          ELSE (SELECT id ${this.#sendableRows("name")} LIMIT 1) IS NOT NULL END AS "isDue"
+      SELECT ${escapedForm("name")} AS target, batch.error,
+        (available_at > now()) IS NOT TRUE AS "isAvailable",
+        (SELECT id ${this.#sendableRows("name", "id >= first_id")} LIMIT 1) AS "nextId"
       FROM targets LEFT JOIN ${batches} batch ON batch.target = name
-      WHERE name IS NOT NULL ORDER BY position`);
+      ORDER BY position`);
   }
 
   /** Leases the target's batch, and first forms one if there is none. Returns undefined if it is not available. */
   async claim(target: string, lease: string, rowsMax: number): Promise<Batch | undefined> {
     const { batches } = this.#tables;
-    const name = escapeLiteral(target);
+    const name = literalOfEscaped(target);
     const key = escapeLiteral(randomUUID());
     const held = isHeld({ target, lease });
     const [batch] = await this.#database.transact<Batch>(`
@@ -123,24 +163,30 @@ export class BatchStore {
         ) summed WHERE bytes_before < ${BATCH_BYTES})
       WHERE ${held} AND (key IS NULL OR (open_attempts = 1 AND created_at < now() - ${KEY_RENEWAL_AGE}));
 
-      SELECT target, lease, key, key = ${key} AS "isNew", released_ids AS "releasedIds", error,
+      SELECT ${escapedForm("target")} AS target, lease, key, key = ${key} AS "isNew",
+        released_ids AS "releasedIds", error,
         floor(date_part('epoch', created_at) * 1000) AS "createdAtMs",
         date_part('epoch', now() - created_at) * 1000 AS "ageMs"
       FROM ${batches} WHERE ${held}`);
     return batch;
   }
 
-  /** Returns the rows of a batch in order, or none if the lease is lost. An oversized row comes without its content. */
-  read(batch: Batch): Promise<OutboxRow[]> {
-    const { rows, batches } = this.#tables;
-    const content = ["body", "binary_body", "attributes"].map(
-      (column) => `CASE WHEN ${ROW_BYTES} <= ${ROW_BYTES_MAX} THEN ${column} END AS ${column}`,
-    );
-    return this.#database.transact(`
-      SELECT ${ROW_COLUMNS}, ${content.join()} FROM ${rows}
-      WHERE id = ANY ((SELECT row_ids FROM ${batches} WHERE ${isHeld(batch)})::bigint[])
-        AND (target = ${escapeLiteral(batch.target)}) IS TRUE
-      ORDER BY id`);
+  /**
+   * Returns the rows of a batch in order, or none if the lease is lost. A row comes without its content if it is
+   * oversized or cannot be converted to UTF-8.
+   */
+  async read(batch: Batch): Promise<OutboxRow[]> {
+    try {
+      return await this.#fetchRows(batch, [], []);
+    } catch (error) {
+      if (!isConversionError(error)) throw error;
+    }
+    const allText = `concat_ws(' ', group_id, ${SHORT_TEXT_COLUMNS.join()},
+      CASE WHEN ${IS_SMALL} THEN concat_ws(' ', body, attributes) END)`;
+    const withBadText = await this.#findUnconvertible(batch, allText);
+    // A failed row keeps its group if possible, because the later rows of a FIFO group must wait for it.
+    const withBadGroup = await this.#findUnconvertible(batch, "group_id");
+    return this.#fetchRows(batch, withBadText, withBadGroup);
   }
 
   /** Extends the leases that are still held. */
@@ -158,7 +204,7 @@ export class BatchStore {
     const heldBatch = `SELECT FROM ${batches} WHERE ${isHeld(batch)}`;
     const marks = failed.map(
       ({ id, error }) => `
-        UPDATE ${rows} SET error = coalesce(error, ${escapeLiteral(error)})
+        UPDATE ${rows} SET error = coalesce(error, ${asciiLiteral(error)})
         WHERE id = ${escapeLiteral(id)} AND EXISTS (${heldBatch});`,
     );
     const listed = [...stored, ...failed.map(({ id }) => id), ...remaining];
@@ -170,23 +216,53 @@ export class BatchStore {
               SELECT id FROM unnest(row_ids) id WHERE id <> ALL (${arrayOf(listed)})),
             open_attempts = open_attempts - ${isInDoubt === true ? 0 : 1},
             available_at = now() + interval '${retry?.delayMs ?? 0} ms',
-            error = ${retry === undefined ? "error" : escapeLiteral(retry.error)}`;
+            error = ${retry === undefined ? "error" : asciiLiteral(retry.error)}`;
     const settled = await this.#database.transact(`
       ${heldBatch} FOR UPDATE;
       DELETE FROM ${rows} WHERE id = ANY (${arrayOf(stored)}) AND EXISTS (${heldBatch});
       ${marks.join("")}
-      ${end} WHERE ${isHeld(batch)} RETURNING target`);
+      ${end} WHERE ${isHeld(batch)} RETURNING true`);
     return settled.length > 0;
+  }
+
+  #fetchRows(
+    batch: Batch,
+    withBadText: readonly string[],
+    withBadGroup: readonly string[],
+  ): Promise<OutboxRow[]> {
+    const isConvertible = `id <> ALL (${arrayOf(withBadText)})`;
+    return this.#database.transact(`
+      SELECT ${ROW_COLUMNS}, ${isConvertible} AS is_convertible,
+        ${columnsIf(`id <> ALL (${arrayOf(withBadGroup)})`, ["group_id"])},
+        ${columnsIf(isConvertible, SHORT_TEXT_COLUMNS)},
+        ${columnsIf(`${isConvertible} AND ${IS_SMALL}`, ["body", "binary_body", "attributes"])}
+      ${this.#rowsOf(batch)}`);
+  }
+
+  async #findUnconvertible(batch: Batch, expression: string): Promise<string[]> {
+    const found = await this.#database.transact<{ id: string }>(
+      selectUnconvertible(`SELECT id, ${expression} AS content ${this.#rowsOf(batch)}`),
+    );
+    return found.map(({ id }) => id);
+  }
+
+  /** Returns the clauses that select the rows of a leased batch in order. */
+  #rowsOf(batch: Batch): string {
+    const { rows, batches } = this.#tables;
+    return `
+      FROM ${rows} WHERE id = ANY ((SELECT row_ids FROM ${batches} WHERE ${isHeld(batch)})::bigint[])
+        AND (target = ${literalOfEscaped(batch.target)}) IS TRUE
+      ORDER BY id`;
   }
 
   /**
    * Returns the clauses that select a target's rows in order, without those behind a failed row of their FIFO group.
    * With `=` instead of `BETWEEN`, the planner could follow the primary key through the backlogs of other targets.
    */
-  #sendableRows(target: string): string {
+  #sendableRows(target: string, condition = "true"): string {
     const { rows } = this.#tables;
     return `
-      FROM ${rows} waiting WHERE error IS NULL AND target BETWEEN ${target} AND ${target}
+      FROM ${rows} waiting WHERE error IS NULL AND target BETWEEN ${target} AND ${target} AND ${condition}
         AND (${target} NOT LIKE '%.fifo' OR NOT EXISTS (
           SELECT FROM ${rows} WHERE error IS NOT NULL
             AND target = waiting.target AND group_id = waiting.group_id
@@ -195,8 +271,17 @@ export class BatchStore {
   }
 }
 
+/** Returns a statement that fails on a read-only server, and that writes nothing. */
+export function requireWritable({ rows }: Tables): string {
+  return `SELECT FROM ${rows} WHERE false FOR UPDATE`;
+}
+
+function columnsIf(condition: string, columns: readonly string[]): string {
+  return columns.map((column) => `CASE WHEN ${condition} THEN ${column} END AS ${column}`).join();
+}
+
 function isHeld({ target, lease }: Pick<Batch, "target" | "lease">): string {
-  return `target = ${escapeLiteral(target)} AND lease = ${escapeLiteral(lease)}`;
+  return `target = ${literalOfEscaped(target)} AND lease = ${escapeLiteral(lease)}`;
 }
 
 /** Formats row ids or UUIDs, which need no quotes inside an array. */

@@ -7,8 +7,10 @@ export const ROW_BYTES_MAX: number = 2 * RELAXED_LIMITS.maximumMessageBytes.max;
 /** The SQL for the size of a row's content. PostgreSQL knows the length of a body without reading it. */
 export const ROW_BYTES =
   "(coalesce(octet_length(body), octet_length(binary_body)) + coalesce(octet_length(attributes::text), 0))";
-/** The SQL for the columns of `OutboxRow` whose size the schema limits. */
-export const ROW_COLUMNS: string = `id, group_id, key, priority, slot, trace_header, ${ROW_BYTES} AS bytes,
+/** The text columns whose size the schema limits, apart from `group_id`. */
+export const SHORT_TEXT_COLUMNS: readonly string[] = ["key", "slot", "trace_header"];
+/** The SQL for the columns of `OutboxRow` that can be fetched from every row. */
+export const ROW_COLUMNS: string = `id, priority, ${ROW_BYTES} AS bytes,
   max_delay_ms::float8, ttl_ms::float8, keep_result_ms::float8,
   ceil((date_part('epoch', deliver_at) - date_part('epoch', now())) * 1000) AS delay_ms`;
 
@@ -16,6 +18,8 @@ export const ROW_COLUMNS: string = `id, group_id, key, priority, slot, trace_hea
 export interface OutboxRow {
   readonly id: string;
   readonly bytes: number;
+  /** Whether all of the row's text can be converted to UTF-8. */
+  readonly is_convertible: boolean;
   readonly body: string | null;
   readonly binary_body: Uint8Array | null;
   readonly attributes: Readonly<Record<string, AttributeValue>> | null;
@@ -31,7 +35,7 @@ export interface OutboxRow {
   readonly trace_header: string | null;
 }
 
-/** Converts a row that is not oversized. */
+/** Converts a row that is convertible and not oversized. */
 export function messageOf(row: OutboxRow): NewMessage {
   return {
     body: row.body ?? row.binary_body ?? "",

@@ -12,6 +12,7 @@ function rowOf(id: string, key: string | null = null): OutboxRow {
     id,
     key,
     bytes: 1,
+    is_convertible: true,
     body: id,
     binary_body: null,
     attributes: null,
@@ -81,9 +82,11 @@ test("a hundred unavailable queues hold up no other, and their batches stay in d
     poll: async () =>
       [...down, "q"].map((name) => ({
         target: `queue ${name}`,
-        isDue: true,
-        isFailing: name !== "q",
+        nextId: "1",
+        isAvailable: true,
+        error: name === "q" ? null : "UNAVAILABLE: no leader",
       })),
+    isWaitingForStandby: async () => false,
     claim: async (target) => ({ ...batch, target }),
     read: async () => [rowOf("1")],
     renew: async () => undefined,
@@ -103,7 +106,7 @@ test("a hundred unavailable queues hold up no other, and their batches stay in d
 test.each([
   ["schema", "--table", 'a"b'],
   ["schema", "--table", "x".repeat(51)],
-  ["status", "--database", "password=secret"],
+  ["status", "--database", "mysql://shop:secret@db/shop"],
   ["relay", "--metrics-listen", "9464"],
   ["relay", "--poll-interval", "0"],
 ])("outbox %s %s %s is a usage error", async (command, flag, value) => {

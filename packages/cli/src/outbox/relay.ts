@@ -14,8 +14,10 @@ import {
   type BatchStore,
   LEASE_MS,
   POLL_TARGETS_MAX,
+  type PolledTarget,
   type Settlement,
 } from "./batch-store.ts";
+import { StallDetector } from "./stall-detector.ts";
 
 /** The collaborators of `Relay`. */
 export interface RelayDeps {
@@ -53,12 +55,17 @@ const PAUSE_MS_MAX = 5_000;
 /** How fast batches grow again after a full queue has made them smaller. */
 const BATCH_GROWTH = 1.25;
 const DATABASE_LOG_INTERVAL_MS = 10_000;
+const STALL_LOG_INTERVAL_MS = 60_000;
+const STANDBY_CHECK_INTERVAL_MS = 1_000;
+/** A failed poll usually costs a new connection, so the next one waits for this time. */
+const PAUSE_AFTER_FAILURE_MS = 500;
 const LOGGED_IDS_MAX = 10;
 
 /** Moves rows from the outbox table to the cluster. */
 export class Relay {
   readonly counts: RelayCounts = { rows: 0, batches: 0, errors: 0 };
   readonly #deps: RelayDeps;
+  readonly #stallDetector: StallDetector;
   /** The targets that wait for a turn, in order. */
   readonly #waiting = new Map<string, Turn>();
   readonly #running = new Map<string, Turn & { lease: string; done: Promise<void> }>();
@@ -67,20 +74,35 @@ export class Relay {
   #partialBatches = 0;
   #isRenewing = false;
   #databaseLoggedAtMs = Number.NEGATIVE_INFINITY;
+  /** The last time at which no commit was waiting for a standby. */
+  #standbyCheckedAtMs = Number.NEGATIVE_INFINITY;
+  /** Undefined unless a stall has been logged and its end has not. */
+  #stallLoggedAtMs: number | undefined;
 
   constructor(deps: RelayDeps) {
     this.#deps = deps;
+    this.#stallDetector = new StallDetector(() => deps.nowMs());
+  }
+
+  /** Why the relay is stalled, or undefined if it is not. */
+  get stallReason(): string | undefined {
+    return this.#stallDetector.reason;
   }
 
   /** Runs until the signal is aborted. It outlasts failures of the database and of the cluster. */
   async run(pollIntervalMs: number): Promise<void> {
     const { signal } = this.#deps;
-    const renewal = setInterval(() => void this.#renewLeases(), LEASE_MS / 3);
+    const timer = setInterval(() => {
+      void this.#renewLeases();
+      // The loop below cannot report a poll that hangs.
+      this.#reportStall();
+    }, LEASE_MS / 3);
     while (!signal.aborted) {
       const startedMs = this.#deps.nowMs();
-      await this.#poll().catch(this.#reportDatabaseError);
+      const hasPolled = await this.#poll();
+      this.#reportStall();
       const loadMs = Math.max(
-        PAUSE_PER_POLL * (this.#deps.nowMs() - startedMs),
+        hasPolled ? PAUSE_PER_POLL * (this.#deps.nowMs() - startedMs) : PAUSE_AFTER_FAILURE_MS,
         PAUSE_PER_BATCH_MS * this.#partialBatches,
       );
       this.#partialBatches = 0;
@@ -88,14 +110,46 @@ export class Relay {
       await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
     }
     await Promise.all([...this.#running.values()].map(({ done }) => done));
-    clearInterval(renewal);
+    clearInterval(timer);
   }
 
-  async #poll(): Promise<void> {
-    const targets = await this.#deps.store.poll(this.#pollAfter);
-    this.#pollAfter = targets[POLL_TARGETS_MAX - 1]?.target ?? "";
-    for (const { target, isDue, isFailing } of targets) {
+  /** Returns whether the poll succeeded. */
+  async #poll(): Promise<boolean> {
+    this.#stallDetector.pollStarted();
+    try {
+      await this.#checkStandby();
+      const targets = await this.#deps.store.poll(this.#pollAfter);
+      this.#pollAfter = targets[POLL_TARGETS_MAX - 1]?.target ?? "";
+      this.#stallDetector.pollSucceeded(targets, this.#pollAfter === "");
+      this.#enqueue(targets);
+      return true;
+    } catch (thrown) {
+      this.#waiting.clear();
+      this.#stallDetector.pollFailed(textOf(thrown));
+      this.#reportDatabaseError(thrown);
+      return false;
+    }
+  }
+
+  /**
+   * A commit that waits for a standby keeps its server process even after the relay has disconnected. Further turns
+   * would therefore use up the server's connections, one for each target.
+   */
+  async #checkStandby(): Promise<void> {
+    const nowMs = this.#deps.nowMs();
+    if (nowMs < this.#standbyCheckedAtMs + STANDBY_CHECK_INTERVAL_MS) return;
+    if (await this.#deps.store.isWaitingForStandby())
+      throw new Error(
+        "PostgreSQL is waiting for a synchronous standby: restore the standby, or change synchronous_standby_names",
+      );
+    this.#standbyCheckedAtMs = nowMs;
+  }
+
+  #enqueue(targets: readonly PolledTarget[]): void {
+    for (const { target, nextId, isAvailable, error } of targets) {
+      const isDue = isAvailable && nextId !== null;
       if (!isDue || this.#running.has(target) || this.#waiting.has(target)) continue;
+      const isFailing = error !== null;
       // Failing targets leave room in the line for the others.
       if (this.#waiting.size < (isFailing ? 1 : 2) * POLL_TARGETS_MAX)
         this.#waiting.set(target, { rowsMax: BATCH_ROWS_MAX, isFailing });
@@ -162,6 +216,19 @@ export class Relay {
       this.#deps.log("info", "outbox.target_recovered", { target });
   }
 
+  #reportStall(): void {
+    const reason = this.stallReason;
+    const nowMs = this.#deps.nowMs();
+    const loggedAtMs = this.#stallLoggedAtMs;
+    if (reason === undefined) {
+      if (loggedAtMs !== undefined) this.#deps.log("info", "outbox.resumed");
+      this.#stallLoggedAtMs = undefined;
+    } else if (loggedAtMs === undefined || nowMs >= loggedAtMs + STALL_LOG_INTERVAL_MS) {
+      this.#deps.log("error", "outbox.stalled", { reason });
+      this.#stallLoggedAtMs = nowMs;
+    }
+  }
+
   async #renewLeases(): Promise<void> {
     if (this.#isRenewing || this.#running.size === 0) return;
     this.#isRenewing = true;
@@ -175,7 +242,10 @@ export class Relay {
     const nowMs = this.#deps.nowMs();
     if (nowMs < this.#databaseLoggedAtMs + DATABASE_LOG_INTERVAL_MS) return;
     this.#databaseLoggedAtMs = nowMs;
-    const error = thrown instanceof Error ? thrown.message : String(thrown);
-    this.#deps.log("warn", "outbox.database_error", { error });
+    this.#deps.log("warn", "outbox.database_error", { error: textOf(thrown) });
   };
+}
+
+function textOf(thrown: unknown): string {
+  return thrown instanceof Error ? thrown.message : String(thrown);
 }

@@ -49,10 +49,24 @@ CREATE TABLE IF NOT EXISTS ${rows} (
   autovacuum_vacuum_threshold = 10000,
   vacuum_truncate = false
 );
-CREATE INDEX IF NOT EXISTS "${baseName}_waiting" ON ${rows} (target, id)
-  WHERE error IS NULL;
-CREATE INDEX IF NOT EXISTS "${baseName}_failed" ON ${rows} (target, group_id, id)
-  WHERE error IS NOT NULL;
+
+-- CREATE INDEX blocks inserts even if the index exists, so it runs only for a missing index.
+DO $$
+DECLARE
+  existing name[] := ARRAY(
+    SELECT relname FROM pg_index JOIN pg_class ON pg_class.oid = indexrelid
+    WHERE indrelid = '${rows}'::regclass);
+BEGIN
+  IF '${baseName}_waiting' <> ALL (existing) THEN
+    CREATE INDEX IF NOT EXISTS "${baseName}_waiting" ON ${rows} (target, id)
+      WHERE error IS NULL;
+  END IF;
+  IF '${baseName}_failed' <> ALL (existing) THEN
+    CREATE INDEX IF NOT EXISTS "${baseName}_failed" ON ${rows} (target, group_id, id)
+      WHERE error IS NOT NULL;
+  END IF;
+END
+$$;
 
 -- The batch in progress for each queue or topic. Changing this table can duplicate messages.
 CREATE TABLE IF NOT EXISTS ${batches} (

@@ -2,6 +2,7 @@
 import { type Command, Option } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import type { CliContext } from "../../environment.ts";
+import { readSettings } from "../../outbox/connection/connection-settings.ts";
 import { Database } from "../../outbox/database.ts";
 import { type Tables, tablesOf } from "../../outbox/schema.ts";
 
@@ -13,6 +14,8 @@ export interface DatabaseOptions {
 }
 
 const URL_VARIABLE = "KQUEUEY_OUTBOX_DATABASE";
+/** With any of these variables, the connection string is optional. */
+const SERVER_VARIABLES = ["PGHOST", "PGHOSTADDR", "PGPORT", "PGDATABASE", "PGSERVICE"];
 
 /** Creates `--table`. */
 export function tableOption(): Option {
@@ -23,7 +26,7 @@ export function tableOption(): Option {
 /** Adds `--database` and `--table`. */
 export function addDatabaseOptions(command: Command): Command {
   return command
-    .option("--database <url>", `the PostgreSQL connection URL (${URL_VARIABLE})`)
+    .option("--database <url>", `a connection string as for psql (${URL_VARIABLE})`)
     .addOption(tableOption());
 }
 
@@ -40,16 +43,21 @@ export function tablesFor({ table }: DatabaseOptions): Tables {
 export async function withDatabase<T>(
   context: CliContext,
   options: DatabaseOptions,
+  access: "read" | "write",
   run: (database: Database, tables: Tables) => Promise<T>,
 ): Promise<T> {
   const tables = tablesFor(options);
-  const url = options.database ?? context.env[URL_VARIABLE] ?? "";
-  // The error does not repeat the value, which may contain a password.
-  if (!/^postgres(ql)?:\/\//.test(url))
+  const text = options.database ?? context.env[URL_VARIABLE] ?? "";
+  if (text === "" && !SERVER_VARIABLES.some((name) => context.env[name]))
     throw new UsageError(
       `set --database or ${URL_VARIABLE} to a URL such as postgres://user@host/shop`,
     );
-  const database = new Database(url);
+  const settings = readSettings(text, context.env);
+  for (const keyword of settings.unsupported)
+    context.err(
+      `kqueuey: the PostgreSQL parameter ${keyword} is not supported and has no effect\n`,
+    );
+  const database = new Database(settings, access, context.nowMs);
   try {
     return await run(database, tables);
   } finally {

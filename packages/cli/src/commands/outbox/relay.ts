@@ -36,7 +36,11 @@ export function addOutboxRelay(parent: Command, context: CliContext): void {
       `how often to look for new rows (default: ${POLL_INTERVAL_MS}ms)`,
       durationParser({ min: 10, max: 60_000 }),
     )
-    .option("--metrics-listen <host:port>", "serve Prometheus metrics at /metrics", parseAddress);
+    .option(
+      "--metrics-listen <host:port>",
+      "serve /metrics for Prometheus, and /readyz",
+      parseAddress,
+    );
   addClusterOptions(command, [
     "kqueuey outbox relay --database postgres://localhost/shop",
     "kqueuey outbox relay --table app.outbox --metrics-listen 127.0.0.1:9464",
@@ -54,19 +58,18 @@ function runRelay(context: CliContext, options: Options): Promise<void> {
   const { metricsListen, pollInterval = POLL_INTERVAL_MS, timeout = SEND_TIMEOUT_MS } = options;
   const log: RelayDeps["log"] = (level, event, fields) =>
     context.out(renderJsonLine({ level, time: new Date().toISOString(), event, ...fields }));
-  return withDatabase(context, options, (database, tables) =>
+  return withDatabase(context, options, "write", (database, tables) =>
     withClient(context, { ...options, timeout, json: true }, async (client) => {
       const store = new BatchStore(database, tables);
       await store.check();
       const relay = new Relay({ store, client, signal, nowMs, log });
-      const { counts } = relay;
       const server =
-        metricsListen && (await serveMetrics(metricsListen, { database, tables, counts }));
+        metricsListen && (await serveMetrics(metricsListen, { database, tables, relay }));
       context.becomeService(() => undefined);
       log("info", "outbox.started", { table: options.table });
       await relay.run(pollInterval);
       server?.close().closeAllConnections();
-      log("info", "outbox.stopped", counts);
+      log("info", "outbox.stopped", relay.counts);
     }),
   );
 }

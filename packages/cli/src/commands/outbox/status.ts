@@ -2,6 +2,7 @@
 import type { Command } from "commander";
 import { exampleText, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
+import { displayForm } from "../../outbox/text-encoding.ts";
 import { formatCount, renderTable } from "../../render/table.ts";
 import { addDatabaseOptions, type DatabaseOptions, withDatabase } from "./database-options.ts";
 
@@ -34,11 +35,11 @@ export function addOutboxStatus(parent: Command, context: CliContext): void {
 }
 
 async function showStatus(context: CliContext, options: DatabaseOptions): Promise<void> {
-  const targets = await withDatabase(context, options, (database, { rows, batches }) =>
-    database.transact<TargetStatus>(`
-      SELECT target, (total - failed)::float8 AS waiting, failed::float8,
+  const targets = await withDatabase(context, options, "read", (database, { rows, batches }) =>
+    database.inspect<TargetStatus>(`
+      SELECT ${displayForm("target")} AS target, (total - failed)::float8 AS waiting, failed::float8,
         round((date_part('epoch', now()) - date_part('epoch', oldest)) * 1000) AS "oldestAgeMs",
-        coalesce(batch.error, row_error) AS error
+        coalesce(batch.error, ${displayForm("row_error")}) AS error
       FROM (
         SELECT target, count(*) AS total, count(error) AS failed, min(created_at) AS oldest,
           min(error) AS row_error
