@@ -24,6 +24,8 @@ interface ReleaserDeps {
   readonly groups: GroupSequencer | undefined;
   readonly leases: LeaseManager;
   readonly settlements: Settlements;
+  /** Called when a handler puts a message group on hold. */
+  held(groupId: string | undefined): void;
 }
 
 /** Releases the messages of one worker. */
@@ -46,6 +48,7 @@ export class Releaser {
       return;
     }
     // The group's prefetched messages must not start either. Releasing them before the hold would redeliver them.
+    this.#deps.held(message.groupId);
     const held = this.#deps.waiting.remove(({ groupId }) => groupId === message.groupId);
     this.#deps.settlements.release(message, {
       onSettled: () => {

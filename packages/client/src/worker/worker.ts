@@ -132,6 +132,7 @@ export class QueueWorker implements Worker {
       groups: this.#groups,
       leases: this.#leases,
       settlements: this.#settlements,
+      held: (groupId) => this.#batches?.holdGroup(groupId),
     });
     this.#runner = this.#createRunner(handler);
     this.#batches = batch && this.#createBatches(batch);

@@ -128,6 +128,13 @@ export class BatchCollector {
     for (const batch of this.#running) batch.releaseWaiting();
   }
 
+  /** Keeps the messages of a group out of all further calls. */
+  holdGroup(groupId: string | undefined): void {
+    for (const member of this.#deps.handlers.all)
+      if (member instanceof BatchMember && member.message.groupId === groupId)
+        member.isOnHold = true;
+  }
+
   #fits(message: DeliveredMessage): boolean {
     const { maxMessages, maxBytes } = this.#deps.definition;
     const bytes = this.#bytes + message.originalBody.length;

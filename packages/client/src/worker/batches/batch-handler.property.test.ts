@@ -110,6 +110,6 @@ test.each(["standard", "FIFO"])(
       },
     );
     // The runs share a cluster, so a shrunk scenario would meet other faults.
-    await fc.assert(property, { seed: 1, numRuns: 10, endOnFailure: true });
+    await fc.assert(property, { numRuns: 10, endOnFailure: true });
   },
 );

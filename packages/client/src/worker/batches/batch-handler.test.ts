@@ -254,6 +254,15 @@ test.each<[string, (message: Message, batch: BatchContext) => void]>([
   expect([calls, await dead()]).toEqual([["abcd", "cd"], "b"]);
 });
 
+test("a hold on a group also stops its messages in the rest of the batch", async () => {
+  const { kq, calls, work } = await start("abc");
+  work(
+    forEach((message, { retryAlone }) => retryAlone(message, new Postpone({ holdGroupMs: 9_000 }))),
+  );
+  await kq.advance(500);
+  expect(calls).toEqual(["abc", "a"]);
+});
+
 test("a batch keeps filling under a rate limit", async () => {
   const limit = { rate: { count: 1, perMs: 100 } };
   const { kq, calls, work } = await start("abcd", "jobs", { limit });

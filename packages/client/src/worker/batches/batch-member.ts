@@ -11,6 +11,8 @@ import { ActiveHandler } from "../active-handlers.ts";
 export class BatchMember extends ActiveHandler {
   /** The message's index in its batch. */
   position = 0;
+  /** Whether the message's group has been put on hold, so that no further call may get the message. */
+  isOnHold = false;
   /** Aborts the latest call that had this message. */
   abortCall: (reason: KQueueyError) => void = noop;
   /** The error from the queue's schema. Without a schema, `dataError` appears only when a handler reads the data. */

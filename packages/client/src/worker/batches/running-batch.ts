@@ -84,8 +84,8 @@ export class RunningBatch {
     for (const member of part) {
       const { message, schemaError } = member;
       if (!leases.isSafe(message)) leases.checkLease(message);
-      if (message.settled || member.abortReason !== undefined || this.#isBlocked(member))
-        this.#skip(member);
+      const isWithdrawn = message.settled || member.abortReason !== undefined;
+      if (isWithdrawn || member.isOnHold || this.#isBlocked(member)) this.#skip(member);
       else if (schemaError === undefined || settings.invalidData === "retry")
         startable.push(member);
       else if (isFifo && startable.some((other) => other.message.groupId === message.groupId))
@@ -139,8 +139,9 @@ export class RunningBatch {
     const unconfirmed: BatchMember[] = [];
     for (const member of group) {
       const verdict = call.verdictOf(member);
-      const isHeld = !member.message.settled && member.abortReason === undefined;
-      const isPlain = isHeld && verdict.kind === "succeeded" && !hasOutputs(member, verdict.result);
+      const isLeased = !member.message.settled && member.abortReason === undefined;
+      const isPlain =
+        isLeased && verdict.kind === "succeeded" && !hasOutputs(member, verdict.result);
       if (!isPlain) await this.#confirm(unconfirmed.splice(0));
       if (verdict.kind === "undecided" || this.#isBlocked(member)) return;
       void this.#settle(call, member, verdict);
