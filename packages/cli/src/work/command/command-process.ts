@@ -1,7 +1,7 @@
 /** Supervises one process of the user's command, and decides whether its failure is the fault of its job. */
 import type { ChildProcess } from "node:child_process";
 import { constants } from "node:os";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { DeadLetter } from "@kqueuey/client";
 import { errorMessage } from "@kqueuey/contract";
 import {
@@ -166,6 +166,8 @@ export class CommandProcess {
     );
     if (isSignalled)
       await sleep(STOP_SIGNAL_LAG_MS, undefined, { signal: stopping }).catch(() => undefined);
+    // A signal that has already arrived is handled in the next turn of the event loop.
+    await nextTurn();
     return stopping.aborted;
   }
 }

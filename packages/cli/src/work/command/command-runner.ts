@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { closeSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { errorMessage } from "@kqueuey/contract";
-import { Unavailable } from "../application.ts";
+import { JobFailure, Unavailable } from "../application.ts";
 import { checkCommand } from "../command-check.ts";
 import type { Environment } from "../job-metadata.ts";
 import type { WorkerHost } from "../worker-host.ts";
@@ -51,12 +51,13 @@ export class CommandRunner {
     return checkCommand(this.#command, this.#options.env["PATH"]);
   }
 
-  /** Starts a process once a slow reader of the worker's output has caught up. Rejects with `Unavailable`. */
+  /** Starts a process once a slow reader of the worker's output has caught up. */
   async start(input: CommandInput, signal: AbortSignal): Promise<CommandProcess> {
     const { stdout, stderr, forced } = this.#options.host;
     if (stdout.isBusy || stderr.isBusy)
       await waitUnlessAborted(Promise.all([stdout.flushed, stderr.flushed]), [signal, forced]);
     if (this.#isClosed || forced.aborted) throw new Unavailable("the worker has stopped");
+    if (signal.aborted) throw new JobFailure("interrupted");
     let folder: JobFolder | undefined;
     try {
       folder = this.#takeFolder();

@@ -16,6 +16,11 @@ test.each([
     "db.UniqueViolation: duplicate key DETAIL: it exists",
   ],
   [
+    "Python with a long message",
+    `${TRACEBACK}SqlError:${"\nx".repeat(9)}`,
+    `SqlError:${" x".repeat(9)}`,
+  ],
+  [
     "Python with an exception group",
     '  + Exception Group Traceback (most recent call last):\n  |   File "job.py", line 1, in charge\n  | ExceptionGroup: tasks (1 sub-exception)\n  +-+------- 1 -------\n    | KeyError: 1',
     "ExceptionGroup: tasks (1 sub-exception)",
@@ -72,7 +77,7 @@ test.each([
 });
 
 test("an exception that the program logged earlier is not the reason", () => {
-  const text = `${TRACEBACK}KeyError: 1\n${"continuing\n".repeat(5)}disk full`;
+  const text = `${TRACEBACK}KeyError: 1\n${"continuing\n".repeat(50)}disk full`;
   expect(parseFailure(text).reason).toBe("disk full");
 });
 

@@ -41,6 +41,7 @@ export interface FailureReport {
 interface Exception {
   /** The index of the last line that is known to belong to the exception. */
   readonly at: number;
+  readonly laterLinesMax?: number;
   readonly reason: string;
   readonly stack: string | undefined;
 }
@@ -59,7 +60,7 @@ export function parseFailure(output: string): FailureReport {
     .flatMap((find) => find(lines) ?? [])
     .sort((a, b) => b.at - a.at);
   const later = lines.slice((last?.at ?? 0) + 1).filter((line) => !TRACE_LINE.test(line));
-  if (last !== undefined && later.length <= LATER_LINES_MAX)
+  if (last !== undefined && later.length <= (last.laterLinesMax ?? LATER_LINES_MAX))
     return { reason: last.reason, stack: last.stack, isException: true };
   const at = Math.max(0, lines.findLastIndex(beginsMessage));
   const stack = at === 0 ? undefined : lastLines(lines);
@@ -75,8 +76,9 @@ function findPython(lines: Lines): Exception | undefined {
   const header = lines[at] ?? "";
   const isGroup = header.startsWith(" ");
   return {
-    // Nothing marks the end of a message, but one that has indented lines, such as a validation error, is no log.
-    at: lines.slice(at + 1, at + 3).some((line) => /^(\s|$)/.test(line)) ? lines.length : at,
+    at,
+    // Nothing marks the end of the message, which can quote an SQL statement or a response.
+    laterLinesMax: MESSAGE_LINES_MAX,
     reason: isGroup ? header.slice("  | ".length) : messageOf(lines.slice(at)),
     stack: lastLines(lines.slice(Math.max(0, first), isGroup ? undefined : at)),
   };

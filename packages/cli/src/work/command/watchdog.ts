@@ -1,5 +1,5 @@
 /**
- * Ends the jobs of a worker that gets SIGKILL, so that none keeps running without a lease. The watchdog is a small shell
+ * Ends the jobs of a worker that gets SIGKILL, so that none keeps running without a lease. The watchdog is a shell
  * process. The worker writes the current list of sessions to it, and it acts on the last list when its input closes.
  *
  * It also searches the environments for the worker's tag. That finds the processes that have left their session, and a
