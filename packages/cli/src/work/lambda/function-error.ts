@@ -43,7 +43,8 @@ export function parseFunctionError(body: Buffer): FunctionError {
 
 /** Recognises an error by its form, because the emulator returns it with status 200 and without a header. */
 export function emulatorErrorOf(response: unknown): FunctionError | undefined {
-  const isError = isRecord(response) && textOf(response["errorType"]) !== "";
+  if (!isRecord(response) || "batchItemFailures" in response) return undefined;
+  const isError = textOf(response["errorType"]) !== "" || textOf(response["errorMessage"]) !== "";
   return isError ? new FunctionError(response) : undefined;
 }
 

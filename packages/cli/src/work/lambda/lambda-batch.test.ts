@@ -81,13 +81,14 @@ test.each([
   ['{"errorType":"KeyError","errorMessage":"id","requestId":"1"}', "KeyError: id"],
   ['{"errorType":"KeyError","errorMessage":"id","requestId":""}', "Unavailable: KeyError: id"],
   ['{"errorType":"FullBatchFailureError"}', "a fails, b fails, c fails"],
+  ['{"errorMessage":"late"}', "function error: late"],
   ["Task timed out", "invalid response: it is not JSON: Task timed out"],
 ])("the emulator's response %s with status 200 means %s", async (text, outcome) => {
   expect(await run(fromEmulator(text))).toBe(outcome);
 });
 
 test("a response with the header X-Amz-Function-Error fails the batch", async () => {
-  const response = fromEmulator('{"errorMessage":"late"}', { "x-amz-function-error": "Unhandled" });
+  const response = fromEmulator('"late"', { "x-amz-function-error": "Unhandled" });
   expect(await run(response)).toBe("function error: late");
 });
 

@@ -3,7 +3,12 @@
  * concurrency bounds the pool.
  */
 import { errorMessage } from "@kqueuey/contract";
-import type { Batch, BatchApplication, BatchResponse } from "../application.ts";
+import {
+  type Batch,
+  type BatchApplication,
+  type BatchResponse,
+  JobFailure,
+} from "../application.ts";
 import { type CommandOptions, CommandRunner } from "../command/command-runner.ts";
 import { arnOf, lambdaEnvironment } from "./lambda-environment.ts";
 import { RuntimeProcess } from "./runtime-process.ts";
@@ -45,7 +50,10 @@ export class RuntimeApplication implements BatchApplication {
 
   async runBatch({ messages, body }: Batch, signal: AbortSignal): Promise<BatchResponse> {
     const invocation = { event: body, functionArn: this.#functionArn, timeoutMs: this.#timeoutMs };
-    const runtime = await this.#takeRuntime(signal);
+    const runtime = await this.#takeRuntime(signal).catch((error: unknown) => {
+      // A cancelled message also interrupts the start of a runtime, which is not an outage.
+      throw signal.aborted ? new JobFailure("interrupted") : error;
+    });
     try {
       return { body: await runtime.invoke(invocation, messages.length === 1, signal) };
     } finally {
@@ -61,6 +69,7 @@ export class RuntimeApplication implements BatchApplication {
     for (let idle = this.#idle.pop(); idle !== undefined; idle = this.#idle.pop()) {
       if (await idle.waitUntilIdle(signal)) return idle;
     }
+    signal.throwIfAborted();
     const runtime = new RuntimeProcess();
     await runtime.start(this.#runner, signal);
     return runtime;
