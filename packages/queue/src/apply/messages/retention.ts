@@ -3,7 +3,7 @@
  *
  * The due second replaces the message's enqueue second in the origin plane, where a moved message keeps its age too.
  * Retention, dead-lettering and checkpoints therefore need no rule of their own for such a message. A message that was
- * never moved has the origin queue 0. The same row counts the postponements, which thus need no memory of their own.
+ * never moved has the origin queue 0. The same row counts the postponements, because they restart the period too.
  */
 
 import { POSTPONEMENTS_COUNTED_MAX } from "../../format/limits.ts";
