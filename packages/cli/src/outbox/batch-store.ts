@@ -83,6 +83,8 @@ export class BatchStore {
   readonly #database: Database;
   readonly #tables: Tables;
   #mayReadActivity = true;
+  /** The commits that were waiting for a standby at the last check. */
+  #waitingCommits: readonly string[] = [];
 
   constructor(database: Database, tables: Tables) {
     this.#database = database;
@@ -100,15 +102,20 @@ export class BatchStore {
       DELETE FROM ${batches} WHERE false`);
   }
 
-  /** Returns whether a relay's commit has waited for a synchronous standby for longer than a lease. */
+  /**
+   * Returns whether a relay's commit has waited for a synchronous standby since the previous call. PostgreSQL does not
+   * say when a wait began, so one observation could be the brief wait at the end of a slow transaction.
+   */
   async isWaitingForStandby(): Promise<boolean> {
     if (!this.#mayReadActivity) return false;
     try {
-      const sessions = await this.#database.inspect(`
-        SELECT FROM pg_stat_activity
+      const sessions = await this.#database.inspect<{ id: string }>(`
+        SELECT concat_ws(' ', pid, query_start) AS id FROM pg_stat_activity
         WHERE wait_event = 'SyncRep' AND application_name = current_setting('application_name')
           AND query_start < now() - interval '${LEASE_MS} ms'`);
-      return sessions.length > 0;
+      const earlier = this.#waitingCommits;
+      this.#waitingCommits = sessions.map(({ id }) => id);
+      return sessions.some(({ id }) => earlier.includes(id));
     } catch (error) {
       if (sqlStateOf(error) !== INSUFFICIENT_PRIVILEGE) throw error;
       this.#mayReadActivity = false;
