@@ -22,6 +22,7 @@ export const EXTENDED_TESTS: readonly string[] = [
 export const CAMPAIGN_TESTS: readonly string[] = [
   // These run many simulations or random programs.
   "packages/client/src/chaos.property.test.ts",
+  "packages/client/src/worker/batches/batch-handler.property.test.ts",
   "packages/client/test/partial-failures/",
   "packages/queue/test/checkpoint.property.test.ts",
   "packages/queue/test/model/",
