@@ -22,6 +22,8 @@ test.each([
   ['"deadLetter":"why"', { name: "DeadLetter" }],
   ['"postponeMs":0', { name: "Postpone", delayMs: 1_000 }],
   ['"error":null,"result":1.0', { result: Buffer.from("1.0") }],
+  ['"error":"","deadLetter":"","postponeMs":0,"result":1', { result: Buffer.from("1") }],
+  ['"error":"why","deadLetter":""', { name: "failed", message: "why" }],
   ['"postponeMs":"5s"', invalid("must be a number")],
   ['"failure":"why"', invalid("unknown field failure")],
   ['"send":[{"body":"a"}]', invalid("either a queue or a topic")],

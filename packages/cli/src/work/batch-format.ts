@@ -91,9 +91,18 @@ function outcomeSources({ body, headers }: BatchResponse, ids: ReadonlySet<strin
   return hasList ? partSources(list) : [];
 }
 
-/** Serialisers of typed languages write null for the fields that are not set. */
+/**
+ * Serialisers of typed languages write null, "" or 0 for the fields that are not set. An empty value still counts if it
+ * is the only one, because an exception can have an empty message.
+ */
 function failureOf(fields: Readonly<Record<string, unknown>>): Error | undefined {
-  const { error = null, deadLetter = null, postponeMs = null } = fields;
+  const values = [fields["error"], fields["deadLetter"], fields["postponeMs"]].map(
+    (value) => value ?? null,
+  );
+  const hasSeveral = values.filter((value) => value !== null && value !== false).length > 1;
+  const [error, deadLetter, postponeMs] = values.map((value) =>
+    hasSeveral && (value === "" || value === 0) ? null : value,
+  );
   if (deadLetter !== null && deadLetter !== false) return new DeadLetter(reasonOf(deadLetter));
   if (error !== null && error !== false) return new JobFailure("failed", reasonOf(error));
   if (typeof postponeMs === "number") {
