@@ -225,7 +225,7 @@ export default {
       comment:
         "The path is wrong, or the dependency is not installed. Programs that a test installs elsewhere are exempt.",
       severity: "error",
-      from: { pathNot: "^test/system/install/programs/" },
+      from: { pathNot: "^test/system/(install/programs/|work/lambda/app\\.mjs$)" },
       to: { couldNotResolve: true },
     },
   ],

@@ -70,7 +70,7 @@ export class ModelCaller {
     for (const member of model.membersOf(structure)) {
       const { name, type, isRequired } = member;
       const inner = model.structureOf(member);
-      let value = SAMPLES[name] ?? (isRequired ? "q" : undefined);
+      let value: unknown = SAMPLES[name] ?? (isRequired ? "q" : undefined);
       if (name in changes) value = changes[name];
       else if (inner !== undefined) {
         const element = this.#build(model, inner, changes);

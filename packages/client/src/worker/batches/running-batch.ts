@@ -107,7 +107,7 @@ export class RunningBatch {
       : part.map((member) => this.#settle(call, member, call.verdictOf(member)));
     // The next call may block the event loop for longer than the leases of the finished messages last.
     receipts.flush();
-    await Promise.all(settling);
+    await Promise.all(settling.filter((each) => each !== undefined));
     call.span?.end();
     const undecided = part.filter(({ hasEnded }) => !hasEnded);
     // If the process exits during another part's call, these messages use no attempt.
