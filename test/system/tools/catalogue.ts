@@ -69,6 +69,9 @@ export const TOOLS = {
   ),
   latestNode: npmTool("node-latest", `${LATEST_NODE.name}@${LATEST_NODE.version}`),
   imageNode: npmTool("node-image", `${IMAGE_NODE.name}@${IMAGE_NODE.version}`),
+  /** An independent SQS server. Its extra `server` would install the dependencies of all of AWS's services. */
+  moto: pythonTool("moto", "moto==5.2.7", "flask", "flask-cors"),
+  otherBrokers: condaTool("other-brokers", "redis-server", "rabbitmq-server"),
   nginx: condaTool("nginx", "nginx"),
   controlPlane: condaTool(
     "control-plane",
