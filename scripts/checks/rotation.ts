@@ -102,6 +102,12 @@ export const ROTATION: readonly RotatingTests[] = [
     files: ["test/system/deploy/", "docs/operate/install.md"],
     tools: ["nginx"],
   },
+  {
+    share: 0,
+    tests: inSystem("move", "other-brokers"),
+    files: ["docs/migrate/job-libraries.md", "docs/migrate/rabbitmq.md"],
+    tools: ["otherBrokers"],
+  },
 ];
 
 /** Returns the tests that a change leaves to other commits, and the tools that it therefore does not need. */

@@ -1,11 +1,11 @@
-/** Extracts the Python programs of a guide, so that tests run the text that readers copy. */
+/** Extracts the programs of a guide, so that tests run the text that readers copy. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 
 /**
- * Writes each Python block that starts with a comment such as `# tasks.py` into a temporary folder, and returns that
+ * Writes each code block that starts with a comment such as `# tasks.py` into a temporary folder, and returns that
  * folder. `replacements` adapts the guide's ports and other constants to the test, and each of them must occur.
  */
 export function writeGuideFiles(
@@ -20,7 +20,7 @@ export function writeGuideFiles(
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-guide-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   for (const [, name = "", source = ""] of text.matchAll(
-    /^```python\n# (\w+\.py)\n(.*?)^```$/gms,
+    /^```(?:python\n#|js\n\/\/) (\w+\.(?:py|mjs))\n(.*?)^```$/gms,
   )) {
     writeFileSync(join(folder, name), source);
   }
