@@ -1,5 +1,5 @@
 /** The process environment that commands depend on. `main.ts` supplies the real one, and tests supply their own. */
-import type { AccessKey, JobClient, KQueueyError } from "@kqueuey/client";
+import type { AccessKey, ClusterClient, KQueueyError } from "@kqueuey/client";
 
 /** The I/O, signals, clock and cluster connection available to a command. */
 export interface CliContext {
@@ -29,7 +29,7 @@ export interface CliContext {
   readonly inputPart?: () => number | undefined;
   /** Reads a file. Throws if it cannot be read. */
   readonly readFile: (path: string) => Uint8Array;
-  readonly connect: (endpoints: readonly string[], options: ConnectOptions) => Required<JobClient>;
+  readonly connect: (endpoints: readonly string[], options: ConnectOptions) => ClusterClient;
   /** Aborted by Ctrl-C or SIGTERM, with the signal's name as the reason. */
   readonly signal: AbortSignal;
   /**

@@ -14,7 +14,8 @@ import { Inspector } from "./admin/inspect.ts";
 import { JOB_RULES } from "./admin/job-attributes.ts";
 import { redriveDeadLetters } from "./admin/redrive.ts";
 import type { QueueAttributeChanges } from "./api/attribute-types.ts";
-import type { ClientOptions, JobClient } from "./api/client-types.ts";
+import type { ClientOptions, ClusterClient } from "./api/client-types.ts";
+import type { JobClient } from "./api/deprecated-types.ts";
 import type {
   Explanation,
   ListQueueStatsOptions,
@@ -26,7 +27,7 @@ import type {
 } from "./api/inspect-types.ts";
 import type { MoveTask, StartMoveTaskOptions } from "./api/move-task-types.ts";
 import type { RawMessage } from "./api/new-message.ts";
-import type { JobQueue } from "./api/queue-handle-types.ts";
+import type { QueueHandle } from "./api/queue-handle-types.ts";
 import type {
   CreateQueueOptions,
   EnsuredQueue,
@@ -42,8 +43,8 @@ import type {
   ListSubscriptionsOptions,
   ListTopicsOptions,
   SubscriptionPage,
-  Topic,
   TopicDescription,
+  TopicHandle,
   TopicPage,
   UpdateTopicOptions,
 } from "./api/topic-types.ts";
@@ -126,7 +127,7 @@ const QUEUES_MAX = 10_000;
  */
 export function createClient(
   options?: Omit<ClientOptions, "endpoints"> & { readonly endpoints?: never },
-): Required<JobClient>;
+): ClusterClient;
 /**
  * Creates a client for the cluster at `endpoints`. It connects on first use. Throws `INVALID_ARGUMENT` for invalid
  * options. It reads neither endpoints nor an access key from the environment.
@@ -145,18 +146,21 @@ export function createClient(
  * await client.close();
  * ```
  */
-export function createClient(options: ClientOptions): Required<JobClient>;
-/** The same function. `ReturnType` and mocking libraries use this last overload, so a test double needs no topics. */
+export function createClient(options: ClientOptions): ClusterClient;
+/**
+ * `ReturnType` and mocking libraries use this last overload, so existing test doubles need no further members.
+ * @hidden
+ */
 export function createClient(options: ClientOptions): JobClient;
-export function createClient(options: Partial<ClientOptions> = {}): Required<JobClient> {
+export function createClient(options: Partial<ClientOptions> = {}): ClusterClient {
   // JavaScript callers may pass null.
   const given: Partial<ClientOptions> | null = withEnvironment(options);
-  return new ClusterClient(
+  return new PooledClient(
     normalise({ ...given, endpoints: checkEndpoints(given?.endpoints) }, CLIENT),
   );
 }
 
-class ClusterClient implements Required<JobClient> {
+class PooledClient implements ClusterClient {
   readonly #pool: Pool;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
@@ -231,11 +235,11 @@ class ClusterClient implements Required<JobClient> {
   queue<S extends StandardSchema, Result = unknown>(
     name: string,
     options: { readonly schema: S },
-  ): JobQueue<InputOf<S>, OutputOf<S>, never, Result>;
+  ): QueueHandle<InputOf<S>, OutputOf<S>, never, Result>;
   queue<Data = unknown, Result = unknown>(
     name: string,
-  ): JobQueue<Data, Data, RawMessage<Data>, Result>;
-  queue(name: string, given: { readonly schema?: unknown } = {}): JobQueue {
+  ): QueueHandle<Data, Data, RawMessage<Data>, Result>;
+  queue(name: string, given: { readonly schema?: unknown } = {}): QueueHandle {
     const options = checkOptions("queue", given, { schema: checkedLater });
     const queue = this.#queue(name);
     if (options.schema === undefined) return queue;
@@ -364,9 +368,9 @@ class ClusterClient implements Required<JobClient> {
   topic<S extends StandardSchema>(
     name: string,
     options: { readonly schema: S },
-  ): Topic<InputOf<S>, never>;
-  topic<Data = unknown>(name: string): Topic<Data>;
-  topic(name: string, given: { readonly schema?: unknown } = {}): Topic {
+  ): TopicHandle<InputOf<S>, never>;
+  topic<Data = unknown>(name: string): TopicHandle<Data>;
+  topic(name: string, given: { readonly schema?: unknown } = {}): TopicHandle {
     const { schema } = checkOptions("topic", given, { schema: checkedLater });
     const checked = schema === undefined ? undefined : new DataSchema(name, schema, "topic");
     return new ClientTopic(name, this.#publisher(name), this.#topicAdmin, checked);

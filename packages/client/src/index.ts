@@ -1,12 +1,17 @@
-/** The KQueuey client for Node.js. Start with {@link createClient}. */
+/**
+ * The KQueuey client for Node.js. Start with {@link createClient}.
+ *
+ * The types of clients, handles, messages and contexts may gain members in any release. Give a test double only the
+ * members that it needs, as in `Pick<QueueHandle, "send">`.
+ */
 export type { AccessKey, ErrorCode, ErrorDetails } from "@kqueuey/contract";
 export { KQueueyError } from "@kqueuey/contract";
 export type {
   AccessKeyInfo,
   AccessKeyLimits,
   AccessKeyPage,
-  AdminClient,
   BackupStream,
+  ClusterAdmin,
   ClusterMember,
   ClusterMembers,
   GroupRecovery,
@@ -37,25 +42,39 @@ export type {
 export type { BatchContext, BatchHandler, BatchHandlerOptions } from "./api/batch-handler-types.ts";
 export type {
   BatchOptions,
-  Client,
   ClientOptions,
-  JobClient,
-  KQueueyClient,
+  ClusterClient,
 } from "./api/client-types.ts";
+export type {
+  AdminClient,
+  Client,
+  Handler,
+  HandlerContext,
+  JobClient,
+  JobContext,
+  JobHandler,
+  JobQueue,
+  KQueueyClient,
+  ListQueueFiguresOptions,
+  Message,
+  Queue,
+  QueueFigureSort,
+  QueueFigures,
+  QueueFiguresPage,
+  Topic,
+  Worker,
+  WorkOptions,
+} from "./api/deprecated-types.ts";
 export type { Filter, FilterCondition } from "./api/filter-types.ts";
 export type {
   Explanation,
   FailedAttempt,
   JobDetails,
-  ListQueueFiguresOptions,
   ListQueueStatsOptions,
   PeekedMessage,
   PeekedPage,
   PeekOptions,
   PeekState,
-  QueueFigureSort,
-  QueueFigures,
-  QueueFiguresPage,
   QueueHistoryOptions,
   QueueSample,
   QueueStats,
@@ -78,16 +97,13 @@ export type {
   CancelOutcome,
   Completion,
   DueTime,
-  Handler,
-  HandlerContext,
-  JobContext,
-  JobHandler,
-  JobQueue,
   JobResult,
   JobStatus,
   KeyTarget,
+  MessageContext,
+  MessageHandler,
   MessageTarget,
-  Queue,
+  QueueHandle,
   RescheduleOutcome,
   ResultOptions,
   RetryOutcome,
@@ -131,10 +147,10 @@ export type {
   SubscriptionCounts,
   SubscriptionDescription,
   SubscriptionPage,
-  Topic,
   TopicAttributes,
   TopicCounts,
   TopicDescription,
+  TopicHandle,
   TopicPage,
   TopicSummary,
   UpdateTopicOptions,
@@ -143,10 +159,10 @@ export type { SocketEvents, StreamSocket, Timers, Transport } from "./api/transp
 export type {
   CallOptions,
   ExtendOptions,
-  Message,
   MessagesOptions,
   Receipt,
   ReceiptOutcome,
+  ReceivedMessage,
   ReceiveOptions,
   ReleaseOptions,
   RetryDelays,
@@ -154,9 +170,9 @@ export type {
   SendBatchResult,
   SendFailure,
   Sent,
-  Worker,
+  WorkerHandle,
+  WorkerOptions,
   WorkerStats,
-  WorkOptions,
 } from "./api/types.ts";
 export { createClient } from "./client.ts";
 export { type AdminClientOptions, createAdminClient } from "./cluster/create-admin-client.ts";

@@ -7,22 +7,22 @@ import { isFifoQueueName, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Admin } from "./admin/admin.ts";
 import { QueueCalls } from "./admin/queue-calls.ts";
 import type { NewMessage } from "./api/new-message.ts";
-import type { JobHandler, JobQueue } from "./api/queue-handle-types.ts";
+import type { MessageHandler, QueueHandle } from "./api/queue-handle-types.ts";
 import type { QueueDescription } from "./api/queue-types.ts";
 import type {
   CallOptions,
   ExtendOptions,
-  Message,
   MessagesOptions,
   Receipt,
   ReceiptOutcome,
+  ReceivedMessage,
   ReceiveOptions,
   ReleaseOptions,
   SendBatchOptions,
   SendBatchResult,
   Sent,
-  Worker,
-  WorkOptions,
+  WorkerHandle,
+  WorkerOptions,
 } from "./api/types.ts";
 import type { BatcherConfig } from "./async/batcher.ts";
 import { noop } from "./async/noop.ts";
@@ -31,7 +31,7 @@ import { type ReceiptRef, releaseAction } from "./consumer/receipt-operation.ts"
 import { extendArguments, releaseArguments } from "./consumer/receipt-options.ts";
 import { Receipts } from "./consumer/receipts.ts";
 import { Receiver } from "./consumer/receiver.ts";
-import { QueueHandle } from "./handles/queue-handle.ts";
+import { BaseQueue } from "./handles/base-queue.ts";
 import type { RenewalThread } from "./leases/renewal-thread.ts";
 import { Producer } from "./producer/producer.ts";
 import { Results } from "./results/results.ts";
@@ -80,7 +80,7 @@ const MESSAGES: RulesOf<MessagesOptions> = {
   waitMs: checkedLater,
   signal: CALL_RULES.signal,
 };
-const WORK: RulesOf<WorkOptions> = {
+const WORK: RulesOf<WorkerOptions> = {
   concurrency: checkedLater,
   ...MESSAGES,
   handlerTimeoutMs: checkedLater,
@@ -117,8 +117,8 @@ export interface QueueDeps {
 /** Prepares received messages, for example by validating them, before the application sees them. */
 export type PrepareMessages = (messages: DeliveredMessage[]) => Promise<DeliveredMessage[]>;
 
-/** The implementation of `Queue` without a schema. `TypedQueue` wraps it. */
-export class ClientQueue extends QueueHandle implements JobQueue {
+/** The implementation of `QueueHandle` without a schema. `TypedQueue` wraps it. */
+export class ClientQueue extends BaseQueue implements QueueHandle {
   readonly name: string;
   readonly #producer: Producer;
   readonly #receipts: Receipts;
@@ -240,7 +240,11 @@ export class ClientQueue extends QueueHandle implements JobQueue {
   }
 
   /** `prepare` processes received messages before the handler sees them. */
-  work(handler: JobHandler, given: WorkOptions = {}, prepare?: PrepareMessages): Worker {
+  work(
+    handler: MessageHandler,
+    given: WorkerOptions = {},
+    prepare?: PrepareMessages,
+  ): WorkerHandle {
     if (typeof handler !== "function") {
       throw invalidValue("the handler", handler, "a function, such as async (message) => { … }");
     }
@@ -260,7 +264,7 @@ export class ClientQueue extends QueueHandle implements JobQueue {
   messages(
     given: MessagesOptions = {},
     prepare?: PrepareMessages,
-  ): AsyncGenerator<Message, void, undefined> {
+  ): AsyncGenerator<ReceivedMessage, void, undefined> {
     const options = checkOptions("messages", given, MESSAGES);
     return iterateMessages(this.#depsWith(prepare), options, this.#iterations);
   }

@@ -1,8 +1,8 @@
 /** Tests JSON data, schema validation and scheduled delivery. */
 import { describe, expect, expectTypeOf, onTestFinished, test } from "vitest";
-import type { JobQueue, Queue } from "./api/queue-handle-types.ts";
+import type { QueueHandle } from "./api/queue-handle-types.ts";
 import type { StandardSchema } from "./api/standard-schema.ts";
-import type { Message } from "./api/types.ts";
+import type { ReceivedMessage } from "./api/types.ts";
 import { createClient } from "./client.ts";
 import { createTestCluster } from "./testing/index.ts";
 import { InvalidDataError } from "./validation/data-schema.ts";
@@ -80,7 +80,7 @@ describe.each([false, true])(
     test("invalid data is not sent, and the error gives the path of each issue", async () => {
       const client = await start();
       // Drop the schema's types, as a JavaScript caller would.
-      const orders: Queue = client.queue("orders", { schema: orderSchema(isAsync) });
+      const orders: QueueHandle = client.queue("orders", { schema: orderSchema(isAsync) });
       const error: unknown = await orders.send({ data: { id: "7" } }).catch((e: unknown) => e);
       expect(error).toBeInstanceOf(InvalidDataError);
       expect(error).toMatchObject({
@@ -118,8 +118,8 @@ describe.each([false, true])(
 test("without a schema, a type argument sets the type of data", async () => {
   const client = await start();
   const orders = client.queue<Order>("orders");
-  expectTypeOf(orders.work).parameter(0).parameter(0).toEqualTypeOf<Message<Order>>();
-  expectTypeOf(client.queue("orders")).toEqualTypeOf<JobQueue>();
+  expectTypeOf(orders.work).parameter(0).parameter(0).toEqualTypeOf<ReceivedMessage<Order>>();
+  expectTypeOf(client.queue("orders")).toEqualTypeOf<QueueHandle>();
 });
 
 test("a message with the at option is delivered no earlier than that time", async () => {

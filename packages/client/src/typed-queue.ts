@@ -1,37 +1,37 @@
 /** A queue handle with a schema, which validates data when it is sent and when it is received. */
 
 import type { NewMessage } from "./api/new-message.ts";
-import type { JobHandler, JobQueue } from "./api/queue-handle-types.ts";
+import type { MessageHandler, QueueHandle } from "./api/queue-handle-types.ts";
 import type {
   CallOptions,
   ExtendOptions,
-  Message,
   MessagesOptions,
   Receipt,
   ReceiptOutcome,
+  ReceivedMessage,
   ReceiveOptions,
   ReleaseOptions,
   SendBatchOptions,
   SendBatchResult,
   Sent,
-  Worker,
-  WorkOptions,
+  WorkerHandle,
+  WorkerOptions,
 } from "./api/types.ts";
 import type { DeliveredMessage } from "./consumer/delivered-message.ts";
-import { QueueHandle } from "./handles/queue-handle.ts";
+import { BaseQueue } from "./handles/base-queue.ts";
 import { serialiseAll, serialiseMessage } from "./producer/typed-messages.ts";
 import type { ClientQueue } from "./queue.ts";
 import { checkMessageCollection } from "./validation/arguments.ts";
 import type { DataSchema } from "./validation/data-schema.ts";
 
 /** A thin wrapper that adds a schema to the queue's plain handle and shares everything else with it. */
-export class TypedQueue extends QueueHandle implements JobQueue {
+export class TypedQueue extends BaseQueue implements QueueHandle {
   readonly name: string;
   readonly #queue: ClientQueue;
   readonly #schema: DataSchema;
 
   constructor(queue: ClientQueue, schema: DataSchema) {
-    super(QueueHandle.depsOf(queue));
+    super(BaseQueue.depsOf(queue));
     this.name = queue.name;
     this.#queue = queue;
     this.#schema = schema;
@@ -49,7 +49,7 @@ export class TypedQueue extends QueueHandle implements JobQueue {
     return this.#queue.sendBatch(serialiseAll(this.name, this.#schema, messages), options);
   }
 
-  async receive(options?: ReceiveOptions): Promise<Message[]> {
+  async receive(options?: ReceiveOptions): Promise<ReceivedMessage[]> {
     return this.#validateReceived(await this.#queue.receive(options));
   }
 
@@ -69,11 +69,11 @@ export class TypedQueue extends QueueHandle implements JobQueue {
     return this.#queue.release(receipts, options);
   }
 
-  work(handler: JobHandler, options?: WorkOptions): Worker {
+  work(handler: MessageHandler, options?: WorkerOptions): WorkerHandle {
     return this.#queue.work(handler, options, this.#validateReceived);
   }
 
-  messages(options?: MessagesOptions): AsyncGenerator<Message, void, undefined> {
+  messages(options?: MessagesOptions): AsyncGenerator<ReceivedMessage, void, undefined> {
     return this.#queue.messages(options, this.#validateReceived);
   }
 

@@ -1,17 +1,22 @@
 /** The fixture of the job control tests: a test cluster with one queue. */
 import { onTestFinished } from "vitest";
-import type { JobClient, JobQueue, NewQueueAttributes, StandardSchema } from "../src/index.ts";
+import type {
+  ClusterClient,
+  NewQueueAttributes,
+  QueueHandle,
+  StandardSchema,
+} from "../src/index.ts";
 import {
-  type LocalCluster,
+  type InProcessCluster,
   type StartTestClusterOptions,
   startTestCluster,
 } from "../src/testing/index.ts";
 
 /** A running cluster with the queue `q` and the empty queue `other`. */
 export interface JobCluster {
-  readonly kq: LocalCluster<Required<JobClient>>;
-  readonly client: Required<JobClient>;
-  readonly queue: JobQueue;
+  readonly kq: InProcessCluster;
+  readonly client: ClusterClient;
+  readonly queue: QueueHandle;
 }
 
 /** An asynchronous schema that accepts positive numbers. */
@@ -40,7 +45,10 @@ export async function startJobCluster(
 }
 
 /** Returns the bodies of all messages in a queue, oldest first. */
-export async function textsIn(client: JobClient, name: string): Promise<(string | undefined)[]> {
+export async function textsIn(
+  client: ClusterClient,
+  name: string,
+): Promise<(string | undefined)[]> {
   const { messages } = await client.peekMessages(name, { state: "all", limit: 100 });
   return messages.map(({ text }) => text);
 }

@@ -1,5 +1,5 @@
 /** The fixture of the tests that run on each kind of queue. */
-import type { LocalCluster } from "../src/testing/index.ts";
+import type { InProcessCluster } from "../src/testing/index.ts";
 import { type JobCluster, startJobCluster } from "./job-cluster.ts";
 
 export const QUEUE_KINDS = ["standard", "FIFO", "partitioned"] as const;
@@ -34,6 +34,6 @@ export async function startKindOfQueue(
 }
 
 /** Waits in the cluster's virtual time. */
-export function sleep(kq: LocalCluster, ms: number): Promise<void> {
+export function sleep(kq: InProcessCluster, ms: number): Promise<void> {
   return new Promise((resolve) => kq.transport.timers.schedule(ms, resolve));
 }

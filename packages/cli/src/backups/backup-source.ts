@@ -1,6 +1,6 @@
 /** Streams a backup of a running cluster from one of its nodes, and fails over to another node if the stream breaks. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AdminClient, BackupStream } from "@kqueuey/client";
+import type { BackupStream, ClusterAdmin } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import { adminFor } from "../cluster/admin-command.ts";
 import { type ClusterOptions, withClient } from "../cluster/cluster-command.ts";
@@ -23,7 +23,7 @@ export class BackupSource {
   readonly #options: ClusterOptions;
   /** The number of failures so far, by node id. */
   readonly #failures = new Map<number, number>();
-  readonly #admin: AdminClient;
+  readonly #admin: ClusterAdmin;
 
   constructor(context: CliContext, options: ClusterOptions) {
     this.#context = context;

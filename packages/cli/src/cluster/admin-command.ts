@@ -1,5 +1,5 @@
 /** The code shared by the commands that use the admin client. */
-import { type AdminClient, createAdminClient } from "@kqueuey/client";
+import { type ClusterAdmin, createAdminClient } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import { caOf } from "../contexts/ca-file.ts";
 import { targetOf } from "../contexts/target.ts";
@@ -14,7 +14,7 @@ export function adminFor(
   context: CliContext,
   options: ClusterOptions,
   onWaiting: (why: Error) => void = (why) => reportWaiting(context, options, why),
-): Required<AdminClient> {
+): ClusterAdmin {
   const target = targetOf(context, options);
   const accessKey = selectAccessKey(context, options);
   const ca = caOf(context, options);

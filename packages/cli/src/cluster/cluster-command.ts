@@ -2,7 +2,7 @@
  * The code shared by all commands that call a cluster: their common options, opening and closing the client, and
  * printing the result.
  */
-import type { JobClient } from "@kqueuey/client";
+import type { ClusterClient } from "@kqueuey/client";
 import { type AccessKey, authorizationOf } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { Option } from "commander";
@@ -51,7 +51,7 @@ export function exampleText(examples: readonly string[]): string {
 export async function withClient<T>(
   context: CliContext,
   options: ClusterOptions,
-  run: (client: Required<JobClient>) => Promise<T>,
+  run: (client: ClusterClient) => Promise<T>,
 ): Promise<T> {
   const target = targetOf(context, options);
   const client = context.connect(target.endpoints, {

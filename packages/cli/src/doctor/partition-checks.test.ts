@@ -1,10 +1,10 @@
 /** Tests the notes of `kqueuey doctor` about partitions, with real queues and scripted metrics. */
-import type { KQueueyClient } from "@kqueuey/client";
+import type { ClusterClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import { setUp } from "../testing/command-line.ts";
 import { checkPartitions, type PartitionCheckDeps } from "./partition-checks.ts";
 
-async function check(client: KQueueyClient, changes: Partial<PartitionCheckDeps>) {
+async function check(client: ClusterClient, changes: Partial<PartitionCheckDeps>) {
   const status = await client.clusterStatus();
   const { signal } = new AbortController();
   const deps = { client, status, signal, nowMs: Date.now(), metricsOf: () => Promise.resolve("") };

@@ -4,7 +4,7 @@
  * findings are notes, because none is a fault.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ClusterStatus, KQueueyClient, QueueDescription } from "@kqueuey/client";
+import type { ClusterClient, ClusterStatus, QueueDescription } from "@kqueuey/client";
 import { dataGroupsOf, messagesToDrain, RELAXED_LIMITS } from "@kqueuey/contract";
 import { formatShortDuration } from "../render/progress.ts";
 import { formatCount, formatMessages } from "../render/table.ts";
@@ -13,7 +13,7 @@ import { parseMetrics } from "./metric-checks.ts";
 
 /** What the checks read from the cluster. */
 export interface PartitionCheckDeps {
-  readonly client: Pick<KQueueyClient, "describeQueue" | "listQueueStats">;
+  readonly client: Pick<ClusterClient, "describeQueue" | "listQueueStats">;
   readonly status: ClusterStatus;
   /** Returns a node's metrics, or "" if they cannot be read. */
   metricsOf(node: number): Promise<string>;

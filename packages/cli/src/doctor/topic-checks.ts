@@ -1,5 +1,5 @@
 /** The checks of `kqueuey doctor` that look for backlogs, dropped copies, and queues that cannot take their copies. */
-import type { JobClient, TopicDescription, TopicSummary } from "@kqueuey/client";
+import type { ClusterClient, TopicDescription, TopicSummary } from "@kqueuey/client";
 import {
   diagnoseSubscription,
   diagnoseTopic,
@@ -24,7 +24,7 @@ const LAST_DROP = /^kqueuey_topic_last_drop_timestamp_seconds\{topic="([\w.-]+)"
 
 /** Checks the topics until `signal` is aborted. It reports nothing unless the cluster is known to have a topic. */
 export async function checkTopics(
-  client: Required<JobClient>,
+  client: ClusterClient,
   nowMs: number,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {

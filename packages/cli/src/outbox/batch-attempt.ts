@@ -4,7 +4,7 @@
  * A refused batch shrinks but keeps its key, because a frozen relay may still send the larger form. The cluster stores
  * whichever arrives first, and reports `batch-changed` for the other.
  */
-import type { JobClient, SendFailure } from "@kqueuey/client";
+import type { ClusterClient, SendFailure } from "@kqueuey/client";
 import {
   BATCH_KEY_WINDOW_MS,
   type ErrorCode,
@@ -44,7 +44,7 @@ const NOTHING: Settlement = { stored: [], failed: [], remaining: [] };
 
 /** Makes one attempt. It never rejects. */
 export async function attemptBatch(
-  client: Required<JobClient>,
+  client: ClusterClient,
   batch: Batch,
   rows: readonly OutboxRow[],
 ): Promise<Settlement> {
@@ -69,7 +69,7 @@ export function isRefusalByTarget(error: string): boolean {
 }
 
 async function send(
-  client: Required<JobClient>,
+  client: ClusterClient,
   { target, key, createdAtMs }: Batch,
   rows: readonly OutboxRow[],
 ): Promise<readonly SendFailure[]> {

@@ -5,7 +5,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { JobClient } from "@kqueuey/client";
+import type { ClusterClient } from "@kqueuey/client";
 import { attemptBatch } from "./batch-attempt.ts";
 import {
   BATCH_BYTES,
@@ -22,7 +22,7 @@ import { StallDetector } from "./stall-detector.ts";
 /** The collaborators of `Relay`. */
 export interface RelayDeps {
   readonly store: Omit<BatchStore, "check">;
-  readonly client: Required<JobClient>;
+  readonly client: ClusterClient;
   /** Stops the relay after the turns in progress. */
   readonly signal: AbortSignal;
   nowMs(): number;

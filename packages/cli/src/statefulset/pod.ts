@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { AdminClient } from "@kqueuey/client";
+import type { ClusterAdmin } from "@kqueuey/client";
 import { loadConfig, readAccessKeys, type ServerConfig } from "@kqueuey/server";
 import { readText } from "../args/input/text-file.ts";
 import { adminFor } from "../cluster/admin-command.ts";
@@ -18,10 +18,7 @@ export const NODES_MIN = 3;
 /** A pod's settings and its access to the cluster. */
 export interface Pod {
   readonly config: ServerConfig;
-  readonly admin: Pick<
-    Required<AdminClient>,
-    "getPlan" | "inviteMember" | "listMembers" | "removeMember"
-  >;
+  readonly admin: Pick<ClusterAdmin, "getPlan" | "inviteMember" | "listMembers" | "removeMember">;
   readonly endpoints: readonly string[];
   /** A directory that outlives a restart of the container, but not the pod. */
   readonly scratchDirectory: string;

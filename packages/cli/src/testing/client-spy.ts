@@ -2,14 +2,14 @@
  * Wraps a real client to record the calls that commands make. Tests can also replace single calls, for states that the
  * in-memory cluster cannot produce: arbitrary errors, lost bodies, and nodes with real HTTP addresses.
  */
-import type { ClusterStatus, JobClient, KQueueyError } from "@kqueuey/client";
+import type { ClusterClient, ClusterStatus, KQueueyError } from "@kqueuey/client";
 
 /** Observes all the clients that it wraps. */
 export class ClientSpy {
   /** Every call in order, as `[method, ...arguments]`. Calls on a queue have its name as their first argument. */
   readonly calls: unknown[][] = [];
   /** Replacements for methods of the client. */
-  readonly stubs: Partial<JobClient> = {};
+  readonly stubs: Partial<ClusterClient> = {};
   /** While it is set, every call fails with this error instead of reaching the cluster. */
   failure: KQueueyError | undefined;
   /** Runs, and is awaited, before each call reaches the cluster. */
@@ -47,7 +47,7 @@ export class ClientSpy {
   }
 
   /** Returns `client` with its calls, and those on its queues and topics, observed. */
-  wrap(client: Required<JobClient>): Required<JobClient> {
+  wrap(client: ClusterClient): ClusterClient {
     return new Proxy(client, {
       get: (target, method) => {
         if (method === "queue") return (name: string) => this.#wrapHandle(target.queue(name), name);

@@ -2,9 +2,9 @@
  * Runs command lines in tests, against the real engine in this process. Every client connects to that in-memory
  * cluster, whichever endpoints the command selects.
  */
-import type { AccessKey, JobClient } from "@kqueuey/client";
+import type { AccessKey, ClusterClient } from "@kqueuey/client";
 import {
-  type LocalCluster,
+  type InProcessCluster,
   type StartTestClusterOptions,
   startTestCluster,
 } from "@kqueuey/client/testing";
@@ -24,9 +24,9 @@ export interface CommandResult {
 export interface CommandLine {
   readonly run: (...args: string[]) => Promise<CommandResult>;
   /** Returns the cluster, which starts on first use and stops with the test. */
-  readonly cluster: () => Promise<LocalCluster<Required<JobClient>>>;
+  readonly cluster: () => Promise<InProcessCluster>;
   /** Creates these queues and returns a client for the test's own calls, which `spy` does not see. */
-  readonly client: (...queues: string[]) => Promise<Required<JobClient>>;
+  readonly client: (...queues: string[]) => Promise<ClusterClient>;
   /** Records and intercepts the calls that commands make. */
   readonly spy: ClientSpy;
   /** Aborting it simulates Ctrl-C. */
@@ -46,14 +46,14 @@ export function setUp(
   const stop = new AbortController();
   const connected: (readonly string[])[] = [];
   const accessKeys: (AccessKey | undefined)[] = [];
-  let starting: Promise<LocalCluster<Required<JobClient>>> | undefined;
+  let starting: Promise<InProcessCluster> | undefined;
   onTestFinished(async () => (await starting)?.stop());
 
-  const cluster = (): Promise<LocalCluster<Required<JobClient>>> => {
+  const cluster = (): Promise<InProcessCluster> => {
     starting ??= startTestCluster(clusterOptions);
     return starting;
   };
-  const client = async (...queues: string[]): Promise<Required<JobClient>> => {
+  const client = async (...queues: string[]): Promise<ClusterClient> => {
     const created = (await cluster()).client();
     for (const queue of queues) await created.createQueue(queue);
     return created;

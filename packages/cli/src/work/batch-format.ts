@@ -2,7 +2,7 @@
  * The format of `--batch`: a JSON array of jobs, and an optional document that lists the outcomes of some of them.
  * A job that is not listed is acknowledged, so a list that cannot be understood fails the whole batch.
  */
-import { DeadLetter, type Message, Postpone } from "@kqueuey/client";
+import { DeadLetter, Postpone, type ReceivedMessage } from "@kqueuey/client";
 import { JOB_LIMITS } from "@kqueuey/contract";
 import { attributesToJson, bodyText } from "../render/json.ts";
 import { type BatchResponse, JobFailure, POSTPONE_MIN_MS } from "./application.ts";
@@ -26,7 +26,7 @@ const EXPECTED_FORM =
 type BatchOutcomes = ReadonlyMap<string, JobOutput | Error>;
 
 /** Returns the input of the application. */
-export function encodeBatch(messages: readonly Message[]): Uint8Array {
+export function encodeBatch(messages: readonly ReceivedMessage[]): Uint8Array {
   return Buffer.from(JSON.stringify(messages.map(jobToJson)));
 }
 
@@ -39,7 +39,7 @@ export function decodeOutcomes(response: BatchResponse, ids: ReadonlySet<string>
   }
 }
 
-function jobToJson(message: Message): object {
+function jobToJson(message: ReceivedMessage): object {
   const body = bodyText(message.body);
   return {
     messageId: message.id,

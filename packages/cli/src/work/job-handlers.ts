@@ -1,10 +1,10 @@
 /** The handlers that pass jobs and batches to an application, and report their outcomes to the client's worker. */
 import {
   type BatchContext,
-  type JobClient,
-  type JobContext,
-  type Message,
+  type ClusterClient,
+  type MessageContext,
   Postpone,
+  type ReceivedMessage,
 } from "@kqueuey/client";
 import { errorMessage } from "@kqueuey/contract";
 import {
@@ -27,7 +27,7 @@ const ATTRIBUTES_MAX = 10;
 const WARNING_INTERVAL_MS = 60_000;
 
 interface JobHandlersDeps {
-  readonly client: Required<JobClient>;
+  readonly client: ClusterClient;
   readonly queue: string;
   readonly monitor: OutageMonitor;
   /** Aborted when the graceful shutdown begins. */
@@ -49,7 +49,11 @@ export class JobHandlers {
   }
 
   /** Runs one job, and resolves to its result. */
-  async runJob(application: Application, message: Message, job: JobContext): Promise<unknown> {
+  async runJob(
+    application: Application,
+    message: ReceivedMessage,
+    job: MessageContext,
+  ): Promise<unknown> {
     try {
       const output = await application.run(message, job.signal);
       this.#deps.monitor.recordJobRan();
@@ -63,7 +67,7 @@ export class JobHandlers {
   /** Runs one batch in KQueuey's own format. */
   runBatch(
     application: BatchApplication,
-    messages: readonly Message[],
+    messages: readonly ReceivedMessage[],
     batch: BatchContext,
   ): Promise<void> {
     return this.superviseBatch(messages, batch, async () => {
@@ -80,7 +84,7 @@ export class JobHandlers {
 
   /** Calls `run`, which passes a batch to the application in any format, and handles a failure of the whole batch. */
   async superviseBatch(
-    messages: readonly Message[],
+    messages: readonly ReceivedMessage[],
     batch: BatchContext,
     run: () => Promise<void>,
   ): Promise<void> {
@@ -125,7 +129,7 @@ export class JobHandlers {
   }
 
   /** An invalid follow-up message fails only its own job. */
-  #completeInBatch(message: Message, batch: BatchContext, output: JobOutput): void {
+  #completeInBatch(message: ReceivedMessage, batch: BatchContext, output: JobOutput): void {
     try {
       this.#applyOutput(message, batch.job(message), output);
       batch.setResult(message, output.result);
@@ -134,7 +138,7 @@ export class JobHandlers {
     }
   }
 
-  #applyOutput(message: Message, job: JobContext, output: JobOutput): void {
+  #applyOutput(message: ReceivedMessage, job: MessageContext, output: JobOutput): void {
     const { client, log, nowMs } = this.#deps;
     if (output.warning !== undefined && nowMs() - this.#warnedMs >= WARNING_INTERVAL_MS) {
       this.#warnedMs = nowMs();
@@ -151,9 +155,9 @@ export function describeError(error: unknown): string {
 
 /** A follow-up message continues the job's trace, unless it has its own or has no room for more attributes. */
 function addFollowUps(
-  client: Required<JobClient>,
-  parent: Message,
-  job: JobContext,
+  client: ClusterClient,
+  parent: ReceivedMessage,
+  job: MessageContext,
   { followUps }: JobOutput,
 ): void {
   const trace = Object.fromEntries(traceContext(parent));

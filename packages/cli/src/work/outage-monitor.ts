@@ -2,7 +2,7 @@
  * Pauses the worker while its application is unavailable. A paused worker holds no messages, so other workers can take
  * them, and an outage of any length causes no writes in the cluster.
  */
-import type { Worker } from "@kqueuey/client";
+import type { WorkerHandle } from "@kqueuey/client";
 import type { Application } from "./application.ts";
 import type { WorkLog } from "./work-log.ts";
 
@@ -14,7 +14,7 @@ const REMINDER_MS = 60_000;
 
 interface OutageMonitorDeps {
   readonly application: Pick<Application, "name" | "check">;
-  readonly worker: Pick<Worker, "pause" | "resume">;
+  readonly worker: Pick<WorkerHandle, "pause" | "resume">;
   readonly stopping: AbortSignal;
   readonly log: WorkLog;
   nowMs(): number;
@@ -36,7 +36,7 @@ export class OutageMonitor {
   recordUnavailable(reason: string): void {
     if (this.#isPaused) return;
     this.#isPaused = true;
-    this.#deps.worker.pause?.();
+    this.#deps.worker.pause();
     this.#checkLater(reason);
   }
 
@@ -66,7 +66,7 @@ export class OutageMonitor {
     const reason = await this.#deps.application.check();
     if (reason === undefined) {
       this.#isPaused = false;
-      this.#deps.worker.resume?.();
+      this.#deps.worker.resume();
     } else this.#checkLater(reason);
   }
 }

@@ -2,9 +2,9 @@
 import {
   type BatchHandler,
   batchHandler,
-  type JobClient,
-  type JobHandler,
-  type Worker,
+  type ClusterClient,
+  type MessageHandler,
+  type WorkerHandle,
 } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import { UsageError } from "../args/usage-error.ts";
@@ -46,7 +46,7 @@ export interface WorkCommandOptions extends ClusterOptions {
 type AnyApplication = BatchApplication | (Application & BatchApplication);
 
 interface WorkerDeps {
-  readonly client: Required<JobClient>;
+  readonly client: ClusterClient;
   readonly application: AnyApplication;
   readonly log: WorkLog;
   readonly host: WorkerHost;
@@ -95,7 +95,11 @@ function openApplication(
 }
 
 /** Fails early for a mistyped queue or a wrong access key. The worker itself waits for an unavailable cluster. */
-async function checkQueue(client: JobClient, queue: string, signal: AbortSignal): Promise<void> {
+async function checkQueue(
+  client: ClusterClient,
+  queue: string,
+  signal: AbortSignal,
+): Promise<void> {
   try {
     await client.describeQueue(queue, { signal });
   } catch (error) {
@@ -111,7 +115,7 @@ async function processJobs(
 ): Promise<void> {
   const { queue, concurrency, batch } = options;
   const { signal: stopping, nowMs } = context;
-  const controls = { pause: () => worker.pause?.(), resume: () => worker.resume?.() };
+  const controls = { pause: () => worker.pause(), resume: () => worker.resume() };
   const monitor = new OutageMonitor({ application, worker: controls, stopping, log, nowMs });
   const handlers = new JobHandlers({
     client,
@@ -124,7 +128,7 @@ async function processJobs(
   });
   const handle = chooseHandler(context, application, handlers, options);
   const problem = await Promise.race([application.check(), whenAborted(stopping)]);
-  const worker: Worker = client.queue(queue).work(handle, {
+  const worker: WorkerHandle = client.queue(queue).work(handle, {
     concurrency,
     signal: stopping,
     stopTimeoutMs,
@@ -151,7 +155,7 @@ function chooseHandler(
   application: AnyApplication,
   handlers: JobHandlers,
   options: WorkCommandOptions,
-): JobHandler {
+): MessageHandler {
   if (options.batch === undefined && "run" in application)
     return (message, job) => handlers.runJob(application, message, job);
   const handle: BatchHandler = (messages, batch) =>

@@ -3,11 +3,11 @@ import { hostname } from "node:os";
 import { expect, test } from "vitest";
 import { startJobCluster } from "../../test/job-cluster.ts";
 import { QUEUE_KINDS, sleep, startKindOfQueue } from "../../test/queue-kinds.ts";
-import type { JobClient, JobQueue, PeekedPage } from "../index.ts";
+import type { ClusterClient, PeekedPage, QueueHandle } from "../index.ts";
 
 const HISTORY = { historyMs: 3_600_000 };
 
-async function outcomesIn(client: JobClient, queue: string): Promise<string[]> {
+async function outcomesIn(client: ClusterClient, queue: string): Promise<string[]> {
   const outcomes: string[] = [];
   for (let after: number | undefined = 0; after !== undefined; ) {
     const page: PeekedPage = await client.peekMessages(queue, {
@@ -21,7 +21,7 @@ async function outcomesIn(client: JobClient, queue: string): Promise<string[]> {
   return outcomes;
 }
 
-async function acknowledgeOne(queue: JobQueue): Promise<void> {
+async function acknowledgeOne(queue: QueueHandle): Promise<void> {
   await queue.tombstone(await queue.receive());
 }
 

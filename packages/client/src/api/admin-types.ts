@@ -6,7 +6,7 @@ import type { CallOptions } from "./call-options.ts";
  * `admin`. One reachable address is enough. A call is retried until its timeout, for example during an election. The
  * three calls that create a secret are not repeated after a lost response, and reject with `OUTCOME_UNKNOWN` instead.
  */
-export interface AdminClient {
+export interface ClusterAdmin {
   /** Returns the members as the leader sees them, the open invitations and the feature level. */
   listMembers(options?: CallOptions): Promise<ClusterMembers>;
   /** Creates a token with which one new node can join. `lastsMs` is one minute to seven days. Default: one hour. */
@@ -30,9 +30,9 @@ export interface AdminClient {
   /** Raises the feature level, after which no node can be rolled back. Rejects with `UNSAFE` while a node is older. */
   upgradeCluster(options?: CallOptions): Promise<{ readonly level: number }>;
   /** Returns the replica moves in progress and the steps that follow them. */
-  getPlan?(options?: CallOptions): Promise<PlacementPlan>;
+  getPlan(options?: CallOptions): Promise<PlacementPlan>;
   /** Stops or resumes replica moves, or sets the replication factor to 3 or 5. An omitted setting keeps its value. */
-  changePlan?(
+  changePlan(
     options: CallOptions & {
       readonly stopped?: boolean | undefined;
       readonly replicas?: number | undefined;
@@ -43,7 +43,7 @@ export interface AdminClient {
    * continues from that node and loses what only the lost nodes had. With `empty`, if there is no survivor, it loses all
    * its messages. Rejects with `UNSAFE` while the group has a leader or a reachable quorum.
    */
-  recoverGroup?(
+  recoverGroup(
     group: number,
     options?: CallOptions & {
       readonly from?: number | undefined;

@@ -1,7 +1,7 @@
 /** Public types for handlers that process several messages in one call. */
 
-import type { JobContext } from "./queue-handle-types.ts";
-import type { Message } from "./types.ts";
+import type { MessageContext } from "./queue-handle-types.ts";
+import type { ReceivedMessage } from "./types.ts";
 
 /**
  * Processes one or more messages. If the handler returns, the worker acknowledges all messages except those that were
@@ -12,14 +12,14 @@ import type { Message } from "./types.ts";
  * applies to all messages of the call.
  */
 export type BatchHandler<Data = unknown, Result = unknown> = (
-  messages: Message<Data>[],
+  messages: ReceivedMessage<Data>[],
   batch: BatchContext<Result>,
 ) => unknown;
 
 /** The second argument of a {@link BatchHandler}. Its functions throw `INVALID_ARGUMENT` for any other message. */
 export interface BatchContext<Result = unknown> {
   /**
-   * Aborted when {@link JobContext.signal} would be for any of the messages. A handler that stops early must throw,
+   * Aborted when {@link MessageContext.signal} would be for any of the messages. A handler that stops early must throw,
    * because returning acknowledges the messages.
    */
   readonly signal: AbortSignal;
@@ -28,16 +28,16 @@ export interface BatchContext<Result = unknown> {
    * {@link RetryLater} or a {@link Postpone}. The later messages of its FIFO group return to the queue without using an
    * attempt, so the handler should skip them.
    */
-  readonly fail: (message: Message, error: unknown) => void;
+  readonly fail: (message: ReceivedMessage, error: unknown) => void;
   /**
    * Repeats a message in a call of its own without using an attempt, and then the later messages of its FIFO group. If
    * the message is already alone, it fails with `error`.
    */
-  readonly retryAlone: (message: Message, error: unknown) => void;
+  readonly retryAlone: (message: ReceivedMessage, error: unknown) => void;
   /** Sets the result of a message, which is stored if the message was sent with `keepResultMs`. */
-  readonly setResult: (message: Message, result: Result) => void;
+  readonly setResult: (message: ReceivedMessage, result: Result) => void;
   /** Returns the context for the follow-up messages and the progress of one message. */
-  readonly job: (message: Message) => JobContext;
+  readonly job: (message: ReceivedMessage) => MessageContext;
 }
 
 /** Options of {@link batchHandler}. */

@@ -13,7 +13,7 @@ import type {
 } from "./inspect-types.ts";
 import type { MoveTask, StartMoveTaskOptions } from "./move-task-types.ts";
 import type { RawMessage } from "./new-message.ts";
-import type { JobQueue, Queue } from "./queue-handle-types.ts";
+import type { QueueHandle } from "./queue-handle-types.ts";
 import type {
   CreateQueueOptions,
   EnsuredQueue,
@@ -30,8 +30,8 @@ import type {
   ListSubscriptionsOptions,
   ListTopicsOptions,
   SubscriptionPage,
-  Topic,
   TopicDescription,
+  TopicHandle,
   TopicPage,
   UpdateTopicOptions,
 } from "./topic-types.ts";
@@ -109,13 +109,8 @@ export interface ClientOptions {
   readonly transport?: Transport;
 }
 
-/**
- * A client of one cluster. Create one per process. It connects on first use and reconnects automatically.
- *
- * The methods for topics are optional only so that test doubles need not have them. {@link createClient} returns a
- * `Required<JobClient>`, which is the type to use in code that calls them.
- */
-export interface JobClient extends AsyncDisposable {
+/** A client of one cluster. Create one per process. It connects on first use and reconnects automatically. */
+export interface ClusterClient extends AsyncDisposable {
   /**
    * Returns a handle that validates data with a Standard Schema, such as one from Zod, Valibot or ArkType. `send({ data
    * })` rejects data that does not match, and `message.data` is the schema's output.
@@ -123,7 +118,7 @@ export interface JobClient extends AsyncDisposable {
   queue<S extends StandardSchema, Result = unknown>(
     name: string,
     options: { readonly schema: S },
-  ): JobQueue<InputOf<S>, OutputOf<S>, never, Result>;
+  ): QueueHandle<InputOf<S>, OutputOf<S>, never, Result>;
   // This overload is last, because `ReturnType` and `bind` use the last one.
   /**
    * Returns a handle for the named queue without checking that the queue exists. Throws `INVALID_QUEUE_NAME`. The type
@@ -132,7 +127,7 @@ export interface JobClient extends AsyncDisposable {
    */
   queue<Data = unknown, Result = unknown>(
     name: string,
-  ): JobQueue<Data, Data, RawMessage<Data>, Result>;
+  ): QueueHandle<Data, Data, RawMessage<Data>, Result>;
   /**
    * Creates a queue. Resolves to `created: false` if it already exists with the same attributes, and rejects with
    * `QUEUE_EXISTS` if it exists with different ones.
@@ -169,7 +164,7 @@ export interface JobClient extends AsyncDisposable {
    * paused.
    */
   resumeQueue(name: string, options?: CallOptions): Promise<{ readonly changed: boolean }>;
-  /** Returns messages without leasing them or increasing their receive counts. */
+  /** Returns messages without leasing them or using their attempts. */
   peekMessages(name: string, options?: PeekOptions): Promise<PeekedPage>;
   /** Explains why a message is not being delivered right now. */
   explainMessage(name: string, messageId: string, options?: CallOptions): Promise<Explanation>;
@@ -180,7 +175,7 @@ export interface JobClient extends AsyncDisposable {
    * memory, so it is shorter after a restart.
    */
   queueHistory(options?: QueueHistoryOptions): Promise<readonly QueueSample[]>;
-  /** @deprecated Use {@link JobClient.listQueueStats}. */
+  /** @deprecated Use {@link ClusterClient.listQueueStats}. @hidden */
   listQueueFigures(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
   /**
    * Starts a background task that moves the messages that are in the queue now, and returns its id. Rejects with
@@ -201,45 +196,33 @@ export interface JobClient extends AsyncDisposable {
   /** Returns the cluster's members, leader and paused queues. */
   clusterStatus(options?: CallOptions): Promise<ClusterStatus>;
   /** Returns a handle whose `publish({ data })` rejects data that does not match a Standard Schema. */
-  topic?<S extends StandardSchema>(
+  topic<S extends StandardSchema>(
     name: string,
     options: { readonly schema: S },
-  ): Topic<InputOf<S>, never>;
+  ): TopicHandle<InputOf<S>, never>;
   /**
    * Returns a handle for the named topic without checking that the topic exists. Topics and queues have separate names.
    * The type argument in `topic<Order>("orders")` applies to messages and filters, and is not checked at run time.
    */
-  topic?<Data = unknown>(name: string): Topic<Data>;
+  topic<Data = unknown>(name: string): TopicHandle<Data>;
   /**
    * Creates a topic, which is needed only to set attributes or to publish before the first subscription. Resolves to
    * `created: false` if the topic exists, and rejects with `TOPIC_EXISTS` if a given attribute or tag differs.
    */
-  createTopic?(name: string, options?: CreateTopicOptions): Promise<{ readonly created: boolean }>;
+  createTopic(name: string, options?: CreateTopicOptions): Promise<{ readonly created: boolean }>;
   /** Returns the topic's configuration, and its subscriptions with their backlogs and counts. */
-  describeTopic?(name: string, options?: CallOptions): Promise<TopicDescription>;
+  describeTopic(name: string, options?: CallOptions): Promise<TopicDescription>;
   /** Returns one page of topics. */
-  listTopics?(options?: ListTopicsOptions): Promise<TopicPage>;
+  listTopics(options?: ListTopicsOptions): Promise<TopicPage>;
   /** Changes the given attributes and tags of a topic and keeps the others. */
-  updateTopic?(name: string, options: UpdateTopicOptions): Promise<void>;
+  updateTopic(name: string, options: UpdateTopicOptions): Promise<void>;
   /** Deletes the topic and its subscriptions. The messages that were already published are still delivered. */
-  deleteTopic?(name: string, options?: CallOptions): Promise<void>;
+  deleteTopic(name: string, options?: CallOptions): Promise<void>;
   /** Returns one page of the subscriptions of a topic, of a queue or of the whole cluster. */
-  listSubscriptions?(options?: ListSubscriptionsOptions): Promise<SubscriptionPage>;
+  listSubscriptions(options?: ListSubscriptionsOptions): Promise<SubscriptionPage>;
   /**
    * Stops the client's workers, flushes pending sends and acknowledgements, and closes the connections. Other calls,
    * including later ones, reject with `CANCELLED`.
    */
   close(): Promise<void>;
 }
-
-/** @deprecated Use {@link JobClient}, or `Pick<JobClient, "queue">` for code that needs only some methods. */
-export interface Client extends Omit<JobClient, "queue" | "listQueueStats" | "queueHistory"> {
-  queue<S extends StandardSchema>(
-    name: string,
-    options: { readonly schema: S },
-  ): Queue<InputOf<S>, OutputOf<S>, never>;
-  queue<Data = unknown>(name: string): Queue<Data>;
-}
-
-/** @deprecated Use {@link JobClient}. */
-export interface KQueueyClient extends Client, Pick<JobClient, "listQueueStats"> {}

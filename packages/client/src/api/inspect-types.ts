@@ -2,24 +2,28 @@
 import type { Priority } from "./new-message.ts";
 import type { CallOptions } from "./types.ts";
 
-/** Selects the messages that {@link JobClient.peekMessages} returns. See {@link PeekOptions.state}. */
+/** Selects the messages that {@link ClusterClient.peekMessages} returns. See {@link PeekOptions.state}. */
 export type PeekState =
   | "next"
-  | "ready"
+  | "available"
   | "delayed"
   | "in_flight"
   | "all"
-  | "dead_letters"
-  | "finished";
+  | "dead"
+  | "finished"
+  | DeprecatedPeekState;
 
-/** Options of {@link JobClient.peekMessages}. */
+/** @deprecated Use `"available"` and `"dead"`. @hidden */
+type DeprecatedPeekState = "ready" | "dead_letters";
+
+/** Options of {@link ClusterClient.peekMessages}. */
 export interface PeekOptions extends CallOptions {
   /**
    * Which messages to return.
    *
    * - `"next"` (default): the messages that receives would get now, in delivery order.
-   * - `"ready"`, `"delayed"`, `"in_flight"`, `"all"`: the messages in that state, oldest first.
-   * - `"dead_letters"`: the messages in the queue's dead-letter queue, except those of other queues that share it.
+   * - `"available"`, `"delayed"`, `"in_flight"`, `"all"`: the messages in that state, oldest first.
+   * - `"dead"`: the queue's dead letters.
    * - `"finished"`: the history of a queue that has `historyMs`, newest first, with up to 256 bytes of each body.
    */
   readonly state?: PeekState;
@@ -31,7 +35,7 @@ export interface PeekOptions extends CallOptions {
   readonly bodyBytes?: number;
 }
 
-/** One page of messages from {@link JobClient.peekMessages}. */
+/** One page of messages from {@link ClusterClient.peekMessages}. */
 export interface PeekedPage {
   readonly messages: readonly PeekedMessage[];
   /** The value of `after` for the next page, or `undefined` on the last page. Any page may be short or empty. */
@@ -53,7 +57,7 @@ export interface PeekedMessage {
   readonly id: string;
   /** The message's position in the order in which the queue stored its messages. */
   readonly sequence: number;
-  /** One of `ready`, `delayed`, `in_flight`, `moving` (being moved to another queue) and `finished`. */
+  /** One of `ready` (available), `delayed`, `in_flight`, `moving` (being moved to another queue) and `finished`. */
   readonly state: string;
   /** The body, truncated to `bodyBytes`. */
   readonly body: Uint8Array;
@@ -68,6 +72,7 @@ export interface PeekedMessage {
   readonly sentAtMs: number;
   /** When the message was first received, or `undefined` if it never was. */
   readonly firstReceivedAtMs: number | undefined;
+  /** The number of attempts so far. */
   readonly receiveCount: number;
   /** The milliseconds until the message's delay or lease ends. */
   readonly remainingMs: number | undefined;
@@ -79,13 +84,13 @@ export interface PeekedMessage {
   readonly isLost: boolean;
   /** Why the last attempt to process the message failed, or `undefined` if the consumer gave no reason. */
   readonly lastError?: string | undefined;
-  /** @deprecated Use {@link PeekedMessage.lastError}. */
+  /** @deprecated Use {@link PeekedMessage.lastError}. @hidden */
   readonly lastFailure: string | undefined;
   /** The job control state. It is absent if the message has no job options and no recorded attempts. */
   readonly job?: JobDetails;
   /** How a message in the history finished. Such a message has no attributes, sender or deduplication id. */
   readonly finished?: {
-    /** One of `done`, `dead` (dead-lettered), `cancelled` (or replaced), `expired` and `moved` (redriven or retried). */
+    /** One of `done`, `dead` (dead-lettered), `cancelled` (or replaced), `expired` and `moved` (redriven). */
     readonly outcome: string;
     /** When the message finished, as a Unix timestamp in milliseconds. */
     readonly finishedAtMs: number;
@@ -98,7 +103,7 @@ export interface PeekedMessage {
   };
 }
 
-/** Why a message is not being delivered right now, from {@link JobClient.explainMessage}. */
+/** Why a message is not being delivered right now, from {@link ClusterClient.explainMessage}. */
 export interface Explanation {
   /** A human-readable sentence. */
   readonly text: string;
@@ -109,6 +114,7 @@ export interface Explanation {
    */
   readonly reason: string;
   readonly sequence: number | undefined;
+  /** The number of attempts so far. */
   readonly receiveCount: number;
   /** How often workers have postponed the message in this queue. The count stops at 100, and is absent if it is 0. */
   readonly postponements?: number;
@@ -125,7 +131,7 @@ export interface Explanation {
   readonly job?: JobDetails;
 }
 
-/** The sort keys of {@link JobClient.listQueueStats}. */
+/** The sort keys of {@link ClusterClient.listQueueStats}. */
 export type QueueStatsSort =
   | "name"
   | "available"
@@ -136,7 +142,7 @@ export type QueueStatsSort =
   | "received"
   | "deleted";
 
-/** Options of {@link JobClient.listQueueStats}. */
+/** Options of {@link ClusterClient.listQueueStats}. */
 export interface ListQueueStatsOptions extends CallOptions {
   /** Lists only queues whose names contain this text, ignoring case. */
   readonly search?: string;
@@ -193,7 +199,7 @@ export interface QueueStats {
   readonly limitedBy?: string;
 }
 
-/** Options of {@link JobClient.queueHistory}. */
+/** Options of {@link ClusterClient.queueHistory}. */
 export interface QueueHistoryOptions extends CallOptions {
   /** The name of the queue. By default the history has the totals of all queues. */
   readonly queue?: string | undefined;
@@ -213,7 +219,7 @@ export interface QueueSample {
   readonly failedPerSecond: number;
 }
 
-/** One page of queue statistics from {@link JobClient.listQueueStats}. */
+/** One page of queue statistics from {@link ClusterClient.listQueueStats}. */
 export interface QueueStatsPage {
   readonly queues: readonly (QueueStats & {
     readonly name: string;
@@ -227,18 +233,6 @@ export interface QueueStatsPage {
   /** The number of queues, regardless of the filters. */
   readonly queueCount: number;
 }
-
-/** @deprecated Use {@link QueueStatsSort}. */
-export type QueueFigureSort = QueueStatsSort;
-
-/** @deprecated Use {@link ListQueueStatsOptions}. */
-export type ListQueueFiguresOptions = ListQueueStatsOptions;
-
-/** @deprecated Use {@link QueueStats}. */
-export type QueueFigures = QueueStats;
-
-/** @deprecated Use {@link QueueStatsPage}. */
-export type QueueFiguresPage = QueueStatsPage;
 
 /** The job control state of one message. */
 export interface JobDetails {
@@ -256,7 +250,7 @@ export interface JobDetails {
 
 /** One failed attempt to process a message. */
 export interface FailedAttempt {
-  /** The receive count of the attempt. */
+  /** The number of the attempt, from 1. */
   readonly number: number;
   /** When the attempt failed, as a Unix timestamp in milliseconds. */
   readonly failedAtMs: number;

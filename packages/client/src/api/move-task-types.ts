@@ -1,7 +1,7 @@
 /** Public types for move tasks, which move messages from one queue to others. */
 import type { CallOptions } from "./types.ts";
 
-/** Options of {@link JobClient.startMoveTask}. */
+/** Options of {@link ClusterClient.startMoveTask}. */
 export interface StartMoveTaskOptions extends CallOptions {
   /**
    * Moves the named queue's dead letters instead of its messages. Those of other queues that share its dead-letter

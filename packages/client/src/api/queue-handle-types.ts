@@ -1,7 +1,4 @@
-/**
- * Public types for queue handles and handlers. Programs implement these interfaces in test doubles, so a member that is
- * added after a release must be optional.
- */
+/** Public types for queue handles and handlers. */
 
 import type { CallOptions } from "./call-options.ts";
 import type {
@@ -19,20 +16,20 @@ import type {
   ScheduleDefinition,
   SchedulePage,
 } from "./schedule-types.ts";
-import type { Publishable, Topic } from "./topic-types.ts";
+import type { Publishable, TopicHandle } from "./topic-types.ts";
 import type {
   ExtendOptions,
-  Message,
   MessagesOptions,
   Receipt,
   ReceiptOutcome,
+  ReceivedMessage,
   ReceiveOptions,
   ReleaseOptions,
   SendBatchOptions,
   SendBatchResult,
   Sent,
-  Worker,
-  WorkOptions,
+  WorkerHandle,
+  WorkerOptions,
 } from "./types.ts";
 import type { Uninferred } from "./uninferred.ts";
 
@@ -44,7 +41,7 @@ import type { Uninferred } from "./uninferred.ts";
  * @typeParam Raw - The messages that may be sent without `data`. With a schema, there are none.
  * @typeParam Result - The type that the handlers return, and that `call` and `result` resolve to.
  */
-export interface JobQueue<
+export interface QueueHandle<
   Data = unknown,
   Received = Data,
   Raw = RawMessage<Data>,
@@ -70,7 +67,7 @@ export interface JobQueue<
     options?: SendBatchOptions,
   ): Promise<SendBatchResult>;
   /** Receives and leases up to `maxMessages` messages. Resolves to an empty array if none is available. */
-  receive(options?: ReceiveOptions): Promise<Message<Received>[]>;
+  receive(options?: ReceiveOptions): Promise<ReceivedMessage<Received>[]>;
   /** Acknowledges (deletes) received messages. Resolves to one outcome per receipt, in the same order. */
   tombstone(receipts: readonly Receipt[], options?: CallOptions): Promise<ReceiptOutcome[]>;
   /** Sets the leases to expire `visibilityTimeoutMs` from now. Resolves to one outcome per receipt. */
@@ -85,12 +82,12 @@ export interface JobQueue<
    */
   release(receipts: readonly Receipt[], options?: ReleaseOptions): Promise<ReceiptOutcome[]>;
   /** Starts a worker that calls `handler` for each message. */
-  work(handler: JobHandler<Received, Result>, options?: WorkOptions): Worker;
+  work(handler: MessageHandler<Received, Result>, options?: WorkerOptions): WorkerHandle;
   /**
    * Iterates over messages as they arrive. The lease of the current message is renewed until the loop requests the next
    * one, and the loop must acknowledge messages itself. Leaving the loop releases prefetched messages.
    */
-  messages(options?: MessagesOptions): AsyncGenerator<Message<Received>, void, undefined>;
+  messages(options?: MessagesOptions): AsyncGenerator<ReceivedMessage<Received>, void, undefined>;
   /** Removes a waiting message or a dead letter. It interrupts a handler only with the option `running`. */
   cancel(target: MessageTarget | KeyTarget, options?: CancelOptions): Promise<CancelOutcome>;
   /** Changes when a waiting message becomes available. Its retention period restarts at the new time. */
@@ -117,7 +114,7 @@ export interface JobQueue<
   ): Promise<IfDeclared<Result, JobResult<Value> & { readonly data: Value }, JobResult<Value>>>;
   /**
    * Acknowledges a received message, stores its result and sends further messages in one step. Resolves to `false`, and
-   * does none of this, if the lease had already ended. A worker does the same with {@link JobContext.send}.
+   * does none of this, if the lease had already ended. A worker does the same with {@link MessageContext.send}.
    */
   complete(receipt: Receipt, completion: Completion, options?: CallOptions): Promise<boolean>;
   /** Creates or replaces a schedule. A schedule whose timing is unchanged keeps its next run. */
@@ -176,16 +173,16 @@ export type DueTime = { readonly delayMs: number } | { readonly at: Date };
  */
 export type UnchangedReason = "in_flight" | "moving" | "gone";
 
-/** The result of {@link JobQueue.cancel}. */
+/** The result of {@link QueueHandle.cancel}. */
 export type CancelOutcome = "cancelled" | UnchangedReason;
 
-/** The result of {@link JobQueue.reschedule}. A dead letter cannot be rescheduled. */
+/** The result of {@link QueueHandle.reschedule}. A dead letter cannot be rescheduled. */
 export type RescheduleOutcome = "rescheduled" | "dead_letter" | UnchangedReason;
 
-/** The result of {@link JobQueue.retry}. Only a dead letter can be retried. */
+/** The result of {@link QueueHandle.retry}. Only a dead letter can be retried. */
 export type RetryOutcome = "retried" | "not_dead_letter" | UnchangedReason;
 
-/** Options of {@link JobQueue.result}. */
+/** Options of {@link QueueHandle.result}. */
 export interface ResultOptions extends CallOptions {
   /**
    * How long to wait for the message to end, up to 86,400,000 ms. After that the call resolves with the status
@@ -224,7 +221,7 @@ export interface JobResult<Result = unknown> {
   readonly lastError: string | undefined;
 }
 
-/** What {@link JobQueue.complete} does together with the acknowledgement. */
+/** What {@link QueueHandle.complete} does together with the acknowledgement. */
 export interface Completion {
   /**
    * The result, of at most 65,536 bytes. A `Uint8Array` is stored as it is, and any other value as JSON. It is
@@ -239,23 +236,8 @@ export interface Completion {
     | undefined;
 }
 
-/** The compiler compares the parameters of an overloaded method loosely, so a test double may accept only queues. */
-interface FollowUpMethod {
-  send<Data = unknown, Received = Data, Raw extends RawMessage = RawMessage<Data>>(
-    this: void,
-    target: JobQueue<Data, Received, Raw> | Queue<Data, Received, Raw> | Topic<Data, Raw> | string,
-    message: Uninferred<NewMessage<Data, Raw>>,
-  ): void;
-  /** The same method. Type inference and `Parameters` use this last overload. */
-  send<Data = unknown, Received = Data, Raw extends RawMessage = RawMessage<Data>>(
-    this: void,
-    queue: JobQueue<Data, Received, Raw> | Queue<Data, Received, Raw> | string,
-    message: Uninferred<NewMessage<Data, Raw>>,
-  ): void;
-}
-
-/** The second argument of a {@link JobHandler}. */
-export interface JobContext {
+/** The second argument of a {@link MessageHandler}. */
+export interface MessageContext {
   /**
    * Aborted when the handler should stop, because the message may soon be delivered to another worker. The abort reason
    * is a `KQueueyError`. The signal is aborted:
@@ -271,10 +253,16 @@ export interface JobContext {
    * message is sent in one step with the acknowledgement after the handler has returned, and not at all if the handler
    * throws or the lease has ended. A handler may add up to 100 messages of 4 MiB in total.
    */
-  readonly send: FollowUpMethod["send"];
+  readonly send: <Data = unknown, Received = Data, Raw extends RawMessage = RawMessage<Data>>(
+    target:
+      | Pick<QueueHandle<Data, Received, Raw>, "name" | "send">
+      | Pick<TopicHandle<Data, Raw>, "name" | "publish">
+      | string,
+    message: Uninferred<NewMessage<Data, Raw>>,
+  ) => void;
   /**
    * Reports progress, in up to 256 bytes. The latest text is sent with the next lease renewal, and is shown by
-   * {@link JobQueue.result} and `peekMessages`.
+   * {@link QueueHandle.result} and `peekMessages`.
    */
   readonly progress: (text: string) => void;
 }
@@ -284,33 +272,18 @@ export interface JobContext {
  * retried after a delay, or dead-lettered at once if the error is a {@link DeadLetter}. The returned value is used only
  * if the message was sent with `keepResultMs`. See {@link Completion.result}.
  */
-export type JobHandler<Data = unknown, Result = unknown> = (
-  message: Message<Data>,
-  context: JobContext,
-) => IfDeclared<Result, Result | Promise<Result>, HandlerResult>;
+export type MessageHandler<Data = unknown, Result = unknown> = (
+  message: ReceivedMessage<Data>,
+  context: MessageContext,
+) => HandlerResult<Result>;
+
+/** What a handler may return on a queue handle with the result type `Result`. */
+export type HandlerResult<Result> = IfDeclared<Result, Result | Promise<Result>, AnyResult>;
 
 /** Any value. Unlike `unknown`, this type lets TypeScript infer `Promise<void>` for a returned `new Promise(…)`. */
-type HandlerResult = ReturnType<Handler> | NonNullable<unknown> | null | undefined;
+type AnyResult = ReturnType<() => Promise<void> | void> | NonNullable<unknown> | null | undefined;
 
-/** @deprecated Use {@link JobQueue}, or `Pick<JobQueue, "send">` for code that needs only some methods. */
-export interface Queue<Data = unknown, Received = Data, Raw = RawMessage<Data>>
-  extends Pick<
-    JobQueue<Data, Received, Raw>,
-    "name" | "send" | "sendBatch" | "receive" | "tombstone" | "extend" | "release" | "messages"
-  > {
-  work(handler: Handler<Received>, options?: WorkOptions): Worker;
-}
-
-/** @deprecated Use {@link JobContext}. */
-export interface HandlerContext extends Pick<JobContext, "signal"> {}
-
-/** @deprecated Use {@link JobHandler}. */
-export type Handler<Data = unknown> = (
-  message: Message<Data>,
-  context: HandlerContext,
-) => Promise<void> | void;
-
-/** Options of {@link JobQueue.cancel}. */
+/** Options of {@link QueueHandle.cancel}. */
 export interface CancelOptions extends CallOptions {
   /**
    * Also cancels a message that a worker holds. Its handler's signal is aborted within about six seconds, and the

@@ -7,7 +7,7 @@ import type {
 } from "./attribute-types.ts";
 import type { CallOptions } from "./types.ts";
 
-/** Options of {@link JobClient.createQueue}. */
+/** Options of {@link ClusterClient.createQueue}. */
 export interface CreateQueueOptions extends CallOptions {
   /** The queue's configuration. Omitted attributes take their defaults. */
   readonly attributes?: NewQueueAttributes;
@@ -15,13 +15,13 @@ export interface CreateQueueOptions extends CallOptions {
   readonly tags?: Readonly<Record<string, string>>;
 }
 
-/** Options of {@link JobClient.ensureQueue}. */
+/** Options of {@link ClusterClient.ensureQueue}. */
 export interface EnsureQueueOptions extends CallOptions {
   /** The attributes that the queue should have. */
   readonly attributes?: WantedQueueAttributes;
 }
 
-/** The result of {@link JobClient.ensureQueue}. */
+/** The result of {@link ClusterClient.ensureQueue}. */
 export interface EnsuredQueue {
   /** Whether this call created the queue. */
   readonly created: boolean;
@@ -29,7 +29,7 @@ export interface EnsuredQueue {
   readonly changed: readonly (keyof QueueAttributes)[];
 }
 
-/** The configuration and message counts of a queue, from {@link JobClient.describeQueue}. */
+/** The configuration and message counts of a queue, from {@link ClusterClient.describeQueue}. */
 export interface QueueDescription {
   readonly name: string;
   readonly attributes: QueueAttributes;
@@ -66,6 +66,8 @@ export interface QueueDescription {
     readonly subscriptions: number;
     readonly waiting: { readonly count: number; readonly oldestAgeMs: number };
   };
+  /** The names of the attributes that only the SQS API can read, such as `Policy`. Absent if there are none. */
+  readonly awsAttributes?: readonly string[];
 }
 
 /** One partition of a queue, and its message counts. */
@@ -86,7 +88,7 @@ export interface QueuePartition {
   readonly delayed: number;
 }
 
-/** Options of {@link JobClient.listQueues}. */
+/** Options of {@link ClusterClient.listQueues}. */
 export interface ListQueuesOptions extends CallOptions {
   /** Lists only the names that start with this prefix. */
   readonly prefix?: string;

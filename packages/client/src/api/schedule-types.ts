@@ -49,20 +49,20 @@ export interface Schedule extends ScheduleTiming {
   readonly lastRunMs: number | undefined;
 }
 
-/** Options of {@link JobQueue.putSchedule}. */
+/** Options of {@link QueueHandle.putSchedule}. */
 export interface PutScheduleOptions extends CallOptions {
   /** Whether to leave an existing schedule as it is. Default: `false`. */
   readonly onlyIfMissing?: boolean | undefined;
 }
 
-/** The result of {@link JobQueue.putSchedule}. */
+/** The result of {@link QueueHandle.putSchedule}. */
 export interface PutScheduleResult {
   readonly outcome: "created" | "updated" | "unchanged";
   /** The stored schedule, or `undefined` if another client has already deleted it. */
   readonly schedule: Schedule | undefined;
 }
 
-/** Options of {@link JobQueue.listSchedules}. */
+/** Options of {@link QueueHandle.listSchedules}. */
 export interface ListSchedulesOptions extends CallOptions {
   /** Lists only the names after this one. Pass `nextAfter` of the previous page. */
   readonly after?: string | undefined;

@@ -1,6 +1,6 @@
 /** Public types for the status of a cluster, its nodes and its Raft groups. */
 
-/** The members and the leader of a cluster, from {@link JobClient.clusterStatus}. */
+/** The members and the leader of a cluster, from {@link ClusterClient.clusterStatus}. */
 export interface ClusterStatus {
   readonly clusterId: string;
   /** A random value that distinguishes this cluster from others with the same id. Older servers report none. */

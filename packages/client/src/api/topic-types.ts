@@ -17,7 +17,7 @@ export type Publishable<Message> = Message extends string | Uint8Array
  * @typeParam Data - The type of `data` in published messages.
  * @typeParam Raw - The messages that may be published without `data`. With a schema, there are none.
  */
-export interface Topic<Data = unknown, Raw = RawMessage<Data>> {
+export interface TopicHandle<Data = unknown, Raw = RawMessage<Data>> {
   /** The name of the topic. */
   readonly name: string;
   /**
@@ -26,7 +26,7 @@ export interface Topic<Data = unknown, Raw = RawMessage<Data>> {
    * neither created nor subscribed to.
    */
   publish(message: Publishable<NewMessage<Data, Raw>>, options?: CallOptions): Promise<Sent>;
-  /** Publishes many messages in as many batches as needed, like {@link JobQueue.sendBatch}. */
+  /** Publishes many messages in as many batches as needed, like {@link QueueHandle.sendBatch}. */
   publishBatch(
     messages:
       | Iterable<Publishable<NewMessage<Data, Raw>>>
@@ -62,7 +62,7 @@ export interface Topic<Data = unknown, Raw = RawMessage<Data>> {
   ): Promise<{ readonly discarded: number }>;
 }
 
-/** Options of {@link Topic.subscribe}. */
+/** Options of {@link TopicHandle.subscribe}. */
 export interface SubscribeOptions<Data = unknown> extends CallOptions {
   /** Selects the messages that the queue receives. It may also be given as JSON text. Default: all messages. */
   readonly filter?: Filter<Data> | string | undefined;
@@ -132,7 +132,7 @@ export interface TopicAttributes {
   readonly deduplicationScope?: "topic" | "messageGroup" | undefined;
 }
 
-/** Options of {@link JobClient.createTopic}. */
+/** Options of {@link ClusterClient.createTopic}. */
 export interface CreateTopicOptions extends CallOptions {
   /** The topic's configuration. Omitted attributes take their defaults. */
   readonly attributes?: TopicAttributes | undefined;
@@ -140,7 +140,7 @@ export interface CreateTopicOptions extends CallOptions {
   readonly tags?: Readonly<Record<string, string>> | undefined;
 }
 
-/** Options of {@link JobClient.updateTopic}. Omitted attributes and tags keep their values. */
+/** Options of {@link ClusterClient.updateTopic}. Omitted attributes and tags keep their values. */
 export interface UpdateTopicOptions extends CallOptions {
   readonly attributes?: TopicAttributes | undefined;
   /** The tags to set. `null` removes a tag. */
@@ -159,6 +159,8 @@ export interface TopicSummary {
   readonly isRepartitioning: boolean;
   /** It is `undefined` while the topic or one of its partitions is unavailable. */
   readonly counts: TopicCounts | undefined;
+  /** The names of the attributes that only the SNS API can read, such as `Policy`. Absent if there are none. */
+  readonly awsAttributes?: readonly string[];
 }
 
 /** The totals of a topic's subscriptions. */
@@ -169,12 +171,12 @@ export interface TopicCounts extends Omit<SubscriptionCounts, "backlogBytes" | "
   readonly publishedPerSecond: number;
 }
 
-/** A topic with its subscriptions, from {@link JobClient.describeTopic}. */
+/** A topic with its subscriptions, from {@link ClusterClient.describeTopic}. */
 export interface TopicDescription extends TopicSummary {
   readonly subscriptions: readonly SubscriptionDescription[];
 }
 
-/** Options of {@link JobClient.listTopics}. */
+/** Options of {@link ClusterClient.listTopics}. */
 export interface ListTopicsOptions extends CallOptions {
   /** Lists only the topics whose names start with this prefix. */
   readonly prefix?: string | undefined;
@@ -191,7 +193,7 @@ export interface TopicPage {
   readonly nextAfter: string | undefined;
 }
 
-/** Options of {@link JobClient.listSubscriptions}. */
+/** Options of {@link ClusterClient.listSubscriptions}. */
 export interface ListSubscriptionsOptions extends Omit<ListTopicsOptions, "prefix"> {
   /** Lists only the subscriptions of this topic. */
   readonly topic?: string | undefined;

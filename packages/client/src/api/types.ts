@@ -32,7 +32,7 @@ export interface SendFailure {
   readonly error: KQueueyError;
 }
 
-/** Options of {@link JobQueue.sendBatch}. */
+/** Options of {@link QueueHandle.sendBatch}. */
 export interface SendBatchOptions extends CallOptions {
   /** Whether the result includes the id of every message. Default: `false`, which is faster. */
   readonly ids?: boolean;
@@ -43,14 +43,14 @@ export interface SendBatchOptions extends CallOptions {
   readonly failures?: "throw" | "return";
   /**
    * Makes it safe for any process to repeat this call with the same messages, until 23 hours after `createdAt`. A later
-   * call fails with `UNSAFE`. Save both values before the first attempt; `id` is typically a UUID. The batch can have up
-   * to 1,000 messages and 4 MiB. If one of them is invalid, the others fail with `CANCELLED`. An error of the whole
+   * call fails with `UNSAFE`. Save both values before the first attempt; `id` is typically a UUID. The batch can have
+   * up to 1,000 messages and 4 MiB. If one of them is invalid, the others fail with `CANCELLED`. An error of the whole
    * request always rejects the call.
    */
   readonly batchKey?: { readonly id: string; readonly createdAt: Date } | undefined;
 }
 
-/** The result of {@link JobQueue.sendBatch}. */
+/** The result of {@link QueueHandle.sendBatch}. */
 export interface SendBatchResult {
   /** The number of messages that were accepted, including duplicates. */
   readonly sent: number;
@@ -64,7 +64,7 @@ export interface SendBatchResult {
   readonly ids: readonly (Sent | undefined)[] | undefined;
 }
 
-/** Options of {@link JobQueue.receive}. */
+/** Options of {@link QueueHandle.receive}. */
 export interface ReceiveOptions extends CallOptions {
   /** The maximum number of messages to return, from 1 to 1,000. Default: 1. */
   readonly maxMessages?: number;
@@ -90,10 +90,10 @@ export interface ReceiveOptions extends CallOptions {
 }
 
 /**
- * A received message. It is hidden from other consumers until its lease expires. Call {@link Message.ack} when it has
- * been processed, or it is redelivered.
+ * A received message. It is hidden from other consumers until its lease expires. Call {@link ReceivedMessage.ack} when
+ * it has been processed, or it is redelivered.
  */
-export interface Message<Data = unknown> {
+export interface ReceivedMessage<Data = unknown> {
   /** The message id, a UUID. It is the same in every delivery of the message. */
   readonly id: string;
   /** The name of the queue that the message was received from. */
@@ -122,7 +122,9 @@ export interface Message<Data = unknown> {
   readonly sentAtMs: number;
   /** When the message was first received, as a Unix timestamp in milliseconds. */
   readonly firstReceivedAtMs: number;
-  /** How many times the message has been received, including this delivery. */
+  /** The number of this attempt, from 1. A postponed delivery does not count, and a redrive starts again at 1. */
+  readonly attempt: number;
+  /** @deprecated Use `attempt`. @hidden */
   readonly receiveCount: number;
   /** Whether the queue's attempts are used up if this one fails. Older servers do not report it. */
   readonly isLastAttempt?: boolean | undefined;
@@ -163,7 +165,7 @@ export interface Message<Data = unknown> {
   release(options?: ReleaseOptions): Promise<boolean>;
 }
 
-/** Options of {@link Message.release} and {@link JobQueue.release}. */
+/** Options of {@link ReceivedMessage.release} and {@link QueueHandle.release}. */
 export interface ReleaseOptions extends CallOptions {
   /** The delay before the redelivery, up to 2,592,000,000 ms (30 days). */
   readonly delayMs?: number;
@@ -180,7 +182,7 @@ export interface ReleaseOptions extends CallOptions {
   readonly error?: string | undefined;
 }
 
-/** Options of {@link Message.extend} and {@link JobQueue.extend}. */
+/** Options of {@link ReceivedMessage.extend} and {@link QueueHandle.extend}. */
 export interface ExtendOptions extends CallOptions {
   /** The progress to show in the message's result, in up to 256 bytes. */
   readonly progress?: string | undefined;
@@ -201,8 +203,8 @@ export type ReceiptOutcome =
 /** A received message or its receipt handle. */
 export type Receipt = string | { readonly receiptHandle: string };
 
-/** Options of {@link JobQueue.work}. */
-export interface WorkOptions {
+/** Options of {@link QueueHandle.work}. */
+export interface WorkerOptions {
   /** The maximum number of handlers that run at once, from 1 to 10,000. Default: 10. */
   readonly concurrency?: number;
   /**
@@ -240,7 +242,7 @@ export interface WorkOptions {
    * Returns the retry delay in milliseconds for a failed message. A delay above 30 days is shortened to that limit
    * and reported to `onError`. Use either this option or `retry`.
    */
-  readonly retryDelayMs?: (message: Message, error: unknown) => number;
+  readonly retryDelayMs?: (message: ReceivedMessage, error: unknown) => number;
   /**
    * What happens to a message whose body is not JSON or does not match the queue's schema.
    *
@@ -262,12 +264,12 @@ export interface WorkOptions {
    * aborted because the worker stops, even if the handler rethrows the abort reason of the `signal` option. By default
    * errors are emitted as process warnings, and so is an exception or rejection of this callback.
    */
-  readonly onError?: (error: unknown, message: Message | undefined) => void;
-  /** Aborting the signal stops the worker, like {@link Worker.stop}. */
+  readonly onError?: (error: unknown, message: ReceivedMessage | undefined) => void;
+  /** Aborting the signal stops the worker, like {@link WorkerHandle.stop}. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * The time limit of {@link Worker.stop} in milliseconds. Default: 30,000. The signals of handlers that are still
-   * running are aborted shortly before the limit: one second before it, or a tenth of the limit if that is less.
+   * The time limit of {@link WorkerHandle.stop} in milliseconds. Default: 30,000. The signals of handlers that are
+   * still running are aborted shortly before the limit: one second before it, or a tenth of the limit if that is less.
    */
   readonly stopTimeoutMs?: number;
 }
@@ -291,19 +293,19 @@ export interface RetryDelays extends Partial<RetryPolicy> {
  * A running worker. It receives messages, runs the handler, renews leases and acknowledges messages until it is
  * stopped.
  */
-export interface Worker extends AsyncDisposable {
+export interface WorkerHandle extends AsyncDisposable {
   /**
    * Stops the worker gracefully: it stops receiving, releases prefetched messages and waits for running handlers.
    * Resolves when that is done, and at the latest after `stopTimeoutMs`.
    */
   stop(): Promise<void>;
   /**
-   * Stops receiving until {@link Worker.resume}, and releases the prefetched messages. Running handlers continue. One
-   * that throws `new Postpone({ delayMs: 0 })` during the pause returns its message as if it had not been received.
+   * Stops receiving until {@link WorkerHandle.resume}, and releases the prefetched messages. Running handlers continue.
+   * One that throws `new Postpone({ delayMs: 0 })` during the pause returns its message as if it had not been received.
    */
-  pause?(): void;
+  pause(): void;
   /** Ends a pause. It has no effect on a worker that is stopping. */
-  resume?(): void;
+  resume(): void;
   /** Resolves when the worker has stopped. It never rejects. */
   readonly finished: Promise<void>;
   /** Returns the worker's current counters. */
@@ -324,7 +326,7 @@ export interface WorkerStats {
   readonly lost: number;
 }
 
-/** Options of {@link JobQueue.messages}. */
+/** Options of {@link QueueHandle.messages}. */
 export interface MessagesOptions {
   /** How many messages are fetched ahead of the loop, from 1 to 1,000. Default: 10. */
   readonly prefetch?: number;

@@ -1,7 +1,7 @@
 /** Tests the admin client's retries, its fallback for older releases, and the addresses that it trusts. */
 import { CLUSTER_HEADER, KQueueyError } from "@kqueuey/contract";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { AdminClient } from "../api/admin-types.ts";
+import type { ClusterAdmin } from "../api/admin-types.ts";
 import { adminClientOn } from "./admin-client.ts";
 
 beforeEach(() => void vi.useFakeTimers());
@@ -20,7 +20,7 @@ interface Stubs {
 }
 
 /** Runs a call against stub nodes. Returns its result or error, and the requests that carried the access key. */
-async function run(call: (admin: AdminClient) => Promise<unknown>, stubs: Stubs) {
+async function run(call: (admin: ClusterAdmin) => Promise<unknown>, stubs: Stubs) {
   const { endpoint = "http://proxy", version = "0.3.0", identity } = stubs;
   const nodes = [{ id: 1, clientUrl: "http://leader", healthy: true, version }];
   const requests: string[] = [];
@@ -54,7 +54,7 @@ function inTurn(...responses: Response[]): Stubs {
   return { respond: () => responses.shift() ?? Response.json({}) };
 }
 
-type Row = [string, (admin: AdminClient) => Promise<unknown>];
+type Row = [string, (admin: ClusterAdmin) => Promise<unknown>];
 const REPEATABLE: Row[] = [
   ["listMembers", (admin) => admin.listMembers()],
   ["inviteMember", (admin) => admin.inviteMember()],
@@ -94,7 +94,7 @@ test.each(CREATING_SECRETS)(
 );
 
 test("at its timeout, a change reports whether any attempt may have taken effect", async () => {
-  const remove = (admin: AdminClient) => admin.removeMember(1);
+  const remove = (admin: ClusterAdmin) => admin.removeMember(1);
   const rejected = await run(remove, { respond: () => failure("UNAVAILABLE") });
   expect(rejected.outcome).toMatchObject({ code: "UNAVAILABLE" });
   const lost = [failure("OUTCOME_UNKNOWN")];

@@ -18,7 +18,7 @@ import {
 import type {
   AccessKeyInfo,
   AccessKeyLimits,
-  AdminClient,
+  ClusterAdmin,
   NewAccessKey,
   PlacementPlan,
   PlacementStep,
@@ -30,7 +30,12 @@ import { downloadBackup } from "./backup-download.ts";
 import { ClusterHttp, type ClusterHttpOptions, type Contact } from "./cluster-http.ts";
 import { withTimeout } from "./deadline.ts";
 
-export type { AdminClient, ClusterMember, PlacementPlan, RemovalPlan } from "../api/admin-types.ts";
+export type {
+  ClusterAdmin,
+  ClusterMember,
+  PlacementPlan,
+  RemovalPlan,
+} from "../api/admin-types.ts";
 
 type Methods = typeof AdminService.method;
 type Fields<M extends AdminMethod> = MessageInitShape<Methods[M]["input"]>;
@@ -65,7 +70,7 @@ const FOLLOWER_TIMEOUT_MS = 10_000;
 const LIMIT_NAMES = ["callsPerSecond", "bytesPerSecond", "connections", "queues"] as const;
 
 /** Creates an admin client that sends its requests with `options.fetch`. */
-export function adminClientOn(options: ClusterHttpOptions & RetryOptions): Required<AdminClient> {
+export function adminClientOn(options: ClusterHttpOptions & RetryOptions): ClusterAdmin {
   const http = new ClusterHttp(options);
   const caller = new Caller(http, new AdminRetries(http, options));
   return {
@@ -111,13 +116,13 @@ class Caller {
   }
 }
 
-type MemberCall = Extract<keyof AdminClient, `${string}Member${"" | "s"}`>;
-type KeyCall = Extract<keyof AdminClient, `${string}Key${"" | "s"}`> | "secureCluster";
-type DataCall = Extract<keyof AdminClient, `${string}${"Backup" | "LostMessages"}`>;
+type MemberCall = Extract<keyof ClusterAdmin, `${string}Member${"" | "s"}`>;
+type KeyCall = Extract<keyof ClusterAdmin, `${string}Key${"" | "s"}`> | "secureCluster";
+type DataCall = Extract<keyof ClusterAdmin, `${string}${"Backup" | "LostMessages"}`>;
 
 function memberCalls(
   caller: Caller,
-): Pick<AdminClient, MemberCall | "revokeInvitation" | "transferLeadership" | "upgradeCluster"> {
+): Pick<ClusterAdmin, MemberCall | "revokeInvitation" | "transferLeadership" | "upgradeCluster"> {
   return {
     async listMembers(options) {
       const response = await caller.call("listMembers", {}, options);
@@ -171,9 +176,7 @@ function memberCalls(
   };
 }
 
-function planCalls(
-  caller: Caller,
-): Required<Pick<AdminClient, "getPlan" | "changePlan" | "recoverGroup">> {
+function planCalls(caller: Caller): Pick<ClusterAdmin, "getPlan" | "changePlan" | "recoverGroup"> {
   return {
     async getPlan(options) {
       return planOf(await caller.call("getPlan", {}, options));
@@ -196,7 +199,7 @@ function planCalls(
   };
 }
 
-function keyCalls(caller: Caller): Pick<AdminClient, KeyCall> {
+function keyCalls(caller: Caller): Pick<ClusterAdmin, KeyCall> {
   return {
     async listKeys(options = {}) {
       const { after = "", limit = 0 } = options;
@@ -242,7 +245,7 @@ function keyCalls(caller: Caller): Pick<AdminClient, KeyCall> {
   };
 }
 
-function dataCalls(caller: Caller): Pick<AdminClient, DataCall> {
+function dataCalls(caller: Caller): Pick<ClusterAdmin, DataCall> {
   return {
     async openBackup(options = {}) {
       const { signal = new AbortController().signal, rank = () => 0 } = options;

@@ -15,7 +15,7 @@ import type { ClusterHttp } from "./cluster-http.ts";
 /** The HTTP status of a node that is already serving a backup. */
 const BUSY_STATUS = 429;
 
-/** Tries one node after another, best first. See `AdminClient.openBackup`. */
+/** Tries one node after another, best first. See `ClusterAdmin.openBackup`. */
 export async function downloadBackup(
   http: ClusterHttp,
   status: StatusResponse,

@@ -1,7 +1,8 @@
 /** Creates the admin client for Node.js, which can trust a private CA. */
 import { authorizationOf } from "@kqueuey/contract";
-import type { AdminClient } from "../api/admin-types.ts";
+import type { ClusterAdmin } from "../api/admin-types.ts";
 import type { ClientOptions } from "../api/client-types.ts";
+import type { AdminClient } from "../api/deprecated-types.ts";
 import { contained } from "../async/warning.ts";
 import { clusterFetch } from "../connections/cluster-fetch.ts";
 import { checkEndpoints } from "../connections/endpoint.ts";
@@ -37,7 +38,7 @@ const RULES: RulesOf<AdminClientOptions> = {
 /** Creates a client that administers the cluster that the environment names. See {@link createClient}. */
 export function createAdminClient(
   given?: Omit<AdminClientOptions, "endpoints"> & { readonly endpoints?: never },
-): Required<AdminClient>;
+): ClusterAdmin;
 /**
  * Creates a client that administers the cluster at `endpoints`. It needs no closing. Throws `INVALID_ARGUMENT` for
  * invalid options.
@@ -48,8 +49,13 @@ export function createAdminClient(
  * const admin = createAdminClient({ endpoints: ["http://127.0.0.1:9324"] });
  * ```
  */
+export function createAdminClient(given: AdminClientOptions): ClusterAdmin;
+/**
+ * `ReturnType` and mocking libraries use this last overload, so existing test doubles need no further members.
+ * @hidden
+ */
 export function createAdminClient(given: AdminClientOptions): Required<AdminClient>;
-export function createAdminClient(given: Partial<AdminClientOptions> = {}): Required<AdminClient> {
+export function createAdminClient(given: Partial<AdminClientOptions> = {}): ClusterAdmin {
   const options = checkOptions("createAdminClient", withEnvironment(given), RULES);
   const { accessKey, onWaiting } = options;
   checkAccessKey(accessKey);

@@ -3,14 +3,14 @@ import { type AddressInfo, Socket } from "node:net";
 import os from "node:os";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { type WebSocket, WebSocketServer } from "ws";
-import type { Client } from "../api/client-types.ts";
+import type { ClusterClient } from "../api/client-types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster, type TestCluster } from "../testing/index.ts";
 import { webSocketTransport } from "./websocket-transport.ts";
 
 let cluster: TestCluster;
 let server: WebSocketServer;
-let client: Client;
+let client: ClusterClient;
 const sockets = new Set<WebSocket>();
 
 /** Connects a real WebSocket to the test node. */

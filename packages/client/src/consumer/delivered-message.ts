@@ -6,8 +6,8 @@ import type { Timers } from "../api/transport.ts";
 import type {
   CallOptions,
   ExtendOptions,
-  Message,
   ReceiptOutcome,
+  ReceivedMessage,
   ReleaseOptions,
 } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
@@ -36,7 +36,7 @@ import type { Receipts } from "./receipts.ts";
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** What a message needs from the queue that it was received from. */
-export interface MessageContext {
+export interface DeliveryContext {
   readonly queue: string;
   readonly receipts: Receipts;
   readonly timers: Timers;
@@ -44,10 +44,12 @@ export interface MessageContext {
   featureLevel(): number;
 }
 
-/** The implementation of `Message`. Members outside that interface are internal to workers and lease tracking. */
-export class DeliveredMessage implements Message, Leased {
+/**
+ * The implementation of `ReceivedMessage`. Members outside that interface are internal to workers and lease tracking.
+ */
+export class DeliveredMessage implements ReceivedMessage, Leased {
   readonly #hot: HotReceivedMessage;
-  readonly #context: MessageContext;
+  readonly #context: DeliveryContext;
   /** The copy of the body that a handler was given. */
   #ownBody: Uint8Array | undefined;
   #attributes: AttributeRecord | undefined;
@@ -70,7 +72,7 @@ export class DeliveredMessage implements Message, Leased {
   #onSettled: (isDeleted: boolean) => void = noop;
 
   /** `respondedMs` is the earliest monotonic time at which the node may have sent the response. */
-  constructor(hot: HotReceivedMessage, context: MessageContext, respondedMs: number) {
+  constructor(hot: HotReceivedMessage, context: DeliveryContext, respondedMs: number) {
     this.#hot = hot;
     this.#context = context;
     this.leaseMs = hot.leaseRemainingMs;
@@ -88,7 +90,7 @@ export class DeliveredMessage implements Message, Leased {
   }
 
   /** Returns the fields that loggers and `JSON.stringify` show. */
-  toJSON(): Pick<Message, "id" | "queue" | "text" | "attributes" | "receiveCount"> {
+  toJSON(): Pick<ReceivedMessage, "id" | "queue" | "text" | "attributes" | "receiveCount"> {
     const { id, queue, text, attributes, receiveCount } = this;
     return { id, queue, text, attributes, receiveCount };
   }
@@ -193,6 +195,16 @@ export class DeliveredMessage implements Message, Leased {
 
   get firstReceivedAtMs(): number {
     return this.#hot.firstReceivedAtMs;
+  }
+
+  get attempt(): number {
+    return this.#hot.receiveCount;
+  }
+
+  /** Programs from before this property existed assign their own `attempt`, so the worker reads `receiveCount`. */
+  set attempt(value: number) {
+    const own = { value, writable: true, enumerable: true, configurable: true };
+    Object.defineProperty(this, "attempt", own);
   }
 
   get receiveCount(): number {

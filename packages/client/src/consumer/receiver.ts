@@ -14,7 +14,7 @@ import type { ReceiveOptions } from "../api/types.ts";
 import type { Call } from "../rpc/call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
-import { DeliveredMessage, type MessageContext } from "./delivered-message.ts";
+import { DeliveredMessage, type DeliveryContext } from "./delivered-message.ts";
 import { unpackMessages } from "./packed-message.ts";
 import { SharedPolls } from "./shared-polls.ts";
 
@@ -33,7 +33,7 @@ export type Pacing = "limited" | "prioritized" | "free";
 
 /** Implements `receive` for one queue. */
 export class Receiver {
-  readonly #context: MessageContext;
+  readonly #context: DeliveryContext;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
   /** Shared polls by visibility timeout. The key undefined stands for the queue's default. */
@@ -44,7 +44,7 @@ export class Receiver {
   #whenDrained: (() => void)[] = [];
   #pacing: Pacing = "free";
 
-  constructor(context: MessageContext, rpc: RpcClient, ids: RequestIds) {
+  constructor(context: DeliveryContext, rpc: RpcClient, ids: RequestIds) {
     this.#context = context;
     this.#rpc = rpc;
     this.#ids = ids;

@@ -31,7 +31,7 @@ import { warnUnknownOptions } from "../validation/unknown-options.ts";
 const CANCEL_RULES: RulesOf<CancelOptions> = { ...CALL_RULES, running: oneOf(true, false) };
 const UNCHANGED = ["in_flight", "moving", "gone"] as const;
 
-/** Implements `JobQueue.cancel`. */
+/** Implements `QueueHandle.cancel`. */
 export async function cancelMessage(
   calls: QueueCalls,
   target: MessageTarget | KeyTarget,
@@ -51,7 +51,7 @@ export async function cancelMessage(
   return knownOutcome(outcome, ["cancelled", ...UNCHANGED]);
 }
 
-/** Implements `JobQueue.reschedule`. */
+/** Implements `QueueHandle.reschedule`. */
 export async function rescheduleMessage(
   calls: QueueCalls,
   target: MessageTarget | KeyTarget,
@@ -73,7 +73,7 @@ export async function rescheduleMessage(
   return knownOutcome(response.outcome, ["rescheduled", "dead_letter", ...UNCHANGED]);
 }
 
-/** Implements `JobQueue.retry`. */
+/** Implements `QueueHandle.retry`. */
 export async function retryMessage(
   calls: QueueCalls,
   messageId: string,

@@ -1,10 +1,10 @@
 /** Tests that automatically batched sends fail only for reasons that apply to them alone. */
 import { expect, test } from "vitest";
 import { startJobCluster, textsIn } from "../../test/job-cluster.ts";
-import type { JobQueue, NewMessage } from "../index.ts";
+import type { NewMessage, QueueHandle } from "../index.ts";
 
 /** Sends the messages concurrently, and returns "ok" or the error code for each. */
-function outcomesOf(queue: JobQueue, messages: readonly NewMessage[]): Promise<unknown[]> {
+function outcomesOf(queue: QueueHandle, messages: readonly NewMessage[]): Promise<unknown[]> {
   return Promise.all(
     messages.map((message) =>
       queue.send(message).then(

@@ -56,7 +56,7 @@ const LIST: RulesOf<ListSchedulesOptions> = {
   limit: integerInRange(JOB_LIMITS.scheduleListLimit),
 };
 
-/** Implements the schedule methods of `JobQueue`. */
+/** Implements the schedule methods of `QueueHandle`. */
 export class Schedules {
   readonly #calls: QueueCalls;
 

@@ -1,8 +1,6 @@
 /** Parses the durations that tests pass to the test cluster. */
 import { KQueueyError } from "@kqueuey/contract";
-
-/** A number of milliseconds, or a string with a unit: `"500ms"`, `"31s"`, `"5m"`, `"12h"` or `"4d"`. */
-export type Duration = number | `${number}${"ms" | "s" | "m" | "h" | "d"}`;
+import type { Duration } from "../api/test-cluster-types.ts";
 
 const UNITS: Readonly<Record<string, number>> = {
   ms: 1,

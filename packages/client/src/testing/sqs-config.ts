@@ -2,50 +2,13 @@
 
 import { KQueueyError } from "@kqueuey/contract";
 import type { MemoryEndpoints, PlainRequest, PlainResponse } from "@kqueuey/server/testing";
+import type {
+  SdkRequest,
+  SdkResponse,
+  SdkSignal,
+  SqsClientConfig,
+} from "../api/test-cluster-types.ts";
 import { noop } from "../async/noop.ts";
-
-/** A request as the AWS SDK passes it to a request handler. */
-export interface SdkRequest {
-  readonly method: string;
-  readonly protocol: string;
-  readonly hostname: string;
-  readonly port?: number | undefined;
-  readonly path: string;
-  readonly query?: Readonly<Record<string, string | string[] | null>> | undefined;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly body?: unknown;
-}
-
-/** A response as the AWS SDK expects it from a request handler. */
-export interface SdkResponse {
-  readonly statusCode: number;
-  readonly headers: Record<string, string>;
-  readonly body: Uint8Array;
-}
-
-/** Any abort signal that the AWS SDK accepts. */
-export interface SdkSignal {
-  readonly aborted: boolean;
-}
-
-/** A replacement for the AWS SDK's HTTP request handler. */
-export interface SdkRequestHandler {
-  handle(
-    request: SdkRequest,
-    options?: { readonly abortSignal?: SdkSignal },
-  ): Promise<{ response: SdkResponse }>;
-  updateHttpClientConfig(): void;
-  httpHandlerConfigs(): Record<string, never>;
-  destroy(): void;
-}
-
-/** The configuration to pass to `new SQSClient(…)` or `new SNSClient(…)` of the AWS SDK. */
-export interface SqsClientConfig {
-  readonly endpoint: string;
-  readonly region: string;
-  readonly credentials: { readonly accessKeyId: string; readonly secretAccessKey: string };
-  readonly requestHandler: SdkRequestHandler;
-}
 
 /** Builds the SDK configuration. `onActivity` is called at the start and end of each request, for the virtual clock. */
 export function sqsConfig(

@@ -4,14 +4,16 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
-import type { ClientOptions, JobClient } from "../api/client-types.ts";
+import type { ClientOptions, ClusterClient } from "../api/client-types.ts";
+import type { LocalCluster } from "../api/deprecated-types.ts";
+import type { Duration, InProcessCluster, SqsClientConfig } from "../api/test-cluster-types.ts";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { createClient } from "../client.ts";
 import { streamUrl } from "../connections/endpoint.ts";
 import { ClusterTime } from "./cluster-time.ts";
-import { type Duration, durationMs } from "./duration.ts";
+import { durationMs } from "./duration.ts";
 import { deterministicRandom, failedSocket, warnOfServerFault } from "./memory-transport.ts";
-import { type SqsClientConfig, sqsConfig } from "./sqs-config.ts";
+import { sqsConfig } from "./sqs-config.ts";
 
 /** Options of {@link startTestCluster}. */
 export interface StartTestClusterOptions {
@@ -43,42 +45,6 @@ export interface TestFaults {
 }
 
 /**
- * A cluster of real nodes that runs in this process, from {@link startTestCluster}. `C` is the type of its clients.
- * Write `LocalCluster<Required<JobClient>>` in tests that use topics.
- */
-export interface LocalCluster<C extends JobClient = JobClient> extends AsyncDisposable {
-  /** Creates a client that uses this cluster and its clock. `stop` closes it. */
-  client(options?: Omit<ClientOptions, "endpoints" | "transport">): C;
-  /** The endpoints to pass to your own `createClient({ endpoints, transport })`. */
-  readonly endpoints: readonly string[];
-  /** The transport to pass to your own `createClient({ endpoints, transport })`. */
-  readonly transport: Transport;
-  /** The configuration for an AWS SDK client that needs no network: `new SQSClient(kq.sqs)`, or an `SNSClient`. */
-  readonly sqs: SqsClientConfig;
-  /** Returns the time on the cluster's clock. */
-  now(): Date;
-  /**
-   * Advances the clock, as in `advance("31s")`. When it resolves, everything that was due has happened in order,
-   * including lease expiries, retries and the ends of long polls.
-   */
-  advance(time: Duration): Promise<void>;
-  /**
-   * Advances the clock until `condition` is true. Rejects with `DEADLINE_EXCEEDED` if that takes longer than `within`
-   * on the cluster's clock. Default: one hour.
-   */
-  until(condition: () => boolean | Promise<boolean>, within?: Duration): Promise<void>;
-  /**
-   * Crashes the leader, so that every queue fails over. When this resolves, other nodes lead, the clock has advanced by
-   * the length of the election, and the old leader has restarted from its disk. A single-node cluster just restarts.
-   */
-  killLeader(): Promise<void>;
-  /** The last 1,000 faults and restarts, with timestamps from the cluster's clock. Include them in failure messages. */
-  readonly history: readonly string[];
-  /** Closes the clients that `client` created and stops the cluster. */
-  stop(): Promise<void>;
-}
-
-/**
  * Starts a cluster in this process. It runs the code of a production node with an in-memory network and disks and a
  * virtual clock, and has a leader when the promise resolves.
  *
@@ -93,18 +59,19 @@ export interface LocalCluster<C extends JobClient = JobClient> extends AsyncDisp
  * await kq.advance("31s"); // The lease expires.
  * await kq.killLeader();
  * const [again] = await client.queue("orders").receive();
- * console.log(again?.receiveCount); // 2
+ * console.log(again?.attempt); // 2
  * await kq.stop();
  * ```
  */
-export function startTestCluster(
-  options?: StartTestClusterOptions,
-): Promise<LocalCluster<Required<JobClient>>>;
-/** The same function. `ReturnType` and mocking libraries use this last overload, so a test double needs no topics. */
+export function startTestCluster(options?: StartTestClusterOptions): Promise<InProcessCluster>;
+/**
+ * `ReturnType` and mocking libraries use this last overload, so existing test doubles need no further members.
+ * @hidden
+ */
 export function startTestCluster(options?: StartTestClusterOptions): Promise<LocalCluster>;
 export async function startTestCluster(
   options: StartTestClusterOptions = {},
-): Promise<LocalCluster<Required<JobClient>>> {
+): Promise<InProcessCluster> {
   return new RunningCluster(options);
 }
 
@@ -117,7 +84,7 @@ const STOP_MS_MAX = 60_000;
 const HISTORY_MAX = 1_000;
 const DAY_MS = 86_400_000;
 
-class RunningCluster implements LocalCluster {
+class RunningCluster implements InProcessCluster {
   readonly endpoints: readonly string[];
   readonly transport: Transport;
   readonly sqs: SqsClientConfig;
@@ -125,7 +92,7 @@ class RunningCluster implements LocalCluster {
   readonly #cluster: MemoryCluster;
   readonly #memoryEndpoints: MemoryEndpoints;
   readonly #time: ClusterTime;
-  readonly #clients = new Set<JobClient>();
+  readonly #clients = new Set<ClusterClient>();
   #stuck = 0;
   /** Whether the cluster has stopped. Later events of its nodes are ignored. */
   #isStopped = false;
@@ -175,7 +142,7 @@ class RunningCluster implements LocalCluster {
     );
   }
 
-  client(options: Omit<ClientOptions, "endpoints" | "transport"> = {}): Required<JobClient> {
+  client(options: Omit<ClientOptions, "endpoints" | "transport"> = {}): ClusterClient {
     const { endpoints, transport } = this;
     const client = createClient({ ...options, endpoints, transport });
     this.#clients.add(client);

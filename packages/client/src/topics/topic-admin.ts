@@ -15,9 +15,9 @@ import type {
   ListTopicsOptions,
   SubscribeOptions,
   SubscriptionPage,
-  Topic,
   TopicAttributes,
   TopicDescription,
+  TopicHandle,
   TopicPage,
   UpdateTopicOptions,
 } from "../api/topic-types.ts";
@@ -115,7 +115,7 @@ export class TopicAdmin {
     topic: string,
     queue: unknown,
     given: SubscribeOptions,
-  ): ReturnType<Topic["subscribe"]> {
+  ): ReturnType<TopicHandle["subscribe"]> {
     const options = checkSettings("subscribe", given, SUBSCRIBE);
     const { filter = "", filterScope = "body", deadLetterQueue, envelope = false } = options;
     const request = {

@@ -1,6 +1,6 @@
 /** The object that `client.topic(name)` returns. All handles of one topic share its producer. */
 import type { NewMessage } from "../api/new-message.ts";
-import type { SubscribeOptions, Topic } from "../api/topic-types.ts";
+import type { SubscribeOptions, TopicHandle } from "../api/topic-types.ts";
 import type { CallOptions, SendBatchOptions, SendBatchResult, Sent } from "../api/types.ts";
 import type { Producer } from "../producer/producer.ts";
 import { serialiseAll, serialiseMessage } from "../producer/typed-messages.ts";
@@ -10,8 +10,8 @@ import type { TopicAdmin } from "./topic-admin.ts";
 
 type QueueOrName = string | { readonly name: string };
 
-/** The implementation of `Topic`, with or without a schema. */
-export class ClientTopic implements Topic {
+/** The implementation of `TopicHandle`, with or without a schema. */
+export class ClientTopic implements TopicHandle {
   readonly name: string;
   readonly #producer: Producer;
   readonly #admin: TopicAdmin;
@@ -38,7 +38,10 @@ export class ClientTopic implements Topic {
     return this.#producer.sendBatch(serialiseAll(this.name, this.#schema, messages), options);
   }
 
-  subscribe(queue: QueueOrName, options: SubscribeOptions = {}): ReturnType<Topic["subscribe"]> {
+  subscribe(
+    queue: QueueOrName,
+    options: SubscribeOptions = {},
+  ): ReturnType<TopicHandle["subscribe"]> {
     return this.#admin.subscribe(this.name, queue, options);
   }
 

@@ -1,7 +1,7 @@
 /** Tracks the handlers that a worker is running, and provides their abort signals. */
 
 import { KQueueyError } from "@kqueuey/contract";
-import type { JobContext } from "../api/queue-handle-types.ts";
+import type { MessageContext } from "../api/queue-handle-types.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
 import type { FollowUps } from "../follow-ups/completion.ts";
@@ -10,7 +10,7 @@ import type { HandlerSpan } from "../tracing/tracing.ts";
 import type { HandlerOutputs } from "./handler-outputs.ts";
 
 /** One running handler and its context. The signal is created on first use, because most handlers never read it. */
-export class ActiveHandler implements JobContext {
+export class ActiveHandler implements MessageContext {
   readonly message: DeliveredMessage;
   /** When the handler started, in monotonic milliseconds. */
   readonly startedMs: number;
@@ -41,11 +41,11 @@ export class ActiveHandler implements JobContext {
   }
 
   /** This and `progress` are getters, so that they can be destructured and cost nothing until they are used. */
-  get send(): JobContext["send"] {
+  get send(): MessageContext["send"] {
     return (queue, message) => this.#outputs.send(this, queue, message);
   }
 
-  get progress(): JobContext["progress"] {
+  get progress(): MessageContext["progress"] {
     return (text) => this.#outputs.progress(this, text);
   }
 

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { startJobCluster, textsIn } from "../../test/job-cluster.ts";
 import { QUEUE_KINDS, sleep, startKindOfQueue } from "../../test/queue-kinds.ts";
-import { DeadLetter, type JobContext, Postpone } from "../index.ts";
+import { DeadLetter, type MessageContext, Postpone } from "../index.ts";
 
 const RUNNING = { running: true };
 
@@ -40,7 +40,7 @@ test.each(QUEUE_KINDS)(
   },
 );
 
-test.each<[string, (context: JobContext) => unknown]>([
+test.each<[string, (context: MessageContext) => unknown]>([
   ["returns", () => undefined],
   ["sends a follow-up message", ({ send }) => send("other", "next")],
   ["postpones the job", () => Promise.reject(new Postpone({ delayMs: 1 }))],

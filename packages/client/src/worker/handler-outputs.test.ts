@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { POSITIVE, startJobCluster, textsIn } from "../../test/job-cluster.ts";
 import { sleep } from "../../test/queue-kinds.ts";
 import { js } from "../../test/untyped.ts";
-import { createClient, type JobContext, type JobHandler, KQueueyError } from "../index.ts";
+import { createClient, KQueueyError, type MessageContext, type MessageHandler } from "../index.ts";
 import { createTestCluster } from "../testing/index.ts";
 
 const ignore = (): void => {};
@@ -74,13 +74,13 @@ describe("follow-up messages and results", () => {
     expect(worker.stats()).toMatchObject({ completed: 1, failed: 0 });
   });
 
-  const tooMany: JobHandler = (_, { send }) => {
+  const tooMany: MessageHandler = (_, { send }) => {
     for (let count = 0; count <= 100; count++) send("other", "x");
   };
-  const tooLarge: JobHandler = (_, { send }) => {
+  const tooLarge: MessageHandler = (_, { send }) => {
     for (let count = 0; count < 5; count++) send("other", new Uint8Array(1_000_000));
   };
-  test.for<[string, JobHandler, string]>([
+  test.for<[string, MessageHandler, string]>([
     ["a missing queue", (_, { send }) => send("missing", "x"), "QUEUE_NOT_FOUND"],
     ["an empty key", (_, { send }) => send("other", { data: 1, key: "" }), "INVALID_ARGUMENT"],
     ["too many messages", tooMany, "INVALID_ARGUMENT"],
@@ -116,7 +116,7 @@ describe("follow-up messages and results", () => {
     const { kq, queue } = await startJobCluster();
     await queue.send("a");
     const errors: unknown[] = [];
-    let kept: JobContext | undefined;
+    let kept: MessageContext | undefined;
     const worker = queue.work(
       async (message, context) => {
         kept = context;

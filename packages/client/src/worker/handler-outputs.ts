@@ -8,7 +8,7 @@ import { offers, warnProgressUnsupported } from "../compatibility/feature-levels
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { truncateFailure } from "../failures/failure-text.ts";
 import { type CompletionOutcome, complete, FollowUps } from "../follow-ups/completion.ts";
-import { QueueHandle } from "../handles/queue-handle.ts";
+import { BaseQueue } from "../handles/base-queue.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
 import { ClientTopic } from "../topics/topic.ts";
 import type { Tracing } from "../tracing/tracing.ts";
@@ -81,9 +81,7 @@ export class HandlerOutputs {
       // A handle may come from another copy of this package, so its class does not identify a topic.
       typeof queue !== "string" && "publishBatch" in queue ? "topic" : "queue",
       typeof queue === "string" ? queue : queue.name,
-      queue instanceof QueueHandle || queue instanceof ClientTopic
-        ? queue.serialise(traced)
-        : traced,
+      queue instanceof BaseQueue || queue instanceof ClientTopic ? queue.serialise(traced) : traced,
     );
   }
 

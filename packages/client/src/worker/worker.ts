@@ -10,7 +10,7 @@
  */
 
 import type { KQueueyError } from "@kqueuey/contract";
-import type { Message, Worker, WorkerStats, WorkOptions } from "../api/types.ts";
+import type { ReceivedMessage, WorkerHandle, WorkerOptions, WorkerStats } from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { CallerContext } from "../async/caller-context.ts";
 import { noop } from "../async/noop.ts";
@@ -56,8 +56,8 @@ export interface WorkerDeps extends LeaseManagerDeps, HandlerOutputsDeps, InFlig
   isClosed(): boolean;
 }
 
-/** The implementation of `Worker`. */
-export class QueueWorker implements Worker {
+/** The implementation of `WorkerHandle`. */
+export class QueueWorker implements WorkerHandle {
   readonly finished: Promise<void>;
   readonly #outputs: HandlerOutputs;
   readonly #settings: WorkerSettings;
@@ -89,7 +89,7 @@ export class QueueWorker implements Worker {
 
   constructor(
     handler: WorkerHandler,
-    options: WorkOptions,
+    options: WorkerOptions,
     deps: WorkerDeps,
     batch?: BatchDefinition,
   ) {
@@ -99,7 +99,7 @@ export class QueueWorker implements Worker {
     const { prefetch, concurrency } = this.#settings;
     this.#prefetchTuner = new PrefetchTuner(prefetch, concurrency, deps.timers.nowMs());
     this.#leases = this.#createLeases();
-    const report = (error: unknown, message: Message): void => this.#report(error, message);
+    const report = (error: unknown, message: ReceivedMessage): void => this.#report(error, message);
     this.#outputs = new HandlerOutputs(deps, this.#leases, report);
     this.#overdue = new OverdueHandlers(concurrency, {
       timers: deps.timers,
@@ -455,7 +455,7 @@ export class QueueWorker implements Worker {
     this.#resume();
   }
 
-  #report(error: unknown, message: Message | undefined): void {
+  #report(error: unknown, message: ReceivedMessage | undefined): void {
     if (this.#shutdown.hasEnded) return;
     this.#context.run(this.#settings.onError, error, message);
   }

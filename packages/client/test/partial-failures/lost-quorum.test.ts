@@ -1,6 +1,6 @@
 /** Tests with the real client that a queue keeps its configuration when it is recovered from a stale replica. */
 import { assert, expect, onTestFinished, test, vi } from "vitest";
-import { createClient, type JobClient } from "../../src/index.ts";
+import { type ClusterClient, createClient } from "../../src/index.ts";
 import { clientUrl, FaultyCluster } from "../../src/testing/faulty-cluster.ts";
 
 const TICK_MS = 2_000;
@@ -59,7 +59,7 @@ async function configureAndRecover(cluster: FaultyCluster, beforeRecovery?: () =
   return cluster.finish(readConfiguration(client));
 }
 
-async function readConfiguration(client: JobClient) {
+async function readConfiguration(client: ClusterClient) {
   const { attributes, available } = await client.describeQueue("jobs");
   const { schedules } = await client.queue("jobs").listSchedules();
   await client.close();

@@ -3,7 +3,7 @@
  * for longer than its lease, and a caller that waits for that job's result. The workload records what they observe.
  */
 import { errorMessage } from "@kqueuey/contract";
-import { type ClientOptions, createClient, type JobClient } from "../../src/index.ts";
+import { type ClientOptions, type ClusterClient, createClient } from "../../src/index.ts";
 import type { FaultyCluster } from "../../src/testing/faulty-cluster.ts";
 
 const SEND_EVERY_MS = 100;
@@ -20,8 +20,8 @@ export type Stage = (typeof STAGES)[number];
 
 /** Runs the traffic, and describes each violation of safety or progress. */
 export class Workload {
-  readonly producer: JobClient;
-  readonly #consumer: JobClient;
+  readonly producer: ClusterClient;
+  readonly #consumer: ClusterClient;
   readonly #cluster: FaultyCluster;
   readonly #events: { stage: Stage; text: string; atMs: number }[] = [];
   readonly #problems: string[] = [];

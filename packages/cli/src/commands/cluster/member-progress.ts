@@ -1,6 +1,6 @@
 /** Waits for a node to join or to be removed, and shows the progress on standard error. */
 import { setTimeout as pause } from "node:timers/promises";
-import type { AdminClient, PlacementPlan, RemovalPlan } from "@kqueuey/client";
+import type { ClusterAdmin, PlacementPlan, RemovalPlan } from "@kqueuey/client";
 import { hasReason, KQueueyError } from "@kqueuey/contract";
 import { adminFor } from "../../cluster/admin-command.ts";
 import { type ClusterOptions, reportWaiting } from "../../cluster/cluster-command.ts";
@@ -15,7 +15,7 @@ const JOIN_GRACE_MS = 10_000;
 /** Reports a joining node's progress until it has joined. Ctrl-C stops waiting but does not cancel the invitation. */
 export async function followJoin(
   context: CliContext,
-  admin: Required<AdminClient>,
+  admin: ClusterAdmin,
   { id, expiresInMs }: { readonly id: number; readonly expiresInMs: number },
 ): Promise<void> {
   const { signal } = context;
@@ -98,7 +98,7 @@ export async function removeAndWait(
 
 /** Polls the plan until `signal` aborts. */
 async function watchPlan(
-  admin: Required<AdminClient>,
+  admin: ClusterAdmin,
   signal: AbortSignal,
   onPlan: (plan: PlacementPlan) => void,
 ): Promise<void> {
@@ -112,7 +112,7 @@ async function watchPlan(
 
 /** Ignores failures, because the plan only adds detail to the progress, and older servers have none. */
 function planIfAvailable(
-  admin: Required<AdminClient>,
+  admin: ClusterAdmin,
   signal: AbortSignal,
 ): Promise<PlacementPlan | undefined> {
   return admin.getPlan({ signal }).catch(() => undefined);

@@ -1,5 +1,5 @@
 /** `kqueuey send`: sends an argument, a file or the lines of standard input. */
-import type { JobClient, NewMessage } from "@kqueuey/client";
+import type { ClusterClient, NewMessage } from "@kqueuey/client";
 import { JOB_LIMITS } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { addDeprecatedFlags } from "../../args/deprecated-flags.ts";
@@ -103,7 +103,7 @@ async function send(
 /** Sends one message, and then waits for its result if the options ask for that. */
 async function sendOne(
   context: CliContext,
-  client: JobClient,
+  client: ClusterClient,
   call: { readonly queue: string; readonly message: NewMessage; readonly options: Options },
 ): Promise<void> {
   const { message, options } = call;

@@ -1,5 +1,5 @@
 /** `kqueuey schedule pause`, `resume`, `run` and `delete`: the commands that act on an existing schedule. */
-import type { CallOptions, JobQueue } from "@kqueuey/client";
+import type { CallOptions, QueueHandle } from "@kqueuey/client";
 import type { Command } from "commander";
 import {
   addClusterOptions,
@@ -15,7 +15,7 @@ interface Control {
   readonly description: string;
   /** Makes the call. `subject` names the schedule and its queue, for the text. */
   run(
-    queue: JobQueue,
+    queue: QueueHandle,
     schedule: { readonly name: string; readonly subject: string },
     options: CallOptions,
   ): Promise<{ readonly json: object; readonly text: string }>;

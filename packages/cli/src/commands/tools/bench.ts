@@ -1,6 +1,6 @@
 /** `kqueuey bench`: a simple load generator that checks a cluster and measures its approximate throughput. */
 import { randomFillSync } from "node:crypto";
-import type { Client, Message, Queue } from "@kqueuey/client";
+import type { ClusterClient, QueueHandle, ReceivedMessage } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { countParser, parseSize } from "../../args/values.ts";
@@ -57,7 +57,7 @@ export function addBench(parent: Command, context: CliContext): void {
 }
 
 interface Run {
-  readonly queue: Queue;
+  readonly queue: QueueHandle;
   readonly options: Options;
   readonly nowMs: () => number;
   readonly signal: AbortSignal;
@@ -73,7 +73,7 @@ interface Run {
   tombstoned: number;
 }
 
-async function bench(context: CliContext, client: Client, options: Options): Promise<void> {
+async function bench(context: CliContext, client: ClusterClient, options: Options): Promise<void> {
   const { created } = await client.createQueue(options.queue, { signal: context.signal });
   if (!created && options.queue !== DEFAULT_QUEUE) {
     await requireEmptyQueue(client, options.queue, context.signal);
@@ -105,7 +105,7 @@ async function bench(context: CliContext, client: Client, options: Options): Pro
 
 /** Throws unless the queue is empty, because the benchmark acknowledges every message that it receives. */
 async function requireEmptyQueue(
-  client: Client,
+  client: ClusterClient,
   queue: string,
   signal: AbortSignal,
 ): Promise<void> {
@@ -179,7 +179,7 @@ async function receiveLoop(run: Run): Promise<void> {
  * Makes one long poll. Returns no messages if the poll is cancelled because the other receive loops have received all
  * messages.
  */
-async function receive(run: Run): Promise<readonly Message[]> {
+async function receive(run: Run): Promise<readonly ReceivedMessage[]> {
   const { allReceived } = run;
   const signal = AbortSignal.any([run.signal, allReceived.signal]);
   try {

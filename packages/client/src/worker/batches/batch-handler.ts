@@ -1,11 +1,8 @@
-/**
- * Wraps a batch handler as a `JobHandler` that a worker recognises. `JobQueue` thus needs no further method, which
- * every test double would have to implement.
- */
+/** Wraps a batch handler as a `MessageHandler` that a worker recognises. */
 
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import type { BatchHandler, BatchHandlerOptions } from "../../api/batch-handler-types.ts";
-import type { JobHandler } from "../../api/queue-handle-types.ts";
+import type { MessageHandler } from "../../api/queue-handle-types.ts";
 import {
   checkOptions,
   integerInRange,
@@ -32,7 +29,7 @@ export interface BatchDefinition {
 }
 
 /**
- * Creates a handler for {@link JobQueue.work} that gets an array of messages. The worker's `concurrency` then counts
+ * Creates a handler for {@link QueueHandle.work} that gets an array of messages. The worker's `concurrency` then counts
  * batches, `handlerTimeoutMs` applies to each call, and `prefetch` has no effect. Pass the result directly to `work`:
  * any other caller, such as a wrapper or a test double, runs batches of one message.
  *
@@ -46,8 +43,11 @@ export interface BatchDefinition {
 export function batchHandler<Data = unknown, Result = unknown>(
   handler: BatchHandler<Data, Result>,
   options?: BatchHandlerOptions,
-): JobHandler<Data, Result>;
-export function batchHandler(handler: BatchHandler, options: BatchHandlerOptions = {}): JobHandler {
+): MessageHandler<Data, Result>;
+export function batchHandler(
+  handler: BatchHandler,
+  options: BatchHandlerOptions = {},
+): MessageHandler {
   if (typeof handler !== "function") {
     throw invalidValue("the handler", handler, "a function, such as async (messages) => { … }");
   }
@@ -57,7 +57,7 @@ export function batchHandler(handler: BatchHandler, options: BatchHandlerOptions
     maxBytes = RELAXED_LIMITS.receiveBytes.max,
   } = checkOptions("batchHandler", options, RULES);
   const definition: BatchDefinition = { handler, maxMessages, maxWaitMs, maxBytes };
-  const handleOne: JobHandler = async (message, job) => {
+  const handleOne: MessageHandler = async (message, job) => {
     const call = { signal: job.signal, isAborted: false, hasEnded: false };
     const marks = new BatchMarks(new Map([[message, job]]), call);
     await handler([message], marks);
@@ -69,6 +69,6 @@ export function batchHandler(handler: BatchHandler, options: BatchHandlerOptions
 }
 
 /** Returns the definition of a handler that `batchHandler` created, and undefined for any other handler. */
-export function batchDefinitionOf(handler: JobHandler): BatchDefinition | undefined {
+export function batchDefinitionOf(handler: MessageHandler): BatchDefinition | undefined {
   return Reflect.get(handler, DEFINITION);
 }

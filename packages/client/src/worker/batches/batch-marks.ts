@@ -2,8 +2,8 @@
 
 import { KQueueyError } from "@kqueuey/contract";
 import type { BatchContext } from "../../api/batch-handler-types.ts";
-import type { JobContext } from "../../api/queue-handle-types.ts";
-import type { Message } from "../../api/types.ts";
+import type { MessageContext } from "../../api/queue-handle-types.ts";
+import type { ReceivedMessage } from "../../api/types.ts";
 import { invalidValue } from "../../validation/arguments.ts";
 
 /** The failure of one message. */
@@ -22,12 +22,12 @@ interface Call {
 
 /** The implementation of `BatchContext`. Its functions are properties, so that they can be destructured. */
 export class BatchMarks implements BatchContext {
-  readonly failures: Map<Message, Failure> = new Map();
-  readonly results: Map<Message, unknown> = new Map();
-  readonly #jobs: ReadonlyMap<Message, JobContext>;
+  readonly failures: Map<ReceivedMessage, Failure> = new Map();
+  readonly results: Map<ReceivedMessage, unknown> = new Map();
+  readonly #jobs: ReadonlyMap<ReceivedMessage, MessageContext>;
   readonly #call: Call;
 
-  constructor(jobs: ReadonlyMap<Message, JobContext>, call: Call) {
+  constructor(jobs: ReadonlyMap<ReceivedMessage, MessageContext>, call: Call) {
     this.#jobs = jobs;
     this.#call = call;
   }
@@ -55,7 +55,7 @@ export class BatchMarks implements BatchContext {
   readonly job: BatchContext["job"] = (message) => {
     const job = this.#jobOf("job", message);
     const call = this.#call;
-    const send: JobContext["send"] = (target, followUp) => {
+    const send: MessageContext["send"] = (target, followUp) => {
       this.#checkChange("job(message).send", message);
       job.send(target, followUp);
     };
@@ -68,14 +68,14 @@ export class BatchMarks implements BatchContext {
     };
   };
 
-  #checkChange(method: string, message: Message): void {
+  #checkChange(method: string, message: ReceivedMessage): void {
     this.#jobOf(method, message);
     if (!this.#call.hasEnded) return;
     const text = `batch.${method} was called after the handler had ended: await the work that calls it`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
 
-  #jobOf(method: string, message: Message): JobContext {
+  #jobOf(method: string, message: ReceivedMessage): MessageContext {
     const job = this.#jobs.get(message);
     if (job !== undefined) return job;
     const expected = "one of the messages that the handler was called with";

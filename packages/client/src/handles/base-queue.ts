@@ -45,22 +45,22 @@ const COMPLETION: RulesOf<Completion> = {
 };
 
 /** The objects that execute the calls of one queue. */
-export interface QueueHandleDeps {
+export interface BaseQueueDeps {
   readonly calls: QueueCalls;
   readonly results: Results;
   readonly schedules: Schedules;
 }
 
 /** The base class of queue handles. The subclass decides how messages are validated and sent. */
-export abstract class QueueHandle {
-  readonly #deps: QueueHandleDeps;
+export abstract class BaseQueue {
+  readonly #deps: BaseQueueDeps;
 
-  constructor(deps: QueueHandleDeps) {
+  constructor(deps: BaseQueueDeps) {
     this.#deps = deps;
   }
 
   /** Returns the collaborators of a handle, so that another handle for the same queue can share them. */
-  protected static depsOf(handle: QueueHandle): QueueHandleDeps {
+  protected static depsOf(handle: BaseQueue): BaseQueueDeps {
     return handle.#deps;
   }
 
