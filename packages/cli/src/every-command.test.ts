@@ -1,5 +1,6 @@
 /** Tests the conventions that every command must follow, and the lazily loaded server commands. */
 import { describe, expect, it } from "vitest";
+import { visibleDescendants, visibleSubcommands } from "./args/command-tree.ts";
 import { pathOf } from "./args/reorder.ts";
 import { buildFullProgram } from "./program.ts";
 import { cliContext, runCommand } from "./testing/command-line.ts";
@@ -8,7 +9,7 @@ const program = await buildFullProgram(cliContext());
 const commands = [program, ...program.commands.flatMap((each) => [each, ...each.commands])];
 
 describe("every command", () => {
-  it.each(commands.map((each) => [pathOf(each).join(" ")]))(
+  it.each([program, ...visibleDescendants(program)].map((each) => [pathOf(each).join(" ")]))(
     "the help of `kqueuey %s` has examples",
     async (path) => {
       const { code, out } = await runCommand([...path.split(" ").filter(Boolean), "--help"]);
@@ -39,6 +40,45 @@ describe("every command", () => {
       }
     }
     expect(kinds.size).toBeGreaterThan(50);
+  });
+});
+
+describe("the command tree", () => {
+  it("the help puts every command into a section, and starts with the everyday commands", async () => {
+    const { out } = await runCommand(["--help"]);
+    expect(out.match(/^\S.*:$/gm)?.slice(0, 2)).toEqual(["Options:", "Everyday commands:"]);
+    expect(out).not.toMatch(/^Commands:/m);
+  });
+
+  it.each([
+    ["ls", "list"],
+    ["info", "show"],
+    ["rm", "delete"],
+    ["rm", "remove"],
+  ])("%s works wherever %s does", async (alias, verb) => {
+    const paths = commands.filter((each) => each.name() === verb).map(pathOf);
+    expect(paths.length).toBeGreaterThan(1);
+    for (const path of paths) {
+      const { out } = await runCommand([...path.slice(0, -1), alias, "--help"]);
+      expect(out).toContain(`Usage: kqueuey ${path.join(" ")} `);
+    }
+  });
+
+  it("no help page or completion shows an alias or a hidden command", async () => {
+    const visible = [program, ...visibleDescendants(program)];
+    const hidden = commands.filter((each) => !visible.includes(each));
+    const names = [
+      ...hidden.map((each) => `kqueuey ${pathOf(each).join(" ")}`),
+      ...commands.flatMap((each) => each.aliases().map((alias) => `${each.name()}\\|${alias}`)),
+    ];
+    for (const command of visible) {
+      const path = pathOf(command);
+      const help = await runCommand([...path, "--help"]);
+      expect(help.out).not.toMatch(new RegExp(`(${names.join("|")})\\b`));
+      if (command.commands.length === 0) continue;
+      const { out } = await runCommand(["complete", "fish", "--", ...path, ""]);
+      expect(out.match(/^\S+/gm)).toEqual(visibleSubcommands(command).map((each) => each.name()));
+    }
   });
 });
 

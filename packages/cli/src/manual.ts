@@ -1,5 +1,6 @@
 /** Generates the command and exit code tables of docs/api/cli.md from the command definitions. */
 import type { Command } from "commander";
+import { visibleDescendants } from "./args/command-tree.ts";
 import { pathOf } from "./args/reorder.ts";
 import type { CliContext } from "./environment.ts";
 import { EXIT_CODES } from "./errors/exit-code.ts";
@@ -45,9 +46,7 @@ function commandTable(program: Command): string {
 
 /** Returns the visible leaf commands. */
 function commandsOf(command: Command): readonly Command[] {
-  const below = command.createHelp().visibleCommands(command);
-  const own = below.filter((each) => each.name() !== "help");
-  return own.length === 0 ? [command] : own.flatMap(commandsOf);
+  return visibleDescendants(command).filter(({ commands }) => commands.length === 0);
 }
 
 function exitCodeTable(): string {

@@ -1,5 +1,7 @@
 /** Builds the command tree and runs one command line. */
 import { Command } from "commander";
+import { addShortVerbs } from "./args/command-tree.ts";
+import { assignHelpSections, HELP_LAYOUT } from "./args/help-layout.ts";
 import { type ReorderedArguments, reorderArguments } from "./args/reorder.ts";
 import { exampleText } from "./cluster/cluster-command.ts";
 import { addClusterLost } from "./commands/cluster/lost.ts";
@@ -121,6 +123,7 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
     .enablePositionalOptions()
     .exitOverride()
     .configureOutput({ writeOut: context.out, writeErr: context.err, outputError: () => undefined })
+    .configureHelp(HELP_LAYOUT)
     .showSuggestionAfterError()
     .addHelpText(
       "after",
@@ -138,7 +141,7 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
   }
   const queue = program
     .command("queue")
-    .summary("create, list, show, set, delete, purge, pause, redrive queues")
+    .summary("create, inspect, change and delete queues")
     .addHelpText("after", exampleText(["kqueuey queue create orders", "kqueuey queue list"]));
   for (const add of [
     addQueueCreate,
@@ -162,6 +165,8 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
   );
   addVersion(program, context);
   addStatefulSet(program, context);
+  addShortVerbs(program);
+  assignHelpSections(program);
   return program;
 }
 
@@ -177,7 +182,7 @@ function addDlq(program: Command, context: CliContext): void {
 function addMessage(program: Command, context: CliContext): void {
   const message = program
     .command("message")
-    .summary("inspect, cancel, reschedule and retry messages; show results")
+    .summary("inspect, cancel and reschedule messages; show results")
     .addHelpText("after", exampleText(["kqueuey message peek orders"]));
   for (const add of [
     addMessagePeek,
@@ -258,7 +263,7 @@ function addCluster(program: Command, context: CliContext): void {
 function addKeys(program: Command, context: CliContext): void {
   const key = program
     .command("key")
-    .summary("create, list, show, rotate, revoke access keys")
+    .summary("manage access keys and their rights")
     .addHelpText(
       "after",
       exampleText(['kqueuey key create shop --allow "send:orders-*"', "kqueuey key list"]),

@@ -15,7 +15,7 @@ describe("usage messages", () => {
   it.each<readonly [line: string, expected: string]>([
     ["snd q hi", "unknown command 'snd'\n(Did you mean send?)"],
     ["consume q", "unknown command 'consume'\n  Did you mean kqueuey receive?"],
-    ["queue rm q", "unknown command 'rm'\n  Did you mean kqueuey queue delete?"],
+    ["queue drop q", "unknown command 'drop'\n  Did you mean kqueuey queue delete?"],
     [
       "create q",
       "unknown command 'create'\n  Did you mean kqueuey queue create or kqueuey topic create or kqueuey key create or kqueuey context add?",

@@ -1,33 +1,17 @@
 /** Rewrites Commander's parse errors into usage messages, with suggestions for mistyped commands. */
 import type { Command, CommanderError } from "commander";
-import { pathOf } from "./reorder.ts";
-
-/** Groups of equivalent verbs, so that a verb from another tool suggests the matching command here. */
-const SYNONYMS: readonly (readonly string[])[] = [
-  ["list", "ls"],
-  ["create", "add", "new", "make"],
-  ["delete", "remove", "rm", "del", "drop"],
-  ["show", "describe", "info", "get"],
-  ["set", "update", "edit", "change"],
-  ["purge", "clear", "empty", "discard"],
-  ["redrive", "move", "replay"],
-  ["send", "push", "enqueue", "produce"],
-  ["receive", "consume", "pull", "pop", "read"],
-  ["status", "nodes", "health"],
-  ["dev", "start", "up", "run"],
-  ["serve", "server"],
-];
+import { usageLineOf } from "./help-layout.ts";
+import { suggestCommand, suggestFlag } from "./suggestions.ts";
 
 /** Returns the usage message, without the program name and the final newline. `command` is the invoked command. */
 export function usageMessageOf(error: CommanderError, program: Command, command: Command): string {
   const text = error.message.replace(/^error: /, "");
   const [, word] = /^unknown command '(.*?)'/s.exec(text) ?? [];
-  if (word !== undefined) {
-    const suggestions = suggestCommands(word, program, command);
-    return suggestions.length === 0
-      ? text
-      : `unknown command '${word}'\n  Did you mean ${listOf(suggestions)}?`;
-  }
+  if (word !== undefined)
+    return `unknown command '${word}'${suggestCommand(word, program, command)}`;
+  const [, flag, similar = ""] = /^unknown option '(.*)'\n\((.*)\)$/s.exec(text) ?? [];
+  if (flag !== undefined)
+    return `unknown option '${flag}'${suggestFlag(flag, similar.match(/--[\w-]+/g) ?? [])}`;
   if (error.code === "commander.excessArguments") {
     const { length } = command.registeredArguments;
     const hint = length === 0 ? "" : ": quote text that contains spaces";
@@ -51,19 +35,5 @@ function longOf(flags: string): string {
 }
 
 function usageOf(command: Command): string {
-  return `\n  Usage: ${["kqueuey", ...pathOf(command), command.usage()].join(" ")}`;
-}
-
-function listOf(commands: readonly Command[]): string {
-  return commands.map((each) => `kqueuey ${pathOf(each).join(" ")}`).join(" or ");
-}
-
-/** Finds commands named `word` or a synonym: among the subcommands of `command` first, otherwise anywhere. */
-function suggestCommands(word: string, program: Command, command: Command): readonly Command[] {
-  const names = SYNONYMS.find((group) => group.includes(word)) ?? [word];
-  const named = (below: readonly Command[]): readonly Command[] =>
-    below.filter((each) => names.includes(each.name()));
-  const here = named(command.commands);
-  if (here.length > 0) return here;
-  return named(program.commands.flatMap((each) => [each, ...each.commands]));
+  return `\n  Usage: ${usageLineOf(command)}`;
 }

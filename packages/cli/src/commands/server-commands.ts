@@ -12,7 +12,7 @@ export interface ServerCommand {
   readonly load: () => Promise<AddCommand>;
 }
 
-/** In the order in which the help lists them. */
+/** All commands that are loaded on demand. */
 export const SERVER_COMMANDS: readonly ServerCommand[] = [
   {
     name: "serve",

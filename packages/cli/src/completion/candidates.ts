@@ -3,6 +3,7 @@
  * determines its kind: for example, `<queue>` completes to the name of an existing queue.
  */
 import type { Command, Option } from "commander";
+import { visibleSubcommands } from "../args/command-tree.ts";
 import { optionsByFlag, reorderArguments } from "../args/reorder.ts";
 
 /** One entry of the completion menu. */
@@ -95,10 +96,10 @@ function startsWith(text: string): (candidate: Candidate) => boolean {
 }
 
 function commandsOf(command: Command): readonly Candidate[] {
-  return command
-    .createHelp()
-    .visibleCommands(command)
-    .map((each) => ({ value: each.name(), description: each.summary() || each.description() }));
+  return visibleSubcommands(command).map((each) => ({
+    value: each.name(),
+    description: each.summary() || each.description(),
+  }));
 }
 
 function optionsOf(command: Command): readonly Candidate[] {

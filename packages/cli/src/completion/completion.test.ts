@@ -23,7 +23,7 @@ describe("completion", () => {
   it.each<readonly [typed: string, expected: readonly string[]]>([
     ["que", ["queue"]],
     ["--json queue sh", ["show"]],
-    ["queue redrive --f", ["--follow"]],
+    ["dlq redrive --f", ["--follow"]],
     ["queue create q --deduplication-scope ", ["queue", "messageGroup"]],
     ["completion ", ["bash", "zsh", "fish"]],
     // Queue names complete wherever a command takes an existing queue.
@@ -31,8 +31,8 @@ describe("completion", () => {
     ["poll ", ["late", "orders"]],
     ["poll --max 3 o", ["orders"]],
     ["-e h:1 queue show l", ["late"]],
-    ["queue redrive late --to ", ["late", "orders"]],
-    ["queue redrive late --to=o", ["--to=orders"]],
+    ["dlq redrive late --to ", ["late", "orders"]],
+    ["dlq redrive late --to=o", ["--to=orders"]],
     // New names, message bodies and receipts have no completions.
     ["queue create ", []],
     ["send orders ", []],
@@ -58,7 +58,7 @@ describe("completion", () => {
 
   it("candidates are printed in each shell's format", async () => {
     const t = await withQueues();
-    const line = "A=1 kqueuey queue redrive 'late' --to=o";
+    const line = "A=1 kqueuey dlq redrive 'late' --to=o";
     expect((await t.run("complete", "bash", "--", line)).out).toBe("orders\n");
     expect((await t.run("complete", "bash", "--", "kqueuey poll ")).out).toBe("late\norders\n");
     expect((await t.run("complete", "zsh", "--", "rece")).out).toBe("receive:receive messages\n");

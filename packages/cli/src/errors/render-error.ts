@@ -32,10 +32,10 @@ const NEXT_STEPS: Partial<Readonly<Record<ErrorCode, string>>> = {
 };
 
 /** Renders the error and the next step, plus the correlation id if there is one to search the logs for. */
-export function renderError(error: KQueueyError): string {
+export function renderError(error: KQueueyError, nextStep?: string): string {
   // The general advice about clusters does not apply to an error from a backup repository or to a TLS error.
   const isSpecific = (error.details["place"] ?? error.details["tls"]) !== undefined;
-  const step = isSpecific ? "" : (NEXT_STEPS[error.code] ?? ERRORS[error.code].doc);
+  const step = isSpecific ? "" : (nextStep ?? NEXT_STEPS[error.code] ?? ERRORS[error.code].doc);
   const next = step === "" ? "" : `\n  ${step}`;
   const { requestId } = error.details;
   const logHint =

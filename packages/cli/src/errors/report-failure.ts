@@ -8,6 +8,7 @@ import { errorToJson, renderJson } from "../render/json.ts";
 import { CommandExit, EXIT_CODE, exitCodeOf } from "./exit-code.ts";
 import { withFlagNames } from "./field-to-flag.ts";
 import { renderError } from "./render-error.ts";
+import { nameHintFor } from "./similar-name.ts";
 
 /** The parsed invocation that failed. */
 export interface Invocation {
@@ -54,8 +55,11 @@ export function reportFailure(context: CliContext, error: unknown, invocation: I
   const { code, message, details } = known;
   // Configuration errors keep their key names, because the setting may come from a file.
   const text = code === "CONFIG_INVALID" ? message : withFlagNames(message, command);
-  const reported = new KQueueyError(code, text, { details });
-  context.err(invocation.json ? renderJson(errorToJson(reported)) : renderError(reported));
+  const hint = nameHintFor(known, command);
+  const reported = new KQueueyError(code, hint?.message ?? text, { details });
+  context.err(
+    invocation.json ? renderJson(errorToJson(reported)) : renderError(reported, hint?.nextStep),
+  );
   return exitCodeOf(code);
 }
 

@@ -45,6 +45,10 @@ const PER_MESSAGE_ERRORS: ReadonlySet<ErrorCode> = new Set([
   "INVALID_MESSAGE",
   "MESSAGE_TOO_LARGE",
 ]);
+const MISSING_TARGET_ERRORS: ReadonlySet<ErrorCode> = new Set([
+  "QUEUE_NOT_FOUND",
+  "TOPIC_NOT_FOUND",
+]);
 
 /** Sends the lines in batches, then prints the totals and any failures. */
 export async function sendLines(context: CliContext, call: LinesCall): Promise<void> {
@@ -81,6 +85,8 @@ export async function sendLines(context: CliContext, call: LinesCall): Promise<v
     const what = reader.line === 0 ? "was empty" : `had no lines to ${call.verb}`;
     context.err(`kqueuey: standard input ${what}\n`);
   }
+  // If the target never existed, there is nothing to resume, and the usual report can suggest the right name.
+  if (stop?.index === 0 && MISSING_TARGET_ERRORS.has(stop.error.code)) throw stop.error;
   if (failures.length > 0) throw reportFailures(context, { failures, stop, reader, done });
 }
 
