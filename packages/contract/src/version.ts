@@ -108,7 +108,8 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 18,
-    schemas: "ae49db2499db5139",
-    summary: "Request ids for pausing and resuming a queue, postponements in explanations.",
+    schemas: "b868a0f8f41a1393",
+    summary:
+      "Request ids for pausing and resuming a queue, postponements in explanations, the search across queues.",
   },
 ];

@@ -4,7 +4,7 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
-import type { ExplainMessageRequestSchema, ExplainMessageResponseSchema, PeekMessagesRequestSchema, PeekMessagesResponseSchema } from "./look_pb.ts";
+import type { ExplainMessageRequestSchema, ExplainMessageResponseSchema, PeekedMessage, PeekMessagesRequestSchema, PeekMessagesResponseSchema } from "./look_pb.ts";
 import { file_kqueuey_v1_look } from "./look_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/inspect.proto.
  */
 export const file_kqueuey_v1_inspect: GenFile = /*@__PURE__*/
-  fileDesc("ChhrcXVldWV5L3YxL2luc3BlY3QucHJvdG8SCmtxdWV1ZXkudjEijgEKFUxpc3RRdWV1ZVN0YXRzUmVxdWVzdBIOCgZzZWFyY2gYASABKAkSDAoEc29ydBgCIAEoCRISCgpkZXNjZW5kaW5nGAMgASgIEg4KBm9mZnNldBgEIAEoDRINCgVsaW1pdBgFIAEoDRIOCgZxdWV1ZXMYBiADKAkSFAoMb21pdF9tYW5hZ2VkGAcgASgIIosBChZMaXN0UXVldWVTdGF0c1Jlc3BvbnNlEiYKBnF1ZXVlcxgBIAMoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxINCgVmb3VuZBgCIAEoDRIlCgV0b3RhbBgDIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxITCgtxdWV1ZV9jb3VudBgEIAEoDSK5AwoKUXVldWVTdGF0cxINCgVxdWV1ZRgBIAEoCRIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIYChByZWNlaXZlc193YWl0aW5nGAkgASgNEhEKCWlzX3BhdXNlZBgKIAEoCBIeChFkZWFkX2xldHRlcl9xdWV1ZRgLIAEoCUgAiAEBEg8KB2V4cGlyZWQYDCABKAQSHwoSbGFzdF9leHBpcmVkX2F0X21zGA0gASgESAGIAQESGQoRZmFpbGVkX3Blcl9zZWNvbmQYDiABKAESFAoMZGVhZF9sZXR0ZXJzGA8gASgNEg8KB3dvcmtlcnMYECABKA0SEgoKbGltaXRlZF9ieRgRIAEoCUIUChJfZGVhZF9sZXR0ZXJfcXVldWVCFQoTX2xhc3RfZXhwaXJlZF9hdF9tcyInChZHZXRRdWV1ZUhpc3RvcnlSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJIkMKF0dldFF1ZXVlSGlzdG9yeVJlc3BvbnNlEigKB3NhbXBsZXMYASADKAsyFy5rcXVldWV5LnYxLlF1ZXVlU2FtcGxlItMBCgtRdWV1ZVNhbXBsZRINCgVhdF9tcxgBIAEoBBIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIZChFmYWlsZWRfcGVyX3NlY29uZBgJIAEoASI7ChhMaXN0TWVzc2FnZUdyb3Vwc1JlcXVlc3QSDQoFcXVldWUYASABKAkSEAoIZ3JvdXBfaWQYAiABKAkiVwoZTGlzdE1lc3NhZ2VHcm91cHNSZXNwb25zZRIoCgZncm91cHMYASADKAsyGC5rcXVldWV5LnYxLk1lc3NhZ2VHcm91cBIQCghoYXNfbW9yZRgCIAEoCCKFAQoMTWVzc2FnZUdyb3VwEhAKCGdyb3VwX2lkGAEgASgJEhAKCG1lc3NhZ2VzGAIgASgNEhEKCWluX2ZsaWdodBgDIAEoDRISCgpsaW1pdGVkX2J5GAQgASgJEhkKDHJlbWFpbmluZ19tcxgFIAEoBEgAiAEBQg8KDV9yZW1haW5pbmdfbXMyrwQKDkluc3BlY3RTZXJ2aWNlElEKDFBlZWtNZXNzYWdlcxIfLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVxdWVzdBogLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVzcG9uc2USVwoORXhwbGFpbk1lc3NhZ2USIS5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVxdWVzdBoiLmtxdWV1ZXkudjEuRXhwbGFpbk1lc3NhZ2VSZXNwb25zZRJXCg5MaXN0UXVldWVTdGF0cxIhLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXF1ZXN0GiIua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1Jlc3BvbnNlEloKD1dhdGNoUXVldWVTdGF0cxIhLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXF1ZXN0GiIua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1Jlc3BvbnNlMAESWgoPR2V0UXVldWVIaXN0b3J5EiIua3F1ZXVleS52MS5HZXRRdWV1ZUhpc3RvcnlSZXF1ZXN0GiMua3F1ZXVleS52MS5HZXRRdWV1ZUhpc3RvcnlSZXNwb25zZRJgChFMaXN0TWVzc2FnZUdyb3VwcxIkLmtxdWV1ZXkudjEuTGlzdE1lc3NhZ2VHcm91cHNSZXF1ZXN0GiUua3F1ZXVleS52MS5MaXN0TWVzc2FnZUdyb3Vwc1Jlc3BvbnNlQhZaFGtxdWV1ZXkvdjE7a3F1ZXVleXYxYgZwcm90bzM", [file_kqueuey_v1_look]);
+  fileDesc("ChhrcXVldWV5L3YxL2luc3BlY3QucHJvdG8SCmtxdWV1ZXkudjEijgEKFUxpc3RRdWV1ZVN0YXRzUmVxdWVzdBIOCgZzZWFyY2gYASABKAkSDAoEc29ydBgCIAEoCRISCgpkZXNjZW5kaW5nGAMgASgIEg4KBm9mZnNldBgEIAEoDRINCgVsaW1pdBgFIAEoDRIOCgZxdWV1ZXMYBiADKAkSFAoMb21pdF9tYW5hZ2VkGAcgASgIIosBChZMaXN0UXVldWVTdGF0c1Jlc3BvbnNlEiYKBnF1ZXVlcxgBIAMoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxINCgVmb3VuZBgCIAEoDRIlCgV0b3RhbBgDIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxITCgtxdWV1ZV9jb3VudBgEIAEoDSK5AwoKUXVldWVTdGF0cxINCgVxdWV1ZRgBIAEoCRIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIYChByZWNlaXZlc193YWl0aW5nGAkgASgNEhEKCWlzX3BhdXNlZBgKIAEoCBIeChFkZWFkX2xldHRlcl9xdWV1ZRgLIAEoCUgAiAEBEg8KB2V4cGlyZWQYDCABKAQSHwoSbGFzdF9leHBpcmVkX2F0X21zGA0gASgESAGIAQESGQoRZmFpbGVkX3Blcl9zZWNvbmQYDiABKAESFAoMZGVhZF9sZXR0ZXJzGA8gASgNEg8KB3dvcmtlcnMYECABKA0SEgoKbGltaXRlZF9ieRgRIAEoCUIUChJfZGVhZF9sZXR0ZXJfcXVldWVCFQoTX2xhc3RfZXhwaXJlZF9hdF9tcyInChZHZXRRdWV1ZUhpc3RvcnlSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJIkMKF0dldFF1ZXVlSGlzdG9yeVJlc3BvbnNlEigKB3NhbXBsZXMYASADKAsyFy5rcXVldWV5LnYxLlF1ZXVlU2FtcGxlItMBCgtRdWV1ZVNhbXBsZRINCgVhdF9tcxgBIAEoBBIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIZChFmYWlsZWRfcGVyX3NlY29uZBgJIAEoASI7ChhMaXN0TWVzc2FnZUdyb3Vwc1JlcXVlc3QSDQoFcXVldWUYASABKAkSEAoIZ3JvdXBfaWQYAiABKAkiVwoZTGlzdE1lc3NhZ2VHcm91cHNSZXNwb25zZRIoCgZncm91cHMYASADKAsyGC5rcXVldWV5LnYxLk1lc3NhZ2VHcm91cBIQCghoYXNfbW9yZRgCIAEoCCKFAQoMTWVzc2FnZUdyb3VwEhAKCGdyb3VwX2lkGAEgASgJEhAKCG1lc3NhZ2VzGAIgASgNEhEKCWluX2ZsaWdodBgDIAEoDRISCgpsaW1pdGVkX2J5GAQgASgJEhkKDHJlbWFpbmluZ19tcxgFIAEoBEgAiAEBQg8KDV9yZW1haW5pbmdfbXMicwoTRmluZE1lc3NhZ2VzUmVxdWVzdBIMCgR0ZXh0GAEgASgJEgoKAmJ5GAIgASgJEg4KBnF1ZXVlcxgDIAMoCRIQCghzaW5jZV9tcxgEIAEoBBIQCgh1bnRpbF9tcxgFIAEoBBIOCgZjdXJzb3IYBiABKAkioQEKFEZpbmRNZXNzYWdlc1Jlc3BvbnNlEikKB21hdGNoZXMYASADKAsyGC5rcXVldWV5LnYxLkZvdW5kTWVzc2FnZRIjCgRnYXBzGAIgAygLMhUua3F1ZXVleS52MS5TZWFyY2hHYXASEAoIZXhhbWluZWQYAyABKA0SFwoPcXVldWVzX3NlYXJjaGVkGAQgASgNEg4KBmN1cnNvchgFIAEoCSJoCgxGb3VuZE1lc3NhZ2USDQoFcXVldWUYASABKAkSDQoFc3RhdGUYAiABKAkSDgoGaG9sZGVyGAMgASgJEioKB21lc3NhZ2UYBCABKAsyGS5rcXVldWV5LnYxLlBlZWtlZE1lc3NhZ2UiOQoJU2VhcmNoR2FwEg4KBnJlYXNvbhgBIAEoCRIOCgZxdWV1ZXMYAiADKAkSDAoEdGV4dBgDIAEoCTKvBAoOSW5zcGVjdFNlcnZpY2USUQoMUGVla01lc3NhZ2VzEh8ua3F1ZXVleS52MS5QZWVrTWVzc2FnZXNSZXF1ZXN0GiAua3F1ZXVleS52MS5QZWVrTWVzc2FnZXNSZXNwb25zZRJXCg5FeHBsYWluTWVzc2FnZRIhLmtxdWV1ZXkudjEuRXhwbGFpbk1lc3NhZ2VSZXF1ZXN0GiIua3F1ZXVleS52MS5FeHBsYWluTWVzc2FnZVJlc3BvbnNlElcKDkxpc3RRdWV1ZVN0YXRzEiEua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1JlcXVlc3QaIi5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVzcG9uc2USWgoPV2F0Y2hRdWV1ZVN0YXRzEiEua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1JlcXVlc3QaIi5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVzcG9uc2UwARJaCg9HZXRRdWV1ZUhpc3RvcnkSIi5rcXVldWV5LnYxLkdldFF1ZXVlSGlzdG9yeVJlcXVlc3QaIy5rcXVldWV5LnYxLkdldFF1ZXVlSGlzdG9yeVJlc3BvbnNlEmAKEUxpc3RNZXNzYWdlR3JvdXBzEiQua3F1ZXVleS52MS5MaXN0TWVzc2FnZUdyb3Vwc1JlcXVlc3QaJS5rcXVldWV5LnYxLkxpc3RNZXNzYWdlR3JvdXBzUmVzcG9uc2VCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw", [file_kqueuey_v1_look]);
 
 /**
  * @generated from message kqueuey.v1.ListQueueStatsRequest
@@ -312,6 +312,142 @@ export type MessageGroup = Message<"kqueuey.v1.MessageGroup"> & {
  */
 export const MessageGroupSchema: GenMessage<MessageGroup> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_inspect, 8);
+
+/**
+ * @generated from message kqueuey.v1.FindMessagesRequest
+ */
+export type FindMessagesRequest = Message<"kqueuey.v1.FindMessagesRequest"> & {
+  /**
+   * 1 to 1,024 characters.
+   */
+  text: string;
+
+  /**
+   * `id` (of a message or a publish), `key` or `group` compares exactly that field. If empty, the text may be an id, or
+   * occur in any case in the key, group, slot or errors, or in the first 16 KiB of the body or of an attribute.
+   */
+  by: string;
+
+  /**
+   * Searches only these queues, at most 100, and their dead letters.
+   */
+  queues: string[];
+
+  /**
+   * Leaves out the messages that were neither sent nor finished at or after this Unix time.
+   */
+  sinceMs: bigint;
+
+  /**
+   * Leaves out the messages that were sent after this Unix time, unless it is 0.
+   */
+  untilMs: bigint;
+
+  /**
+   * The `cursor` of the previous response to the same request.
+   */
+  cursor: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.FindMessagesRequest.
+ * Use `create(FindMessagesRequestSchema)` to create a new message.
+ */
+export const FindMessagesRequestSchema: GenMessage<FindMessagesRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 9);
+
+/**
+ * @generated from message kqueuey.v1.FindMessagesResponse
+ */
+export type FindMessagesResponse = Message<"kqueuey.v1.FindMessagesResponse"> & {
+  /**
+   * In the order in which they were sent. A later response can have earlier messages.
+   */
+  matches: FoundMessage[];
+
+  /**
+   * What this call did not search.
+   */
+  gaps: SearchGap[];
+
+  /**
+   * The number of messages and history records that this call has compared.
+   */
+  examined: number;
+
+  /**
+   * The number of queues that this call has begun to search.
+   */
+  queuesSearched: number;
+
+  /**
+   * Continues the search. It is empty if the search has reached its end.
+   */
+  cursor: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.FindMessagesResponse.
+ * Use `create(FindMessagesResponseSchema)` to create a new message.
+ */
+export const FindMessagesResponseSchema: GenMessage<FindMessagesResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 10);
+
+/**
+ * @generated from message kqueuey.v1.FoundMessage
+ */
+export type FoundMessage = Message<"kqueuey.v1.FoundMessage"> & {
+  /**
+   * The queue to which the message belongs. For a dead letter, it is the queue in which the message failed.
+   */
+  queue: string;
+
+  /**
+   * `available`, `delayed`, `in_flight`, `moving`, `dead` or `finished`.
+   */
+  state: string;
+
+  /**
+   * The queue that stores the message or its history record.
+   */
+  holder: string;
+
+  /**
+   * It has at most 1,024 bytes of the body.
+   */
+  message?: PeekedMessage | undefined;
+};
+
+/**
+ * Describes the message kqueuey.v1.FoundMessage.
+ * Use `create(FoundMessageSchema)` to create a new message.
+ */
+export const FoundMessageSchema: GenMessage<FoundMessage> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 11);
+
+/**
+ * @generated from message kqueuey.v1.SearchGap
+ */
+export type SearchGap = Message<"kqueuey.v1.SearchGap"> & {
+  /**
+   * `unfinished` (continue with the cursor), `unavailable`, `in_transit`, `no_history`, `short_history` or `long_bodies`.
+   */
+  reason: string;
+
+  queues: string[];
+
+  /**
+   * A human-readable sentence.
+   */
+  text: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.SearchGap.
+ * Use `create(SearchGapSchema)` to create a new message.
+ */
+export const SearchGapSchema: GenMessage<SearchGap> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 12);
 
 /**
  * Inspects queues and messages without side effects: no message is leased and no receive is counted. Any node accepts
