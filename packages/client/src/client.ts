@@ -9,11 +9,21 @@ import {
   checkAttributes,
   rejectUnknownAttributes,
 } from "./admin/attributes.ts";
+import {
+  purgeDeadLetters,
+  redrive,
+  redriveDeadLetters,
+  redriveQueueOf,
+} from "./admin/dead-letter-admin.ts";
 import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
 import { JOB_RULES } from "./admin/job-attributes.ts";
-import { redriveDeadLetters } from "./admin/redrive.ts";
-import type { QueueAttributeChanges } from "./api/attribute-types.ts";
+import type {
+  NewQueueAttributes,
+  QueueAttributeChanges,
+  WantedQueueAttributes,
+  WithDeadLetterQueue,
+} from "./api/attribute-types.ts";
 import type { ClientOptions, ClusterClient } from "./api/client-types.ts";
 import type { JobClient } from "./api/deprecated-types.ts";
 import type {
@@ -25,7 +35,7 @@ import type {
   QueueSample,
   QueueStatsPage,
 } from "./api/inspect-types.ts";
-import type { MoveTask, StartMoveTaskOptions } from "./api/move-task-types.ts";
+import type { MoveTask, RedriveOptions, StartMoveTaskOptions } from "./api/move-task-types.ts";
 import type { RawMessage } from "./api/new-message.ts";
 import type { QueueHandle } from "./api/queue-handle-types.ts";
 import type {
@@ -111,11 +121,14 @@ const CREATION: RulesOf<CreateQueueOptions> = {
   attributes: checkedLater,
   tags: checkedLater,
 };
-const START_MOVE_TASK: RulesOf<StartMoveTaskOptions> = {
+const REDRIVE: RulesOf<RedriveOptions> = {
   ...CALL_RULES,
   destination: isString,
-  deadLetters: oneOf(true, false),
   messagesPerSecond: integerInRange(RELAXED_LIMITS.moveMessagesPerSecond),
+};
+const START_MOVE_TASK: RulesOf<StartMoveTaskOptions> = {
+  ...REDRIVE,
+  deadLetters: oneOf(true, false),
 };
 
 /** The maximum number of cached queues, and of cached topics. Beyond it, each handle has its own state. */
@@ -257,7 +270,7 @@ class PooledClient implements ClusterClient {
 
   async createQueue(
     name: string,
-    given: CreateQueueOptions = {},
+    given: CreateQueueOptions<WithDeadLetterQueue<NewQueueAttributes>> = {},
   ): Promise<{ readonly created: boolean }> {
     const { attributes = {}, ...options } = checkCreation("createQueue", name, given);
     return this.#admin.createQueue(name, {
@@ -266,7 +279,10 @@ class PooledClient implements ClusterClient {
     });
   }
 
-  async ensureQueue(name: string, given: EnsureQueueOptions = {}): Promise<EnsuredQueue> {
+  async ensureQueue(
+    name: string,
+    given: EnsureQueueOptions<WithDeadLetterQueue<WantedQueueAttributes>> = {},
+  ): Promise<EnsuredQueue> {
     const { attributes = {}, ...options } = checkCreation("ensureQueue", name, given);
     rejectUnknownAttributes(attributes);
     const { timers, timeoutMs } = this.#rpc;
@@ -286,7 +302,7 @@ class PooledClient implements ClusterClient {
 
   async setQueueAttributes(
     name: string,
-    changes: QueueAttributeChanges,
+    changes: WithDeadLetterQueue<QueueAttributeChanges>,
     given: CallOptions = {},
   ): Promise<void> {
     const options = checkOptions("setQueueAttributes", given, CALL_RULES);
@@ -334,6 +350,31 @@ class PooledClient implements ClusterClient {
     return this.listQueueStats(options);
   }
 
+  async redrive(name: string, given: RedriveOptions = {}): Promise<{ readonly taskId: string }> {
+    return redrive(this.#admin, checkQueueName(name), checkOptions("redrive", given, REDRIVE));
+  }
+
+  async listRedrives(name: string, given: CallOptions = {}): Promise<readonly MoveTask[]> {
+    const options = checkOptions("listRedrives", given, CALL_RULES);
+    const queue = await redriveQueueOf(this.#admin, checkQueueName(name), options);
+    return this.#admin.listMoveTasks(queue, options);
+  }
+
+  async cancelRedrive(
+    name: string,
+    taskId: string,
+    given: CallOptions = {},
+  ): Promise<{ readonly moved: number }> {
+    const options = checkOptions("cancelRedrive", given, CALL_RULES);
+    const queue = await redriveQueueOf(this.#admin, checkQueueName(name), options);
+    return this.cancelMoveTask(queue, taskId, options);
+  }
+
+  async purgeDeadLetters(name: string, given: CallOptions = {}): Promise<{ deleted: number }> {
+    const options = checkOptions("purgeDeadLetters", given, CALL_RULES);
+    return purgeDeadLetters(this.#admin, this.#ids, checkQueueName(name), options);
+  }
+
   async startMoveTask(
     name: string,
     given: StartMoveTaskOptions = {},
@@ -356,7 +397,7 @@ class PooledClient implements ClusterClient {
   ): Promise<{ readonly moved: number }> {
     const options = checkOptions("cancelMoveTask", given, CALL_RULES);
     if (typeof taskId !== "string")
-      throw invalidValue("taskId", taskId, "a string: the id that startMoveTask returned");
+      throw invalidValue("taskId", taskId, "a string: the id that redrive returned");
     return this.#admin.cancelMoveTask(checkQueueName(name), taskId, options);
   }
 
@@ -452,7 +493,7 @@ function tracingOf(api: ClientOptions["openTelemetry"]): Tracing | undefined {
 /**
  * Validates the arguments of `createQueue` and `ensureQueue`, except the attributes, and returns the options to use.
  */
-function checkCreation<Options extends CreateQueueOptions | EnsureQueueOptions>(
+function checkCreation<Options extends CreateQueueOptions<object> | EnsureQueueOptions<object>>(
   call: string,
   name: unknown,
   given: Options,

@@ -38,6 +38,7 @@ export type {
   Rate,
   RetryPolicy,
   WantedQueueAttributes,
+  WithDeadLetterQueue,
 } from "./api/attribute-types.ts";
 export type { BatchContext, BatchHandler, BatchHandlerOptions } from "./api/batch-handler-types.ts";
 export type {
@@ -81,7 +82,12 @@ export type {
   QueueStatsPage,
   QueueStatsSort,
 } from "./api/inspect-types.ts";
-export type { MoveTask, MoveTaskStatus, StartMoveTaskOptions } from "./api/move-task-types.ts";
+export type {
+  MoveTask,
+  MoveTaskStatus,
+  RedriveOptions,
+  StartMoveTaskOptions,
+} from "./api/move-task-types.ts";
 export type {
   AttributeValue,
   BodyMessage,
@@ -104,6 +110,7 @@ export type {
   MessageHandler,
   MessageTarget,
   QueueHandle,
+  RedriveOutcome,
   RescheduleOutcome,
   ResultOptions,
   RetryOutcome,

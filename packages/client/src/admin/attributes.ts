@@ -22,6 +22,7 @@ import type {
   NewQueueAttributes,
   QueueAttributes,
   WantedQueueAttributes,
+  WithDeadLetterQueue,
 } from "../api/attribute-types.ts";
 import {
   checkValues,
@@ -54,7 +55,7 @@ const DEAD_LETTER: Rules = {
 };
 /** The attributes whose values are objects, each with an example for error messages. */
 const OBJECTS: Readonly<Record<string, string>> = {
-  deadLetter: '{ queue: "orders-dead", maximumReceives: 5 }',
+  deadLetter: '{ queue: "orders-dead" }',
   fifo: '{ deduplicationScope: "queue", contentBasedDeduplication: true }',
   fairness: "{ inFlightMin: 30, inFlightPercent: 10 }",
 };
@@ -83,14 +84,15 @@ export function rejectUnknownAttributes(attributes: unknown): void {
  */
 export function checkAttributes<Attributes extends object>(
   queue: string,
-  given: Attributes,
-): Attributes {
+  given: WithDeadLetterQueue<Attributes>,
+): Attributes;
+export function checkAttributes(queue: string, given: object): object {
   if (!isRecord(given)) {
     const expected = "an object, such as { visibilityTimeoutMs: 60000 }";
     throw invalidValue("attributes", given, expected, CODE.code);
   }
   warnUnknownOptions("attributes", given, { ...NUMBERS, ...OBJECTS, ...JOB_RULES });
-  const attributes = normalise(given, NUMBERS);
+  const attributes = normalise(withAttemptsInPolicy(given), NUMBERS);
   checkValues(attributes, NUMBERS, CODE);
   const objects = checkJobAttributes(given);
   for (const [name, example] of Object.entries(OBJECTS)) {
@@ -103,6 +105,17 @@ export function checkAttributes<Attributes extends object>(
   if (objects["fifo"] === undefined || isFifoQueueName(queue)) return { ...attributes, ...objects };
   const text = `the fifo attribute requires a queue name that ends with .fifo: name it ${queue}.fifo, or omit fifo`;
   throw new KQueueyError("INVALID_QUEUE_NAME", text, { details: { queue } });
+}
+
+/** Copies `attempts` into a dead-letter policy that only names its queue, because the API needs a complete policy. */
+function withAttemptsInPolicy(
+  given: Readonly<Record<string, unknown>>,
+): Readonly<Record<string, unknown>> {
+  const { deadLetter, attempts } = given;
+  if (!isRecord(deadLetter) || deadLetter["maximumReceives"] !== undefined) return given;
+  const rules = { attempts: integerInRange(RELAXED_LIMITS.maximumReceives) };
+  checkValues(normalise({ attempts }, rules), rules, { required: true, ...CODE });
+  return { ...given, deadLetter: { ...deadLetter, maximumReceives: attempts } };
 }
 
 function checkObject(name: string, given: Readonly<Record<string, unknown>>): object {

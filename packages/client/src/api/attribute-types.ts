@@ -12,7 +12,7 @@ export interface QueueAttributes extends JobAttributes {
   readonly maximumMessageBytes: number;
   /** How long a receive without its own `waitMs` waits for a message, from 0 to 20,000 ms. Default: 0. */
   readonly receiveWaitMs: number;
-  /** Where a message goes after too many receives without an acknowledgement. Default: no dead-letter queue. */
+  /** Where a message goes when it has used all its attempts. Default: no dead-letter queue. */
   readonly deadLetter: DeadLetterPolicy | undefined;
   /**
    * The settings of a FIFO queue, whose name ends with `.fifo`. It is `undefined` for a standard queue. The type of a
@@ -57,9 +57,17 @@ export interface FifoAttributes {
 export interface DeadLetterPolicy {
   /** The name of the dead-letter queue. */
   readonly queue: string;
-  /** How many times a message may be received before it is dead-lettered, from 1 to 1,000. */
+  /** The queue's `attempts`, as a description reports them. To change the number, set that attribute. */
   readonly maximumReceives: number;
 }
+
+/** Also accepts a dead-letter queue that you name, as in `{ attempts: 5, deadLetter: { queue: "failed" } }`. */
+export type WithDeadLetterQueue<Attributes> =
+  | Attributes
+  | (Omit<Attributes, "attempts" | "deadLetter"> & {
+      readonly attempts: number;
+      readonly deadLetter: { readonly queue: string };
+    });
 
 /** The attributes of a new queue. Omitted attributes take their defaults. */
 export type NewQueueAttributes = { readonly [K in keyof QueueAttributes]?: QueueAttributes[K] };

@@ -1,7 +1,12 @@
 /** Public types for the client and its options. */
 
 import type { AccessKey, KQueueyError } from "@kqueuey/contract";
-import type { QueueAttributeChanges } from "./attribute-types.ts";
+import type {
+  NewQueueAttributes,
+  QueueAttributeChanges,
+  WantedQueueAttributes,
+  WithDeadLetterQueue,
+} from "./attribute-types.ts";
 import type {
   Explanation,
   ListQueueStatsOptions,
@@ -11,7 +16,7 @@ import type {
   QueueSample,
   QueueStatsPage,
 } from "./inspect-types.ts";
-import type { MoveTask, StartMoveTaskOptions } from "./move-task-types.ts";
+import type { MoveTask, RedriveOptions, StartMoveTaskOptions } from "./move-task-types.ts";
 import type { RawMessage } from "./new-message.ts";
 import type { QueueHandle } from "./queue-handle-types.ts";
 import type {
@@ -132,14 +137,20 @@ export interface ClusterClient extends AsyncDisposable {
    * Creates a queue. Resolves to `created: false` if it already exists with the same attributes, and rejects with
    * `QUEUE_EXISTS` if it exists with different ones.
    */
-  createQueue(name: string, options?: CreateQueueOptions): Promise<{ readonly created: boolean }>;
+  createQueue(
+    name: string,
+    options?: CreateQueueOptions<WithDeadLetterQueue<NewQueueAttributes>>,
+  ): Promise<{ readonly created: boolean }>;
   /**
    * Makes sure that the queue exists with the given attributes: creates it, changes the attributes that differ, or does
    * nothing. The call is idempotent, so every process may make it at startup. A name that ends with `.fifo` creates a
    * FIFO queue. Rejects with `QUEUE_EXISTS` if an attribute that cannot be changed differs. The `groupOverrides` of
    * groups that the call does not name are kept, unless that attribute is `null`.
    */
-  ensureQueue(name: string, options?: EnsureQueueOptions): Promise<EnsuredQueue>;
+  ensureQueue(
+    name: string,
+    options?: EnsureQueueOptions<WithDeadLetterQueue<WantedQueueAttributes>>,
+  ): Promise<EnsuredQueue>;
   /** Returns the queue's attributes, tags and message counts. */
   describeQueue(name: string, options?: CallOptions): Promise<QueueDescription>;
   /** Returns one page of queue names. */
@@ -147,7 +158,7 @@ export interface ClusterClient extends AsyncDisposable {
   /** Changes the given attributes of a queue and keeps the others. */
   setQueueAttributes(
     name: string,
-    changes: QueueAttributeChanges,
+    changes: WithDeadLetterQueue<QueueAttributeChanges>,
     options?: CallOptions,
   ): Promise<void>;
   /** Deletes the queue and all its messages. */
@@ -178,16 +189,32 @@ export interface ClusterClient extends AsyncDisposable {
   /** @deprecated Use {@link ClusterClient.listQueueStats}. @hidden */
   listQueueFigures(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
   /**
-   * Starts a background task that moves the messages that are in the queue now, and returns its id. Rejects with
-   * `TASK_RUNNING` if the queue already has a running task.
+   * Starts a background task that returns the queue's current dead letters to it, with their attempts reset. `name` may
+   * also be a dead-letter queue, such as that of a subscription. Rejects with `TASK_RUNNING` during another redrive
+   * from the same dead-letter queue. For one message, use {@link QueueHandle.redrive}.
    */
+  redrive(name: string, options?: RedriveOptions): Promise<{ readonly taskId: string }>;
+  /** Returns the ten most recent redrives, newest first. Queues that share a dead-letter queue share this list. */
+  listRedrives(name: string, options?: CallOptions): Promise<readonly MoveTask[]>;
+  /** Cancels a running redrive and returns how many messages it moved. Those messages are not moved back. */
+  cancelRedrive(
+    name: string,
+    taskId: string,
+    options?: CallOptions,
+  ): Promise<{ readonly moved: number }>;
+  /**
+   * Deletes the queue's dead letters and no other messages. In a dead-letter queue that you named, it skips those that
+   * are in flight, and `timeoutMs` applies to each request. `deleted` is approximate while dead letters come or go.
+   */
+  purgeDeadLetters(name: string, options?: CallOptions): Promise<{ readonly deleted: number }>;
+  /** @deprecated Use {@link ClusterClient.redrive}. @hidden */
   startMoveTask(
     name: string,
     options?: StartMoveTaskOptions,
   ): Promise<{ readonly taskId: string; readonly queue?: string }>;
-  /** Returns the queue's ten most recent move tasks, newest first. */
+  /** @deprecated Use {@link ClusterClient.listRedrives}. @hidden */
   listMoveTasks(name: string, options?: CallOptions): Promise<readonly MoveTask[]>;
-  /** Cancels a running move task and returns how many messages it moved. Those messages are not moved back. */
+  /** @deprecated Use {@link ClusterClient.cancelRedrive}. @hidden */
   cancelMoveTask(
     name: string,
     taskId: string,

@@ -6,6 +6,8 @@
  * replaces, and each deprecated handler or options type to its replacement.
  */
 import type { ClusterAdmin } from "./admin-types.ts";
+import type { QueueAttributeChanges } from "./attribute-types.ts";
+import type { CallOptions } from "./call-options.ts";
 import type { ClientOptions, ClusterClient } from "./client-types.ts";
 import type {
   ListQueueStatsOptions,
@@ -15,6 +17,7 @@ import type {
 } from "./inspect-types.ts";
 import type { NewMessage, RawMessage } from "./new-message.ts";
 import type { HandlerResult, MessageContext, QueueHandle } from "./queue-handle-types.ts";
+import type { CreateQueueOptions, EnsuredQueue, EnsureQueueOptions } from "./queue-types.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
 import type { InProcessCluster } from "./test-cluster-types.ts";
 import type { TopicHandle } from "./topic-types.ts";
@@ -32,11 +35,8 @@ export interface JobClient
   extends AsyncDisposable,
     Pick<
       ClusterClient,
-      | "createQueue"
-      | "ensureQueue"
       | "describeQueue"
       | "listQueues"
-      | "setQueueAttributes"
       | "deleteQueue"
       | "purgeQueue"
       | "pauseQueue"
@@ -70,6 +70,13 @@ export interface JobClient
   queue<Data = unknown, Result = unknown>(
     name: string,
   ): JobQueue<Data, Data, RawMessage<Data>, Result>;
+  createQueue(name: string, options?: CreateQueueOptions): Promise<{ readonly created: boolean }>;
+  ensureQueue(name: string, options?: EnsureQueueOptions): Promise<EnsuredQueue>;
+  setQueueAttributes(
+    name: string,
+    changes: QueueAttributeChanges,
+    options?: CallOptions,
+  ): Promise<void>;
   topic?<S extends StandardSchema>(
     name: string,
     options: { readonly schema: S },

@@ -1,13 +1,17 @@
 /** Public types for move tasks, which move messages from one queue to others. */
 import type { CallOptions } from "./types.ts";
 
-/** Options of {@link ClusterClient.startMoveTask}. */
-export interface StartMoveTaskOptions extends CallOptions {
+/** @deprecated Use {@link RedriveOptions}. @hidden */
+export interface StartMoveTaskOptions extends RedriveOptions {
   /**
    * Moves the named queue's dead letters instead of its messages. Those of other queues that share its dead-letter
    * queue stay there. The task belongs to the dead-letter queue, which the result names as `queue`.
    */
   readonly deadLetters?: boolean;
+}
+
+/** Options of {@link ClusterClient.redrive}. */
+export interface RedriveOptions extends CallOptions {
   /** The queue to move the messages to. By default each dead letter returns to the queue that it came from. */
   readonly destination?: string;
   /** The maximum number of messages to move per second. By default the server chooses the rate. */

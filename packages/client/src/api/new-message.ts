@@ -34,7 +34,7 @@ export interface MessageOptions extends JobOptions {
    * deduplication id, which lasts five minutes. Cancelling the message frees its key.
    */
   readonly key?: string | undefined;
-  /** @deprecated Use `key`. */
+  /** @deprecated Use `key`. @hidden */
   readonly deduplicationId?: string | undefined;
 }
 

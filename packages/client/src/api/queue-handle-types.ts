@@ -97,9 +97,11 @@ export interface QueueHandle<
     options?: CallOptions,
   ): Promise<RescheduleOutcome>;
   /**
-   * Returns one dead letter to the queue that it came from, with its receive count reset. Call it on that queue or on
+   * Returns one dead letter to the queue that it came from, with its attempts reset. Call it on that queue or on
    * the dead-letter queue.
    */
+  redrive(messageId: string, options?: CallOptions): Promise<RedriveOutcome>;
+  /** @deprecated Use {@link QueueHandle.redrive}. @hidden */
   retry(messageId: string, options?: CallOptions): Promise<RetryOutcome>;
   /** Returns the status and the result of a message that was sent with `keepResultMs`. */
   result<Value = Result>(messageId: string, options?: ResultOptions): Promise<JobResult<Value>>;
@@ -179,7 +181,10 @@ export type CancelOutcome = "cancelled" | UnchangedReason;
 /** The result of {@link QueueHandle.reschedule}. A dead letter cannot be rescheduled. */
 export type RescheduleOutcome = "rescheduled" | "dead_letter" | UnchangedReason;
 
-/** The result of {@link QueueHandle.retry}. Only a dead letter can be retried. */
+/** The result of {@link QueueHandle.redrive}. */
+export type RedriveOutcome = "redriven" | "not_dead_letter" | UnchangedReason;
+
+/** @deprecated Use {@link RedriveOutcome}. @hidden */
 export type RetryOutcome = "retried" | "not_dead_letter" | UnchangedReason;
 
 /** Options of {@link QueueHandle.result}. */

@@ -8,17 +8,17 @@ import type {
 import type { CallOptions } from "./types.ts";
 
 /** Options of {@link ClusterClient.createQueue}. */
-export interface CreateQueueOptions extends CallOptions {
+export interface CreateQueueOptions<Attributes = NewQueueAttributes> extends CallOptions {
   /** The queue's configuration. Omitted attributes take their defaults. */
-  readonly attributes?: NewQueueAttributes;
+  readonly attributes?: Attributes;
   /** Labels for the queue, as names and values. */
   readonly tags?: Readonly<Record<string, string>>;
 }
 
 /** Options of {@link ClusterClient.ensureQueue}. */
-export interface EnsureQueueOptions extends CallOptions {
+export interface EnsureQueueOptions<Attributes = WantedQueueAttributes> extends CallOptions {
   /** The attributes that the queue should have. */
-  readonly attributes?: WantedQueueAttributes;
+  readonly attributes?: Attributes;
 }
 
 /** The result of {@link ClusterClient.ensureQueue}. */

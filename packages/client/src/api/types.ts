@@ -281,11 +281,11 @@ export interface WorkerOptions {
 export interface RetryDelays extends Partial<RetryPolicy> {
   /** The multiplier between consecutive delays, from 1 to 1,000. Default: 2. */
   readonly factor?: number | undefined;
-  /** @deprecated Use `initialMs`. */
+  /** @deprecated Use `initialMs`. @hidden */
   readonly first?: number;
-  /** @deprecated Use `maxMs`. */
+  /** @deprecated Use `maxMs`. @hidden */
   readonly max?: number;
-  /** @deprecated Use `jitterPercent`, which is 100 times this fraction. */
+  /** @deprecated Use `jitterPercent`, which is 100 times this fraction. @hidden */
   readonly jitter?: number;
 }
 

@@ -10,6 +10,7 @@ import type {
   JobResult,
   KeyTarget,
   MessageTarget,
+  RedriveOutcome,
   RescheduleOutcome,
   ResultOptions,
   RetryOutcome,
@@ -36,7 +37,7 @@ import {
   type Rule,
   type RulesOf,
 } from "../validation/arguments.ts";
-import { cancelMessage, rescheduleMessage, retryMessage } from "./message-changes.ts";
+import { cancelMessage, redriveMessage, rescheduleMessage } from "./message-changes.ts";
 
 const COMPLETION: RulesOf<Completion> = {
   result: checkedLater,
@@ -81,8 +82,13 @@ export abstract class BaseQueue {
     return rescheduleMessage(this.#deps.calls, target, to, options);
   }
 
-  retry(messageId: string, options: CallOptions = {}): Promise<RetryOutcome> {
-    return retryMessage(this.#deps.calls, messageId, options);
+  redrive(messageId: string, options: CallOptions = {}): Promise<RedriveOutcome> {
+    return redriveMessage(this.#deps.calls, messageId, options);
+  }
+
+  async retry(messageId: string, options: CallOptions = {}): Promise<RetryOutcome> {
+    const outcome = await this.redrive(messageId, options);
+    return outcome === "redriven" ? "retried" : outcome;
   }
 
   result<Result>(messageId: string, options: ResultOptions = {}): Promise<JobResult<Result>> {

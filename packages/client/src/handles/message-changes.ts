@@ -1,4 +1,4 @@
-/** Cancels, reschedules and retries single messages. */
+/** Cancels, reschedules and redrives single messages. */
 
 import { isRecord, RELAXED_LIMITS, toDelayFields } from "@kqueuey/contract";
 import type { QueueCalls } from "../admin/queue-calls.ts";
@@ -8,8 +8,8 @@ import type {
   DueTime,
   KeyTarget,
   MessageTarget,
+  RedriveOutcome,
   RescheduleOutcome,
-  RetryOutcome,
 } from "../api/queue-handle-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import { featureLevelError } from "../compatibility/feature-levels.ts";
@@ -73,16 +73,17 @@ export async function rescheduleMessage(
   return knownOutcome(response.outcome, ["rescheduled", "dead_letter", ...UNCHANGED]);
 }
 
-/** Implements `QueueHandle.retry`. */
-export async function retryMessage(
+/** Implements `QueueHandle.redrive`. */
+export async function redriveMessage(
   calls: QueueCalls,
   messageId: string,
   given: CallOptions,
-): Promise<RetryOutcome> {
-  const options = checkOptions("retry", given, CALL_RULES);
+): Promise<RedriveOutcome> {
+  const options = checkOptions("redrive", given, CALL_RULES);
   const request = { messageId: checkMessageId(messageId), ...calls.head() };
   const { outcome } = await calls.execute("retryMessage", request, options);
-  return knownOutcome(outcome, ["retried", "not_dead_letter", ...UNCHANGED]);
+  if (outcome === "retried") return "redriven";
+  return knownOutcome(outcome, ["not_dead_letter", ...UNCHANGED]);
 }
 
 function targetOf(target: MessageTarget | KeyTarget): {

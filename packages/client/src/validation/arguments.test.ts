@@ -132,7 +132,7 @@ const CASES: readonly (readonly [call: string, make: () => unknown, expected: st
   [
     "ensureQueue, incomplete deadLetter",
     () => client.ensureQueue("n", js({ attributes: { deadLetter: { queue: "dead" } } })),
-    "deadLetter.maximumReceives is undefined; it must be a whole number from 1 to 1000",
+    "attempts is undefined; it must be a whole number from 1 to 1000",
   ],
   [
     "createQueue, fifo attribute without a .fifo name",

@@ -1,0 +1,109 @@
+/** Tests redriving and purging a queue's dead letters by its own name. */
+import { KQueueyError } from "@kqueuey/contract";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { type JobCluster, startJobCluster, textsIn } from "../../test/job-cluster.ts";
+import { Admin } from "./admin.ts";
+
+const SHARED = { attempts: 1, deadLetter: { queue: "other" } };
+
+/** Sends messages to an empty queue that allows one attempt, and lets them fail. Returns their ids. */
+async function deadLetter(
+  { kq, client }: JobCluster,
+  name: string,
+  bodies: string[],
+): Promise<string[]> {
+  const queue = client.queue(name);
+  await queue.sendBatch(bodies);
+  const messages = await queue.receive({ maxMessages: bodies.length });
+  await queue.release(messages);
+  await queue.receive();
+  await kq.advance("2s");
+  expect(await textsIn(client, name)).toEqual([]);
+  return messages.map(({ id }) => id);
+}
+
+test("one dead letter, or all of them, are redriven by the name of their queue", async () => {
+  const cluster = await startJobCluster({ attempts: 1 });
+  const { kq, client, queue } = cluster;
+  const [id = ""] = await deadLetter(cluster, "q", ["a", "b", "c"]);
+  expect(await queue.redrive(id)).toBe("redriven");
+  expect(await queue.receive({ waitMs: 5_000 })).toMatchObject([{ id, attempt: 1 }]);
+  const { taskId } = await client.redrive("q");
+  await kq.until(async () => (await client.listRedrives("q"))[0]?.status === "completed");
+  expect(await client.listRedrives("q")).toMatchObject([{ taskId, moved: 2 }]);
+});
+
+test("a redrive is cancelled by the name of its queue", async () => {
+  const cluster = await startJobCluster({ attempts: 1 });
+  const { client } = cluster;
+  await deadLetter(cluster, "q", [..."abcdef"]);
+  const { taskId } = await client.redrive("q", { messagesPerSecond: 1 });
+  await client.cancelRedrive("q", taskId);
+  expect(await client.listRedrives("q")).toMatchObject([{ taskId, status: "cancelled" }]);
+});
+
+test("a dead-letter queue can be redriven by its own name, but live messages cannot be sent elsewhere", async () => {
+  const cluster = await startJobCluster();
+  const { kq, client } = cluster;
+  await expect(client.redrive("q", { destination: "other" })).rejects.toThrow("no dead letters");
+  await client.setQueueAttributes("q", SHARED);
+  await deadLetter(cluster, "q", ["a"]);
+  await client.redrive("other");
+  await kq.until(async () => (await textsIn(client, "q")).includes("a"));
+});
+
+test("purging dead letters keeps the queue's live messages", async () => {
+  const cluster = await startJobCluster({ attempts: 1 });
+  const { client, queue } = cluster;
+  await deadLetter(cluster, "q", ["a", "b"]);
+  await queue.send("live");
+  expect(await client.purgeDeadLetters("q")).toEqual({ deleted: 2 });
+  expect(await client.purgeDeadLetters("q")).toEqual({ deleted: 0 });
+  expect(await textsIn(client, "q")).toEqual(["live"]);
+  await expect(client.purgeDeadLetters("other")).rejects.toThrow("no dead letters");
+});
+
+test("purging more than a page of dead letters keeps the other messages of a shared dead-letter queue", async () => {
+  const cluster = await startJobCluster();
+  const { client } = cluster;
+  await client.setQueueAttributes("q", SHARED);
+  await client.createQueue("second", { attributes: SHARED });
+  await client.queue("other").send("live");
+  await deadLetter(cluster, "second", ["of second"]);
+  await deadLetter(cluster, "q", Array(101).fill("of q"));
+  expect(await client.purgeDeadLetters("q")).toEqual({ deleted: 101 });
+  expect(await textsIn(client, "other")).toEqual(["live", "of second"]);
+});
+
+test("ensureQueue is idempotent for attempts with a named dead-letter queue", async () => {
+  const { client } = await startJobCluster({ attempts: 3 });
+  for (const attempts of [3, 4]) {
+    const attributes = { ...SHARED, attempts };
+    await client.ensureQueue("q", { attributes });
+    expect((await client.ensureQueue("q", { attributes })).changed).toEqual([]);
+    const { deadLetter: policy } = (await client.describeQueue("q")).attributes;
+    expect(policy).toEqual({ queue: "other", maximumReceives: attempts });
+  }
+});
+
+test("a queue without a dead-letter queue has nothing to redrive", async () => {
+  const { client } = await startJobCluster();
+  await expect(client.startMoveTask("q", { deadLetters: true })).rejects.toThrow(
+    "neither attempts nor",
+  );
+});
+
+test("a cluster that cannot select by source redrives only a dead-letter queue that is not shared", async () => {
+  const { client } = await startJobCluster();
+  const spy = vi.spyOn(Admin.prototype, "startMoveTask");
+  onTestFinished(() => spy.mockRestore());
+  const redrive = async (queue: string): Promise<unknown> => {
+    await client.createQueue(queue, {
+      attributes: { deadLetter: { queue: "q", maximumReceives: 1 } },
+    });
+    spy.mockRejectedValueOnce(new KQueueyError("UNSUPPORTED", "run kqueuey cluster upgrade"));
+    return client.startMoveTask(queue, { deadLetters: true });
+  };
+  expect(await redrive("first")).toMatchObject({ queue: "q" });
+  await expect(redrive("second")).rejects.toMatchObject({ code: "UNSUPPORTED" });
+});

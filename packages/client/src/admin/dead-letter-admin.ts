@@ -1,0 +1,119 @@
+/** Redrives and purges the dead letters of one queue, given that queue's own name. */
+import { KQueueyError, managedQueueNameOf, RELAXED_LIMITS } from "@kqueuey/contract";
+import type { RedriveOptions } from "../api/move-task-types.ts";
+import type { CallOptions } from "../api/types.ts";
+import { requires } from "../compatibility/requirements.ts";
+import type { RequestIds } from "../rpc/request-ids.ts";
+import type { Admin } from "./admin.ts";
+
+const PAGE_SIZE = 1_000;
+
+/** Implements `ClusterClient.redrive`. */
+export async function redrive(
+  admin: Admin,
+  name: string,
+  options: RedriveOptions,
+): Promise<{ readonly taskId: string }> {
+  // A task without a destination moves only dead letters, so it is safe on any queue. With a destination, it would also
+  // move live messages.
+  if (options.destination === undefined && (await redriveQueueOf(admin, name, options)) === name)
+    return admin.startMoveTask(name, options);
+  const { taskId } = await redriveDeadLetters(admin, name, options);
+  return { taskId };
+}
+
+/** Returns the queue to which the redrive tasks of a queue belong: its dead-letter queue, or else the queue itself. */
+export async function redriveQueueOf(
+  admin: Admin,
+  name: string,
+  options: CallOptions,
+): Promise<string> {
+  return (await admin.describeAttributes(name, options)).attributes.deadLetter?.queue ?? name;
+}
+
+/** Starts to move the dead letters of `source`. Returns the id of the task, and the queue to which it belongs. */
+export async function redriveDeadLetters(
+  admin: Admin,
+  source: string,
+  options: RedriveOptions,
+): Promise<{ readonly taskId: string; readonly queue: string }> {
+  const queue = await deadLetterQueueOf(admin, source, options);
+  const { taskId } = await admin
+    .startMoveTask(queue, options, source)
+    .catch(async (error: unknown) => {
+      // An earlier server cannot select messages, which matters only in a shared dead-letter queue.
+      const isTooOld = KQueueyError.is(error) && error.code === "UNSUPPORTED";
+      if (!isTooOld || (await isShared(admin, { queue, source }, options))) throw error;
+      return admin.startMoveTask(queue, options);
+    });
+  return { taskId, queue };
+}
+
+/** Implements `ClusterClient.purgeDeadLetters`. */
+export async function purgeDeadLetters(
+  admin: Admin,
+  ids: RequestIds,
+  source: string,
+  options: CallOptions,
+): Promise<{ readonly deleted: number }> {
+  const queue = await deadLetterQueueOf(admin, source, options);
+  if (queue === source) {
+    const text = `queue ${source} is its own dead-letter queue, so its dead letters are live messages: cancel them by id`;
+    throw new KQueueyError("INVALID_ARGUMENT", text);
+  }
+  const { available, inFlight, delayed } = await admin.describeQueue(queue, options);
+  const count = available + inFlight + delayed;
+  if (queue === managedQueueNameOf(source)) {
+    await admin.purgeQueue(queue, options);
+    return { deleted: count };
+  }
+  // Any other queue may also hold live messages and the dead letters of other queues.
+  const requirement = requires("jobControl", "purgeDeadLetters");
+  const query = { queue, state: "all", limit: RELAXED_LIMITS.peekMessages.max, bodyBytes: 0 };
+  let deleted = 0;
+  let after = 0n;
+  // The initial count ends the loop even if dead letters keep arriving.
+  while (deleted < count) {
+    const page = await admin.exchange("peekMessages", { after, ...query }, options);
+    const cancellations = page.messages
+      .filter(({ deadLetterSource }) => deadLetterSource === source)
+      .map(({ messageId }) => {
+        // A cancellation on the source queue would also delete a message that has just been redriven.
+        const target = { case: "messageId", value: messageId } as const;
+        const request = { queue, target, requestId: ids.next() };
+        return admin.exchange("cancelMessage", request, options, { requirement });
+      });
+    const responses = await Promise.all(cancellations);
+    deleted += responses.filter(({ outcome }) => outcome === "cancelled").length;
+    if (page.nextAfter === undefined) break;
+    after = page.nextAfter;
+  }
+  return { deleted };
+}
+
+async function deadLetterQueueOf(
+  admin: Admin,
+  source: string,
+  options: CallOptions,
+): Promise<string> {
+  const queue = (await admin.describeAttributes(source, options)).attributes.deadLetter?.queue;
+  if (queue !== undefined) return queue;
+  const text = `queue ${source} has no dead letters, because it has neither attempts nor a dead-letter queue`;
+  throw new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+async function isShared(
+  admin: Admin,
+  { queue, source }: { readonly queue: string; readonly source: string },
+  options: CallOptions,
+): Promise<boolean> {
+  for (let offset = 0; ; offset += PAGE_SIZE) {
+    const { queues } = await admin.exchange(
+      "listQueueFigures",
+      { offset, limit: PAGE_SIZE },
+      options,
+    );
+    if (queues.some((each) => each.deadLetterQueue === queue && each.queue !== source)) return true;
+    if (queues.length < PAGE_SIZE) return false;
+  }
+}
