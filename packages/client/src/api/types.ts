@@ -22,6 +22,8 @@ export interface Sent {
   readonly duplicate?: boolean;
   /** Present and `true` if this message replaced the waiting message of its `slot`. */
   readonly replaced?: boolean;
+  /** For a publish, the number of matching subscriptions. A duplicate makes no copies, and may lack this number. */
+  readonly matched?: number;
 }
 
 /** A message of a batch that was not stored. */
@@ -58,6 +60,8 @@ export interface SendBatchResult {
   readonly duplicates?: number;
   /** How many of the accepted messages replaced the waiting message of their `slot`. Absent if none did. */
   readonly replaced?: number;
+  /** The number of published messages that match no subscription. Absent if there are none. */
+  readonly unmatched?: number;
   /** The messages that were not stored. Always empty unless the call had `failures: "return"`. */
   readonly failures: readonly SendFailure[];
   /** With `ids: true`, one entry per message in input order. The entry of a failed message is `undefined`. */
