@@ -32,9 +32,17 @@ import {
 import type { Admin } from "./admin.ts";
 import { jobDetailsOf } from "./job-details.ts";
 
+/** The native API's names for the states that it names differently. Callers may also pass these names. */
+const API_STATES: ReadonlyMap<string, string> = new Map([
+  ["available", "ready"],
+  ["dead", "dead_letters"],
+]);
+const isState = oneOf("next", "available", "delayed", "in_flight", "all", "dead", "finished");
 const PEEK: RulesOf<PeekOptions> = {
   ...CALL_RULES,
-  state: oneOf("next", "ready", "delayed", "in_flight", "all", "dead_letters", "finished"),
+  state: (state) =>
+    [...API_STATES.values()].some((name) => name === state) ? undefined : isState(state),
+  search: isString,
   after: integerInRange({ min: 0, max: Number.MAX_SAFE_INTEGER }),
   limit: integerInRange(RELAXED_LIMITS.peekMessages),
   bodyBytes: integerInRange(RELAXED_LIMITS.peekBodyBytes),
@@ -62,14 +70,21 @@ export class Inspector {
   async peekMessages(name: string, given: PeekOptions): Promise<PeekedPage> {
     const options = checkOptions("peekMessages", given, PEEK);
     const queue = checkQueueName(name);
-    const { state = "next", after = 0, limit = 0, bodyBytes } = options;
+    const { search = "", after = 0, limit = 0, bodyBytes } = options;
+    const state = options.state ?? (search === "" ? "next" : "all");
+    const feature = search === "" ? "the history of finished messages" : "searching messages";
     const response = await this.#admin.exchange(
       "peekMessages",
-      { queue, state, after: BigInt(after), limit, bodyBytes },
+      {
+        queue,
+        state: API_STATES.get(state) ?? state,
+        search,
+        after: BigInt(after),
+        limit,
+        bodyBytes,
+      },
       options,
-      state === "finished"
-        ? { requirement: requires("history", "the history of finished messages") }
-        : {},
+      state === "finished" || search !== "" ? { requirement: requires("history", feature) } : {},
     );
     const { nextAfter } = response;
     return {
@@ -89,6 +104,7 @@ export class Inspector {
     return {
       text,
       reason,
+      attempts: receiveCount,
       receiveCount,
       sequence: sequence === undefined ? undefined : Number(sequence),
       remainingMs: remainingMs === undefined ? undefined : Number(remainingMs),
@@ -188,6 +204,7 @@ function peekedOf(message: PeekedMessageMessage): PeekedMessage {
     sender,
     sentAtMs: Number(message.sentAtMs),
     firstReceivedAtMs: firstReceivedAtMs === undefined ? undefined : Number(firstReceivedAtMs),
+    attempts: receiveCount,
     receiveCount,
     remainingMs: remainingMs === undefined ? undefined : Number(remainingMs),
     groupId,

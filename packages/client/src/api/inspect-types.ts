@@ -27,6 +27,8 @@ export interface PeekOptions extends CallOptions {
    * - `"finished"`: the history of a queue that has `historyMs`, newest first, with up to 256 bytes of each body.
    */
   readonly state?: PeekState;
+  /** Returns only the messages that contain this text. The default state is then `"all"`. */
+  readonly search?: string;
   /** Continues after the previous page. Pass its `nextAfter`. Not allowed with `"next"`. */
   readonly after?: number;
   /** The page size, from 1 to 100. Default: 10. */
@@ -73,6 +75,8 @@ export interface PeekedMessage {
   /** When the message was first received, or `undefined` if it never was. */
   readonly firstReceivedAtMs: number | undefined;
   /** The number of attempts so far. */
+  readonly attempts?: number;
+  /** @deprecated Use `attempts`. @hidden */
   readonly receiveCount: number;
   /** The milliseconds until the message's delay or lease ends. */
   readonly remainingMs: number | undefined;
@@ -80,6 +84,8 @@ export interface PeekedMessage {
   readonly deduplicationId: string | undefined;
   /** For a dead letter, the name of the queue that it came from. */
   readonly deadLetterSource: string | undefined;
+  /** For a copy of a published message, the id that the publish returned. */
+  readonly publishId?: string;
   /** Whether the body has been lost on every replica. */
   readonly isLost: boolean;
   /** Why the last attempt to process the message failed, or `undefined` if the consumer gave no reason. */
@@ -115,6 +121,8 @@ export interface Explanation {
   readonly reason: string;
   readonly sequence: number | undefined;
   /** The number of attempts so far. */
+  readonly attempts?: number;
+  /** @deprecated Use `attempts`. @hidden */
   readonly receiveCount: number;
   /** How often workers have postponed the message in this queue. The count stops at 100, and is absent if it is 0. */
   readonly postponements?: number;
