@@ -29,6 +29,10 @@ export interface PeekQuery {
   readonly search?: string;
   /** Returns only messages of this message group. */
   readonly groupId?: string;
+  /** For the state "finished", returns the records after this cursor, oldest first. "" starts at `sinceMs`. */
+  readonly cursor?: string | undefined;
+  /** A Unix time. By default, an empty cursor starts after the newest record. */
+  readonly sinceMs?: number | undefined;
 }
 
 /** A message as a peek shows it. */
@@ -51,6 +55,8 @@ export interface PeekedMessage {
   readonly groupId: string | undefined;
   readonly deduplicationId: string | undefined;
   readonly deadLetterSource: string | undefined;
+  /** For a copy of a published message, the id that the publish returned. */
+  readonly publishId?: string | undefined;
   /** The body was lost on all replicas. */
   readonly isLost: boolean;
   readonly lastFailure: string | undefined;
@@ -86,6 +92,12 @@ export interface PeekedPage {
   readonly queue: string;
   /** Set for the state "finished". */
   readonly history?: HistoryCoverage | undefined;
+  /** Set if the query has a cursor. The fields are those of the protobuf message. */
+  readonly follow?: {
+    readonly cursor: string;
+    readonly hasMore: boolean;
+    readonly hasGap: boolean;
+  };
 }
 
 /** The machine-readable reason of an `Explanation`. */
@@ -149,6 +161,9 @@ export interface QueueStats {
   readonly deletedPerSecond: number;
   /** Deliveries per second that a worker reported as failed or whose lease expired. */
   readonly failedPerSecond: number;
+  /** The failed deliveries and all deliveries in the last 15 minutes. They are absent if none has failed. */
+  readonly recentFailures?: number;
+  readonly recentDeliveries?: number;
   readonly receivesWaiting: number;
   /** The estimated number of workers in the last 30 to 60 seconds. */
   readonly workers: number;
@@ -169,6 +184,8 @@ export interface QueueStatsPage {
   readonly queues: readonly QueueStats[];
   readonly found: number;
   readonly total: QueueStats;
+  /** With `omitManaged`, the totals that count the messages of managed queues only as `deadLetters`. */
+  readonly ownerTotal?: QueueStats;
   readonly queueCount: number;
 }
 
@@ -208,7 +225,11 @@ export interface QueueSample {
 /** The broker's call for the history of queue statistics. */
 export interface SamplesApi {
   /** Returns the samples that this node has taken, oldest first. An empty `queue` selects the totals of all queues. */
-  getQueueHistory(context: CallContext, queue: string): Promise<readonly QueueSample[]>;
+  getQueueHistory(
+    context: CallContext,
+    queue: string,
+    omitManaged?: boolean,
+  ): Promise<readonly QueueSample[]>;
 }
 
 /** The backlog of one message group. */

@@ -50,7 +50,7 @@ interface StatsPage {
 
 /** The handlers of InspectService. */
 export const INSPECTION_HANDLERS: Handlers<
-  keyof typeof InspectService.method | "listQueueFigures"
+  Exclude<keyof typeof InspectService.method, "findMessages"> | "listQueueFigures"
 > = {
   async peekMessages(broker, caller, request) {
     const context = contextFor(caller, request.queue, "");
@@ -156,7 +156,10 @@ function wholeMs(ms: number): bigint {
   return BigInt(Math.ceil(ms));
 }
 
-function toPeekedMessage(message: PeekedMessage): MessageInitShape<typeof PeekedMessageSchema> {
+/** Converts a peeked message to its protobuf form. */
+export function toPeekedMessage(
+  message: PeekedMessage,
+): MessageInitShape<typeof PeekedMessageSchema> {
   const { messageId, state, body, bodyLength, sender, receiveCount, isLost } = message;
   const { traceHeader, firstReceivedAtMs, remainingMs, finished } = message;
   const { groupId, deduplicationId, deadLetterSource, lastFailure } = message;
@@ -178,6 +181,7 @@ function toPeekedMessage(message: PeekedMessage): MessageInitShape<typeof Peeked
     groupId,
     deduplicationId,
     deadLetterSource,
+    publishId: message.publishId,
     lastFailure,
     job: message.job && toJobDetails(message.job),
     finished: finished && {

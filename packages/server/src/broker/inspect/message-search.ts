@@ -5,7 +5,7 @@
 import type { PeekedMessage, PeekedPage, PeekQuery } from "../inspect-api.ts";
 
 /** How much of a body or of an attribute is searched. */
-const SEARCHED_BODY_BYTES = 16_384;
+export const SEARCHED_BODY_BYTES = 16_384;
 const PAGE_SIZE = 100;
 /** The number of pages that one call examines. The leader reads about 4 MiB at most for each. */
 const PAGES_MAX = 10;
@@ -30,7 +30,7 @@ export async function searchMessages(
   const matches = (message: PeekedMessage): boolean =>
     isOwn(message) &&
     (groupId === "" || message.groupId === groupId) &&
-    (wanted === "" || textsOf(message).some((text) => text?.toLowerCase().includes(wanted)));
+    (wanted === "" || containsText(message, wanted));
   const bodyBytes = Math.max(query.bodyBytes, search === "" ? 0 : SEARCHED_BODY_BYTES);
   const messages: PeekedMessage[] = [];
   let { after } = query;
@@ -55,10 +55,16 @@ export async function searchMessages(
   }
 }
 
+/** Whether any searched part of a message contains a text, which must be in lower case. */
+export function containsText(message: PeekedMessage, wanted: string): boolean {
+  return textsOf(message).some((text) => text?.toLowerCase().includes(wanted));
+}
+
 function textsOf(message: PeekedMessage): readonly (string | undefined)[] {
   const { body, attributes, job, finished } = message;
   return [
     message.messageId,
+    message.publishId,
     message.groupId,
     message.deduplicationId,
     message.lastFailure,
