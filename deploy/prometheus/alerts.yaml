@@ -139,7 +139,7 @@ groups:
           summary: "{{ $labels.operation }} calls fail with {{ $labels.code }} {{ $value | humanize }} times per second."
           description: See docs/api/errors.md for the meaning of each error code.
       - alert: KQueueyMessagesWait
-        expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_oldest_seconds > 3600 unless ignoring (state) kqueuey_queue_messages{state="available"} == 0)
+        expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_oldest_seconds{queue!~".+[.]dead.*"} > 3600 unless ignoring (state) kqueuey_queue_messages{state="available"} == 0)
         for: 10m
         labels: { severity: info }
         annotations:
@@ -157,8 +157,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The dead-letter queue {{ $labels.queue }} holds {{ $value }} messages."
-          description: "Inspect them with `kqueuey dlq list`, fix the cause, and then redrive or purge them."
+          summary: 'Queue {{ reReplaceAll "[.]dead" "" $labels.queue }} has {{ $value }} dead letters.'
+          description: 'Inspect them with `kqueuey dlq list {{ reReplaceAll "[.]dead" "" $labels.queue }}`, fix the cause, and then run `kqueuey dlq redrive`.'
       - alert: KQueueyMessagesInTransit
         expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_in_transit_oldest_seconds) > 60
         for: 1m
@@ -184,7 +184,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Messages outlived their retention period and were deleted without being acknowledged.
-          description: "The log event `messages.expired` names the queues. Run more workers, lengthen the retention period, or give failing messages a dead-letter queue."
+          description: "The log event `messages.expired` names the queues. Run more workers, lengthen the retention period, or set `attempts` to keep failing messages as dead letters."
       - alert: KQueueyEarlyEvictions
         expr: max by (job, cluster, namespace, service, kind) (increase(kqueuey_early_evictions_total{kind!="history"}[30m])) > 0
         labels: { severity: warning }

@@ -175,13 +175,45 @@ test("the scaler, the dashboard and the alerts add up partitions, and count one 
     pattern.exec(readFileSync(join(DEPLOY, file), "utf8"))?.[1];
   const sums = [
     queryIn("keda/workers.yaml", /query: (.*)/),
-    queryIn("grafana/kqueuey.json", /"expr": "(.*\(kqueuey_queue_messages\).*)"/),
-    queryIn("grafana/kqueuey.json", /"expr": "(.*\(kqueuey_queue_runnable_jobs\).*)"/),
+    queryIn("grafana/kqueuey.json", /"expr": "(.*\(kqueuey_queue_messages\b.*)"/),
+    queryIn("grafana/kqueuey.json", /"expr": "(.*\(kqueuey_queue_runnable_jobs\b.*)"/),
     queryIn("prometheus/alerts.yaml", /expr: (.*kqueuey_queue_dead_letters.*)/),
   ].map((query) => expectation(`sum(${query}) == bool 7`, ["{}"]));
   const paused = expectation('count(ALERTS{alertname="KQueueyQueuePaused"}) == bool 1', ["{}"]);
   const input = cluster("service", "orders", nodes);
   await evaluate([{ input_series: input, promql_expr_test: [...sums, paused] }], skip);
+});
+
+test("the dashboard and the alerts show dead letters under their queue, and not as backlog", async ({
+  skip,
+}) => {
+  const node = {
+    ...LEADER,
+    kqueuey_queues: "2x30",
+    kqueuey_managed_queues: "1x30",
+    'kqueuey_messages state="available"': "5x30",
+    'kqueuey_managed_messages state="available"': "4x30",
+    'kqueuey_queue_messages queue="q.fifo",state="available"': "1x30",
+    'kqueuey_queue_messages queue="q.dead.fifo",state="available"': "4x30",
+    'kqueuey_queue_oldest_seconds queue="q.dead.fifo"': "4000x30",
+    'kqueuey_queue_dead_letters queue="q.dead.fifo"': "4x30",
+  };
+  const dashboard = readFileSync(join(DEPLOY, "grafana/kqueuey.json"), "utf8");
+  const queryOf = (metric: string) =>
+    new RegExp(`"expr": "(.*kqueuey_${metric}\\b.*)"`).exec(dashboard)?.[1];
+  const expected = [
+    ...["queues", "messages", "queue_messages"].map((metric) =>
+      expectation(`sum(${queryOf(metric)})`, ["{}"]),
+    ),
+    expectation(`sum by (owner) (${queryOf("queue_dead_letters")}) == bool 4`, [
+      '{owner="q.fifo"}',
+    ]),
+    expectation("group by (alertname) (ALERTS)", ['{alertname="KQueueyDeadLetters"}']),
+  ];
+  await evaluate(
+    [{ input_series: cluster("service", "orders", [node]), promql_expr_test: expected }],
+    skip,
+  );
 });
 
 test("the scaler keeps one worker only while the queue delivers messages", async ({ skip }) => {

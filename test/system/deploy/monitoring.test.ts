@@ -65,9 +65,9 @@ test("the current and the earlier monitoring files count each message once and d
     const sumOf = (metric: RegExp) => `sum(${queries.find((query) => metric.test(query))})`;
     const expected = [
       `${sumOf(/\(kqueuey_leader\)/)} == bool 1`,
-      `${sumOf(/\(kqueuey_queues\)/)} == bool ${QUEUES.length}`,
-      `${sumOf(/\(kqueuey_messages\)/)} == bool ${QUEUES.length * MESSAGES_PER_QUEUE}`,
-      `${sumOf(/\(kqueuey_queue_messages\)/)} == bool ${QUEUES.length * MESSAGES_PER_QUEUE}`,
+      `${sumOf(/\(kqueuey_queues\b/)} == bool ${QUEUES.length}`,
+      `${sumOf(/\(kqueuey_messages\b/)} == bool ${QUEUES.length * MESSAGES_PER_QUEUE}`,
+      `${sumOf(/\(kqueuey_queue_messages\b/)} == bool ${QUEUES.length * MESSAGES_PER_QUEUE}`,
       `${scalerQuery} == bool ${MESSAGES_PER_QUEUE}`,
     ].map((query) => expectation(query, ["{}"]));
     const tests = [expectation(FIRING, []), ...expected];

@@ -178,6 +178,20 @@ test("when there are more queues than the limit, those with the most messages ar
   expect(values.get("kqueuey_queues")).toBe(3);
 });
 
+test("the totals of managed dead-letter queues do not depend on the limit of queues", async () => {
+  const { leader } = new MemoryCluster();
+  const { broker } = leader;
+  await broker.createQueue(call, "q", { ...NO_SETTINGS, attributes: { jobs: { attempts: 1 } } });
+  for (const name of ["q", "q", "q.dead"]) await broker.send(call, name, [message("x")]);
+  const values = read(await expose(leader, new CallMetrics(() => 0), { queuesMax: 0 }));
+  expect(Object.fromEntries(values)).toMatchObject({
+    kqueuey_queues: 2,
+    kqueuey_managed_queues: 1,
+    'kqueuey_messages{state="available"}': 3,
+    'kqueuey_managed_messages{state="available"}': 1,
+  });
+});
+
 test("a queue that the scrape names is exported once, whatever its size", async () => {
   const { leader } = new MemoryCluster();
   for (const name of ["a", "b", "c"]) await leader.broker.createQueue(call, name, NO_SETTINGS);

@@ -50,6 +50,15 @@ export const METRICS = {
     help: "Number of messages in the queues that this node leads, by state. Sum it over the nodes.",
     labels: ["state"],
   },
+  kqueuey_managed_queues: {
+    type: "gauge",
+    help: "The part of kqueuey_queues that only stores the dead letters of attempts (reported by the cluster leader only).",
+  },
+  kqueuey_managed_messages: {
+    type: "gauge",
+    help: "The part of kqueuey_messages that consists of the dead letters of attempts.",
+    labels: ["state"],
+  },
   kqueuey_messages_expired_total: {
     type: "counter",
     help: "Number of messages in the Raft group's queues that outlived the retention period, since the node loaded its state. Every replica counts the same messages.",

@@ -5,7 +5,7 @@
  */
 import { type MonotonicMs, must } from "@kqueuey/base";
 import { partitionName } from "@kqueuey/contract";
-import type { QueueId, QueueMachine, QueueStats } from "@kqueuey/queue";
+import { isManagedQueue, type QueueId, type QueueMachine, type QueueStats } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { forEachInBatches } from "../../broker/batches.ts";
@@ -37,6 +37,8 @@ interface LedGroup {
 interface RemoteQueues {
   /** Maps the id of each queue to the id of its dead-letter queue, or to 0. */
   readonly queues: Map<QueueId, number>;
+  /** The ids of the managed dead-letter queues among them. */
+  readonly managed: Set<QueueId>;
   /** The name of each partition. One that has its queue's own id is omitted, and so continues that queue's series. */
   readonly partitions: Map<QueueId, string>;
   /** The number of draining partitions by queue name. */
@@ -103,10 +105,7 @@ export async function addLedQueueMetrics(
       exposition.add("kqueuey_queue_paused", 1, labelsOf(load, remote));
     });
   }
-  for (const state of STATES) {
-    const sum = loads.reduce((total, load) => total + load[state], 0);
-    exposition.add("kqueuey_messages", sum, { state: LABELS[state] });
-  }
+  addTotals(exposition, loads);
   const deadLetterQueues = new Set([
     ...own.map(({ deadLetterQueue }) => deadLetterQueue),
     ...remote.queues.values(),
@@ -138,6 +137,16 @@ export async function addLedQueueMetrics(
   }
 }
 
+function addTotals(exposition: Exposition, loads: readonly QueueStats[]): void {
+  const managed = loads.filter(({ name }) => isManagedQueue(name));
+  for (const state of STATES) {
+    const sumOf = (some: readonly QueueStats[]): number =>
+      some.reduce((total, load) => total + load[state], 0);
+    exposition.add("kqueuey_messages", sumOf(loads), { state: LABELS[state] });
+    exposition.add("kqueuey_managed_messages", sumOf(managed), { state: LABELS[state] });
+  }
+}
+
 /** The source of messages in transit may be empty or deleted, so these series do not follow the largest queues. */
 function addTransitMetrics(
   exposition: Exposition,
@@ -159,6 +168,8 @@ function addCatalogueMetrics(
 ): void {
   const unmoved = own.filter(({ id }) => !remote.queues.has(id));
   exposition.add("kqueuey_queues", unmoved.length + remote.queues.size);
+  const managed = unmoved.filter(({ name }) => isManagedQueue(name));
+  exposition.add("kqueuey_managed_queues", managed.length + remote.managed.size);
   for (const [queue, count] of remote.draining)
     exposition.add("kqueuey_queue_draining_partitions", count, { queue });
   for (const { name } of busiest(unmoved, IN_GROUP_0_MAX))
@@ -179,6 +190,7 @@ async function readRemoteQueues(
 ): Promise<RemoteQueues> {
   const remote: RemoteQueues = {
     queues: new Map(),
+    managed: new Set(),
     partitions: new Map(),
     draining: new Map(),
     schedules: new Map(),
@@ -189,6 +201,7 @@ async function readRemoteQueues(
     for (const { name, group, queueId, partitions } of entries) {
       if (group !== METADATA_GROUP)
         remote.queues.set(queueId, machine.attributes(queueId)?.deadLetter?.queueId ?? 0);
+      if (group !== METADATA_GROUP && isManagedQueue(name)) remote.managed.add(queueId);
       const schedules = machine.jobs.registry.count(queueId);
       if (schedules > 0) remote.schedules.set(partitions?.[0]?.queueId ?? queueId, schedules);
       if (partitions === undefined) continue;
