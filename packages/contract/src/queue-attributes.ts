@@ -147,9 +147,9 @@ export const QUEUE_ATTRIBUTES: { readonly [Name in AttributeName]: AttributeRow<
     type: "compound",
     sqs: "RedrivePolicy",
     yaml: "deadLetter",
-    flags: ["--dead-letter-queue", "--maximum-receives"],
+    flags: ["--dead-letter-queue"],
     label: "Dead-letter queue",
-    description: "Where a message goes after too many receives without an acknowledgement.",
+    description: "A queue of your own that stores the messages that have used up their attempts.",
   },
   fifo: {
     type: "compound",

@@ -48,7 +48,7 @@ async function useNodeWithoutReplica(
   admin: (command: string) => Promise<unknown>,
 ): Promise<void> {
   await admin("queue create failed");
-  await admin("queue create jobs --dead-letter-queue failed --maximum-receives 1");
+  await admin("queue create jobs --dead-letter-queue failed --attempts 1");
   // While the planner is stopped, it moves no replica of the existing groups to the new node.
   await admin("cluster plan --stop");
   const joinCommand = textAt(await admin("cluster invite"), "command");

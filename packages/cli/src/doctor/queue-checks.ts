@@ -1,15 +1,17 @@
 /** The checks of `kqueuey doctor` that look for dead letters and stalled backlogs in all queues. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { KQueueyClient } from "@kqueuey/client";
+import type { ClusterClient } from "@kqueuey/client";
 import {
   BACKLOGS_EXAMINED_MAX,
   type Backlog,
   describeBacklogLimit,
   diagnoseBacklog,
   errorMessage,
+  ownerOfManagedQueue,
   rankBacklogs,
   scanBacklogs,
 } from "@kqueuey/contract";
+import { formatDeadLetters } from "../render/dead-letters.ts";
 import { formatShortDuration } from "../render/progress.ts";
 import { formatCount } from "../render/table.ts";
 import type { Finding } from "./finding.ts";
@@ -21,7 +23,7 @@ const NAMED_QUEUES_MAX = 5;
 
 /** Checks the queues until `signal` is aborted. A check that cannot be completed is a note, not an error. */
 export async function checkQueues(
-  client: KQueueyClient,
+  client: ClusterClient,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
   const found: Backlog[] = [];
@@ -38,6 +40,7 @@ export async function checkQueues(
       // Each page is examined at once, so that a scan that runs out of time still has results.
       for (const backlog of mostUrgent(found)) {
         const { queue } = backlog;
+        if (ownerOfManagedQueue(queue) !== undefined) continue;
         if (examined.has(queue) || diagnoseBacklog(backlog) !== "unconsumed") continue;
         examined.set(queue, await deadLetterCommandOf(client, queue, signal));
       }
@@ -60,7 +63,7 @@ function mostUrgent(backlogs: readonly Backlog[]): readonly Backlog[] {
  * the caller may not read counts as an ordinary queue.
  */
 async function deadLetterCommandOf(
-  client: KQueueyClient,
+  client: ClusterClient,
   queue: string,
   signal: AbortSignal,
 ): Promise<string | undefined> {
@@ -81,12 +84,16 @@ function findingsOf(
   const unconsumed: string[] = [];
   const limited: string[] = [];
   let moreBlocked = 0;
+  let moreDead = 0;
   for (const backlog of rankBacklogs(backlogs)) {
     const { queue, available, oldestMs } = backlog;
     const count = formatCount(available);
-    const command = deadLetterCommands.get(queue);
-    if (command !== undefined) {
-      const what = `${queue} holds ${count} dead ${available === 1 ? "letter" : "letters"}`;
+    const owner = ownerOfManagedQueue(queue);
+    const command =
+      owner === undefined ? deadLetterCommands.get(queue) : `kqueuey dlq list ${owner}`;
+    if (command !== undefined && warnings.length >= BACKLOGS_EXAMINED_MAX) moreDead += 1;
+    else if (command !== undefined) {
+      const what = `${owner === undefined ? `${queue} holds` : `${owner} has`} ${formatDeadLetters(available)}`;
       const next = `check why they failed, then redrive them: ${command}`;
       warnings.push({ severity: "warning", where, what, next });
     } else if (diagnoseBacklog(backlog) === "unconsumed") unconsumed.push(queue);
@@ -95,10 +102,14 @@ function findingsOf(
     } else if (warnings.length >= BACKLOGS_EXAMINED_MAX) moreBlocked += 1;
     else {
       const age = formatShortDuration(Number(oldestMs));
-      const what = `${queue} may have a blocked message group: ${count} waiting, the oldest message is ${age} old`;
+      const what = `${queue} may have a blocked message group: ${count} available, the oldest message is ${age} old`;
       const next = `find the message that holds back its group: kqueuey message peek ${queue} --state all`;
       warnings.push({ severity: "warning", where, what, next });
     }
+  }
+  if (moreDead > 0) {
+    const what = `more queues have dead letters: ${formatCount(moreDead)}`;
+    warnings.push({ severity: "warning", where, what, next: "kqueuey dlq list" });
   }
   if (moreBlocked > 0) {
     const what = `more FIFO queues may have a blocked message group: ${formatCount(moreBlocked)}`;

@@ -1,6 +1,7 @@
 /** Renders one frame of `kqueuey top`. */
-import type { ClusterStatus, QueueStatsPage, QueueStatsSort } from "@kqueuey/client";
+import type { ClusterStatus, QueueStatsSort } from "@kqueuey/client";
 import { dataGroupsOf, describeGroup, isMoving, showsGroups } from "@kqueuey/contract";
+import { formatDeadLetterCounts, formatDeadLetters, type OwnerPage } from "./dead-letters.ts";
 import { formatShortDuration } from "./progress.ts";
 import { formatRole } from "./role.ts";
 import { formatCount, renderTable } from "./table.ts";
@@ -8,7 +9,7 @@ import { formatCount, renderTable } from "./table.ts";
 /** The data of one frame. */
 export interface TopView {
   readonly status: ClusterStatus;
-  readonly stats: QueueStatsPage;
+  readonly stats: OwnerPage;
   readonly sort: QueueStatsSort;
   /** Set if the last refresh failed: the age of the data and the error. */
   readonly stale?: { readonly forMs: number; readonly why: string } | undefined;
@@ -77,13 +78,14 @@ function headOf({ clusterId, leader, nodes }: ClusterStatus): string {
   return `cluster ${clusterId}: ${leaderText}, ${healthy} of ${nodes.length} nodes healthy`;
 }
 
-function totalsOf({ total, queueCount }: QueueStatsPage): readonly string[] {
-  const { available, inFlight, delayed, oldestMs, receivesWaiting } = total;
+function totalsOf({ total, queueCount }: OwnerPage): readonly string[] {
+  const { available, inFlight, delayed, oldestMs, receivesWaiting, deadLetters = 0 } = total;
+  const dead = deadLetters === 0 ? "" : `; ${formatDeadLetters(deadLetters)}`;
   const rates = [total.sentPerSecond, total.receivedPerSecond, total.deletedPerSecond];
   const [sent = "", received = "", deleted = ""] = rates.map(formatRate);
   const oldest = oldestMs === 0 ? "" : `, the oldest ${formatShortDuration(oldestMs)} old`;
   return [
-    `${formatCount(queueCount)} ${queueCount === 1 ? "queue" : "queues"}: ${formatCount(available)} messages available, ${formatCount(inFlight)} in flight, ${formatCount(delayed)} delayed${oldest}`,
+    `${formatCount(queueCount)} ${queueCount === 1 ? "queue" : "queues"}: ${formatCount(available)} messages available, ${formatCount(inFlight)} in flight, ${formatCount(delayed)} delayed${oldest}${dead}`,
     `per second: ${sent} sent, ${received} received, ${deleted} deleted; ${formatCount(receivesWaiting)} receives waiting`,
   ];
 }
@@ -131,12 +133,15 @@ function renderNodes(status: ClusterStatus): string {
   );
 }
 
-function renderQueues(queues: QueueStatsPage["queues"]): string {
+function renderQueues(queues: OwnerPage["queues"]): string {
+  const showsDead = queues.some(({ deadLetterCounts }) => (deadLetterCounts?.size ?? 0) > 0);
   const right = (title: string): { title: string; align: "right" } => ({ title, align: "right" });
   return renderTable(
     [
       { title: "queue" },
-      ...["available", "in flight", "delayed", "oldest", "sent/s", "received/s"].map(right),
+      ...["available", "in flight", "delayed"].map(right),
+      ...(showsDead ? [right("dead letters")] : []),
+      ...["oldest", "sent/s", "received/s"].map(right),
       { title: "" },
     ],
     queues.map((queue) => [
@@ -144,6 +149,7 @@ function renderQueues(queues: QueueStatsPage["queues"]): string {
       formatCount(queue.available),
       formatCount(queue.inFlight),
       formatCount(queue.delayed),
+      ...(showsDead ? [formatDeadLetterCounts(queue.deadLetterCounts)] : []),
       queue.oldestMs === 0 ? "" : formatShortDuration(queue.oldestMs),
       formatRate(queue.sentPerSecond),
       formatRate(queue.receivedPerSecond),

@@ -12,6 +12,7 @@ const DELIVERY_FIELDS: ReadonlySet<string> = new Set([
   "sender",
   "sentAtMs",
   "firstReceivedAtMs",
+  "attempt",
   "receiveCount",
   "fencingToken",
   "leaseRemainingMs",

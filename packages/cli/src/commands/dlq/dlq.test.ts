@@ -1,12 +1,37 @@
-/** Tests `kqueuey dlq list` and `kqueuey dlq redrive`. */
-import type { Client } from "@kqueuey/client";
+/** Tests the `kqueuey dlq` commands, and that the other commands show dead letters under their queue. */
+import type { ClusterClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import { type CommandLine, setUp } from "../../testing/command-line.ts";
 
+/** Sends messages to an empty queue that allows one attempt, lets them fail, and returns their ids. */
+async function fail(t: CommandLine, queue: string, ...bodies: string[]): Promise<string[]> {
+  const ids: string[] = [];
+  for (const body of bodies) {
+    await t.run(
+      "send",
+      queue,
+      body,
+      ...(queue.endsWith(".fifo") ? ["--group", "g", "--key", body] : []),
+    );
+    const { messageId, receiptHandle } = JSON.parse(
+      (await t.run("receive", queue, "--wait", "1s", "--json")).out,
+    );
+    await t.run("release", queue, receiptHandle, "--error", "declined");
+    await t.run("receive", queue);
+    ids.push(messageId);
+  }
+  return ids;
+}
+
+async function bodiesOf(t: CommandLine, queue: string): Promise<unknown[]> {
+  const { messages } = await (await t.client()).peekMessages(queue, { state: "all" });
+  return messages.map(({ text }) => text).sort();
+}
+
 /** Creates the queue `orders` with the dead-letter queue `failed`, and any other named queues. */
-async function createOrders(t: CommandLine, ...others: string[]): Promise<Client> {
+async function createOrders(t: CommandLine, ...others: string[]): Promise<ClusterClient> {
   const client = await t.client("failed", ...others);
-  const deadLetter = { queue: "failed", maximumReceives: 3 };
+  const deadLetter = { queue: "failed", maximumReceives: 1 };
   await client.createQueue("orders", { attributes: { deadLetter } });
   return client;
 }
@@ -17,7 +42,7 @@ test("dlq list shows each dead-letter queue with its message count and oldest me
   await client.queue("failed").sendBatch(["a", "b", { body: "c", delayMs: 600_000 }]);
   await (await t.cluster()).advance("1m");
   expect((await t.run("dlq", "list")).out).toBe(
-    "QUEUE   DEAD-LETTER QUEUE  MESSAGES  OLDEST\norders  failed                    3   1m 1s\n",
+    "QUEUE   DEAD LETTERS  OLDEST\norders   3 in failed   1m 1s\n",
   );
 });
 
@@ -25,8 +50,12 @@ test("dlq list of a queue shows the total, and says that the tables cover one pa
   const t = setUp();
   await (await createOrders(t)).queue("failed").sendBatch(["a", "b", "c"]);
   const { out } = await t.run("dlq", "list", "orders", "--limit", "2");
-  expect(out).toMatch(/^3 messages in failed, none consumed\nboth tables cover only the first 2;/);
-  expect((await t.run("dlq", "list", "orders")).out).not.toContain("only the first");
+  expect(out).toMatch(/^showing 2 of 3 dead letters in failed\n/);
+  const after = /--after (\d+)/.exec(out)?.[1] ?? "";
+  expect((await t.run("dlq", "list", "orders", "--after", after)).out).toMatch(
+    /^showing 1 of 3 .* c\n$/s,
+  );
+  expect((await t.run("dlq", "list", "orders")).out).toMatch(/^3 dead letters of orders\n/);
 });
 
 test("dlq redrive --to moves from a dead-letter queue, and never from an ordinary queue", async () => {
@@ -38,10 +67,144 @@ test("dlq redrive --to moves from a dead-letter queue, and never from an ordinar
   }
   expect(await t.run("dlq", "redrive", "mails", "--to", "late")).toMatchObject({
     code: 2,
-    err: expect.stringContaining("`kqueuey queue redrive mails --to late`"),
+    err: expect.stringContaining("mails has no dead letters"),
   });
   expect(t.spy.calls.filter(([method]) => method === "startMoveTask")).toEqual([
     ["startMoveTask", "orders", { deadLetters: true, destination: "late" }],
     ["startMoveTask", "failed", { destination: "late" }],
   ]);
+});
+
+test.each(["billing", "billing.fifo"])(
+  "dlq searches, shows, redrives, deletes and purges the dead letters of %s",
+  async (queue) => {
+    const t = setUp();
+    await t.run("queue", "create", queue, "--attempts", "1");
+    const [first = "", second = ""] = await fail(t, queue, "order:1", "order:2", "order:3");
+    expect((await t.run("dlq", "list", queue, "--search", "ORDER:2")).out).toMatch(
+      /^showing 1 of 3 .* order:2\n$/s,
+    );
+    expect((await t.run("dlq", "show", queue, second)).out).toMatch(
+      /attempts +1\nreason +declined\n.*body +order:2\n/s,
+    );
+    expect(await t.run("dlq", "redrive", queue, first)).toMatchObject({
+      code: 0,
+      out: `message ${first} was redriven\n`,
+    });
+    expect((await t.run("dlq", "show", queue, first)).err).toContain("is not a dead letter");
+    expect(await t.run("dlq", "delete", queue, first, second)).toMatchObject({
+      code: 5,
+      out: `message ${first} is not a dead letter of ${queue}\nmessage ${second} was deleted\n`,
+    });
+
+    await t.run("queue", "set", queue, "--attempts", "off");
+    expect((await t.run("queue", "list")).out).toMatch(/DEAD LETTERS\n\S+ +1 +0 +0 +1\n$/);
+    expect((await t.run("dlq", "purge", queue)).out).toBe(`deleted 1 dead letter of ${queue}\n`);
+    expect((await t.run("dlq", "list", queue)).out).toBe(`0 dead letters of ${queue}\n`);
+    expect(await bodiesOf(t, queue)).toEqual(["order:1"]);
+  },
+);
+
+test("dlq leaves the live jobs and the other queues' messages of a shared, partitioned dead-letter queue", async () => {
+  const t = setUp();
+  const client = await createOrders(t);
+  await client.setQueueAttributes("failed", { partitions: 2 });
+  await t.run("queue", "create", "mails", "--attempts", "1", "--dead-letter-queue", "failed");
+  const [foreign = ""] = await fail(t, "mails", "foreign");
+  const [own = ""] = await fail(t, "orders", "a", "b", "c");
+  for (const queue of ["orders", "failed"]) await client.queue(queue).send("live");
+  for (const verb of ["delete", "redrive"])
+    expect((await t.run("dlq", verb, "orders", foreign)).code).toBe(5);
+  expect((await t.run("dlq", "delete", "orders", own)).code).toBe(0);
+  expect((await t.run("dlq", "purge", "failed")).code).toBe(2);
+  expect((await t.run("dlq", "purge", "orders")).out).toBe(
+    "deleted 2 dead letters of orders; failed still holds 2 messages\n",
+  );
+  expect(await bodiesOf(t, "failed")).toEqual(["foreign", "live"]);
+  expect(await bodiesOf(t, "orders")).toEqual(["live"]);
+});
+
+test("dlq delete keeps a message that is redriven while the command runs", async () => {
+  const t = setUp();
+  const client = await createOrders(t);
+  const [id = ""] = await fail(t, "orders", "a");
+  t.spy.beforeCall = (method) => method === "cancel" && client.queue("orders").redrive(id);
+  expect((await t.run("dlq", "delete", "orders", id)).code).toBe(5);
+  expect(await bodiesOf(t, "orders")).toEqual(["a"]);
+});
+
+test.each([
+  ["has no dead letters", []],
+  ["is its own dead-letter queue", ["--attempts", "1", "--dead-letter-queue", "q"]],
+])("dlq deletes nothing from a queue that %s", async (why, flags) => {
+  const t = setUp();
+  await t.run("queue", "create", "q", ...flags);
+  const { messageId } = await (await t.client()).queue("q").send("live");
+  expect((await t.run("dlq", "purge", "q")).err).toContain(why);
+  expect((await t.run("dlq", "delete", "q", messageId)).err).toContain(why);
+  expect(await bodiesOf(t, "q")).toEqual(["live"]);
+});
+
+test("dlq purge deletes nothing if the user declines", async () => {
+  const t = setUp({ isTyped: () => true, ask: async () => "n" });
+  await createOrders(t);
+  await fail(t, "orders", "a");
+  expect((await t.run("dlq", "purge", "orders")).code).toBe(130);
+  expect(await bodiesOf(t, "failed")).toEqual(["a"]);
+});
+
+test("no command shows the dead letters of attempts as backlog or as a queue, but JSON keeps its rows", async () => {
+  const t = setUp();
+  t.spy.stubStatus([{}]);
+  await t.run("queue", "create", "billing", "--attempts", "1");
+  await t.run("topic", "subscribe", "orders", "billing");
+  const [id] = await fail(t, "billing", "a", "b");
+  await (await t.cluster()).advance("2m");
+  const totals = /^1 queue: 0 messages available, 0 in flight, 0 delayed; 2 dead letters$/m;
+  for (const [line, expected] of Object.entries({
+    "queue list": /^billing +0 +0 +0 +2$/m,
+    "queue show billing": /^dead letters +2$.*^attempts +1$/ms,
+    top: totals,
+    "top --search other": totals,
+    "top --search bill": /^billing +0 +0 +0 +2 /m,
+    doctor: /billing has 2 dead letters\n.*kqueuey dlq list billing\n/,
+    "topic show orders": /DEAD LETTERS\nbilling .* 2\n/,
+    "dlq list": /^billing +2 /m,
+    "dlq list billing": /^2 dead letters of billing$/m,
+    "message peek billing --state dead": /^2 dead letters of billing.* dead /s,
+    [`message explain billing ${id}`]: /^dead-lettered after 1 attempt; last error: declined$/m,
+    [`message explain billing.dead ${id}`]: /^dead-lettered after 1 attempt/,
+    "complete fish -- queue show b": /^billing/,
+  })) {
+    const { out } = await t.run(...line.split(" "));
+    expect(out, line).toMatch(expected);
+    expect(out, line).not.toContain(".dead");
+  }
+  expect(JSON.parse((await t.run("queue", "list", "--json")).out)).toMatchObject([
+    { name: "billing", deadLetters: 2 },
+    { name: "billing.dead", available: 2, deadLettersOf: "billing" },
+  ]);
+  expect(JSON.parse((await t.run("top", "--json")).out)).toMatchObject({
+    queueCount: 2,
+    total: { available: 2 },
+  });
+});
+
+test("the deprecated commands, flags and states for dead letters still work", async () => {
+  const t = setUp();
+  await t.client("failed", "late");
+  await t.run("queue", "create", "q", "--dead-letter-queue", "failed", "--maximum-receives", "1");
+  await t.run("queue", "set", "q", "--history", "1h");
+  const [id = ""] = await fail(t, "q", "a");
+  const peek = async (state: string) => (await t.run("message", "peek", "q", "--state", state)).out;
+  for (const state of ["dead_letters", "finished"]) expect(await peek(state)).toContain(id);
+  expect(JSON.parse((await t.run("message", "retry", "q", id, "--json")).out)).toEqual({
+    queue: "q",
+    messageId: id,
+    outcome: "retried",
+  });
+  for (const state of ["ready", "waiting"]) expect(await peek(state)).toContain(id);
+  await t.run("queue", "redrive", "q", "--to", "late");
+  await (await t.cluster()).advance("2s");
+  expect(await bodiesOf(t, "late")).toEqual(["a"]);
 });

@@ -1,6 +1,8 @@
-/** `kqueuey dlq list`: lists dead-letter queues, or one queue's dead letters grouped by failure reason. */
-import type { KQueueyClient, PeekedMessage, QueueStatsPage } from "@kqueuey/client";
+/** `kqueuey dlq list`: counts the dead letters of each queue, or lists those of one queue with their reasons. */
+import type { ClusterClient, PeekedMessage } from "@kqueuey/client";
+import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Command } from "commander";
+import { UsageError } from "../../args/usage-error.ts";
 import { countParser } from "../../args/values.ts";
 import {
   addClusterOptions,
@@ -8,18 +10,21 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
+import { countDeadLetters, readQueueStats, sizeOf } from "../../cluster/queue-stats.ts";
 import type { CliContext } from "../../environment.ts";
+import { formatDeadLetterCounts, formatDeadLetters } from "../../render/dead-letters.ts";
 import { formatShortDuration } from "../../render/progress.ts";
-import { formatCount, formatMessages, renderTable } from "../../render/table.ts";
+import { formatCount, renderTable } from "../../render/table.ts";
 import { bodyPreview, messageToJson, peekMany } from "../message/peek.ts";
+import { QUEUE_HELP, reasonOf, requireLocation, sourceOf } from "./location.ts";
 
 interface Options extends ClusterOptions {
   readonly limit: number;
+  readonly search?: string;
+  readonly after?: number;
 }
 
-type QueueRow = QueueStatsPage["queues"][number];
-
-const PAGE_SIZE = 1_000;
+const LIMIT_MAX = 1_000;
 const REASON_LENGTH = 60;
 
 /** Registers `kqueuey dlq list`. */
@@ -28,22 +33,35 @@ export function addDlqList(parent: Command, context: CliContext): void {
     .command("list")
     .summary("list dead letters and their failure reasons")
     .description(
-      "Without a queue, lists the queues that have a dead-letter queue, with its message count. " +
-        "With a queue, lists its first dead letters and counts them by reason. No message is " +
-        "consumed.",
+      "Without a queue, counts the dead letters of each queue. With a queue, lists its oldest dead " +
+        "letters and counts them by reason. No message is consumed.",
     )
-    .argument("[queue]", "a queue that has a dead-letter queue")
+    .argument("[queue]", `${QUEUE_HELP}, or a shared dead-letter queue`)
+    .option(
+      "--search <text>",
+      "list only those with this text in their id, key, group, errors, attributes or first 16KiB of body",
+    )
+    .option(
+      "--after <sequence>",
+      "continue after this sequence number",
+      countParser(0, Number.MAX_SAFE_INTEGER),
+    )
     .option(
       "--limit <count>",
       "maximum number of messages: 1 to 1000",
-      countParser(1, PAGE_SIZE),
+      countParser(1, LIMIT_MAX),
       100,
     );
   addClusterOptions(command, [
     "kqueuey dlq list",
     "kqueuey dlq list orders",
+    "kqueuey dlq list orders --search timeout",
     "kqueuey dlq list orders --json | jq -r '.messages[].messageId'",
   ]).action(async (queue: string | undefined, options: Options) => {
+    if (queue === undefined && (options.search ?? options.after) !== undefined)
+      throw new UsageError(
+        "--search and --after require a queue; `kqueuey find` searches all queues",
+      );
     await withClient(context, options, (client) =>
       queue === undefined
         ? listQueues(context, client, options)
@@ -54,86 +72,63 @@ export function addDlqList(parent: Command, context: CliContext): void {
 
 async function listQueues(
   context: CliContext,
-  client: KQueueyClient,
+  client: ClusterClient,
   options: ClusterOptions,
 ): Promise<void> {
-  const all = await listAllQueueStats(client, context.signal);
-  const byName = new Map(all.map((queue) => [queue.name, queue]));
-  const rows = all.flatMap(({ name, deadLetterQueue }) => {
-    const letters = deadLetterQueue === undefined ? undefined : byName.get(deadLetterQueue);
-    if (letters === undefined) return [];
-    const count = letters.available + letters.inFlight + letters.delayed;
-    return [{ queue: name, deadLetterQueue: letters.name, count, oldestMs: letters.oldestMs }];
+  const { queues } = await readQueueStats(client, { signal: context.signal });
+  const sizes = new Map(queues.map((queue) => [queue.name, sizeOf(queue)]));
+  const ages = new Map(queues.map(({ name, oldestMs }) => [name, oldestMs]));
+  const rows = queues.flatMap((stats) => {
+    const counts = countDeadLetters(stats, (store) => sizes.get(store));
+    // The list also has a queue that is its own dead-letter queue.
+    const stores = new Set([stats.deadLetterQueue ?? [], ...counts.keys()].flat());
+    return [...stores].flatMap((deadLetterQueue) => {
+      const [count, oldestMs = 0] = [sizes.get(deadLetterQueue), ages.get(deadLetterQueue)];
+      return count === undefined ? [] : { queue: stats.name, deadLetterQueue, count, oldestMs };
+    });
   });
   const text =
     rows.length === 0
-      ? "no queue has a dead-letter queue; set one with `kqueuey queue set QUEUE --attempts 5`\n"
+      ? "no queue keeps dead letters; turn them on with `kqueuey queue set QUEUE --attempts 5`\n"
       : renderTable(
           [
             { title: "queue" },
-            { title: "dead-letter queue" },
-            { title: "messages", align: "right" },
+            { title: "dead letters", align: "right" },
             { title: "oldest", align: "right" },
           ],
           rows.map((row) => [
             row.queue,
-            row.deadLetterQueue,
-            formatCount(row.count),
+            formatDeadLetterCounts(new Map([[row.deadLetterQueue, row.count]])),
             row.count === 0 ? "" : formatShortDuration(row.oldestMs),
           ]),
         );
   print(context, options, { json: rows, text });
 }
 
-/** Returns the statistics of every queue that the caller may see. */
-export async function listAllQueueStats(
-  client: KQueueyClient,
-  signal: AbortSignal,
-): Promise<readonly QueueRow[]> {
-  const all: QueueRow[] = [];
-  for (;;) {
-    const { queues } = await client.listQueueStats({
-      offset: all.length,
-      limit: PAGE_SIZE,
-      signal,
-    });
-    all.push(...queues);
-    if (queues.length < PAGE_SIZE) return all;
-  }
-}
-
 async function listDeadLetters(
   context: CliContext,
-  client: KQueueyClient,
+  client: ClusterClient,
   { queue, options }: { readonly queue: string; readonly options: Options },
 ): Promise<void> {
-  const page = await peekMany(client, queue, {
-    state: "dead_letters",
-    limit: options.limit,
-    after: 0,
-    bodyBytes: undefined,
-    signal: context.signal,
-  });
-  const { messages, nextAfter, queue: deadLetterQueue } = page;
+  const { signal } = context;
+  const { limit, search, after = 0 } = options;
+  const { store, source } = await requireLocation(client, queue, signal);
+  const state = source === undefined ? "all" : "dead";
+  const query = { state, limit, after, search, bodyBytes: undefined, signal } as const;
+  const { messages, nextAfter } = await peekMany(client, source ?? store, query);
   const reasons = countReasons(messages);
-  const { available, inFlight, delayed } = await client.describeQueue(deadLetterQueue, {
-    signal: context.signal,
-  });
+  const isComplete = nextAfter === undefined && after === 0 && search === undefined;
   // Messages may have left the queue since the page was read.
-  const total =
-    nextAfter === undefined
-      ? messages.length
-      : Math.max(messages.length, available + inFlight + delayed);
-  const json = {
-    queue: deadLetterQueue,
-    total,
-    reasons,
-    messages: messages.map(messageToJson),
-    nextAfter,
-  };
+  const stored = isComplete ? 0 : sizeOf(await client.describeQueue(store, { signal }));
+  const total = Math.max(messages.length, stored);
+  const owner = ownerOfManagedQueue(store) ?? (isComplete ? source : undefined);
+  const all = `${formatDeadLetters(total)} ${owner === undefined ? `in ${store}` : `of ${owner}`}`;
+  const head = isComplete ? all : `showing ${formatCount(messages.length)} of ${all}`;
+  const more =
+    nextAfter === undefined ? "" : `\nthere may be more: continue with --after ${nextAfter}\n`;
   print(context, options, {
-    json,
-    text: renderDeadLetters(deadLetterQueue, { messages, reasons, total }),
+    json: { queue: store, total, reasons, messages: messages.map(messageToJson), nextAfter },
+    text: `${head}\n${renderDeadLetters(source ?? owner, messages, reasons)}${more}`,
   });
 }
 
@@ -153,23 +148,13 @@ function countReasons(messages: readonly PeekedMessage[]): readonly Reason[] {
   return reasons.sort((a, b) => b.count - a.count);
 }
 
-function reasonOf({ lastFailure, attributes, receiveCount }: PeekedMessage): string {
-  const declared = attributes["DeadLetterReason"];
-  if (lastFailure !== undefined) return lastFailure;
-  if (typeof declared === "string") return declared;
-  return `received ${receiveCount === 1 ? "once" : `${receiveCount} times`} without success`;
-}
-
 function renderDeadLetters(
-  queue: string,
-  letters: {
-    readonly messages: readonly PeekedMessage[];
-    readonly reasons: readonly Reason[];
-    readonly total: number;
-  },
+  source: string | undefined,
+  messages: readonly PeekedMessage[],
+  reasons: readonly Reason[],
 ): string {
-  const { messages, reasons, total } = letters;
-  if (messages.length === 0) return `no dead letters in ${queue}\n`;
+  if (messages.length === 0) return "";
+  const showsSource = messages.some((message) => sourceOf(message) !== source);
   const summary = renderTable(
     [{ title: "messages", align: "right" }, { title: "reason" }],
     reasons.map(({ reason, count }) => [formatCount(count), reason]),
@@ -177,24 +162,22 @@ function renderDeadLetters(
   const table = renderTable(
     [
       { title: "message id" },
-      { title: "from" },
+      ...(showsSource ? [{ title: "from" }] : []),
       { title: "sent" },
+      { title: "attempts", align: "right" },
       { title: "reason" },
       { title: "body" },
     ],
     messages.map((message) => [
       message.id,
-      message.deadLetterSource ?? String(message.attributes["DeadLetterSource"] ?? ""),
+      ...(showsSource ? [sourceOf(message) ?? "-"] : []),
       `${formatShortDuration(Date.now() - message.sentAtMs)} ago`,
+      formatCount(message.receiveCount),
       shortened(reasonOf(message)),
       bodyPreview(message),
     ]),
   );
-  const page =
-    total === messages.length
-      ? ""
-      : `both tables cover only the first ${formatCount(messages.length)}; raise --limit (up to 1000) to see more\n`;
-  return `${formatMessages(total)} in ${queue}, none consumed\n${page}\n${summary}\n${table}`;
+  return `\n${summary}\n${table}`;
 }
 
 function shortened(text: string): string {

@@ -1,48 +1,71 @@
-/** `kqueuey dlq redrive`: moves dead letters back to their source queues. */
-import type { KQueueyClient } from "@kqueuey/client";
+/** `kqueuey dlq redrive`: returns some or all dead letters to the queue in which they failed. */
+import type { ClusterClient } from "@kqueuey/client";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { addClusterOptions, withClient } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { addMoveOptions, type RedriveOptions, redrive } from "../queue/redrive.ts";
-import { listAllQueueStats } from "./list.ts";
+import { EXIT_CODE } from "../../errors/exit-code.ts";
+import {
+  type DeadLetterLocation,
+  EXAMPLE_ID,
+  findOwnLocation,
+  isDeadLetterQueue,
+  QUEUE_HELP,
+} from "./location.ts";
+import { changeEach } from "./outcomes.ts";
+import { addTaskOptions, checkTaskOptions, runTask, type TaskOptions } from "./redrive-task.ts";
 
 /** Registers `kqueuey dlq redrive`. */
 export function addDlqRedrive(parent: Command, context: CliContext): void {
   const command = parent
     .command("redrive")
-    .summary("move dead letters back to their source queue")
+    .summary("run dead letters again")
     .description(
-      "Moves a queue's dead letters back to their source queue in the background and shows the " +
-        "progress. Fix the cause of the failures first, because the messages are redelivered.",
+      "Returns dead letters to their queue, where their attempts start over. Without ids, a task " +
+        "in the cluster redrives all of them, and continues after Ctrl-C. With ids, the command " +
+        `exits with ${EXIT_CODE.refused} unless all of them were redriven.`,
     )
-    .argument("<queue>", "the source queue or its dead-letter queue");
-  addClusterOptions(addMoveOptions(command), [
+    .argument("<queue>", `${QUEUE_HELP}, or a shared dead-letter queue`)
+    .argument("[ids...]", "the message ids, as printed by `kqueuey dlq list`");
+  addClusterOptions(addTaskOptions(command), [
     "kqueuey dlq redrive orders",
+    `kqueuey dlq redrive orders ${EXAMPLE_ID}`,
     "kqueuey dlq redrive orders --rate 10 --follow",
-  ]).action(async (queue: string, options: RedriveOptions) => {
-    const deadLetters = await withClient(context, options, (client) =>
-      isSource(client, queue, { ...options, signal: context.signal }),
-    );
-    await redrive(context, queue, { ...options, deadLetters });
+  ]).action(async (queue: string, ids: readonly string[], options: TaskOptions) => {
+    const { signal } = context;
+    const { to, rate, list, cancel } = options;
+    checkTaskOptions(options);
+    if (ids.length > 0 && (to ?? rate ?? list ?? cancel) !== undefined)
+      throw new UsageError("--to, --rate, --list and --cancel cannot be combined with message ids");
+    await withClient(context, options, async (client) => {
+      const location = await locate(client, queue, to, signal);
+      if (ids.length === 0) {
+        await runTask(
+          context,
+          client,
+          { command: `kqueuey dlq redrive ${queue}`, ...location },
+          options,
+        );
+        return;
+      }
+      const handle = client.queue(location.source ?? location.store);
+      await changeEach(context, options, { queue, ids }, (id) => handle.redrive(id, { signal }));
+    });
   });
 }
 
-/** Returns true if the queue has a dead-letter queue, and false if its own messages are to be moved. */
-async function isSource(
-  client: KQueueyClient,
+async function locate(
+  client: ClusterClient,
   queue: string,
-  { to, signal }: Pick<RedriveOptions, "to"> & { readonly signal: AbortSignal },
-): Promise<boolean> {
-  const { attributes } = await client.describeQueue(queue, { signal });
-  if (attributes.deadLetter !== undefined) return true;
+  to: string | undefined,
+  signal: AbortSignal,
+): Promise<DeadLetterLocation> {
+  const own = await findOwnLocation(client, queue, signal);
+  if (own !== undefined) return own;
   // Without --to, only dead-lettered messages move, so any queue is safe. With --to, every message moves, so the queue
   // must really be a dead-letter queue.
-  if (to === undefined) return false;
-  const all = await listAllQueueStats(client, signal);
-  if (all.some(({ deadLetterQueue }) => deadLetterQueue === queue)) return false;
+  if (to === undefined || (await isDeadLetterQueue(client, queue, signal))) return { store: queue };
   throw new UsageError(
-    `queue ${queue} neither has nor is a dead-letter queue; to move all its messages, run ` +
-      `\`kqueuey queue redrive ${queue} --to ${to}\``,
+    `queue ${queue} has no dead letters and is not a dead-letter queue; \`kqueuey dlq list\` shows the queues that have some`,
   );
 }

@@ -31,7 +31,7 @@ interface Options extends ClusterOptions {
 type Outcome = CancelOutcome | RescheduleOutcome | RetryOutcome;
 
 const ID = "the message id, as printed by send, receive and peek";
-const SLOT = "select the waiting message of this slot instead of giving an id";
+const SLOT = "select the next message of this slot instead of giving an id";
 const KEY = "select the message that was sent with this deduplication key";
 const EXAMPLE_ID = "0b5d50be-f5df-84f0-97aa-bb784e8820a1";
 const EXITS = `Exits with ${EXIT_CODE.refused} if nothing was changed.`;
@@ -40,11 +40,11 @@ const EXITS = `Exits with ${EXIT_CODE.refused} if nothing was changed.`;
 export function addMessageCancel(parent: Command, context: CliContext): void {
   const command = parent
     .command("cancel")
-    .summary("remove a waiting message or a dead letter")
+    .summary("remove a message before it is delivered")
     .description(
-      `Removes a waiting message or a dead letter. With --running, it also stops a running job. ${EXITS}`,
+      `Removes an available or delayed message. With --running, it also stops a running job. ${EXITS}`,
     )
-    .argument("<queue>", "the queue that holds the message, or that dead-lettered it")
+    .argument("<queue>", "queue name")
     .argument("[id]", ID)
     .option("--slot <name>", SLOT)
     .addOption(new Option("--key <key>", KEY).conflicts("slot"));
@@ -68,10 +68,8 @@ export function addMessageCancel(parent: Command, context: CliContext): void {
 export function addMessageReschedule(parent: Command, context: CliContext): void {
   const command = parent
     .command("reschedule")
-    .summary("change when a waiting message is delivered")
-    .description(
-      `Changes when a waiting message becomes available, up to 366 days in the future. ${EXITS}`,
-    )
+    .summary("change when a message is delivered")
+    .description(`Changes when a message becomes available, up to 366 days in the future. ${EXITS}`)
     .argument("<queue>", "queue name")
     .argument("[id]", ID)
     .option("--slot <name>", SLOT)
@@ -98,14 +96,11 @@ export function addMessageReschedule(parent: Command, context: CliContext): void
   });
 }
 
-/** Registers `kqueuey message retry`. */
+/** Registers the deprecated `kqueuey message retry` as a hidden command. */
 export function addMessageRetry(parent: Command, context: CliContext): void {
   const command = parent
-    .command("retry")
-    .summary("return one dead letter to its source queue")
-    .description(
-      `Returns one dead letter to the queue that it came from, with its receive count reset. ${EXITS}`,
-    )
+    .command("retry", { hidden: true })
+    .description("Deprecated: use `kqueuey dlq redrive QUEUE ID`.")
     .argument("<queue>", "the dead-letter queue, or the queue that dead-lettered the message")
     .argument("<id>", "the message id, as printed by `kqueuey dlq list`");
   addClusterOptions(command, [`kqueuey message retry orders ${EXAMPLE_ID}`]).action(
@@ -175,7 +170,7 @@ function whyUnchanged(
     case "gone":
       return `is not in ${queue}; it may have been acknowledged, cancelled or replaced`;
     case "dead_letter":
-      return `is a dead letter\nnext: kqueuey message retry ${words}`;
+      return `is a dead letter\nnext: kqueuey dlq redrive ${words}`;
     case "not_dead_letter":
       return `is not a dead letter\nnext: kqueuey message explain ${words}`;
   }

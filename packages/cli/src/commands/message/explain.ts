@@ -38,7 +38,14 @@ export function addMessageExplain(parent: Command, context: CliContext): void {
     const shown = job && reason === "gone" ? { ...job, keepsResult: false } : job;
     const text = `${escapeControls(explanation.text)}\n${next === undefined ? "" : `next: ${next}\n`}${renderRecord(explanation.record, bodyPreview)}${renderJobDetails(shown)}`;
     const record = explanation.record && messageToJson(explanation.record);
-    print(context, options, { json: { messageId: id, ...explanation, record, next }, text });
+    const json = {
+      messageId: id,
+      ...explanation,
+      attempts: explanation.receiveCount,
+      record,
+      next,
+    };
+    print(context, options, { json, text });
   });
 }
 
@@ -48,10 +55,10 @@ function nextStep(queue: string, id: string, explanation: Explanation): string |
     case "paused":
       return `kqueuey queue resume ${queue}`;
     case "dead_letter":
-      // Only a cluster with job control, which can retry a single dead letter, reports job details.
+      // Only a cluster with job control, which can redrive a single dead letter, reports job details.
       return explanation.job === undefined
         ? `kqueuey dlq redrive ${queue}`
-        : `kqueuey message retry ${queue} ${id}`;
+        : `kqueuey dlq redrive ${queue} ${id}`;
     case "limited":
       return `kqueuey queue show ${queue}`;
     case "blocked":

@@ -64,18 +64,18 @@ describe("changing one message", () => {
     expect(await bodies("q")).toEqual(["a"]);
   });
 
-  test("explain lists the failed attempts of a dead letter, which retry returns to its queue", async () => {
+  test("explain lists the failed attempts of a dead letter, which a redrive returns to its queue", async () => {
     const { run, send, receive, bodies } = await setUpJobs();
     const id = await send("a");
-    expect((await run("message", "retry", "q", id)).out).toContain("is not a dead letter");
+    expect((await run("dlq", "redrive", "q", id)).out).toContain("is not a dead letter");
     for (const error of ["first", "second\u001b[2J"]) {
       await run("release", "q", await receive(), "--error", error);
     }
     await run("receive", "q");
     const { out } = await run("message", "explain", "q", id);
-    expect(out).toContain(`next: kqueuey message retry q ${id}\n`);
+    expect(out).toContain(`next: kqueuey dlq redrive q ${id}\n`);
     expect(out).toMatch(/ 1 {2}\S+ {2}first\n +2 {2}\S+ {2}second\\u001b\[2J\n/);
-    expect((await run("message", "retry", "q", id)).code).toBe(0);
+    expect((await run("dlq", "redrive", "q", id)).code).toBe(0);
     expect([await bodies("q"), await bodies("dead")]).toEqual([["a"], []]);
   });
 });

@@ -33,7 +33,7 @@ test("message peek notes that the state next is limited to 100 messages", async 
   await (await t.client("q")).queue("q").sendBatch(Array.from({ length: 150 }, () => "a"));
   const { out } = await t.run("message", "peek", "q", "--limit", "500");
   expect(out).toContain(
-    "--state next shows at most 100 messages; --state ready shows up to 1000\n",
+    "--state next shows at most 100 messages; --state available shows up to 1000\n",
   );
 });
 
@@ -47,7 +47,7 @@ test("message peek truncates a long body and marks a lost one", async () => {
     return { ...page, messages };
   };
   const { out } = await t.run("message", "peek", "q");
-  expect(out).toMatch(/ ready +\ds ago +0 +x{60}… \(90,000 bytes\)\n/);
+  expect(out).toMatch(/ available +\ds ago +0 +x{60}… \(90,000 bytes\)\n/);
   expect(out).toContain("(lost: see `kqueuey cluster lost`)");
 });
 

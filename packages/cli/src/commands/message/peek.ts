@@ -1,7 +1,8 @@
 /** `kqueuey message peek`: lists messages without receiving them. */
 
-import type { Client, PeekedMessage, PeekedPage, PeekState } from "@kqueuey/client";
-import { type Command, Option } from "commander";
+import type { ClusterClient, PeekedMessage, PeekedPage, PeekState } from "@kqueuey/client";
+import { ownerOfManagedQueue } from "@kqueuey/contract";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { countParser, parseSize } from "../../args/values.ts";
 import {
   addClusterOptions,
@@ -10,13 +11,14 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
+import { formatDeadLetters } from "../../render/dead-letters.ts";
 import { renderFinished } from "../../render/finished-messages.ts";
 import { summarizeJob } from "../../render/jobs.ts";
 import { formatShortDuration } from "../../render/progress.ts";
 import { formatCount, formatMessages, renderTable } from "../../render/table.ts";
 
 interface Options extends ClusterOptions {
-  readonly state: string;
+  readonly state: PeekState;
   readonly limit: number;
   readonly after?: number;
   readonly bytes?: number;
@@ -25,13 +27,19 @@ interface Options extends ClusterOptions {
 /** Maps the values of `--state` to the API's states. */
 const STATES: Readonly<Record<string, PeekState>> = {
   next: "next",
-  ready: "ready",
+  available: "available",
   delayed: "delayed",
   "in-flight": "in_flight",
-  dead: "dead_letters",
+  dead: "dead",
   all: "all",
-  finished: "finished",
 };
+/** The deprecated values of `--state`. */
+const STATE_ALIASES: ReadonlyMap<string, PeekState> = new Map([
+  ["ready", "available"],
+  ["waiting", "available"],
+  ["dead_letters", "dead"],
+  ["finished", "finished"],
+]);
 const LIMIT_MAX = 1_000;
 /** The maximum number of messages in one response. */
 const PAGE_MAX = 100;
@@ -45,16 +53,14 @@ export function addMessagePeek(parent: Command, context: CliContext): void {
     .summary("inspect messages without receiving them")
     .description(
       "Lists the messages that would be received next, or the messages in one state. No message is " +
-        "leased and no receive count changes. With --json, attributes and bodies of up to --bytes are " +
+        "leased and no attempt is used. With --json, attributes and bodies of up to --bytes are " +
         "included.",
     )
     .argument("<queue>", "queue name")
     .addOption(
-      new Option(
-        "--state <state>",
-        "which messages to list; dead lists the queue's dead letters, and finished its history",
-      )
+      new Option("--state <state>", "which messages to list")
         .choices(Object.keys(STATES))
+        .argParser(parseState)
         .default("next"),
     )
     .option(
@@ -72,15 +78,20 @@ export function addMessagePeek(parent: Command, context: CliContext): void {
   addClusterOptions(command, [
     "kqueuey message peek orders",
     "kqueuey message peek orders --state in-flight --limit 100",
-    "kqueuey message peek orders --state dead --json | jq -r '.messages[].body'",
-    "kqueuey message peek orders --state finished",
+    "kqueuey message peek orders --state available --json | jq -r '.messages[].body'",
   ]).action((queue: string, options: Options) => peek(context, queue, options));
+}
+
+function parseState(text: string): PeekState {
+  const state = Object.hasOwn(STATES, text) ? STATES[text] : STATE_ALIASES.get(text);
+  if (state !== undefined) return state;
+  throw new InvalidArgumentError(`Allowed choices are ${Object.keys(STATES).join(", ")}.`);
 }
 
 async function peek(context: CliContext, queue: string, options: Options): Promise<void> {
   const page = await withClient(context, options, (client) =>
     peekMany(client, queue, {
-      state: STATES[options.state] ?? "next",
+      state: options.state,
       limit: options.limit,
       after: options.after ?? 0,
       bodyBytes: options.bytes,
@@ -96,19 +107,25 @@ async function peek(context: CliContext, queue: string, options: Options): Promi
 
 /** Peeks page by page until `limit` is reached. A page may be short or empty even when more messages follow. */
 export async function peekMany(
-  client: Client,
+  client: ClusterClient,
   queue: string,
   query: {
     readonly state: PeekState;
     readonly limit: number;
     readonly after: number;
+    readonly search?: string | undefined;
     readonly bodyBytes: number | undefined;
     readonly signal: AbortSignal;
   },
 ): Promise<PeekedPage> {
-  const { state, limit, bodyBytes, signal } = query;
+  const { state, limit, search, bodyBytes, signal } = query;
   const messages: PeekedMessage[] = [];
-  const options = { state, signal, ...(bodyBytes === undefined ? {} : { bodyBytes }) };
+  const options = {
+    state,
+    signal,
+    ...(search === undefined ? {} : { search }),
+    ...(bodyBytes === undefined ? {} : { bodyBytes }),
+  };
   let after = query.after;
   for (;;) {
     const left = Math.min(PAGE_MAX, limit - messages.length);
@@ -120,8 +137,13 @@ export async function peekMany(
 }
 
 function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options): string {
-  const what = options.state === "next" || options.state === "all" ? "" : ` ${options.state}`;
-  if (messages.length === 0) return `no${what} messages in ${queue}\n`;
+  const { state } = options;
+  const owner = ownerOfManagedQueue(queue);
+  const isDead = state === "dead" || owner !== undefined;
+  const what = state === "next" || state === "all" ? "" : ` ${state.replace("_", "-")}`;
+  const place = owner === undefined ? `in ${queue}` : `of ${owner}`;
+  if (messages.length === 0)
+    return `no${state === "dead" ? " dead letters" : `${what} messages`} ${place}\n`;
   const jobs = messages.map(({ job }) => summarizeJob(job));
   const hasJobs = jobs.some((job) => job !== "");
   const table = renderTable(
@@ -129,13 +151,13 @@ function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options
       { title: "message id" },
       { title: "state" },
       { title: "sent" },
-      { title: "received", align: "right" },
+      { title: "attempts", align: "right" },
       ...(hasJobs ? [{ title: "job" }] : []),
       { title: "body" },
     ],
     messages.map((message, index) => [
       message.id,
-      stateText(message),
+      stateText(message, isDead),
       `${formatShortDuration(Date.now() - message.sentAtMs)} ago`,
       formatCount(message.receiveCount),
       ...(hasJobs ? [jobs[index] ?? ""] : []),
@@ -146,17 +168,19 @@ function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options
   const isTruncated =
     options.state === "next" && messages.length === PAGE_MAX && options.limit > PAGE_MAX;
   const last = isTruncated
-    ? "\n--state next shows at most 100 messages; --state ready shows up to 1000\n"
+    ? "\n--state next shows at most 100 messages; --state available shows up to 1000\n"
     : "";
   const more =
     nextAfter === undefined
       ? last
       : `\nthere are more messages: continue with --after ${nextAfter}\n`;
   const shown = more === "" ? "" : "showing ";
-  return `${shown}${formatMessages(messages.length)} in ${queue}, none consumed\n\n${table}${more}`;
+  const count = (isDead ? formatDeadLetters : formatMessages)(messages.length);
+  return `${shown}${count} ${place}, none consumed\n\n${table}${more}`;
 }
 
-function stateText({ state, remainingMs }: PeekedMessage): string {
+function stateText({ state, remainingMs }: PeekedMessage, isDead: boolean): string {
+  if (state === "ready") return isDead ? "dead" : "available";
   const name = state === "in_flight" ? "in flight" : state;
   return remainingMs === undefined ? name : `${name}, ${formatShortDuration(remainingMs)} left`;
 }
@@ -181,5 +205,6 @@ export function messageToJson(message: PeekedMessage): Record<string, unknown> {
     ...(text === undefined ? { bodyBase64: Buffer.from(body).toString("base64") } : { body: text }),
     attributes: Object.fromEntries(values),
     ...others,
+    attempts: message.receiveCount,
   };
 }

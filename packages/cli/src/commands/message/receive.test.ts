@@ -18,8 +18,8 @@ test.each(["receive", "poll"])(
       ([, receipt = ""]) => receipt,
     );
     expect(out.replaceAll(/\b(29\.9|30\.0) s left/g, "30 s left")).toBe(
-      `message ${binary.messageId}, received 3 times, 30 s left\n  receipt  ${receipts[0]}\n  /w== (base64)\n\n` +
-        `message ${text.messageId}, received 1 time, 30 s left\n` +
+      `message ${binary.messageId}, attempt 3, 30 s left\n  receipt  ${receipts[0]}\n  /w== (base64)\n\n` +
+        `message ${text.messageId}, attempt 1, 30 s left\n` +
         `  kind     greeting\n  receipt  ${receipts[1]}\n  hi\\u001b[2J\n\n`,
     );
     expect(t.spy.calls).toEqual([["receive", "q", { maxMessages: 10, waitMs: 5_000 }]]);

@@ -1,5 +1,5 @@
 /** `kqueuey receive` (also `kqueuey poll`): receives messages and prints them. */
-import type { Client, Message } from "@kqueuey/client";
+import type { ClusterClient, ReceivedMessage } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { countParser, parseDuration } from "../../args/values.ts";
@@ -79,9 +79,9 @@ async function receiveAndPrint(
 
 async function receive(
   context: CliContext,
-  client: Client,
+  client: ClusterClient,
   call: { readonly queue: string; readonly options: Options },
-): Promise<readonly Message[]> {
+): Promise<readonly ReceivedMessage[]> {
   const { max, wait, visibilityTimeout, follow } = call.options;
   const waitMs = wait ?? (follow === true ? FOLLOW_WAIT_MS : undefined);
   const { signal } = context;
@@ -96,12 +96,11 @@ async function receive(
   }
 }
 
-function printMessage(context: CliContext, options: Options, message: Message): void {
+function printMessage(context: CliContext, options: Options, message: ReceivedMessage): void {
   if (options.json === true) {
     context.out(renderJsonLine(messageToJson(message)));
     return;
   }
-  const times = message.receiveCount === 1 ? "1 time" : `${message.receiveCount} times`;
   const seconds = (message.remainingMs() / 1_000).toFixed(1);
   const attributes = Object.entries(message.attributes).map(
     ([name, value]): readonly [string, string] => [
@@ -111,18 +110,18 @@ function printMessage(context: CliContext, options: Options, message: Message): 
   );
   const text = bodyText(message.body);
   const body = text ?? `${Buffer.from(message.body).toString("base64")} (base64)`;
-  const head = `message ${message.id}, received ${times}, ${seconds} s left\n`;
+  const head = `message ${message.id}, attempt ${message.receiveCount}, ${seconds} s left\n`;
   context.out(
     `${head}${renderPairs([...optionalFields(message), ...attributes, ["  receipt", message.receiptHandle]])}  ${escapeControls(body)}\n\n`,
   );
 }
 
-function optionalFields(message: Message): readonly (readonly [string, string])[] {
+function optionalFields(message: ReceivedMessage): readonly (readonly [string, string])[] {
   const { groupId, sequenceNumber, deduplicationId, lastError, attributes } = message;
   const shown = [
     ["  group", groupId],
     ["  sequence number", sequenceNumber],
-    ["  deduplication id", deduplicationId],
+    ["  key", deduplicationId],
     // A message that a handler dead-lettered already shows the error among its attributes.
     ["  last error", lastError === attributes["DeadLetterReason"] ? undefined : lastError],
   ] as const;
@@ -131,8 +130,8 @@ function optionalFields(message: Message): readonly (readonly [string, string])[
 
 async function acknowledge(
   context: CliContext,
-  client: Client,
-  call: { readonly queue: string; readonly messages: readonly Message[] },
+  client: ClusterClient,
+  call: { readonly queue: string; readonly messages: readonly ReceivedMessage[] },
 ): Promise<void> {
   const { messages } = call;
   if (messages.length === 0) return;

@@ -16,7 +16,7 @@ import {
 import { type Command, Option } from "commander";
 import { addDeprecatedFlags } from "../../args/deprecated-flags.ts";
 import { UsageError } from "../../args/usage-error.ts";
-import { countParser } from "../../args/values.ts";
+import { countParser, OFF, type OrOff } from "../../args/values.ts";
 import { jobAttributePairs } from "../../render/jobs.ts";
 import { scalarPairs } from "../../render/scalar-attributes.ts";
 import { scalarIn, scalarOption } from "./scalar-options.ts";
@@ -24,6 +24,7 @@ import { scalarIn, scalarOption } from "./scalar-options.ts";
 /** The parsed options of the compound attributes. `scalarIn` reads the others. */
 export interface AttributeOptions {
   readonly deadLetterQueue?: string;
+  readonly attempts?: OrOff<number>;
   readonly maximumReceives?: number;
   readonly fairnessInFlightMin?: number;
   readonly fairnessInFlightPercent?: number;
@@ -47,11 +48,14 @@ export function adviseOnScope(queue: string, options: string): (error: unknown) 
 export function addAttributeOptions(command: Command): Command {
   for (const row of BASIC_SCALARS) command.addOption(scalarOption(row));
   command
-    .option("--dead-letter-queue <queue>", "queue for messages that exceed --maximum-receives")
     .option(
-      "--maximum-receives <count>",
-      "receives before a message is dead-lettered: 1 to 1000",
-      countParser(1, 1_000),
+      "--dead-letter-queue <queue>",
+      "store the dead letters in this queue, for example to share it; requires --attempts",
+    )
+    .addOption(
+      new Option("--maximum-receives <count>", "deprecated alias of --attempts")
+        .argParser(countParser(1, 1_000))
+        .hideHelp(),
     )
     .option(
       "--fairness-in-flight-min <n>",
@@ -70,15 +74,15 @@ export function addAttributeOptions(command: Command): Command {
   });
 }
 
-/** Returns the dead-letter policy of the options, if any. Throws if only one of its two options is given. */
+/** Returns the dead-letter policy of the options, if any. Throws if it is incomplete. */
 function deadLetterOf(options: AttributeOptions): DeadLetterPolicy | undefined {
-  const { deadLetterQueue: queue, maximumReceives } = options;
-  if (queue === undefined && maximumReceives === undefined) return undefined;
+  const { deadLetterQueue: queue, maximumReceives = options.attempts } = options;
+  if (queue === undefined && options.maximumReceives === undefined) return undefined;
   if (queue === undefined) {
-    throw new UsageError("--maximum-receives requires --dead-letter-queue");
+    throw new UsageError("use --attempts to limit the attempts of a message");
   }
-  if (maximumReceives === undefined) {
-    throw new UsageError("--dead-letter-queue requires --maximum-receives");
+  if (maximumReceives === undefined || maximumReceives === OFF) {
+    throw new UsageError("--dead-letter-queue requires a number of --attempts");
   }
   return { queue, maximumReceives };
 }

@@ -4,7 +4,7 @@ import { setUp } from "../../testing/command-line.ts";
 
 const ALL =
   "--rate 600/m --burst 3 --in-flight 5 --group-rate 1/30s --retry-initial 10s --retry-factor 1.5 " +
-  "--max-messages 1000 --dead-letter-expired --strict-priority --dead-letter-queue dead --maximum-receives 3";
+  "--max-messages 1000 --dead-letter-expired --strict-priority --dead-letter-queue dead --attempts 3";
 const ALL_OFF =
   "--rate off --in-flight off --group-rate off --retry-initial off --max-messages off " +
   "--no-dead-letter-expired --no-strict-priority --remove-dead-letter";

@@ -1,6 +1,6 @@
 /** `kqueuey queue list`: lists queues with their message counts. */
-import type { Client, QueueDescription } from "@kqueuey/client";
-import { KQueueyError } from "@kqueuey/contract";
+import type { ClusterClient, QueueDescription } from "@kqueuey/client";
+import { KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Command } from "commander";
 import {
   addClusterOptions,
@@ -8,13 +8,24 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
+import { countDeadLetters, ignoreUnlessCancelled, sizeOf } from "../../cluster/queue-stats.ts";
 import type { CliContext } from "../../environment.ts";
+import {
+  type DeadLetterCounts,
+  deadLetterCountsToJson,
+  formatDeadLetterCounts,
+} from "../../render/dead-letters.ts";
 import { formatCount, renderTable } from "../../render/table.ts";
 import { descriptionToJson } from "./attributes.ts";
 
 interface Options extends ClusterOptions {
   readonly prefix?: string;
   readonly names?: boolean;
+}
+
+interface Row {
+  readonly queue: QueueDescription;
+  readonly deadLetters: DeadLetterCounts;
 }
 
 /** How many queues are described concurrently. */
@@ -26,7 +37,7 @@ export function addQueueList(parent: Command, context: CliContext): void {
     .command("list")
     .summary("list queues with their depths")
     .description(
-      "Lists the queues with their numbers of available, in-flight and delayed messages.",
+      "Lists the queues with their numbers of available, in-flight and delayed messages and dead letters.",
     )
     .option("--prefix <text>", "list only queues whose names start with this prefix")
     .option("--names", "print only the names, one per line; faster with many queues");
@@ -43,14 +54,44 @@ async function listQueues(context: CliContext, options: Options): Promise<void> 
       print(context, options, { json: names, text: names.map((name) => `${name}\n`).join("") });
       return;
     }
-    const queues = await describeAll(client, context.signal, names);
-    const text = queues.length === 0 ? "no queues\n" : renderQueues(queues);
-    print(context, options, { json: queues.map(descriptionToJson), text });
+    const rows = await readRows(client, context.signal, names);
+    const json = rows.map(({ queue, deadLetters }) => ({
+      ...descriptionToJson(queue),
+      deadLetters: deadLetterCountsToJson(deadLetters),
+      deadLettersOf: ownerOfManagedQueue(queue.name),
+    }));
+    const listed = new Set(names);
+    const owners = rows.filter(({ queue }) => !listed.has(ownerOfManagedQueue(queue.name) ?? ""));
+    print(context, options, {
+      json,
+      text: owners.length === 0 ? "no queues\n" : renderQueues(owners),
+    });
+  });
+}
+
+async function readRows(
+  client: ClusterClient,
+  signal: AbortSignal,
+  names: readonly string[],
+): Promise<readonly Row[]> {
+  const describe = (name: string): Promise<QueueDescription> =>
+    client.describeQueue(name, { signal });
+  const queues = await describeAll(names, (name) => describe(name).catch(ignoreDeleted));
+  // A dead-letter queue may lack the prefix, or be hidden from the caller.
+  const unlisted = new Set(queues.flatMap(({ attributes }) => attributes.deadLetter?.queue ?? []));
+  for (const name of names) unlisted.delete(name);
+  const others = await describeAll([...unlisted], (name) =>
+    describe(name).catch(ignoreUnlessCancelled),
+  );
+  const sizes = new Map([...queues, ...others].map((queue) => [queue.name, sizeOf(queue)]));
+  return queues.map((queue) => {
+    const source = { name: queue.name, deadLetterQueue: queue.attributes.deadLetter?.queue };
+    return { queue, deadLetters: countDeadLetters(source, (store) => sizes.get(store)) };
   });
 }
 
 async function allNames(
-  client: Client,
+  client: ClusterClient,
   signal: AbortSignal,
   prefix: string,
 ): Promise<readonly string[]> {
@@ -66,16 +107,13 @@ async function allNames(
 }
 
 async function describeAll(
-  client: Client,
-  signal: AbortSignal,
   names: readonly string[],
+  describe: (name: string) => Promise<QueueDescription | undefined>,
 ): Promise<readonly QueueDescription[]> {
   const queues: QueueDescription[] = [];
   for (let at = 0; at < names.length; at += DESCRIPTIONS_IN_FLIGHT) {
     const batch = names.slice(at, at + DESCRIPTIONS_IN_FLIGHT);
-    const described = await Promise.all(
-      batch.map((name) => client.describeQueue(name, { signal }).catch(ignoreDeleted)),
-    );
+    const described = await Promise.all(batch.map(describe));
     for (const description of described) if (description !== undefined) queues.push(description);
   }
   return queues;
@@ -87,21 +125,24 @@ function ignoreDeleted(error: unknown): undefined {
   throw error;
 }
 
-function renderQueues(queues: readonly QueueDescription[]): string {
-  const showsPause = queues.some(({ pausedAtMs }) => pausedAtMs !== undefined);
+function renderQueues(rows: readonly Row[]): string {
+  const showsPause = rows.some(({ queue }) => queue.pausedAtMs !== undefined);
+  const showsDead = rows.some(({ deadLetters }) => deadLetters.size > 0);
   return renderTable(
     [
       { title: "queue" },
       { title: "available", align: "right" },
       { title: "in flight", align: "right" },
       { title: "delayed", align: "right" },
+      ...(showsDead ? [{ title: "dead letters", align: "right" } as const] : []),
       ...(showsPause ? [{ title: "state" }] : []),
     ],
-    queues.map((queue) => [
+    rows.map(({ queue, deadLetters }) => [
       queue.name,
       formatCount(queue.available),
       formatCount(queue.inFlight),
       formatCount(queue.delayed),
+      ...(showsDead ? [formatDeadLetterCounts(deadLetters)] : []),
       queue.pausedAtMs === undefined ? "" : "paused",
     ]),
   );

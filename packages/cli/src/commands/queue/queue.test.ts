@@ -7,7 +7,7 @@ test("queue create sets attributes and tags, and is idempotent", async () => {
   const client = await t.client("d");
   const line =
     "queue create q --visibility-timeout 5m --delay 500ms --retention 14d --maximum-message-size 256KiB " +
-    "--receive-wait 20s --dead-letter-queue d --maximum-receives 5 --tag team=a --tag x=y=z";
+    "--receive-wait 20s --dead-letter-queue d --attempts 5 --tag team=a --tag x=y=z";
   const words = line.split(" ");
   expect(await t.run(...words)).toEqual({ code: 0, out: "created queue q\n", err: "" });
   const { attributes, tags } = await client.describeQueue("q");
@@ -24,7 +24,7 @@ test("queue create sets attributes and tags, and is idempotent", async () => {
   expect((await t.run(...words, "--json")).out).toBe('{\n  "queue": "q",\n  "created": false\n}\n');
   expect(await t.run("queue", "create", "r", "--dead-letter-queue", "d")).toMatchObject({
     code: 2,
-    err: "kqueuey: --dead-letter-queue requires --maximum-receives\n",
+    err: "kqueuey: --dead-letter-queue requires a number of --attempts\n",
   });
 });
 
@@ -99,7 +99,7 @@ test("queue show prints counts, attributes, tags and the creation time", async (
   expect(out).toContain("visibility timeout    30s\n");
   expect(out).toContain("retention             4d\n");
   expect(out).toContain("maximum message size  1MiB\n");
-  expect(out).toContain("dead-letter queue     none\n");
+  expect(out).toContain("attempts              unlimited\n");
   expect(out).toContain("tags                  team=a\n");
   expect(out).toContain("created               2023-11-14T22:13:20.000Z\n");
 });

@@ -1,5 +1,5 @@
 /** `kqueuey queue set`: changes a queue's attributes. */
-import type { FifoAttributes, KQueueyClient, QueueAttributeChanges } from "@kqueuey/client";
+import type { ClusterClient, FifoAttributes, QueueAttributeChanges } from "@kqueuey/client";
 import { describeDraining } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
@@ -44,11 +44,11 @@ export function addQueueSet(parent: Command, context: CliContext): void {
     .argument("<queue>", "queue name");
   addAttributeOptions(command)
     .addOption(scopeOption("messageGroup lets a FIFO queue have partitions; requires --partitions"))
-    .option("--remove-dead-letter", "remove the dead-letter policy");
+    .option("--remove-dead-letter", "stop using the --dead-letter-queue");
   addJobAttributeOptions(command, true);
   addClusterOptions(command, [
     "kqueuey queue set orders --visibility-timeout 2m",
-    "kqueuey queue set orders --remove-dead-letter",
+    "kqueuey queue set orders --attempts 5",
     "kqueuey queue set orders --rate 10/s --in-flight 5",
     "kqueuey queue set orders --rate off",
     "kqueuey queue set webhooks --for-group customer-7 --group-rate 50/s",
@@ -92,7 +92,7 @@ async function setQueue(context: CliContext, name: string, options: Options): Pr
 
 /** Adds the scope `messageGroup`. The FIFO settings are replaced as a whole, so the other one is read first. */
 async function withGroupScope(
-  client: KQueueyClient,
+  client: ClusterClient,
   name: string,
   changes: QueueAttributeChanges,
   signal: AbortSignal,

@@ -1,12 +1,6 @@
 /** `kqueuey queue show`: prints one queue's message counts, attributes and tags. */
 import type { ClusterStatus, QueueDescription, QueueStats, Subscription } from "@kqueuey/client";
-import {
-  describeDraining,
-  describeGroup,
-  KQueueyError,
-  listOf,
-  showsGroups,
-} from "@kqueuey/contract";
+import { describeDraining, describeGroup, listOf, showsGroups } from "@kqueuey/contract";
 import type { Command } from "commander";
 import {
   addClusterOptions,
@@ -14,9 +8,19 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
+import {
+  countDeadLetters,
+  ignoreUnlessCancelled,
+  readOwnerRows,
+} from "../../cluster/queue-stats.ts";
 import { subscriptionsOf } from "../../cluster/topic-lists.ts";
 import type { CliContext } from "../../environment.ts";
-import { jobCountPairs } from "../../render/jobs.ts";
+import {
+  type DeadLetterCounts,
+  deadLetterCountsToJson,
+  formatDeadLetterCounts,
+} from "../../render/dead-letters.ts";
+import { jobCountPairs, type Pair } from "../../render/jobs.ts";
 import { partitionsToJson, renderPartitions } from "../../render/partitions.ts";
 import { formatShortDuration } from "../../render/progress.ts";
 import { formatCount, formatTime, renderPairs, renderTable } from "../../render/table.ts";
@@ -24,9 +28,6 @@ import { describeSubscription, subscriptionToJson } from "../../render/topics.ts
 import { attributePairs, descriptionToJson } from "./attributes.ts";
 
 type Expiries = Pick<QueueStats, "expired" | "lastExpiredAtMs">;
-
-/** The statistics wait for every Raft group, so an outage of other queues must not delay this one's description. */
-const STATS_TIMEOUT_MS = 3_000;
 
 /** Registers `kqueuey queue show`. */
 export function addQueueShow(parent: Command, context: CliContext): void {
@@ -52,9 +53,7 @@ async function showQueue(
     options,
     async (client) => {
       const description = await client.describeQueue(name, { signal });
-      const stats = await client
-        .listQueueStats({ queues: [name], signal, timeoutMs: STATS_TIMEOUT_MS })
-        .catch(ignoreUnlessCancelled);
+      const stats = (await readOwnerRows(client, [name], signal)).get(name);
       const subscriptions =
         description.topics &&
         (await subscriptionsOf(client, { queue: name, signal }).catch(ignoreUnlessCancelled));
@@ -70,7 +69,10 @@ async function showQueue(
   );
   const group = status?.groups?.find(({ id }) => id === description.raftGroup);
   const placement = group && { leader: group.leader ?? null, replicas: group.replicas };
-  const { expired, lastExpiredAtMs }: Expiries = stats?.queues[0] ?? {};
+  const { expired, lastExpiredAtMs }: Expiries = stats ?? {};
+  const deadLetterQueue = description.attributes.deadLetter?.queue;
+  const deadLetters =
+    stats?.deadLetterCounts ?? countDeadLetters({ name, deadLetterQueue }, () => undefined);
   const expiries =
     expired === undefined || lastExpiredAtMs === undefined ? {} : { expired, lastExpiredAtMs };
   const { partitions } = description;
@@ -79,24 +81,22 @@ async function showQueue(
   print(context, options, {
     json: {
       ...descriptionToJson(description),
+      deadLetters: deadLetterCountsToJson(deadLetters),
       ...expiries,
       ...placement,
       ...placed,
       subscriptions: subscriptions?.map(subscriptionToJson),
     },
     text:
-      renderDescription(description, expiries, status) + table + renderSubscriptions(subscriptions),
+      renderDescription(description, deadLetters, expiries, status) +
+      table +
+      renderSubscriptions(subscriptions),
   });
-}
-
-/** The description is still shown if the other details are unavailable, for example from an earlier version. */
-function ignoreUnlessCancelled(error: unknown): undefined {
-  if (KQueueyError.is(error) && error.code !== "CANCELLED") return undefined;
-  throw error;
 }
 
 function renderDescription(
   description: QueueDescription,
+  deadLetters: DeadLetterCounts,
   expiries: Expiries,
   status: ClusterStatus | undefined,
 ): string {
@@ -106,6 +106,9 @@ function renderDescription(
     ["available", formatCount(description.available)],
     ["in flight", formatCount(description.inFlight)],
     ["delayed", formatCount(description.delayed)],
+    ...(deadLetters.size === 0
+      ? []
+      : [["dead letters", formatDeadLetterCounts(deadLetters)] as const]),
     ...transitPairs(description),
     ...topicPairs(description),
     ...jobCountPairs(description.jobs, description.available),
@@ -114,20 +117,33 @@ function renderDescription(
     ...pausedPairs(description),
     ...groupPairs(description, status),
     ...partitionPairs(description),
-    ...attributePairs(description.attributes),
+    ...settingPairs(description),
     ["tags", tags.length === 0 ? "none" : tags.join(", ")],
     ["created", formatTime(description.createdAtMs)],
     ["changed", formatTime(description.modifiedAtMs)],
   ]);
 }
 
-function transitPairs({ inTransit }: QueueDescription): readonly (readonly [string, string])[] {
+/** Shows every dead-letter policy as a number of attempts, and names only a queue that the user has chosen. */
+function settingPairs({
+  attributes: { attempts, ...attributes },
+}: QueueDescription): readonly Pair[] {
+  const { deadLetter } = attributes;
+  return attributePairs(attributes).flatMap(([label, value]): readonly Pair[] => {
+    if (label !== "dead-letter queue") return [[label, value]];
+    if (deadLetter === undefined) return [["attempts", "unlimited"]];
+    const limit: Pair = ["attempts", formatCount(deadLetter.maximumReceives)];
+    return attempts === undefined ? [limit, [label, deadLetter.queue]] : [limit];
+  });
+}
+
+function transitPairs({ inTransit }: QueueDescription): readonly Pair[] {
   if (inTransit === undefined) return [];
   const age = formatShortDuration(inTransit.oldestAgeMs);
   return [["in transit", `${formatCount(inTransit.count)} to other queues, the oldest for ${age}`]];
 }
 
-function topicPairs({ topics }: QueueDescription): readonly (readonly [string, string])[] {
+function topicPairs({ topics }: QueueDescription): readonly Pair[] {
   if (topics === undefined) return [];
   const { count, oldestAgeMs } = topics.waiting;
   const age = count === 0 ? "" : `, the oldest for ${formatShortDuration(oldestAgeMs)}`;
@@ -143,10 +159,7 @@ function renderSubscriptions(subscriptions: readonly Subscription[] = []): strin
   return `\n${renderTable([{ title: "topic" }, { title: "subscription" }], rows)}`;
 }
 
-function expiredPairs({
-  expired,
-  lastExpiredAtMs,
-}: Expiries): readonly (readonly [string, string])[] {
+function expiredPairs({ expired, lastExpiredAtMs }: Expiries): readonly Pair[] {
   if (expired === undefined || lastExpiredAtMs === undefined) return [];
   return [
     ["expired", `${formatCount(expired)} since the node loaded its state`],
@@ -157,7 +170,7 @@ function expiredPairs({
 function groupPairs(
   { raftGroup }: QueueDescription,
   status: ClusterStatus | undefined,
-): readonly (readonly [string, string])[] {
+): readonly Pair[] {
   const group = status?.groups?.find(({ id }) => id === raftGroup);
   if (status === undefined || group === undefined || !showsGroups(status)) return [];
   return [
@@ -167,21 +180,18 @@ function groupPairs(
   ];
 }
 
-function partitionPairs({
-  attributes,
-  partitions,
-}: QueueDescription): readonly (readonly [string, string])[] {
+function partitionPairs({ attributes, partitions }: QueueDescription): readonly Pair[] {
   if (partitions === undefined) return [];
   const draining = describeDraining(partitions);
   const progress = draining === undefined ? "" : ` (${draining})`;
   return [["partitions", `${attributes.partitions}${progress}`]];
 }
 
-function pausedPairs({ pausedAtMs }: QueueDescription): readonly (readonly [string, string])[] {
+function pausedPairs({ pausedAtMs }: QueueDescription): readonly Pair[] {
   return pausedAtMs === undefined ? [] : [["paused since", formatTime(pausedAtMs)]];
 }
 
-function noisyPairs(description: QueueDescription): readonly (readonly [string, string])[] {
+function noisyPairs(description: QueueDescription): readonly Pair[] {
   if (description.noisyGroups === 0) return [];
   return [
     ["noisy groups", formatCount(description.noisyGroups)],

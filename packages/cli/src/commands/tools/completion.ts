@@ -1,4 +1,5 @@
 /** Shell completion: `kqueuey completion` prints a shell script, which calls the hidden `kqueuey complete`. */
+import { ownerOfManagedQueue } from "@kqueuey/contract";
 import { Argument, type Command } from "commander";
 import { parseEndpoints } from "../../args/values.ts";
 import { exampleText, withClient } from "../../cluster/cluster-command.ts";
@@ -105,7 +106,10 @@ async function clusterNames(
   };
   const signal = AbortSignal.any([context.signal, AbortSignal.timeout(NAMES_TIMEOUT_MS)]);
   return withClient(context, options, async (client) => {
-    if (kind === "queue") return (await client.listQueues({ prefix, signal })).queues;
+    if (kind === "queue") {
+      const { queues } = await client.listQueues({ prefix, signal });
+      return queues.filter((name) => ownerOfManagedQueue(name) === undefined);
+    }
     return (await client.listTopics({ prefix, signal })).topics.map(({ name }) => name);
   });
 }

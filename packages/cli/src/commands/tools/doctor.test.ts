@@ -70,7 +70,7 @@ test("doctor warns about dead letters and a blocked group, and notes a queue wit
 
   await (await t.cluster()).advance(70_000);
   const { code, out } = await t.run("doctor");
-  expect(out).toMatch(/^WARN +queues +mail.fifo may have a blocked message group: 1 waiting/m);
+  expect(out).toMatch(/^WARN +queues +mail.fifo may have a blocked message group: 1 available/m);
   expect(out).toMatch(/^WARN +queues +orders-dead holds 2 dead letters$/m);
   expect(out).toMatch(/^NOTE +queues +messages wait without consumers in reports$/m);
   expect(out).toContain("kqueuey dlq list orders\n");

@@ -41,7 +41,7 @@ test("top prints the state once when there is no keyboard", async () => {
   );
   expect(t.spy.calls).toContainEqual([
     "listQueueStats",
-    { sort: "in_flight", search: "", descending: true, limit: 1_000 },
+    { sort: "in_flight", search: "", descending: true, offset: 0, limit: 1_000 },
   ]);
 });
 

@@ -1,6 +1,6 @@
 /** `kqueuey top`: a live terminal view of the nodes and the busiest queues. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { KQueueyClient, QueueStatsSort } from "@kqueuey/client";
+import type { ClusterClient, QueueStatsSort } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
 import { parseInterval } from "../../args/values.ts";
@@ -10,6 +10,7 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
+import { readOwnerPage } from "../../cluster/queue-stats.ts";
 import type { CliContext } from "../../environment.ts";
 import { groupToJson } from "../../render/groups.ts";
 import { renderTop, SORT_KEYS, type TopView } from "../../render/top.ts";
@@ -22,7 +23,7 @@ interface Options extends ClusterOptions {
 
 const INTERVAL_MS = 2_000;
 const INTERVAL_MS_MIN = 200;
-/** How many queues are fetched: more than a terminal shows, and enough for a script. */
+/** How many queues the JSON output has at most. */
 const QUEUES_MAX = 1_000;
 /** The default call timeout of the live view, which is long enough for a failover. */
 const LIVE_TIMEOUT_MS = 5_000;
@@ -69,7 +70,7 @@ async function top(context: CliContext, options: Options): Promise<void> {
   await withClient(quiet, { ...options, timeout }, async (client) => {
     const search = options.search ?? "";
     if (!isLive || screen === undefined) {
-      const view = await fetchView(client, { sort, search, signal: context.signal });
+      const view = await fetchView(client, { sort, search, signal: context.signal }, options.json);
       print(context, options, { json: viewToJson(view), text: renderTop(view, undefined) });
       return;
     }
@@ -84,19 +85,16 @@ interface ViewQuery {
   readonly signal: AbortSignal;
 }
 
+/** JSON output has the rows and totals of the API, which include the managed dead-letter queues. */
 async function fetchView(
-  client: KQueueyClient,
+  client: ClusterClient,
   { sort, search, signal }: ViewQuery,
+  isJson = false,
 ): Promise<TopView> {
+  const query = { sort, search, descending: sort !== "name", signal };
   const [status, stats] = await Promise.all([
     client.clusterStatus({ signal }),
-    client.listQueueStats({
-      sort,
-      search,
-      descending: sort !== "name",
-      limit: QUEUES_MAX,
-      signal,
-    }),
+    isJson ? client.listQueueStats({ limit: QUEUES_MAX, ...query }) : readOwnerPage(client, query),
   ]);
   return { status, stats, sort };
 }
@@ -117,7 +115,7 @@ interface LiveOptions {
 /** The interactive view: fetches, draws and sleeps in a loop until the user quits. */
 class LiveView {
   readonly #context: CliContext;
-  readonly #client: KQueueyClient;
+  readonly #client: ClusterClient;
   readonly #options: LiveOptions;
   readonly #end = new AbortController();
   #sort: QueueStatsSort;
@@ -126,7 +124,7 @@ class LiveView {
   /** Aborted to end the current sleep early, when the user changes the sort order or quits. */
   #wake = new AbortController();
 
-  constructor(context: CliContext, client: KQueueyClient, options: LiveOptions) {
+  constructor(context: CliContext, client: ClusterClient, options: LiveOptions) {
     this.#context = context;
     this.#client = client;
     this.#options = options;

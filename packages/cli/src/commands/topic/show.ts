@@ -7,7 +7,13 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
+import { readOwnerRows } from "../../cluster/queue-stats.ts";
 import type { CliContext } from "../../environment.ts";
+import {
+  deadLetterCountsToJson,
+  formatDeadLetterCounts,
+  type OwnerRow,
+} from "../../render/dead-letters.ts";
 import type { Pair } from "../../render/jobs.ts";
 import { formatShortDuration } from "../../render/progress.ts";
 import { formatCount, formatTime, renderPairs, renderTable } from "../../render/table.ts";
@@ -17,7 +23,7 @@ import {
   topicAttributePairs,
 } from "../../render/topics.ts";
 
-const COUNT_TITLES = ["delivered", "filtered", "dead-lettered", "dropped", "backlog", "oldest"];
+const COUNT_TITLES = ["delivered", "filtered", "undeliverable", "dropped", "backlog", "oldest"];
 
 /** Registers `kqueuey topic show`. */
 export function addTopicShow(parent: Command, context: CliContext): void {
@@ -26,19 +32,27 @@ export function addTopicShow(parent: Command, context: CliContext): void {
     .summary("show a topic's subscriptions, filters and backlogs")
     .description(
       "Shows a topic's attributes, and the filter and counts of each subscription. The state of a " +
-        "subscription is ok, or says that its queue is missing, forbidden, full or unavailable.",
+        "subscription is ok, or says that its queue is missing, forbidden, full or unavailable. " +
+        "Undeliverable copies never reached the queue, whereas its dead letters have failed in it.",
     )
     .argument("<topic>", "topic name");
   addClusterOptions(command, [
     "kqueuey topic show orders",
     "kqueuey topic show orders --json",
   ]).action(async (name: string, options: ClusterOptions) => {
-    const topic = await withClient(context, options, (client) =>
-      client.describeTopic(name, { signal: context.signal }),
-    );
+    const { signal } = context;
+    const { topic, queues } = await withClient(context, options, async (client) => {
+      const topic = await client.describeTopic(name, { signal });
+      const names = topic.subscriptions.map(({ queue }) => queue);
+      return { topic, queues: await readOwnerRows(client, names, signal) };
+    });
+    const subscriptions = topic.subscriptions.map((each) => ({
+      ...subscriptionToJson(each),
+      deadLetters: deadLetterCountsToJson(queues.get(each.queue)?.deadLetterCounts),
+    }));
     print(context, options, {
-      json: { ...topic, subscriptions: topic.subscriptions.map(subscriptionToJson) },
-      text: `${renderTopic(topic)}\n${renderSubscriptions(topic)}`,
+      json: { ...topic, subscriptions },
+      text: `${renderTopic(topic)}\n${renderSubscriptions(topic, queues)}`,
     });
   });
 }
@@ -71,7 +85,10 @@ function countPairs({ counts }: TopicDescription): readonly Pair[] {
 }
 
 /** The settings have a table of their own, because a filter can fill a line. */
-function renderSubscriptions({ name, subscriptions }: TopicDescription): string {
+function renderSubscriptions(
+  { name, subscriptions }: TopicDescription,
+  queues: ReadonlyMap<string, OwnerRow>,
+): string {
   if (subscriptions.length === 0)
     return `no subscriptions; add one with kqueuey topic subscribe ${name} QUEUE\n`;
   const counts = renderTable(
@@ -79,11 +96,15 @@ function renderSubscriptions({ name, subscriptions }: TopicDescription): string 
       { title: "queue" },
       { title: "state" },
       ...COUNT_TITLES.map((title) => ({ title, align: "right" }) as const),
+      { title: "dead letters", align: "right" },
     ],
     subscriptions.map((each) => [
       each.queue,
       each.state + (each.isDraining ? " (unsubscribed)" : ""),
       ...countCells(each),
+      queues.has(each.queue)
+        ? formatDeadLetterCounts(queues.get(each.queue)?.deadLetterCounts)
+        : "unknown",
     ]),
   );
   const settings = renderTable(
@@ -100,5 +121,8 @@ function countCells({ counts }: SubscriptionDescription): readonly string[] {
   if (counts === undefined) return COUNT_TITLES.map(() => "unknown");
   const { delivered, filtered, deadLettered, dropped, backlog, oldestAgeMs } = counts;
   const oldest = backlog === 0 ? "-" : formatShortDuration(oldestAgeMs);
-  return [...[delivered, filtered, deadLettered, dropped, backlog].map(formatCount), oldest];
+  return [
+    ...[delivered, filtered, deadLettered + dropped, dropped, backlog].map(formatCount),
+    oldest,
+  ];
 }

@@ -40,7 +40,7 @@ function checkPolicy(queue: string, policy: Policy, attempts = 0): void {
   if (attempts > 0 && attempts !== policy.maximumReceives)
     throw invalid(
       "jobs.attempts",
-      `attempts is ${attempts}, but the dead-letter policy allows ${policy.maximumReceives} receives: give only one of them`,
+      `attempts is ${attempts}, but the dead-letter policy allows ${policy.maximumReceives}: give only one of them`,
     );
 }
 

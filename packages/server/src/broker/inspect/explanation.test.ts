@@ -67,7 +67,7 @@ describe("buildExplanation", () => {
       "slot: slot sync has another message in flight: this one is delivered after that one has ended",
       "delayed: delayed for 1 min more before its next attempt; last error: HTTP 500",
       "dead_letter: dead-lettered to dead because its time to live ended",
-      "dead_letter: dead-lettered to dead after being received 2 times; last error: expired",
+      "dead_letter: dead-lettered to dead after 2 attempts; last error: expired",
     ]);
   });
 
@@ -84,12 +84,12 @@ describe("buildExplanation", () => {
     ]).toEqual([
       "gone: gone: it was deleted, its retention period expired, or it was never in this queue",
       "moving: being moved to another queue",
-      "in_flight: leased to a worker for 14 s more, received 2 times so far",
-      "in_flight: leased to a worker for less than a second more, received once so far",
+      "in_flight: leased to a worker for 14 s more, on attempt 2",
+      "in_flight: leased to a worker for less than a second more, on attempt 1",
       "delayed: delayed for less than a second more",
       "delayed: delayed for 1 s more",
-      "dead_letter: dead-lettered to dead after being received 2 times",
-      "dead_letter: dead-lettered to dead after being received once; last error: a time-out",
+      "dead_letter: dead-lettered to dead after 2 attempts",
+      "dead_letter: dead-lettered to dead after 1 attempt; last error: a time-out",
     ]);
   });
 
@@ -110,11 +110,11 @@ describe("buildExplanation", () => {
       "blocked: its group waits for message x, which is delayed for 2 s more",
       "blocked: group a waits for message x, which is leased to a worker for 2 s more",
       "full: the queue has reached the in-flight limit of FIFO queues",
-      "behind: ready, but group a has many messages in flight: messages of other groups come first",
-      "behind: ready: another message comes first",
-      "behind: ready: 1,234 other messages come first",
-      "behind: ready: another group comes first",
-      "behind: ready: 2 other groups come first",
+      "behind: available, but group a has many messages in flight: messages of other groups come first",
+      "behind: available: another message comes first",
+      "behind: available: 1,234 other messages come first",
+      "behind: available: another group comes first",
+      "behind: available: 2 other groups come first",
     ]);
   });
 
@@ -122,14 +122,14 @@ describe("buildExplanation", () => {
     const idle = (lastReceiveAgoMs: number | undefined, ahead = 0): string =>
       textOf({ waiting: 0, lastReceiveAgoMs, ahead });
     expect([idle(undefined), idle(999), idle(1_000, 1)]).toEqual([
-      "ready: ready: the next receive gets it; no worker has called receive since this leader was elected",
-      "ready: ready: the next receive gets it; a worker called receive just now",
-      "behind: ready: another message comes first; no worker has called receive for 1 s",
+      "ready: available: the next receive gets it; no worker has called receive since this leader was elected",
+      "ready: available: the next receive gets it; a worker called receive just now",
+      "behind: available: another message comes first; no worker has called receive for 1 s",
     ]);
     expect(textOf({ waiting: 0, isNoisy: true })).toMatch(
       /first; no worker has called receive since/,
     );
-    expect(textOf({})).toBe("ready: ready: the next receive gets it");
+    expect(textOf({})).toBe("ready: available: the next receive gets it");
   });
 
   test("the explanation includes machine-readable fields", () => {

@@ -2,6 +2,7 @@
  * Builds the one-sentence explanation of why a message is not being delivered, including what to do or how long to
  * wait.
  */
+import { ownerOfManagedQueue } from "@kqueuey/contract";
 import { POSTPONEMENTS_COUNTED_MAX, type Restriction, undeliverableCauseOf } from "@kqueuey/queue";
 import type { Explanation, PeekedMessage } from "../inspect-api.ts";
 import type { JobDetails } from "../job-types.ts";
@@ -9,6 +10,8 @@ import { formatDuration } from "../messages/durations.ts";
 
 /** The facts about a message and its queue from which an explanation is derived. */
 export interface ExplanationFacts {
+  /** The queue that the caller has named. */
+  readonly queue?: string;
   /** Undefined if the message is in neither the queue nor its dead-letter queue. */
   readonly message:
     | {
@@ -111,10 +114,8 @@ export function withHistory(
   }
   const { finished, receiveCount, job } = record;
   const ago = formatDuration(wallMs - finished.finishedAtMs);
-  const receives =
-    receiveCount === 0 ? "without being received" : `after being received ${times(receiveCount)}`;
-  const since = finished.outcome === "dead" ? "; it is no longer in the dead-letter queue" : "";
-  const text = `finished: it ${FINISHED[finished.outcome]} ${ago} ago, ${receives}${since}`;
+  const since = finished.outcome === "dead" ? "; it is no longer a dead letter" : "";
+  const text = `finished: it ${FINISHED[finished.outcome]} ${ago} ago, ${afterAttempts(receiveCount)}${since}`;
   return { ...extended, text, receiveCount, job };
 }
 
@@ -125,19 +126,12 @@ function diagnose(facts: ExplanationFacts): Diagnosis {
     return { reason: "gone", text: GONE[facts.fate ?? "unknown"] + hint };
   }
   const { state, receiveCount, remainingMs } = message;
-  const why = message.lastFailure === undefined ? "" : `; last error: ${message.lastFailure}`;
   const lastAttempt = message.job?.attempts.at(-1);
-  if (deadLetterQueue !== undefined) {
-    // A worker can report the same text as its failure reason, which then also appears as an attempt.
-    const hasExpired = message.lastFailure === EXPIRED && lastAttempt?.failure !== EXPIRED;
-    const text = hasExpired
-      ? `dead-lettered to ${deadLetterQueue} because its time to live ended`
-      : `dead-lettered to ${deadLetterQueue} after being received ${times(receiveCount)}${why}`;
-    return { reason: "dead_letter", text };
-  }
+  if (deadLetterQueue !== undefined)
+    return { reason: "dead_letter", text: describeDeadLetter(message, deadLetterQueue) };
   if (state === "moving") return { reason: state, text: "being moved to another queue" };
   if (state === "in_flight") {
-    const text = `leased to a worker for ${formatRemaining(remainingMs)}, received ${times(receiveCount)} so far`;
+    const text = `leased to a worker for ${formatRemaining(remainingMs)}, on attempt ${receiveCount}`;
     return { reason: state, text, remainingMs };
   }
   if (facts.waitsForSlot === true) {
@@ -154,7 +148,25 @@ function diagnose(facts: ExplanationFacts): Diagnosis {
       remainingMs,
     };
   }
-  return diagnoseReady(facts, message.groupId);
+  const diagnosis = diagnoseReady(facts, message.groupId);
+  const { queue = "" } = facts;
+  if (ownerOfManagedQueue(queue) === undefined) return diagnosis;
+  // The reason still tells a program that receives from the managed queue when it will get the message.
+  return { ...diagnosis, text: describeDeadLetter(message, queue) };
+}
+
+/** Names the queue that stores the dead letter only if the user has chosen it. */
+function describeDeadLetter(
+  { lastFailure, receiveCount, job }: NonNullable<ExplanationFacts["message"]>,
+  store: string,
+): string {
+  const start =
+    ownerOfManagedQueue(store) === undefined ? `dead-lettered to ${store}` : "dead-lettered";
+  // A worker can report the same text as its failure reason, which then also appears as an attempt.
+  if (lastFailure === EXPIRED && job?.attempts.at(-1)?.failure !== EXPIRED)
+    return `${start} because its time to live ended`;
+  const why = lastFailure === undefined ? "" : `; last error: ${lastFailure}`;
+  return `${start} ${afterAttempts(receiveCount)}${why}`;
 }
 
 function diagnoseReady(facts: ExplanationFacts, groupId: string | undefined): Diagnosis {
@@ -184,12 +196,12 @@ function diagnoseReady(facts: ExplanationFacts, groupId: string | undefined): Di
   }
   const lastReceive = waiting > 0 ? "" : `; ${describeLastReceive(facts.lastReceiveAgoMs)}`;
   if (facts.isNoisy) {
-    const text = `ready, but ${group} has many messages in flight: messages of other groups come first${lastReceive}`;
+    const text = `available, but ${group} has many messages in flight: messages of other groups come first${lastReceive}`;
     return { reason: "behind", text };
   }
   if (ahead === 0)
-    return { reason: "ready", text: `ready: the next receive gets it${lastReceive}` };
-  return { reason: "behind", text: `ready: ${formatAhead(facts)} first${lastReceive}` };
+    return { reason: "ready", text: `available: the next receive gets it${lastReceive}` };
+  return { reason: "behind", text: `available: ${formatAhead(facts)} first${lastReceive}` };
 }
 
 function describeRestriction(
@@ -241,6 +253,11 @@ function describeLastReceive(agoMs: number | undefined): string {
 
 function formatRemaining(ms: number | undefined): string {
   return ms === undefined || ms < 1_000 ? "less than a second more" : `${formatDuration(ms)} more`;
+}
+
+function afterAttempts(count: number): string {
+  if (count === 0) return "before its first attempt";
+  return `after ${count} ${count === 1 ? "attempt" : "attempts"}`;
 }
 
 function times(count: number): string {

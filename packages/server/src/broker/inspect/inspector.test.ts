@@ -56,21 +56,17 @@ test("explain follows a message from ready through in flight to the dead-letter 
   await broker.send(call, "q", [text("one"), text("two"), text("late", { delayMs: 70_000 })]);
   const [one, two, late] = await idsOf(cluster, "q");
   expect(await explain(cluster, "q", one)).toBe(
-    "ready: the next receive gets it; no worker has called receive since this leader was elected",
+    "available: the next receive gets it; no worker has called receive since this leader was elected",
   );
   expect(await explain(cluster, "q", late)).toBe("delayed for 1 min 10 s more");
   expect((await broker.receive(call, "q", { maxMessages: 1 })).count).toBe(1);
   cluster.advance(6_000);
-  expect(await explain(cluster, "q", one)).toBe(
-    "leased to a worker for 14 s more, received once so far",
-  );
+  expect(await explain(cluster, "q", one)).toBe("leased to a worker for 14 s more, on attempt 1");
   expect(await explain(cluster, "q", two)).toBe(
-    "ready: the next receive gets it; no worker has called receive for 6 s",
+    "available: the next receive gets it; no worker has called receive for 6 s",
   );
   cluster.advance(15_000);
-  expect(await explain(cluster, "q", one)).toBe(
-    "dead-lettered to q-failed after being received once",
-  );
+  expect(await explain(cluster, "q", one)).toBe("dead-lettered to q-failed after 1 attempt");
   const deadLetters = await broker.peekMessages(call, "q", { ...ALL, state: "dead_letters" });
   expect(deadLetters.queue).toBe("q-failed");
   expect(deadLetters.messages).toMatchObject([

@@ -285,6 +285,6 @@ function outcomeOf({ queue, change }: ChangeCall, result: JobResult): ChangeOutc
 
 function sourceGoneError(): KQueueyError {
   const text =
-    "the queue from which this dead letter came was deleted or cannot take it back: use a move task to send it to another queue";
+    "the queue from which this dead letter came was deleted or cannot take it back: redrive its dead-letter queue to another destination";
   return new KQueueyError("QUEUE_NOT_FOUND", text);
 }

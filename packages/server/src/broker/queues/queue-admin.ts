@@ -328,7 +328,7 @@ export class QueueAdmin {
         ? undefined
         : await this.#describer.definition(context, owner).catch(ignoreNotFound);
     if (ofOwner?.attributes.deadLetter?.queue === name) {
-      const text = `${name} holds the dead letters of queue ${owner}, and is deleted with it: purge it instead, or first turn off the attempts of ${owner}`;
+      const text = `${name} holds the dead letters of queue ${owner}, and is deleted with it: purge it instead with \`kqueuey dlq purge ${owner}\`, or first turn off the attempts of ${owner}`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
     await this.#deleter.delete(context, name);

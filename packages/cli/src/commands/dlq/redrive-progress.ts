@@ -3,7 +3,7 @@
  * so it continues if this process stops.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Client, MoveTask } from "@kqueuey/client";
+import type { ClusterClient, MoveTask } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import { print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
@@ -19,10 +19,12 @@ const NO_SOURCE_ADVICE =
 /** Polls a task until it ends and prints the result. Exits with code 5 unless the task completed. */
 export async function followTask(
   context: CliContext,
-  client: Client,
+  client: ClusterClient,
   call: {
     readonly queue: string;
     readonly taskId: string;
+    /** The command that has started the task, without its options. */
+    readonly command: string;
     readonly json: boolean | undefined;
   },
 ): Promise<void> {
@@ -48,7 +50,7 @@ export async function followTask(
     progress.end();
     if (!context.signal.aborted) throw error;
     context.err(
-      `the task is still running: \`kqueuey queue redrive ${queue} --list\` shows it, \`--cancel ${taskId}\` cancels it\n`,
+      `the task is still running: \`${call.command} --list\` shows it, \`--cancel ${taskId}\` cancels it\n`,
     );
     throw new CommandExit(EXIT_CODE.interrupted);
   }
@@ -56,7 +58,7 @@ export async function followTask(
 
 async function untilEnded(
   context: CliContext,
-  client: Client,
+  client: ClusterClient,
   call: { readonly queue: string; readonly taskId: string; readonly progress: Progress },
 ): Promise<MoveTask> {
   const { signal } = context;

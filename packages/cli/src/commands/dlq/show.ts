@@ -1,0 +1,75 @@
+/** `kqueuey dlq show`: prints one dead letter with its whole body and its failed attempts. */
+import type { PeekedMessage } from "@kqueuey/client";
+import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import type { Command } from "commander";
+import {
+  addClusterOptions,
+  type ClusterOptions,
+  print,
+  withClient,
+} from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+import { definedPairs, type Pair, renderJobDetails } from "../../render/jobs.ts";
+import { formatCount, formatTime, renderPairs } from "../../render/table.ts";
+import { bodyPreview, messageToJson } from "../message/peek.ts";
+import {
+  EXAMPLE_ID,
+  findDeadLetter,
+  QUEUE_HELP,
+  reasonOf,
+  requireLocation,
+  sourceOf,
+} from "./location.ts";
+
+/** Registers `kqueuey dlq show`. */
+export function addDlqShow(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("show")
+    .summary("show one dead letter and its failed attempts")
+    .description(
+      "Shows the body, attributes and failed attempts of a dead letter, without consuming it.",
+    )
+    .argument("<queue>", QUEUE_HELP)
+    .argument("<id>", "the message id, as printed by `kqueuey dlq list`");
+  addClusterOptions(command, [
+    `kqueuey dlq show orders ${EXAMPLE_ID}`,
+    `kqueuey dlq show orders ${EXAMPLE_ID} --json | jq -r .body`,
+  ]).action(async (queue: string, id: string, options: ClusterOptions) => {
+    const query = { id, bodyBytes: RELAXED_LIMITS.peekBodyBytes.max, signal: context.signal };
+    const found = await withClient(context, options, async (client) =>
+      findDeadLetter(client, await requireLocation(client, queue, context.signal), query),
+    );
+    if (found === undefined) {
+      const text = `message ${id} is not a dead letter of ${queue}: \`kqueuey message explain ${queue} ${id}\` says where it is`;
+      throw new KQueueyError("INVALID_ARGUMENT", text);
+    }
+    const { message, job } = found;
+    print(context, options, {
+      json: { ...messageToJson(message), reason: reasonOf(message), job },
+      text: renderMessage(message) + renderJobDetails(job),
+    });
+  });
+}
+
+function renderMessage(message: PeekedMessage): string {
+  const attributes = Object.entries(message.attributes).map(
+    ([name, value]): Pair => [`attribute ${name}`, formatValue(value)],
+  );
+  return renderPairs(
+    definedPairs([
+      ["message id", message.id],
+      ["queue", sourceOf(message)],
+      ["sent", message.isLost ? undefined : formatTime(message.sentAtMs)],
+      ["attempts", formatCount(message.receiveCount)],
+      ["reason", reasonOf(message)],
+      ["group", message.groupId],
+      ["key", message.deduplicationId],
+      ...attributes,
+      ["body", message.isLost ? bodyPreview(message) : formatValue(message.text ?? message.body)],
+    ]),
+  );
+}
+
+function formatValue(value: string | Uint8Array): string {
+  return typeof value === "string" ? value : `${Buffer.from(value).toString("base64")} (base64)`;
+}
