@@ -171,6 +171,7 @@ export {
   REQUESTS_IN_FLIGHT_MAX,
   STREAM_PATH,
 } from "./stream.ts";
+export { describeJsonError, describeUnusualSpace } from "./syntax-errors.ts";
 export { decodeText } from "./text-file.ts";
 export { isTextId, TEXT_ID_FORM } from "./text-ids.ts";
 export {

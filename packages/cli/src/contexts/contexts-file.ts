@@ -9,6 +9,7 @@ import { dirname, join } from "node:path";
 import {
   type AccessKey,
   contextsFileSegments,
+  describeJsonError,
   errorMessage,
   isAccessKeyId,
   isAccessKeySecret,
@@ -125,7 +126,7 @@ function readRaw(path: string): Readonly<Record<string, unknown>> | undefined {
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw invalidFile(path, `invalid JSON: ${errorMessage(error)}`);
+    throw invalidFile(path, `invalid JSON: ${describeJsonError(text, error)}`);
   }
   if (!isRecord(value)) throw invalidFile(path, "it must be an object");
   const { version } = value;

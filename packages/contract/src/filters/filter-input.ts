@@ -66,7 +66,7 @@ function textOf(value: string | Uint8Array): string {
 }
 
 /** Parses JSON, with or without a byte order mark. Returns undefined for any other text. */
-export function parsedJson(text: string): unknown {
+function parsedJson(text: string): unknown {
   try {
     return JSON.parse(text.startsWith("\uFEFF") ? text.slice(1) : text);
   } catch {

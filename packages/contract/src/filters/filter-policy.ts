@@ -1,8 +1,9 @@
 /** Parses a filter policy, in the language of SNS, into a tree of clauses, and checks its limits. */
+import { describeJsonError } from "../syntax-errors.ts";
 import { isList, isObject } from "./field.ts";
 import { type Condition, compileCondition, isOperator } from "./filter-conditions.ts";
 import { FilterError, quoted } from "./filter-error.ts";
-import { type FilterScope, parsedJson } from "./filter-input.ts";
+import type { FilterScope } from "./filter-input.ts";
 
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 
@@ -43,7 +44,7 @@ export function parsePolicy(json: string, scope: FilterScope): Policy {
   if (json.length > POLICY_BYTES_MAX || new TextEncoder().encode(json).length > POLICY_BYTES_MAX) {
     throw new FilterError(`the filter is larger than the limit of ${POLICY_BYTES_MAX} bytes`);
   }
-  const source = parsedJson(json);
+  const source = parseSource(json.replace(/^\uFEFF/, ""));
   if (!isObject(source))
     throw new FilterError('the filter must be a JSON object, such as {"kind": ["paid"]}');
   const policy = parseObject(source, { scope, path: [], depth: 0, nesting: 0 });
@@ -52,6 +53,14 @@ export function parsePolicy(json: string, scope: FilterScope): Policy {
   checkLimit(combinations, COMBINATIONS_MAX, "combinations of values");
   checkLimit(points, WILDCARD_POINTS_MAX, "points for wildcards");
   return policy;
+}
+
+function parseSource(json: string): unknown {
+  try {
+    return JSON.parse(json);
+  } catch (error) {
+    throw new FilterError(`the filter is not valid JSON: ${describeJsonError(json, error)}`);
+  }
 }
 
 function checkLimit(count: number, limit: number, what: string): void {

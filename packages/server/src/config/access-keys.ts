@@ -8,6 +8,7 @@
 import { readFileSync } from "node:fs";
 import {
   decodeText,
+  describeUnusualSpace,
   errorMessage,
   isAccessKeyId,
   isAccessKeySecret,
@@ -94,13 +95,8 @@ function parseYaml(text: string): Parsed<unknown> {
 
 /** Points out the first character outside a comment that is invisible but is not a space for YAML. */
 function whitespaceHint(text: string): string {
-  for (const [at, line] of text.split("\n").entries()) {
-    const found = /^[^#]*?([\u00a0\u2000-\u200d\u202f\u2060\u3000])/.exec(line)?.[1];
-    if (found === undefined) continue;
-    const code = found.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0");
-    return `; line ${at + 1} has a no-break space or a similar character (U+${code}): replace it with a plain space`;
-  }
-  return "";
+  const found = describeUnusualSpace(text);
+  return found === undefined ? "" : `; ${found}`;
 }
 
 /** Quotes an invalid name only if it is short and plain. A missing space can make a secret part of a name. */

@@ -434,3 +434,18 @@ describe("printing the configuration", () => {
     expect(text).toContain("| `nodeId` | `--node-id` | `KQUEUEY_NODE_ID` | `1` |");
   });
 });
+
+it.each([
+  ["nodeId:\u00a01", 1, 8],
+  ["logLevel: info\nnodeId:\u00a01\nzone: a", 2, 8],
+  ["logLevel: info\n\u00a0nodeId: 1", 2, 1],
+  ["logLevel: in\u200bfo", 1, 13],
+])("the error for the file %j names the position of its unusual space", (file, line, column) => {
+  expect(errorOf({ file })).toMatch(
+    new RegExp(`line ${line} has a no-break space .* column ${column}:`),
+  );
+});
+
+it("a non-breaking space within a valid value is accepted", () => {
+  expect(() => load({ file: "storageDirectory: /my\u00a0data" })).not.toThrow();
+});

@@ -3,7 +3,7 @@
  * a variable overrides the file, and the file overrides the default. All problems are reported together, each with its
  * key and the expected value, because starting with a misread configuration is worse than not starting.
  */
-import { KQueueyError } from "@kqueuey/contract";
+import { describeUnusualSpace, KQueueyError } from "@kqueuey/contract";
 import { parse as parseYaml } from "yaml";
 import { readAccessKeys } from "./access-keys.ts";
 import { expandHome } from "./home-path.ts";
@@ -67,7 +67,9 @@ function isForeignVariable(name: string, value: string): boolean {
 export function loadConfig(sources: ConfigSources): LoadedConfig {
   const problems: string[] = [];
   const layers = [flagLayer(sources, problems), variableLayer(sources, problems)];
-  layers.push(fileLayer(sources, problems));
+  // These are reported only together with a problem, because a valid value may contain an unusual space.
+  const likelyCauses: string[] = [];
+  layers.push(fileLayer(sources, problems, likelyCauses));
   const raw: Record<string, unknown> = {};
   const origins: Partial<Record<ConfigKey, ConfigOrigin>> = {};
   const from = new Map<string, string>();
@@ -87,12 +89,12 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
         : "";
       problems.push(`${describeKey(key, from)} ${problem}, not ${formatValue(raw[key])}${hint}`);
     }
-    throw invalid(problems);
+    throw invalid([...likelyCauses, ...problems]);
   }
-  if (problems.length > 0) throw invalid(problems);
+  if (problems.length > 0) throw invalid([...likelyCauses, ...problems]);
   const config = complete(read.value, origins, problems);
   checkCombinations(config, sources.readFile, problems);
-  if (problems.length > 0) throw invalid(problems);
+  if (problems.length > 0) throw invalid([...likelyCauses, ...problems]);
   return { config, origins: completeOrigins(origins) };
 }
 
@@ -143,7 +145,7 @@ function variableLayer(sources: ConfigSources, problems: string[]): Layer {
   return { origin: "variable", values, nameOf: (field) => field.variable };
 }
 
-function fileLayer(sources: ConfigSources, problems: string[]): Layer {
+function fileLayer(sources: ConfigSources, problems: string[], likelyCauses: string[]): Layer {
   const values = new Map<string, unknown>();
   const path = sources.flags["config"] ?? sources.env[FILE_VARIABLE];
   const layer: Layer = { origin: "file", values, nameOf: (field) => `${field.key} in ${path}` };
@@ -152,7 +154,7 @@ function fileLayer(sources: ConfigSources, problems: string[]): Layer {
     problems.push("config (--config) must be the path of a YAML file");
     return layer;
   }
-  const parsed = readYaml(sources, expandHome(path, sources.env), problems);
+  const parsed = readYaml(sources, expandHome(path, sources.env), problems, likelyCauses);
   if (parsed === undefined || parsed === null) return layer;
   if (typeof parsed !== "object" || Array.isArray(parsed)) {
     problems.push(`config (--config): ${path} must contain keys and values, such as "nodeId: 1"`);
@@ -165,7 +167,12 @@ function fileLayer(sources: ConfigSources, problems: string[]): Layer {
   return layer;
 }
 
-function readYaml(sources: ConfigSources, path: string, problems: string[]): unknown {
+function readYaml(
+  sources: ConfigSources,
+  path: string,
+  problems: string[],
+  likelyCauses: string[],
+): unknown {
   let text: string;
   try {
     text = sources.readFile(path);
@@ -173,6 +180,8 @@ function readYaml(sources: ConfigSources, path: string, problems: string[]): unk
     problems.push(`config (--config): ${path} could not be read: ${messageOf(error)}`);
     return undefined;
   }
+  const space = describeUnusualSpace(text);
+  if (space !== undefined) likelyCauses.push(`config (--config): in ${path}, ${space}`);
   try {
     return parseYaml(text);
   } catch (error) {

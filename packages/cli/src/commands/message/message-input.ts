@@ -72,11 +72,16 @@ export async function messageInputOf(
     lines,
     // A line of spaces is a valid message body, but not a JSON message.
     skips: (line, number) =>
-      number < (fromLine ?? 1) ||
-      (jsonl && typeof line === "string" ? line.trim() : line).length === 0,
+      number < (fromLine ?? 1) || (jsonl ? isBlank(line) : line.length === 0),
     read: (line) =>
       jsonl ? withDefaults(parseJsonMessage(line), options) : withOptions(line, options),
   };
+}
+
+/** Whether a line has only white space. A line that starts like a JSON message is not decoded. */
+function isBlank(line: string | Uint8Array): boolean {
+  if (typeof line === "string") return line.trim() === "";
+  return line[0] !== "{".charCodeAt(0) && Buffer.from(line).toString().trim() === "";
 }
 
 /** Applies the options as defaults. The fields of a JSON line take precedence. */

@@ -220,3 +220,17 @@ test("send --jsonl adds --attribute to the attributes of each line", async () =>
   await t.run("send", "q", "--jsonl", "--attribute", "k=default", "--attribute", "source=import");
   expect(await stored(t)).toMatchObject([{ attributes: { k: "own", source: "import" } }]);
 });
+
+test("send --jsonl skips blank lines, which standard input yields as bytes", async () => {
+  const t = setUp({
+    async *lines() {
+      yield* ["  ", ' {"body":"a"}', "\t", "\u00a0", ""].map((line) => Buffer.from(line));
+    },
+  });
+  await t.client("q");
+  expect(await t.run("send", "q", "--jsonl")).toEqual({
+    code: 0,
+    out: "sent 1 message\n",
+    err: "",
+  });
+});
