@@ -22,6 +22,7 @@ import { addDlqRedrive } from "./commands/dlq/redrive.ts";
 import { addKeyCreate } from "./commands/key/create.ts";
 import { addKeyList, addKeyShow } from "./commands/key/list.ts";
 import { addKeyReseal, addKeyRevoke, addKeyRotate } from "./commands/key/rotate.ts";
+import { addKeySet } from "./commands/key/set.ts";
 import { addAck } from "./commands/message/ack.ts";
 import {
   addMessageCancel,
@@ -272,6 +273,7 @@ function addKeys(program: Command, context: CliContext): void {
     addKeyCreate,
     addKeyList,
     addKeyShow,
+    addKeySet,
     addKeyRotate,
     addKeyRevoke,
     addKeyReseal,

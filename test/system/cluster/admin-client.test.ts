@@ -28,6 +28,11 @@ test("one follower serves every administration call, also while the leader is re
   });
   const tenant = createAdminClient({ endpoints, accessKey: { id: "shop", secret: shop.secret } });
   await expect(tenant.listMembers()).rejects.toMatchObject({ code: "ACCESS_DENIED" });
+  const allow = ["receive:orders"];
+  await expect(tenant.updateKey("shop", { allow })).rejects.toMatchObject({
+    code: "ACCESS_DENIED",
+  });
+  expect(await admin.updateKey("shop", { allow })).toMatchObject({ allow, limits, auth: "all" });
   expect((await admin.rotateKey("shop", { keepOldMs: 0 })).oldSecretUntil).toBeUndefined();
   expect(await admin.resealKeys()).toEqual({ resealed: 2, auth: "all" });
   await admin.revokeKey("shop");

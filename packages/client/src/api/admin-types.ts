@@ -65,6 +65,14 @@ export interface ClusterAdmin {
       readonly limits?: AccessKeyLimits | undefined;
     },
   ): Promise<NewAccessKey>;
+  /**
+   * Replaces all rights of an access key, which keeps its secret and its limits. A key that has neither `admin` nor
+   * `all` cannot gain them.
+   */
+  updateKey(
+    id: string,
+    options: CallOptions & { readonly allow: readonly string[] },
+  ): Promise<AccessKeyInfo & WithAuthMode>;
   /** Gives an access key a new secret. The old one stays valid for `keepOldMs`, at most 90 days. Default: one day. */
   rotateKey(
     id: string,

@@ -65,6 +65,7 @@ const REPEATABLE: Row[] = [
   ["upgradeCluster", (admin) => admin.upgradeCluster()],
   ["listKeys", (admin) => admin.listKeys()],
   ["getKey", (admin) => admin.getKey("shop")],
+  ["updateKey", (admin) => admin.updateKey("shop", { allow: ["send"] })],
   ["revokeKey", (admin) => admin.revokeKey("shop")],
   ["resealKeys", (admin) => admin.resealKeys()],
   ["recordBackup", (admin) => admin.recordBackup("s3://backups", 1)],

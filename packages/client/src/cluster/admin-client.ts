@@ -56,6 +56,7 @@ const EFFECTS: Readonly<Record<AdminMethod, Effect>> = {
   listKeys: "none",
   getKey: "none",
   createKey: "once",
+  updateKey: "repeatable",
   rotateKey: "once",
   revokeKey: "repeatable",
   resealKeys: "repeatable",
@@ -213,10 +214,13 @@ function keyCalls(caller: Caller): Pick<ClusterAdmin, KeyCall> {
     async createKey(id, options) {
       // JavaScript callers may omit the options.
       const { allow, limits }: Partial<typeof options> = { ...options };
-      if (!Array.isArray(allow))
-        throw new KQueueyError("INVALID_ARGUMENT", 'allow must be an array, such as ["send"]');
-      const fields = { id, allow, ...limitFields(limits) };
+      const fields = { id, allow: rightsOf(allow), ...limitFields(limits) };
       return newKeyOf(await caller.call("createKey", fields, options));
+    },
+    async updateKey(id, options) {
+      const { allow }: Partial<typeof options> = { ...options };
+      const { key, auth } = await caller.call("updateKey", { id, allow: rightsOf(allow) }, options);
+      return { ...keyInfoOf(key), auth };
     },
     async rotateKey(id, options = {}) {
       const { keepOldMs } = options;
@@ -349,4 +353,9 @@ function keyInfoOf(key: KeyDescription = create(KeyDescriptionSchema)): AccessKe
 
 function newKeyOf({ key, secret, sealed, auth }: KeySecretResponse): NewAccessKey {
   return { ...keyInfoOf(key), secret, sealed, auth };
+}
+
+function rightsOf(allow: readonly string[] | undefined): string[] {
+  if (Array.isArray(allow)) return allow;
+  throw new KQueueyError("INVALID_ARGUMENT", 'allow must be an array, such as ["send"]');
 }

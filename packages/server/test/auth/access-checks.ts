@@ -177,6 +177,25 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
     }
   },
 
+  "changed rights apply to every API, even on an open stream": async (fixture) => {
+    const key = await fixture.makeKey("changed", ["send:q"]);
+    const calls = [
+      sqsJson("SendMessage", { QueueUrl: "q", MessageBody: "x" }),
+      connect("send", SEND),
+    ];
+    await fixture.onStream(key, async (socket) => {
+      for (const [right, expected] of [
+        ["send:q", "allowed"],
+        ["receive:q", "denied"],
+        ["send", "allowed"],
+      ] as const) {
+        await fixture.node.keys.setRights(key.id, [right]);
+        assert.equal(await callOnStream(socket, "send", SEND), expected);
+        for (const call of calls) assert.equal(await call(fixture.node.url, key), expected);
+      }
+    });
+  },
+
   "an expired secret is rejected, even on a stream that it opened": async (fixture) => {
     const key = await fixture.makeKey("rotated", ["all"]);
     await fixture.onStream(key, async (socket) => {

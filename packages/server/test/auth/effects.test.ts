@@ -72,6 +72,7 @@ const POLLS = {
 const ENDINGS: Readonly<Record<string, () => Promise<unknown>>> = {
   "its key is revoked": () => node.keys.revoke("worker"),
   "its secret is rotated": () => node.keys.rotate("worker", 0),
+  "its key loses the right": () => node.keys.setRights("worker", ["send:q"]),
   "a Deny is set": () => setPolicy("q", statement("Deny", "ReceiveMessage")),
 };
 

@@ -63,7 +63,8 @@ export function addKeyCreate(parent: Command, context: CliContext): void {
   });
 }
 
-function collectRights(text: string, previous: readonly string[] = []): readonly string[] {
+/** Parses one `--allow`, which may be repeated. */
+export function collectRights(text: string, previous: readonly string[] = []): readonly string[] {
   const rights = text.split(",").map((right) => right.trim());
   return [...previous, ...rights.filter((right) => right !== "")];
 }

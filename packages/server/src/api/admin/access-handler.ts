@@ -72,6 +72,8 @@ async function dispatch(
     case "DELETE keys/ID":
       await admin.revoke(id ?? "");
       return { revoked: id };
+    case "POST keys/ID/update":
+      return admin.setRights(id ?? "", readStrings(readBody(request), "allow"));
     case "POST keys/ID/rotate": {
       const { keepOldMs = KEEP_OLD_MS } = readBody(request);
       return admin.rotate(id ?? "", typeof keepOldMs === "number" ? keepOldMs : Number.NaN);
@@ -110,7 +112,7 @@ async function listKeys(admin: KeyAdmin, query: URLSearchParams): Promise<object
 }
 
 const ENDPOINT_LIST =
-  "the endpoints are GET and POST /access/keys, GET and DELETE /access/keys/ID, POST /access/keys/ID/rotate, POST /access/secure and POST /access/reseal";
+  "the endpoints are GET and POST /access/keys, GET and DELETE /access/keys/ID, POST /access/keys/ID/update, POST /access/keys/ID/rotate, POST /access/secure and POST /access/reseal";
 
 type Body = Readonly<Record<string, unknown>>;
 

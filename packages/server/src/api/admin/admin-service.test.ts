@@ -29,11 +29,16 @@ test("changes through the admin service are audited under their routes, and read
   await using node = await startGuardedNode({});
   const key = await node.keys.create("ops", ["admin"], "test");
   expect(await call(node.url, "CreateKey", key, { id: "shop", allow: ["send"] })).toBe(200);
+  const update = { id: "shop", allow: ["send:a", "watch"] };
+  expect(await call(node.url, "UpdateKey", key, update)).toBe(200);
+  expect(await call(node.url, "UpdateKey", key, { id: "shop" })).toBe(400);
   expect(await call(node.url, "ListKeys", key)).toBe(200);
   expect(await call(node.url, "ListKeys", key, { limit: 1_001 })).toBe(400);
   await call(node.url, "RecordBackup", key, { place: "disk", madeAtMs: "1" });
   expect(node.lines.map((line): unknown => JSON.parse(line))).toMatchObject([
     { who: "ops", from: "127.0.0.1", what: "POST /access/keys", on: "shop", answer: "done" },
+    { what: "POST /access/keys/shop/update", on: "shop", allow: "send:a,watch", answer: "done" },
+    { what: "POST /access/keys/shop/update", answer: "400" },
     { who: "ops", what: "POST /backup" },
   ]);
 });

@@ -79,6 +79,7 @@ export function registerAdminService(
     listKeys: serve("listKeys"),
     getKey: serve("getKey"),
     createKey: serve("createKey"),
+    updateKey: serve("updateKey"),
     rotateKey: serve("rotateKey"),
     revokeKey: serve("revokeKey"),
     resealKeys: serve("resealKeys"),

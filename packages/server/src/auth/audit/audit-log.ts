@@ -16,6 +16,8 @@ export interface AuditEvent {
   readonly what: string;
   /** The queue or access key that the operation targeted. */
   readonly on?: string | undefined;
+  /** The comma-separated rights that the targeted access key has after the operation. */
+  readonly allow?: string;
   /** The outcome: "done", or an error code. */
   readonly answer: string;
 }

@@ -1,7 +1,8 @@
 /** Wrappers that record administrative HTTP requests in the audit log. */
+import { isRecord } from "@kqueuey/contract";
 import type { PlainHandler, PlainResponse } from "../../http/exchange.ts";
 import type { Guard, RequestCredentials } from "../../http/guard.ts";
-import type { AuditLog } from "./audit-log.ts";
+import type { AuditEvent, AuditLog } from "./audit-log.ts";
 
 /** What the wrappers need: the audit log and a way to identify the caller. */
 export interface Auditor {
@@ -20,18 +21,19 @@ export function auditMutations(handler: PlainHandler, { audit, identify }: Audit
       const who = identify({ authorization: request.header("authorization"), from, operation });
       const response = await handler.handle(request);
       const answer = response.status < 400 ? "done" : String(response.status);
-      audit.recordAction({ who, from, what: operation, on: keyIdIn(response), answer });
+      audit.recordAction({ who, from, what: operation, ...keyIn(response), answer });
       return response;
     },
   };
 }
 
-/** The id of the access key in a response, if there is one. */
-function keyIdIn({ body }: PlainResponse): string | undefined {
-  if (typeof body !== "string") return undefined;
-  const parsed: unknown = JSON.parse(body);
-  const isNamed = typeof parsed === "object" && parsed !== null && "id" in parsed;
-  return isNamed && typeof parsed.id === "string" ? parsed.id : undefined;
+/** The id and the rights of the access key in a response, if there is one. */
+function keyIn({ body }: PlainResponse): Pick<AuditEvent, "on" | "allow"> {
+  const parsed: unknown = typeof body === "string" ? JSON.parse(body) : undefined;
+  if (!isRecord(parsed)) return {};
+  const { id, allow } = parsed;
+  if (typeof id !== "string") return {};
+  return Array.isArray(allow) ? { on: id, allow: allow.join(",") } : { on: id };
 }
 
 /**

@@ -214,3 +214,55 @@ test.each([
   await admin.create("taken", ["all"], "ops");
   await expect(admin.create(id, allow, "ops")).rejects.toThrow(expected);
 });
+
+test("changing a key's rights keeps its limits and its secrets, also during a rotation", async () => {
+  const { admin, keys, opens: accepts } = setUp([OPERATOR_KEY], new MemoryCluster().node.settings);
+  const { secret } = await admin.create("shop", ["send:a"], "ops", { queues: 2 });
+  const [rotated, changed] = await Promise.all([
+    admin.rotate("shop", 5_000),
+    admin.setRights("shop", ["send:b"]),
+  ]);
+  expect(changed).toMatchObject({ allow: ["send:b"], limits: { queues: 2 } });
+  expect(changed).not.toHaveProperty("secret");
+  expect([accepts("shop", secret), accepts("shop", rotated.secret)]).toEqual([true, true]);
+  expect(["a", "b"].map((queue) => keys.get("shop")?.rights.allows("send", queue))).toEqual([
+    false,
+    true,
+  ]);
+});
+
+test.each([
+  ["shop", [], "a key needs at least one right"],
+  ["shop", ["fly"], '"fly" is not a valid right'],
+  ["shop", ["send", "admin"], "cannot gain the right admin"],
+  ["shop", ["all"], "cannot gain the right admin"],
+  ["shop", ["admin:*"], "admin:*"],
+  ["root", ["manage"], "the last access key with the right admin"],
+  ["ops", ["send"], "change it in each node's accessKeysFile"],
+  ["nobody", ["send"], "the cluster has no access key nobody"],
+])(
+  "changing the rights of %s to %j is rejected and changes nothing",
+  async (id, allow, expected) => {
+    const { admin, stored } = setUp();
+    await admin.secure("root", "ops");
+    await admin.create("shop", ["send"], "root");
+    const before = stored();
+    await expect(admin.setRights(id, allow)).rejects.toThrow(expected);
+    expect(stored()).toBe(before);
+  },
+);
+
+test.each(["demoted", "revoked"])(
+  "one of two administrator keys remains when one is demoted while the other is %s",
+  async (how) => {
+    const { admin } = setUp([OPERATOR_KEY], new MemoryCluster().node.settings);
+    await admin.secure("one", "ops");
+    await admin.setRights("one", ["admin"]);
+    await admin.create("two", ["admin"], "one");
+    await Promise.allSettled([
+      admin.setRights("one", ["send"]),
+      how === "demoted" ? admin.setRights("two", ["send"]) : admin.revoke("two"),
+    ]);
+    expect(admin.list().filter(({ allow }) => allow.includes("admin"))).toHaveLength(1);
+  },
+);

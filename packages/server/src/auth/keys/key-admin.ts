@@ -1,6 +1,6 @@
 /**
- * Creates, rotates and revokes the access keys that the cluster stores. A secret is returned only once, by the call
- * that generates it.
+ * Creates, changes, rotates and revokes the access keys that the cluster stores. A secret is returned only once, by the
+ * call that generates it.
  */
 import { randomBytes } from "node:crypto";
 import { isAccessKeyId, KQueueyError } from "@kqueuey/contract";
@@ -119,6 +119,21 @@ export class KeyAdmin {
     return { ...this.#infoOf(id, record), secret, sealed };
   }
 
+  /**
+   * Replaces the rights of a key. A key can stop being an administrator key, but can never become one. A secret that
+   * was handed to an application therefore never controls the cluster, and a revocation that has read the key as an
+   * ordinary one cannot delete the last administrator key.
+   */
+  async setRights(id: string, allow: readonly string[]): Promise<KeyInfo> {
+    checkRights(allow);
+    const record = await this.#update(id, async (old) => {
+      if (mayAdminister(allow) && !mayAdminister(old.allow)) throw promotionError(id);
+      if (!mayAdminister(allow) && mayAdminister(old.allow)) await this.#markRevoking(id);
+      return { ...old, allow };
+    });
+    return this.#infoOf(id, record);
+  }
+
   /** Gives a key a new secret. The old one keeps working for `keepMs`. */
   async rotate(id: string, keepMs: number): Promise<NewKey> {
     if (!(Number.isSafeInteger(keepMs) && keepMs >= 0 && keepMs <= GRACE_MS_MAX)) {
@@ -150,9 +165,9 @@ export class KeyAdmin {
   }
 
   /**
-   * Records in the replicated settings that an administrator key is about to be revoked. Throws if no other
-   * administrator key would remain. Concurrent revocations, also on other nodes, then count this key as gone. At least
-   * one administrator key therefore always remains, and a failed revocation needs no rollback.
+   * Records in the replicated settings that an administrator key is about to be revoked or to lose that right. Throws if
+   * no other administrator key would remain. Concurrent changes, also on other nodes, then count this key as gone. At
+   * least one administrator key therefore always remains, and a failed revocation needs no rollback.
    */
   async #markRevoking(id: string): Promise<void> {
     const { settings } = this.#deps;
@@ -246,10 +261,13 @@ export class KeyAdmin {
     return { sealed: keys.isSealedByOperator, text: encryptionKey.encrypt(secret, id) };
   }
 
-  async #update(id: string, edit: (record: KeyRecord) => KeyRecord): Promise<KeyRecord> {
+  async #update(
+    id: string,
+    edit: (record: KeyRecord) => KeyRecord | Promise<KeyRecord>,
+  ): Promise<KeyRecord> {
     for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
       const { record, text } = this.#find(id);
-      const changed = edit(record);
+      const changed = await edit(record);
       const value = JSON.stringify(changed);
       if (await this.#deps.settings.put(KEY_PREFIX + id, value, { from: text })) return changed;
     }
@@ -295,7 +313,7 @@ function newSecret(): string {
   return randomBytes(30).toString("base64url");
 }
 
-/** Parses the `SECURED_SETTING`. `going` lists the administrator keys whose revocation has started. */
+/** Parses the `SECURED_SETTING`. `going` lists the administrator keys whose revocation or demotion has started. */
 function parseSecuredSetting(text: string): { readonly going: readonly unknown[] } {
   const value: unknown = JSON.parse(text);
   if (typeof value !== "object" || value === null) return { going: [] };
@@ -315,7 +333,12 @@ function mayAdminister(allow: readonly string[]): boolean {
 }
 
 function lastAdministratorError(id: string): KQueueyError {
-  const text = `${id} is the last access key with the right admin: create another administrator key before revoking it`;
+  const text = `${id} is the last access key with the right admin: create another administrator key first`;
+  return new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+function promotionError(id: string): KQueueyError {
+  const text = `the access key ${id} cannot gain the right admin or all: create a new key for an administrator`;
   return new KQueueyError("INVALID_ARGUMENT", text);
 }
 
