@@ -17,8 +17,7 @@ import { addClusterNodes } from "./commands/cluster/nodes.ts";
 import { addClusterPlan } from "./commands/cluster/plan.ts";
 import { addClusterSecure } from "./commands/cluster/secure.ts";
 import { addClusterStatus } from "./commands/cluster/status.ts";
-import { addDlqList } from "./commands/dlq/list.ts";
-import { addDlqRedrive } from "./commands/dlq/redrive.ts";
+import { addDlq } from "./commands/dlq/dlq.ts";
 import { addKeyCreate } from "./commands/key/create.ts";
 import { addKeyList, addKeyShow } from "./commands/key/list.ts";
 import { addKeyReseal, addKeyRevoke, addKeyRotate } from "./commands/key/rotate.ts";
@@ -169,15 +168,6 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
   addShortVerbs(program);
   assignHelpSections(program);
   return program;
-}
-
-function addDlq(program: Command, context: CliContext): void {
-  const dlq = program
-    .command("dlq")
-    .summary("list and redrive dead letters")
-    .addHelpText("after", exampleText(["kqueuey dlq list", "kqueuey dlq redrive orders"]));
-  addDlqList(dlq, context);
-  addDlqRedrive(dlq, context);
 }
 
 function addMessage(program: Command, context: CliContext): void {

@@ -262,9 +262,7 @@ test("an explanation has the failure text only for a key that may receive from t
   await broker.release(OWNER, "q", entries);
   const explain = async (id: string, allow: readonly string[]): Promise<JsonValue | undefined> =>
     (await call(await makeKey(id, allow), "ExplainMessage", { queue: "q", messageId }))["text"];
-  expect(await explain("worker", ["receive:q"])).toBe(
-    "dead-lettered to dead after being received once",
-  );
+  expect(await explain("worker", ["receive:q"])).toBe("dead-lettered to dead after 1 attempt");
   expect(await explain("oncall", ["watch:q", "receive:dead"])).toContain("last error: private");
   const job = async (id: string, allow: readonly string[]): Promise<JsonValue | undefined> =>
     (await call(await makeKey(id, allow), "ExplainMessage", { queue: "q", messageId }))["job"];
