@@ -115,6 +115,7 @@ export type {
   StoredMessage,
 } from "./format/commands/outcome.ts";
 export { JOB_RESULTS, SETTLED } from "./format/commands/outcome.ts";
+export { encodeRemoveMessages, type Removal } from "./format/commands/remove-messages.ts";
 export {
   BATCH_ROW_BYTES,
   batchRecordOffset,
@@ -406,6 +407,7 @@ export {
   type QueueCounts,
   readQueueCounts,
 } from "./views/checkpoints/queue-counts.ts";
+export type { ResendOptions } from "./views/job-view.ts";
 export { type JobCounts, NO_JOB_COUNTS } from "./views/job-view.ts";
 export type { MemoryMeter } from "./views/memory/memory-meter.ts";
 export type { ExplainView } from "./views/messages/explain-view.ts";

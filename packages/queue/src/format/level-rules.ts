@@ -87,6 +87,8 @@ const RULES = {
   dropsDeletedDeadLetterTarget: [0, 0, 0, 0, 0, 1, 1],
   /** A `deliver` can have the failure reasons of the dead letters of subscriptions. */
   explainsUndeliverableCopies: [0, 0, 0, 0, 0, 0, 1],
+  /** `removeMessages` exists, and every node answers the inspection query `export`. */
+  exportsMessages: [0, 0, 0, 0, 0, 0, 1],
 
   // Schedules
   /** Schedules are stored with their queues, so leaving this level starts their handover to group 0. */

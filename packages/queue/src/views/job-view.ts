@@ -5,9 +5,10 @@ import { isNearLimit } from "../apply/limits/delivery-limits.ts";
 import { resultKeyOf } from "../apply/results/results.ts";
 import type { StoredMessage } from "../format/commands/outcome.ts";
 import type { QueueId } from "../format/ids.ts";
+import { type Job, PLAIN_JOB } from "../format/messages/job-record.ts";
 import { hasLimits } from "../format/queues/job-attributes.ts";
 import type { Core } from "../state/core.ts";
-import { idOfMoved } from "../state/message-location.ts";
+import { idOfMoved, locate } from "../state/message-location.ts";
 import type { EndedMessage } from "../state/queue-jobs.ts";
 import type { JobEventCounts } from "../state/statistics/job-events.ts";
 import { growsSchedules, type JobMemory, measureJobMemory } from "./queues/job-memory.ts";
@@ -22,6 +23,9 @@ import {
   schedulesOf,
   viewSchedule,
 } from "./schedules/schedule-view.ts";
+
+/** The options with which a message is sent again, apart from those that a peek shows. */
+export type ResendOptions = Pick<Job, "slot" | "ttlMs" | "keepResultMs">;
 
 /** What the job features currently hold in a queue. */
 export interface JobCounts {
@@ -61,6 +65,14 @@ export class JobsView {
   idAt(position: StoredMessage): StoredMessage {
     const queue = this.#core.outboxOwner(position.queueId);
     return (queue && idOfMoved(queue, position.sequence)) ?? position;
+  }
+
+  /** Returns the options of the message at a position, including the suspended slot of a dead letter. */
+  resendOptions({ queueId, sequence }: StoredMessage): ResendOptions {
+    const queue = this.#core.queues.get(queueId);
+    const found = queue && locate(queue, sequence);
+    const { slot, movedSlot, ttlMs, keepResultMs } = found?.page.job(found.slot) ?? PLAIN_JOB;
+    return { slot: movedSlot?.name ?? slot, ttlMs, keepResultMs };
   }
 
   /** Whether a limit may keep a new message of the queue from being leased at once. */

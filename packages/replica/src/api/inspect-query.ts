@@ -9,6 +9,7 @@ import type {
   PeekOrder,
   QueueId,
   QueueStats,
+  ResendOptions,
   Sequence,
   StoredMessage,
 } from "@kqueuey/queue";
@@ -54,6 +55,8 @@ export type InspectQuery =
   /** Reads the history of finished messages. */
   | ({ readonly kind: "finished" } & FinishedQuery)
   | ({ readonly kind: "peek" } & PeekFields)
+  /** Reads whole messages in sequence order, with everything that is needed to send them again. */
+  | ({ readonly kind: "export" } & Pick<PeekFields, "queueId" | "after" | "limit">)
   | MessageGroupQuery
   /** Reads the counters and backlogs of topics. */
   | { readonly kind: "topics"; readonly selections: readonly TopicSelection[] }
@@ -226,6 +229,17 @@ export interface GroupSamples {
 
 /** The result of an inspection query. */
 export type InspectResult =
+  | {
+      readonly kind: "exported";
+      readonly messages: readonly InspectedMessage[];
+      /** One item for each message. */
+      readonly options: readonly ResendOptions[];
+      readonly nextAfter: Sequence | undefined;
+      /** The cluster time of the read. */
+      readonly nowMs: number;
+      /** True if no lease can start until the queue is resumed. */
+      readonly isPaused: boolean;
+    }
   | { readonly kind: "no-queue" }
   | { readonly kind: "topics"; readonly reports: readonly TopicReport[] }
   | ({ readonly kind: "finished" } & FinishedPage)

@@ -48,6 +48,7 @@ class Leader {
       later: (task) => this.deferred.push(task),
       samples: { read: () => ({ ageMs: 0, samples: [] }) },
       receives: {
+        hasStoppedLeasing: () => false,
         readBodies: (refs, done) => done(this.records?.slice(0, refs.length)),
         waitingFor: () => 3,
         workersOf: () => ({ recent: 0, watching: 0 }),

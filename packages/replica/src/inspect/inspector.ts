@@ -34,7 +34,7 @@ export interface InspectorDeps {
   clusterNow(): number;
   readonly receives: Pick<
     ReceiveHandler,
-    "readBodies" | "waitingFor" | "lastReceiveMs" | "workersOf"
+    "readBodies" | "hasStoppedLeasing" | "waitingFor" | "lastReceiveMs" | "workersOf"
   >;
   readonly samples: Pick<QueueSamples, "read">;
   /** Calls a function in the next run of the engine. */
@@ -95,6 +95,9 @@ export class Inspector {
       case "peek":
       case "peekGroup":
         this.#peek(query, respond, reply);
+        return;
+      case "export":
+        this.#export(query, respond, reply);
         return;
       case "explain":
         this.#explain(query, respond, reply);
@@ -165,6 +168,29 @@ export class Inspector {
     const { messages: views, nextAfter } = peeked;
     this.#readMessages(views, { bodyBytes, reply }, (messages) =>
       respond({ kind: "peeked", messages, nextAfter }),
+    );
+  }
+
+  #export(
+    { queueId, after, limit }: Extract<InspectQuery, { kind: "export" }>,
+    respond: (result: InspectResult) => void,
+    reply: Reply,
+  ): void {
+    const machine = this.#deps.machine();
+    const peeked = machine.peek(queueId, { order: "all", after, limit });
+    if (peeked === undefined) {
+      respond({ kind: "no-queue" });
+      return;
+    }
+    const views = peeked.messages.filter(({ state }) => state !== "moving");
+    const state = {
+      options: views.map(({ sequence }) => machine.jobs.resendOptions({ queueId, sequence })),
+      nextAfter: peeked.nextAfter,
+      nowMs: Math.floor(this.#deps.clusterNow()),
+      isPaused: this.#deps.receives.hasStoppedLeasing(queueId),
+    };
+    this.#readMessages(views, { bodyBytes: Number.POSITIVE_INFINITY, reply }, (messages) =>
+      respond({ kind: "exported", messages, ...state }),
     );
   }
 

@@ -20,6 +20,7 @@ receive, attempt id             1        admitted         direct
 tombstone                       1        admitted         direct
 tombstoneRanges                 6        admitted         direct
 tombstoneEarlier                7        admitted         direct
+removeMessages                  7        admitted         direct
 extend                          1        admitted         direct
 extend, reviving                1        admitted         direct
 release                         1        admitted         direct

@@ -81,6 +81,11 @@ export class ReceiveHandler {
     return this.#lastReceives.of(queue);
   }
 
+  /** Whether a queue is paused, and every receive that was proposed before the pause has been applied. */
+  hasStoppedLeasing(queue: QueueId): boolean {
+    return this.#isPaused(queue) && this.#waiters.reserved(queue) === 0;
+  }
+
   /** Estimates the number of a queue's workers. */
   workersOf(queue: QueueId): WorkerCounts {
     const watching = this.#watches.workersFor(queue);

@@ -25,6 +25,7 @@ import {
   PEEK_ORDERS,
   type QueueId,
   queueId,
+  type ResendOptions,
   type StoredMessage,
   sequence,
 } from "@kqueuey/queue";
@@ -88,6 +89,7 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   topics: [50, { selections: TOPIC_SELECTIONS }],
   appliedIndex: [51, {}],
   awaitCopies: [55, { queueId: QUEUE_ID }],
+  export: [60, { queueId: QUEUE_ID, after: u48, limit: u16 }],
 });
 
 /** The results without flags or optional parts. Their tags must differ from `EXPLAINED` and `STATS_TAGS`. */
@@ -107,6 +109,16 @@ const REGULAR_RESULT = union<Exclude<InspectResult, { kind: "explained" | "stats
   fates: [19, { fates: text }],
   results: [18, { messages: RESULT_IDS }],
   topics: [50, { reports: TOPIC_REPORTS }],
+  exported: [
+    60,
+    {
+      nowMs: u48,
+      isPaused: bool,
+      options: list(u16, struct<ResendOptions>({ slot: text, ttlMs: u32, keepResultMs: u32 })),
+      nextAfter: zeroAs(undefined, u48, sequence),
+      messages: list(u16, custom(writeMessage, readMessage)),
+    },
+  ],
 });
 
 /** The result of an inspection query. It must be the last part of its frame. */

@@ -14,6 +14,7 @@ import {
   applyRemoveSubscription,
 } from "../catalogue/topic-admin.ts";
 import { applyChangeMessage } from "../changes/change-message.ts";
+import { applyRemoveMessages } from "../changes/remove-messages.ts";
 import { applyInit, applyRaiseLevel } from "../cluster/cluster-commands.ts";
 import { applyEndFreeze, applyFreeze } from "../cluster/freeze.ts";
 import { applySetLayout } from "../cluster/layout.ts";
@@ -95,6 +96,7 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   releaseJobs: applyReleaseJobs,
   complete: applyComplete,
   changeMessage: applyChangeMessage,
+  removeMessages: applyRemoveMessages,
   claimKey: applyClaimKey,
   limitMemory: applyLimitMemory,
   holdGroups: applyHoldGroups,

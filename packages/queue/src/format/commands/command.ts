@@ -88,6 +88,7 @@ export const COMMAND = {
   tombstoneRanges: 120,
   sendBatch: 121,
   tombstoneEarlier: 122,
+  removeMessages: 123,
 } as const;
 
 /** The name of a command. */

@@ -7,6 +7,7 @@ import {
   readReleaseJobs,
   readSendJobs,
 } from "../commands/job-commands.ts";
+import { readRemoveMessages } from "../commands/remove-messages.ts";
 import { walkSendBatch } from "../commands/stored-batch.ts";
 import { walkTombstoneRanges } from "../commands/tombstone-ranges.ts";
 import { readStoreTraces, walkStoreExcerpts } from "../history/history-commands.ts";
@@ -65,6 +66,7 @@ export const MESSAGE_ROWS: CommandRows<
   | "releaseJobs"
   | "complete"
   | "changeMessage"
+  | "removeMessages"
   | "claimKey"
   | "holdGroups"
   | "limitMemory"
@@ -238,6 +240,14 @@ export const MESSAGE_ROWS: CommandRows<
     bodies: "none",
     replay: "job",
     raisesLevel: firstLevelWith("hasJobRecords"),
+  },
+  removeMessages: {
+    version: 8,
+    target: "queue",
+    walk: (reader) => readRemoveMessages(reader).length,
+    bodies: "none",
+    replay: "settled",
+    isSafeToRepeat: true,
   },
   claimKey: {
     version: 7,
