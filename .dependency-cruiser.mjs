@@ -62,7 +62,7 @@ const FOLDERS = {
   "client/src":
     "gen api async validation compatibility failures tracing connections rpc admin cluster producer consumer leases results schedules follow-ups topics handles worker",
   "cli/src":
-    "args process render contexts errors cluster certificates completion backups dev doctor init outbox statefulset work commands",
+    "args process render contexts errors cluster certificates completion backups dev doctor init move outbox statefulset work commands",
   "sim/src":
     "disk faults history cluster workload auditor checkers outages plans report nemesis shrink traffic campaign",
   "console/src": "text api stats health components attributes messages shell pages",
