@@ -1,6 +1,6 @@
 /** Parses one line of `send --jsonl`. The output of `kqueuey receive --json` is valid input. */
 import type { AttributeValue, JobOptions, NewMessage, Priority } from "@kqueuey/client";
-import { errorMessage, KQueueyError } from "@kqueuey/contract";
+import { describeJsonError, errorMessage, KQueueyError } from "@kqueuey/contract";
 
 /** A new message in its object form. */
 export type MessageObject = Exclude<NewMessage, string | Uint8Array>;
@@ -92,10 +92,13 @@ function jobOptionsOf(take: (name: string) => unknown): JobOptions {
 
 function parse(line: string | Uint8Array): object {
   let value: unknown;
+  let text: string | undefined;
   try {
-    value = JSON.parse(typeof line === "string" ? line : decoder.decode(line));
+    text = typeof line === "string" ? line : decoder.decode(line);
+    value = JSON.parse(text);
   } catch (error) {
-    throw invalidMessage(`invalid JSON: ${errorMessage(error)}`);
+    const why = text === undefined ? errorMessage(error) : describeJsonError(text, error);
+    throw invalidMessage(`invalid JSON: ${why}`);
   }
   if (typeof value === "object" && value !== null && !Array.isArray(value)) return value;
   throw invalidMessage('a message must be a JSON object, such as {"body":"hello"}');
