@@ -2,14 +2,17 @@
  * `startTestCluster`: the production engine inside the test's process, with an in-memory network and disks and a
  * virtual clock.
  */
-import { KQueueyError } from "@kqueuey/contract";
-import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
+import { fileURLToPath } from "node:url";
+import { isRecord, KQueueyError } from "@kqueuey/contract";
+import { declareFile, MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
 import type { ClientOptions, ClusterClient } from "../api/client-types.ts";
 import type { LocalCluster } from "../api/deprecated-types.ts";
 import type { Duration, InProcessCluster, SqsClientConfig } from "../api/test-cluster-types.ts";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { createClient } from "../client.ts";
 import { streamUrl } from "../connections/endpoint.ts";
+import { checkedLater, invalidValue, type RulesOf } from "../validation/arguments.ts";
+import { warnUnknownOptions } from "../validation/unknown-options.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { durationMs } from "./duration.ts";
 import { deterministicRandom, failedSocket, warnOfServerFault } from "./memory-transport.ts";
@@ -17,6 +20,11 @@ import { sqsConfig } from "./sqs-config.ts";
 
 /** Options of {@link startTestCluster}. */
 export interface StartTestClusterOptions {
+  /**
+   * The path or file URL of the YAML file that `kqueuey apply` reads. The cluster starts with its queues, schedules and
+   * topics. If the file is invalid, the call rejects with `CONFIG_INVALID`. Default: the cluster starts empty.
+   */
+  readonly declare?: string | { readonly href: string };
   /** The number of nodes: 1, 3 or 5. Default: 1. */
   readonly nodes?: number;
   /** The initial time of the cluster's clock. Default: the host's current time. */
@@ -31,7 +39,10 @@ export interface TestFaults {
   readonly seed: number;
   /** One in this many responses is lost together with its connection. Default: 20. The value 0 disables the fault. */
   readonly lostResponses?: number;
-  /** @deprecated Use {@link TestFaults.lostResponses}, which takes precedence if both are set. */
+  /**
+   * @deprecated Use {@link TestFaults.lostResponses}, which takes precedence if both are set.
+   * @hidden
+   */
   readonly lostAnswers?: number;
   /**
    * One in this many requests and responses is delayed by up to 500 ms. Default: 10. The value 0 disables the fault.
@@ -72,9 +83,31 @@ export function startTestCluster(options?: StartTestClusterOptions): Promise<Loc
 export async function startTestCluster(
   options: StartTestClusterOptions = {},
 ): Promise<InProcessCluster> {
-  return new RunningCluster(options);
+  if (typeof options === "string")
+    throw invalidValue(
+      "the argument of startTestCluster",
+      options,
+      "an object, such as { declare: PATH }",
+    );
+  warnUnknownOptions("startTestCluster", options, OPTIONS);
+  const file = options.declare === undefined ? undefined : pathOf(options.declare);
+  const cluster = new RunningCluster(options);
+  if (file !== undefined) await cluster.declare(file);
+  return cluster;
 }
 
+const OPTIONS: RulesOf<StartTestClusterOptions> = {
+  declare: checkedLater,
+  nodes: checkedLater,
+  now: checkedLater,
+  faults: checkedLater,
+};
+const FAULTS: RulesOf<Omit<TestFaults, "lostAnswers">> = {
+  seed: checkedLater,
+  lostResponses: checkedLater,
+  lateFrames: checkedLater,
+  deadLeaders: checkedLater,
+};
 const NODES = [1, 3, 5];
 /** How long a production node lets a call wait for a leader or for its response. */
 const REQUEST_TIMEOUT_MS = 10_000;
@@ -140,6 +173,20 @@ class RunningCluster implements InProcessCluster {
     this.sqs = sqsConfig(this.#memoryEndpoints, "http://kqueuey.test:9324", () =>
       this.#time.onActivity(),
     );
+  }
+
+  /** Creates what the file declares, without injecting faults. It stops the cluster if that fails. */
+  async declare(file: string): Promise<void> {
+    let isSettled = false;
+    const declared = declareFile(this.#cluster, file).finally(() => {
+      isSettled = true;
+    });
+    try {
+      await Promise.all([declared, this.until(() => isSettled)]);
+    } catch (error) {
+      await this.stop();
+      throw error;
+    }
   }
 
   client(options: Omit<ClientOptions, "endpoints" | "transport"> = {}): ClusterClient {
@@ -229,6 +276,7 @@ class RunningCluster implements InProcessCluster {
 const NO_FAULTS = { lostAnswers: 0, lateFrames: 0, deadLeaders: 0 };
 
 function checkFaults(faults: TestFaults): typeof NO_FAULTS {
+  warnUnknownOptions("faults", { ...faults, lostAnswers: undefined }, FAULTS);
   // JavaScript callers may omit the seed.
   const { seed }: Partial<TestFaults> = faults;
   const rates = { lostAnswers: 20, lateFrames: 10, deadLeaders: 50, ...faults, seed };
@@ -238,6 +286,13 @@ function checkFaults(faults: TestFaults): typeof NO_FAULTS {
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   return { ...rates, lostAnswers: faults.lostResponses ?? rates.lostAnswers };
+}
+
+function pathOf(file: unknown): string {
+  const text = isRecord(file) ? file["href"] : file;
+  if (typeof text !== "string")
+    throw invalidValue("declare", file, "the path or file URL of a YAML file");
+  return text.startsWith("file:") ? fileURLToPath(text) : text;
 }
 
 function clientUrl(node: number): string {

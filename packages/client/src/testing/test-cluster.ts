@@ -9,6 +9,8 @@ import { KQueueyError, type StatusResponse, StatusResponseSchema } from "@kqueue
 import type { Transport } from "../api/transport.ts";
 import { streamUrl } from "../connections/endpoint.ts";
 import { webSocketTransport } from "../connections/websocket-transport.ts";
+import { checkedLater, type RulesOf } from "../validation/arguments.ts";
+import { warnUnknownOptions } from "../validation/unknown-options.ts";
 import { ManualTime } from "./manual-time.ts";
 import { deterministicRandom, failedSocket } from "./memory-transport.ts";
 import { ScriptedNode } from "./scripted-node.ts";
@@ -59,9 +61,15 @@ export interface TestCluster {
  * ```
  */
 export function createTestCluster(options: TestClusterOptions = {}): TestCluster {
+  warnUnknownOptions("createTestCluster", options, OPTIONS);
   return new ScriptedCluster(options);
 }
 
+const OPTIONS: RulesOf<TestClusterOptions> = {
+  nodes: checkedLater,
+  time: checkedLater,
+  intercept: checkedLater,
+};
 const CLUSTER_ID = "test-cluster";
 const NODES_MAX = 9;
 

@@ -10,42 +10,21 @@
  */
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type ErrorCode, FIFO_DEFAULTS, isFifoQueueName, KQueueyError } from "@kqueuey/contract";
-import type { Broker, CallContext } from "../broker/broker.ts";
+import { KQueueyError } from "@kqueuey/contract";
+import type { CallContext } from "../broker/broker.ts";
 import type { Conditions } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
-import type { Declarations, DeclaredQueue } from "./declarations.ts";
-import { type DeclaredSchedule, scheduleInputOf } from "./declared-schedule.ts";
-import type { DeclaredSubscription, DeclaredTopic } from "./declared-topic.ts";
+import { type CreationDeps, creationWaves, type Step } from "./creation-steps.ts";
+import type { Declarations } from "./declarations.ts";
 
 /** The collaborators of `Declarer`. */
 export interface DeclarerDeps {
-  readonly broker: Pick<
-    Broker,
-    | "listQueues"
-    | "createQueue"
-    | "listSchedules"
-    | "putSchedule"
-    | "createTopic"
-    | "listTopics"
-    | "describeSubscription"
-    | "subscribe"
-  >;
+  readonly broker: CreationDeps["broker"];
   readonly conditions: Pick<Conditions, "set">;
   readonly logger: Logger;
   /** Whether the node has a leader and is up to date. Calls would otherwise only time out. */
   canCall(): boolean;
   monotonicMs(): number;
-}
-
-/** The creation of one queue, schedule, topic or subscription. */
-interface Step {
-  /** Names it in the log output. */
-  readonly fields: Readonly<
-    Partial<Record<"queue" | "schedule" | "topic" | "subscription" | "at", string>>
-  >;
-  /** Resolves with whether it had to be created. */
-  run(): Promise<boolean>;
 }
 
 /** Creating a queue takes several commits, so a file with many queues would be slow one at a time. */
@@ -79,8 +58,10 @@ export class Declarer {
   /** Resolves when everything exists, or after `stop`. It never rejects. */
   async run(): Promise<void> {
     const { file } = this.#declarations;
-    const { conditions, logger } = this.#deps;
-    let waves = await this.#runWaves(this.#waves());
+    const { broker, conditions, logger } = this.#deps;
+    let waves = await this.#runWaves(
+      creationWaves(this.#declarations, { broker, context: this.#context }),
+    );
     for (
       let waitMs = RETRY_FIRST_MS;
       waves.length > 0;
@@ -109,40 +90,6 @@ export class Declarer {
 
   #isStopping(): boolean {
     return this.#stopping.signal.aborted;
-  }
-
-  /**
-   * Groups the steps so that each depends only on earlier groups: dead-letter queues, their sources, topics, and then
-   * schedules and subscriptions.
-   */
-  #waves(): readonly (readonly Step[])[] {
-    const { file, queues, topics } = this.#declarations;
-    const depths = new Map<string, number>();
-    const waves: Step[][] = [];
-    for (const queue of queues) {
-      const depth = (depths.get(queue.attributes.deadLetter?.queue ?? "") ?? -1) + 1;
-      depths.set(queue.name, depth);
-      const fields = { queue: queue.name, at: `${file}:${queue.line}` };
-      waves[depth] ??= [];
-      waves[depth].push({ fields, run: () => this.#createQueue(queue) });
-    }
-    const ofSchedules = queues.flatMap(({ name: queue, schedules }) =>
-      schedules.map((schedule) => ({
-        fields: { queue, schedule: schedule.name, at: `${file}:${schedule.line}` },
-        run: () => this.#createSchedule(queue, schedule),
-      })),
-    );
-    const ofTopics = topics.map((topic) => ({
-      fields: { topic: topic.name, at: `${file}:${topic.line}` },
-      run: () => this.#createTopic(topic),
-    }));
-    const ofSubscriptions = topics.flatMap(({ name: topic, subscriptions }) =>
-      subscriptions.map((subscription) => ({
-        fields: { topic, subscription: subscription.queue, at: `${file}:${subscription.line}` },
-        run: () => this.#subscribe(topic, subscription),
-      })),
-    );
-    return [...waves, ofTopics, [...ofSchedules, ...ofSubscriptions]];
   }
 
   /** Tries each step once, and returns those that remain. */
@@ -202,68 +149,8 @@ export class Declarer {
     this.#deps.logger[level]("declare.failed", { ...step.fields, code, why, advice });
   }
 
-  async #createQueue({ name, attributes: declared }: DeclaredQueue): Promise<boolean> {
-    const { broker } = this.#deps;
-    // A listing asks only group 0, and writes nothing. A name sorts before all others that start with it.
-    const [first] = await broker.listQueues(this.#context, { prefix: name, after: "", limit: 1 });
-    if (first === name) return false;
-    const attributes = isFifoQueueName(name) ? { fifo: FIFO_DEFAULTS, ...declared } : declared;
-    const options = { attributes, extra: {}, tags: {} };
-    return wasCreated(broker.createQueue(this.#context, name, options), "QUEUE_EXISTS");
-  }
-
-  async #createTopic({ name, attributes }: DeclaredTopic): Promise<boolean> {
-    const { broker } = this.#deps;
-    const [first] = await broker.listTopics(this.#context, {
-      prefix: name,
-      after: "",
-      limit: 1,
-      withStats: false,
-    });
-    if (first?.name === name) return false;
-    return wasCreated(broker.createTopic(this.#context, name, attributes), "TOPIC_EXISTS");
-  }
-
-  async #subscribe(topic: string, { queue, settings }: DeclaredSubscription): Promise<boolean> {
-    // Even with equal settings, subscribing again would give a client's subscription the node's right to the queue.
-    try {
-      await this.#deps.broker.describeSubscription(this.#context, topic, { queue });
-      return false;
-    } catch (error) {
-      if (!KQueueyError.is(error) || error.code !== "SUBSCRIPTION_NOT_FOUND") throw error;
-    }
-    const { envelope, ...others } = settings;
-    const options = { queue, ifDifferent: "fail", isRaw: !envelope, ...others } as const;
-    return wasCreated(
-      this.#deps.broker.subscribe(this.#context, topic, options),
-      "SUBSCRIPTION_EXISTS",
-    );
-  }
-
-  async #createSchedule(queue: string, { name, definition }: DeclaredSchedule): Promise<boolean> {
-    // Unlike a put, a listing does not depend on the queue's own Raft group.
-    const { schedules } = await this.#deps.broker.listSchedules(this.#context, queue, { name });
-    if (schedules.length > 0) return false;
-    const put = { name, definition: scheduleInputOf(definition), onlyIfMissing: true };
-    const { outcome } = await this.#deps.broker.putSchedule(this.#context, queue, put);
-    return outcome === "created";
-  }
-
   async #pause(ms: number): Promise<void> {
     // The timer rejects only when the node stops, which the caller checks itself.
     await sleep(ms, undefined, { signal: this.#stopping.signal }).catch(() => undefined);
-  }
-}
-
-/** `conflict` is the error which says that another node or a client has created it with other settings. */
-async function wasCreated(
-  call: Promise<{ readonly created: boolean }>,
-  conflict: ErrorCode,
-): Promise<boolean> {
-  try {
-    return (await call).created;
-  } catch (error) {
-    if (KQueueyError.is(error) && error.code === conflict) return false;
-    throw error;
   }
 }

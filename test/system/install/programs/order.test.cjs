@@ -2,9 +2,8 @@
 const { startTestCluster } = require("@kqueuey/client/testing");
 
 test("a message is redelivered when its handler throws", async () => {
-  const cluster = await startTestCluster();
+  const cluster = await startTestCluster({ declare: "queues.yaml" });
   const client = cluster.client();
-  await client.ensureQueue("orders");
   await client.queue("orders").send("order 1");
   const attempts = [];
   const worker = client.queue("orders").work(

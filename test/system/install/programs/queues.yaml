@@ -1,0 +1,3 @@
+queues:
+  orders:
+    attempts: 3
