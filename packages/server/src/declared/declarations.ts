@@ -111,11 +111,6 @@ function declaredQueueOf(
   if (owner !== undefined)
     report([], `is created by the cluster: write attempts under ${owner} instead`);
   const attributes = declaredAttributesOf(name, settings, report);
-  if (attributes.deadLetter !== undefined && (attributes.jobs.attempts ?? 0) > 0)
-    report(
-      ["attempts"],
-      "means the same as deadLetter.maximumReceives: remove attempts or deadLetter",
-    );
   const { maximumMessageBytes = Number.POSITIVE_INFINITY } = attributes;
   const kind = { isFifo: isFifoQueueName(name), isPartitioned: false };
   const schedules = [...(settings.schedules ?? [])].map(([key, each]) => {

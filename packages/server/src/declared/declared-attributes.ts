@@ -32,7 +32,7 @@ export function declaredAttributesOf(
   report: Report,
 ): DeclaredAttributes {
   checkKind(name, settings, report);
-  const { deadLetter, fifo, fairness } = settings;
+  const { fifo, fairness } = settings;
   return {
     ...mapScalars([...BASIC_SCALARS, PARTITIONS_ATTRIBUTE], (row) => scalarIn(settings, row)),
     ...(fairness && { fairness }),
@@ -43,9 +43,28 @@ export function declaredAttributesOf(
           fifo.contentBasedDeduplication ?? FIFO_DEFAULTS.contentBasedDeduplication,
       },
     }),
-    ...(deadLetter !== undefined && { deadLetter: deadLetter === OFF ? undefined : deadLetter }),
-    jobs: jobAttributesOf(settings, report),
+    ...withDeadLetterPolicy(settings, jobAttributesOf(settings, report), report),
   };
+}
+
+/** With a dead-letter queue that the file chooses, `attempts` becomes a part of the dead-letter policy. */
+function withDeadLetterPolicy(
+  { deadLetter, attempts }: QueueSettings,
+  jobs: JobFields,
+  report: Report,
+): Pick<DeclaredAttributes, "deadLetter" | "jobs"> {
+  if (deadLetter === undefined) return { jobs };
+  if (deadLetter === OFF) return { deadLetter: undefined, jobs };
+  const count = typeof attempts === "number" ? attempts : undefined;
+  const { queue, maximumReceives = count } = deadLetter;
+  if (maximumReceives === undefined) {
+    report(["deadLetter"], "requires attempts: write attempts next to deadLetter");
+    return { jobs };
+  }
+  if (count !== undefined && count !== maximumReceives)
+    report(["deadLetter", "maximumReceives"], "is the earlier name of attempts: set only one");
+  const { attempts: _, ...others } = jobs;
+  return { deadLetter: { queue, maximumReceives }, jobs: others };
 }
 
 function checkKind(name: string, settings: QueueSettings, report: Report): void {

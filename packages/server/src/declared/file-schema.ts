@@ -71,7 +71,9 @@ export type ScheduleSettings = Optional<{
 
 /** The compound attributes as the file states them. */
 type CompoundSettings = Optional<{
-  deadLetter: QueueAttributes["deadLetter"] | typeof OFF;
+  deadLetter:
+    | { readonly queue: string; readonly maximumReceives?: number | undefined }
+    | typeof OFF;
   fifo: Optional<NonNullable<QueueAttributes["fifo"]>>;
   fairness: QueueAttributes["fairness"];
   retry: RetrySettings | typeof OFF;
@@ -126,6 +128,12 @@ const retry = settings(
   new Map([["attempts", "is not part of a retry policy: write attempts next to retry"]]),
 );
 
+const deadLetter = settings(
+  { queue: text, maximumReceives: count(LIMITS.maximumReceives).optional() },
+  new Map([["maximumReceives", "maximumReceives"]]),
+  new Map([["attempts", "belongs to the queue: write attempts next to deadLetter"]]),
+);
+
 const schedule = settings({
   cron: orNone(text),
   every: orNone(duration(JOB_LIMITS.scheduleEveryMs)),
@@ -142,7 +150,7 @@ const schedule = settings({
 });
 
 const COMPOUNDS: { readonly [K in keyof CompoundSettings]-?: z.ZodType<CompoundSettings[K]> } = {
-  deadLetter: orOff(settings({ queue: text, maximumReceives: count(LIMITS.maximumReceives) })),
+  deadLetter: orOff(deadLetter),
   fifo: settings({
     deduplicationScope: choice("queue", "messageGroup").optional(),
     contentBasedDeduplication: flag.optional(),

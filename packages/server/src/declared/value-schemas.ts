@@ -125,15 +125,16 @@ export function withExtensions<T>(schema: z.ZodType<T>): z.ZodType<T> {
 }
 
 /**
- * A mapping with fixed keys. Any other key is a problem, unless `deprecated` maps it to its current name. `misplaced`
- * has the error texts for keys that belong elsewhere in the file.
+ * A mapping with fixed keys. Any other key is a problem, unless `deprecated` maps it to its current name. Errors never
+ * offer a deprecated key, so mapping a key to itself hides it. `misplaced` has the error texts for keys that belong
+ * elsewhere in the file.
  */
 export function settings<Shape extends z.ZodRawShape>(
   shape: Shape,
   deprecated: ReadonlyMap<string, string> = new Map(),
   misplaced: ReadonlyMap<string, string> = new Map(),
 ): z.ZodType<z.output<z.ZodObject<Shape>>> {
-  const names = Object.keys(shape);
+  const names = Object.keys(shape).filter((name) => !deprecated.has(name));
   const schema = z.object(shape);
   return z.unknown().transform((value, context) => {
     const entries = entriesOf(value);
@@ -143,7 +144,7 @@ export function settings<Shape extends z.ZodRawShape>(
     const fields = new Map<string, unknown>();
     for (const [key, field] of entries) {
       const name = deprecated.get(key) ?? key;
-      if (!names.includes(name)) {
+      if (!Object.hasOwn(shape, name)) {
         const message = misplaced.get(key) ?? describeUnknown(key, names);
         context.addIssue({ code: "custom", path: [key], message });
       } else if (name !== key && entries.some(([other]) => other === name)) {
