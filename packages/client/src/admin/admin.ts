@@ -83,6 +83,7 @@ export class Admin {
       name: result.queue,
       attributes: attributesOf(result.attributes),
       tags: { ...result.tags },
+      ...(result.awsAttributes.length > 0 && { awsAttributes: result.awsAttributes }),
       available: result.available,
       inFlight: result.inFlight,
       delayed: result.delayed,

@@ -45,6 +45,7 @@ export function topicSummaryOf(topic: SummaryMessage): TopicSummary {
       }),
     },
     tags,
+    ...(topic.awsAttributes.length > 0 && { awsAttributes: topic.awsAttributes }),
     createdAtMs: Number(topic.createdAtMs),
     subscriptionCount,
     isRepartitioning,

@@ -2,6 +2,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { SubscriptionSchema, TopicSummarySchema } from "@kqueuey/contract";
 import type { CopyStats, SubscriptionDescription, TopicSummary } from "../../broker/topic-api.ts";
+import { awsAttributeNames } from "./aws-attributes.ts";
 
 /** Converts a topic without its subscriptions. */
 export function toTopicSummary(topic: TopicSummary): MessageInitShape<typeof TopicSummarySchema> {
@@ -10,6 +11,7 @@ export function toTopicSummary(topic: TopicSummary): MessageInitShape<typeof Top
     name,
     attributes: { partitions: attributes.partitions, ...attributes.fifo },
     tags,
+    awsAttributes: awsAttributeNames(topic.extra),
     createdAtMs: toUint64(topic.createdAtMs),
     subscriptionCount,
     isRepartitioning,
