@@ -1,10 +1,10 @@
 /** Reads the lists of topics and subscriptions page by page. */
-import type { JobClient, Subscription, TopicSummary } from "@kqueuey/client";
+import type { ClusterClient, Subscription, TopicSummary } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 
 /** Yields the topics whose names start with the prefix. */
 export async function* topicsOf(
-  client: Required<JobClient>,
+  client: ClusterClient,
   options: { readonly prefix?: string | undefined; readonly signal: AbortSignal },
 ): AsyncGenerator<TopicSummary> {
   let after: string | undefined;
@@ -17,7 +17,7 @@ export async function* topicsOf(
 
 /** Returns the subscriptions of a topic or a queue. It reads no counts, so the topic may be unavailable. */
 export async function subscriptionsOf(
-  client: Required<JobClient>,
+  client: ClusterClient,
   options: { readonly topic?: string; readonly queue?: string; readonly signal: AbortSignal },
 ): Promise<readonly Subscription[]> {
   const subscriptions: Subscription[] = [];

@@ -138,8 +138,8 @@ test("the example of the guide can be applied, and is then unchanged", async () 
   const guide = new URL("../../../../../docs/guides/declared-queues.md", import.meta.url);
   const [, example = ""] = /```yaml\n(.*?)```/s.exec(readFileSync(guide, "utf8")) ?? [];
   const { apply } = setUpApply();
-  expect((await apply(example)).out).toContain("5 created, 0 updated, 0 unchanged");
-  expect((await apply(example)).out).toBe("0 created, 0 updated, 5 unchanged\n");
+  expect((await apply(example)).out).toContain("4 created, 0 updated, 0 unchanged");
+  expect((await apply(example)).out).toBe("0 created, 0 updated, 4 unchanged\n");
 });
 
 test("attempts needs no second queue in the file, and a second run changes nothing", async () => {
@@ -147,8 +147,8 @@ test("attempts needs no second queue in the file, and a second run changes nothi
   await apply(FILE);
   for (const [settings, policy] of [
     ["attempts: 4", "failed after 4"],
-    ["attempts: 4, deadLetter: off", "orders.dead after 4"],
-    ["attempts: 5", "orders.dead after 5"],
+    ["attempts: 4, deadLetter: off", "failed after 4 -> none\n  attempts: none -> 4"],
+    ["attempts: 5", "updated queue orders\n  attempts: 4 -> 5\n"],
     ["attempts: off", "none"],
   ]) {
     const file = `queues: { orders: { ${settings} } }`;

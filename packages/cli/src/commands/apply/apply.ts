@@ -1,16 +1,29 @@
-/** `kqueuey apply`: creates and updates the queues, schedules and topics that a file declares. */
+/** `kqueuey apply`: creates and updates the queues, schedules and topics of a file, and can delete all others. */
+import { ownerOfManagedQueue } from "@kqueuey/contract";
 import { DECLARATIONS_BYTES_MAX, readDeclarations } from "@kqueuey/server";
 import type { Command } from "commander";
 import { readInput, STANDARD_INPUT } from "../../args/input/input-file.ts";
+import { UsageError } from "../../args/usage-error.ts";
 import { addClusterOptions, print, withClient } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { escapeControls, formatCount } from "../../render/table.ts";
-import { addYesOption, type ConfirmOptions, confirmAction } from "../queue/confirm.ts";
+import { type ConfirmOptions, confirmAction, confirmOnCluster } from "../queue/confirm.ts";
+import { describeHeld, totalOf } from "./held-messages.ts";
 import { namingLine, planApply } from "./plan.ts";
-import type { Change, Outcome, Step } from "./step.ts";
+import { checkNothingIsHeld, type Deletion, planDeletions, runDeletion } from "./prune.ts";
+import { type Change, type Outcome, type Step, subjectOf } from "./step.ts";
 
 interface Options extends ConfirmOptions {
   readonly dryRun?: boolean;
+  readonly prune?: boolean;
+  readonly discard?: boolean;
+}
+
+/** What the command plans or has done. */
+interface Work {
+  readonly steps: readonly Step[];
+  /** It is undefined without `--prune`. */
+  readonly deletions: readonly Deletion[] | undefined;
 }
 
 /** How many characters of a value the text output shows. */
@@ -23,11 +36,17 @@ export function addApply(parent: Command, context: CliContext): void {
     .summary("create and update the queues, schedules and topics of a YAML file")
     .description(
       "Creates the queues, schedules and topics of a YAML file, and updates those that differ. The whole file " +
-        "is checked before anything changes. Nothing is deleted, and a queue keeps the attributes that " +
+        "is checked before anything changes. Nothing is deleted without --prune, and a queue keeps the attributes that " +
         "the file leaves out. It asks before it shortens the retention of a queue that has messages.",
     )
     .argument("<path>", "the file; - reads standard input")
     .option("--dry-run", "only print what would change")
+    .option(
+      "--prune",
+      "also delete the queues, schedules, topics and subscriptions that the file lacks",
+    )
+    .option("--discard", "let --prune delete queues that hold messages or dead letters")
+    .option("-y, --yes", "skip the confirmation prompt; a script needs it only for --prune")
     .addHelpText(
       "after",
       `
@@ -35,48 +54,100 @@ File format:
   queues:
     orders:
       visibilityTimeout: 2m
-      deadLetter: { queue: orders-failed, maximumReceives: 5 }
+      attempts: 5
       retry: { initial: 10s, max: 1h }
       limit: { rate: 10/s, inFlight: 5 }
       schedules:
         nightly: { cron: "0 3 * * *", timeZone: Europe/Berlin, body: reconcile }
-    orders-failed:
   topics:
     shop:
       subscriptions:
         orders: { filter: { type: [order] } }`,
     );
-  addClusterOptions(addYesOption(command), [
+  addClusterOptions(command, [
     "kqueuey apply queues.yaml --dry-run",
     "kqueuey apply queues.yaml",
+    "kqueuey apply queues.yaml --prune",
   ]).action((path: string, options: Options) => apply(context, path, options));
 }
 
 async function apply(context: CliContext, path: string, options: Options): Promise<void> {
-  const dryRun = options.dryRun === true;
+  const { dryRun = false, prune = false } = options;
+  if (options.discard === true && !prune) throw new UsageError("--discard requires --prune");
   const bytes = await readInput(context, "the file", path, DECLARATIONS_BYTES_MAX);
   const file = path === STANDARD_INPUT ? "standard input" : path;
   const declarations = readDeclarations(file, () => bytes);
-  const done: Step[] = [];
-  await withClient(context, options, async (client) => {
-    const steps = await planApply(client, declarations, context.signal);
-    const warnings = steps.flatMap((step) => step.warnings ?? []);
-    for (const { text } of warnings) context.err(`warning: ${escapeControls(text)}\n`);
-    if (!dryRun && warnings.some(({ isDestructive }) => isDestructive))
+  const work = await withClient(context, options, async (client) => {
+    const { signal } = context;
+    const deletions = prune ? await planDeletions({ client, signal }, declarations) : undefined;
+    const steps = await planApply(client, declarations, signal);
+    const plan = { steps: prune ? steps.map(withoutLeftoverWarnings) : steps, deletions };
+    for (const { text } of plan.steps.flatMap((step) => step.warnings ?? []))
+      context.err(`warning: ${escapeControls(text)}\n`);
+    if (dryRun) return plan;
+    await confirmPlan(context, options, file, plan);
+    return await runPlan(context, options, file, plan);
+  });
+  const text = dryRun ? renderPlan(work, "dry run") : renderTotals(work, false);
+  print(context, options, { json: { dryRun, results: resultsOf(work) }, text });
+}
+
+function withoutLeftoverWarnings(step: Step): Step {
+  return { ...step, warnings: step.warnings?.filter(({ isLeftover }) => !isLeftover) };
+}
+
+/** Even a script must confirm the deletions, because its arguments do not name what is deleted. */
+async function confirmPlan(
+  context: CliContext,
+  options: Options,
+  file: string,
+  plan: Work,
+): Promise<void> {
+  const { steps, deletions = [] } = plan;
+  if (deletions.length === 0) {
+    if (steps.some(({ warnings = [] }) => warnings.some(({ isDestructive }) => isDestructive)))
       await confirmAction(context, options, `apply ${file}`);
-    for (const planned of steps) {
-      const isSkipped = dryRun || planned.outcome === "unchanged";
-      const outcome = isSkipped
+    return;
+  }
+  const canAsk = context.ask !== undefined && context.isTyped?.() === true;
+  const isConfirmed = options.yes === true;
+  if (canAsk && !isConfirmed) context.err(renderPlan(plan, "plan"));
+  else if (options.json !== true) context.out(renderPlan(plan, "plan"));
+  if (options.discard !== true) checkNothingIsHeld(deletions);
+  if (!canAsk && !isConfirmed)
+    throw new UsageError(
+      "nothing was changed: without a terminal, --prune deletes only with --yes",
+    );
+  await confirmOnCluster(context, options, () => "apply this plan");
+}
+
+async function runPlan(
+  context: CliContext,
+  options: Options,
+  file: string,
+  plan: Work,
+): Promise<Work> {
+  const steps: Step[] = [];
+  for (const planned of plan.steps) {
+    const outcome =
+      planned.outcome === "unchanged"
         ? planned.outcome
         : await planned.run().catch(namingLine(file, planned.line));
-      const step = { ...planned, outcome, changes: outcome === "unchanged" ? [] : planned.changes };
-      done.push(step);
-      // Each step is printed at once, so that the output also shows how far a failed command got.
-      if (options.json !== true) context.out(renderStep(step, dryRun));
-    }
-  });
-  const results = done.map(
-    ({ queue, schedule, topic, subscription, outcome, changes, warnings = [] }) => ({
+    const step = { ...planned, outcome, changes: outcome === "unchanged" ? [] : planned.changes };
+    steps.push(step);
+    // Each step is printed at once, so that the output also shows how far a failed command got.
+    if (options.json !== true) context.out(renderStep(step, false));
+  }
+  for (const deletion of plan.deletions ?? []) {
+    await runDeletion(deletion, options);
+    if (options.json !== true) context.out(`deleted ${subjectOf(deletion.subject)}\n`);
+  }
+  return { steps, deletions: plan.deletions };
+}
+
+function resultsOf({ steps, deletions = [] }: Work): readonly object[] {
+  return [
+    ...steps.map(({ queue, schedule, topic, subscription, outcome, changes, warnings = [] }) => ({
       queue,
       schedule,
       topic,
@@ -84,23 +155,47 @@ async function apply(context: CliContext, path: string, options: Options): Promi
       outcome,
       changes,
       ...(warnings.length > 0 && { warnings: warnings.map(({ text }) => text) }),
-    }),
-  );
-  print(context, options, { json: { dryRun, results }, text: renderTotals(done, dryRun) });
+    })),
+    ...deletions.map(({ subject, held }) => ({
+      ...subject,
+      outcome: "deleted",
+      changes: [],
+      messages: totalOf(held),
+    })),
+  ];
+}
+
+function renderPlan(plan: Work, title: string): string {
+  return [
+    ...plan.steps.map((step) => renderStep(step, true)),
+    ...(plan.deletions ?? []).map(renderDeletion),
+    `${title}: ${renderTotals(plan, true)}`,
+  ].join("");
+}
+
+function renderDeletion({ subject, held, hasRecords = false }: Deletion): string {
+  const records = hasRecords ? " with its history and results" : "";
+  const messages = totalOf(held) === 0 ? "" : `  it holds ${describeHeld(held)}\n`;
+  return `would delete ${subjectOf(subject)}${records}\n${messages}`;
 }
 
 function renderStep(step: Step, dryRun: boolean): string {
   const { outcome, changes } = step;
   if (outcome === "unchanged") return "";
   const verb = dryRun ? `would ${outcome === "created" ? "create" : "update"}` : outcome;
-  const lines = changes.map((change) => `  ${renderChange(change, outcome)}\n`);
+  const lines = changes
+    .flatMap(withoutManagedQueue)
+    .map((change) => `  ${renderChange(change, outcome)}\n`);
   return `${verb} ${subjectOf(step)}\n${lines.join("")}`;
 }
 
-function subjectOf({ queue, schedule, topic, subscription }: Step): string {
-  if (topic === undefined)
-    return `${schedule === undefined ? "" : `schedule ${schedule} of `}queue ${queue}`;
-  return `${subscription === undefined ? "" : `subscription of queue ${subscription} to `}topic ${topic}`;
+/** The line for `attempts` already says that a queue keeps its own dead letters. */
+function withoutManagedQueue(change: Change): readonly Change[] {
+  if (change.setting !== "dead-letter queue") return [change];
+  const shown = (value: string | null): string | null =>
+    ownerOfManagedQueue(value?.split(" ")[0] ?? "") === undefined ? value : "none";
+  const [from, to] = [shown(change.from), shown(change.to)];
+  return from === to ? [] : [{ ...change, from, to }];
 }
 
 function renderChange({ setting, from, to }: Change, outcome: Outcome): string {
@@ -112,11 +207,15 @@ function renderChange({ setting, from, to }: Change, outcome: Outcome): string {
   return escapeControls(`${setting}: ${before}${shown(to)}`);
 }
 
-function renderTotals(steps: readonly Step[], dryRun: boolean): string {
+function renderTotals({ steps, deletions }: Work, dryRun: boolean): string {
   const [created, updated, unchanged] = ["created", "updated", "unchanged"].map((outcome) =>
     formatCount(steps.filter((step) => step.outcome === outcome).length),
   );
+  const deleted =
+    deletions === undefined
+      ? ""
+      : `${formatCount(deletions.length)} ${dryRun ? "to delete" : "deleted"}, `;
   return dryRun
-    ? `dry run: ${created} to create, ${updated} to update, ${unchanged} unchanged\n`
-    : `${created} created, ${updated} updated, ${unchanged} unchanged\n`;
+    ? `${created} to create, ${updated} to update, ${deleted}${unchanged} unchanged\n`
+    : `${created} created, ${updated} updated, ${deleted}${unchanged} unchanged\n`;
 }

@@ -3,8 +3,8 @@
  * takes, or an error with everything that the cluster would reject.
  */
 import type {
+  ClusterClient,
   JobAttributes,
-  JobClient,
   QueueAttributes,
   QueueDescription,
   Schedule,
@@ -34,6 +34,7 @@ import type { Pair } from "../../render/jobs.ts";
 import { attributePairs } from "../queue/attributes.ts";
 import { definitionPairs } from "../schedule/format.ts";
 import { listSchedules } from "../schedule/list.ts";
+import { readEach, unlessMissing } from "./inventory.ts";
 import { compare, type Plan, type Step } from "./step.ts";
 import { planTopic } from "./topic-plan.ts";
 import { warningsOf } from "./warnings.ts";
@@ -44,8 +45,6 @@ interface Current {
   readonly schedules: ReadonlyMap<string, Schedule>;
 }
 
-/** The number of queues or topics that are read at a time. */
-const CONCURRENT_READS_MAX = 32;
 /** The job attributes that a partitioned queue cannot have. */
 const UNPARTITIONED = JOB_ATTRIBUTES.filter(
   ({ feature }) => feature && conflictsWithPartitions(feature),
@@ -53,7 +52,7 @@ const UNPARTITIONED = JOB_ATTRIBUTES.filter(
 
 /** Returns the steps in the order in which they must run. Throws CONFIG_INVALID or UNSUPPORTED. */
 export async function planApply(
-  client: Required<JobClient>,
+  client: ClusterClient,
   { file, queues, topics }: Declarations,
   signal: AbortSignal,
 ): Promise<readonly Step[]> {
@@ -65,19 +64,14 @@ export async function planApply(
       (topic) => () => planTopic(client, topic, signal).catch(namingLine(file, topic.line)),
     ),
   ];
-  const plans: Plan[] = [];
-  for (let from = 0; from < reads.length; from += CONCURRENT_READS_MAX) {
-    plans.push(
-      ...(await Promise.all(reads.slice(from, from + CONCURRENT_READS_MAX).map((read) => read()))),
-    );
-  }
+  const plans = await readEach(reads, (read) => read());
   const problems = plans.flatMap((plan) => plan.problems);
   if (problems.length > 0) throw declarationsError(file, problems);
   return plans.flatMap((plan) => plan.steps);
 }
 
 async function planQueue(
-  client: JobClient,
+  client: ClusterClient,
   queue: DeclaredQueue,
   signal: AbortSignal,
 ): Promise<Plan> {
@@ -101,7 +95,7 @@ export function namingLine(file: string, line: number): (error: unknown) => neve
 }
 
 async function readCurrent(
-  client: JobClient,
+  client: ClusterClient,
   { name, attributes, schedules }: DeclaredQueue,
   signal: AbortSignal,
 ): Promise<Current> {
@@ -116,11 +110,6 @@ async function readCurrent(
     description,
     schedules: new Map(listed.map(({ schedule }) => [schedule.name, schedule])),
   };
-}
-
-function unlessMissing(error: unknown): undefined {
-  if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return undefined;
-  throw error;
 }
 
 /** Returns why the existing queue cannot take the declared settings. */
@@ -186,7 +175,7 @@ function listUnpartitioned(): string {
 function stepsOf(
   declaration: DeclaredQueue,
   { description, schedules: existing }: Current,
-  { client, signal }: { readonly client: JobClient; readonly signal: AbortSignal },
+  { client, signal }: { readonly client: ClusterClient; readonly signal: AbortSignal },
 ): readonly Step[] {
   const { name: queue, line, attributes, schedules } = declaration;
   const { jobs, ...basic } = attributes;

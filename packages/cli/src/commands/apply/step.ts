@@ -12,13 +12,17 @@ export interface Change {
 /** What happens in a step. */
 export type Outcome = "created" | "updated" | "unchanged";
 
-/** One declared queue, schedule, topic or subscription. */
-export interface Step {
+/** Identifies a queue, schedule, topic or subscription. */
+export interface Subject {
   readonly queue?: string;
   readonly schedule?: string;
   readonly topic?: string;
   /** The name of the subscribed queue. */
   readonly subscription?: string;
+}
+
+/** One declared queue, schedule, topic or subscription. */
+export interface Step extends Subject {
   readonly line: number;
   readonly outcome: Outcome;
   /** For a new queue or topic, these are the differences from the defaults. */
@@ -46,4 +50,11 @@ export function compare(
     .filter((change) => change.from !== change.to);
   if (!exists) return { outcome: "created", changes };
   return { outcome: changes.length > 0 ? "updated" : "unchanged", changes };
+}
+
+/** Names a subject in a sentence. */
+export function subjectOf({ queue, schedule, topic, subscription }: Subject): string {
+  if (topic === undefined)
+    return `${schedule === undefined ? "" : `schedule ${schedule} of `}queue ${queue}`;
+  return `${subscription === undefined ? "" : `subscription of queue ${subscription} to `}topic ${topic}`;
 }

@@ -1,5 +1,5 @@
 /** Compares a declared topic and its subscriptions with a cluster, without changing it. */
-import type { JobClient, TopicAttributes, TopicDescription } from "@kqueuey/client";
+import type { ClusterClient, TopicAttributes, TopicDescription } from "@kqueuey/client";
 import { isFifoQueueName } from "@kqueuey/contract";
 import type { DeclaredTopic } from "@kqueuey/server";
 import { ignoreMissingTopic } from "../../cluster/topic-lists.ts";
@@ -14,7 +14,7 @@ const FIFO_DEFAULTS: TopicAttributes = {
 
 /** Returns the steps for one topic, and the reasons why the existing topic cannot take the declared settings. */
 export async function planTopic(
-  client: Required<JobClient>,
+  client: ClusterClient,
   declared: DeclaredTopic,
   signal: AbortSignal,
 ): Promise<Plan> {

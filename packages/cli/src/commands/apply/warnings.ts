@@ -8,6 +8,8 @@ export interface Warning {
   readonly text: string;
   /** Whether the change can delete messages, so that an interactive user is asked first. */
   readonly isDestructive?: true;
+  /** Whether it is about something that the file lacks, and that `--prune` deletes. */
+  readonly isLeftover?: true;
 }
 
 /** The number of schedules, groups or queues that a warning names. */
@@ -35,7 +37,7 @@ export function undeclaredSubscriptions(
   const others = subscribed.filter((queue) => !declared.has(queue));
   if (others.length === 0) return [];
   const text = `topic ${name} keeps the subscriptions that are not in the file (${listed(others)}); to end one, run kqueuey topic unsubscribe ${name} QUEUE`;
-  return [{ text }];
+  return [{ text, isLeftover: true }];
 }
 
 function* shorterRetention(
@@ -61,6 +63,7 @@ function* undeclaredSchedules(
   const subject = count === 1 ? "1 schedule that is" : `${formatCount(count)} schedules that are`;
   yield {
     text: `queue ${name} keeps ${subject} not in the file (${which}); to stop one, run kqueuey schedule delete ${name} NAME`,
+    isLeftover: true,
   };
 }
 

@@ -1,5 +1,5 @@
 /** `kqueuey schedule list` and `kqueuey schedule show`: print schedules and their next runs. */
-import type { JobClient, Schedule } from "@kqueuey/client";
+import type { ClusterClient, Schedule } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Command } from "commander";
 import {
@@ -87,7 +87,7 @@ export function addScheduleShow(parent: Command, context: CliContext): void {
 
 /** Returns all schedules of a queue. */
 export async function listSchedules(
-  client: JobClient,
+  client: ClusterClient,
   queue: string,
   signal: AbortSignal,
 ): Promise<readonly ListedSchedule[]> {
@@ -102,7 +102,7 @@ export async function listSchedules(
 }
 
 async function listEverywhere(
-  client: JobClient,
+  client: ClusterClient,
   signal: AbortSignal,
 ): Promise<readonly ListedSchedule[]> {
   const ofQueue = async (queue: string): Promise<readonly ListedSchedule[]> => {

@@ -1,0 +1,121 @@
+/** Tests `kqueuey apply --prune` against the real engine. */
+import type { ClusterClient } from "@kqueuey/client";
+import { expect, test } from "vitest";
+import type { CliContext } from "../../environment.ts";
+import { setUp } from "../../testing/command-line.ts";
+
+const BEFORE = `
+queues:
+  kept: { attempts: 1, maxMessages: 1, schedules: { a: { every: 1d }, b: { every: 1d } } }
+  old: { attempts: 1, history: 1h, partitions: 2 }
+topics:
+  news: { subscriptions: { kept } }
+  unused:`;
+const AFTER = "queues: { kept: { schedules: { a: { every: 1d } } }, added }\ntopics: { news }";
+const NAMES = ["kept", "kept.dead", "old", "old.dead"];
+const PLAN = `would create queue added
+would delete schedule b of queue kept
+would delete subscription of queue kept to topic news
+would delete queue old with its history and results
+would delete topic unused
+plan: 1 to create, 0 to update, 4 to delete, 3 unchanged
+`;
+
+async function setUpPrune(changes: Partial<CliContext> = {}, after = AFTER) {
+  const readFile = (path: string): Buffer => Buffer.from(path === "before" ? BEFORE : after);
+  const { run, client, spy } = setUp({ readFile, ...changes });
+  expect(await run("apply", "before")).toMatchObject({ code: 0 });
+  const own = await client();
+  return {
+    own,
+    spy,
+    prune: (...flags: string[]) => run("apply", "after", "--prune", ...flags),
+    names: async () => (await own.listQueues()).queues,
+  };
+}
+
+test("prune prints its plan, deletes what the file lacks, and keeps the dead letters of declared queues", async () => {
+  const { prune, names } = await setUpPrune();
+  const done = PLAN.replace(/would (\w+)/g, "$1d")
+    .replace(" with its history and results", "")
+    .replace(/plan: .*/, "1 created, 0 updated, 4 deleted, 3 unchanged");
+  expect(await prune("--yes")).toEqual({ code: 0, out: PLAN + done, err: "" });
+  expect(await names()).toEqual(["added", "kept", "kept.dead"]);
+  expect((await prune()).out).toBe("0 created, 0 updated, 0 deleted, 4 unchanged\n");
+});
+
+test("prune changes nothing in a dry run, or in a script without --yes", async () => {
+  const { prune, names } = await setUpPrune();
+  expect(await prune()).toEqual({ code: 2, out: PLAN, err: expect.stringContaining("--yes") });
+  expect((await prune("--discard")).code).toBe(2);
+  const { results } = JSON.parse((await prune("--dry-run", "--yes", "--json")).out);
+  expect(results).toContainEqual({ queue: "old", outcome: "deleted", changes: [], messages: 0 });
+  expect(await names()).toEqual(NAMES);
+});
+
+test("prune shows its plan on a terminal, and deletes only after the answer yes", async () => {
+  const answers = ["n", "y"];
+  const { prune, names } = await setUpPrune({
+    isTyped: () => true,
+    ask: async () => answers.shift() ?? "",
+  });
+  expect(await prune()).toEqual({ code: 130, out: "", err: `${PLAN}nothing was changed\n` });
+  expect(await names()).toEqual(NAMES);
+  expect((await prune()).out).toContain("4 deleted");
+});
+
+const FILLS: Record<string, (client: ClusterClient) => Promise<unknown>> = {
+  available: (client) => client.queue("old").send("a"),
+  delayed: (client) => client.queue("old").send({ body: "a", delayMs: 60_000 }),
+  "in flight": async (client) => {
+    await client.queue("old").send("a");
+    await client.queue("old").receive({ waitMs: 1_000 });
+  },
+  dead: async (client) => {
+    await client.queue("old.dead").send("a");
+    await client.setQueueAttributes("old", { attempts: null });
+  },
+  "waiting in a topic": (client) => client.topic("news").publishBatch(["a", "b"]),
+};
+
+test.each(Object.entries(FILLS))(
+  "a message that is %s stops prune, whether it arrives before or after the plan",
+  async (state, fill) => {
+    const { prune, names, own, spy } = await setUpPrune();
+    spy.beforeCall = (method) => method === "deleteSchedule" && fill(own);
+    expect(await prune("--yes")).toMatchObject({
+      code: 5,
+      err: expect.stringContaining(`now holds 1 message (1 ${state})`),
+    });
+    await own.deleteQueue("added");
+    expect(await prune("--yes")).toMatchObject({
+      code: 5,
+      out: expect.stringContaining(`it holds 1 message (1 ${state})`),
+    });
+    expect(await names()).toEqual(NAMES);
+    expect((await prune("--yes", "--discard")).code).toBe(0);
+    expect(await names()).not.toContain("old");
+  },
+);
+
+test("prune counts the waiting copies of a queue, and fails while their topic is unavailable", async () => {
+  const { prune, own, spy } = await setUpPrune({}, "queues:");
+  await own.topic("news").publishBatch(["a", "b", "c"]);
+  expect((await prune("--dry-run")).out).toContain(
+    "queue kept\n  it holds 3 messages (1 available, 2 waiting in a topic)",
+  );
+  spy.stubs.describeTopic = async (name) => ({
+    ...(await own.describeTopic(name)),
+    counts: undefined,
+  });
+  expect(await prune("--yes")).toMatchObject({ code: 4, out: "" });
+});
+
+test("prune refuses to delete the dead-letter queue that a declared queue still uses", async () => {
+  const { prune, own } = await setUpPrune();
+  await own.setQueueAttributes("kept", { deadLetter: { queue: "old", maximumReceives: 1 } });
+  expect(await prune("--yes", "--discard")).toMatchObject({
+    code: 2,
+    err: expect.stringContaining("after:1: queues.kept still uses the dead-letter queue old"),
+  });
+});

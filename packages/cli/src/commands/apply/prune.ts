@@ -1,0 +1,152 @@
+/**
+ * The deletions of `kqueuey apply --prune`.
+ *
+ * Schedules and subscriptions go first, so that they send nothing more to the queues that follow. Topics go last,
+ * because their waiting copies are counted for those queues. Messages are counted for the plan, and again immediately
+ * before each deletion. The cluster has no conditional deletion, so a message can still arrive between that count and
+ * the deletion. The command therefore requires a confirmation even for empty queues.
+ */
+import { KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
+import { type Declarations, declarationsError } from "@kqueuey/server";
+import { ignoreMissingTopic } from "../../cluster/topic-lists.ts";
+import { formatCount } from "../../render/table.ts";
+import {
+  describeHeld,
+  type HeldMessages,
+  heldByQueue,
+  heldByTopic,
+  targetsOf,
+  totalOf,
+} from "./held-messages.ts";
+import {
+  type ClusterDeps,
+  type Inventory,
+  indexSubscriptions,
+  readEach,
+  readInventory,
+  unlessMissing,
+} from "./inventory.ts";
+import { type Subject, subjectOf } from "./step.ts";
+
+/** Something that the cluster has. */
+interface Resource {
+  readonly subject: Subject;
+  /** Whether it keeps the history or the results of finished messages, which are deleted with it. */
+  readonly hasRecords?: boolean;
+  count(): Promise<HeldMessages>;
+  remove(): Promise<unknown>;
+}
+
+/** Something that the cluster has and the file lacks. */
+export interface Deletion extends Resource {
+  /** The messages that it held when the plan was made. */
+  readonly held: HeldMessages;
+}
+
+const ADVICE = "process or move the messages first, or confirm their loss with --discard";
+
+/** Returns the deletions in the order of their execution. Throws CONFIG_INVALID if one would break a declared queue. */
+export async function planDeletions(
+  deps: ClusterDeps,
+  declarations: Declarations,
+): Promise<readonly Deletion[]> {
+  const inventory = await readInventory(deps);
+  checkDeadLetterQueues(declarations, inventory);
+  const declared = new Set([...subjectsOf(declarations)].map(subjectOf));
+  const undeclared = [...resourcesOf(deps, inventory)].filter(
+    ({ subject }) => !declared.has(subjectOf(subject)),
+  );
+  return await readEach(undeclared, async (resource) => ({
+    held: await resource.count(),
+    ...resource,
+  }));
+}
+
+/** Throws UNSAFE if the plan would delete messages. */
+export function checkNothingIsHeld(deletions: readonly Deletion[]): void {
+  const [first, ...others] = deletions.filter(({ held }) => totalOf(held) > 0);
+  if (first === undefined) return;
+  const more =
+    others.length === 0 ? "" : `, and the plan has ${formatCount(others.length)} more like it`;
+  const reason = `${subjectOf(first.subject)} holds ${describeHeld(first.held)}${more}`;
+  throw new KQueueyError("UNSAFE", `nothing was changed, because ${reason}: ${ADVICE}`);
+}
+
+/** Makes one deletion. Without `discard`, it throws UNSAFE instead if messages have arrived since the plan. */
+export async function runDeletion(
+  deletion: Deletion,
+  { discard = false }: { readonly discard?: boolean },
+): Promise<void> {
+  const held = discard ? {} : await deletion.count();
+  if (totalOf(held) > 0) {
+    const text = `${subjectOf(deletion.subject)} was not deleted, because it now holds ${describeHeld(held)}`;
+    throw new KQueueyError("UNSAFE", `${text}: ${ADVICE}`);
+  }
+  await deletion.remove().catch(unlessMissing).catch(ignoreMissingTopic);
+}
+
+/** A queue keeps a dead-letter policy that the file leaves out, and would lose it together with its target. */
+function checkDeadLetterQueues({ file, queues }: Declarations, inventory: Inventory): void {
+  const declared = new Map(queues.map((queue) => [queue.name, queue]));
+  const problems = inventory.queues.flatMap(({ name, attributes: { deadLetter } }) => {
+    const source = declared.get(name);
+    if (source === undefined || deadLetter === undefined || "deadLetter" in source.attributes)
+      return [];
+    if (declared.has(ownerOfManagedQueue(deadLetter.queue) ?? deadLetter.queue)) return [];
+    const text = `queues.${name} still uses the dead-letter queue ${deadLetter.queue}, which --prune would delete: declare that queue, or write deadLetter: off`;
+    return [{ line: source.line, text }];
+  });
+  if (problems.length > 0) throw declarationsError(file, problems);
+}
+
+function* subjectsOf({ queues, topics }: Declarations): Iterable<Subject> {
+  for (const { name: queue, schedules } of queues) {
+    yield { queue };
+    for (const { name } of schedules) yield { queue, schedule: name };
+  }
+  for (const { name: topic, subscriptions } of topics) {
+    yield { topic };
+    for (const { queue } of subscriptions) yield { topic, subscription: queue };
+  }
+}
+
+function* resourcesOf(
+  deps: ClusterDeps,
+  { queues, topics, subscriptions }: Inventory,
+): Iterable<Resource> {
+  const { client, signal } = deps;
+  for (const { name: queue, schedules } of queues) {
+    for (const { name: schedule } of schedules) {
+      yield {
+        subject: { queue, schedule },
+        count: () => Promise.resolve({}),
+        remove: () => client.queue(queue).deleteSchedule(schedule, { signal }),
+      };
+    }
+  }
+  for (const { topic, queue } of subscriptions) {
+    yield {
+      subject: { topic, subscription: queue },
+      count: () => heldByTopic(deps, topic, queue),
+      remove: () => client.topic(topic).unsubscribe(queue, { signal }),
+    };
+  }
+  const byTarget = indexSubscriptions(subscriptions, targetsOf);
+  for (const { name: queue, attributes, jobs } of queues) {
+    if (ownerOfManagedQueue(queue) !== undefined) continue;
+    const sources = new Set(byTarget.get(queue)?.map(({ topic }) => topic));
+    yield {
+      subject: { queue },
+      hasRecords: attributes.historyMs !== undefined || (jobs?.results ?? 0) > 0,
+      count: () => heldByQueue(deps, queue, [...sources]),
+      remove: () => client.deleteQueue(queue, { signal }),
+    };
+  }
+  for (const { name: topic } of topics) {
+    yield {
+      subject: { topic },
+      count: () => heldByTopic(deps, topic),
+      remove: () => client.deleteTopic(topic, { signal }),
+    };
+  }
+}

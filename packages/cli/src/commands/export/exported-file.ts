@@ -1,0 +1,185 @@
+/**
+ * Builds the declared file that describes a cluster.
+ *
+ * Applying the file to the same cluster must change nothing. `apply` replaces a schedule or a subscription as a whole,
+ * so one that the file cannot express completely is left out completely. Everything that is left out is named.
+ */
+import type { Schedule, Subscription, TopicSummary } from "@kqueuey/client";
+import { errorMessage, FIFO_DEFAULTS, ownerOfManagedQueue } from "@kqueuey/contract";
+import { findZoneAmbiguity, readDeclarations } from "@kqueuey/server";
+import { type Inventory, indexSubscriptions, type StoredQueue } from "../apply/inventory.ts";
+import { subjectOf } from "../apply/step.ts";
+import {
+  queueSettings,
+  scheduleSettings,
+  subscriptionSettings,
+  topicSettings,
+  unlessEmpty,
+} from "./settings.ts";
+import { formatYaml, type Mapping } from "./yaml-text.ts";
+
+/** The content of a declared file. */
+export interface ExportedFile {
+  readonly content: Mapping;
+  /** Names each thing that the cluster has and the file cannot express. */
+  readonly omitted: readonly string[];
+}
+
+/** The state of one export. */
+interface Draft {
+  /** The queues of the file, each with the dead-letter queue that it has been given so far. */
+  readonly queues: Map<string, string | undefined>;
+  readonly omitted: string[];
+}
+
+/** The keys that describe a managed dead-letter queue as the cluster creates it. */
+const MANAGED_SETTINGS: Mapping = { retention: "14d" };
+
+/** Returns the file for an inventory. */
+export function exportedFileOf(inventory: Inventory): ExportedFile {
+  const chosen = inventory.queues.filter(({ name }) => ownerOfManagedQueue(name) === undefined);
+  const draft: Draft = {
+    queues: new Map(chosen.map(({ name }) => [name, undefined])),
+    omitted: [],
+  };
+  const queues = Object.fromEntries(chosen.map((queue) => [queue.name, exportQueue(draft, queue)]));
+  for (const queue of inventory.queues) {
+    const owner = ownerOfManagedQueue(queue.name);
+    if (owner !== undefined) omitManagedSettings(draft, queue, owner);
+  }
+  const byTopic = indexSubscriptions(inventory.subscriptions, ({ topic }) => [topic]);
+  const topics = Object.fromEntries(
+    inventory.topics.map((topic) => [
+      topic.name,
+      exportTopic(draft, topic, byTopic.get(topic.name) ?? []),
+    ]),
+  );
+  return { content: { queues, topics: unlessEmpty(topics) }, omitted: draft.omitted };
+}
+
+function exportQueue(draft: Draft, queue: StoredQueue): Mapping {
+  const { name, attributes } = queue;
+  omitUndeclarable(draft, queue, `queue ${name}`);
+  const problem = findDeadLetterProblem(draft, queue);
+  if (problem === undefined) draft.queues.set(name, attributes.deadLetter?.queue);
+  else
+    draft.omitted.push(
+      `the dead-letter queue and the attempts of queue ${name}, because ${problem}`,
+    );
+  const schedules = Object.fromEntries(
+    queue.schedules.map((each) => [each.name, exportSchedule(draft, queue, each)]),
+  );
+  return {
+    ...queueSettings(problem === undefined ? attributes : { ...attributes, deadLetter: undefined }),
+    schedules: unlessEmpty(schedules),
+  };
+}
+
+function omitUndeclarable(
+  { omitted }: Draft,
+  {
+    tags,
+    awsAttributes = [],
+    pausedAtMs,
+  }: Pick<StoredQueue, "tags" | "awsAttributes" | "pausedAtMs">,
+  subject: string,
+): void {
+  if (pausedAtMs !== undefined) omitted.push(`the pause of ${subject}`);
+  for (const [kind, names] of Object.entries({
+    tags: Object.keys(tags),
+    "AWS attributes": awsAttributes,
+  }))
+    if (names.length > 0) omitted.push(`the ${kind} of ${subject} (${names.join(", ")})`);
+}
+
+function findDeadLetterProblem(
+  { queues }: Draft,
+  { name, attributes }: StoredQueue,
+): string | undefined {
+  const target = attributes.deadLetter?.queue;
+  if (target === undefined || (ownerOfManagedQueue(target) ?? target) === name) return undefined;
+  if (!queues.has(target)) return `queue ${target} is not in the file`;
+  const chain = new Set<string>();
+  for (
+    let next: string | undefined = target;
+    next !== undefined && !chain.has(next);
+    next = queues.get(next)
+  )
+    chain.add(next);
+  return chain.has(name) ? `the dead letters of queue ${target} lead back to it` : undefined;
+}
+
+function exportSchedule(
+  { omitted }: Draft,
+  queue: StoredQueue,
+  schedule: Schedule,
+): Mapping | undefined {
+  const subject = subjectOf({ queue: queue.name, schedule: schedule.name });
+  const settings = checkedSchedule(queue, schedule);
+  if (typeof settings === "string") {
+    omitted.push(`${subject}, because ${settings}`);
+    return undefined;
+  }
+  if (schedule.isPaused) omitted.push(`the pause of ${subject}`);
+  return settings;
+}
+
+/** A stored schedule may no longer be valid as a new one, for example after its queue's size limit was lowered. */
+function checkedSchedule({ name, attributes }: StoredQueue, schedule: Schedule): Mapping | string {
+  const settings = scheduleSettings(schedule);
+  if (typeof settings === "string") return settings;
+  const queue = {
+    maximumMessageSize: attributes.maximumMessageBytes,
+    schedules: { [schedule.name]: settings },
+  };
+  try {
+    readDeclarations("", () => Buffer.from(formatYaml({ queues: { [name]: queue } })));
+  } catch (error) {
+    // The line numbers are not those of the exported file.
+    return errorMessage(error).replace(/^ *:\d+: /gm, "");
+  }
+  return findZoneAmbiguity(schedule.timeZone ?? "") ?? settings;
+}
+
+function omitManagedSettings(draft: Draft, queue: StoredQueue, owner: string): void {
+  const subject = `the dead letters of queue ${owner}`;
+  omitUndeclarable(draft, queue, subject);
+  // The cluster chooses the deduplication scope, and nobody can change it.
+  const fifo = queue.attributes.fifo && {
+    ...queue.attributes.fifo,
+    deduplicationScope: FIFO_DEFAULTS.deduplicationScope,
+  };
+  const changed = Object.entries(queueSettings({ ...queue.attributes, fifo }))
+    .filter(([key, value]) => value !== MANAGED_SETTINGS[key])
+    .map(([key]) => key);
+  if (queue.schedules.length > 0) changed.push("schedules");
+  if (changed.length > 0) draft.omitted.push(`the settings of ${subject} (${changed.join(", ")})`);
+}
+
+function exportTopic(
+  draft: Draft,
+  topic: TopicSummary,
+  subscriptions: readonly Subscription[],
+): Mapping {
+  omitUndeclarable(draft, topic, `topic ${topic.name}`);
+  const byQueue = subscriptions
+    .toSorted((one, other) => (one.queue < other.queue ? -1 : 1))
+    .map((each) => [each.queue, exportSubscription(draft, each)] as const);
+  return {
+    ...topicSettings(topic.attributes),
+    subscriptions: unlessEmpty(Object.fromEntries(byQueue)),
+  };
+}
+
+function exportSubscription(
+  { queues, omitted }: Draft,
+  subscription: Subscription,
+): Mapping | undefined {
+  const { topic, queue, deadLetterQueue = queue } = subscription;
+  const missing = [queue, deadLetterQueue].find((name) => !queues.has(name));
+  if (missing === undefined) return subscriptionSettings(subscription);
+  omitted.push(
+    `the ${subjectOf({ topic, subscription: queue })}, because queue ${missing} is not in the file`,
+  );
+  return undefined;
+}
