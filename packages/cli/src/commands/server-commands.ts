@@ -35,6 +35,11 @@ export const SERVER_COMMANDS: readonly ServerCommand[] = [
     load: async () => (await import("./apply/apply.ts")).addApply,
   },
   {
+    name: "export",
+    summary: "print the queues, schedules and topics as a YAML file",
+    load: async () => (await import("./export/export.ts")).addExport,
+  },
+  {
     name: "backup",
     summary: "back up a running cluster to a file, a folder or an S3 bucket",
     load: async () => (await import("./backup/backup.ts")).addBackup,
