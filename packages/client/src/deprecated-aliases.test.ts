@@ -3,6 +3,7 @@ import { expect, expectTypeOf, onTestFinished, test } from "vitest";
 import type {
   ListQueueFiguresOptions,
   ListQueueStatsOptions,
+  PeekState,
   QueueFigureSort,
   QueueFigures,
   QueueFiguresPage,
@@ -57,4 +58,26 @@ test("the deprecated lostAnswers injects the same faults as lostResponses, and i
   expect(history.length).toBeGreaterThan(5);
   expect(await historyWith({ lostAnswers: 4 })).toEqual(history);
   expect(await historyWith({ lostAnswers: 4, lostResponses: 0 })).toEqual([]);
+});
+
+test("the deprecated names for attempts, states and a redrive give the same results", async () => {
+  const { kq, client, jobs } = await start();
+  await client.setQueueAttributes("jobs", { attempts: 2 });
+  const { messageId } = await jobs.send("x");
+  const peek = async (state: PeekState) => (await client.peekMessages("jobs", { state })).messages;
+  expect(await peek("available")).toMatchObject([{ id: messageId }]);
+  expect(await peek("ready")).toEqual(await peek("available"));
+  const seen: number[] = [];
+  const worker = jobs.work(
+    ({ attempt, receiveCount }) => {
+      seen.push(attempt, receiveCount);
+      throw new Error("no stock");
+    },
+    { onError: () => {} },
+  );
+  await kq.until(async () => (await peek("dead")).length === 1);
+  await worker.stop();
+  expect(seen).toEqual([1, 1, 2, 2]);
+  expect(await peek("dead_letters")).toMatchObject([{ attempts: 2, receiveCount: 2 }]);
+  expect(await jobs.retry(messageId)).toBe("retried");
 });

@@ -82,9 +82,9 @@ test("a message may have its own priority, ttlMs and maxDelayMs", async () => {
   expect(await textsOf(queue)).toHaveLength(own.length);
 });
 
-test("a program can assign its own data and lastError to a received message", async () => {
+test("a program can assign its own data, lastError and attempt to a received message", async () => {
   await queue.send("not JSON");
   const [message] = await queue.receive();
-  const own = { data: 7, lastError: "mine" };
+  const own = { data: 7, lastError: "mine", attempt: 9 };
   expect(Object.assign(message ?? {}, own)).toMatchObject(own);
 });

@@ -42,7 +42,7 @@ test.for(QUEUE_KINDS)(
     await worker.stop();
 
     const { record, text } = await client.explainMessage(queue.name, messageId);
-    expect(text).toMatch(/^finished: it was acknowledged .* after being received 2 times$/);
+    expect(text).toMatch(/^finished: it was acknowledged .* after 2 attempts$/);
     expect(record).toMatchObject({
       id: messageId,
       groupId: "g",

@@ -1,7 +1,7 @@
 /** Tests the timeouts and durations of tombstones, extensions and releases. Each call waits for its own timeout. */
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import type { ReceivedMessage } from "../api/types.ts";
+import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";
 
@@ -25,7 +25,7 @@ async function start(count: number) {
   return { cluster, client, jobs, messages, ended, note };
 }
 
-test.each<[string, (message: ReceivedMessage, timeoutMs: number) => Promise<boolean>]>([
+test.each<[string, (message: Message, timeoutMs: number) => Promise<boolean>]>([
   ["ack", (message, timeoutMs) => message.ack({ timeoutMs })],
   ["release", (message, timeoutMs) => message.release({ timeoutMs })],
   ["extend", (message, timeoutMs) => message.extend(60_000, { timeoutMs })],

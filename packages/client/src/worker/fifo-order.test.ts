@@ -1,6 +1,6 @@
 /** Tests that workers and `messages()` preserve the order of each group on a FIFO queue. */
 import { expect, test } from "vitest";
-import type { ReceivedMessage } from "../api/types.ts";
+import type { Message } from "../api/types.ts";
 import { startTestCluster, type TestFaults } from "../testing/index.ts";
 
 /** Creates a FIFO queue with the given number of messages per group, named a0, a1, b0 and so on. */
@@ -105,10 +105,7 @@ test("three groups are prefetched together, and each runs sequentially in order"
 type Pass = (ms: number) => Promise<void>;
 
 /** The ways in which the first attempt at a message can end while others of its group are prefetched. */
-const ENDS: readonly (readonly [
-  string,
-  (message: ReceivedMessage, pass: Pass) => Promise<unknown>,
-])[] = [
+const ENDS: readonly (readonly [string, (message: Message, pass: Pass) => Promise<unknown>])[] = [
   ["fails", () => Promise.reject(new Error("not yet"))],
   ["is released", (message) => message.release()],
   ["times out", (_, pass) => pass(10_000)],
@@ -201,7 +198,7 @@ test.each([1, 2, 3])(
     const done = new Set<string>();
     const last = new Map<string, number>();
     const violations: string[] = [];
-    const handler = async (message: ReceivedMessage): Promise<void> => {
+    const handler = async (message: Message): Promise<void> => {
       const { text, groupId = "" } = message;
       const at = Number(text.slice(1));
       if (at > 0 && !done.has(`${groupId}${at - 1}`)) violations.push(`${text} started too early`);

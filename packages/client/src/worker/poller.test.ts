@@ -1,6 +1,6 @@
 /** Tests how many polls a worker makes, and when. */
 import { expect, test } from "vitest";
-import type { QueueHandle } from "../api/queue-handle-types.ts";
+import type { JobQueue } from "../api/queue-handle-types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";
 
@@ -36,7 +36,7 @@ test("a worker runs concurrent polls while messages arrive singly, and one poll 
   expect(await client.describeQueue("q")).toMatchObject({ available: 0, inFlight: 0 });
 });
 
-test.each<[string, (queue: QueueHandle, signal: AbortSignal) => void]>([
+test.each<[string, (queue: JobQueue, signal: AbortSignal) => void]>([
   ["a worker", (queue, signal) => void queue.work(() => {}, { waitMs: 0, signal })],
   ["a messages() loop", (queue, signal) => void queue.messages({ waitMs: 0, signal }).next()],
 ])("%s with waitMs 0 pauses between empty polls", async (_, begin) => {

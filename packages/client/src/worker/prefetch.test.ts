@@ -1,16 +1,16 @@
 /** Tests the automatic tuning of a worker's prefetch count. */
 import { expect, test } from "vitest";
-import type { QueueHandle } from "../api/queue-handle-types.ts";
-import type { WorkerOptions } from "../api/types.ts";
-import { type InProcessCluster, startTestCluster } from "../testing/index.ts";
+import type { JobQueue } from "../api/queue-handle-types.ts";
+import type { WorkOptions } from "../api/types.ts";
+import { type LocalCluster, startTestCluster } from "../testing/index.ts";
 
 const MESSAGES = 3_000;
 
 /** Starts a worker. `pass` advances time and finishes all running handlers after each millisecond. */
-async function start(kq: InProcessCluster, options: WorkerOptions) {
+async function start(kq: LocalCluster, options: WorkOptions) {
   const client = kq.client();
   await client.createQueue("jobs");
-  const jobs: QueueHandle = client.queue("jobs");
+  const jobs: JobQueue = client.queue("jobs");
   await jobs.sendBatch(Array.from({ length: MESSAGES }, (_, at) => `${at}`));
   const ends: (() => void)[] = [];
   const worker = jobs.work(() => new Promise((resolve) => ends.push(resolve)), options);

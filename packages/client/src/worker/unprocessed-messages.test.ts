@@ -1,7 +1,7 @@
 /** Tests that messages which no handler started are released without increasing their receive counts. */
 import { expect, test } from "vitest";
 import type { Transport } from "../api/transport.ts";
-import type { ReceivedMessage } from "../api/types.ts";
+import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster, startTestCluster } from "../testing/index.ts";
 
@@ -14,8 +14,8 @@ test("workers that are restarted repeatedly dead-letter nothing, because releasi
   const jobs = client.queue("jobs");
   await jobs.sendBatch(Array.from({ length: 20 }, (_, i) => `${i}`));
   for (let deployment = 0; deployment < 4; deployment++) {
-    const started: ReceivedMessage[] = [];
-    const handler = (message: ReceivedMessage): Promise<void> => {
+    const started: Message[] = [];
+    const handler = (message: Message): Promise<void> => {
       if (started.push(message) === 1) return Promise.resolve();
       return new Promise(() => undefined);
     };
@@ -164,7 +164,7 @@ test("a message that is redelivered while its timed-out handler still runs is re
   await client.queue("jobs").send("x");
   const counts: number[] = [];
   let end: (() => void) | undefined;
-  const handler = ({ receiveCount }: ReceivedMessage): Promise<void> => {
+  const handler = ({ receiveCount }: Message): Promise<void> => {
     counts.push(receiveCount);
     return new Promise((resolve) => {
       end = resolve;

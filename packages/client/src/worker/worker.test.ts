@@ -1,8 +1,8 @@
 /** Tests workers and `messages()`: concurrency, lease renewal, retries, timeouts and graceful shutdown. */
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
-import type { MessageContext } from "../api/queue-handle-types.ts";
-import type { ReceivedMessage } from "../api/types.ts";
+import type { JobContext } from "../api/queue-handle-types.ts";
+import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster, type TestRequest, type Verdict } from "../testing/index.ts";
 
@@ -26,12 +26,12 @@ async function start() {
 /** Returns a handler that runs until the test finishes or fails it. */
 function gate() {
   const started: {
-    message: ReceivedMessage;
-    context: MessageContext;
+    message: Message;
+    context: JobContext;
     finish: () => void;
     fail: (e: unknown) => void;
   }[] = [];
-  const handler = (message: ReceivedMessage, context: MessageContext): Promise<void> =>
+  const handler = (message: Message, context: JobContext): Promise<void> =>
     new Promise((resolve, reject) => {
       started.push({ message, context, finish: resolve, fail: reject });
     });
