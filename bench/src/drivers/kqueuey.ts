@@ -3,12 +3,12 @@
  * Single messages are received through a worker, which prefetches like the consumers of the other systems.
  */
 import {
+  type ClusterClient,
   createClient,
-  type JobClient,
-  type Message,
-  type Queue,
-  type Topic,
-  type Worker,
+  type QueueHandle,
+  type ReceivedMessage,
+  type TopicHandle,
+  type WorkerHandle,
 } from "@kqueuey/client";
 import { type Metadata, randomMetadata } from "../bodies.ts";
 import type { Batch, Driver } from "../driver.ts";
@@ -24,17 +24,17 @@ const PRIORITIES = ["high", "normal", "low"] as const;
 
 /** A message whose handler is waiting. `acknowledge` makes the handler return, and the worker then acknowledges it. */
 interface ActiveMessage {
-  readonly message: Message;
+  readonly message: ReceivedMessage;
   readonly acknowledge: () => void;
 }
 
 /** A `Driver` for one KQueuey queue. */
 export class KqueueyDriver implements Driver {
-  readonly #client: Required<JobClient>;
-  #queue: Queue;
-  #topic: Topic | undefined;
+  readonly #client: ClusterClient;
+  #queue: QueueHandle;
+  #topic: TopicHandle | undefined;
   readonly #deliveries = new DeliveryBuffer<ActiveMessage>();
-  #worker: Worker | undefined;
+  #worker: WorkerHandle | undefined;
   #hasPriorities = false;
   /** The metadata for each position in a batch. It is empty unless the workload asks for metadata. */
   #metadata: readonly Metadata[] = [];
@@ -125,6 +125,6 @@ export class KqueueyDriver implements Driver {
   }
 }
 
-function hasMetadata({ attributes, traceHeader }: Message): boolean {
+function hasMetadata({ attributes, traceHeader }: ReceivedMessage): boolean {
   return attributes["tenant"] !== undefined && traceHeader !== undefined;
 }

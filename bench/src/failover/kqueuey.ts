@@ -1,5 +1,5 @@
 /** KQueuey in the failover benchmark. The nodes, the producer and the worker have their default timeouts. */
-import { createClient, DeadLetter, type JobClient } from "@kqueuey/client";
+import { type ClusterClient, createClient, DeadLetter } from "@kqueuey/client";
 import { type Cluster, createCluster } from "../../../test/system/harness/cluster.ts";
 import { startedEdges, watchElections } from "../../../test/system/harness/log-events.ts";
 import { until } from "../../../test/system/harness/until.ts";
@@ -48,7 +48,7 @@ async function start(
     },
     { what: "every node to lead a data group and to start its edges" },
   );
-  const connect = (): JobClient => {
+  const connect = (): ClusterClient => {
     const client = createClient({ endpoints: cluster.endpoints });
     defer(() => client.close());
     return client;
@@ -78,7 +78,7 @@ async function start(
 }
 
 /** Creates the target queue and starts its worker. Returns the meters of follow-up messages and of dead letters. */
-async function consumeTarget(client: JobClient): Promise<PauseMeter[]> {
+async function consumeTarget(client: ClusterClient): Promise<PauseMeter[]> {
   await client.createQueue(TARGET);
   await client.setQueueAttributes(QUEUE, { deadLetter: { queue: TARGET, maximumReceives: 10 } });
   const [followUps, deadLetters] = [new PauseMeter(), new PauseMeter()];

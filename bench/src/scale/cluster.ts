@@ -1,5 +1,5 @@
 /** Starts the clusters of the scaling benchmark, and waits until their placement is even and stable. */
-import { type Client, createClient } from "@kqueuey/client";
+import { type ClusterClient, createClient } from "@kqueuey/client";
 import { type Cluster, createCluster } from "../../../test/system/harness/cluster.ts";
 import { Program } from "../../../test/system/harness/node-process.ts";
 import { until } from "../../../test/system/harness/until.ts";
@@ -45,7 +45,7 @@ export async function createQueuesInOneGroup(cluster: Cluster): Promise<void> {
 }
 
 /** Sets the replication factor, and waits until every node leads one data group and has an equal share of replicas. */
-export async function balanceGroups(cluster: Cluster, client: Client): Promise<void> {
+export async function balanceGroups(cluster: Cluster, client: ClusterClient): Promise<void> {
   // A cluster that five or more nodes found starts with five replicas per group.
   const args = ["cluster", "plan", "--replicas", String(REPLICAS), "--endpoint", cluster.url(1)];
   await until(async () => (await new Program(args).ended()).code === 0, {
@@ -73,7 +73,7 @@ export async function balanceGroups(cluster: Cluster, client: Client): Promise<v
 }
 
 /** Returns the leaders of all groups, as a text that changes if any of them does. */
-export async function leadersOf(client: Client): Promise<string> {
+export async function leadersOf(client: ClusterClient): Promise<string> {
   const { term, groups = [] } = await client.clusterStatus();
   return [term, ...groups.map(({ leader }) => leader)].join();
 }

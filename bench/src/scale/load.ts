@@ -3,7 +3,7 @@
  * with its counters.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { createClient, type Queue } from "@kqueuey/client";
+import { createClient, type QueueHandle } from "@kqueuey/client";
 import { bodySource } from "../bodies.ts";
 import { LOAD, PARTITIONS, queueNames } from "./method.ts";
 
@@ -31,7 +31,7 @@ const RECEIVE_BYTES_MAX = 4_194_304;
 const CALLS_PER_MESSAGE = 3;
 
 const client = createClient({ endpoints: process.argv.slice(2), name: "bench", timeoutMs: 60_000 });
-let busyQueues: readonly Queue[] | undefined;
+let busyQueues: readonly QueueHandle[] | undefined;
 let stopCallers = (): Promise<unknown> => Promise.resolve();
 let operations = 0;
 
@@ -81,14 +81,14 @@ async function runOneQueue(partitions: number): Promise<void> {
 
 /** Starts one caller per element of `callers`. */
 function run(
-  callers: readonly Queue[],
+  callers: readonly QueueHandle[],
   { rate, maxBytes }: { readonly rate?: number | undefined; readonly maxBytes?: number },
 ): void {
   const bodies = bodySource(LOAD.bodyBytes);
   const gapMs = rate === undefined ? 0 : (LOAD.batch * 1_000) / rate;
   const startedMs = performance.now();
   let isRunning = true;
-  const call = async (queue: Queue, index: number): Promise<void> => {
+  const call = async (queue: QueueHandle, index: number): Promise<void> => {
     for (let turn = index; isRunning; turn += callers.length) {
       const waitMs = startedMs + turn * gapMs - performance.now();
       if (waitMs > 0) await pause(waitMs);
@@ -109,7 +109,7 @@ function run(
 }
 
 /** Creates the missing queues. The cluster places each in the group that has the fewest, so the shares are equal. */
-async function createQueues(prefix: "backlog" | "busy"): Promise<readonly Queue[]> {
+async function createQueues(prefix: "backlog" | "busy"): Promise<readonly QueueHandle[]> {
   const names = queueNames(prefix);
   for (const name of names) await client.ensureQueue(name);
   return names.map((name) => client.queue(name));

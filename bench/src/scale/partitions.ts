@@ -3,7 +3,7 @@
  * while its partitions change, and the latency of an idle queue.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { type Client, createClient } from "@kqueuey/client";
+import { type ClusterClient, createClient } from "@kqueuey/client";
 import { bodySource } from "../bodies.ts";
 import { formatValue } from "../report.ts";
 import { median } from "../results.ts";
@@ -94,7 +94,11 @@ class GapMeter {
   }
 }
 
-async function measurePauses(client: Client, name: string, schedule: Schedule): Promise<Pauses> {
+async function measurePauses(
+  client: ClusterClient,
+  name: string,
+  schedule: Schedule,
+): Promise<Pauses> {
   const isFifo = name.endsWith(".fifo");
   const fifo = { deduplicationScope: "messageGroup", contentBasedDeduplication: false } as const;
   await client.createQueue(name, { attributes: isFifo ? { fifo } : {} });
@@ -129,7 +133,7 @@ async function measurePauses(client: Client, name: string, schedule: Schedule): 
 }
 
 /** The two queues take turns, so that a disturbance of the machine affects both. */
-async function measureLatencies(client: Client, schedule: Schedule): Promise<Latencies> {
+async function measureLatencies(client: ClusterClient, schedule: Schedule): Promise<Latencies> {
   await client.createQueue("idle-one");
   await client.createQueue("idle-many", { attributes: { partitions: PARTITIONS.idlePartitions } });
   const body = bodySource(LOAD.bodyBytes)();

@@ -1,6 +1,6 @@
 /** The client load that runs during a maintenance operation (see `maintenance.ts`). */
 import { setTimeout as pause } from "node:timers/promises";
-import type { Queue } from "@kqueuey/client";
+import type { QueueHandle } from "@kqueuey/client";
 import { bodySource } from "../bodies.ts";
 
 const SMALL_BYTES = 128;
@@ -11,13 +11,13 @@ const CALL_BYTES = 1_048_576;
 
 /** Sends messages until it is stopped, and records when the sends are confirmed. */
 export class BackgroundLoad {
-  readonly #queue: Queue;
+  readonly #queue: QueueHandle;
   readonly #body = bodySource(SMALL_BYTES);
   /** The time and message count of every confirmed send. */
   readonly #confirms: { readonly atMs: number; readonly count: number }[] = [];
   #isStopped = false;
 
-  constructor(queue: Queue) {
+  constructor(queue: QueueHandle) {
     this.#queue = queue;
   }
 
@@ -79,7 +79,7 @@ export class BackgroundLoad {
 
 /** Sends messages with a total body size of `bytes`, and returns the elapsed time in ms. */
 export async function fill(
-  queue: Queue,
+  queue: QueueHandle,
   { bytes, bodyBytes }: { readonly bytes: number; readonly bodyBytes: number },
 ): Promise<number> {
   const startedMs = performance.now();

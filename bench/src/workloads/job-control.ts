@@ -1,6 +1,6 @@
 /** Workloads W8d to W8f, which measure KQueuey's rate limits and schedules. */
 import { setTimeout as pause } from "node:timers/promises";
-import { createClient, type JobClient } from "@kqueuey/client";
+import { type ClusterClient, createClient } from "@kqueuey/client";
 import type { Assignment, JobControlSpec, Measurements, Milestones } from "../load-protocol.ts";
 
 const LIMIT = { count: 500, burst: 100 };
@@ -17,7 +17,7 @@ export async function jobControl(
   spec: JobControlSpec,
   milestones: Milestones,
 ): Promise<Measurements> {
-  const connect = (): JobClient =>
+  const connect = (): ClusterClient =>
     createClient({ endpoints: assignment.target.addresses, timeoutMs: 60_000 });
   switch (spec.scenario) {
     case "rate":
@@ -33,7 +33,7 @@ type Options = Assignment & JobControlSpec;
 
 /** W8d: workers with their own connections drain a rate-limited backlog, and the leader is killed halfway. */
 async function limitedRate(
-  connect: () => JobClient,
+  connect: () => ClusterClient,
   { queue: name, seconds, warmUpSeconds }: Options,
   milestones: Milestones,
 ): Promise<Measurements> {
@@ -70,7 +70,7 @@ function largestBurst(starts: readonly number[]): number {
 }
 
 /** W8e: all schedules run every minute. It returns the time from the start of a minute until all ticks are stored. */
-async function manySchedules(client: JobClient, name: string): Promise<Measurements> {
+async function manySchedules(client: ClusterClient, name: string): Promise<Measurements> {
   await client.createQueue(name);
   const queue = client.queue(name);
   let next = 0;
@@ -94,7 +94,7 @@ async function manySchedules(client: JobClient, name: string): Promise<Measureme
 
 /** W8f: each group of a backlog gets one lease per second. The limit is changed halfway. */
 async function manyGroups(
-  client: JobClient,
+  client: ClusterClient,
   { queue: name, seconds, warmUpSeconds }: Options,
 ): Promise<Measurements> {
   await client.createQueue(name, { attributes: { groupLimit: { rate: { count: 1 } } } });

@@ -2,7 +2,7 @@
  * Workload W6: batched throughput spread over many queues. It runs only on KQueuey, to compare different queue counts.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { createClient, type Queue } from "@kqueuey/client";
+import { createClient, type QueueHandle } from "@kqueuey/client";
 import { bodySource } from "../bodies.ts";
 import type { Assignment, Measurements, Milestones } from "../load-protocol.ts";
 
@@ -18,7 +18,7 @@ export async function queues(
 ): Promise<Measurements> {
   const endpoints = assignment.target.addresses;
   const client = createClient({ endpoints, name: "bench", timeoutMs: 60_000 });
-  const all: Queue[] = Array.from({ length: work.queues }, (_, i) =>
+  const all: QueueHandle[] = Array.from({ length: work.queues }, (_, i) =>
     client.queue(`${assignment.queue}-${i}`),
   );
   let created = 0;

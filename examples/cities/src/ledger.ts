@@ -11,7 +11,7 @@ export interface ProcessedBatch {
   readonly kind: "processed";
   readonly records: readonly number[];
   readonly messageIds: readonly string[];
-  readonly receiveCounts: readonly number[];
+  readonly attempts: readonly number[];
   readonly fencingTokens: readonly number[];
   readonly outcomes: readonly AckOutcome[];
   /** The values that the worker extracted from each record. */
@@ -96,7 +96,7 @@ export class Ledger {
     batch.records.forEach((record, index) => {
       const token = batch.fencingTokens[index] ?? 0;
       this.#delivered += 1;
-      if ((batch.receiveCounts[index] ?? 1) > 1) this.#redelivered += 1;
+      if ((batch.attempts[index] ?? 1) > 1) this.#redelivered += 1;
       this.#deliveries[record] = (this.#deliveries[record] ?? 0) + 1;
       this.#highestToken[record] = Math.max(this.#highestToken[record] ?? 0, token);
       this.#recordMessageId(record, batch.messageIds[index] ?? "");

@@ -1,6 +1,6 @@
 /** The demo's worker process. It receives batches of records, extracts each city's population and acknowledges them. */
 import { setTimeout as pause } from "node:timers/promises";
-import { createClient, type JobQueue, type Message } from "@kqueuey/client";
+import { createClient, type QueueHandle, type ReceivedMessage } from "@kqueuey/client";
 import { type Body, nowMs, receiveAssignment, report } from "./ipc.ts";
 import type { AckOutcome } from "./ledger.ts";
 
@@ -21,7 +21,7 @@ await client.close();
 await report({ kind: "done" });
 process.disconnect();
 
-async function work(source: JobQueue): Promise<void> {
+async function work(source: QueueHandle): Promise<void> {
   while (!stopping.signal.aborted) {
     const messages = await receiveBatch(source);
     if (messages.length === 0) continue;
@@ -32,7 +32,7 @@ async function work(source: JobQueue): Promise<void> {
       kind: "processed",
       records: bodies.map((body) => body.record),
       messageIds: messages.map((message) => message.id),
-      receiveCounts: messages.map((message) => message.receiveCount),
+      attempts: messages.map((message) => message.attempt),
       fencingTokens: messages.map((message) => message.fencingToken),
       outcomes,
       countries: bodies.map((body) => body.country),
@@ -43,7 +43,7 @@ async function work(source: JobQueue): Promise<void> {
   }
 }
 
-async function receiveBatch(source: JobQueue): Promise<Message[]> {
+async function receiveBatch(source: QueueHandle): Promise<ReceivedMessage[]> {
   try {
     return await source.receive({ maxMessages: BATCH, waitMs: 1_000 });
   } catch {
@@ -57,7 +57,10 @@ async function receiveBatch(source: JobQueue): Promise<Message[]> {
 /**
  * Acknowledges the messages. If the call fails, the outcome is unknown, and unacknowledged messages are redelivered.
  */
-async function acknowledge(source: JobQueue, messages: readonly Message[]): Promise<AckOutcome[]> {
+async function acknowledge(
+  source: QueueHandle,
+  messages: readonly ReceivedMessage[],
+): Promise<AckOutcome[]> {
   try {
     const outcomes = await source.tombstone(messages);
     return outcomes.map(({ outcome }) => (outcome === "error" ? "unknown" : outcome));

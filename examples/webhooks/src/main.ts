@@ -4,7 +4,7 @@
  * exits with status 1 if a check fails.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { createClient, type JobClient, type JobQueue } from "@kqueuey/client";
+import { type ClusterClient, createClient, type QueueHandle } from "@kqueuey/client";
 import { DemoCluster } from "@kqueuey/example-cities/cluster";
 import { type Check, checkHold, checkRate } from "./checks.ts";
 import { type Failure, Receiver } from "./receiver.ts";
@@ -33,8 +33,8 @@ const WAIT_MAX_MS = 120_000;
 /** What the steps of the demo share. */
 interface Demo {
   readonly cluster: DemoCluster;
-  readonly client: JobClient;
-  readonly webhooks: JobQueue<Webhook>;
+  readonly client: ClusterClient;
+  readonly webhooks: QueueHandle<Webhook>;
   readonly receiver: Receiver;
 }
 
@@ -122,13 +122,13 @@ async function checkDeliveries(demo: Demo, orders: Map<string, string>): Promise
   for (const id of Object.keys(FAILURES)) {
     const { record } = await demo.client.explainMessage("webhooks", orders.get(id) ?? "");
     const outcome = record?.finished?.outcome;
-    const text = `the history shows ${id} as ${outcome} in attempt ${record?.receiveCount}`;
+    const text = `the history shows ${id} as ${outcome} in attempt ${record?.attempts}`;
     checks.push({ text, isOk: outcome === (id === REFUSED ? "dead" : "done") });
   }
   return checks;
 }
 
-async function count(client: JobClient): Promise<number> {
+async function count(client: ClusterClient): Promise<number> {
   const { available, inFlight, delayed } = await client.describeQueue("webhooks");
   return available + inFlight + delayed;
 }

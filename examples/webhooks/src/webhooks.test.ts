@@ -40,5 +40,5 @@ test("a webhook that is postponed more often than it has attempts is still deliv
   await kq.advance("11d");
   expect(requests("order-1")).toHaveLength(11);
   const { record } = await client.explainMessage("webhooks", messageId);
-  expect(record).toMatchObject({ receiveCount: 1, finished: { outcome: "done" } });
+  expect(record).toMatchObject({ attempts: 1, finished: { outcome: "done" } });
 });

@@ -1,5 +1,5 @@
 /** The webhook sender: its queues and its two workers. This is the file to copy into an application. */
-import { DeadLetter, type JobClient, type Limit, Postpone } from "@kqueuey/client";
+import { type ClusterClient, DeadLetter, type Limit, Postpone } from "@kqueuey/client";
 
 /** An event for the customer whose name is the message's group id. Receivers recognise a repetition by its id. */
 export interface Webhook {
@@ -18,7 +18,7 @@ export const DEFAULT_LIMIT: Limit = { inFlight: 4, rate: { count: 10, burst: 2 }
 const DAY_MS = 86_400_000;
 
 /** Creates or updates the queues and the schedule. Every process may call it at startup. */
-export async function setUp(client: JobClient, customers: readonly Customer[]): Promise<void> {
+export async function setUp(client: ClusterClient, customers: readonly Customer[]): Promise<void> {
   await client.ensureQueue("webhooks", {
     attributes: {
       groupLimit: DEFAULT_LIMIT,
@@ -37,13 +37,17 @@ export async function setUp(client: JobClient, customers: readonly Customer[]): 
 }
 
 /** Plans a payment reminder in 30 days. When the invoice is paid, `cancel({ slot: invoice })` withdraws it. */
-export async function remind(client: JobClient, customer: string, invoice: string): Promise<void> {
+export async function remind(
+  client: ClusterClient,
+  customer: string,
+  invoice: string,
+): Promise<void> {
   const options = { groupId: customer, slot: invoice, delayMs: 30 * DAY_MS };
   await client.queue<Webhook>("webhooks").send({ data: { id: `reminder-${invoice}` }, ...options });
 }
 
 /** Starts the worker that delivers webhooks, and the worker that creates the nightly digests. */
-export function startWorkers(client: JobClient, customers: readonly Customer[]): void {
+export function startWorkers(client: ClusterClient, customers: readonly Customer[]): void {
   const webhooks = client.queue<Webhook>("webhooks");
   const urls = new Map(customers.map(({ name, url }) => [name, url]));
   const onError = (error: unknown): void => console.log(`An attempt failed: ${String(error)}`);

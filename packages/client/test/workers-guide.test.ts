@@ -17,7 +17,9 @@ test("the example worker in the workers guide processes a valid order and dead-l
   const stop = process.listeners("SIGTERM").find((listener) => !signals.includes(listener));
   const orders = kq.client().queue("orders");
   await orders.sendBatch(["order 1", " "]);
-  await kq.until(async () => (await kq.client().describeQueue("orders-dead")).available === 1);
+  await kq.until(
+    async () => (await kq.client().peekMessages("orders", { state: "dead" })).messages.length === 1,
+  );
   await kq.until(() => printed.length === 1);
   stop?.("SIGTERM");
   await runSnippet(functions, modules);

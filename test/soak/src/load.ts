@@ -6,11 +6,11 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import {
+  type ClusterClient,
   createClient,
-  type JobClient,
-  type Message,
-  type Queue,
-  type Worker,
+  type QueueHandle,
+  type ReceivedMessage,
+  type WorkerHandle,
 } from "@kqueuey/client";
 import hdr from "hdr-histogram-js";
 import { type Counts, Ledger } from "./ledger.ts";
@@ -65,8 +65,8 @@ export class Load {
     workload.destinations.map((each) => ({ workload, ledger: new Ledger(), ...each })),
   );
   readonly #options: LoadOptions;
-  readonly #clients: readonly Required<JobClient>[];
-  readonly #workers: Worker[] = [];
+  readonly #clients: readonly ClusterClient[];
+  readonly #workers: WorkerHandle[] = [];
   readonly #latencies = hdr.build({
     lowestDiscernibleValue: 1,
     highestTrackableValue: 600_000_000,
@@ -151,7 +151,7 @@ export class Load {
     await Promise.all(this.#clients.map((client) => client.close()));
   }
 
-  #client(turn: number): Required<JobClient> {
+  #client(turn: number): ClusterClient {
     const client = this.#clients[turn % this.#clients.length];
     if (client === undefined) throw new Error("the load needs at least one client");
     return client;
@@ -207,7 +207,7 @@ export class Load {
     }
   }
 
-  async #work(queue: Queue, tracked: TrackedQueue): Promise<void> {
+  async #work(queue: QueueHandle, tracked: TrackedQueue): Promise<void> {
     const { ledger, workload } = tracked;
     const backlog = (this.#options.backlog * workload.share) / workload.destinations.length;
     const maxMessages = Math.min(RECEIVE_MESSAGES_MAX, 2 * workload.batch);
@@ -226,12 +226,12 @@ export class Load {
   }
 
   async #finish(
-    queue: Queue,
+    queue: QueueHandle,
     { ledger, workload }: TrackedQueue,
-    messages: readonly Message[],
+    messages: readonly ReceivedMessage[],
   ): Promise<void> {
-    const done: Message[] = [];
-    const stragglers: Message[] = [];
+    const done: ReceivedMessage[] = [];
+    const stragglers: ReceivedMessage[] = [];
     for (const message of messages) {
       const number = numberOf(message);
       const isFirst = message.receiveCount === 1 && !ledger.wasDelivered(number);
@@ -248,7 +248,7 @@ export class Load {
     await Promise.all(stragglers.map((each) => each.release({ delayMs: STRAGGLER_DELAY_MS })));
   }
 
-  #isIntact(workload: Workload, message: Message): boolean {
+  #isIntact(workload: Workload, message: ReceivedMessage): boolean {
     const sent = contentOf(workload, numberOf(message), this.#options.bodyBytes);
     // The cluster adds attributes of its own, whose names have this prefix.
     const own = Object.entries(message.attributes).filter(([name]) => !name.startsWith("kqueuey."));

@@ -1,5 +1,11 @@
 /** The workloads that run side by side in a soak run. The contents of each message follow from its number. */
-import type { JobClient, JobOptions, Message, SendBatchResult, Worker } from "@kqueuey/client";
+import type {
+  ClusterClient,
+  JobOptions,
+  ReceivedMessage,
+  SendBatchResult,
+  WorkerHandle,
+} from "@kqueuey/client";
 
 /** One kind of traffic, from its senders to the queues at which a ledger checks its messages. */
 export interface Workload {
@@ -11,10 +17,10 @@ export interface Workload {
   /** Whether a message has attributes and a trace header. */
   hasMetadata(number: number): boolean;
   /** Creates what the workload needs besides its destinations. */
-  prepare?(client: Required<JobClient>): Promise<unknown>;
-  send(client: Required<JobClient>, messages: readonly Content[]): Promise<SendBatchResult>;
+  prepare?(client: ClusterClient): Promise<unknown>;
+  send(client: ClusterClient, messages: readonly Content[]): Promise<SendBatchResult>;
   /** Starts the worker that passes the messages on to their destination. */
-  work?(client: Required<JobClient>, onFailure: () => void): Worker;
+  work?(client: ClusterClient, onFailure: () => void): WorkerHandle;
 }
 
 /** A queue that must store each message of its workload exactly once. */
@@ -28,7 +34,7 @@ export interface Destination {
 /** The parts of a message that must arrive unchanged. */
 export interface Content {
   readonly body: string;
-  readonly attributes?: Message["attributes"];
+  readonly attributes?: ReceivedMessage["attributes"];
   readonly traceHeader?: string | undefined;
 }
 
@@ -121,7 +127,7 @@ export function contentOf(workload: Workload, number: number, bodyBytes: number)
 }
 
 /** Returns the number of a delivered message, or NaN if its body has none. */
-export function numberOf({ text }: Pick<Message, "text">): number {
+export function numberOf({ text }: Pick<ReceivedMessage, "text">): number {
   return Number.parseInt(text, 10);
 }
 
@@ -133,7 +139,7 @@ function sentTo(destination: Destination): Pick<Workload, "destinations" | "send
 }
 
 /** Each job reaches its destination either as the follow-up message of its acknowledgement or as a dead letter. */
-function workOnJobs(client: Required<JobClient>, onFailure: () => void): Worker {
+function workOnJobs(client: ClusterClient, onFailure: () => void): WorkerHandle {
   const finished = client.queue(FINISHED_JOBS);
   const planned = new Error("this attempt is meant to fail");
   const onError = (error: unknown): void => {

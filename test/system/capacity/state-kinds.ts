@@ -1,6 +1,6 @@
 /** The kinds of state that a node keeps in memory, and how a client adds and removes each of them in large batches. */
 import {
-  type JobClient,
+  type ClusterClient,
   KQueueyError,
   type MessageOptions,
   type NewQueueAttributes,
@@ -13,7 +13,7 @@ const SUBSCRIBERS = 100;
 
 /** What a kind of state works with. */
 export interface Target {
-  readonly client: Required<JobClient>;
+  readonly client: ClusterClient;
   /** The name of the kind's queue, and the prefix of all its other names. */
   readonly name: string;
 }

@@ -1,12 +1,12 @@
 /** Tests the client library against a real cluster: discovery, failover, lease renewal and retries. */
-import { batchHandler, type Client, createClient, KQueueyError } from "@kqueuey/client";
+import { batchHandler, type ClusterClient, createClient, KQueueyError } from "@kqueuey/client";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { pauseAfterCall } from "../harness/pacing.ts";
 import { until } from "../harness/until.ts";
 
-function connect(cluster: Cluster, endpoints = cluster.endpoints): Client {
+function connect(cluster: Cluster, endpoints = cluster.endpoints): ClusterClient {
   const client = createClient({ endpoints, timeoutMs: 60_000 });
   onTestFinished(() => client.close());
   return client;

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { type Client, createClient, type Message } from "@kqueuey/client";
+import { type ClusterClient, createClient, type ReceivedMessage } from "@kqueuey/client";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { type Cluster, createCluster } from "../harness/cluster.ts";
 import { identityFlags } from "../harness/commands.ts";
@@ -26,11 +26,11 @@ const FIFO = { deduplicationScope: "queue", contentBasedDeduplication: false } a
 
 /** The messages that were in flight when the backup was taken. */
 interface InFlight {
-  readonly order: Message;
-  readonly step: Message;
+  readonly order: ReceivedMessage;
+  readonly step: ReceivedMessage;
 }
 
-async function populate(client: Client): Promise<InFlight> {
+async function populate(client: ClusterClient): Promise<InFlight> {
   await client.createQueue("dead");
   await client.createQueue("orders", { attributes: ATTRIBUTES, tags: { team: "a" } });
   const orders = client.queue("orders");
@@ -53,7 +53,7 @@ async function populate(client: Client): Promise<InFlight> {
   return { order, step };
 }
 
-async function checkRestored(client: Client): Promise<void> {
+async function checkRestored(client: ClusterClient): Promise<void> {
   const { attributes, tags, available, inFlight, delayed } = await client.describeQueue("orders");
   const { visibilityTimeoutMs, deadLetter } = attributes;
   expect({ visibilityTimeoutMs, deadLetter, tags }).toEqual({ ...ATTRIBUTES, tags: { team: "a" } });

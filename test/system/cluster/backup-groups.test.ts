@@ -1,6 +1,6 @@
 /** Tests backup, verification and restore of a cluster with data groups, while workers forward jobs between them. */
 import { join } from "node:path";
-import { type Client, createClient } from "@kqueuey/client";
+import { type ClusterClient, createClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import { identityFlags, run } from "../harness/commands.ts";
 import { prepareCluster, startCluster } from "../harness/fixture.ts";
@@ -13,7 +13,7 @@ const JOBS = Array.from({ length: 40 }, (_, number) => `job ${number}`);
 const BACKLOG = Array.from({ length: 12 }, () => "x".repeat(200_000));
 
 /** Passes the jobs of one queue on to the next, until `signal` is aborted. */
-async function forward(client: Client, at: number, signal: AbortSignal): Promise<void> {
+async function forward(client: ClusterClient, at: number, signal: AbortSignal): Promise<void> {
   const from = client.queue(QUEUES[at] ?? "");
   const to = client.queue(QUEUES[(at + 1) % QUEUES.length] ?? "");
   while (!signal.aborted) {
@@ -25,7 +25,7 @@ async function forward(client: Client, at: number, signal: AbortSignal): Promise
 }
 
 /** Returns the distinct jobs in all queues. */
-async function drain(client: Client): Promise<ReadonlySet<string>> {
+async function drain(client: ClusterClient): Promise<ReadonlySet<string>> {
   const jobs = new Set<string>();
   for (const name of QUEUES) {
     for (const { text } of await client.queue(name).receive({ maxMessages: 100 })) jobs.add(text);

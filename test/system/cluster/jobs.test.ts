@@ -3,7 +3,7 @@
  * follower, with access keys that are limited to the queue, and across a backup and a restore.
  */
 import { once } from "node:events";
-import { createAdminClient, createClient, type JobClient, Postpone } from "@kqueuey/client";
+import { type ClusterClient, createAdminClient, createClient, Postpone } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
 import { type AccessKey, edgesOf } from "../edges/edge-processes.ts";
 import type { Cluster } from "../harness/cluster.ts";
@@ -22,7 +22,7 @@ const POLL = { timeout: 60_000 };
 type Role = "producer" | "consumer" | "operator";
 
 /** The clients of an application. `inspect` calls the InspectService with the consumer's key, as the console does. */
-interface Application extends Record<Role, JobClient> {
+interface Application extends Record<Role, ClusterClient> {
   inspect(method: string, request?: object): Promise<unknown>;
 }
 
@@ -80,7 +80,7 @@ async function connect(
 ): Promise<Application> {
   await edgesOf(cluster, node, 1);
   const url = cluster.url(node);
-  const clientOf = (role: Role): JobClient => {
+  const clientOf = (role: Role): ClusterClient => {
     const client = createClient({ endpoints: [url], accessKey: keys[role], discover: false });
     onTestFinished(() => client.close());
     return client;

@@ -1,5 +1,5 @@
 /** Tests topics together with access keys, edges, partitions, follow-ups, a full subscriber and a restore. */
-import { createClient, type JobClient } from "@kqueuey/client";
+import { type ClusterClient, createClient } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
 import { edgesOf } from "../edges/edge-processes.ts";
 import type { Cluster } from "../harness/cluster.ts";
@@ -56,7 +56,7 @@ test("copies arrive once and in order from every node, and a backlog survives a 
     .toMatchObject({ counts: { published: 5, backlog: 0, dropped: 0 } });
 });
 
-async function connect(cluster: Cluster, node: number): Promise<Required<JobClient>> {
+async function connect(cluster: Cluster, node: number): Promise<ClusterClient> {
   await edgesOf(cluster, node, 1);
   const client = createClient({
     endpoints: [cluster.url(node)],
@@ -68,7 +68,7 @@ async function connect(cluster: Cluster, node: number): Promise<Required<JobClie
 }
 
 async function expectOrders(
-  client: JobClient,
+  client: ClusterClient,
   queue: string,
   ids: readonly number[],
 ): Promise<void> {

@@ -2,7 +2,7 @@
  * The load of the operations test. One application calls the HTTP API and records a history for the checkers. The other
  * uses the client library over its WebSocket, and keeps one client and one worker from start to finish.
  */
-import { type Client, createClient } from "@kqueuey/client";
+import { type ClusterClient, createClient } from "@kqueuey/client";
 import { onTestFinished } from "vitest";
 import { pauseAfterCall } from "../harness/pacing.ts";
 import { until } from "../harness/until.ts";
@@ -22,7 +22,7 @@ export interface ApplicationOptions {
 /** Two applications that each send and process messages. They stop when the current test ends. */
 export class Applications {
   readonly #workload: Workload;
-  readonly #client: Client;
+  readonly #client: ClusterClient;
   readonly #queue: string;
   /** The bodies that the library's producer has sent, and those that its worker has processed. */
   readonly #sent: string[] = [];

@@ -3,7 +3,7 @@
  * target queue: even jobs send a follow-up message, and odd jobs are dead-lettered.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { DeadLetter, type JobClient, type Message } from "@kqueuey/client";
+import { type ClusterClient, DeadLetter, type ReceivedMessage } from "@kqueuey/client";
 import { expect } from "vitest";
 import { until } from "../harness/until.ts";
 
@@ -20,18 +20,18 @@ export interface PipelineQueues {
 /** Runs the jobs and records what each client observes. */
 export class JobPipeline {
   readonly #queues: PipelineQueues;
-  readonly #producer: JobClient;
+  readonly #producer: ClusterClient;
   /** The message id of each confirmed job, indexed by the job's number. */
   readonly #confirmed: string[] = [];
   /** The messages that each worker has received, by message id. A redelivery adds no entry, but a duplicate does. */
-  readonly #handled = new Map<string, Message>();
-  readonly #arrived = new Map<string, Message>();
+  readonly #handled = new Map<string, ReceivedMessage>();
+  readonly #arrived = new Map<string, ReceivedMessage>();
   readonly #producing: Promise<void>;
   #sendError: unknown;
   #isStopped = false;
 
   /** Starts the pipeline. Each role has its own client, so that none learns about a failure from another. */
-  constructor(connect: () => JobClient, queues: PipelineQueues) {
+  constructor(connect: () => ClusterClient, queues: PipelineQueues) {
     this.#queues = queues;
     this.#producer = connect();
     const options = { onError: (): void => undefined, stopTimeoutMs: 0 };
@@ -93,6 +93,6 @@ export class JobPipeline {
   }
 }
 
-function inJobOrder(messages: ReadonlyMap<string, Message>): Message[] {
+function inJobOrder(messages: ReadonlyMap<string, ReceivedMessage>): ReceivedMessage[] {
   return [...messages.values()].toSorted((a, b) => Number(a.text) - Number(b.text));
 }

@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { createClient, type JobClient, type Queue } from "@kqueuey/client";
+import { type ClusterClient, createClient, type QueueHandle } from "@kqueuey/client";
 import {
   afterAll,
   beforeAll,
@@ -126,7 +126,8 @@ async function expectServiceDuring(
   const pipeline = new JobPipeline(connect, { source, target });
   const leaders = await distinctLeaders(source, target);
   // A client with several endpoints would start at a random node, and might never use the one that fails.
-  const atLeader = (name: string): Queue => connect([cluster.url(leaders.source)]).queue(name);
+  const atLeader = (name: string): QueueHandle =>
+    connect([cluster.url(leaders.source)]).queue(name);
   const expectLeaseKept = await startLongJob(atLeader(slow));
   const expectWakeUp = await startLongPoll(atLeader(idle), admin);
   await pipeline.expectProgress();
@@ -154,7 +155,7 @@ async function expectServiceDuring(
 }
 
 /** Returns a default client. It discovers the nodes that `endpoints` omits. */
-function connect(endpoints: readonly string[] = cluster.endpoints): JobClient {
+function connect(endpoints: readonly string[] = cluster.endpoints): ClusterClient {
   const tls = { ca: readFileSync(join(folder, "certs", "ca.crt")) };
   const client = createClient({ endpoints, accessKey: ACCESS_KEY, tls });
   onTestFinished(() => client.close());
@@ -163,7 +164,7 @@ function connect(endpoints: readonly string[] = cluster.endpoints): JobClient {
 
 /** Creates the queues of one test. The target is in one Raft group, and all others are together in another. */
 async function createQueues(
-  admin: JobClient,
+  admin: ClusterClient,
 ): Promise<Record<"source" | "target" | "idle" | "slow", string>> {
   const createIn = (group: number): Promise<string> =>
     until(
@@ -178,7 +179,7 @@ async function createQueues(
   return { source, target, idle: await createIn(1), slow: await createIn(1) };
 }
 
-async function createQueue(admin: JobClient): Promise<string> {
+async function createQueue(admin: ClusterClient): Promise<string> {
   queueCount += 1;
   const name = `queue-${queueCount}`;
   // A message whose delivery is lost in the fault returns after this timeout.
@@ -201,7 +202,7 @@ function distinctLeaders(sourceQueue: string, targetQueue: string): Promise<Lead
  * Starts a job that runs until the queue delivers the message "timer" to another consumer. The returned function waits
  * for that, and checks that the job still holds its lease.
  */
-async function startLongJob(queue: Queue): Promise<() => Promise<void>> {
+async function startLongJob(queue: QueueHandle): Promise<() => Promise<void>> {
   await queue.send("long job");
   const job = await new Promise<{ signal: AbortSignal; ack: () => Promise<boolean> }>((started) => {
     queue.work(
@@ -239,7 +240,10 @@ async function startLongJob(queue: Queue): Promise<() => Promise<void>> {
  * Starts a long poll on a client that makes no other calls. The returned function sends a message, and checks that this
  * poll returns it. The message does not outlive the wait, so a poll that sits out its wait at a failed node misses it.
  */
-async function startLongPoll(queue: Queue, sender: JobClient): Promise<() => Promise<void>> {
+async function startLongPoll(
+  queue: QueueHandle,
+  sender: ClusterClient,
+): Promise<() => Promise<void>> {
   // The first call opens the connection, so that the poll is waiting before the fault starts.
   await queue.receive();
   const outcome = queue.receive({ waitMs: WAIT_MS }).then(
@@ -253,7 +257,7 @@ async function startLongPoll(queue: Queue, sender: JobClient): Promise<() => Pro
 }
 
 /** Checks that queues can be created, and that a load balancer would still find a majority of the nodes ready. */
-async function expectAdministration(admin: JobClient): Promise<void> {
+async function expectAdministration(admin: ClusterClient): Promise<void> {
   // Consecutive queues are placed in different Raft groups.
   for (const _ of NODES) await createQueue(admin);
   await until(

@@ -1,6 +1,6 @@
 /** Defines the data that one version writes into a format fixture, and checks that later versions read all of it. */
 import assert from "node:assert/strict";
-import type { Client, JobClient, Message, QueueDescription } from "@kqueuey/client";
+import type { ClusterClient, QueueDescription, ReceivedMessage } from "@kqueuey/client";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
 import { take } from "./features/feature.ts";
 import { checkJobs, JOBS_QUEUE } from "./job-contents.ts";
@@ -59,7 +59,10 @@ export function notesOf(value: unknown): Notes {
 }
 
 /** Writes the fixture's queues and messages. `checkpoint` must resolve once all data so far is checkpointed. */
-export async function populate(client: JobClient, checkpoint: () => Promise<void>): Promise<Notes> {
+export async function populate(
+  client: ClusterClient,
+  checkpoint: () => Promise<void>,
+): Promise<Notes> {
   await client.createQueue("dead", { attributes: { retentionMs: RETENTION_MS } });
   await client.createQueue("orders", { attributes: ATTRIBUTES, tags: { team: "a" } });
   const orders = client.queue("orders");
@@ -76,13 +79,13 @@ export async function populate(client: JobClient, checkpoint: () => Promise<void
 }
 
 /** Sends a message with a deduplication key, then receives and acknowledges it. */
-export async function useDeduplicationKey(client: Client, key: string): Promise<void> {
+export async function useDeduplicationKey(client: ClusterClient, key: string): Promise<void> {
   const bulk = client.queue("bulk");
   await bulk.send({ body: "once", deduplicationId: key });
   await bulk.tombstone(await bulk.receive({ maxMessages: 10 }));
 }
 
-async function populateFifo(client: Client): Promise<string> {
+async function populateFifo(client: ClusterClient): Promise<string> {
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
   const attributes = { fifo, visibilityTimeoutMs: LEASE_MS, retentionMs: RETENTION_MS };
   await client.createQueue("steps.fifo", { attributes });
@@ -106,7 +109,7 @@ function order(number: number): { body: string; attributes: Record<string, strin
 
 /** Throws unless everything that `populate` stored is present and unchanged. `otherQueues` must exist too. */
 export async function checkContents(
-  client: JobClient,
+  client: ClusterClient,
   notes: Notes,
   otherQueues: readonly string[] = [],
 ): Promise<void> {
@@ -139,7 +142,7 @@ export async function checkContents(
 }
 
 /** Throws unless a cluster that was restored from a backup has all messages. A restore ends every lease. */
-export async function checkRestoredContents(client: JobClient, notes: Notes): Promise<void> {
+export async function checkRestoredContents(client: ClusterClient, notes: Notes): Promise<void> {
   const hasPartitions = notes.heldInPartition !== undefined;
   await checkQueues(client, [
     ...(notes.resultId === undefined ? [] : [JOBS_QUEUE]),
@@ -164,7 +167,10 @@ export async function checkRestoredContents(client: JobClient, notes: Notes): Pr
 }
 
 /** Checks the list of queues and the definition of `orders`, and returns that queue's description. */
-async function checkQueues(client: Client, others: readonly string[]): Promise<QueueDescription> {
+async function checkQueues(
+  client: ClusterClient,
+  others: readonly string[],
+): Promise<QueueDescription> {
   const { queues } = await client.listQueues();
   assert.deepEqual(queues, ["bulk", "dead", "orders", "steps.fifo", ...others].sort());
   const described = await client.describeQueue("orders");
@@ -174,7 +180,7 @@ async function checkQueues(client: Client, others: readonly string[]): Promise<Q
   return described;
 }
 
-async function checkDeadLetter(client: Client, messageId: string): Promise<void> {
+async function checkDeadLetter(client: ClusterClient, messageId: string): Promise<void> {
   const received = await client.queue("failed").receive({ maxMessages: 10, waitMs: 20_000 });
   assert.deepEqual(
     received.map(({ id, text, deadLetterSource }) => [id, text, deadLetterSource]),
@@ -182,12 +188,12 @@ async function checkDeadLetter(client: Client, messageId: string): Promise<void>
   );
 }
 
-async function checkKey(client: Client, key: string): Promise<void> {
+async function checkKey(client: ClusterClient, key: string): Promise<void> {
   await client.queue("bulk").send({ body: "twice", deduplicationId: key });
   assert.equal((await client.describeQueue("bulk")).available, 0);
 }
 
-function numberOf(message: Message): number {
+function numberOf(message: ReceivedMessage): number {
   const number = Number(message.attributes["number"]);
   assert.equal(message.text, `order ${number} ü`);
   assert.deepEqual(
@@ -197,7 +203,7 @@ function numberOf(message: Message): number {
   return number;
 }
 
-async function checkFifo(client: Client, step: string): Promise<void> {
+async function checkFifo(client: ClusterClient, step: string): Promise<void> {
   const steps = client.queue("steps.fifo");
   const texts = async (): Promise<string[]> =>
     (await steps.receive({ maxMessages: 20 })).map(({ text }) => text);

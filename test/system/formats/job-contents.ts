@@ -1,6 +1,6 @@
 /** Defines the job control state of the fixtures from feature level 5, and checks that later versions read it. */
 import assert from "node:assert/strict";
-import type { JobClient } from "@kqueuey/client";
+import type { ClusterClient } from "@kqueuey/client";
 import { until } from "../harness/until.ts";
 
 /** The queue that `populateJobs` creates. */
@@ -18,7 +18,7 @@ const ATTRIBUTES = {
 /**
  * Stores a result, a used token bucket, a failed attempt, a slot, priorities and a schedule. Returns the result's id.
  */
-export async function populateJobs(client: JobClient): Promise<string> {
+export async function populateJobs(client: ClusterClient): Promise<string> {
   await client.createQueue(JOBS_QUEUE, { attributes: ATTRIBUTES });
   const queue = client.queue(JOBS_QUEUE);
   const { messageId } = await queue.send({ body: "first", groupId: "slow", keepResultMs: DAY_MS });
@@ -42,13 +42,13 @@ export async function populateJobs(client: JobClient): Promise<string> {
 }
 
 /** Sends a job command after the last checkpoint, which leaves it in the log. */
-export async function changeJobsInLog(client: JobClient): Promise<void> {
+export async function changeJobsInLog(client: ClusterClient): Promise<void> {
   await client.queue(JOBS_QUEUE).send({ body: "logged", slot: "report", priority: "high" });
 }
 
 /** Throws unless the data of `populateJobs` is unchanged. `inSlot` is the body that the slot must have. */
 export async function checkJobs(
-  client: JobClient,
+  client: ClusterClient,
   resultId: string,
   inSlot: string,
 ): Promise<void> {

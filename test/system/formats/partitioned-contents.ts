@@ -1,6 +1,6 @@
 /** Defines the partitioned queues of the fixtures from feature level 4, and checks that later versions read them. */
 import assert from "node:assert/strict";
-import type { Client, Message } from "@kqueuey/client";
+import type { ClusterClient, ReceivedMessage } from "@kqueuey/client";
 import { until } from "../harness/until.ts";
 
 /** The queues that `populatePartitions` creates. */
@@ -17,7 +17,7 @@ const GROUPS = { old: ["a", "b"], new: ["c", "d", "e", "f"] } as const;
  * Writes a standard queue with four partitions, deduplication keys and a completed move task, and a FIFO queue whose
  * first partition is still draining. Returns the receipt handle of the standard queue's one message in flight.
  */
-export async function populatePartitions(client: Client): Promise<string> {
+export async function populatePartitions(client: ClusterClient): Promise<string> {
   await client.createQueue("spread", { attributes: { partitions: 4, ...ATTRIBUTES } });
   const spread = client.queue("spread");
   for (const body of BODIES) await spread.send({ body, deduplicationId: `moved-${body}` });
@@ -38,7 +38,7 @@ export async function populatePartitions(client: Client): Promise<string> {
 }
 
 /** Creates, changes and removes partitions. After the last checkpoint, this leaves their commands in the log. */
-export async function changePartitionsInLog(client: Client): Promise<void> {
+export async function changePartitionsInLog(client: ClusterClient): Promise<void> {
   await client.createQueue(LOGGED_QUEUE, { attributes: { partitions: 4, ...ATTRIBUTES } });
   await client.setQueueAttributes(LOGGED_QUEUE, { partitions: 2 });
   await until(async () => (await countsOf(client, LOGGED_QUEUE)).length === 2, {
@@ -48,7 +48,7 @@ export async function changePartitionsInLog(client: Client): Promise<void> {
 }
 
 /** Throws unless the queue of `changePartitionsInLog` has its last partitions and its message. */
-export async function checkLoggedPartitions(client: Client): Promise<void> {
+export async function checkLoggedPartitions(client: ClusterClient): Promise<void> {
   assert.deepEqual(
     (await countsOf(client, LOGGED_QUEUE)).toSorted((a, b) => a - b),
     [0, 1],
@@ -56,7 +56,10 @@ export async function checkLoggedPartitions(client: Client): Promise<void> {
 }
 
 /** Throws unless the data of `populatePartitions` is unchanged. `held` is undefined if a restore has ended the lease. */
-export async function checkPartitions(client: Client, held: string | undefined): Promise<void> {
+export async function checkPartitions(
+  client: ClusterClient,
+  held: string | undefined,
+): Promise<void> {
   const [task] = await client.listMoveTasks("spread");
   assert.deepEqual([task?.status, task?.moved], ["completed", BODIES.length]);
   // These are duplicates only if each key still selects the same partition.
@@ -74,7 +77,7 @@ export async function checkPartitions(client: Client, held: string | undefined):
   await checkFifo(client);
 }
 
-async function checkFifo(client: Client): Promise<void> {
+async function checkFifo(client: ClusterClient): Promise<void> {
   const groups = [...GROUPS.old, ...GROUPS.new];
   const before = await countsOf(client, "changing.fifo");
   assert.deepEqual([before.length, before[0]], [4, 2 * GROUPS.old.length]);
@@ -93,23 +96,31 @@ async function checkFifo(client: Client): Promise<void> {
   }
 }
 
-async function sendKeyed(client: Client): Promise<void> {
+async function sendKeyed(client: ClusterClient): Promise<void> {
   for (const body of BODIES) await client.queue("spread").send({ body, deduplicationId: body });
 }
 
-async function sendStep(client: Client, groups: readonly string[], step: number): Promise<void> {
+async function sendStep(
+  client: ClusterClient,
+  groups: readonly string[],
+  step: number,
+): Promise<void> {
   for (const groupId of groups)
     await client.queue("changing.fifo").send({ body: `${groupId}${step}`, groupId });
 }
 
 /** Returns the number of available messages in each partition. */
-async function countsOf(client: Client, queue: string): Promise<number[]> {
+async function countsOf(client: ClusterClient, queue: string): Promise<number[]> {
   const { partitions = [] } = await client.describeQueue(queue);
   return partitions.map(({ available }) => available);
 }
 
-async function receiveAll(client: Client, queue: string, count: number): Promise<Message[]> {
-  const all: Message[] = [];
+async function receiveAll(
+  client: ClusterClient,
+  queue: string,
+  count: number,
+): Promise<ReceivedMessage[]> {
+  const all: ReceivedMessage[] = [];
   while (all.length < count) {
     const some = await client.queue(queue).receive({ maxMessages: 100, waitMs: 20_000 });
     assert.ok(some.length > 0, `queue ${queue} delivered ${all.length} of ${count} messages`);

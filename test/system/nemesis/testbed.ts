@@ -8,7 +8,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Client, createClient } from "@kqueuey/client";
+import { type ClusterClient, createClient } from "@kqueuey/client";
 import { type Cluster, createCluster } from "../harness/cluster.ts";
 import type { Program } from "../harness/node-process.ts";
 import { untilReady } from "../harness/pacing.ts";
@@ -280,7 +280,7 @@ export class Testbed {
   }
 
   /** A new queue goes to the group with the fewest queues, so one of the next few lands in the target group. */
-  async #createBulkQueue(client: Client): Promise<string> {
+  async #createBulkQueue(client: ClusterClient): Promise<string> {
     for (let number = 0; number < BULK_QUEUES_MAX; number += 1) {
       const queue = `bulk-${number}`;
       await client.createQueue(queue);

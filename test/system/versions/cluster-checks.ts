@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Client } from "@kqueuey/client";
+import type { ClusterClient } from "@kqueuey/client";
 import { expect } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import type { Program } from "../harness/node-process.ts";
@@ -22,7 +22,7 @@ export async function expectLowestLevel(cluster: Cluster): Promise<void> {
 }
 
 /** Waits until there are `count` active data groups. */
-export async function waitForGroups(client: Client, count: number): Promise<void> {
+export async function waitForGroups(client: ClusterClient, count: number): Promise<void> {
   await until(
     async () => {
       const { groups = [] } = await client.clusterStatus();

@@ -2,7 +2,7 @@
  * Tests the client library and the command line of each earlier release against a new cluster with data groups. They
  * know only a node that has no replica of their queue's group. The library also uses the queue once it is partitioned.
  */
-import { type Client, createClient } from "@kqueuey/client";
+import { type ClusterClient, createClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import { type Cluster, STABLE_LEADERS } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
@@ -88,7 +88,7 @@ async function createQueues(cluster: Cluster, name: string): Promise<string> {
 }
 
 /** Uses only methods that every release has. */
-async function useQueue(client: Client, name: string): Promise<void> {
+async function useQueue(client: ClusterClient, name: string): Promise<void> {
   const queue = client.queue(name);
   const { messageId } = await queue.send("fails");
   for (const receiveCount of [1, 2]) {

@@ -3,7 +3,7 @@
  * writes their data, so these tests also cover its fallbacks for old servers.
  */
 import { join } from "node:path";
-import { createAdminClient, createClient, type JobClient } from "@kqueuey/client";
+import { type ClusterClient, createAdminClient, createClient } from "@kqueuey/client";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { checkContents, type Notes, populate } from "../formats/contents.ts";
 import { changeJobsInLog, populateJobs } from "../formats/job-contents.ts";
@@ -137,7 +137,7 @@ test("a cluster with TLS and stored access keys serves no anonymous call during 
 });
 
 /** Stores those contents of the format fixtures that a release of this level supports. */
-async function storeContents(client: JobClient, level: number): Promise<Notes> {
+async function storeContents(client: ClusterClient, level: number): Promise<Notes> {
   // The recorded fixtures cover checkpoints, so this data stays in the log.
   let notes = await populate(client, () => Promise.resolve());
   if (level >= PARTITIONS_LEVEL) {

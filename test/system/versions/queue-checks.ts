@@ -1,5 +1,5 @@
 /** Stores queues with one version, and checks that another version keeps them and gives them the current features. */
-import type { Client, JobClient } from "@kqueuey/client";
+import type { ClusterClient } from "@kqueuey/client";
 import { expect } from "vitest";
 import { listAt, textAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
@@ -14,7 +14,7 @@ export interface Kept {
 }
 
 /** Creates the queues `old`, `old-dead` and `kept`. The last one gets one message in flight and one that waits. */
-export async function storeMessages(client: Client): Promise<Kept> {
+export async function storeMessages(client: ClusterClient): Promise<Kept> {
   await client.createQueue("old");
   await client.createQueue("old-dead");
   await client.createQueue("kept", { attributes: { visibilityTimeoutMs: HOUR_MS } });
@@ -36,14 +36,14 @@ export async function expectMessagesKept(url: string, kept: Kept): Promise<void>
 }
 
 /** Creates the queue `scheduled` with a schedule that keeps at most one message in it. */
-export async function storeSchedule(client: JobClient): Promise<void> {
+export async function storeSchedule(client: ClusterClient): Promise<void> {
   await client.createQueue("scheduled");
   const queue = client.queue("scheduled");
   await queue.putSchedule("report", { everyMs: 1_000, overlap: "skip", message: "tick" });
 }
 
 /** Expects that the schedule from `storeSchedule` is listed, and that it sends a message for a later tick. */
-export async function expectScheduleKept(client: JobClient): Promise<void> {
+export async function expectScheduleKept(client: ClusterClient): Promise<void> {
   const queue = client.queue("scheduled");
   expect((await queue.listSchedules()).schedules).toMatchObject([
     { name: "report", everyMs: 1_000, overlap: "skip", isPaused: false },
@@ -59,7 +59,7 @@ export async function expectScheduleKept(client: JobClient): Promise<void> {
 
 /** Partitions a queue that has messages, and expects that its new partitions are in data groups. */
 export async function expectPartitioning(
-  client: Client,
+  client: ClusterClient,
   queue: string,
   count: number,
 ): Promise<void> {
@@ -71,7 +71,7 @@ export async function expectPartitioning(
 }
 
 /** Expects that job control, topics and dead letters work between the queue `old` of `storeMessages` and a new one. */
-export async function expectCurrentFeatures(client: Required<JobClient>): Promise<void> {
+export async function expectCurrentFeatures(client: ClusterClient): Promise<void> {
   await client.createQueue("new");
   await client.createQueue("new-dead");
   expect((await client.describeQueue("new")).raftGroup).toBeGreaterThan(0);
@@ -82,7 +82,7 @@ export async function expectCurrentFeatures(client: Required<JobClient>): Promis
 }
 
 /** Expects that an empty queue delivers by priority and keeps results. */
-export async function expectJobControl(client: JobClient, name: string): Promise<void> {
+export async function expectJobControl(client: ClusterClient, name: string): Promise<void> {
   const queue = client.queue(name);
   const plain = await queue.send("plain");
   const { messageId } = await queue.send({
@@ -96,10 +96,7 @@ export async function expectJobControl(client: JobClient, name: string): Promise
 }
 
 /** Expects that a publish reaches each of these queues. */
-export async function expectFanOut(
-  client: Required<JobClient>,
-  names: readonly string[],
-): Promise<void> {
+export async function expectFanOut(client: ClusterClient, names: readonly string[]): Promise<void> {
   const topic = client.topic("events");
   for (const name of names) await topic.subscribe(name);
   await topic.publish("event");
@@ -111,7 +108,11 @@ export async function expectFanOut(
 }
 
 /** Expects that a failed message moves from `source` to `target` with its id, and that a move task returns it. */
-async function expectDeadLetter(client: Client, source: string, target: string): Promise<void> {
+async function expectDeadLetter(
+  client: ClusterClient,
+  source: string,
+  target: string,
+): Promise<void> {
   await client.setQueueAttributes(source, { deadLetter: { queue: target, maximumReceives: 1 } });
   const queue = client.queue(source);
   const { messageId } = await queue.send("fails");

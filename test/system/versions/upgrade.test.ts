@@ -1,6 +1,6 @@
 /** Tests clusters in which the current version runs beside the previous release. */
 import { join } from "node:path";
-import { type Client, createAdminClient, createClient } from "@kqueuey/client";
+import { type ClusterClient, createAdminClient, createClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { prepareCluster, startCluster } from "../harness/fixture.ts";
@@ -114,7 +114,7 @@ async function expectForwarding(cluster: Cluster): Promise<void> {
 /** Makes every node write checkpoints with a deduplication key and a move task, by serving a backup. */
 async function writeCheckpoints(
   cluster: Cluster,
-  client: Client,
+  client: ClusterClient,
   previous: BuiltRelease,
 ): Promise<void> {
   await client.createQueue("keyed");

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createClient, type JobClient, type JobQueue } from "@kqueuey/client";
+import { type ClusterClient, createClient, type QueueHandle } from "@kqueuey/client";
 import { onTestFailed, onTestFinished } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { Program } from "../harness/node-process.ts";
@@ -10,8 +10,8 @@ import { until } from "../harness/until.ts";
 
 /** The resources of one test. */
 export interface WorkFixture {
-  readonly client: Required<JobClient>;
-  readonly queue: JobQueue;
+  readonly client: ClusterClient;
+  readonly queue: QueueHandle;
   /** The working directory and the temporary folder of the workers. */
   readonly folder: string;
   /** Starts `kqueuey work` on the queue, and waits until it has started. `enter` is a command prefix. */

@@ -134,7 +134,7 @@ async function processJobs(
     stopTimeoutMs,
     visibilityTimeoutMs: options.visibilityTimeout,
     onError: (error, message) => {
-      const { id: messageId, receiveCount: attempt } = message ?? {};
+      const { id: messageId, attempt } = message ?? {};
       const job = message === undefined ? "" : `message ${messageId}, attempt ${attempt}: `;
       log("error", `${job}${describeError(error)}`, { messageId, attempt });
     },

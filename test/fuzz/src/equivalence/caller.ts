@@ -4,9 +4,9 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type {
-  JobClient,
-  JobQueue,
-  Message,
+  ClusterClient,
+  QueueHandle,
+  ReceivedMessage,
   ReceiveOptions,
 } from "../../../../packages/client/src/index.ts";
 import { type Deployment, SqsFailure } from "./deployment.ts";
@@ -50,16 +50,16 @@ export class Caller {
     this.deployment = deployment;
   }
 
-  get client(): Required<JobClient> {
+  get client(): ClusterClient {
     return this.deployment.client(this.node);
   }
 
-  queue(name: string): JobQueue {
+  queue(name: string): QueueHandle {
     return this.client.queue(name);
   }
 
   /** Makes a native short poll whose empty result means that no message is available. */
-  receive(queue: string, options: ReceiveOptions): Promise<readonly Message[]> {
+  receive(queue: string, options: ReceiveOptions): Promise<readonly ReceivedMessage[]> {
     return this.poll(queue, () => this.queue(queue).receive(options));
   }
 

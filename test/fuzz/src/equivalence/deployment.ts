@@ -2,7 +2,7 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { assert, encodeUtf8, must, Prng } from "@kqueuey/base";
 import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
-import { createClient, type JobClient } from "../../../../packages/client/src/index.ts";
+import { type ClusterClient, createClient } from "../../../../packages/client/src/index.ts";
 import { failedSocket } from "../../../../packages/client/src/testing/memory-transport.ts";
 import { SQS_LIMITS } from "../../../../packages/server/src/api/sqs/limits.ts";
 import type { Broker } from "../../../../packages/server/src/broker/broker.ts";
@@ -34,9 +34,9 @@ export class Deployment {
   readonly failures: FailureInjector;
   readonly #cluster: MemoryCluster;
   readonly #endpoints: MemoryEndpoints;
-  readonly #clients = new Map<number, Required<JobClient>>();
+  readonly #clients = new Map<number, ClusterClient>();
   /** The clients that moved to another node while theirs was down. They may still have calls in flight. */
-  readonly #movedClients: JobClient[] = [];
+  readonly #movedClients: ClusterClient[] = [];
   readonly #random: Prng;
   readonly #faults: unknown[] = [];
   /** The length of the current sleep, or undefined while the program waits for calls. */
@@ -90,7 +90,7 @@ export class Deployment {
   }
 
   /** Returns the client that calls only `node`. The client of node 0 knows all nodes and calls the leaders. */
-  client(node: number): Required<JobClient> {
+  client(node: number): ClusterClient {
     const key = Math.min(node, this.layout.nodes);
     const client = this.#clients.get(key) ?? this.#createClient(key);
     this.#clients.set(key, client);
@@ -251,7 +251,7 @@ export class Deployment {
     return node.isUp ? node : this.#runningNode(id + 1);
   }
 
-  #createClient(node: number): Required<JobClient> {
+  #createClient(node: number): ClusterClient {
     const { time, nodes } = this.#cluster;
     const random = this.#random.fork();
     return createClient({

@@ -3,7 +3,7 @@
  * feature here does not affect the fixtures that have already been recorded.
  */
 import assert from "node:assert/strict";
-import type { JobClient } from "@kqueuey/client";
+import type { ClusterClient } from "@kqueuey/client";
 import { listAt, textAt } from "../../harness/rpc.ts";
 import { BATCH_KEY, storedBatch } from "./batches.ts";
 import type { Feature } from "./feature.ts";
@@ -43,7 +43,7 @@ export const FEATURES: Features = {
 
 /** Writes an instance of each feature, and returns the records that `checkFeatures` needs. */
 export async function writeFeatures(
-  client: Required<JobClient>,
+  client: ClusterClient,
   prefix: string,
   features: Features,
 ): Promise<unknown[]> {
@@ -57,7 +57,7 @@ export async function writeFeatures(
 
 /** Throws unless every recorded instance is unchanged. */
 export async function checkFeatures(
-  client: Required<JobClient>,
+  client: ClusterClient,
   records: readonly unknown[],
   isRestored: boolean,
 ): Promise<void> {

@@ -1,6 +1,6 @@
 /** Defines the messages of the fixtures that are in transit to a Raft group that has no quorum. */
 import assert from "node:assert/strict";
-import type { JobClient } from "@kqueuey/client";
+import type { ClusterClient } from "@kqueuey/client";
 import { drain, takeOne, textsOf } from "./feature.ts";
 
 /** The queue for which the messages are in transit. */
@@ -9,14 +9,14 @@ export const TARGET_QUEUE = "target";
 const TOPICS = ["a", "b", "c", "d", "e"];
 
 /** Creates the target queue and subscribes it to the topics. */
-export async function createTarget(client: Required<JobClient>): Promise<void> {
+export async function createTarget(client: ClusterClient): Promise<void> {
   await client.createQueue(TARGET_QUEUE);
   for (const topic of TOPICS) await client.topic(topic).subscribe(TARGET_QUEUE);
 }
 
 /** Sends follow-up messages from `source` to the target, directly and through each topic. Returns their bodies. */
 export async function sendFollowUps(
-  client: JobClient,
+  client: ClusterClient,
   source: string,
   body: string,
 ): Promise<string[]> {
@@ -29,7 +29,10 @@ export async function sendFollowUps(
 }
 
 /** Throws unless each of the messages arrives exactly once. */
-export async function checkArrivals(client: JobClient, bodies: readonly string[]): Promise<void> {
+export async function checkArrivals(
+  client: ClusterClient,
+  bodies: readonly string[],
+): Promise<void> {
   const received = await drain(client.queue(TARGET_QUEUE), bodies.length);
   assert.deepEqual(textsOf(received).toSorted(), bodies.toSorted());
 }

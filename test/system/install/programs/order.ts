@@ -1,7 +1,8 @@
 /** A user's TypeScript program. Old and new compilers type-check it, and tsx runs it. */
-import { type Client, createClient, type Message } from "@kqueuey/client";
+import { type Client, type ClusterClient, createClient, type Message } from "@kqueuey/client";
 import { startTestCluster } from "@kqueuey/client/testing";
 
+/** This function keeps the deprecated types, so that every compiler checks that the recommended ones fit them. */
 async function workOnOne(client: Client): Promise<Message> {
   await client.ensureQueue("typescript");
   const orders = client.queue("typescript");
@@ -15,7 +16,7 @@ async function workOnOne(client: Client): Promise<Message> {
 
 async function main(): Promise<void> {
   const cluster = await startTestCluster();
-  const client: Client = createClient(cluster);
+  const client: ClusterClient = createClient(cluster);
   const message = await workOnOne(client);
   console.log(message.text, message.attributes["kind"]);
   await client.close();

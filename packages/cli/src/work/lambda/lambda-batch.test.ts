@@ -16,6 +16,7 @@ const MESSAGE: ReceivedMessage = {
   sender: "shop",
   sentAtMs: 0,
   firstReceivedAtMs: 0,
+  attempt: 1,
   receiveCount: 1,
   isLastAttempt: false,
   fencingToken: 1,

@@ -22,7 +22,7 @@ function recordOf(message: TypedMessage, env: Environment): object {
     receiptHandle: message.receiptHandle,
     body: text,
     attributes: {
-      ApproximateReceiveCount: `${message.receiveCount}`,
+      ApproximateReceiveCount: `${message.attempt}`,
       AWSTraceHeader: message.traceHeader,
       SentTimestamp: `${message.sentAtMs}`,
       SequenceNumber: message.sequenceNumber,
