@@ -77,6 +77,7 @@ export const METHOD = {
   listQueueFigures: 42,
   getQueueHistory: 43,
   listMessageGroups: 44,
+  findMessages: 45,
   cancelMessage: 48,
   rescheduleMessage: 49,
   retryMessage: 50,

@@ -108,7 +108,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 18,
-    schemas: "b868a0f8f41a1393",
+    schemas: "2f49664d00792945",
     summary:
       "Request ids for pausing and resuming a queue, postponements in explanations, the search across queues.",
   },

@@ -2,6 +2,7 @@
  * A test harness for couriers: real state machines for three data groups, whose logs, leaders and network the test
  * controls. A message is identified by the size of its body.
  */
+import { crc32 } from "node:zlib";
 import {
   clusterTime,
   type GroupId,
@@ -131,6 +132,7 @@ export class TestGroup extends Log {
       bodyStatuses: () => statusOf,
       failed: () => undefined,
       node: {
+        crc32,
         readResponseBodies: (refs, done) => {
           const read = (ref: BodyRef): Uint8Array =>
             statusOf(ref) === "intact" ? this.recordAt(ref) : LOST_BODY;

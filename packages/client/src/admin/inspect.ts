@@ -1,11 +1,13 @@
-/** The read-only inspection calls: peek at messages, explain a message and list queue statistics. */
+/** The read-only inspection calls: peek at messages, find them, explain a message and list queue statistics. */
 
 import {
   type HistoryCoverage,
+  KQueueyError,
   type PeekedMessage as PeekedMessageMessage,
   RELAXED_LIMITS,
   type QueueStats as StatsMessage,
 } from "@kqueuey/contract";
+import type { FindOptions, FoundPage } from "../api/find-types.ts";
 import type {
   Explanation,
   ListQueueStatsOptions,
@@ -57,6 +59,14 @@ const QUEUE_STATS: RulesOf<ListQueueStatsOptions> = {
   offset: integerInRange({ min: 0, max: 2 ** 32 - 1 }),
   limit: integerInRange(RELAXED_LIMITS.listLimit),
 };
+const FIND: RulesOf<FindOptions> = {
+  ...CALL_RULES,
+  by: oneOf("id", "key", "group"),
+  queues: QUEUE_STATS.queues,
+  sinceMs: integerInRange({ min: 0, max: Number.MAX_SAFE_INTEGER }),
+  untilMs: integerInRange({ min: 1, max: Number.MAX_SAFE_INTEGER }),
+  cursor: isString,
+};
 const HISTORY: RulesOf<QueueHistoryOptions> = { ...CALL_RULES, queue: isString };
 
 /** Implements the client's inspection calls, none of which leases a message. */
@@ -92,6 +102,32 @@ export class Inspector {
       nextAfter: nextAfter === undefined ? undefined : Number(nextAfter),
       queue: response.queue,
       ...coverageOf(response.history),
+    };
+  }
+
+  async findMessages(text: string, given: FindOptions): Promise<FoundPage> {
+    const options = checkOptions("findMessages", given, FIND);
+    if (typeof text !== "string" || text === "")
+      throw new KQueueyError(
+        "INVALID_ARGUMENT",
+        'the text to find must be a non-empty string, such as "4711"',
+      );
+    const { by = "", sinceMs = 0, untilMs = 0, cursor = "" } = options;
+    const queues = (options.queues ?? []).map(checkQueueName);
+    const response = await this.#admin.exchange(
+      "findMessages",
+      { text, by, queues, sinceMs: BigInt(sinceMs), untilMs: BigInt(untilMs), cursor },
+      options,
+      { requirement: requires("findMessages", "the search across queues") },
+    );
+    return {
+      matches: response.matches.flatMap(({ queue, state, holder, message }) =>
+        message === undefined ? [] : { queue, state, holder, message: peekedOf(message) },
+      ),
+      gaps: response.gaps.map(({ $typeName, $unknown, ...gap }) => gap),
+      examined: response.examined,
+      queuesSearched: response.queuesSearched,
+      cursor: response.cursor || undefined,
     };
   }
 
@@ -213,6 +249,7 @@ function peekedOf(message: PeekedMessageMessage): PeekedMessage {
     isLost,
     lastError: lastFailure,
     lastFailure,
+    ...(message.publishId !== undefined && { publishId: message.publishId }),
     ...(message.job === undefined ? {} : { job: jobDetailsOf(message.job) }),
     ...(finished && {
       finished: {

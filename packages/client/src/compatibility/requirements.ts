@@ -21,6 +21,7 @@ const FIRST_PROTOCOL_VERSIONS = {
   postpone: 17,
   redriveBySource: 17,
   topics: 17,
+  findMessages: 18,
 } as const;
 
 /** The first protocol version whose nodes show that they are alive while a large request arrives. */

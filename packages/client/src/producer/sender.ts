@@ -137,13 +137,14 @@ export class Sender {
     const ids: (Sent | undefined)[] = [];
     const failures: SendFailure[] = [];
     let stored = 0;
-    const counts = { duplicates: 0, replaced: 0 };
+    const counts = { duplicates: 0, replaced: 0, unmatched: 0 };
     const send = async (messages: readonly OutgoingMessage[], first: number): Promise<void> => {
       if (wantIds) for (const _ of messages) ids.push(undefined);
       try {
         const response = await this.#call(messages, !wantIds, options);
         counts.duplicates += response.duplicates ?? 0;
         counts.replaced += response.replaced ?? 0;
+        counts.unmatched += response.unmatched ?? 0;
         stored += messages.length;
         for (const result of response.results) {
           const index = first + result.index;
@@ -203,13 +204,13 @@ export class Sender {
       messages.length === 0 || messages.length < errors.length
         ? { results: failWholeBatch(errors) }
         : await this.#call(messages, options.ids !== true, options);
-    const { results, duplicates = 0, replaced = 0 } = response;
+    const { results, duplicates = 0, replaced = 0, unmatched = 0 } = response;
     const failures = results.flatMap((each) =>
       each.ok ? [] : { index: each.index, error: each.error },
     );
     const counts = {
       sent: errors.length - failures.length,
-      ...unlessZero({ duplicates, replaced }),
+      ...unlessZero({ duplicates, replaced, unmatched }),
     };
     const cause = failures.find(({ error }) => error.code !== "CANCELLED");
     if (cause !== undefined && options.failures !== "return")
@@ -418,15 +419,22 @@ function sequentially(send: ChunkedSenderDeps["send"]): ChunkedSenderDeps["send"
   };
 }
 
-function sentOf({ messageId, sequence, duplicate, replaced }: Sent): Sent {
+function sentOf(result: Extract<HotSendResponse["results"][number], { ok: true }>): Sent {
+  const { messageId, sequence, duplicate, replaced, matched } = result;
+  if (matched !== undefined)
+    return { messageId, sequence, matched, ...(duplicate && { duplicate }) };
   if (replaced === true) return { messageId, sequence, replaced };
   return duplicate === true ? { messageId, sequence, duplicate } : { messageId, sequence };
 }
 
-type BatchCounts = Pick<SendBatchResult, "duplicates" | "replaced">;
+type BatchCounts = Pick<SendBatchResult, "duplicates" | "replaced" | "unmatched">;
 
-function unlessZero({ duplicates, replaced }: Required<BatchCounts>): BatchCounts {
-  return { ...(duplicates > 0 && { duplicates }), ...(replaced > 0 && { replaced }) };
+function unlessZero({ duplicates, replaced, unmatched }: Required<BatchCounts>): BatchCounts {
+  return {
+    ...(duplicates > 0 && { duplicates }),
+    ...(replaced > 0 && { replaced }),
+    ...(unmatched > 0 && { unmatched }),
+  };
 }
 
 /** Adds the progress so far to the error that ended `sendBatch`, so that the caller can resume from there. */

@@ -35,6 +35,7 @@ const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> 
   listQueueFigures: { mutates: false },
   getQueueHistory: { mutates: false },
   listMessageGroups: { mutates: false },
+  findMessages: { mutates: false },
   cancelMessage: { mutates: true },
   rescheduleMessage: { mutates: true },
   retryMessage: { mutates: true },

@@ -56,6 +56,7 @@ export type HotSendResult =
       readonly sequence: number;
       readonly duplicate?: true;
       readonly replaced?: true;
+      readonly matched?: number | undefined;
       readonly warning?: string;
     }
   | { readonly ok: false; readonly error: KQueueyError };
@@ -68,6 +69,7 @@ export interface SendSummary {
   /** Absent if there were none. */
   readonly duplicates?: number;
   readonly replaced?: number;
+  readonly unmatched?: number;
   readonly warning?: string;
 }
 
@@ -212,24 +214,32 @@ export function encodePackedSendResponse(
   writer.bytesField(3, sent.messageIds);
 }
 
-/** Counts the duplicates and slot replacements among the results, and picks the first warning. */
+/** Counts the duplicates, slot replacements and unmatched publishes among the results, and picks the first warning. */
 export function summarizeSend(results: readonly HotSendResult[]): SendSummary {
   let duplicates = 0;
   let replaced = 0;
+  let unmatched = 0;
   let warning: string | undefined;
   for (const result of results) {
     if (!result.ok) continue;
     if (result.duplicate === true) duplicates += 1;
     if (result.replaced === true) replaced += 1;
+    if (result.matched === 0) unmatched += 1;
     warning ??= result.warning;
   }
-  return summaryOf(duplicates, replaced, warning);
+  return summaryOf(duplicates, replaced, unmatched, warning);
 }
 
-function summaryOf(duplicates: number, replaced: number, warning: string | undefined): SendSummary {
+function summaryOf(
+  duplicates: number,
+  replaced: number,
+  unmatched: number,
+  warning: string | undefined,
+): SendSummary {
   return {
     ...(duplicates === 0 ? {} : { duplicates }),
     ...(replaced === 0 ? {} : { replaced }),
+    ...(unmatched === 0 ? {} : { unmatched }),
     ...(warning === undefined ? {} : { warning }),
   };
 }
@@ -250,15 +260,17 @@ export function encodeSendResponse(
       writer.uintField(3, result.sequence);
       writer.boolFieldUnlessFalse(5, result.duplicate === true);
       writer.boolFieldUnlessFalse(6, result.replaced === true);
+      if (result.matched !== undefined) writer.uintField(7, result.matched);
     } else {
       writer.bytesField(4, encodeErrorPayload(result.error));
     }
     writer.end(mark);
   }
-  const { duplicates = 0, replaced = 0, warning } = summarizeSend(results);
+  const { duplicates = 0, replaced = 0, unmatched = 0, warning } = summarizeSend(results);
   writer.uintFieldUnlessZero(4, duplicates);
   if (warning !== undefined) writer.textField(5, warning);
   writer.uintFieldUnlessZero(6, replaced);
+  writer.uintFieldUnlessZero(7, unmatched);
 }
 
 /** Reads the results of a SendResponse from `start` on. Throws MALFORMED_REQUEST. */
@@ -274,6 +286,7 @@ export function decodeFullSendResponse(bytes: Uint8Array, start = 0): HotSendRes
   let messageIds = EMPTY;
   let duplicates = 0;
   let replaced = 0;
+  let unmatched = 0;
   let warning: string | undefined;
   while (reader.next()) {
     if (reader.field === 1) results.push(decodeSendResult(reader));
@@ -282,9 +295,10 @@ export function decodeFullSendResponse(bytes: Uint8Array, start = 0): HotSendRes
     else if (reader.field === 4) duplicates = reader.uint32();
     else if (reader.field === 5) warning = reader.text();
     else if (reader.field === 6) replaced = reader.uint32();
+    else if (reader.field === 7) unmatched = reader.uint32();
     else reader.skip();
   }
-  const response = { results, ...summaryOf(duplicates, replaced, warning) };
+  const response = { results, ...summaryOf(duplicates, replaced, unmatched, warning) };
   if (firstSequence === undefined) return response;
   for (let index = 0; index * MESSAGE_ID_BYTES < messageIds.length; index++) {
     const messageId = uuidText(messageIds, index * MESSAGE_ID_BYTES);
@@ -363,6 +377,7 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
   let error: KQueueyError | undefined;
   let duplicate = false;
   let replaced = false;
+  let matched: number | undefined;
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -383,6 +398,9 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
       case 6:
         replaced = reader.bool();
         break;
+      case 7:
+        matched = reader.uint32();
+        break;
       default:
         reader.skip();
     }
@@ -392,6 +410,8 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
   if (messageId === undefined || sequence === undefined) {
     throw malformed("a send result has neither an id and a sequence nor an error");
   }
+  if (matched !== undefined)
+    return { ok: true, index, messageId, sequence, matched, ...(duplicate && { duplicate }) };
   if (duplicate) return { ok: true, index, messageId, sequence, duplicate };
   if (replaced) return { ok: true, index, messageId, sequence, replaced };
   return { ok: true, index, messageId, sequence };

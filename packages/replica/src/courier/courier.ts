@@ -6,7 +6,7 @@
  * has begun, so a new leader continues from the replicated state alone.
  */
 
-import { ByteWriter, type GroupId, type MonotonicMs, monotonic } from "@kqueuey/base";
+import { ByteWriter, type Crc32, type GroupId, type MonotonicMs, monotonic } from "@kqueuey/base";
 import type {
   Lane,
   LaneRange,
@@ -64,6 +64,7 @@ const DELIVERY_BYTES_MAX = 3 * SHIPMENT_BYTES_MAX;
 
 /** What the courier needs from its node. */
 export interface CourierNode extends LaneTargetsDeps {
+  readonly crc32: Crc32;
   readonly readResponseBodies: BudgetedRead;
   released(records: readonly Uint8Array[]): void;
   later(task: () => void): void;
@@ -353,7 +354,7 @@ export class Courier implements LeaderTask {
     const send = (records: readonly Uint8Array[]): void => {
       // Encode at once, because the records share memory with the log.
       const command = encodeDelivery(
-        { group: this.#deps.group, number },
+        { group: this.#deps.group, number, crc32: node.crc32 },
         shipment,
         (message) => records[positionOf(message)],
         followUps?.prepareDelivery(),

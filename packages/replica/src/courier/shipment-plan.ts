@@ -3,7 +3,7 @@
  * is lost, together with the later messages of its FIFO message group, which must not overtake it.
  */
 
-import { ByteWriter, type GroupId } from "@kqueuey/base";
+import { ByteWriter, type Crc32, type GroupId } from "@kqueuey/base";
 import type { Lane, OutboxMessage, TransferView } from "@kqueuey/queue";
 import { encodeDeliver, isKeyedFollowUp, SHIPMENT_MESSAGES_MAX } from "@kqueuey/queue";
 import { LOST_BODY } from "@kqueuey/storage";
@@ -116,7 +116,7 @@ export function planKeyedSends(
 
 /** Encodes the `deliver` for a shipment. An undefined message is omitted. */
 export function encodeDelivery(
-  from: { readonly group: GroupId; readonly number: number },
+  { crc32, ...from }: { readonly group: GroupId; readonly number: number; readonly crc32: Crc32 },
   shipment: readonly (OutboxMessage | undefined)[],
   recordOf: (message: OutboxMessage) => Uint8Array | undefined,
   prepare: PrepareMessage = ({ envelope }, record) => ({ envelope, record }),
@@ -129,7 +129,7 @@ export function encodeDelivery(
     return prepare(message, record);
   });
   const writer = new ByteWriter();
-  encodeDeliver(writer, { messages, ...from });
+  encodeDeliver(writer, { messages, ...from }, crc32);
   return writer.take();
 }
 

@@ -109,7 +109,7 @@ export class TopicFollowUps {
       const decoded = readBodyRecord(record);
       copies += subscriptions.length;
       if (isDeleted || decoded === undefined || copies > PUBLISH_COPIES_MAX) return undefined;
-      const named = matches.every(({ isRaw }) => isRaw) ? decoded : withId(decoded, message);
+      const named = withId(decoded, message);
       const published = withOptions(named, message);
       const bytes = published === decoded ? record : encodeRecord(published, crc32);
       return { envelope, record: bytes, publish: { version, matches } };
@@ -202,7 +202,7 @@ export class TopicFollowUps {
   }
 }
 
-/** An envelope must show the id that the acknowledgement has returned, which was assigned after the record was made. */
+/** The copies must show the id that the acknowledgement has returned, which was assigned after the record was made. */
 function withId(record: BodyRecord, { envelope }: OutboxMessage): BodyRecord {
   if (record.topic === undefined) return record;
   const followUp = { queue: envelope.originQueue, sequence: envelope.originSequence };

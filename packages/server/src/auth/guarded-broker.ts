@@ -109,6 +109,7 @@ function guardClusterCalls(
   };
   return {
     ...guardTopicLists(broker, authorizer, charged),
+    findMessages: findInReadableQueues(broker, authorizer, charged),
     listQueues: async (context, options) => {
       const sees = await admit(context, "listQueues");
       if (sees === undefined) return broker.listQueues(context, options);
@@ -149,6 +150,27 @@ function guardClusterCalls(
       const lastBackup = authorizer.hasClusterWideRight(context) ? status.lastBackup : undefined;
       return { ...status, pausedQueues, lastBackup };
     },
+  };
+}
+
+/** A search takes seconds, so it checks the caller's current rights before each read. */
+function findInReadableQueues(
+  broker: Broker,
+  authorizer: Authorizer,
+  charged: ChargedRequests,
+): Broker["findMessages"] {
+  return async (context, query) => {
+    await admitList(authorizer, charged, context, "findMessages");
+    for (const queue of query.queues) {
+      const rejection = authorizer.authorize(context, "peekMessages", queue);
+      if (rejection === undefined) continue;
+      authorizer.recordAudit(context, "findMessages", queue, rejection);
+      throw rejection;
+    }
+    return broker.findMessages(context, query, (queue) => {
+      const principal = context.currentPrincipal?.() ?? context.principal;
+      return authorizer.authorize({ ...context, principal }, "peekMessages", queue) === undefined;
+    });
   };
 }
 

@@ -16,6 +16,7 @@ import { MetadataReader } from "@kqueuey/contract";
 import type { NodeInfo } from "../host/node-info.ts";
 import type { DescribedJobAttributes } from "./attributes/stored-attributes.ts";
 import type { CallContext } from "./call-context.ts";
+import type { FindApi } from "./find-api.ts";
 import type { InspectApi, SamplesApi } from "./inspect-api.ts";
 import type { JobApi } from "./job-api.ts";
 import type { JobCounts, Pacing } from "./job-types.ts";
@@ -376,7 +377,7 @@ export interface ClusterStatus {
 }
 
 /** The queue, message and cluster operations that the APIs call. */
-export interface Broker extends InspectApi, JobApi, PublishApi, SamplesApi, TopicApi {
+export interface Broker extends FindApi, InspectApi, JobApi, PublishApi, SamplesApi, TopicApi {
   createQueue(
     context: CallContext,
     name: string,

@@ -7,6 +7,7 @@ import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 import type { Broker } from "./broker.ts";
 import { QueueCalls } from "./calls/queue-calls.ts";
 import { Completions } from "./follow-ups/completions.ts";
+import { ClusterSearch, type ClusterSearchDeps } from "./inspect/cluster-search.ts";
 import { Inspector } from "./inspect/inspector.ts";
 import { MessageGroups } from "./inspect/message-groups.ts";
 import { getQueueHistory } from "./inspect/queue-samples.ts";
@@ -36,6 +37,7 @@ export interface EngineBrokerDeps
   extends SenderDeps,
     ReceiverDeps,
     PublisherDeps,
+    Pick<ClusterSearchDeps, "hasSimulatedTime">,
     Pick<TopicDeps, "acceptsCopies"> {
   readonly clusterId: string;
   /** The replicated settings, which record the paused queues. */
@@ -50,12 +52,13 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     pauses,
     groupsForNewQueue: () => groupsForNewQueue(engine, deps.after),
   });
-  return withCurrentMetadata(engine, {
+  const broker: Broker = withCurrentMetadata(engine, {
     ...messageOperations(calls, deps),
     ...operationsOf(new QueueOperations({ engine, settings: deps.settings, admin, pauses })),
     ...operationsOf(new MoveTasks(calls)),
     ...operationsOf(new MessageGroups(calls, deps)),
     ...operationsOf(new Inspector(calls, pauses, deps)),
+    ...operationsOf(new ClusterSearch(calls, () => broker, deps)),
     ...operationsOf(new MessageChanges(calls)),
     ...operationsOf(new Completions(calls, deps)),
     ...operationsOf(new Schedules(calls, deps)),
@@ -65,6 +68,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     getQueueHistory: (...args) => getQueueHistory(engine, deps, ...args),
     clusterStatus: async () => readClusterStatus(engine, deps, pauses.names),
   });
+  return broker;
 }
 
 /** Lets the local replica of group 0 catch up before each operation that reports pauses or names from it. */

@@ -46,6 +46,8 @@ export type SendResult =
       readonly duplicate?: true;
       /** Set if the message has replaced the waiting message of its slot. */
       readonly replaced?: true;
+      /** For a publish, the number of subscriptions that matched the message in this attempt of the call. */
+      readonly matched?: number | undefined;
       /** Set if the message was stored but may expire before a consumer can process it. */
       readonly warning?: string;
     }

@@ -121,6 +121,8 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
   /** Group ids are part of the messages, and often name customers. */
   listMessageGroups: { on: "queue", needs: "receive", actions: ["ReceiveMessage"], metric: "look" },
   explainMessage: { on: "queue", needs: "see", actions: METADATA_ACTIONS, metric: "look" },
+  /** It searches only the queues at which the key may peek. */
+  findMessages: { on: "cluster", needs: "key", actions: [], metric: "look" },
   /** The result, including its totals, omits the queues that the key may not see. */
   listQueueStats: { on: "cluster", needs: "key", actions: [], metric: "look" },
   /** The history of the totals needs only a key, and is empty if any queue is hidden from that key. */

@@ -381,6 +381,7 @@ export class MemoryCluster {
         monotonicMs: () => this.#monotonicMs(),
         wallMs: () => this.#wallMs(),
         after: (delayMs, run) => this.time.after(delayMs, run),
+        hasSimulatedTime: true,
       },
       wake: () => this.#wake(),
       send: (to, channel, chunks) => {

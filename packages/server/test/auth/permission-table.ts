@@ -84,6 +84,7 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   listMessageGroups: ["listMessageGroups", { queue }],
   peekMessages: ["peekMessages", { queue }],
   explainMessage: ["explainMessage", { queue, messageId: "x" }],
+  findMessages: ["findMessages", { text: "x" }],
   listQueueFigures: ["listQueueStats", {}],
   getQueueHistory: ["getQueueHistory", { queue }],
   cancelMessage: ["cancelMessage", { queue, messageId: "x" }, "send or receive"],

@@ -26,7 +26,7 @@ test("publish stores a file or an argument in each matching queue", async () => 
   expect(
     (await run("publish", "orders", "--file", "body.bin", "--attribute", "a=1", "--group", "g"))
       .out,
-  ).toMatch(/^published \S+\n$/);
+  ).toMatch(/^published \S+ to 1 subscription\n$/);
   const { out } = await run("publish", "orders", '{"country":"DE","paid":true}', "--json");
   expect(JSON.parse(out)).toMatchObject({ messageId: expect.any(String) });
   expect(await depths()).toEqual([2, 1, 0]);

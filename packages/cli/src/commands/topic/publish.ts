@@ -1,4 +1,5 @@
 /** `kqueuey publish`: publishes an argument, a file or the lines of standard input to a topic. */
+import type { Sent } from "@kqueuey/client";
 import type { Command } from "commander";
 import { collectPair, parseDuration } from "../../args/values.ts";
 import {
@@ -77,7 +78,14 @@ async function publish(
       });
     }
     const sent = await topic.publish(input.message, { signal });
-    const text = `${sent.duplicate === true ? "dropped as a duplicate of" : "published"} ${sent.messageId}\n`;
-    print(context, options, { json: sent, text });
+    print(context, options, { json: sent, text: `${describeOutcome(sent)}\n` });
   });
+}
+
+function describeOutcome({ messageId, duplicate, matched }: Sent): string {
+  if (duplicate === true) return `dropped as a duplicate of ${messageId}`;
+  if (matched === undefined) return `published ${messageId}`;
+  if (matched === 0)
+    return `published ${messageId} to no queue, because no subscription matched: --dry-run shows why`;
+  return `published ${messageId} to ${matched} ${matched === 1 ? "subscription" : "subscriptions"}`;
 }

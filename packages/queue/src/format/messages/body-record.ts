@@ -13,7 +13,7 @@
  *     the body, up to the end of the record
  *
  *     topic: u16 length of the rest · varint size of the envelope · text topic ARN · text subject · text base URL
- *            [u48 queue · u48 sequence of a follow-up message]
+ *            [u48 queue · u48 sequence, from which the id of the publish is derived]
  *     copy options: options, as in message-options.ts · u48 age
  */
 import type { Crc32, WallTimeMs } from "@kqueuey/base";
@@ -32,6 +32,9 @@ const GROUP = 2;
 const DEDUPLICATION = 4;
 const TOPIC = 8;
 const COPY_OPTIONS = 16;
+const PUBLISH_ID_BYTES = 12;
+/** The topic fields of a message without envelopes: a size of 0 and three empty texts. */
+const EMPTY_TOPIC: Uint8Array = new Uint8Array(4);
 /** The position of the flags in a record. */
 export const FLAGS_OFFSET: number = BODY_RECORD_PREFIX_BYTES + 6 + 16;
 /** The digest of a record whose sender has not computed one. */
@@ -52,7 +55,10 @@ export interface TopicFields {
   readonly baseUrl: string;
   /** The size of the rendered envelope, or 0 if no copy has one. */
   readonly envelopeBytes: number;
-  /** A follow-up message keeps the id that it had in the outbox of its source queue. */
+  /**
+   * The id of the publish. A follow-up message keeps the id that it had in the outbox of its source queue. Any other
+   * message gets this field when its copies leave the topic.
+   */
   readonly followUp?: { readonly queue: number; readonly sequence: number };
 }
 
@@ -73,7 +79,7 @@ export interface BodyRecord {
   readonly groupId?: string | undefined;
   /** Supplied by the sender, or derived from the body by the API layer. */
   readonly deduplicationId?: string | undefined;
-  /** Set for a published message, unless its topic is a standard topic and all its copies are known to be raw. */
+  /** Set for a copy. In a standard topic, a published message lacks it if all its copies are known to be raw. */
   readonly topic?: TopicFields | undefined;
   readonly copyOptions?: CopyOptions | undefined;
   /** At most 64. */
@@ -312,6 +318,42 @@ export function withCopyOptions(
 ): BodyRecord {
   if ((delayMs ?? priority ?? ttlMs) === undefined) return record;
   return { copyOptions: { delayMs, priority, ttlMs, ageMs }, ...record };
+}
+
+/** Appends a verified record with the id of its publish, unless it already has one. The record is not decoded. */
+export function appendWithPublishId(
+  writer: ByteWriter,
+  record: Uint8Array,
+  id: NonNullable<TopicFields["followUp"]>,
+  crc32: Crc32,
+): void {
+  const reader = new ByteReader(record, FLAGS_OFFSET);
+  const flags = reader.u8();
+  reader.skip(reader.varint());
+  const senderEnd = reader.position;
+  const topic = (flags & TOPIC) === 0 ? EMPTY_TOPIC : reader.raw(reader.u16());
+  if (!reader.ok || (topic !== EMPTY_TOPIC && hasPublishId(topic))) {
+    writer.raw(record);
+    return;
+  }
+  const start = writer.length;
+  for (let at = 0; at < senderEnd; at++)
+    writer.u8(at === FLAGS_OFFSET ? flags | TOPIC : (record[at] ?? 0));
+  writer.u16(topic.length + PUBLISH_ID_BYTES);
+  writer.raw(topic);
+  writer.u48(id.queue);
+  writer.u48(id.sequence);
+  writer.raw(reader.raw(reader.remaining));
+  const rest = start + BODY_RECORD_PREFIX_BYTES;
+  writer.setU32(start, writer.length - rest);
+  writer.setU32(start + 4, crc32(writer.view(rest)));
+}
+
+function hasPublishId(topic: Uint8Array): boolean {
+  const reader = new ByteReader(topic);
+  reader.varint();
+  for (let texts = 0; texts < 3; texts++) reader.skip(reader.varint());
+  return reader.remaining > 0;
 }
 
 function writeCopyOptions(writer: ByteWriter, options: CopyOptions): void {

@@ -13,13 +13,13 @@
  * lane share one text. Failures need feature level 7.
  */
 
-import { type ByteReader, type ByteWriter, encodeUtf8 } from "@kqueuey/base";
+import { type ByteReader, type ByteWriter, type Crc32, encodeUtf8 } from "@kqueuey/base";
 import type { Notification } from "../envelopes/notification.ts";
 import { ID_END } from "../ids.ts";
 import type { Key } from "../keys.ts";
 import { KEY_WORDS } from "../keys.ts";
 import { FAILURE_BYTES_MAX } from "../limits.ts";
-import { walkBodyRecord } from "../messages/body-record.ts";
+import { appendWithPublishId, walkBodyRecord } from "../messages/body-record.ts";
 import type { UndeliverableCause } from "../topics/undeliverable-cause.ts";
 
 const FIFO = 1;
@@ -144,6 +144,7 @@ export class CopyRow {
 export function writeCopyTable(
   writer: ByteWriter,
   messages: readonly (MessageToWrite | undefined)[],
+  crc32?: Crc32,
 ): void {
   const { distinct, indexes } = findDistinct(messages);
   if (distinct.length === 0) return;
@@ -154,7 +155,9 @@ export function writeCopyTable(
     writer.u48(publishSequenceOf(envelope));
     writer.u48(envelope.ageMs);
     for (const word of envelope.groupKey ?? []) writer.u32(word);
-    writer.raw(record);
+    const id = { queue: envelope.originQueue, sequence: publishSequenceOf(envelope) };
+    if (crc32 === undefined) writer.raw(record);
+    else appendWithPublishId(writer, record, id, crc32);
   }
   writer.u16(indexes.length);
   for (let position = 0, row = 0; position < messages.length; position++) {

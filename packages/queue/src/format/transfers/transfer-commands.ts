@@ -17,7 +17,7 @@
  * A copy of a published message has the flags 0, and a row in the table of copy-table.ts.
  */
 
-import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
+import type { ByteReader, ByteWriter, Crc32, GroupId } from "@kqueuey/base";
 import { encodeUtf8, groupId } from "@kqueuey/base";
 import { COMMAND, COMMAND_HEADER_BYTES, REQUEST_NONE } from "../commands/command.ts";
 import { readNotification, writeNotification } from "../envelopes/notification.ts";
@@ -183,8 +183,8 @@ export function encodeShip(writer: ByteWriter, command: ShipCommand): void {
   });
 }
 
-/** Appends a `deliver`. */
-export function encodeDeliver(writer: ByteWriter, command: DeliverCommand): void {
+/** Appends a `deliver`. With `crc32`, it adds the id of each publish to the body record of its copies. */
+export function encodeDeliver(writer: ByteWriter, command: DeliverCommand, crc32?: Crc32): void {
   encode(writer, COMMAND.deliver, () => {
     writeShipmentId(writer, command);
     writer.u16(command.messages.length);
@@ -192,7 +192,7 @@ export function encodeDeliver(writer: ByteWriter, command: DeliverCommand): void
       if (message === undefined || message.envelope.copy !== undefined) writer.u8(0);
       else writeMessage(writer, message);
     }
-    writeCopyTable(writer, command.messages);
+    writeCopyTable(writer, command.messages, crc32);
   });
 }
 

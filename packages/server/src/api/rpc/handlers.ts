@@ -4,6 +4,7 @@ import { RPC, type SchemaMethod } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
 import { ADMINISTRATION_HANDLERS } from "./administration.ts";
 import type { Caller } from "./caller.ts";
+import { FIND_HANDLERS } from "./find.ts";
 import type { Handlers } from "./handler-types.ts";
 import { INSPECTION_HANDLERS } from "./inspection.ts";
 import { JOB_HANDLERS } from "./job-control.ts";
@@ -19,6 +20,7 @@ export type UntypedHandler = (
 /** The handler of each method. */
 export const HANDLERS: Handlers<SchemaMethod> = {
   ...ADMINISTRATION_HANDLERS,
+  ...FIND_HANDLERS,
   ...INSPECTION_HANDLERS,
   ...JOB_HANDLERS,
   ...TOPIC_HANDLERS,

@@ -141,13 +141,14 @@ export function toSendResults(
   for (const [index, result] of results.entries()) {
     if (!result.ok) messages.push({ index, error: errorToDetail(result.error) });
     else if (!omitSuccesses) {
-      const { messageId, sequence, duplicate, replaced } = result;
+      const { messageId, sequence, duplicate, replaced, matched } = result;
       messages.push({
         index,
         messageId,
         sequence: BigInt(sequence),
         ...(duplicate && { duplicate }),
         ...(replaced && { replaced }),
+        ...(matched !== undefined && { matched }),
       });
     }
   }

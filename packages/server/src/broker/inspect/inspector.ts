@@ -5,8 +5,8 @@
 
 import type { GroupId, MonotonicMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type { JobView, PeekOrder } from "@kqueuey/queue";
-import { messageId, readBodyRecord } from "@kqueuey/queue";
+import type { JobView, PeekOrder, QueueId } from "@kqueuey/queue";
+import { queueId as asQueueId, messageId, readBodyRecord, sequence } from "@kqueuey/queue";
 import { type InspectedMessage, METADATA_GROUP, QUEUE_STATS_SORTS } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
 import { ignoreNotFound } from "../calls/engine-call.ts";
@@ -52,6 +52,9 @@ const NO_BYTES: Uint8Array = new Uint8Array(0);
 const STATS_NAMES_MAX = 65_535;
 /** No queue name is this long. Longer texts are cut to fit the peer protocol, and still match nothing. */
 const UNMATCHABLE_LENGTH = 128;
+
+/** The names of the queues that the dead letters of one page come from. Each lookup is a request to a leader. */
+type SourceNames = Map<QueueId, Promise<string | undefined>>;
 
 /** The clocks that `Inspector` reads. */
 export interface InspectorDeps {
@@ -108,8 +111,11 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
         order: ORDERS[state],
         limit: query.limit,
       });
+      const sources: SourceNames = new Map();
       const messages = await Promise.all(
-        found.map(({ holder, message }) => this.#toPeekedMessage(context, holder, message)),
+        found.map(({ holder, message }) =>
+          this.#toPeekedMessage(context, holder, message, sources),
+        ),
       );
       return { messages, nextAfter, queue: from };
     });
@@ -142,6 +148,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       const isReadable = mayRead(deadLetterQueue ?? queue);
       const explanation = buildExplanation({
         ...why,
+        queue,
         message: isReadable
           ? message
           : message && { ...message, lastFailure: undefined, groupId: undefined, job: undefined },
@@ -219,7 +226,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       const { deadLetter } = await directory.attributesAtLeader(queue, location, context.signal);
       const name = deadLetter && (await directory.nameAtLeader(deadLetter, context.signal));
       if (name !== undefined) return name;
-      const text = `queue ${queue} has no dead-letter queue: failed messages are redelivered until their retention period expires`;
+      const text = `queue ${queue} has no dead-letter queue: failed messages are redelivered until their retention period expires; set attempts to keep them as dead letters`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     });
   }
@@ -228,10 +235,15 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     context: CallContext,
     { group }: QueueLocation,
     { view, record, bodyLength }: InspectedMessage,
+    sources: SourceNames = new Map(),
   ): Promise<PeekedMessage> {
     const read = record === undefined ? undefined : readBodyRecord(record);
     const { directory } = this.#calls;
     const source = view.sourceQueue;
+    if (source !== undefined && !sources.has(source))
+      sources.set(source, directory.nameAtLeader({ group, queueId: source }, context.signal));
+    const publish = read?.topic?.followUp;
+    const { bytes: secret } = this.#calls.secret.get();
     return {
       ...this.#summarize(group, view),
       sequence: view.sequence,
@@ -245,8 +257,8 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       receiveCount: view.receiveCount,
       groupId: read?.groupId,
       deduplicationId: read?.deduplicationId,
-      deadLetterSource:
-        source && (await directory.nameAtLeader({ group, queueId: source }, context.signal)),
+      deadLetterSource: source && (await sources.get(source)),
+      publishId: publish && messageId(secret, asQueueId(publish.queue), sequence(publish.sequence)),
       isLost: read === undefined,
       lastFailure: view.failure === "" ? undefined : view.failure,
       ...(view.job !== undefined && { job: this.#jobDetails(group, view.job) }),

@@ -32,7 +32,8 @@ export async function findIdOfKey(
   );
 }
 
-async function findRemembered(
+/** Returns the message that a standard queue remembers for a key, even if it has left the queue. */
+export async function findRemembered(
   calls: QueueCalls,
   { context, queue, location }: QueueCall,
   key: string,

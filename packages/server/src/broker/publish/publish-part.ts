@@ -46,6 +46,8 @@ export interface Batch {
   readonly sender: string;
   readonly address: TopicAddress;
   readonly signal: CallSignal;
+  /** Receives the number of matching subscriptions of each message whenever a part is encoded. */
+  readonly matchCounts: Map<PublishedMessage, number>;
 }
 
 /** The checksum and the clocks that a part needs. */
@@ -72,6 +74,7 @@ export async function encodePart(
   let bytes = 64;
   const messages = matched.map((matches, at) => {
     const message = must(batch.messages[from + at], "a message for each list of matches");
+    batch.matchCounts.set(message, matches.length);
     const hasEnvelope = matches.some(({ isRaw }) => !isRaw);
     let record = recordOf(message, sentAtMs, batch.sender);
     if (message.delayMs !== undefined || message.job !== undefined)

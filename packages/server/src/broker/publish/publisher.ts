@@ -98,6 +98,7 @@ export class Publisher implements PublishApi {
       snsBytes,
       sender: context.principal,
       signal: context.signal,
+      matchCounts: new Map<PublishedMessage, number>(),
     };
     const isKeyed =
       !isFifo && messages.some(({ deduplicationId }) => deduplicationId !== undefined);
@@ -111,7 +112,13 @@ export class Publisher implements PublishApi {
     let next = 0;
     const results = errors.map((error): SendResult => {
       if (error !== undefined) return { ok: false, error };
-      return resultOf(must(published[next++], "a result for each message"), secret, isFifo);
+      const matched = batch.matchCounts.get(must(messages[next], "a valid message"));
+      return resultOf(
+        must(published[next++], "a result for each message"),
+        secret,
+        isFifo,
+        matched,
+      );
     });
     return isFifo || isKeyed ? markRepeats(results) : results;
   }
@@ -215,10 +222,15 @@ function validateSize(messages: readonly PublishedMessage[]): KQueueyError | und
   return problem === undefined ? undefined : new KQueueyError("INVALID_ARGUMENT", problem);
 }
 
-function resultOf(sent: SentMessage, secret: Uint8Array, isFifo: boolean): SendResult {
+function resultOf(
+  sent: SentMessage,
+  secret: Uint8Array,
+  isFifo: boolean,
+  matched: number | undefined,
+): SendResult {
   const { original = sent } = sent;
   const id = messageId(secret, original.queueId, original.sequence);
-  const result = { ok: true, messageId: id, sequence: sent.sequence } as const;
+  const result = { ok: true, messageId: id, sequence: sent.sequence, matched } as const;
   const numbered = isFifo ? { sequenceNumber: sequenceNumberOf(sent.sequence), ...result } : result;
   return sent.isDuplicate ? { duplicate: true, ...numbered } : numbered;
 }

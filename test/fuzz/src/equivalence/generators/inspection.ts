@@ -6,6 +6,7 @@ import { inPromisedOrder, withoutPosition } from "../freedoms.ts";
 import { callText, type Step, shrinkable, step } from "../step.ts";
 import { ROUND_MS } from "../timing.ts";
 import type { Generator, Target } from "./choices.ts";
+import { FIND_MESSAGES } from "./find.ts";
 import { readHistory } from "./history.ts";
 import { LIST_MESSAGE_GROUPS } from "./message-groups.ts";
 import { isNotEmpty } from "./messages.ts";
@@ -44,6 +45,7 @@ export const INSPECTION_GENERATORS = {
     },
   },
   listMessageGroups: LIST_MESSAGE_GROUPS,
+  findMessages: FIND_MESSAGES,
   explainMessage: {
     weight: 4,
     generate: (choices) => choices.sent().map(explain),

@@ -1,6 +1,7 @@
 /** The generators of topic programs, and the steps with which those programs start and end. */
 import { SNS_ACTIONS } from "../../../../../packages/server/src/api/sns/actions/registry.ts";
 import type { Generator, ProgramKind } from "../generators/choices.ts";
+import { findCopies } from "../generators/find.ts";
 import { DRAIN_ROUNDS } from "../timing.ts";
 import { anyPublications, anyRoute, anySettings, QUEUES, SOURCE, TOPICS } from "./draws.ts";
 import { NATIVE_GENERATORS, SCENARIO_GENERATORS, waitRounds } from "./native-generators.ts";
@@ -38,6 +39,7 @@ export const TOPIC_PROGRAMS: ProgramKind = {
   closingSteps: (choices) => [
     waitRounds(choices.random.chance(1, 6) ? DRAIN_ROUNDS : 1),
     ...TOPICS.map((topic) => publish(topic, anyPublications(choices, topic))),
+    findCopies(),
     ...QUEUES.map(consume),
     ...TOPICS.map(describeTopic),
   ],
