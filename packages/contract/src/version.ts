@@ -108,8 +108,8 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 18,
-    schemas: "2f49664d00792945",
+    schemas: "f5bbe144e6869ccd",
     summary:
-      "Request ids for pausing and resuming a queue, postponements in explanations, the search across queues.",
+      "Request ids for pausing and resuming a queue, postponements in explanations, the search across queues, UpdateKey.",
   },
 ];

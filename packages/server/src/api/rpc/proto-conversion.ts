@@ -52,6 +52,7 @@ import type {
   SendResult,
 } from "../../broker/broker.ts";
 import { unpackBodies } from "../../broker/broker.ts";
+import { awsAttributeNames } from "./aws-attributes.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 const UINT32_MAX = 4_294_967_295;
@@ -301,6 +302,7 @@ export function toDescribeQueueResponse(
     queue: name,
     attributes: toAttributes(description.attributes),
     tags: { ...tags },
+    awsAttributes: awsAttributeNames(description.extra),
     available,
     inFlight,
     delayed,
