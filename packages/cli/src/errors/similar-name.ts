@@ -25,7 +25,7 @@ interface Lookup {
 }
 
 /** A slow cluster must not delay the error for longer than this. */
-const LIST_TIMEOUT_MS = 500;
+const LIST_TIMEOUT_MS = 2_000;
 const OTHER_KIND = { queue: "topic", topic: "queue" } as const;
 const SEND_COMMAND = { queue: "send", topic: "publish" } as const;
 
