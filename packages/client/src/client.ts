@@ -26,6 +26,7 @@ import type {
 } from "./api/attribute-types.ts";
 import type { ClientOptions, ClusterClient } from "./api/client-types.ts";
 import type { JobClient } from "./api/deprecated-types.ts";
+import type { FindOptions, FoundPage } from "./api/find-types.ts";
 import type {
   Explanation,
   ListQueueStatsOptions,
@@ -336,6 +337,10 @@ class PooledClient implements ClusterClient {
 
   explainMessage(name: string, messageId: string, options: CallOptions = {}): Promise<Explanation> {
     return this.#inspector.explainMessage(name, messageId, options);
+  }
+
+  findMessages(text: string, options: FindOptions = {}): Promise<FoundPage> {
+    return this.#inspector.findMessages(text, options);
   }
 
   listQueueStats(options: ListQueueStatsOptions = {}): Promise<QueueStatsPage> {

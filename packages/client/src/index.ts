@@ -67,6 +67,7 @@ export type {
   WorkOptions,
 } from "./api/deprecated-types.ts";
 export type { Filter, FilterCondition } from "./api/filter-types.ts";
+export type { FindOptions, FoundMessage, FoundPage, SearchGap } from "./api/find-types.ts";
 export type {
   Explanation,
   FailedAttempt,

@@ -7,6 +7,7 @@ import type {
   WantedQueueAttributes,
   WithDeadLetterQueue,
 } from "./attribute-types.ts";
+import type { FindOptions, FoundPage } from "./find-types.ts";
 import type {
   Explanation,
   ListQueueStatsOptions,
@@ -179,6 +180,11 @@ export interface ClusterClient extends AsyncDisposable {
   peekMessages(name: string, options?: PeekOptions): Promise<PeekedPage>;
   /** Explains why a message is not being delivered right now. */
   explainMessage(name: string, messageId: string, options?: CallOptions): Promise<Explanation>;
+  /**
+   * Searches the messages, dead letters and history of every queue that the caller may receive from, for an id or a
+   * text. A call stops after about 10,000 messages or 100 matches, and returns what it left out and a cursor.
+   */
+  findMessages(text: string, options?: FindOptions): Promise<FoundPage>;
   /** Returns one sorted page of per-queue message counts and rates. */
   listQueueStats(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
   /**
