@@ -22,12 +22,16 @@ test.each([1, 3])(
     const bench = await open(3, partitions);
     const batch = [keyed("a"), message("b"), keyed("a", "repeat"), keyed("c"), message("d")];
     const first = await bench.publish("t", batch, "call");
-    expect(first.filter(({ duplicate }) => duplicate)).toEqual([asDuplicate(first[0])]);
+    expect(first.filter(({ duplicate }) => duplicate)).toEqual([
+      asDuplicate({ ...first[0], matched: undefined }),
+    ]);
     await bench.create("late");
     await bench.subscribe("t", "late");
-    expect(await bench.publish("t", batch, "call")).toEqual(first);
+    // The number of matches is not stored, so a retry reports that of the current subscriptions.
+    const repeated = first.map((each) => (each.duplicate ? each : { ...each, matched: 2 }));
+    expect(await bench.publish("t", batch, "call")).toEqual(repeated);
     expect(await bench.publish("t", [keyed("c", "other")], "other")).toEqual([
-      asDuplicate(first[3]),
+      asDuplicate(repeated[3]),
     ]);
     expect(bodiesOf(await bench.drain("q")).toSorted()).toEqual(["a", "b", "c", "d"]);
     expect(await bench.drain("late")).toEqual([]);
