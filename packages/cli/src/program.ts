@@ -30,6 +30,7 @@ import {
 } from "./commands/message/change.ts";
 import { addMessageExplain } from "./commands/message/explain.ts";
 import { addExtend } from "./commands/message/extend.ts";
+import { addFind } from "./commands/message/find.ts";
 import { addMessagePeek } from "./commands/message/peek.ts";
 import { addReceive } from "./commands/message/receive.ts";
 import { addRelease } from "./commands/message/release.ts";
@@ -160,6 +161,7 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
   for (const add of [addWork, addMessage, addSchedule, addDlq]) add(program, context);
   for (const add of [addTopic, addPublish, addCluster, addKeys]) add(program, context);
   for (const add of [addTop, addDoctor, addBench, addCerts, addContext]) add(program, context);
+  for (const add of [addFind]) add(program, context);
   addCompletion(program, context, async (words) =>
     serverCommandsIn(words).length > 0 ? buildFullProgram(context) : program,
   );

@@ -58,11 +58,13 @@ export async function sendLines(context: CliContext, call: LinesCall): Promise<v
   const failures: LineFailure[] = [];
   let sent = 0;
   let duplicates = 0;
+  let unmatched = 0;
   let stop: LineFailure | undefined;
   while (!reader.hasEnded && stop === undefined && failures.length < FAILURES_MAX) {
     const part = await sendBatch(context, call, reader);
     sent += part.sent;
     duplicates += part.duplicates;
+    unmatched += part.unmatched;
     failures.push(...part.failures);
     stop = part.failures.find(({ error }) => !PER_MESSAGE_ERRORS.has(error.code));
     progress.show({ done: sent, fraction: context.inputPart?.() });
@@ -72,14 +74,16 @@ export async function sendLines(context: CliContext, call: LinesCall): Promise<v
     duplicates === 0
       ? ""
       : `, dropped ${formatCount(duplicates)} with a duplicate deduplication id`;
+  const unrouted = unmatched === 0 ? "" : `; ${formatCount(unmatched)} matched no subscription`;
   print(context, call.options, {
     json: {
       sent,
       ...(duplicates === 0 ? {} : { duplicates }),
+      ...(unmatched === 0 ? {} : { unmatched }),
       failed: failures.length,
       failures: failures.map(failureToJson),
     },
-    text: `${done} ${formatMessages(sent - duplicates)}${dropped}\n`,
+    text: `${done} ${formatMessages(sent - duplicates)}${dropped}${unrouted}\n`,
   });
   if (reader.index === 0) {
     const what = reader.line === 0 ? "was empty" : `had no lines to ${call.verb}`;
@@ -97,6 +101,7 @@ async function sendBatch(
 ): Promise<{
   readonly sent: number;
   readonly duplicates: number;
+  readonly unmatched: number;
   readonly failures: readonly LineFailure[];
 }> {
   const messages = reader.nextBatch();
@@ -106,11 +111,12 @@ async function sendBatch(
     result = await call.sendBatch(messages, options);
   } catch (error) {
     const ended = KQueueyError.from(error);
-    const { sent, firstFailed, duplicates } = ended.details;
+    const { sent, firstFailed, duplicates, unmatched } = ended.details;
     if (typeof sent !== "number" || typeof firstFailed !== "number") throw error;
     result = {
       sent,
       duplicates: Number(duplicates ?? 0),
+      unmatched: Number(unmatched ?? 0),
       failures: [{ index: firstFailed, error: ended }],
     };
   }
@@ -119,7 +125,8 @@ async function sendBatch(
     error,
   }));
   const failures = [...failed, ...reader.takeRejected()].sort((a, b) => a.line - b.line);
-  return { sent: result.sent, duplicates: result.duplicates ?? 0, failures };
+  const { sent, duplicates = 0, unmatched = 0 } = result;
+  return { sent, duplicates, unmatched, failures };
 }
 
 function reportFailures(
