@@ -27,7 +27,8 @@ const NAMES = (read("docs/operate/upgrade.md").split("## Deprecated names")[1] ?
   .map((name) => name.slice(1, -1))
   .filter((name) => !/^[A-Z]?[a-z]+$/.test(name));
 const PATTERNS = NAMES.map((name) => name.replace(/[^\w -]/g, "\\$&").replace("QUEUE", "[\\w-]+"));
-const DEPRECATED = new RegExp(`(?<![\\w-])(?:${PATTERNS.join("|")})(?![\\w-])`, "g");
+/** The system attributes of the SQS API, such as `kqueuey.deduplicationId`, are not deprecated. */
+const DEPRECATED = new RegExp(`(?<![\\w-]|kqueuey\\.)(?:${PATTERNS.join("|")})(?![\\w-])`, "g");
 
 function namesIn(text: string): readonly string[] {
   return [...new Set(text.replace(/\s+/g, " ").match(DEPRECATED))];

@@ -2,7 +2,7 @@
  * `kqueuey dlq delete` and `kqueuey dlq purge`: delete some or all dead letters of a queue. Neither deletes a live job,
  * or another queue's dead letters in a shared dead-letter queue.
  */
-import type { ClusterClient } from "@kqueuey/client";
+import type { ClusterClient, PeekedMessage } from "@kqueuey/client";
 import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
@@ -20,10 +20,12 @@ import { formatMessages } from "../../render/table.ts";
 import { addYesOption, type ConfirmOptions, confirmOnCluster } from "../queue/confirm.ts";
 import {
   type DeadLetterLocation,
+  describeEarlierLetters,
   EXAMPLE_ID,
   findDeadLetter,
   QUEUE_HELP,
   requireLocation,
+  sourceOf,
 } from "./location.ts";
 import { changeEach } from "./outcomes.ts";
 
@@ -44,7 +46,7 @@ export function addDlqDelete(parent: Command, context: CliContext): void {
         const location = await locateDeletable(client, queue, signal);
         await changeEach(context, options, { queue, ids }, async (id) => {
           const found = await findDeadLetter(client, location, { id, bodyBytes: 0, signal });
-          if (found === undefined) return "not_dead_letter";
+          if (found === undefined || !isOwn(found.message, location)) return "not_dead_letter";
           // Cancelling it in its source would remove a live job if the message has just been redriven.
           const outcome = await client.queue(location.store).cancel(id, { signal });
           return outcome === "cancelled" ? "deleted" : outcome;
@@ -78,7 +80,8 @@ async function purge(
   options: ConfirmOptions,
 ): Promise<void> {
   const { signal } = context;
-  const { store, source } = await locateDeletable(client, queue, signal);
+  const location = await locateDeletable(client, queue, signal);
+  const { store, source } = location;
   const isManaged = ownerOfManagedQueue(store) !== undefined;
   const owner = source ?? ownerOfManagedQueue(store);
   if (owner === undefined) {
@@ -100,10 +103,18 @@ async function purge(
   } else ({ deleted } = await client.purgeDeadLetters(source, { signal }));
   const left = isManaged ? 0 : await countStored();
   const rest = left === 0 ? "" : `; ${store} still holds ${formatMessages(left)}`;
+  const earlier = await describeEarlierLetters(client, location, signal);
   print(context, options, {
     json: { queue: owner, deleted },
-    text: `deleted ${formatDeadLetters(deleted)} of ${owner}${rest}\n`,
+    text: `deleted ${formatDeadLetters(deleted)} of ${owner}${rest}\n${earlier}`,
   });
+}
+
+/** In a dead-letter queue that the user has chosen, a message without a source may be a live job. */
+function isOwn(message: PeekedMessage, { store, source }: DeadLetterLocation): boolean {
+  return (
+    source === undefined || ownerOfManagedQueue(store) !== undefined || sourceOf(message) === source
+  );
 }
 
 async function locateDeletable(

@@ -112,7 +112,10 @@ test("dlq leaves the live jobs and the other queues' messages of a shared, parti
   await t.run("queue", "create", "mails", "--attempts", "1", "--dead-letter-queue", "failed");
   const [foreign = ""] = await fail(t, "mails", "foreign");
   const [own = ""] = await fail(t, "orders", "a", "b", "c");
-  for (const queue of ["orders", "failed"]) await client.queue(queue).send("live");
+  for (const queue of ["orders", "failed"]) {
+    const { messageId } = await client.queue(queue).send("live");
+    expect((await t.run("dlq", "delete", "orders", messageId)).code).toBe(5);
+  }
   for (const verb of ["delete", "redrive"])
     expect((await t.run("dlq", verb, "orders", foreign)).code).toBe(5);
   expect((await t.run("dlq", "delete", "orders", own)).code).toBe(0);
@@ -122,6 +125,18 @@ test("dlq leaves the live jobs and the other queues' messages of a shared, parti
   );
   expect(await bodiesOf(t, "failed")).toEqual(["foreign", "live"]);
   expect(await bodiesOf(t, "orders")).toEqual(["live"]);
+});
+
+test("dlq mentions the dead letters from before a queue switched to a shared dead-letter queue", async () => {
+  const t = setUp();
+  await t.client("failed");
+  await t.run("queue", "create", "q", "--attempts", "1");
+  await fail(t, "q", "a");
+  await t.run("queue", "set", "q", "--attempts", "1", "--dead-letter-queue", "failed");
+  for (const verb of ["list", "redrive", "purge"])
+    expect((await t.run("dlq", verb, "q")).out).toContain("q also has 1 dead letter");
+  await t.run("queue", "set", "q", "--remove-dead-letter", "--attempts", "5");
+  expect((await t.run("dlq", "list", "q")).out).toMatch(/^1 dead letter of q\n/);
 });
 
 test("dlq delete keeps a message that is redriven while the command runs", async () => {

@@ -16,7 +16,13 @@ import { formatDeadLetterCounts, formatDeadLetters } from "../../render/dead-let
 import { formatShortDuration } from "../../render/progress.ts";
 import { formatCount, renderTable } from "../../render/table.ts";
 import { bodyPreview, messageToJson, peekMany } from "../message/peek.ts";
-import { QUEUE_HELP, reasonOf, requireLocation, sourceOf } from "./location.ts";
+import {
+  describeEarlierLetters,
+  QUEUE_HELP,
+  reasonOf,
+  requireLocation,
+  sourceOf,
+} from "./location.ts";
 
 interface Options extends ClusterOptions {
   readonly limit: number;
@@ -112,7 +118,9 @@ async function listDeadLetters(
 ): Promise<void> {
   const { signal } = context;
   const { limit, search, after = 0 } = options;
-  const { store, source } = await requireLocation(client, queue, signal);
+  const location = await requireLocation(client, queue, signal);
+  const { store, source } = location;
+  const earlier = await describeEarlierLetters(client, location, signal);
   const state = source === undefined ? "all" : "dead";
   const query = { state, limit, after, search, bodyBytes: undefined, signal } as const;
   const { messages, nextAfter } = await peekMany(client, source ?? store, query);
@@ -128,7 +136,7 @@ async function listDeadLetters(
     nextAfter === undefined ? "" : `\nthere may be more: continue with --after ${nextAfter}\n`;
   print(context, options, {
     json: { queue: store, total, reasons, messages: messages.map(messageToJson), nextAfter },
-    text: `${head}\n${renderDeadLetters(source ?? owner, messages, reasons)}${more}`,
+    text: `${head}\n${earlier}${renderDeadLetters(source ?? owner, messages, reasons)}${more}`,
   });
 }
 

@@ -1,8 +1,9 @@
 /** Finds the queue that stores a queue's dead letters, and single dead letters in it. */
 import type { ClusterClient, Explanation, PeekedMessage } from "@kqueuey/client";
 import { KQueueyError, managedQueueNameOf, ownerOfManagedQueue } from "@kqueuey/contract";
-import { readQueueStats } from "../../cluster/queue-stats.ts";
+import { ignoreUnlessCancelled, readQueueStats, sizeOf } from "../../cluster/queue-stats.ts";
 import { subscriptionsOf } from "../../cluster/topic-lists.ts";
+import { formatDeadLetters } from "../../render/dead-letters.ts";
 
 /** Where the dead letters of a command are. */
 export interface DeadLetterLocation {
@@ -43,6 +44,20 @@ export async function findOwnLocation(
   const store = managedQueueNameOf(queue);
   const { queues } = await client.listQueues({ prefix: store, limit: 1, signal });
   return queues[0] === store ? { store } : undefined;
+}
+
+/** Returns a line about the dead letters that remain in a managed queue which the source no longer uses. */
+export async function describeEarlierLetters(
+  client: ClusterClient,
+  { store, source }: DeadLetterLocation,
+  signal: AbortSignal,
+): Promise<string> {
+  if (source === undefined || ownerOfManagedQueue(store) !== undefined) return "";
+  const managed = await client
+    .describeQueue(managedQueueNameOf(source), { signal })
+    .catch(ignoreUnlessCancelled);
+  if (managed === undefined || sizeOf(managed) === 0) return "";
+  return `${source} also has ${formatDeadLetters(sizeOf(managed))} from before it used ${store}: kqueuey dlq list ${managed.name}\n`;
 }
 
 /** Returns whether another queue or a subscription sends its dead letters to this queue. */

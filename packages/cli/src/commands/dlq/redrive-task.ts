@@ -33,7 +33,10 @@ export function addTaskOptions(command: Command): Command {
     .option("--rate <count>", "messages per second: 1 to 100000", countParser(1, RATE_MAX))
     .option("--follow", "wait until the task ends, even in a script")
     .option("--no-follow", "return as soon as the task has started")
-    .option("--list", "list the most recent tasks")
+    .option(
+      "--list",
+      "list the most recent tasks, also those of queues with the same dead-letter queue",
+    )
     .option("--cancel <task>", "cancel a running task; messages already moved stay moved");
 }
 

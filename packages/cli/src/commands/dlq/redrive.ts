@@ -7,6 +7,7 @@ import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE } from "../../errors/exit-code.ts";
 import {
   type DeadLetterLocation,
+  describeEarlierLetters,
   EXAMPLE_ID,
   findOwnLocation,
   isDeadLetterQueue,
@@ -40,6 +41,8 @@ export function addDlqRedrive(parent: Command, context: CliContext): void {
     await withClient(context, options, async (client) => {
       const location = await locate(client, queue, to, signal);
       if (ids.length === 0) {
+        if (options.json !== true)
+          context.out(await describeEarlierLetters(client, location, signal));
         await runTask(
           context,
           client,

@@ -70,7 +70,7 @@ const GONE = {
 } as const;
 
 const COPY_HINT =
-  "; a copy from a topic has its own id, which differs from the id that the publish returned";
+  "; a copy from a topic has its own id: kqueuey find with the id of the publish lists its copies";
 
 const FINISHED = {
   done: "was acknowledged",
