@@ -35,6 +35,8 @@ export function isDestructiveFlag(flag: string): boolean {
 
 /** Whether a parsed command is destructive, either by itself or because of a flag that the user gave. */
 export function isDestructiveCall(command: Command): boolean {
+  // A worker acknowledges the jobs of whichever queue it is given.
+  if (command.name() === "work") return true;
   const given = command.options.filter(
     (option) => command.getOptionValueSource(option.attributeName()) === "cli",
   );

@@ -88,15 +88,16 @@ test.each([
 
 test.each([
   "queue purge order-confirmations2",
+  "dlq purge unknown",
   "queue delete order-confirmations2",
   "receive order-confirmations2 --ack",
   "receive order-confirmations.dead",
-])("`%s` does not suggest a queue with a similar name", async (line) => {
+])("`%s` suggests neither another queue nor creating one", async (line) => {
   const t = setUp();
   await t.client("order-confirmations");
   const { code, err } = await t.run(...line.split(" "));
   expect(code).toBe(3);
-  expect(err).not.toContain("did you mean");
+  expect(err).not.toMatch(/did you mean|create/i);
 });
 
 test.each([

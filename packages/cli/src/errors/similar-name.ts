@@ -40,8 +40,7 @@ export async function withSimilarName(client: ClusterClient, error: unknown): Pr
     return error;
   const kind = error.code === "QUEUE_NOT_FOUND" ? "queue" : "topic";
   const [, wanted] = /^(?:queue|topic) (\S+) does not exist/.exec(error.message) ?? [];
-  // The name that is most similar to that of a queue's dead letters would be the queue with the live messages.
-  if (wanted === undefined || ownerOfManagedQueue(wanted) !== undefined) return error;
+  if (wanted === undefined) return error;
   const [names, others] = await Promise.all([
     listNames(client, kind, ""),
     listNames(client, OTHER_KIND[kind], wanted),
@@ -65,10 +64,10 @@ export function nameHintFor(error: KQueueyError, command: Command): NameHint | u
         : `See \`kqueuey ${other} show ${wanted}\`.`;
     return { message: `${missing}; ${wanted} is a ${other}`, nextStep };
   }
-  if (similar === undefined) return undefined;
-  return isDestructiveCall(command)
-    ? { message: missing, nextStep: `Check the name with \`kqueuey ${kind} list\`.` }
-    : { message: `${missing}; did you mean ${similar}?` };
+  // A managed queue cannot be created, and the most similar name would be that of the queue with the live messages.
+  if (isDestructiveCall(command) || ownerOfManagedQueue(wanted) !== undefined)
+    return { message: missing, nextStep: `Check the name with \`kqueuey ${kind} list\`.` };
+  return similar === undefined ? undefined : { message: `${missing}; did you mean ${similar}?` };
 }
 
 /** Returns no names if the call fails, because that failure must not replace the command's own error. */
