@@ -63,6 +63,19 @@ test("purging dead letters keeps the queue's live messages", async () => {
   await expect(client.purgeDeadLetters("other")).rejects.toThrow("no dead letters");
 });
 
+test("the dead letters that remain after attempts is turned off can be redriven and purged", async () => {
+  const cluster = await startJobCluster({ attempts: 1 });
+  const { kq, client } = cluster;
+  await deadLetter(cluster, "q", ["a"]);
+  await client.setQueueAttributes("q", { attempts: null });
+  expect(await client.purgeDeadLetters("q")).toEqual({ deleted: 1 });
+  await client.setQueueAttributes("q", { attempts: 1 });
+  await deadLetter(cluster, "q", ["b"]);
+  await client.setQueueAttributes("q", { attempts: null });
+  await client.redrive("q");
+  await kq.until(async () => (await textsIn(client, "q")).includes("b"), "1m");
+});
+
 test("purging more than a page of dead letters keeps the other messages of a shared dead-letter queue", async () => {
   const cluster = await startJobCluster();
   const { client } = cluster;

@@ -1,5 +1,10 @@
 /** Redrives and purges the dead letters of one queue, given that queue's own name. */
-import { KQueueyError, managedQueueNameOf, RELAXED_LIMITS } from "@kqueuey/contract";
+import {
+  KQueueyError,
+  managedQueueNameOf,
+  ownerOfManagedQueue,
+  RELAXED_LIMITS,
+} from "@kqueuey/contract";
 import type { RedriveOptions } from "../api/move-task-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import { requires } from "../compatibility/requirements.ts";
@@ -28,7 +33,7 @@ export async function redriveQueueOf(
   name: string,
   options: CallOptions,
 ): Promise<string> {
-  return (await admin.describeAttributes(name, options)).attributes.deadLetter?.queue ?? name;
+  return (await findDeadLetterQueue(admin, name, options)) ?? name;
 }
 
 /** Starts to move the dead letters of `source`. Returns the id of the task, and the queue to which it belongs. */
@@ -96,10 +101,24 @@ async function deadLetterQueueOf(
   source: string,
   options: CallOptions,
 ): Promise<string> {
-  const queue = (await admin.describeAttributes(source, options)).attributes.deadLetter?.queue;
+  const queue = await findDeadLetterQueue(admin, source, options);
   if (queue !== undefined) return queue;
-  const text = `queue ${source} has no dead letters, because it has neither attempts nor a dead-letter queue`;
+  const text = `queue ${source} has no dead letters of its own, because it has neither attempts nor a dead-letter queue`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+async function findDeadLetterQueue(
+  admin: Admin,
+  source: string,
+  options: CallOptions,
+): Promise<string | undefined> {
+  const { deadLetter } = (await admin.describeAttributes(source, options)).attributes;
+  if (deadLetter !== undefined) return deadLetter.queue;
+  if (ownerOfManagedQueue(source) !== undefined) return undefined;
+  // The dead letters stay in the managed queue after `attempts` is turned off.
+  const managed = managedQueueNameOf(source);
+  const { queues } = await admin.listQueues({ ...options, prefix: managed, limit: 1 });
+  return queues.find((name) => name === managed);
 }
 
 async function isShared(

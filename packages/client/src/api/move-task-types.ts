@@ -12,7 +12,10 @@ export interface StartMoveTaskOptions extends RedriveOptions {
 
 /** Options of {@link ClusterClient.redrive}. */
 export interface RedriveOptions extends CallOptions {
-  /** The queue to move the messages to. By default each dead letter returns to the queue that it came from. */
+  /**
+   * The queue to move the messages to. By default each dead letter returns to the queue that it came from. With this
+   * option, `redrive` needs the name of the queue in which the messages failed, not that of a dead-letter queue.
+   */
   readonly destination?: string;
   /** The maximum number of messages to move per second. By default the server chooses the rate. */
   readonly messagesPerSecond?: number;
