@@ -1,5 +1,5 @@
 /** The confirmation prompt before a destructive operation. Only interactive users are asked, never scripts. */
-import type { Client } from "@kqueuey/client";
+import type { ClusterClient } from "@kqueuey/client";
 import type { Command } from "commander";
 import type { ClusterOptions } from "../../cluster/cluster-command.ts";
 import { targetOf } from "../../contexts/target.ts";
@@ -23,7 +23,7 @@ export function addYesOption(command: Command): Command {
 /** Prompts an interactive user, and exits with code 130 unless the user answers yes. */
 export async function confirm(
   context: CliContext,
-  client: Client,
+  client: ClusterClient,
   call: {
     /** The operation: "delete" or "purge". */
     readonly verb: string;
