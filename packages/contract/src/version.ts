@@ -108,7 +108,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 18,
-    schemas: "f5bbe144e6869ccd",
+    schemas: "a47fa49ed667bb84",
     summary:
       "Request ids for pausing and resuming a queue, postponements in explanations, the search across queues, UpdateKey.",
   },

@@ -167,8 +167,12 @@ export {
   encodeStoreTraces,
   STACK_BYTES_MAX,
 } from "./format/history/history-commands.ts";
-export { FINISH_OUTCOMES, type FinishOutcome } from "./format/history/history-record.ts";
-export { withoutWorker, workerOfReceive } from "./format/history/receive-worker.ts";
+export {
+  FINISH_OUTCOMES,
+  type FinishOutcome,
+  POSITIONS_PER_MS,
+} from "./format/history/history-record.ts";
+export { hasNamedWorker, withoutWorker, workerOfReceive } from "./format/history/receive-worker.ts";
 export type { FencingToken, QueueId, Sequence } from "./format/ids.ts";
 export { fencingToken, ID_END, queueId, sequence, TASK_ID_BYTES } from "./format/ids.ts";
 export { KEY_BYTES } from "./format/keys.ts";
@@ -413,7 +417,13 @@ export type { MemoryMeter } from "./views/memory/memory-meter.ts";
 export type { ExplainView } from "./views/messages/explain-view.ts";
 export type { GrantOfRequest } from "./views/messages/grant-view.ts";
 export { earliestDeadline, endsAnyLease, leasesOf } from "./views/messages/grant-view.ts";
-export type { FinishedPage, FinishedQuery, PendingBodies } from "./views/messages/history-view.ts";
+export type {
+  FinishedPage,
+  FinishedQuery,
+  FollowedPage,
+  FollowQuery,
+  PendingBodies,
+} from "./views/messages/history-view.ts";
 export type {
   JobView,
   MessageState,

@@ -85,7 +85,7 @@ export class AdmissionBench {
           },
           remove: (context) => this.reads.delete(context),
         },
-        samples: { read: () => ({ ageMs: 0, samples: [] }) },
+        samples: { read: () => ({ ageMs: 0, samples: [] }), recentFailures: () => undefined },
         receives: {
           submit: (_ticket, request) => this.receives.push(request),
           expectSend: (_queue, _send, pending) => {
@@ -97,6 +97,7 @@ export class AdmissionBench {
           readBodies: (_refs, done) => done([]),
           waitingFor: () => 0,
           workersOf: () => ({ recent: 0, watching: 0 }),
+          listWorkers: () => [],
           lastReceiveMs: () => undefined,
         },
         memory: {

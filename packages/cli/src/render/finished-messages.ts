@@ -1,7 +1,7 @@
 /** Renders the records in a queue's history. */
 import type { PeekedMessage, PeekedPage } from "@kqueuey/client";
 import { formatShortDuration } from "./progress.ts";
-import { formatCount, formatTime, renderPairs, renderTable } from "./table.ts";
+import { escapeControls, formatCount, formatTime, renderPairs, renderTable } from "./table.ts";
 
 type Preview = (message: PeekedMessage) => string;
 
@@ -10,10 +10,7 @@ export function renderFinished(
   { messages, queue, history, nextAfter }: PeekedPage,
   preview: Preview,
 ): string {
-  const { sinceMs = 0, evicted = 0 } = history ?? {};
-  const lost =
-    evicted === 0 ? "" : `; ${formatCount(evicted)} older records were evicted at its size limit`;
-  const reach = `the history of ${queue} reaches back to ${formatTime(sinceMs)}${lost}\n`;
+  const reach = history === undefined ? "" : `the history of ${queue} ${describeReach(history)}\n`;
   if (messages.length === 0) return `${reach}no finished messages\n`;
   const titles = [
     "message id",
@@ -21,7 +18,7 @@ export function renderFinished(
     "finished",
     "waited",
     "ran",
-    "received",
+    "attempts",
     "worker",
     "body",
   ];
@@ -51,6 +48,30 @@ export function renderFinished(
   return `${reach}\n${table}${more}`;
 }
 
+/** Says how far back a history is complete, to continue the sentence "The history ...". */
+export function describeReach({ sinceMs, evicted }: NonNullable<PeekedPage["history"]>): string {
+  const age = formatShortDuration(Math.max(0, Date.now() - sinceMs));
+  const lost =
+    evicted === 0 ? "" : `; ${formatCount(evicted)} older records were evicted at its size limit`;
+  return `reaches back to ${formatTime(sinceMs)} (${age} ago)${lost}`;
+}
+
+/** Renders a record as one line that needs no heading. */
+export function renderFinishedLine(message: PeekedMessage, preview: Preview): string {
+  const { outcome = "", finishedAtMs = 0, runMs, worker = "" } = message.finished ?? {};
+  const cells = [
+    formatTime(finishedAtMs),
+    message.id,
+    outcome.padEnd("cancelled".length),
+    message.receiveCount === 0 ? "" : `attempt ${message.receiveCount}`,
+    runMs === undefined ? "" : `ran ${formatElapsed(runMs)}`,
+    worker,
+    preview(message),
+    outcome === "done" || message.lastError === undefined ? "" : `error: ${message.lastError}`,
+  ];
+  return `${escapeControls(cells.filter((cell) => cell !== "").join("  "))}\n`;
+}
+
 /** Renders the record of one message, if it has one. */
 export function renderRecord(record: PeekedMessage | undefined, preview: Preview): string {
   if (record?.finished === undefined) return "";
@@ -61,6 +82,7 @@ export function renderRecord(record: PeekedMessage | undefined, preview: Preview
     ["waited", formatElapsed(waitMs)],
     ["ran", formatElapsed(runMs)],
     ["worker", worker],
+    ["key", record.deduplicationId ?? ""],
     ["group", record.groupId ?? ""],
     ["body", preview(record)],
   ] as const;

@@ -18,6 +18,7 @@ import type {
   QueueSample,
   QueueStats,
   QueueStatsPage,
+  WorkerList,
 } from "../api/inspect-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import { requires } from "../compatibility/requirements.ts";
@@ -48,6 +49,8 @@ const PEEK: RulesOf<PeekOptions> = {
   after: integerInRange({ min: 0, max: Number.MAX_SAFE_INTEGER }),
   limit: integerInRange(RELAXED_LIMITS.peekMessages),
   bodyBytes: integerInRange(RELAXED_LIMITS.peekBodyBytes),
+  cursor: isString,
+  sinceMs: integerInRange({ min: 0, max: Number.MAX_SAFE_INTEGER }),
 };
 const QUEUE_STATS: RulesOf<ListQueueStatsOptions> = {
   ...CALL_RULES,
@@ -56,6 +59,7 @@ const QUEUE_STATS: RulesOf<ListQueueStatsOptions> = {
     Array.isArray(names) ? undefined : 'an array of queue names, such as ["orders"]',
   sort: oneOf("name", "available", "in_flight", "delayed", "oldest", "sent", "received", "deleted"),
   descending: oneOf(true, false),
+  omitManaged: oneOf(true, false),
   offset: integerInRange({ min: 0, max: 2 ** 32 - 1 }),
   limit: integerInRange(RELAXED_LIMITS.listLimit),
 };
@@ -80,9 +84,14 @@ export class Inspector {
   async peekMessages(name: string, given: PeekOptions): Promise<PeekedPage> {
     const options = checkOptions("peekMessages", given, PEEK);
     const queue = checkQueueName(name);
-    const { search = "", after = 0, limit = 0, bodyBytes } = options;
+    const { search = "", after = 0, limit = 0, bodyBytes, cursor } = options;
+    const sinceMs = options.sinceMs === undefined ? undefined : BigInt(options.sinceMs);
     const state = options.state ?? (search === "" ? "next" : "all");
     const feature = search === "" ? "the history of finished messages" : "searching messages";
+    const requirement =
+      cursor === undefined
+        ? requires("history", feature)
+        : requires("activity", "following a history");
     const response = await this.#admin.exchange(
       "peekMessages",
       {
@@ -92,15 +101,20 @@ export class Inspector {
         after: BigInt(after),
         limit,
         bodyBytes,
+        cursor,
+        sinceMs,
       },
       options,
-      state === "finished" || search !== "" ? { requirement: requires("history", feature) } : {},
+      state === "finished" || search !== "" ? { requirement } : {},
     );
-    const { nextAfter } = response;
+    const { nextAfter, follow } = response;
     return {
       messages: response.messages.map(peekedOf),
       nextAfter: nextAfter === undefined ? undefined : Number(nextAfter),
       queue: response.queue,
+      ...(follow && {
+        follow: { cursor: follow.cursor, hasMore: follow.hasMore, hasGap: follow.hasGap },
+      }),
       ...coverageOf(response.history),
     };
   }
@@ -159,7 +173,15 @@ export class Inspector {
     const queues = (options.queues ?? []).map(checkQueueName);
     const response = await this.#admin.exchange(
       "listQueueFigures",
-      { search, queues, sort, descending, offset, limit },
+      {
+        search,
+        queues,
+        sort,
+        descending,
+        offset,
+        limit,
+        omitManaged: options.omitManaged === true,
+      },
       options,
     );
     return {
@@ -171,8 +193,22 @@ export class Inspector {
       })),
       found: response.found,
       total: statsOf(response.total),
+      ...(response.ownerTotal && { ownerTotal: statsOf(response.ownerTotal) }),
       queueCount: response.queueCount,
     };
+  }
+
+  async listWorkers(queue: string, given: CallOptions): Promise<WorkerList> {
+    const options = checkOptions("listWorkers", given, CALL_RULES);
+    const request = { queue: checkQueueName(queue) };
+    const overrides = { requirement: requires("activity", "listWorkers") };
+    const response = await this.#admin.exchange("listWorkers", request, options, overrides);
+    const workers = response.workers.map(({ name, lastSeenAgoMs, isBusy }) => ({
+      name,
+      lastSeenAgoMs: Number(lastSeenAgoMs),
+      isBusy,
+    }));
+    return { workers, hasMore: response.hasMore };
   }
 
   async queueHistory(given: QueueHistoryOptions): Promise<readonly QueueSample[]> {

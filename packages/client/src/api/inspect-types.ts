@@ -35,6 +35,13 @@ export interface PeekOptions extends CallOptions {
   readonly limit?: number;
   /** How many bytes of each body to return, from 0 to 1,048,576. Default: 1,024. */
   readonly bodyBytes?: number;
+  /**
+   * Follows the history: returns the `"finished"` records after this cursor, oldest first and each once. Start with
+   * `""`, and then pass `follow.cursor` of each page.
+   */
+  readonly cursor?: string;
+  /** The Unix time in milliseconds at which an empty cursor starts. By default it starts after the newest record. */
+  readonly sinceMs?: number;
 }
 
 /** One page of messages from {@link ClusterClient.peekMessages}. */
@@ -50,6 +57,14 @@ export interface PeekedPage {
     readonly sinceMs: number;
     /** The number of records that were evicted at a size limit, since the history was turned on or purged. */
     readonly evicted: number;
+  };
+  /** Where to continue, if the call had a `cursor`. */
+  readonly follow?: {
+    readonly cursor: string;
+    /** Whether further records can be read immediately. */
+    readonly hasMore: boolean;
+    /** Whether records before this page may be missing, because they expired or were evicted or purged. */
+    readonly hasGap: boolean;
   };
 }
 
@@ -94,7 +109,7 @@ export interface PeekedMessage {
   readonly lastFailure: string | undefined;
   /** The job control state. It is absent if the message has no job options and no recorded attempts. */
   readonly job?: JobDetails;
-  /** How a message in the history finished. Such a message has no attributes, sender or deduplication id. */
+  /** How a message in the history finished. Such a message has no sender, and up to 512 bytes of attributes. */
   readonly finished?: {
     /** One of `done`, `dead` (dead-lettered), `cancelled` (or replaced), `expired` and `moved` (redriven). */
     readonly outcome: string;
@@ -156,6 +171,8 @@ export interface ListQueueStatsOptions extends CallOptions {
   readonly search?: string;
   /** Lists only the queues with exactly these names. */
   readonly queues?: readonly string[];
+  /** Leaves out the dead-letter queues that `attempts` has created, and adds `ownerTotal`. Default: `false`. */
+  readonly omitManaged?: boolean;
   /** The sort key. Default: `"name"`. */
   readonly sort?: QueueStatsSort;
   /** Whether to sort in descending order. Default: `false`. */
@@ -238,6 +255,8 @@ export interface QueueStatsPage {
   readonly found: number;
   /** The totals of all queues, regardless of the filters. */
   readonly total: QueueStats;
+  /** With `omitManaged`, the totals that count dead letters only as `deadLetters`. It is absent during an upgrade. */
+  readonly ownerTotal?: QueueStats;
   /** The number of queues, regardless of the filters. */
   readonly queueCount: number;
 }
@@ -266,4 +285,19 @@ export interface FailedAttempt {
   readonly error: string;
   /** The stack trace. Only a queue with history keeps it, and only for the most recent attempt that had one. */
   readonly stack?: string;
+}
+
+/** The workers of a queue, from {@link ClusterClient.listWorkers}. */
+export interface WorkerList {
+  /** Up to 1,000 workers that have called receive in the last 30 to 60 seconds or hold a message, sorted by name. */
+  readonly workers: readonly {
+    /** `host:pid` for this client, and otherwise the worker's access key and address. */
+    readonly name: string;
+    /** The milliseconds since its last receive. */
+    readonly lastSeenAgoMs: number;
+    /** Whether it holds one of the last 16 messages that it has received. */
+    readonly isBusy: boolean;
+  }[];
+  /** Whether the queue is known to have further workers, such as those that have been busy since before a failover. */
+  readonly hasMore: boolean;
 }

@@ -21,6 +21,7 @@ const FIRST_PROTOCOL_VERSIONS = {
   postpone: 17,
   redriveBySource: 17,
   topics: 17,
+  activity: 18,
   findMessages: 18,
 } as const;
 

@@ -112,6 +112,12 @@ const RULES = {
   /** The memory budget of the nodes replaces the capacities of a group, and `limitMemory` also evicts history. */
   hasNodeBudget: [0, 0, 0, 0, 0, 0, 1],
 
+  // Inspection
+  /** The excerpt in a history record has the message's deduplication key, its attributes and the id of its publish. */
+  excerptsHaveMetadata: [0, 0, 0, 0, 0, 0, 1],
+  /** Every node knows the frames for following a history, worker names, recent failures and totals by owner. */
+  hasActivityQueries: [0, 0, 0, 0, 0, 0, 1],
+
   // Checkpoints
   /** A checkpoint stores the messages that have never been received as runs, instead of one row for each. */
   storesPageRuns: [0, 0, 0, 0, 0, 0, 1],

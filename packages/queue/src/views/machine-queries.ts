@@ -29,7 +29,7 @@ import { JobsView } from "./job-view.ts";
 import type { ExplainView } from "./messages/explain-view.ts";
 import { explain } from "./messages/explain-view.ts";
 import type { GrantOfRequest } from "./messages/grant-view.ts";
-import { grantedAt, grantOfRequest } from "./messages/grant-view.ts";
+import { grantedAt, grantOfRequest, isLeased } from "./messages/grant-view.ts";
 import { HistoryView } from "./messages/history-view.ts";
 import { forEachLiveBody, visitLiveBodies } from "./messages/live-bodies.ts";
 import type { PeekOptions, PeekView } from "./messages/peek-view.ts";
@@ -257,6 +257,11 @@ export class MachineQueries {
   /** Returns the cluster time at which a message was leased under `token`, if that is still its current token. */
   grantedAt(queueId: QueueId, sequence: Sequence, token: FencingToken): ClusterTimeMs | undefined {
     return grantedAt(this.#core, queueId, { sequence, token });
+  }
+
+  /** Whether the message is in flight under this fencing token. */
+  isLeased(queueId: QueueId, sequence: number, token: number): boolean {
+    return isLeased(this.#core, queueId, sequence, token);
   }
 
   /** Returns the statistics of the queues in `range`, ordered by id. */

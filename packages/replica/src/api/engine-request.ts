@@ -50,6 +50,8 @@ export type EngineRequest =
       readonly polls: number;
       /** How many of them come from a worker that has another one waiting. */
       readonly extraPolls?: number | undefined;
+      /** Some of the workers from which they come. It needs the rule `hasActivityQueries`. */
+      readonly workers?: readonly WorkerName[] | undefined;
     }
   /** Asks whether a partition would treat a receive command as a retry. */
   | { readonly kind: "knowsReceive"; readonly command: Uint8Array }
@@ -234,3 +236,9 @@ export function failure(code: ErrorCode, message: string): Failure {
 
 /** Identifies a call so that its caller can cancel it. */
 export type RequestHandle = number;
+
+/** Identifies a worker by the name that it gave, or else by its access key and address. */
+export interface WorkerName {
+  readonly text: string;
+  readonly isName: boolean;
+}

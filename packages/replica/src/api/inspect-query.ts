@@ -4,6 +4,8 @@ import type {
   ExplainView,
   FinishedPage,
   FinishedQuery,
+  FollowedPage,
+  FollowQuery,
   GroupBacklog,
   MessageView,
   PeekOrder,
@@ -50,10 +52,18 @@ type MessageGroupQuery =
       readonly keys: readonly Uint8Array[];
     };
 
+/** The queries that need the rule `hasActivityQueries`, as does the sort key `failed`. */
+type ActivityQuery =
+  | ({ readonly kind: "follow" } & FollowQuery)
+  | { readonly kind: "workers"; readonly queueId: QueueId }
+  /** Like `history` for the totals of the group, but without the managed dead-letter queues. */
+  | { readonly kind: "ownerHistory" };
+
 /** A read-only query about queues or messages. Unlike a receive, it leases no message. */
 export type InspectQuery =
   /** Reads the history of finished messages. */
   | ({ readonly kind: "finished" } & FinishedQuery)
+  | ActivityQuery
   | ({ readonly kind: "peek" } & PeekFields)
   /** Reads whole messages in sequence order, with everything that is needed to send them again. */
   | ({ readonly kind: "export" } & Pick<PeekFields, "queueId" | "after" | "limit">)
@@ -117,6 +127,7 @@ export const QUEUE_STATS_SORTS = [
   "sent",
   "received",
   "deleted",
+  "failed",
 ] as const;
 /** A sort key of the queue statistics. */
 export type QueueStatsSortKey = (typeof QUEUE_STATS_SORTS)[number];
@@ -204,6 +215,39 @@ export interface GroupActivity {
   readonly partitions: readonly PartitionedWorkers[];
 }
 
+/** The failed deliveries of a queue or partition in the last 15 minutes, and all its deliveries in that time. */
+export interface RecentFailures {
+  readonly failures: number;
+  readonly deliveries: number;
+}
+
+/** The part of the statistics that needs the rule `hasActivityQueries`. */
+export interface GroupOverview {
+  /** The listed queues that have recent failures, and all listed partitions. */
+  readonly failing: readonly (RecentFailures & { readonly id: QueueId })[];
+  /** For the query `ownerStats`, the totals without the managed dead-letter queues. */
+  readonly ownerTotal: Omit<QueueStatsRow, "id" | "name" | "deadLetterQueue"> | undefined;
+}
+
+/** The maximum number of workers in a list. */
+export const LISTED_WORKERS_MAX = 1_000;
+
+/** One worker of a queue. */
+export interface ListedWorker {
+  /** The name that the worker gave, or else its access key and address. */
+  readonly name: string;
+  readonly lastSeenAgoMs: number;
+  /** Whether the worker holds a message. */
+  readonly isBusy: boolean;
+}
+
+/** The workers of a queue or partition. */
+export interface WorkerList {
+  readonly workers: readonly ListedWorker[];
+  /** True if the list is cut off, or if messages are in flight although no listed worker is busy. */
+  readonly hasMore: boolean;
+}
+
 /** The time between two samples of a history. Nodes of one cluster must agree on it. */
 export const SAMPLE_INTERVAL_MS = 30_000;
 
@@ -243,6 +287,8 @@ export type InspectResult =
   | { readonly kind: "no-queue" }
   | { readonly kind: "topics"; readonly reports: readonly TopicReport[] }
   | ({ readonly kind: "finished" } & FinishedPage)
+  | ({ readonly kind: "followed" } & FollowedPage)
+  | ({ readonly kind: "workers" } & WorkerList)
   | {
       readonly kind: "largestGroups";
       readonly groups: readonly { readonly groupId: string; readonly messages: number }[];
@@ -274,6 +320,7 @@ export type InspectResult =
       readonly queueCount: number;
       readonly details?: GroupDetails;
       readonly activity?: GroupActivity;
+      readonly overview?: GroupOverview;
     }
   | { readonly kind: "fates"; readonly fates: string }
   // The queries `cancelled` and `keyed` have this result too.

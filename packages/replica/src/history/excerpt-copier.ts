@@ -61,10 +61,11 @@ export class ExcerptCopier implements LeaderTask {
       },
     };
     const writer = new ByteWriter();
+    const { keepsMetadata } = this.#deps.machine().history;
     let at = 0;
     for (const batch of batches) {
       if (this.#isStopped) return;
-      encodeStoreExcerpts(writer, batch, records.slice(at, at + batch.refs.length));
+      encodeStoreExcerpts(writer, batch, records.slice(at, at + batch.refs.length), keepsMetadata);
       at += batch.refs.length;
       this.#open += 1;
       this.#deps.propose(writer.take(), batch.refs.length, pending);

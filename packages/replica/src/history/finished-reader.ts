@@ -1,7 +1,9 @@
 /** Reads the history of a queue at its leader. A record that has no excerpt yet gets it from its pinned body. */
 import { ByteWriter, must } from "@kqueuey/base";
 import {
+  type FinishedPage,
   type FinishedQuery,
+  type FollowQuery,
   type PendingBodies,
   type QueueMachine,
   shownRecord,
@@ -29,11 +31,46 @@ export function readFinished(
     reply({ kind: "inspected", result: { kind: "no-queue" } });
     return;
   }
+  completeExcerpts(deps, page, reply, (records) => {
+    if (records !== "released") {
+      reply({ kind: "inspected", result: { kind: "finished", ...page, records } });
+      return;
+    }
+    // Newer records are left out, because their bodies could be released during the next wait too.
+    readFinished(deps, { ...query, before: (page.records[0]?.position ?? 0) + 1 }, now, reply);
+  });
+}
+
+/** Like `readFinished`, for the records after a position. */
+export function followFinished(
+  deps: PendingReadDeps,
+  query: FollowQuery,
+  now: number,
+  reply: (reply: EngineReply) => void,
+): void {
+  const page = deps.machine().history.follow(query, now);
+  if (page === undefined) {
+    reply({ kind: "inspected", result: { kind: "no-queue" } });
+    return;
+  }
+  completeExcerpts(deps, page, reply, (records) => {
+    if (records === "released")
+      followFinished(deps, { ...query, limit: page.records.length }, now, reply);
+    else reply({ kind: "inspected", result: { kind: "followed", ...page, records } });
+  });
+}
+
+/** Calls `done` with records that all have an excerpt, or replies with a failure. */
+function completeExcerpts(
+  deps: PendingReadDeps,
+  page: FinishedPage<Uint8Array | PendingBodies>,
+  reply: (reply: EngineReply) => void,
+  done: (records: FinishedPage["records"] | "released") => void,
+): void {
   const pending = page.records.flatMap(({ excerpt }) => ("refs" in excerpt ? [excerpt] : []));
   readPending(deps, pending, (bodies) => {
     if (bodies === "released") {
-      // Newer records are left out, because their bodies could be released during the next wait too.
-      readFinished(deps, { ...query, before: (page.records[0]?.position ?? 0) + 1 }, now, reply);
+      done(bodies);
       return;
     }
     if (bodies === "failed") {
@@ -43,10 +80,11 @@ export function readFinished(
     const writer = new ByteWriter();
     const records = page.records.map(({ excerpt, ...record }) => {
       if (!("refs" in excerpt)) return { excerpt, ...record };
-      writeExcerpt(writer, must(bodies[pending.indexOf(excerpt)], "a body for each reference"));
+      const body = must(bodies[pending.indexOf(excerpt)], "a body for each reference");
+      writeExcerpt(writer, body, deps.machine().history.keepsMetadata);
       return { excerpt: writer.take(), ...record };
     });
-    reply({ kind: "inspected", result: { kind: "finished", ...page, records } });
+    done(records);
   });
 }
 

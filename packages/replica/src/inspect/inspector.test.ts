@@ -46,12 +46,13 @@ class Leader {
       machine: () => this.log.machine,
       clusterNow: () => this.log.machine.now,
       later: (task) => this.deferred.push(task),
-      samples: { read: () => ({ ageMs: 0, samples: [] }) },
+      samples: { read: () => ({ ageMs: 0, samples: [] }), recentFailures: () => undefined },
       receives: {
         hasStoppedLeasing: () => false,
         readBodies: (refs, done) => done(this.records?.slice(0, refs.length)),
         waitingFor: () => 3,
         workersOf: () => ({ recent: 0, watching: 0 }),
+        listWorkers: () => [],
         lastReceiveMs: () =>
           this.lastReceiveMs === undefined ? undefined : monotonic(this.lastReceiveMs),
       },

@@ -4,18 +4,27 @@
  */
 
 import { type MonotonicMs, monotonic } from "@kqueuey/base";
-import { type MessageView, type QueueMachine, readBodyRecord, shownRecord } from "@kqueuey/queue";
+import {
+  firstLevelWith,
+  type MessageView,
+  type QueueId,
+  type QueueMachine,
+  readBodyRecord,
+  type StoredMessage,
+  shownRecord,
+} from "@kqueuey/queue";
 import { LOST_BODY } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectQuery, InspectResult } from "../api/inspect-query.ts";
-import { RESULT_IDS_MAX, type StatsQuery } from "../api/inspect-query.ts";
-import { readFinished } from "../history/finished-reader.ts";
+import { LISTED_WORKERS_MAX, RESULT_IDS_MAX, type StatsQuery } from "../api/inspect-query.ts";
+import { followFinished, readFinished } from "../history/finished-reader.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { groupActivity } from "./queue-activity.ts";
 import { QueueRates, readCounters, ZERO_RATES } from "./queue-rates.ts";
 import type { QueueSamples } from "./queue-samples.ts";
 import {
   groupDetails,
+  groupOverview,
   listPartitionStats,
   listQueueStats,
   type QueueStatsSources,
@@ -34,9 +43,14 @@ export interface InspectorDeps {
   clusterNow(): number;
   readonly receives: Pick<
     ReceiveHandler,
-    "readBodies" | "hasStoppedLeasing" | "waitingFor" | "lastReceiveMs" | "workersOf"
+    | "readBodies"
+    | "hasStoppedLeasing"
+    | "waitingFor"
+    | "lastReceiveMs"
+    | "workersOf"
+    | "listWorkers"
   >;
-  readonly samples: Pick<QueueSamples, "read">;
+  readonly samples: Pick<QueueSamples, "read" | "recentFailures">;
   /** Calls a function in the next run of the engine. */
   later(task: () => void): void;
 }
@@ -105,6 +119,12 @@ export class Inspector {
       case "finished":
         readFinished(this.#deps, query, this.#deps.clusterNow(), reply);
         return;
+      case "follow":
+        followFinished(this.#deps, query, this.#deps.clusterNow(), reply);
+        return;
+      case "workers":
+        respond(this.#workers(query.queueId));
+        return;
       case "stats":
       case "ownerStats":
         if (this.#work.size < WAITING_QUERIES_MAX) this.#work.add(this.#queueStats(query, respond));
@@ -123,35 +143,43 @@ export class Inspector {
       case "fates":
         respond({ kind: "fates", fates: this.#deps.machine().partitions.fates(query.queueId) });
         return;
-      case "cancelled": {
-        const { jobs } = this.#deps.machine();
-        const messages = query.among.filter((each) =>
-          jobs.wasCancelledBefore(each, query.callHash),
-        );
-        respond({ kind: "results", messages });
+      case "cancelled":
+      case "keyed":
+      case "results":
+        respond({ kind: "results", messages: this.#findJobs(query) });
         return;
-      }
-      case "keyed": {
-        const messages = this.#deps.machine().jobs.messagesOfKey(query.queueId, query.keyHash);
-        respond({ kind: "results", messages });
-        return;
-      }
-      case "results": {
-        const { jobs } = this.#deps.machine();
-        const messages =
-          query.among.length === 0
-            ? jobs.foreignResults(query.queueId, RESULT_IDS_MAX)
-            : query.among.filter((message) => jobs.hasResult(query.queueId, message));
-        respond({ kind: "results", messages });
-        return;
-      }
       case "history":
+      case "ownerHistory": {
+        const queue = query.kind === "history" ? query.queueId : "owners";
         respond({
           kind: "history",
-          ...this.#deps.samples.read(query.queueId, this.#nowMs ?? monotonic(0)),
+          ...this.#deps.samples.read(queue, this.#nowMs ?? monotonic(0)),
         });
         return;
+      }
     }
+  }
+
+  #findJobs(
+    query: Extract<InspectQuery, { kind: "cancelled" | "keyed" | "results" }>,
+  ): readonly StoredMessage[] {
+    const { jobs } = this.#deps.machine();
+    if (query.kind === "keyed") return jobs.messagesOfKey(query.queueId, query.keyHash);
+    if (query.kind === "cancelled")
+      return query.among.filter((each) => jobs.wasCancelledBefore(each, query.callHash));
+    return query.among.length === 0
+      ? jobs.foreignResults(query.queueId, RESULT_IDS_MAX)
+      : query.among.filter((message) => jobs.hasResult(query.queueId, message));
+  }
+
+  #workers(queue: QueueId): InspectResult {
+    const view = this.#deps.machine().describe(queue);
+    if (view === undefined) return { kind: "no-queue" };
+    const found = this.#deps.receives.listWorkers(queue, LISTED_WORKERS_MAX + 1);
+    // A new leader does not know who holds the leases of its predecessor.
+    const hasUnknown = view.inFlight > 0 && !found.some(({ isBusy }) => isBusy);
+    const workers = found.slice(0, LISTED_WORKERS_MAX);
+    return { kind: "workers", workers, hasMore: hasUnknown || workers.length < found.length };
   }
 
   #peek(
@@ -252,10 +280,12 @@ export class Inspector {
       ratesOf: (queues) => (nowMs === undefined ? ZERO_RATES : this.#rates.of(queues, nowMs)),
       oldestSecond: (queue) => machine.oldestSecond(queue),
       waiting: (queue) => receives.waitingFor(queue),
+      recentFailures: (queue) => this.#deps.samples.recentFailures(queue),
     };
     const result = yield* listQueueStats(sources, query);
     const partitions = yield* listPartitionStats(sources, query);
     const details = groupDetails(machine, result.queues, partitions);
+    const listed = [...result.queues, ...partitions];
     const activity = yield* groupActivity(
       {
         machine,
@@ -264,9 +294,11 @@ export class Inspector {
         workersOf: (queue) => receives.workersOf(queue),
         ...sources,
       },
-      [...result.queues, ...partitions],
+      listed,
     );
-    respond({ details, activity, ...result });
+    const hasOverview = machine.level >= firstLevelWith("hasActivityQueries");
+    const overview = hasOverview ? yield* groupOverview(sources, query, listed) : undefined;
+    respond({ details, activity, ...result, ...(overview && { overview }) });
   }
 
   /** Reads the messages' bodies and truncates them. The bytes are copied because the records are shared. */

@@ -4,8 +4,12 @@
  * between two samples is not missed. A sample for which no entry was applied visits no queue.
  */
 import type { MonotonicMs } from "@kqueuey/base";
-import type { QueueId, QueueMachine } from "@kqueuey/queue";
-import { type GroupSamples, SAMPLE_INTERVAL_MS } from "../api/inspect-query.ts";
+import { isManagedQueue, type QueueId, type QueueMachine } from "@kqueuey/queue";
+import {
+  type GroupSamples,
+  type RecentFailures,
+  SAMPLE_INTERVAL_MS,
+} from "../api/inspect-query.ts";
 import { increase, type QueueCounters, toRate, withEvents } from "./queue-rates.ts";
 import {
   areEqual,
@@ -21,6 +25,8 @@ export const SAMPLED_QUEUES_MAX = 10_000;
 export const QUEUES_PER_TICK = 250;
 /** Counting starts this long after the replica has caught up, so that a replayed log does not appear as traffic. */
 const SETTLE_MS = 1_000;
+/** The number of samples that the recent failures cover, which makes 15 minutes. */
+const RECENT_SAMPLES = 30;
 
 /** The replica that a {@link QueueSamples} samples. */
 export interface QueueSamplesDeps {
@@ -38,6 +44,8 @@ interface Pass {
   /** The id of the last queue that has been visited. */
   after: QueueId | 0;
   total: SampleValues;
+  /** The total without the managed dead-letter queues. */
+  ownerTotal: SampleValues;
 }
 
 /** What is known about one queue. */
@@ -46,6 +54,8 @@ interface Tracked {
   /** The number of the last pass that found the queue. */
   seenIn: number;
   series: SampleSeries | undefined;
+  /** The counters at the baseline, if the queue was created after the replica had caught up. */
+  readonly initial: QueueCounters | undefined;
 }
 
 /** The samples of one replica. */
@@ -54,7 +64,10 @@ export class QueueSamples {
   readonly #queues = new Map<QueueId, Tracked>();
   #seriesCount = 0;
   #total = new SampleSeries();
+  #ownerTotal = new SampleSeries();
   #caughtUpAtMs: number | undefined;
+  /** The newest queue at that time. The counters of later queues include nothing from a replayed log. */
+  #newestReplayed = 0;
   /** The number of the first pass, which only reads the counters and yields no sample. */
   #baseline = 0;
   #last: Pass | undefined;
@@ -90,15 +103,16 @@ export class QueueSamples {
     this.#queues.clear();
     this.#seriesCount = 0;
     this.#total = new SampleSeries();
+    this.#ownerTotal = new SampleSeries();
     this.#caughtUpAtMs = undefined;
     this.#last = undefined;
     this.#current = undefined;
   }
 
-  /** Returns the samples of a queue or partition, or those of the whole group if `queue` is 0. */
-  read(queue: QueueId | 0, nowMs: MonotonicMs): GroupSamples {
+  /** Returns the samples of a queue or partition, of the whole group (0), or of its queues that are not managed. */
+  read(queue: QueueId | 0 | "owners", nowMs: MonotonicMs): GroupSamples {
     const last = this.#last;
-    const series = queue === 0 ? this.#total : this.#queues.get(queue)?.series;
+    const series = this.#seriesOf(queue);
     const isLeftOut = series === undefined && this.#seriesCount >= SAMPLED_QUEUES_MAX;
     if (last === undefined || isLeftOut) return { ageMs: 0, samples: [] };
     const length = Math.min(SAMPLES_MAX, last.number - this.#baseline);
@@ -111,11 +125,43 @@ export class QueueSamples {
     return { ageMs: Math.max(0, Math.round(nowMs - last.number * SAMPLE_INTERVAL_MS)), samples };
   }
 
+  /**
+   * Adds up a queue's recent samples and what it has counted since. Returns undefined if nothing has failed, except for
+   * a partition, whose deliveries belong to the failure ratio of its queue.
+   */
+  recentFailures(queue: QueueCounters): RecentFailures | undefined {
+    const isPartition = queue.parent !== undefined;
+    if (!isPartition && (queue.failures ?? 0) === 0) return undefined;
+    const tracked = this.#queues.get(queue.id);
+    if (tracked === undefined && !this.#isNew(queue.id)) return undefined;
+    const newest = Math.max(tracked?.seenIn ?? 0, this.#last?.number ?? 0);
+    const initial = newest - this.#baseline < RECENT_SAMPLES ? tracked?.initial : undefined;
+    let failures = increase(tracked?.counters.failures, queue.failures) + (initial?.failures ?? 0);
+    let deliveries = increase(tracked?.counters.granted, queue.granted) + (initial?.granted ?? 0);
+    for (let back = 0; back < RECENT_SAMPLES; back++) {
+      const { failed, received } = tracked?.series?.valuesOf(newest - back) ?? EMPTY_VALUES;
+      failures += (failed * SAMPLE_INTERVAL_MS) / 1_000_000;
+      deliveries += (received * SAMPLE_INTERVAL_MS) / 1_000_000;
+    }
+    const recent = { failures: Math.round(failures), deliveries: Math.round(deliveries) };
+    return isPartition || recent.failures > 0 ? recent : undefined;
+  }
+
+  #seriesOf(queue: QueueId | 0 | "owners"): SampleSeries | undefined {
+    if (queue === "owners") return this.#ownerTotal;
+    return queue === 0 ? this.#total : this.#queues.get(queue)?.series;
+  }
+
+  #isNew(queue: QueueId): boolean {
+    return this.#caughtUpAtMs !== undefined && queue > this.#newestReplayed;
+  }
+
   #isSettled(nowMs: MonotonicMs): boolean {
     if (this.#caughtUpAtMs === undefined) {
       const { leader, commit, applied } = this.#deps.raft.status();
       if (leader === 0 || applied < commit) return false;
       this.#caughtUpAtMs = nowMs;
+      this.#newestReplayed = this.#deps.machine.queueIds().at(-1) ?? 0;
     }
     return nowMs >= this.#caughtUpAtMs + SETTLE_MS;
   }
@@ -130,7 +176,14 @@ export class QueueSamples {
     const number = numberAt(nowMs);
     const clusterMs = this.#deps.clusterNow(nowMs) - (nowMs - number * SAMPLE_INTERVAL_MS);
     const { appliedIndex } = this.#deps.machine;
-    return { number, clusterMs, appliedIndex, after: 0, total: EMPTY_VALUES };
+    return {
+      number,
+      clusterMs,
+      appliedIndex,
+      after: 0,
+      total: EMPTY_VALUES,
+      ownerTotal: EMPTY_VALUES,
+    };
   }
 
   /** Visits the next queues, and completes the pass if they are the last. */
@@ -144,7 +197,10 @@ export class QueueSamples {
       this.#queues.delete(id);
       if (series !== undefined) this.#seriesCount -= 1;
     }
-    if (this.#last !== undefined) this.#total.record(this.#last.number + 1, pass.total);
+    if (this.#last !== undefined) {
+      this.#total.record(this.#last.number + 1, pass.total);
+      this.#ownerTotal.record(this.#last.number + 1, pass.ownerTotal);
+    }
     this.#last = pass;
     this.#current = undefined;
   }
@@ -152,7 +208,8 @@ export class QueueSamples {
   #visit(pass: Pass, counters: QueueCounters): void {
     const known = this.#queues.get(counters.id);
     const before = known?.counters;
-    const tracked = known ?? { counters, seenIn: pass.number, series: undefined };
+    const initial = this.#last === undefined && this.#isNew(counters.id) ? counters : undefined;
+    const tracked = known ?? { counters, seenIn: pass.number, series: undefined, initial };
     if (known === undefined) this.#queues.set(counters.id, tracked);
     tracked.counters = counters;
     tracked.seenIn = pass.number;
@@ -163,6 +220,7 @@ export class QueueSamples {
     const elapsedMs = (pass.number - last.number) * SAMPLE_INTERVAL_MS;
     const values = valuesOf(this.#deps.machine, counters, before, elapsedMs);
     pass.total = add(pass.total, values);
+    if (!isManagedQueue(counters.name)) pass.ownerTotal = add(pass.ownerTotal, values);
     if (tracked.series?.isEmptySince(last.number - SAMPLES_MAX + 1) === true) {
       tracked.series = undefined;
       this.#seriesCount -= 1;

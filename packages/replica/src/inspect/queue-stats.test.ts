@@ -44,6 +44,8 @@ class Queues implements QueueStatsSources {
 
   waiting = (queue: number): number => 5 * queue;
 
+  recentFailures = (): undefined => undefined;
+
   list(query: Partial<Query>): Result {
     const step = listQueueStats(this, { ...ALL, ...query }).next();
     if (step.done !== true) throw new Error("a few queues must fit into one slice");

@@ -6,10 +6,12 @@ import { PartialSort } from "@kqueuey/base";
 import { isManagedQueue, type QueueId, type QueueMachine, type QueueStats } from "@kqueuey/queue";
 import type {
   GroupDetails,
+  GroupOverview,
   InspectResult,
   PartitionStatsRow,
   QueueStatsRow,
   QueueStatsSortKey,
+  RecentFailures,
   StatsQuery,
 } from "../api/inspect-query.ts";
 import type { Rates } from "./queue-rates.ts";
@@ -22,6 +24,7 @@ export interface QueueStatsSources {
   ratesOf(queues: readonly QueueStats[]): Rates;
   oldestSecond(queue: QueueId): number | undefined;
   waiting(queue: QueueId): number;
+  recentFailures(queue: QueueStats): RecentFailures | undefined;
 }
 
 type StatsResult = Extract<InspectResult, { kind: "stats" }>;
@@ -70,6 +73,27 @@ export function* listPartitionStats(
     }
   });
   return rows;
+}
+
+/** Returns the overview that accompanies the `listed` queues and partitions, or undefined if it would be empty. */
+export function* groupOverview(
+  sources: QueueStatsSources,
+  query: StatsQuery,
+  listed: readonly QueueStatsRow[],
+): Sliced<GroupOverview | undefined> {
+  const ids = new Set(listed.map(({ id }) => id));
+  const failing: GroupOverview["failing"][number][] = [];
+  const owners: QueueStats[] = [];
+  yield* forEachSlice(sources.all, (slice) => {
+    for (const queue of slice) {
+      const recent = ids.has(queue.id) ? sources.recentFailures(queue) : undefined;
+      if (recent !== undefined) failing.push({ id: queue.id, ...recent });
+      if (query.kind === "ownerStats" && !isManagedQueue(queue.name)) owners.push(queue);
+    }
+  });
+  if (query.kind === "ownerStats")
+    return { failing, ownerTotal: yield* totalOf({ ...sources, all: owners }) };
+  return failing.length === 0 ? undefined : { failing, ownerTotal: undefined };
 }
 
 function filterOf(query: StatsQuery): (queue: QueueStats) => boolean {
@@ -142,6 +166,8 @@ function sortValueOf(
       return queue[sort];
     case "in_flight":
       return queue.inFlight;
+    case "failed":
+      return sources.recentFailures(queue)?.failures ?? 0;
     case "sent":
     case "received":
     case "deleted":

@@ -100,12 +100,16 @@ export class QueryHandler {
         );
         return;
       case "watch":
-        this.#deps.receives.watch(request.queueId, {
-          ticket,
-          untilMs: nowMs + request.waitMs,
-          polls: request.polls,
-          workers: request.polls - (request.extraPolls ?? 0),
-        });
+        this.#deps.receives.watch(
+          request.queueId,
+          {
+            ticket,
+            untilMs: nowMs + request.waitMs,
+            polls: request.polls,
+            workers: request.polls - (request.extraPolls ?? 0),
+          },
+          request.workers,
+        );
         return;
       case "knowsReceive":
         ticket.reply({ kind: "known", isKnown: this.#knowsReceive(request.command) });
@@ -154,7 +158,12 @@ export class QueryHandler {
       this.#deps.publishes.read(ticket, topics, execute);
       return;
     }
-    if (query.kind !== "peek" && query.kind !== "explain" && query.kind !== "finished") {
+    if (
+      query.kind !== "peek" &&
+      query.kind !== "explain" &&
+      query.kind !== "finished" &&
+      query.kind !== "export"
+    ) {
       execute();
       return;
     }

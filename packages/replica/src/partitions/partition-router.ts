@@ -3,10 +3,12 @@
  * to the groups of its partitions. Calls that name a partition themselves, such as those with receipts, go to its group
  * directly. See docs/internals/groups/partitions.md.
  */
+
 import type { GroupId } from "@kqueuey/base";
 import {
   changedSlotOf,
   commandSpec,
+  firstLevelWith,
   type QueueId,
   type QueueMachine,
   validateCommand,
@@ -57,7 +59,9 @@ export function createPartitionRouter(
   config: Pick<NodeConfig, "id" | "requestTimeoutMs" | "callsMax" | "limits">,
   node: Pick<PartitionDeps, "call" | "cancel" | "leaderOf"> & {
     readonly health: Pick<ClusterHealth, "isolation">;
-    replica(group: GroupId): { readonly machine: Pick<QueueMachine, "catalogueEntry"> } | undefined;
+    replica(
+      group: GroupId,
+    ): { readonly machine: Pick<QueueMachine, "catalogueEntry" | "level"> } | undefined;
   },
   budgets: PartitionRouterLimits["budgets"],
   ports: Pick<PartitionDeps, "wake">,
@@ -73,6 +77,8 @@ export function createPartitionRouter(
       leaderOf: (group) => node.leaderOf(group),
       isCutOffFrom: (group) => node.health.isolation.isCutOffFrom(node.leaderOf(group)),
       localEntry: (queueId) => node.replica(METADATA_GROUP)?.machine.catalogueEntry(queueId),
+      mayNameWorkers: () =>
+        (node.replica(METADATA_GROUP)?.machine.level ?? 0) >= firstLevelWith("hasActivityQueries"),
       wake: () => ports.wake(),
     },
   );

@@ -6,12 +6,7 @@
  * - `sweeping`: the receive tries each partition once. Short polls do this, and any receive after a failure.
  * - `waiting`: a long poll waits in line until a watch reports messages.
  */
-import {
-  attemptKeyBytes,
-  commandForPartition,
-  type QueueId,
-  workerOfReceive,
-} from "@kqueuey/queue";
+import { attemptKeyBytes, commandForPartition, type QueueId } from "@kqueuey/queue";
 import { type EngineReply, failure, type ReceiveRequest } from "../api/engine-request.ts";
 import { CUT_OFF } from "../health/isolation.ts";
 import { emptyGrant } from "../receives/empty-grant.ts";
@@ -23,6 +18,7 @@ import {
   rejected,
 } from "./partitioned-call.ts";
 import { DOWN_AFTER_MS, type Source, Sources } from "./sources.ts";
+import { WaitingWorkers } from "./waiting-workers.ts";
 
 /** A shorter wait might end before the watches have been answered, so such a receive begins with a sweep. */
 const SWEEP_BELOW_MS = 1_000;
@@ -85,9 +81,7 @@ export class PollLine {
   readonly #active = new Set<Poll>();
   /** The long polls in line that have had their turn in vain, and those that have not had one yet. */
   readonly #lines = [new Set<Poll>(), new Set<Poll>()] as const;
-  /** The number of long polls in line of each worker that has a name, and their total. */
-  readonly #pollsByWorker = new Map<string, number>();
-  #namedPolls = 0;
+  readonly #workers = new WaitingWorkers();
   /** No long poll in line ends its wait before this time. */
   #nextEndMs = Number.POSITIVE_INFINITY;
   #nowMs = 0;
@@ -147,7 +141,7 @@ export class PollLine {
     if (nowMs >= this.#nextEndMs) this.#endExpiredWaits();
     for (const poll of [...this.#active]) if (!poll.call.isEnded) this.#advance(poll);
     this.#dispatch();
-    this.#sources.watchEmpty(this.#waiting, this.#namedPolls - this.#pollsByWorker.size);
+    this.#sources.watchEmpty(this.#waiting, this.#workers);
   }
 
   #advance(poll: Poll): void {
@@ -250,12 +244,7 @@ export class PollLine {
 
   #count(poll: Poll, change: 1 | -1): void {
     this.#router.count(change);
-    const worker = workerOfReceive(poll.request.command);
-    if (worker === "") return;
-    const polls = (this.#pollsByWorker.get(worker) ?? 0) + change;
-    if (polls === 0) this.#pollsByWorker.delete(worker);
-    else this.#pollsByWorker.set(worker, polls);
-    this.#namedPolls += change;
+    this.#workers.count(poll.request.command, change);
   }
 
   /** Returns false if the receive was not in line. */

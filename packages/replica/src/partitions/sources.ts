@@ -9,6 +9,7 @@ import type { Partition, QueueId } from "@kqueuey/queue";
 import type { EngineReply } from "../api/engine-request.ts";
 import { findNewerList, newerLocalList, type PartitionList } from "./partition-list.ts";
 import { CallSet, isRejected, type PartitionDeps } from "./partitioned-call.ts";
+import type { WaitingWorkers } from "./waiting-workers.ts";
 
 /** How long a watch waits at a leader before it must be renewed. */
 const WATCH_MS = 10_000;
@@ -165,7 +166,7 @@ export class Sources {
   }
 
   /** Starts a watch for each source from which no message is expected, if any receives are `waiting`. */
-  watchEmpty(waiting: number, extraPolls: number): void {
+  watchEmpty(waiting: number, workers: WaitingWorkers): void {
     this.#endOutdatedReport(waiting);
     if (waiting === 0) return;
     let polls = this.all.some(({ reported }) => reported > 0) ? 0 : waiting;
@@ -175,7 +176,9 @@ export class Sources {
       source.watchedAt = this.#deps.leaderOf(partition.group);
       if (source.watchedAt === 0) continue;
       const { queueId } = partition;
-      const counts = { polls, extraPolls: Math.min(extraPolls, polls) };
+      const isNaming = polls > 0 && this.#deps.mayNameWorkers();
+      const names = isNaming ? workers.takeUnreported(this.#nowMs) : undefined;
+      const counts = { polls, extraPolls: Math.min(workers.extraPolls, polls), workers: names };
       const request = { kind: "watch", queueId, waitMs: WATCH_MS, ...counts } as const;
       source.reported = polls;
       polls = 0;

@@ -8,11 +8,13 @@ import type { Outcome, QueueId } from "@kqueuey/queue";
 import {
   attemptKeyBytes,
   countUndelayedMessages,
+  hasNamedWorker,
   withoutWorker,
   workerOfReceive,
 } from "@kqueuey/queue";
 import type { BodyRef } from "@kqueuey/storage";
-import { type EngineReply, failure } from "../api/engine-request.ts";
+import { type EngineReply, failure, type WorkerName } from "../api/engine-request.ts";
+import type { ListedWorker } from "../api/inspect-query.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import { emptyGrant } from "./empty-grant.ts";
@@ -52,7 +54,7 @@ export class ReceiveHandler {
   /** The receives that have run out of steps. They keep their reservations until `wake` proposes them again. */
   readonly #interrupted: Receive[] = [];
   readonly #lastReceives = new LastReceiveTimes();
-  readonly #workers = new WorkerEstimates();
+  readonly #workers = new WorkerEstimates(() => this.#deps.machine());
   #nowMs: MonotonicMs = monotonic(0);
 
   constructor(waitingMax: number, deps: ReceiveHandlerDeps) {
@@ -92,6 +94,11 @@ export class ReceiveHandler {
     return { recent: this.#workers.of(queue, this.#nowMs), watching };
   }
 
+  /** Returns up to `limit` workers of a queue. */
+  listWorkers(queue: QueueId, limit: number): readonly ListedWorker[] {
+    return this.#workers.list(queue, limit, this.#nowMs);
+  }
+
   /** Reads bodies for an inspection, within the response budget. `done` receives undefined if the read fails. */
   readBodies(
     refs: readonly BodyRef[],
@@ -125,7 +132,7 @@ export class ReceiveHandler {
     const deadlineMs = monotonic(request.nowMs + request.waitMs);
     if (this.#attachRetry(requestKey, ticket, deadlineMs)) return;
     const worker = workerOfReceive(request.command);
-    this.#workers.onReceive(queue, worker, request.nowMs);
+    this.#workers.onReceive(queue, worker, hasNamedWorker(request.command), request.nowMs);
     const waiter: Waiter = {
       queue,
       // On a FIFO queue, a receive reserves one message group, regardless of the group's size.
@@ -172,10 +179,10 @@ export class ReceiveHandler {
   }
 
   /** Replies as soon as a partition has messages that no receive has claimed, or when the watch expires. */
-  watch(queue: QueueId, watch: Watch): void {
+  watch(queue: QueueId, watch: Watch, workers?: readonly WorkerName[]): void {
     this.#lastReceives.record(queue, this.#nowMs, this.#deps.machine());
     this.#watches.add(queue, watch);
-    this.#workers.onWatch(queue, this.#watches.workersFor(queue), this.#nowMs);
+    this.#workers.onWatch(queue, this.#watches.workersFor(queue), this.#nowMs, workers);
     this.#answerWatches(queue);
   }
 
@@ -361,13 +368,13 @@ export class ReceiveHandler {
 
   #register(receive: Receive): void {
     this.#registry.bySerial.set(receive.waiter.serial, receive);
-    if (receive.worker === "") this.#workers.countUnnamed(receive.waiter.queue, 1);
+    if (!hasNamedWorker(receive.command)) this.#workers.countUnnamed(receive.waiter.queue, 1);
     receive.ticket.receive = receive.waiter.serial;
     if (receive.requestKey !== undefined) this.#registry.byRequest.set(receive.requestKey, receive);
   }
 
   #unregister(receive: Receive): void {
-    if (this.#registry.bySerial.delete(receive.waiter.serial) && receive.worker === "")
+    if (this.#registry.bySerial.delete(receive.waiter.serial) && !hasNamedWorker(receive.command))
       this.#workers.countUnnamed(receive.waiter.queue, -1);
     receive.ticket.receive = 0;
     if (receive.requestKey !== undefined) this.#registry.byRequest.delete(receive.requestKey);
@@ -411,6 +418,7 @@ export class ReceiveHandler {
       return;
     }
     if (outcome.count > 0) {
+      this.#workers.onGrant(receive.worker, outcome);
       this.grants.deliver(receive, outcome);
       return;
     }

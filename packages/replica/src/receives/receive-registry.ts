@@ -16,7 +16,7 @@ export interface Receive {
   /** The wait deadline of the latest attempt. */
   untilMs: MonotonicMs;
   waiter: Waiter;
-  /** The name that the worker gave, or "". */
+  /** The name that the worker gave, or else its access key and address. */
   readonly worker: string;
 }
 

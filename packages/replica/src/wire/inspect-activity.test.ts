@@ -1,9 +1,10 @@
 /** Tests the wire format of the activity and the history of queue statistics. */
-import { ByteReader, ByteWriter } from "@kqueuey/base";
+import { ByteReader, ByteWriter, toHex } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { ACTIVE_LIMITS, type InspectResult } from "../api/inspect-query.ts";
 import { INSPECT_QUERY, INSPECT_RESULT } from "./inspect.ts";
+import { decodeRequest, encodeRequest } from "./request.ts";
 
 const COUNTS = { available: 1, inFlight: 2, delayed: 3, sent: 4, received: 5, deleted: 6 };
 const PLAIN = {
@@ -32,6 +33,15 @@ const HISTORY: InspectResult = {
   ageMs: 12_345,
   samples: [{ oldestMs: 2 ** 33, failed: 9, ...COUNTS }],
 };
+const OVERVIEW: InspectResult = {
+  overview: { failing: [{ id: queueId(1), failures: 2, deliveries: 3 }], ownerTotal: PLAIN.total },
+  ...PLAIN,
+};
+const WORKERS: InspectResult = {
+  kind: "workers",
+  workers: [{ name: "a", lastSeenAgoMs: 2, isBusy: true }],
+  hasMore: false,
+};
 
 function bytesOf(result: InspectResult): Uint8Array {
   const writer = new ByteWriter();
@@ -39,14 +49,17 @@ function bytesOf(result: InspectResult): Uint8Array {
   return writer.take();
 }
 
-test.each([ACTIVE, HISTORY])("a $kind result is decoded, and no prefix of it is", (result) => {
-  const bytes = bytesOf(result);
-  expect(INSPECT_RESULT.read(new ByteReader(bytes))).toEqual(result);
-  for (let length = 1; length < bytes.length; length++) {
-    const reader = new ByteReader(bytes.subarray(0, length));
-    expect(INSPECT_RESULT.read(reader) !== undefined && reader.ok).toBe(false);
-  }
-});
+test.each([ACTIVE, HISTORY, OVERVIEW, WORKERS])(
+  "a $kind result is decoded, and no prefix of it is",
+  (result) => {
+    const bytes = bytesOf(result);
+    expect(INSPECT_RESULT.read(new ByteReader(bytes))).toEqual(result);
+    for (let length = 1; length < bytes.length; length++) {
+      const reader = new ByteReader(bytes.subarray(0, length));
+      expect(INSPECT_RESULT.read(reader) !== undefined && reader.ok).toBe(false);
+    }
+  },
+);
 
 test("the activity precedes the unchanged bytes of the statistics", () => {
   const plain = bytesOf(PLAIN);
@@ -59,4 +72,15 @@ test.each([0, queueId(7)] as const)("a history query for queue %d is decoded", (
   const writer = new ByteWriter();
   INSPECT_QUERY.write(writer, query);
   expect(INSPECT_QUERY.read(new ByteReader(writer.take()))).toEqual(query);
+});
+
+test.each([
+  ["01000000", { extraPolls: 1 }],
+  ["0100016101", { workers: [{ text: "a", isName: true }] }],
+  ["010001610001000000", { workers: [{ text: "a", isName: false }], extraPolls: 1 }],
+])("a watch that ends with %s has the fields %j", (end, fields) => {
+  const watch = { kind: "watch", queueId: queueId(1), waitMs: 2, polls: 3, ...fields } as const;
+  const bytes = encodeRequest(watch);
+  expect(toHex(bytes)).toBe(`140100000000000200000003000000${end}`);
+  expect(decodeRequest(bytes)).toEqual(watch);
 });

@@ -1,13 +1,16 @@
 /** The wire format of the activity and the samples that accompany queue statistics. */
 import type { Codec, FieldCodecs } from "@kqueuey/base";
-import { list, oneOf, struct, u16, u32, u48 } from "@kqueuey/base";
+import { bool, list, oneOf, struct, text, u16, u32, u48 } from "@kqueuey/base";
 import {
   ACTIVE_LIMITS,
   type GroupActivity,
   type GroupSamples,
+  LISTED_WORKERS_MAX,
+  type ListedWorker,
   type PartitionedWorkers,
   type QueueActivity,
   type StatsSample,
+  type WorkerList,
 } from "../api/inspect-query.ts";
 import { QUEUE_ID } from "./field-codecs.ts";
 
@@ -40,3 +43,11 @@ const SAMPLE = struct<StatsSample>({
 
 /** The fields of a history. */
 export const HISTORY_FIELDS: FieldCodecs<GroupSamples> = { ageMs: u48, samples: list(u16, SAMPLE) };
+
+const WORKER = struct<ListedWorker>({ name: text, lastSeenAgoMs: u48, isBusy: bool });
+
+/** The fields of a list of workers. */
+export const WORKER_LIST_FIELDS: FieldCodecs<WorkerList> = {
+  workers: list(u16, WORKER, LISTED_WORKERS_MAX),
+  hasMore: bool,
+};

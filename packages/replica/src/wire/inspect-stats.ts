@@ -1,10 +1,22 @@
 /** The wire format of the result of a query for queue statistics. Its tags say which optional parts it has. */
 import type { ByteReader, ByteWriter, FieldCodecs } from "@kqueuey/base";
-import { groupId, list, mapped, struct, text, u16, u32, u48, zeroAs } from "@kqueuey/base";
+import {
+  groupId,
+  list,
+  mapped,
+  optional,
+  struct,
+  text,
+  u16,
+  u32,
+  u48,
+  zeroAs,
+} from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import type {
   Expired,
   GroupDetails,
+  GroupOverview,
   InspectResult,
   PartitionStatsRow,
   QueueStatsRow,
@@ -19,9 +31,16 @@ const STATS = 3;
 const STATS_WITH_DETAILS = 4;
 /** The activity of a group precedes a result of statistics. */
 const STATS_WITH_ACTIVITY = 17;
+/** The overview of a group precedes all other parts. */
+const STATS_WITH_OVERVIEW = 27;
 
 /** The tags with which a result of statistics can begin. */
-export const STATS_TAGS: readonly number[] = [STATS, STATS_WITH_DETAILS, STATS_WITH_ACTIVITY];
+export const STATS_TAGS: readonly number[] = [
+  STATS,
+  STATS_WITH_DETAILS,
+  STATS_WITH_ACTIVITY,
+  STATS_WITH_OVERVIEW,
+];
 
 const COUNT_FIELDS: FieldCodecs<StatsResult["total"]> = {
   available: u48,
@@ -40,11 +59,16 @@ const ROW_FIELDS: FieldCodecs<QueueStatsRow> = {
   deadLetterQueue: zeroAs(0, u48, queueId),
   ...COUNT_FIELDS,
 };
-const PAGE = struct<Omit<StatsResult, "kind" | "details" | "activity">>({
+const PAGE = struct<Omit<StatsResult, "kind" | "details" | "activity" | "overview">>({
   found: u32,
   queueCount: u32,
   total: struct(COUNT_FIELDS),
   queues: list(u16, struct(ROW_FIELDS)),
+});
+
+const OVERVIEW = struct<GroupOverview>({
+  failing: list(u32, struct({ id: QUEUE_ID, failures: u48, deliveries: u48 })),
+  ownerTotal: optional(struct(COUNT_FIELDS)),
 });
 
 const EXPIRED_FIELDS: FieldCodecs<Expired> = { count: u48, lastAtMs: u48 };
@@ -58,6 +82,10 @@ const PARTITIONS = list(u32, struct<PartitionStatsRow>({ parent: QUEUE_ID, ...RO
 
 /** Encodes a result of statistics, including its tags. */
 export function writeStatsResult(writer: ByteWriter, result: StatsResult): void {
+  if (result.overview !== undefined) {
+    writer.u8(STATS_WITH_OVERVIEW);
+    OVERVIEW.write(writer, result.overview);
+  }
   if (result.activity !== undefined) {
     writer.u8(STATS_WITH_ACTIVITY);
     ACTIVITY.write(writer, result.activity);
@@ -69,6 +97,14 @@ export function writeStatsResult(writer: ByteWriter, result: StatsResult): void 
 
 /** Decodes a result of statistics. The result is valid only if it is defined and `reader.ok` is true. */
 export function readStatsResult(reader: ByteReader): StatsResult | undefined {
+  if (reader.peek() !== STATS_WITH_OVERVIEW) return readWithoutOverview(reader);
+  reader.skip(1);
+  const overview = OVERVIEW.read(reader);
+  const result = readWithoutOverview(reader);
+  return overview && result && { overview, ...result };
+}
+
+function readWithoutOverview(reader: ByteReader): StatsResult | undefined {
   const firstTag = reader.u8();
   const activity = firstTag === STATS_WITH_ACTIVITY ? ACTIVITY.read(reader) : undefined;
   const tag = firstTag === STATS_WITH_ACTIVITY ? reader.u8() : firstTag;

@@ -15,6 +15,7 @@ import {
   u16,
   u32,
   u48,
+  u53,
   union,
   zeroAs,
 } from "@kqueuey/base";
@@ -38,7 +39,7 @@ import {
 } from "../api/inspect-query.ts";
 import { MESSAGE_ID, QUEUE_ID } from "./field-codecs.ts";
 import { FINISHED_PAGE_FIELDS, FINISHED_QUERY_FIELDS } from "./finished.ts";
-import { HISTORY_FIELDS } from "./inspect-activity.ts";
+import { HISTORY_FIELDS, WORKER_LIST_FIELDS } from "./inspect-activity.ts";
 import { readStatsResult, STATS_TAGS, writeStatsResult } from "./inspect-stats.ts";
 import { JOB_VIEW, RESTRICTION } from "./jobs.ts";
 import { TOPIC_REPORTS, TOPIC_SELECTIONS } from "./topic-report.ts";
@@ -82,6 +83,9 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   peekGroup: [32, { groupKey: GROUP_KEY, ...PEEK_FIELDS }],
   ownerStats: [33, STATS_FIELDS],
   finished: [24, FINISHED_QUERY_FIELDS],
+  follow: [25, { queueId: QUEUE_ID, after: u53, limit: u16 }],
+  workers: [26, { queueId: QUEUE_ID }],
+  ownerHistory: [27, {}],
   fates: [19, { queueId: QUEUE_ID }],
   results: [18, { queueId: QUEUE_ID, among: RESULT_IDS }],
   cancelled: [40, { among: RESULT_IDS, callHash: REQUEST_HASH }],
@@ -106,6 +110,8 @@ const REGULAR_RESULT = union<Exclude<InspectResult, { kind: "explained" | "stats
   largestGroups: [30, { groups: list(u16, GROUP_SIZE, LISTED_GROUPS_MAX), hasMore: bool }],
   groupBacklogs: [31, { groups: list(u16, GROUP_BACKLOG, LISTED_GROUPS_MAX) }],
   finished: [24, FINISHED_PAGE_FIELDS],
+  followed: [25, { resumesAfter: u53, ...FINISHED_PAGE_FIELDS }],
+  workers: [26, WORKER_LIST_FIELDS],
   fates: [19, { fates: text }],
   results: [18, { messages: RESULT_IDS }],
   topics: [50, { reports: TOPIC_REPORTS }],

@@ -5,15 +5,23 @@
 import {
   ByteReader,
   ByteWriter,
+  bool,
   type Codec,
   decodeWith,
+  list,
   raw,
+  struct,
   text,
   u16,
   u32,
   union,
 } from "@kqueuey/base";
-import type { CommandRequest, EngineRequest, ReceiveRequest } from "../api/engine-request.ts";
+import type {
+  CommandRequest,
+  EngineRequest,
+  ReceiveRequest,
+  WorkerName,
+} from "../api/engine-request.ts";
 import { MESSAGE_ID, QUEUE_ID } from "./field-codecs.ts";
 import { INSPECT_QUERY } from "./inspect.ts";
 
@@ -27,6 +35,23 @@ const TRAILING_COUNT: Codec<number | undefined> = {
     const count = reader.u32();
     if (count === 0) reader.fail();
     return count;
+  },
+};
+
+const WORKER_NAMES = list(u16, struct<WorkerName>({ text, isName: bool }));
+/** The size of a `TRAILING_COUNT`. A list with a worker is always longer, because no name is empty. */
+const COUNT_BYTES = 4;
+
+/** The workers before a `TRAILING_COUNT`. They are left out if there are none. */
+const WATCH_WORKERS: Codec<readonly WorkerName[] | undefined> = {
+  write: (writer, workers = []) => {
+    if (workers.length > 0) WORKER_NAMES.write(writer, workers);
+  },
+  read: (reader) => {
+    if (reader.remaining <= COUNT_BYTES) return undefined;
+    const workers = WORKER_NAMES.read(reader) ?? [];
+    if (workers.length === 0 || workers.some((each) => each.text === "")) reader.fail();
+    return workers;
   },
 };
 
@@ -52,7 +77,16 @@ const QUERY = union<Exclude<EngineRequest, { kind: "command" | "receive" }>>({
   inspect: [7, { query: INSPECT_QUERY }],
   isKnown: [16, { hash: raw(HASH_BYTES) }],
   locate: [19, { queueId: QUEUE_ID }],
-  watch: [20, { queueId: QUEUE_ID, waitMs: u32, polls: u32, extraPolls: TRAILING_COUNT }],
+  watch: [
+    20,
+    {
+      queueId: QUEUE_ID,
+      waitMs: u32,
+      polls: u32,
+      workers: WATCH_WORKERS,
+      extraPolls: TRAILING_COUNT,
+    },
+  ],
   knowsReceive: [21, { command: raw() }],
   drainStage: [22, { queueId: QUEUE_ID }],
   schedules: [24, { queueId: QUEUE_ID, name: text, after: text, limit: u16 }],

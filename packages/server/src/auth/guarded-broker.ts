@@ -125,7 +125,7 @@ function guardClusterCalls(
       if (sees === undefined) return broker.listQueueStats(context, query);
       return listVisibleQueueStats(broker, context, { sees, ...query });
     },
-    getQueueHistory: async (context, queue) => {
+    getQueueHistory: async (context, queue, omitManaged) => {
       if (queue !== "") {
         await authorizer.pending;
         authorizeOrThrow(authorizer, context, "getQueueHistory", queue);
@@ -139,7 +139,7 @@ function guardClusterCalls(
           if (!names.every(sees)) return [];
         }
       }
-      return broker.getQueueHistory(context, queue);
+      return broker.getQueueHistory(context, queue, omitManaged);
     },
     clusterStatus: async (context) => {
       authorizeOrThrow(authorizer, context, "clusterStatus");

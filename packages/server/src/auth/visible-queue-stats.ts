@@ -5,7 +5,12 @@
 import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
 import { checkStatsQuery } from "../broker/inspect/inspector.ts";
-import { QUEUES_PER_REQUEST, SORT_VALUES, totalOf } from "../broker/inspect/queue-stats.ts";
+import {
+  ownerTotalOf,
+  QUEUES_PER_REQUEST,
+  SORT_VALUES,
+  totalOf,
+} from "../broker/inspect/queue-stats.ts";
 import type { QueueStats, QueueStatsPage, QueueStatsQuery } from "../broker/inspect-api.ts";
 import { scanQueueNames } from "./queue-scan.ts";
 
@@ -51,10 +56,13 @@ export async function listVisibleQueueStats(
   // `found` is in name order, and sorting is stable.
   if (sort === "name" && query.descending) found.reverse();
   found.sort((a, b) => (sortValue(a) - sortValue(b)) * (query.descending ? -1 : 1));
+  const total = totalOf(all);
+  const owners = all.filter(({ queue }) => ownerOfManagedQueue(queue) === undefined);
   return {
     queues: found.slice(query.offset, query.offset + query.limit).map(withoutHidden),
     found: found.length,
-    total: totalOf(all),
+    total,
+    ...(query.omitManaged && { ownerTotal: ownerTotalOf(owners, total) }),
     queueCount: all.length,
   };
 }

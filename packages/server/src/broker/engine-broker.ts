@@ -11,6 +11,7 @@ import { ClusterSearch, type ClusterSearchDeps } from "./inspect/cluster-search.
 import { Inspector } from "./inspect/inspector.ts";
 import { MessageGroups } from "./inspect/message-groups.ts";
 import { getQueueHistory } from "./inspect/queue-samples.ts";
+import { listWorkers } from "./inspect/queue-workers.ts";
 import { ReceiptActions } from "./leases/receipt-actions.ts";
 import { Receiver, type ReceiverDeps } from "./leases/receiver.ts";
 import { MessageChanges } from "./message-changes/message-changes.ts";
@@ -65,6 +66,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     ...createTopicOperations(calls, deps),
     describeQueue: withSubscribedTopics((...args) => admin.describe(...args), calls, deps),
     getResult: (...args) => readResult(calls, ...args),
+    listWorkers: (...args) => listWorkers(calls, ...args),
     getQueueHistory: (...args) => getQueueHistory(engine, deps, ...args),
     clusterStatus: async () => readClusterStatus(engine, deps, pauses.names),
   });

@@ -3,7 +3,7 @@
  * message.
  */
 import type { BodyAttribute, FinishOutcome } from "@kqueuey/queue";
-import type { ActiveLimit } from "@kqueuey/replica";
+import type { ActiveLimit, WorkerList } from "@kqueuey/replica";
 import type { CallContext } from "./call-context.ts";
 import type { JobDetails } from "./job-types.ts";
 
@@ -222,8 +222,9 @@ export interface QueueSample {
   readonly failedPerSecond: number;
 }
 
-/** The broker's call for the history of queue statistics. */
+/** The broker's calls for what the nodes observe in memory: workers, and the history of queue statistics. */
 export interface SamplesApi {
+  listWorkers(context: CallContext, queue: string): Promise<WorkerList>;
   /** Returns the samples that this node has taken, oldest first. An empty `queue` selects the totals of all queues. */
   getQueueHistory(
     context: CallContext,

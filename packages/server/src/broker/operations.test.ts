@@ -55,6 +55,7 @@ const EXPECTED: Readonly<Record<keyof Broker, Expected>> = {
   cancelMoveTask: ["manage", "CancelMessageMoveTask", "move", "always", "q"],
   peekMessages: ["receive", "ReceiveMessage", "look", "refused", "q"],
   listMessageGroups: ["receive", "ReceiveMessage", "look", "refused", "q"],
+  listWorkers: ["receive", "ReceiveMessage", "look", "refused", "q"],
   explainMessage: ["see", METADATA, "look", "refused", "q"],
   findMessages: ["key", "", "look", "refused", ""],
   listQueueStats: ["key", "", "look", "refused", ""],
@@ -123,6 +124,7 @@ const ARGUMENTS: { readonly [Name in keyof Broker]: BrokerArguments<Name> } = {
   cancelMoveTask: ["q", "x"],
   peekMessages: ["q", { state: "all", after: 0, limit: 1, bodyBytes: 1 }],
   listMessageGroups: ["q", ""],
+  listWorkers: ["q"],
   explainMessage: ["q", messageId],
   listQueueStats: [
     { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 1 },

@@ -120,6 +120,8 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
   peekMessages: { on: "queue", needs: "receive", actions: ["ReceiveMessage"], metric: "look" },
   /** Group ids are part of the messages, and often name customers. */
   listMessageGroups: { on: "queue", needs: "receive", actions: ["ReceiveMessage"], metric: "look" },
+  /** The name of a worker can contain its access key and its address. */
+  listWorkers: { on: "queue", needs: "receive", actions: ["ReceiveMessage"], metric: "look" },
   explainMessage: { on: "queue", needs: "see", actions: METADATA_ACTIONS, metric: "look" },
   /** It searches only the queues at which the key may peek. */
   findMessages: { on: "cluster", needs: "key", actions: [], metric: "look" },

@@ -82,6 +82,7 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   pauseQueue: ["pauseQueue", { queue }],
   resumeQueue: ["pauseQueue", { queue }],
   listMessageGroups: ["listMessageGroups", { queue }],
+  listWorkers: ["listWorkers", { queue }],
   peekMessages: ["peekMessages", { queue }],
   explainMessage: ["explainMessage", { queue, messageId: "x" }],
   findMessages: ["findMessages", { text: "x" }],

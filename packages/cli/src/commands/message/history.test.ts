@@ -2,13 +2,13 @@
 import { expect, test } from "vitest";
 import { setUp } from "../../testing/command-line.ts";
 
-test("peek and explain show an acknowledged message until the history is turned off", async () => {
+test("history and explain show an acknowledged message until the history is turned off", async () => {
   const { run, client } = setUp();
   const own = await client("q");
   await run("queue", "set", "q", "--history", "24h");
   const { messageId } = await own.queue("q").send("hello");
   await run("receive", "q", "--ack");
-  const peek = () => run("message", "peek", "q", "--state", "finished");
+  const peek = () => run("history", "q");
   expect((await peek()).out).toMatch(
     new RegExp(`^the history of q reaches back to .*${messageId} +done .* hello`, "s"),
   );
@@ -19,4 +19,52 @@ test("peek and explain show an acknowledged message until the history is turned 
   expect(record).toMatchObject({ body: "hello", finished: { outcome: "done" } });
   await run("queue", "set", "q", "--history", "off");
   expect((await peek()).err).toContain("keeps no history");
+});
+
+test("--follow prints each job once as JSON Lines, reports a gap, and ends with Ctrl-C", async () => {
+  const steps: (() => Promise<unknown>)[] = [];
+  const outTaken = async (): Promise<boolean> => {
+    await steps.shift()?.();
+    return true;
+  };
+  const { run, client, stop } = setUp({ outTaken });
+  const own = await client();
+  await own.createQueue("q", { attributes: { historyMs: 3_600_000 } });
+  const finish = async (key: string): Promise<void> => {
+    const { messageId } = await own.queue("q").send(key, { key, attributes: { shop: "north" } });
+    await own.queue("q").cancel(messageId);
+  };
+  await finish("earlier");
+  steps.push(
+    () => finish("first"),
+    async () => {
+      await finish("missed");
+      await own.purgeQueue("q");
+      await finish("second");
+    },
+    async () => stop.abort(),
+  );
+  const { code, out, err } = await run("history", "q", "--follow", "--json");
+  expect([code, err]).toEqual([0, ""]);
+  expect(
+    out
+      .trimEnd()
+      .split("\n")
+      .map((line): unknown => JSON.parse(line)),
+  ).toMatchObject([
+    { queue: "q", body: "first", deduplicationId: "first", attributes: { shop: "north" } },
+    { gap: { untilMs: expect.any(Number) } },
+    { body: "second", finished: { outcome: "cancelled" } },
+  ]);
+});
+
+test("--follow --since starts with earlier jobs, and ends when the output is closed", async () => {
+  const { run, client } = setUp({ outTaken: async () => false });
+  const own = await client("q");
+  expect((await run("history", "q", "--follow")).err).toContain("keeps no history");
+  await run("queue", "set", "q", "--history", "24h");
+  const { messageId } = await own.queue("q").send("hello");
+  await own.queue("q").cancel(messageId);
+  const { out } = await run("history", "q", "--follow", "--since", "1h");
+  expect(out).toMatch(new RegExp(`^\\S+Z  ${messageId}  cancelled  hello\\n$`));
 });

@@ -2,7 +2,11 @@
 
 import { type ByteWriter, must } from "@kqueuey/base";
 import { countExcerpts } from "../../format/history/history-commands.ts";
-import { FINISH_OUTCOMES, type FinishOutcome } from "../../format/history/history-record.ts";
+import {
+  FINISH_OUTCOMES,
+  type FinishOutcome,
+  POSITIONS_PER_MS,
+} from "../../format/history/history-record.ts";
 import type { Job } from "../../format/messages/job-record.ts";
 import { PRIORITIES } from "../../format/messages/message-options.ts";
 import type { Core } from "../../state/core.ts";
@@ -19,7 +23,6 @@ export const HISTORY_BYTES_MAX: number = 16 * 1024 * 1024;
 const GROUP_BYTES_MAX = 2 * HISTORY_BYTES_MAX;
 /** The number of expired chunks that one entry removes. */
 const EXPIRED_CHUNKS_MAX = 64;
-const POSITIONS_PER_MS = 1_024;
 /** A wall clock beyond the year 2109 no longer advances the positions, which must stay safe integers. */
 const POSITION_MS_MAX = 2 ** 42;
 

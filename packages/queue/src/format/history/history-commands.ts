@@ -32,6 +32,7 @@ export function encodeStoreExcerpts(
   writer: ByteWriter,
   target: ExcerptTarget,
   records: readonly Uint8Array[],
+  keepsMetadata = false,
 ): void {
   const start = begin(writer, COMMAND.storeExcerpts, NO_REQUEST_ID, target.queueId);
   writer.u48(target.chunk);
@@ -39,7 +40,7 @@ export function encodeStoreExcerpts(
   for (const record of records) {
     const at = writer.length;
     writer.u16(0);
-    writeExcerpt(writer, record);
+    writeExcerpt(writer, record, keepsMetadata);
     writer.setU16(at, writer.length - at - 2);
   }
   end(writer, start);

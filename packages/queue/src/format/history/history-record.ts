@@ -22,6 +22,9 @@ export const FINISH_OUTCOMES = ["done", "dead", "cancelled", "expired", "moved"]
 /** One of `FINISH_OUTCOMES`. */
 export type FinishOutcome = (typeof FINISH_OUTCOMES)[number];
 
+/** The position of a record is at least its wall-clock time multiplied by this number. */
+export const POSITIONS_PER_MS = 1_024;
+
 /** The fields that records and traces share. */
 export interface HistoryItem {
   readonly originQueue: QueueId;

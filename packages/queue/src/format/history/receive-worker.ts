@@ -12,9 +12,14 @@ import {
   workerOffset,
 } from "../commands/command.ts";
 
-/** Returns the name that the worker of a validated receive has given itself, or "" if it has given none. */
+/** Whether the worker of a validated receive has given itself a name. */
+export function hasNamedWorker(command: Uint8Array): boolean {
+  return (receiveFlags(command) & RECEIVE_NAMED) !== 0;
+}
+
+/** Returns the name of a validated receive's worker, or else its access key and address, or "" if it has neither. */
 export function workerOfReceive(command: Uint8Array): string {
-  if ((receiveFlags(command) & RECEIVE_NAMED) === 0) return "";
+  if ((receiveFlags(command) & RECEIVE_WORKER) === 0) return "";
   return new ByteReader(command, workerOffset(command)).text();
 }
 

@@ -99,3 +99,11 @@ export function grantedAt(
   // A negative result means that an early release overwrote the deadline, so the start is unknown.
   return began < 0 ? undefined : clusterTime(began);
 }
+
+/** Whether the message is in flight under this fencing token. */
+export function isLeased(core: Core, queueId: QueueId, sequence: number, token: number): boolean {
+  const page = core.queues.get(queueId)?.find(sequence);
+  if (page === undefined) return false;
+  const slot = sequence - page.firstSequence;
+  return page.state(slot) === STATE.leased && hasToken(page, slot, token);
+}

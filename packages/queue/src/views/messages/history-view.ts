@@ -52,6 +52,22 @@ export interface FinishedPage<Body = Uint8Array> {
   readonly evicted: number;
 }
 
+/** Selects the oldest `limit` records above the position `after`. */
+export interface FollowQuery {
+  readonly queueId: QueueId;
+  readonly after: number;
+  readonly limit: number;
+}
+
+/** Records of one queue or partition, oldest first. */
+export interface FollowedPage<Body = Uint8Array> extends FinishedPage<Body> {
+  /**
+   * The position that the records follow without a gap. It is above `after` exactly if later records are gone, and it
+   * never exceeds the position of the last record that was written.
+   */
+  readonly resumesAfter: number;
+}
+
 type StoredPage = FinishedPage<Uint8Array | PendingBodies>;
 
 /** The histories of one state machine. */
@@ -65,6 +81,11 @@ export class HistoryView {
   /** Whether any record is waiting for its excerpt. */
   get hasPending(): boolean {
     return this.#core.histories.pending.size > 0;
+  }
+
+  /** Whether new excerpts have the key and the attributes of their message. */
+  get keepsMetadata(): boolean {
+    return this.#core.rules.excerptsHaveMetadata;
   }
 
   /** Whether the queue keeps history. */
@@ -96,8 +117,7 @@ export class HistoryView {
     const queue = this.#core.queues.get(query.queueId);
     if (queue === undefined) return undefined;
     const { history } = queue;
-    const { periodMs = 0, startedAtMs = 0, lostUntilMs = 0, evicted = 0 } = history ?? {};
-    const coverage = { periodMs, startedAtMs, lostUntilMs, evicted };
+    const coverage = coverageOf(history);
     if (history === undefined) return { records: [], traces: [], hasMore: false, ...coverage };
     const from = history.visibleFrom(now);
     const byId = query.id && filterById(this.#core, query.id);
@@ -105,6 +125,27 @@ export class HistoryView {
     const traced = byId ?? filterByFailures(page.records);
     return { traces: traced ? readTraces(history, from, traced) : [], ...page, ...coverage };
   }
+
+  /** Like `read`, but in the order in which the records were written. */
+  follow(query: FollowQuery, now: number): FollowedPage<Uint8Array | PendingBodies> | undefined {
+    const queue = this.#core.queues.get(query.queueId);
+    if (queue === undefined) return undefined;
+    const { history } = queue;
+    const coverage = coverageOf(history);
+    if (history === undefined)
+      return { records: [], traces: [], hasMore: false, resumesAfter: 0, ...coverage };
+    const from = history.visibleFrom(now);
+    const page = readRecordsAfter(history, query, from);
+    const traced = filterByFailures(page.records);
+    return { traces: traced ? readTraces(history, from, traced) : [], ...page, ...coverage };
+  }
+}
+
+function coverageOf(
+  history: MessageHistory | undefined,
+): Omit<FinishedPage, "records" | "traces" | "hasMore"> {
+  const { periodMs = 0, startedAtMs = 0, lostUntilMs = 0, evicted = 0 } = history ?? {};
+  return { periodMs, startedAtMs, lostUntilMs, evicted };
 }
 
 function filterById(core: Core, id: Uint8Array): IdFilter {
@@ -145,6 +186,35 @@ function readRecords(
     }
   }
   return { records, hasMore: false };
+}
+
+function readRecordsAfter(
+  { chunks, lastPosition }: MessageHistory,
+  { after, limit }: FollowQuery,
+  from: number,
+): Pick<StoredPage, "records" | "hasMore"> & Pick<FollowedPage, "resumesAfter"> {
+  const lastDropped = chunks[0]?.afterPosition ?? lastPosition;
+  let resumesAfter = Math.max(Math.min(after, lastPosition), lastDropped);
+  const records: StoredPage["records"][number][] = [];
+  let bytes = 0;
+  let hasMore = false;
+  for (const [at, chunk] of chunks.entries()) {
+    const end = chunks[at + 1]?.afterPosition ?? lastPosition;
+    if (chunk.lastAt < from) resumesAfter = Math.max(resumesAfter, end);
+    if (hasMore || end <= resumesAfter) continue;
+    const visit = (item: ByteReader, index: number): void => {
+      const record = readRecord(item, chunk.texts);
+      if (record.position <= resumesAfter) return;
+      if (record.at < from) resumesAfter = record.position;
+      else if (records.length >= limit || bytes >= READ_BYTES_MAX) hasMore = true;
+      else {
+        bytes += bodyBytes(chunk, index);
+        records.push({ excerpt: excerptOf(chunk, index), ...record });
+      }
+    };
+    scanItems(chunk.records.view(), () => !hasMore, visit);
+  }
+  return { records, hasMore, resumesAfter };
 }
 
 function readTraces(history: MessageHistory, from: number, filter: IdFilter): HistoryTrace[] {

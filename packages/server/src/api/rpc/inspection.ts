@@ -17,6 +17,7 @@ import type {
   HistoryCoverage,
   PeekedMessage,
   PeekedState,
+  PeekQuery,
   QueueStats,
 } from "../../broker/inspect-api.ts";
 import type { Caller } from "./caller.ts";
@@ -46,6 +47,7 @@ interface StatsPage {
   readonly found: number;
   readonly queueCount: number;
   readonly total: Partial<Fields<StatsMessage>>;
+  readonly ownerTotal?: Partial<Fields<StatsMessage>>;
 }
 
 /** The handlers of InspectService. */
@@ -59,6 +61,7 @@ export const INSPECTION_HANDLERS: Handlers<
     return {
       messages: page.messages.map(toPeekedMessage),
       history: page.history && toCoverage(page.history),
+      follow: page.follow,
       examined: page.examined,
       queue,
       nextAfter: nextAfter === undefined ? undefined : BigInt(nextAfter),
@@ -96,9 +99,16 @@ export const INSPECTION_HANDLERS: Handlers<
       hasMore,
     };
   },
-  async getQueueHistory(broker, caller, { queue }) {
+  async listWorkers(broker, caller, { queue }) {
+    const { workers, hasMore } = await broker.listWorkers(contextFor(caller, queue, ""), queue);
+    return {
+      workers: workers.map((each) => ({ ...each, lastSeenAgoMs: wholeMs(each.lastSeenAgoMs) })),
+      hasMore,
+    };
+  },
+  async getQueueHistory(broker, caller, { queue, omitManaged }) {
     const context = queue === "" ? caller : contextFor(caller, queue, "");
-    const samples = await broker.getQueueHistory(context, queue);
+    const samples = await broker.getQueueHistory(context, queue, omitManaged);
     return {
       samples: samples.map((sample) => ({
         ...sample,
@@ -123,7 +133,8 @@ export async function listQueueStats(
   const page = await broker.listQueueStats(caller, query);
   const { found, queueCount } = page;
   const queues = page.queues.map(toQueueStats);
-  return { queues, found, queueCount, total: toQueueStats(page.total) };
+  const owners = page.ownerTotal && { ownerTotal: toQueueStats(page.ownerTotal) };
+  return { queues, found, queueCount, total: toQueueStats(page.total), ...owners };
 }
 
 function queryOf(request: PeekMessagesRequest): Parameters<Broker["peekMessages"]>[2] {
@@ -145,7 +156,20 @@ function queryOf(request: PeekMessagesRequest): Parameters<Broker["peekMessages"
     const text = `${after > 0 ? "after" : "a filter"} requires a state other than "next", which cannot be paginated`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
-  return { state, limit, bodyBytes, after, search, groupId };
+  return { state, limit, bodyBytes, after, search, groupId, ...followOptionsOf(request) };
+}
+
+function followOptionsOf(request: PeekMessagesRequest): Pick<PeekQuery, "cursor" | "sinceMs"> {
+  const { cursor, sinceMs, state, after, search, groupId } = request;
+  if (cursor === undefined && sinceMs === undefined) return {};
+  if (cursor === undefined)
+    throw new KQueueyError("INVALID_ARGUMENT", "since_ms requires a cursor: pass an empty one");
+  if (state !== "finished" || after > 0n || search !== "" || groupId !== "") {
+    const text =
+      'cursor requires the state "finished", and cannot be combined with after or a filter';
+    throw new KQueueyError("INVALID_ARGUMENT", text);
+  }
+  return { cursor, sinceMs: sinceMs === undefined ? undefined : Number(sinceMs) };
 }
 
 function toCoverage({ sinceMs, evicted }: HistoryCoverage): Record<keyof HistoryCoverage, bigint> {

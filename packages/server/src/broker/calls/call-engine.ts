@@ -29,7 +29,7 @@ export interface CallEngine
 
 /** Whether this node knows that the cluster has reached the feature level that introduces a rule. */
 export function hasReached(
-  engine: CallEngine,
+  engine: Pick<CallEngine, "replica">,
   rule: Parameters<typeof firstLevelWith>[0],
 ): boolean {
   return (engine.replica(METADATA_GROUP)?.machine.level ?? 0) >= firstLevelWith(rule);

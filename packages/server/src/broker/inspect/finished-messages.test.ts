@@ -55,3 +55,33 @@ test("a dead letter has its truncated stack trace in both queues", async () => {
       { stack: "é".repeat(1_024) },
     ]);
 });
+
+test.each([
+  [6, undefined, []],
+  [7, "order-4711", ["large", "small"]],
+])(
+  "at level %d, a record has the key %s and the attributes %j",
+  async (pinnedLevel, key, names) => {
+    const bench = new JobBench({ pinnedLevel });
+    await bench.create("q", HISTORY);
+    const values = { large: "x".repeat(400), left: "y".repeat(400), small: "north" };
+    const attributes = Object.entries(values).map(([name, value]) => ({
+      name,
+      type: "String",
+      value: encodeUtf8(value),
+    }));
+    const id = await bench.sendOne("q", "job", { deduplicationId: "order-4711", attributes });
+    await bench.cancel("q", id);
+    const early = (await bench.explain("q", id)).record;
+    bench.settle();
+    const { record } = await bench.explain("q", id);
+    expect(record).toEqual(early);
+    expect(record).toMatchObject({ deduplicationId: key, body: encodeUtf8("job") });
+    expect(record?.attributes.map(({ name }) => name)).toEqual(names);
+    for (const search of ["ORDER-4711", "north"]) {
+      const query = { state: "finished", after: 0, limit: 10, bodyBytes: 0, search } as const;
+      const { messages } = await bench.run((broker) => broker.peekMessages(context(), "q", query));
+      expect(messages).toHaveLength(key === undefined ? 0 : 1);
+    }
+  },
+);

@@ -1,6 +1,14 @@
 /** Reads the history of finished messages from every partition of a queue, and merges it. */
 import { KQueueyError } from "@kqueuey/contract";
-import { type FinishedPage, type FinishedQuery, messageId, readExcerpt } from "@kqueuey/queue";
+import {
+  type FinishedPage,
+  type FinishedQuery,
+  messageId,
+  POSITIONS_PER_MS,
+  readExcerpt,
+  sequence,
+  queueId as toQueueId,
+} from "@kqueuey/queue";
 import { type Holder, holdersOf } from "../calls/holders.ts";
 import { inspect, type QueueCall, unexpectedResponse } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
@@ -12,6 +20,8 @@ import type {
   PeekQuery,
 } from "../inspect-api.ts";
 import type { JobDetails } from "../job-types.ts";
+import { checkActivityLevel } from "./activity-level.ts";
+import { advanceCursor, parseCursor } from "./history-cursor.ts";
 
 type FinishedRecord = FinishedPage["records"][number];
 type Traces = FinishedPage["traces"];
@@ -34,17 +44,47 @@ export class FinishedMessages {
     this.#wallMs = wallMs;
   }
 
-  /** Returns one page of records, newest first. Throws INVALID_ARGUMENT if the queue keeps no history. */
-  async peek(call: QueueCall, { after, limit, bodyBytes }: PeekQuery): Promise<PeekedPage> {
+  /** Returns one page of records. Throws INVALID_ARGUMENT if the queue keeps no history. */
+  peek(call: QueueCall, query: PeekQuery): Promise<PeekedPage> {
+    return query.cursor === undefined ? this.#newest(call, query) : this.#follow(call, query);
+  }
+
+  /** Returns the records after a cursor, oldest first. */
+  async #follow(
+    call: QueueCall,
+    { cursor, sinceMs, limit, bodyBytes }: PeekQuery,
+  ): Promise<PeekedPage> {
+    const { context, queue, location } = call;
+    const before = cursor ? parseCursor(cursor) : undefined;
+    // An outdated location would drop partitions from the cursor, and their records would then be repeated.
+    await this.#calls.confirmLocation(context, queue, location);
+    checkActivityLevel(this.#calls.engine, "following a history");
+    const bySince = (sinceMs ?? Number.POSITIVE_INFINITY) * POSITIONS_PER_MS - 1;
+    const start = before ? 0 : Math.max(0, Math.min(bySince, Number.MAX_SAFE_INTEGER));
+    const reads = holdersOf(location).map(async ({ group, queueId }) => {
+      const after = before?.places.get(queueId)?.position ?? start;
+      const query = { kind: "follow", queueId, after, limit } as const;
+      const response = await inspect(this.#calls, context, { group }, query);
+      if (response.kind !== "followed") throw unexpectedResponse(response, queue);
+      return { queueId, after, ...response };
+    });
+    const pages = (await Promise.all(reads)).filter(({ periodMs }) => periodMs > 0);
+    if (pages.length === 0) throw noHistory(queue);
+    const options = { queueId: location.queueId, limit, nowMs: this.#wallMs() };
+    const { records, ...follow } = advanceCursor(before, pages, options);
+    const traces = pages.flatMap((page) => page.traces);
+    const messages = records.map((record) => this.#toMessage(record, traces, bodyBytes));
+    return { messages, nextAfter: undefined, queue, history: this.#coverageOf(pages), follow };
+  }
+
+  /** Returns the records before a position, newest first. */
+  async #newest(call: QueueCall, { after, limit, bodyBytes }: PeekQuery): Promise<PeekedPage> {
     const { queue, location } = call;
     const query = { before: after, limit, id: undefined };
     const pages = (await this.#isKept(call))
       ? await this.#read(call, holdersOf(location), query)
       : [];
-    if (pages.length === 0) {
-      const text = `queue ${queue} keeps no history of finished messages: turn it on with kqueuey queue set ${queue} --history 24h`;
-      throw new KQueueyError("INVALID_ARGUMENT", text);
-    }
+    if (pages.length === 0) throw noHistory(queue);
     const all = newestFirst(pages);
     // A partition with more records may have them anywhere below its last one. Records at the same position stay
     // together, even beyond the limit, because the cursor cannot separate them.
@@ -127,14 +167,16 @@ export class FinishedMessages {
     const own = traces.filter(
       (each) => each.originQueue === originQueue && each.originSequence === originSequence,
     );
+    const { bytes: secret } = this.#calls.secret.get();
+    const publish = excerpt?.publish;
     const texts = { slot: job?.slot || undefined, progress: job?.progress || undefined };
     return {
-      messageId: messageId(this.#calls.secret.get().bytes, originQueue, originSequence),
+      messageId: messageId(secret, originQueue, originSequence),
       sequence: record.sequence,
       state: "finished",
       body: excerpt?.body.slice(0, bodyBytes) ?? new Uint8Array(0),
       bodyLength: excerpt?.bodyLength ?? 0,
-      attributes: [],
+      attributes: excerpt?.attributes ?? [],
       traceHeader: undefined,
       sender: "",
       sentAtMs: excerpt?.sentAtMs ?? 0,
@@ -142,7 +184,8 @@ export class FinishedMessages {
       receiveCount,
       remainingMs: undefined,
       groupId: excerpt?.groupId,
-      deduplicationId: undefined,
+      deduplicationId: excerpt?.deduplicationId,
+      publishId: publish && messageId(secret, toQueueId(publish.queue), sequence(publish.sequence)),
       deadLetterSource: undefined,
       isLost: excerpt === undefined,
       lastFailure: record.failure || undefined,
@@ -172,6 +215,11 @@ export function withStack(job: JobDetails, traces: Traces): JobDetails {
     each === attempt ? { ...each, stack: trace.stack } : each,
   );
   return { ...job, attempts };
+}
+
+function noHistory(queue: string): KQueueyError {
+  const text = `queue ${queue} keeps no history of finished messages: turn it on with kqueuey queue set ${queue} --history 24h`;
+  return new KQueueyError("INVALID_ARGUMENT", text);
 }
 
 function newestFirst(pages: readonly FinishedPage[]): FinishedRecord[] {

@@ -75,6 +75,58 @@ describe.each([1, 3])("a queue with %d partitions", (partitions) => {
       .toMatchObject({ queues: [{ receivesWaiting: 5, workers: 3 }], total: { workers: 3 } });
   });
 
+  test("workers are listed from every node, and a busy one for as long as it holds a message", async () => {
+    const bench = new JobBench();
+    const workers = () => bench.run((broker) => broker.listWorkers(context(), "q"));
+    await bench.create("q", { partitions });
+    await bench.sendEach("q", ["slow"]);
+    const options = { maxMessages: 1, visibilityTimeoutMs: 70_000, worker: "busy" };
+    await bench.run((broker) => broker.receive(context(), "q", options));
+    for (const [at, { broker }] of bench.cluster.nodes.entries()) {
+      const caller = { ...context(), principal: "key", from: `192.0.2.${at}` };
+      void broker.receive(caller, "q", { maxMessages: 1, waitMs: 3_000 });
+    }
+    const busy = { name: "busy", isBusy: true };
+    const idle = [0, 1, 2].map((at) => ({ name: `key@192.0.2.${at}`, isBusy: false }));
+    await expect
+      .poll(() => {
+        bench.cluster.advance(200);
+        return workers();
+      })
+      .toMatchObject({ workers: [busy, ...idle], hasMore: false });
+    bench.cluster.advance(65_000);
+    expect((await workers()).workers).toMatchObject([busy]);
+    expect((await statsOf(bench, "q")).workers).toBe(1);
+    bench.cluster.advance(40_000);
+    expect(await workers()).toEqual({ workers: [], hasMore: false });
+  });
+
+  test("recent failures outlast the rate, and the totals by owner have dead letters apart", async () => {
+    const bench = new JobBench();
+    await bench.create("a");
+    await bench.create("q", { partitions, jobs: { attempts: 1 } });
+    await bench.sendEach("a", ["waits"]);
+    await bench.sendEach("q", numbered("m", 4));
+    await bench.release("q", await bench.receiveOne("q"), { failure: "broken" });
+    await bench.drain("q");
+    bench.cluster.advance(65_000);
+    const query = { ...ALL, sort: "failed", descending: true, omitManaged: true };
+    for (const node of bench.cluster.nodes) {
+      expect(
+        await bench.run((broker) => broker.listQueueStats(context(), query), node),
+      ).toMatchObject({
+        queues: [{ queue: "q", recentFailures: 1, recentDeliveries: 4 }, { queue: "a" }],
+        total: { available: 2, deadLetters: 0 },
+        ownerTotal: { available: 1, deadLetters: 1 },
+      });
+    }
+    const samples = await bench.run((broker) => broker.getQueueHistory(context(), "", true));
+    expect(samples.at(-1)?.available).toBe(1);
+    const limited = { sees: (name: string) => name !== "a", ...query };
+    const page = await bench.run((broker) => listVisibleQueueStats(broker, context(), limited));
+    expect(page.ownerTotal).toMatchObject({ available: 0, oldestMs: 0, deadLetters: 1 });
+  });
+
   test("a worker that visits every partition without waiting counts once", async () => {
     const bench = new JobBench();
     await bench.create("q", { partitions });
@@ -137,4 +189,29 @@ test("a fast rate limit that was just reached is named although it has tokens ag
   expect(await bench.receive("q")).toHaveLength(2);
   bench.cluster.advance(1_000);
   expect((await statsOf(bench, "q")).limitedBy).toBe("rate");
+});
+
+test("a new leader keeps the recent failures, and says that it does not know a busy worker", async () => {
+  const bench = new JobBench();
+  await bench.create("q");
+  await bench.sendEach("q", ["a"]);
+  await bench.release("q", await bench.receiveOne("q"), { failure: "broken" });
+  await bench.receiveOne("q", 3_600_000);
+  bench.failOver("q");
+  const workers = await bench.run((broker) => broker.listWorkers(context(), "q"));
+  expect(workers).toEqual({ workers: [], hasMore: true });
+  expect(await statsOf(bench, "q")).toMatchObject({ recentFailures: 1, recentDeliveries: 2 });
+  bench.cluster.jump(16 * 60_000);
+  bench.settle();
+  expect((await statsOf(bench, "q")).recentFailures).toBeUndefined();
+});
+
+test("at level 6, the statistics have no new parts and the list of workers is refused", async () => {
+  const bench = new JobBench({ nodes: 1, pinnedLevel: 6 });
+  await bench.create("q");
+  const query = { ...ALL, sort: "failed", omitManaged: true };
+  const page = await bench.run((broker) => broker.listQueueStats(context(), query));
+  expect([page.found, page.ownerTotal]).toEqual([1, undefined]);
+  const workers = bench.run((broker) => broker.listWorkers(context(), "q"));
+  await expect(workers).rejects.toMatchObject({ code: "UNSUPPORTED" });
 });

@@ -6,11 +6,13 @@ import type { GroupId, MonotonicMs } from "@kqueuey/base";
 import type { QueueId } from "@kqueuey/queue";
 import {
   type GroupSamples,
+  type InspectQuery,
   METADATA_GROUP,
   SAMPLE_INTERVAL_MS,
   type StatsSample,
 } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
+import { hasReached } from "../calls/call-engine.ts";
 import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
 import { holdersOf } from "../calls/holders.ts";
 import { type DirectoryEngine, QueueDirectory } from "../calls/queue-directory.ts";
@@ -22,10 +24,10 @@ export interface SampleClocks {
   wallMs(): number;
 }
 
-/** A queue or partition, or with the id 0 all queues of a group. */
+/** A queue or partition, all queues of a group (0), or those of them that are not managed. */
 interface Source {
   readonly group: GroupId;
-  readonly queueId: QueueId | 0;
+  readonly queueId: QueueId | 0 | "owners";
 }
 
 /**
@@ -36,12 +38,13 @@ export async function getQueueHistory(
   engine: DirectoryEngine,
   clocks: SampleClocks,
   { signal }: CallContext,
-  queue: string,
+  ...[queue, omitManaged]: [queue: string, omitManaged?: boolean]
 ): Promise<readonly QueueSample[]> {
   const dataGroups = engine.replica(METADATA_GROUP)?.machine.remoteQueues.counts.keys() ?? [];
+  const total = omitManaged && hasReached(engine, "hasActivityQueries") ? "owners" : 0;
   const sources: readonly Source[] =
     queue === ""
-      ? [METADATA_GROUP, ...dataGroups].map((group) => ({ group, queueId: 0 }))
+      ? [METADATA_GROUP, ...dataGroups].map((group) => ({ group, queueId: total }))
       : holdersOf(await new QueueDirectory(engine).findAtLeader(queue, signal));
   const histories = await Promise.all(
     sources.map((each) => readSamples(engine, clocks, each, signal)),
@@ -64,7 +67,8 @@ async function readSamples(
 ): Promise<GroupSamples> {
   const local = engine.replica(group)?.history.read(queueId, clocks.monotonicMs());
   if (local !== undefined) return local;
-  const query = { kind: "history", queueId } as const;
+  const query: InspectQuery =
+    queueId === "owners" ? { kind: "ownerHistory" } : { kind: "history", queueId };
   const reply = await callEngine(engine, group, { kind: "inspect", query, caller: signal });
   if (reply.kind !== "inspected" || reply.result.kind !== "history") throw unexpectedReply(reply);
   return reply.result;

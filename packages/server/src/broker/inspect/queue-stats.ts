@@ -17,6 +17,7 @@ import type {
 } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallSignal } from "../call-signal.ts";
+import { hasReached } from "../calls/call-engine.ts";
 import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
 import { holdersOf } from "../calls/holders.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
@@ -54,6 +55,7 @@ export const SORT_VALUES: Readonly<Record<QueueStatsSortKey, (stats: QueueStats)
   sent: (stats) => stats.sentPerSecond,
   received: (stats) => stats.receivedPerSecond,
   deleted: (stats) => stats.deletedPerSecond,
+  failed: (stats) => stats.recentFailures ?? 0,
 };
 
 /** Returns one page of statistics and the totals of the whole cluster. */
@@ -62,7 +64,13 @@ export async function listQueueStats(
   query: StatsQuery,
   signal: CallSignal,
 ): Promise<QueueStatsPage> {
-  const page = await readPage(deps, query, signal);
+  // Below that level no queue reports recent failures, and queues with equal values are sorted by name.
+  const isByName = query.sort === "failed" && !hasReached(deps.calls.engine, "hasActivityQueries");
+  const page = await readPage(
+    deps,
+    isByName ? { ...query, sort: "name", descending: false } : query,
+    signal,
+  );
   const sizes = new Map(page.queues.map((stats) => [stats.queue, sizeOf(stats)]));
   const targets = new Set(page.queues.flatMap(({ deadLetterQueue }) => deadLetterQueue ?? []));
   if (targets.size === 0) return page;
@@ -112,8 +120,11 @@ async function readPage(
     const stats = sums.get(deps.calls.directory.nameOf(id) ?? "");
     if (stats !== undefined) sums.set(stats.queue, { ...stats, workers });
   }
-  const sorted = [...whole, ...sums.values()].sort(comparatorOf(query));
+  const sorted = [...whole, ...Array.from(sums.values(), withoutHealthyDeliveries)].sort(
+    comparatorOf(query),
+  );
   const uncounted = (first.details?.partitionedQueues ?? 0) - twice.length;
+  const owners = pages.flatMap(({ ownerTotal }) => ownerTotal ?? []);
   const summed = totalOf(pages.map(({ total }) => total));
   const workers = [...workersByQueue.values()].reduce(
     (sum, each) => sum + each.workers,
@@ -122,13 +133,31 @@ async function readPage(
   return {
     queues: sorted.slice(query.offset, query.offset + query.limit),
     total: { ...summed, workers },
+    ...(owners.length === pages.length && {
+      ownerTotal: ownerTotalOf(owners, { ...summed, workers }),
+    }),
     found: pages.reduce((sum, { found }) => sum + found, sums.size - twice.length),
     queueCount: pages.reduce((sum, { queueCount }) => sum + queueCount, uncounted),
   };
 }
 
-function withoutPartitions({ queues, found, total, queueCount }: GroupPage): QueueStatsPage {
-  return { queues, found, total, queueCount };
+function withoutPartitions({
+  queues,
+  found,
+  total,
+  ownerTotal,
+  queueCount,
+}: GroupPage): QueueStatsPage {
+  const owners = ownerTotal && { ownerTotal: ownerTotalOf([ownerTotal], total) };
+  return { queues, found, total, queueCount, ...owners };
+}
+
+/** Adds up the messages and the traffic of the queues that are not managed. The rest of `total` are dead letters. */
+export function ownerTotalOf(owners: readonly QueueStats[], total: QueueStats): QueueStats {
+  const sum = totalOf(owners);
+  const { workers, failedPerSecond, expired, lastExpiredAtMs } = total;
+  const deadLetters = sizeOf(total) - sizeOf(sum);
+  return { ...sum, workers, failedPerSecond, expired, lastExpiredAtMs, deadLetters };
 }
 
 /** Counts the workers of each partitioned queue. A worker visits many partitions, but waits at only one of them. */
@@ -159,7 +188,11 @@ function sumByQueue(all: readonly QueueStats[]): Map<string, QueueStats> {
     const workers = Math.max(known.workers, stats.workers);
     const limitedBy = known.limitedBy ?? stats.limitedBy;
     const limit = limitedBy === undefined ? {} : { limitedBy };
-    sums.set(queue, { ...sum, ...limit, queue, isPaused, deadLetterQueue, workers });
+    const recent = {
+      recentFailures: (known.recentFailures ?? 0) + (stats.recentFailures ?? 0),
+      recentDeliveries: (known.recentDeliveries ?? 0) + (stats.recentDeliveries ?? 0),
+    };
+    sums.set(queue, { ...sum, ...limit, ...recent, queue, isPaused, deadLetterQueue, workers });
   }
   return sums;
 }
@@ -259,6 +292,13 @@ function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): Grou
     lastAtMs: expiries[0]?.lastAtMs ?? 0,
   };
   const activityById = new Map(result.activity?.queues.map((queue) => [queue.id, queue]));
+  const { failing, ownerTotal } = result.overview ?? {};
+  const recentById = new Map(
+    failing?.map(({ id, failures, deliveries }) => [
+      id,
+      { recentFailures: failures, recentDeliveries: deliveries },
+    ]),
+  );
   const statsOf = (
     seen: StatsResult["total"],
     expired: Expired | undefined,
@@ -283,6 +323,7 @@ function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): Grou
     queue: seen.name,
     ...statsOf(seen, expiriesById.get(seen.id), activityById.get(seen.id)),
     ...limitOf(activityById.get(seen.id)),
+    ...recentById.get(seen.id),
     isPaused: deps.isPaused(seen.parent ?? seen.id),
     deadLetterQueue:
       seen.deadLetterQueue === 0 ? undefined : directory.nameOf(seen.deadLetterQueue),
@@ -292,9 +333,16 @@ function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): Grou
     partitions: result.details?.partitions?.map(rowOf) ?? [],
     partitionWorkers: result.activity?.partitions ?? [],
     total: { queue: "", ...statsOf(result.total, allExpired, result.activity) },
+    ...(ownerTotal && { ownerTotal: { queue: "", ...statsOf(ownerTotal, undefined, undefined) } }),
     found: result.found,
     queueCount: result.queueCount,
   };
+}
+
+/** A partition without failures reports its deliveries too, but they matter only if another partition has failures. */
+function withoutHealthyDeliveries(stats: QueueStats): QueueStats {
+  const { recentFailures = 0, recentDeliveries: _, ...others } = stats;
+  return recentFailures > 0 ? stats : others;
 }
 
 function limitOf(activity: QueueActivity | undefined): Pick<QueueStats, "limitedBy"> {

@@ -19,6 +19,8 @@ export interface ExpectedRecord extends Omit<Finishing, "token"> {
 /** The records that one queue must have. */
 export class HistoryModel {
   #periodMs = 0;
+  /** The number of records since the history was turned on. */
+  #written = 0;
   #records: ExpectedRecord[] = [];
   readonly #receives: { readonly firstToken: number; readonly worker: string }[] = [];
 
@@ -27,10 +29,16 @@ export class HistoryModel {
     return this.#records.filter(({ at }) => now < at + this.#periodMs);
   }
 
+  /** Whether a caller that has read nothing yet has missed records. */
+  hasGapAt(now: number): boolean {
+    return this.#written > this.recordsAt(now).length;
+  }
+
   /** A period of 0 turns the history off. */
   setPeriod(periodMs: number, now: number): void {
     this.#records = this.recordsAt(now);
     this.#periodMs = periodMs;
+    if (periodMs === 0) this.#written = 0;
   }
 
   received(firstToken: number, worker: string): void {
@@ -42,6 +50,7 @@ export class HistoryModel {
     if (this.#periodMs === 0) return;
     const receive = this.#receives.findLast(({ firstToken }) => firstToken <= token);
     const worker = outcome === "moved" ? "" : (receive?.worker ?? "");
+    this.#written += 1;
     this.#records.push({ id, body, count, failure, outcome, worker, at });
   }
 

@@ -30,10 +30,22 @@ function cancelAndFind(queue: string, label: string): Step {
     const { client } = caller;
     const id = caller.id(label);
     const { reason } = await client.explainMessage(queue, id);
+    const start = await client.peekMessages(queue, { state: "finished", cursor: "" });
     const outcome = await client.queue(queue).cancel(id);
     const { record, history } = await client.explainMessage(queue, id);
-    if (outcome === "cancelled" && reason !== "dead_letter" && history !== undefined)
+    if (outcome === "cancelled" && reason !== "dead_letter" && history !== undefined) {
       assert.deepEqual([record?.id, record?.finished?.outcome], [id, "cancelled"]);
+      const options = {
+        state: "finished",
+        cursor: start.follow?.cursor ?? "",
+        limit: 100,
+      } as const;
+      const { messages, follow } = await client.peekMessages(queue, options);
+      const own = messages.filter(
+        (each) => each.id === id && each.finished?.outcome === "cancelled",
+      );
+      assert.deepEqual([own.length, follow?.hasGap], [1, false]);
+    }
     return record;
   });
 }

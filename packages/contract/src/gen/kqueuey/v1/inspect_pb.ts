@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/inspect.proto.
  */
 export const file_kqueuey_v1_inspect: GenFile = /*@__PURE__*/
-  fileDesc("ChhrcXVldWV5L3YxL2luc3BlY3QucHJvdG8SCmtxdWV1ZXkudjEijgEKFUxpc3RRdWV1ZVN0YXRzUmVxdWVzdBIOCgZzZWFyY2gYASABKAkSDAoEc29ydBgCIAEoCRISCgpkZXNjZW5kaW5nGAMgASgIEg4KBm9mZnNldBgEIAEoDRINCgVsaW1pdBgFIAEoDRIOCgZxdWV1ZXMYBiADKAkSFAoMb21pdF9tYW5hZ2VkGAcgASgIIosBChZMaXN0UXVldWVTdGF0c1Jlc3BvbnNlEiYKBnF1ZXVlcxgBIAMoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxINCgVmb3VuZBgCIAEoDRIlCgV0b3RhbBgDIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxITCgtxdWV1ZV9jb3VudBgEIAEoDSK5AwoKUXVldWVTdGF0cxINCgVxdWV1ZRgBIAEoCRIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIYChByZWNlaXZlc193YWl0aW5nGAkgASgNEhEKCWlzX3BhdXNlZBgKIAEoCBIeChFkZWFkX2xldHRlcl9xdWV1ZRgLIAEoCUgAiAEBEg8KB2V4cGlyZWQYDCABKAQSHwoSbGFzdF9leHBpcmVkX2F0X21zGA0gASgESAGIAQESGQoRZmFpbGVkX3Blcl9zZWNvbmQYDiABKAESFAoMZGVhZF9sZXR0ZXJzGA8gASgNEg8KB3dvcmtlcnMYECABKA0SEgoKbGltaXRlZF9ieRgRIAEoCUIUChJfZGVhZF9sZXR0ZXJfcXVldWVCFQoTX2xhc3RfZXhwaXJlZF9hdF9tcyInChZHZXRRdWV1ZUhpc3RvcnlSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJIkMKF0dldFF1ZXVlSGlzdG9yeVJlc3BvbnNlEigKB3NhbXBsZXMYASADKAsyFy5rcXVldWV5LnYxLlF1ZXVlU2FtcGxlItMBCgtRdWV1ZVNhbXBsZRINCgVhdF9tcxgBIAEoBBIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIZChFmYWlsZWRfcGVyX3NlY29uZBgJIAEoASI7ChhMaXN0TWVzc2FnZUdyb3Vwc1JlcXVlc3QSDQoFcXVldWUYASABKAkSEAoIZ3JvdXBfaWQYAiABKAkiVwoZTGlzdE1lc3NhZ2VHcm91cHNSZXNwb25zZRIoCgZncm91cHMYASADKAsyGC5rcXVldWV5LnYxLk1lc3NhZ2VHcm91cBIQCghoYXNfbW9yZRgCIAEoCCKFAQoMTWVzc2FnZUdyb3VwEhAKCGdyb3VwX2lkGAEgASgJEhAKCG1lc3NhZ2VzGAIgASgNEhEKCWluX2ZsaWdodBgDIAEoDRISCgpsaW1pdGVkX2J5GAQgASgJEhkKDHJlbWFpbmluZ19tcxgFIAEoBEgAiAEBQg8KDV9yZW1haW5pbmdfbXMicwoTRmluZE1lc3NhZ2VzUmVxdWVzdBIMCgR0ZXh0GAEgASgJEgoKAmJ5GAIgASgJEg4KBnF1ZXVlcxgDIAMoCRIQCghzaW5jZV9tcxgEIAEoBBIQCgh1bnRpbF9tcxgFIAEoBBIOCgZjdXJzb3IYBiABKAkioQEKFEZpbmRNZXNzYWdlc1Jlc3BvbnNlEikKB21hdGNoZXMYASADKAsyGC5rcXVldWV5LnYxLkZvdW5kTWVzc2FnZRIjCgRnYXBzGAIgAygLMhUua3F1ZXVleS52MS5TZWFyY2hHYXASEAoIZXhhbWluZWQYAyABKA0SFwoPcXVldWVzX3NlYXJjaGVkGAQgASgNEg4KBmN1cnNvchgFIAEoCSJoCgxGb3VuZE1lc3NhZ2USDQoFcXVldWUYASABKAkSDQoFc3RhdGUYAiABKAkSDgoGaG9sZGVyGAMgASgJEioKB21lc3NhZ2UYBCABKAsyGS5rcXVldWV5LnYxLlBlZWtlZE1lc3NhZ2UiOQoJU2VhcmNoR2FwEg4KBnJlYXNvbhgBIAEoCRIOCgZxdWV1ZXMYAiADKAkSDAoEdGV4dBgDIAEoCTKCBQoOSW5zcGVjdFNlcnZpY2USUQoMUGVla01lc3NhZ2VzEh8ua3F1ZXVleS52MS5QZWVrTWVzc2FnZXNSZXF1ZXN0GiAua3F1ZXVleS52MS5QZWVrTWVzc2FnZXNSZXNwb25zZRJXCg5FeHBsYWluTWVzc2FnZRIhLmtxdWV1ZXkudjEuRXhwbGFpbk1lc3NhZ2VSZXF1ZXN0GiIua3F1ZXVleS52MS5FeHBsYWluTWVzc2FnZVJlc3BvbnNlElcKDkxpc3RRdWV1ZVN0YXRzEiEua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1JlcXVlc3QaIi5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVzcG9uc2USWgoPV2F0Y2hRdWV1ZVN0YXRzEiEua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1JlcXVlc3QaIi5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVzcG9uc2UwARJaCg9HZXRRdWV1ZUhpc3RvcnkSIi5rcXVldWV5LnYxLkdldFF1ZXVlSGlzdG9yeVJlcXVlc3QaIy5rcXVldWV5LnYxLkdldFF1ZXVlSGlzdG9yeVJlc3BvbnNlEmAKEUxpc3RNZXNzYWdlR3JvdXBzEiQua3F1ZXVleS52MS5MaXN0TWVzc2FnZUdyb3Vwc1JlcXVlc3QaJS5rcXVldWV5LnYxLkxpc3RNZXNzYWdlR3JvdXBzUmVzcG9uc2USUQoMRmluZE1lc3NhZ2VzEh8ua3F1ZXVleS52MS5GaW5kTWVzc2FnZXNSZXF1ZXN0GiAua3F1ZXVleS52MS5GaW5kTWVzc2FnZXNSZXNwb25zZUIWWhRrcXVldWV5L3YxO2txdWV1ZXl2MWIGcHJvdG8z", [file_kqueuey_v1_look]);
+  fileDesc("ChhrcXVldWV5L3YxL2luc3BlY3QucHJvdG8SCmtxdWV1ZXkudjEijgEKFUxpc3RRdWV1ZVN0YXRzUmVxdWVzdBIOCgZzZWFyY2gYASABKAkSDAoEc29ydBgCIAEoCRISCgpkZXNjZW5kaW5nGAMgASgIEg4KBm9mZnNldBgEIAEoDRINCgVsaW1pdBgFIAEoDRIOCgZxdWV1ZXMYBiADKAkSFAoMb21pdF9tYW5hZ2VkGAcgASgIIs0BChZMaXN0UXVldWVTdGF0c1Jlc3BvbnNlEiYKBnF1ZXVlcxgBIAMoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxINCgVmb3VuZBgCIAEoDRIlCgV0b3RhbBgDIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxITCgtxdWV1ZV9jb3VudBgEIAEoDRIwCgtvd25lcl90b3RhbBgFIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0c0gAiAEBQg4KDF9vd25lcl90b3RhbCLtAwoKUXVldWVTdGF0cxINCgVxdWV1ZRgBIAEoCRIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIYChByZWNlaXZlc193YWl0aW5nGAkgASgNEhEKCWlzX3BhdXNlZBgKIAEoCBIeChFkZWFkX2xldHRlcl9xdWV1ZRgLIAEoCUgAiAEBEg8KB2V4cGlyZWQYDCABKAQSHwoSbGFzdF9leHBpcmVkX2F0X21zGA0gASgESAGIAQESGQoRZmFpbGVkX3Blcl9zZWNvbmQYDiABKAESFAoMZGVhZF9sZXR0ZXJzGA8gASgNEg8KB3dvcmtlcnMYECABKA0SEgoKbGltaXRlZF9ieRgRIAEoCRIXCg9yZWNlbnRfZmFpbHVyZXMYEiABKA0SGQoRcmVjZW50X2RlbGl2ZXJpZXMYEyABKA1CFAoSX2RlYWRfbGV0dGVyX3F1ZXVlQhUKE19sYXN0X2V4cGlyZWRfYXRfbXMiPQoWR2V0UXVldWVIaXN0b3J5UmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgxvbWl0X21hbmFnZWQYAiABKAgiQwoXR2V0UXVldWVIaXN0b3J5UmVzcG9uc2USKAoHc2FtcGxlcxgBIAMoCzIXLmtxdWV1ZXkudjEuUXVldWVTYW1wbGUi0wEKC1F1ZXVlU2FtcGxlEg0KBWF0X21zGAEgASgEEhEKCWF2YWlsYWJsZRgCIAEoDRIRCglpbl9mbGlnaHQYAyABKA0SDwoHZGVsYXllZBgEIAEoDRIRCglvbGRlc3RfbXMYBSABKAQSFwoPc2VudF9wZXJfc2Vjb25kGAYgASgBEhsKE3JlY2VpdmVkX3Blcl9zZWNvbmQYByABKAESGgoSZGVsZXRlZF9wZXJfc2Vjb25kGAggASgBEhkKEWZhaWxlZF9wZXJfc2Vjb25kGAkgASgBIjsKGExpc3RNZXNzYWdlR3JvdXBzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIQCghncm91cF9pZBgCIAEoCSJXChlMaXN0TWVzc2FnZUdyb3Vwc1Jlc3BvbnNlEigKBmdyb3VwcxgBIAMoCzIYLmtxdWV1ZXkudjEuTWVzc2FnZUdyb3VwEhAKCGhhc19tb3JlGAIgASgIIoUBCgxNZXNzYWdlR3JvdXASEAoIZ3JvdXBfaWQYASABKAkSEAoIbWVzc2FnZXMYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEhIKCmxpbWl0ZWRfYnkYBCABKAkSGQoMcmVtYWluaW5nX21zGAUgASgESACIAQFCDwoNX3JlbWFpbmluZ19tcyJzChNGaW5kTWVzc2FnZXNSZXF1ZXN0EgwKBHRleHQYASABKAkSCgoCYnkYAiABKAkSDgoGcXVldWVzGAMgAygJEhAKCHNpbmNlX21zGAQgASgEEhAKCHVudGlsX21zGAUgASgEEg4KBmN1cnNvchgGIAEoCSKhAQoURmluZE1lc3NhZ2VzUmVzcG9uc2USKQoHbWF0Y2hlcxgBIAMoCzIYLmtxdWV1ZXkudjEuRm91bmRNZXNzYWdlEiMKBGdhcHMYAiADKAsyFS5rcXVldWV5LnYxLlNlYXJjaEdhcBIQCghleGFtaW5lZBgDIAEoDRIXCg9xdWV1ZXNfc2VhcmNoZWQYBCABKA0SDgoGY3Vyc29yGAUgASgJImgKDEZvdW5kTWVzc2FnZRINCgVxdWV1ZRgBIAEoCRINCgVzdGF0ZRgCIAEoCRIOCgZob2xkZXIYAyABKAkSKgoHbWVzc2FnZRgEIAEoCzIZLmtxdWV1ZXkudjEuUGVla2VkTWVzc2FnZSI5CglTZWFyY2hHYXASDgoGcmVhc29uGAEgASgJEg4KBnF1ZXVlcxgCIAMoCRIMCgR0ZXh0GAMgASgJIiMKEkxpc3RXb3JrZXJzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCSJRChNMaXN0V29ya2Vyc1Jlc3BvbnNlEigKB3dvcmtlcnMYASADKAsyFy5rcXVldWV5LnYxLlF1ZXVlV29ya2VyEhAKCGhhc19tb3JlGAIgASgIIkYKC1F1ZXVlV29ya2VyEgwKBG5hbWUYASABKAkSGAoQbGFzdF9zZWVuX2Fnb19tcxgCIAEoBBIPCgdpc19idXN5GAMgASgIMtIFCg5JbnNwZWN0U2VydmljZRJRCgxQZWVrTWVzc2FnZXMSHy5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1JlcXVlc3QaIC5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1Jlc3BvbnNlElcKDkV4cGxhaW5NZXNzYWdlEiEua3F1ZXVleS52MS5FeHBsYWluTWVzc2FnZVJlcXVlc3QaIi5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVzcG9uc2USVwoOTGlzdFF1ZXVlU3RhdHMSIS5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVxdWVzdBoiLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXNwb25zZRJaCg9XYXRjaFF1ZXVlU3RhdHMSIS5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVxdWVzdBoiLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXNwb25zZTABEloKD0dldFF1ZXVlSGlzdG9yeRIiLmtxdWV1ZXkudjEuR2V0UXVldWVIaXN0b3J5UmVxdWVzdBojLmtxdWV1ZXkudjEuR2V0UXVldWVIaXN0b3J5UmVzcG9uc2USYAoRTGlzdE1lc3NhZ2VHcm91cHMSJC5rcXVldWV5LnYxLkxpc3RNZXNzYWdlR3JvdXBzUmVxdWVzdBolLmtxdWV1ZXkudjEuTGlzdE1lc3NhZ2VHcm91cHNSZXNwb25zZRJOCgtMaXN0V29ya2VycxIeLmtxdWV1ZXkudjEuTGlzdFdvcmtlcnNSZXF1ZXN0Gh8ua3F1ZXVleS52MS5MaXN0V29ya2Vyc1Jlc3BvbnNlElEKDEZpbmRNZXNzYWdlcxIfLmtxdWV1ZXkudjEuRmluZE1lc3NhZ2VzUmVxdWVzdBogLmtxdWV1ZXkudjEuRmluZE1lc3NhZ2VzUmVzcG9uc2VCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw", [file_kqueuey_v1_look]);
 
 /**
  * @generated from message kqueuey.v1.ListQueueStatsRequest
@@ -24,7 +24,8 @@ export type ListQueueStatsRequest = Message<"kqueuey.v1.ListQueueStatsRequest"> 
   search: string;
 
   /**
-   * `name` (the default), `available`, `in_flight`, `delayed`, `oldest`, `sent`, `received` or `deleted`.
+   * `name` (the default), `available`, `in_flight`, `delayed`, `oldest`, `sent`, `received`, `deleted` or `failed`
+   * (by `recent_failures`).
    */
   sort: string;
 
@@ -79,6 +80,12 @@ export type ListQueueStatsResponse = Message<"kqueuey.v1.ListQueueStatsResponse"
    * The total number of queues.
    */
   queueCount: number;
+
+  /**
+   * With `omit_managed`, the totals that count the messages of the omitted queues only as `dead_letters`. It is absent
+   * until the cluster has feature level 7.
+   */
+  ownerTotal?: QueueStats | undefined;
 };
 
 /**
@@ -153,7 +160,7 @@ export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
 
   /**
    * An estimate of the number of workers in the last 30 to 60 seconds: the distinct `worker` names in receives, plus
-   * the most receives without a name that were open at the same time.
+   * the most receives without a name that were open at the same time. It includes workers that hold a message.
    */
   workers: number;
 
@@ -162,6 +169,13 @@ export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
    * limit or hold of a message group, or empty.
    */
   limitedBy: string;
+
+  /**
+   * The failed deliveries and all deliveries in the last 15 minutes. Both are 0 if none has failed, and in totals.
+   */
+  recentFailures: number;
+
+  recentDeliveries: number;
 };
 
 /**
@@ -179,6 +193,11 @@ export type GetQueueHistoryRequest = Message<"kqueuey.v1.GetQueueHistoryRequest"
    * Empty for the totals of all queues.
    */
   queue: string;
+
+  /**
+   * Leaves the dead-letter queues that `attempts` has created out of the totals.
+   */
+  omitManaged: boolean;
 };
 
 /**
@@ -450,6 +469,69 @@ export const SearchGapSchema: GenMessage<SearchGap> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_inspect, 12);
 
 /**
+ * @generated from message kqueuey.v1.ListWorkersRequest
+ */
+export type ListWorkersRequest = Message<"kqueuey.v1.ListWorkersRequest"> & {
+  queue: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.ListWorkersRequest.
+ * Use `create(ListWorkersRequestSchema)` to create a new message.
+ */
+export const ListWorkersRequestSchema: GenMessage<ListWorkersRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 13);
+
+/**
+ * @generated from message kqueuey.v1.ListWorkersResponse
+ */
+export type ListWorkersResponse = Message<"kqueuey.v1.ListWorkersResponse"> & {
+  /**
+   * Up to 1,000 workers that have called Receive in the last 30 to 60 seconds or hold a message, sorted by name.
+   */
+  workers: QueueWorker[];
+
+  /**
+   * True if the queue is known to have further workers, such as those that have been busy since before a failover.
+   */
+  hasMore: boolean;
+};
+
+/**
+ * Describes the message kqueuey.v1.ListWorkersResponse.
+ * Use `create(ListWorkersResponseSchema)` to create a new message.
+ */
+export const ListWorkersResponseSchema: GenMessage<ListWorkersResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 14);
+
+/**
+ * @generated from message kqueuey.v1.QueueWorker
+ */
+export type QueueWorker = Message<"kqueuey.v1.QueueWorker"> & {
+  /**
+   * The `worker` of its receives, or else its access key and address.
+   */
+  name: string;
+
+  /**
+   * The time since its last receive.
+   */
+  lastSeenAgoMs: bigint;
+
+  /**
+   * True if it holds one of the last 16 messages that it has received.
+   */
+  isBusy: boolean;
+};
+
+/**
+ * Describes the message kqueuey.v1.QueueWorker.
+ * Use `create(QueueWorkerSchema)` to create a new message.
+ */
+export const QueueWorkerSchema: GenMessage<QueueWorker> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 15);
+
+/**
  * Inspects queues and messages without side effects: no message is leased and no receive is counted. Any node accepts
  * the calls and forwards them to the leader, which responds in bounded time regardless of queue size.
  *
@@ -517,6 +599,16 @@ export const InspectService: GenService<{
     methodKind: "unary";
     input: typeof ListMessageGroupsRequestSchema;
     output: typeof ListMessageGroupsResponseSchema;
+  },
+  /**
+   * Returns the workers of a queue, whichever node they call. Errors: QUEUE_NOT_FOUND, UNSUPPORTED.
+   *
+   * @generated from rpc kqueuey.v1.InspectService.ListWorkers
+   */
+  listWorkers: {
+    methodKind: "unary";
+    input: typeof ListWorkersRequestSchema;
+    output: typeof ListWorkersResponseSchema;
   },
   /**
    * Searches the messages, dead letters and history of every queue that the caller may receive from. A call stops after

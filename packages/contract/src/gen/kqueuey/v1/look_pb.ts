@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/look.proto.
  */
 export const file_kqueuey_v1_look: GenFile = /*@__PURE__*/
-  fileDesc("ChVrcXVldWV5L3YxL2xvb2sucHJvdG8SCmtxdWV1ZXkudjEimwEKE1BlZWtNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDQoFc3RhdGUYAiABKAkSDQoFYWZ0ZXIYAyABKAQSDQoFbGltaXQYBCABKA0SFwoKYm9keV9ieXRlcxgFIAEoDUgAiAEBEg4KBnNlYXJjaBgKIAEoCRIQCghncm91cF9pZBgLIAEoCUINCgtfYm9keV9ieXRlcyLdAQoUUGVla01lc3NhZ2VzUmVzcG9uc2USKwoIbWVzc2FnZXMYASADKAsyGS5rcXVldWV5LnYxLlBlZWtlZE1lc3NhZ2USFwoKbmV4dF9hZnRlchgCIAEoBEgAiAEBEg0KBXF1ZXVlGAMgASgJEhUKCGV4YW1pbmVkGAogASgNSAGIAQESMQoHaGlzdG9yeRgEIAEoCzIbLmtxdWV1ZXkudjEuSGlzdG9yeUNvdmVyYWdlSAKIAQFCDQoLX25leHRfYWZ0ZXJCCwoJX2V4YW1pbmVkQgoKCF9oaXN0b3J5IjQKD0hpc3RvcnlDb3ZlcmFnZRIQCghzaW5jZV9tcxgBIAEoBBIPCgdldmljdGVkGAIgASgEIosBCg9GaW5pc2hlZERldGFpbHMSDwoHb3V0Y29tZRgBIAEoCRIWCg5maW5pc2hlZF9hdF9tcxgCIAEoBBIPCgd3YWl0X21zGAMgASgEEhMKBnJ1bl9tcxgEIAEoBEgAiAEBEhMKBndvcmtlchgFIAEoCUgBiAEBQgkKB19ydW5fbXNCCQoHX3dvcmtlciLqBQoNUGVla2VkTWVzc2FnZRISCgptZXNzYWdlX2lkGAEgASgJEhAKCHNlcXVlbmNlGAIgASgEEg0KBXN0YXRlGAMgASgJEg4KBHRleHQYBCABKAlIABIOCgRkYXRhGAUgASgMSAASEwoLYm9keV9sZW5ndGgYBiABKA0SMAoKYXR0cmlidXRlcxgHIAMoCzIcLmtxdWV1ZXkudjEuTWVzc2FnZUF0dHJpYnV0ZRIZCgx0cmFjZV9oZWFkZXIYCCABKAlIAYgBARIOCgZzZW5kZXIYCSABKAkSEgoKc2VudF9hdF9tcxgKIAEoBBIhChRmaXJzdF9yZWNlaXZlZF9hdF9tcxgLIAEoBEgCiAEBEhUKDXJlY2VpdmVfY291bnQYDCABKA0SGQoMcmVtYWluaW5nX21zGA0gASgESAOIAQESFQoIZ3JvdXBfaWQYDiABKAlIBIgBARIdChBkZWR1cGxpY2F0aW9uX2lkGA8gASgJSAWIAQESHwoSZGVhZF9sZXR0ZXJfc291cmNlGBAgASgJSAaIAQESDwoHaXNfbG9zdBgRIAEoCBIZCgxsYXN0X2ZhaWx1cmUYEiABKAlIB4gBARIoCgNqb2IYEyABKAsyFi5rcXVldWV5LnYxLkpvYkRldGFpbHNICIgBARIyCghmaW5pc2hlZBgUIAEoCzIbLmtxdWV1ZXkudjEuRmluaXNoZWREZXRhaWxzSAmIAQESFwoKcHVibGlzaF9pZBgVIAEoCUgKiAEBQgYKBGJvZHlCDwoNX3RyYWNlX2hlYWRlckIXChVfZmlyc3RfcmVjZWl2ZWRfYXRfbXNCDwoNX3JlbWFpbmluZ19tc0ILCglfZ3JvdXBfaWRCEwoRX2RlZHVwbGljYXRpb25faWRCFQoTX2RlYWRfbGV0dGVyX3NvdXJjZUIPCg1fbGFzdF9mYWlsdXJlQgYKBF9qb2JCCwoJX2ZpbmlzaGVkQg0KC19wdWJsaXNoX2lkIjoKFUV4cGxhaW5NZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJItUDChZFeHBsYWluTWVzc2FnZVJlc3BvbnNlEgwKBHRleHQYASABKAkSDgoGcmVhc29uGAIgASgJEhUKCHNlcXVlbmNlGAMgASgESACIAQESFQoNcmVjZWl2ZV9jb3VudBgEIAEoDRIZCgxyZW1haW5pbmdfbXMYBSABKARIAYgBARIXCgpibG9ja2VkX2J5GAYgASgJSAKIAQESHgoRZGVhZF9sZXR0ZXJfcXVldWUYByABKAlIA4gBARIoCgNqb2IYCCABKAsyFi5rcXVldWV5LnYxLkpvYkRldGFpbHNIBIgBARIuCgZyZWNvcmQYCSABKAsyGS5rcXVldWV5LnYxLlBlZWtlZE1lc3NhZ2VIBYgBARIxCgdoaXN0b3J5GAogASgLMhsua3F1ZXVleS52MS5IaXN0b3J5Q292ZXJhZ2VIBogBARIaCg1wb3N0cG9uZW1lbnRzGAsgASgNSAeIAQFCCwoJX3NlcXVlbmNlQg8KDV9yZW1haW5pbmdfbXNCDQoLX2Jsb2NrZWRfYnlCFAoSX2RlYWRfbGV0dGVyX3F1ZXVlQgYKBF9qb2JCCQoHX3JlY29yZEIKCghfaGlzdG9yeUIQCg5fcG9zdHBvbmVtZW50cyJ6ChdMaXN0UXVldWVGaWd1cmVzUmVxdWVzdBIOCgZzZWFyY2gYASABKAkSDAoEc29ydBgCIAEoCRISCgpkZXNjZW5kaW5nGAMgASgIEg4KBm9mZnNldBgEIAEoDRINCgVsaW1pdBgFIAEoDRIOCgZxdWV1ZXMYBiADKAkikQEKGExpc3RRdWV1ZUZpZ3VyZXNSZXNwb25zZRIoCgZxdWV1ZXMYASADKAsyGC5rcXVldWV5LnYxLlF1ZXVlRmlndXJlcxINCgVmb3VuZBgCIAEoDRInCgV0b3RhbBgDIAEoCzIYLmtxdWV1ZXkudjEuUXVldWVGaWd1cmVzEhMKC3F1ZXVlX2NvdW50GAQgASgNIqcDCgxRdWV1ZUZpZ3VyZXMSDQoFcXVldWUYASABKAkSEQoJYXZhaWxhYmxlGAIgASgNEhEKCWluX2ZsaWdodBgDIAEoDRIPCgdkZWxheWVkGAQgASgNEhEKCW9sZGVzdF9tcxgFIAEoBBIXCg9zZW50X3Blcl9zZWNvbmQYBiABKAESGwoTcmVjZWl2ZWRfcGVyX3NlY29uZBgHIAEoARIaChJkZWxldGVkX3Blcl9zZWNvbmQYCCABKAESGAoQcmVjZWl2ZXNfd2FpdGluZxgJIAEoDRIRCglpc19wYXVzZWQYCiABKAgSHgoRZGVhZF9sZXR0ZXJfcXVldWUYCyABKAlIAIgBARIPCgdleHBpcmVkGAwgASgEEh8KEmxhc3RfZXhwaXJlZF9hdF9tcxgNIAEoBEgBiAEBEhkKEWZhaWxlZF9wZXJfc2Vjb25kGA4gASgBEhQKDGRlYWRfbGV0dGVycxgPIAEoDRIPCgd3b3JrZXJzGBAgASgNQhQKEl9kZWFkX2xldHRlcl9xdWV1ZUIVChNfbGFzdF9leHBpcmVkX2F0X21zMv8CCgtMb29rU2VydmljZRJRCgxQZWVrTWVzc2FnZXMSHy5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1JlcXVlc3QaIC5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1Jlc3BvbnNlElcKDkV4cGxhaW5NZXNzYWdlEiEua3F1ZXVleS52MS5FeHBsYWluTWVzc2FnZVJlcXVlc3QaIi5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVzcG9uc2USXQoQTGlzdFF1ZXVlRmlndXJlcxIjLmtxdWV1ZXkudjEuTGlzdFF1ZXVlRmlndXJlc1JlcXVlc3QaJC5rcXVldWV5LnYxLkxpc3RRdWV1ZUZpZ3VyZXNSZXNwb25zZRJgChFXYXRjaFF1ZXVlRmlndXJlcxIjLmtxdWV1ZXkudjEuTGlzdFF1ZXVlRmlndXJlc1JlcXVlc3QaJC5rcXVldWV5LnYxLkxpc3RRdWV1ZUZpZ3VyZXNSZXNwb25zZTABGgOIAgFCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw", [file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
+  fileDesc("ChVrcXVldWV5L3YxL2xvb2sucHJvdG8SCmtxdWV1ZXkudjEi3wEKE1BlZWtNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDQoFc3RhdGUYAiABKAkSDQoFYWZ0ZXIYAyABKAQSDQoFbGltaXQYBCABKA0SFwoKYm9keV9ieXRlcxgFIAEoDUgAiAEBEg4KBnNlYXJjaBgKIAEoCRIQCghncm91cF9pZBgLIAEoCRITCgZjdXJzb3IYFCABKAlIAYgBARIVCghzaW5jZV9tcxgVIAEoBEgCiAEBQg0KC19ib2R5X2J5dGVzQgkKB19jdXJzb3JCCwoJX3NpbmNlX21zIpkCChRQZWVrTWVzc2FnZXNSZXNwb25zZRIrCghtZXNzYWdlcxgBIAMoCzIZLmtxdWV1ZXkudjEuUGVla2VkTWVzc2FnZRIXCgpuZXh0X2FmdGVyGAIgASgESACIAQESDQoFcXVldWUYAyABKAkSFQoIZXhhbWluZWQYCiABKA1IAYgBARIxCgdoaXN0b3J5GAQgASgLMhsua3F1ZXVleS52MS5IaXN0b3J5Q292ZXJhZ2VIAogBARIvCgZmb2xsb3cYFCABKAsyGi5rcXVldWV5LnYxLkZvbGxvd1Bvc2l0aW9uSAOIAQFCDQoLX25leHRfYWZ0ZXJCCwoJX2V4YW1pbmVkQgoKCF9oaXN0b3J5QgkKB19mb2xsb3ciQwoORm9sbG93UG9zaXRpb24SDgoGY3Vyc29yGAEgASgJEhAKCGhhc19tb3JlGAIgASgIEg8KB2hhc19nYXAYAyABKAgiNAoPSGlzdG9yeUNvdmVyYWdlEhAKCHNpbmNlX21zGAEgASgEEg8KB2V2aWN0ZWQYAiABKAQiiwEKD0ZpbmlzaGVkRGV0YWlscxIPCgdvdXRjb21lGAEgASgJEhYKDmZpbmlzaGVkX2F0X21zGAIgASgEEg8KB3dhaXRfbXMYAyABKAQSEwoGcnVuX21zGAQgASgESACIAQESEwoGd29ya2VyGAUgASgJSAGIAQFCCQoHX3J1bl9tc0IJCgdfd29ya2VyIuoFCg1QZWVrZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSEAoIc2VxdWVuY2UYAiABKAQSDQoFc3RhdGUYAyABKAkSDgoEdGV4dBgEIAEoCUgAEg4KBGRhdGEYBSABKAxIABITCgtib2R5X2xlbmd0aBgGIAEoDRIwCgphdHRyaWJ1dGVzGAcgAygLMhwua3F1ZXVleS52MS5NZXNzYWdlQXR0cmlidXRlEhkKDHRyYWNlX2hlYWRlchgIIAEoCUgBiAEBEg4KBnNlbmRlchgJIAEoCRISCgpzZW50X2F0X21zGAogASgEEiEKFGZpcnN0X3JlY2VpdmVkX2F0X21zGAsgASgESAKIAQESFQoNcmVjZWl2ZV9jb3VudBgMIAEoDRIZCgxyZW1haW5pbmdfbXMYDSABKARIA4gBARIVCghncm91cF9pZBgOIAEoCUgEiAEBEh0KEGRlZHVwbGljYXRpb25faWQYDyABKAlIBYgBARIfChJkZWFkX2xldHRlcl9zb3VyY2UYECABKAlIBogBARIPCgdpc19sb3N0GBEgASgIEhkKDGxhc3RfZmFpbHVyZRgSIAEoCUgHiAEBEigKA2pvYhgTIAEoCzIWLmtxdWV1ZXkudjEuSm9iRGV0YWlsc0gIiAEBEjIKCGZpbmlzaGVkGBQgASgLMhsua3F1ZXVleS52MS5GaW5pc2hlZERldGFpbHNICYgBARIXCgpwdWJsaXNoX2lkGBUgASgJSAqIAQFCBgoEYm9keUIPCg1fdHJhY2VfaGVhZGVyQhcKFV9maXJzdF9yZWNlaXZlZF9hdF9tc0IPCg1fcmVtYWluaW5nX21zQgsKCV9ncm91cF9pZEITChFfZGVkdXBsaWNhdGlvbl9pZEIVChNfZGVhZF9sZXR0ZXJfc291cmNlQg8KDV9sYXN0X2ZhaWx1cmVCBgoEX2pvYkILCglfZmluaXNoZWRCDQoLX3B1Ymxpc2hfaWQiOgoVRXhwbGFpbk1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAki1QMKFkV4cGxhaW5NZXNzYWdlUmVzcG9uc2USDAoEdGV4dBgBIAEoCRIOCgZyZWFzb24YAiABKAkSFQoIc2VxdWVuY2UYAyABKARIAIgBARIVCg1yZWNlaXZlX2NvdW50GAQgASgNEhkKDHJlbWFpbmluZ19tcxgFIAEoBEgBiAEBEhcKCmJsb2NrZWRfYnkYBiABKAlIAogBARIeChFkZWFkX2xldHRlcl9xdWV1ZRgHIAEoCUgDiAEBEigKA2pvYhgIIAEoCzIWLmtxdWV1ZXkudjEuSm9iRGV0YWlsc0gEiAEBEi4KBnJlY29yZBgJIAEoCzIZLmtxdWV1ZXkudjEuUGVla2VkTWVzc2FnZUgFiAEBEjEKB2hpc3RvcnkYCiABKAsyGy5rcXVldWV5LnYxLkhpc3RvcnlDb3ZlcmFnZUgGiAEBEhoKDXBvc3Rwb25lbWVudHMYCyABKA1IB4gBAUILCglfc2VxdWVuY2VCDwoNX3JlbWFpbmluZ19tc0INCgtfYmxvY2tlZF9ieUIUChJfZGVhZF9sZXR0ZXJfcXVldWVCBgoEX2pvYkIJCgdfcmVjb3JkQgoKCF9oaXN0b3J5QhAKDl9wb3N0cG9uZW1lbnRzInoKF0xpc3RRdWV1ZUZpZ3VyZXNSZXF1ZXN0Eg4KBnNlYXJjaBgBIAEoCRIMCgRzb3J0GAIgASgJEhIKCmRlc2NlbmRpbmcYAyABKAgSDgoGb2Zmc2V0GAQgASgNEg0KBWxpbWl0GAUgASgNEg4KBnF1ZXVlcxgGIAMoCSKRAQoYTGlzdFF1ZXVlRmlndXJlc1Jlc3BvbnNlEigKBnF1ZXVlcxgBIAMoCzIYLmtxdWV1ZXkudjEuUXVldWVGaWd1cmVzEg0KBWZvdW5kGAIgASgNEicKBXRvdGFsGAMgASgLMhgua3F1ZXVleS52MS5RdWV1ZUZpZ3VyZXMSEwoLcXVldWVfY291bnQYBCABKA0ipwMKDFF1ZXVlRmlndXJlcxINCgVxdWV1ZRgBIAEoCRIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIYChByZWNlaXZlc193YWl0aW5nGAkgASgNEhEKCWlzX3BhdXNlZBgKIAEoCBIeChFkZWFkX2xldHRlcl9xdWV1ZRgLIAEoCUgAiAEBEg8KB2V4cGlyZWQYDCABKAQSHwoSbGFzdF9leHBpcmVkX2F0X21zGA0gASgESAGIAQESGQoRZmFpbGVkX3Blcl9zZWNvbmQYDiABKAESFAoMZGVhZF9sZXR0ZXJzGA8gASgNEg8KB3dvcmtlcnMYECABKA1CFAoSX2RlYWRfbGV0dGVyX3F1ZXVlQhUKE19sYXN0X2V4cGlyZWRfYXRfbXMy/wIKC0xvb2tTZXJ2aWNlElEKDFBlZWtNZXNzYWdlcxIfLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVxdWVzdBogLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVzcG9uc2USVwoORXhwbGFpbk1lc3NhZ2USIS5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVxdWVzdBoiLmtxdWV1ZXkudjEuRXhwbGFpbk1lc3NhZ2VSZXNwb25zZRJdChBMaXN0UXVldWVGaWd1cmVzEiMua3F1ZXVleS52MS5MaXN0UXVldWVGaWd1cmVzUmVxdWVzdBokLmtxdWV1ZXkudjEuTGlzdFF1ZXVlRmlndXJlc1Jlc3BvbnNlEmAKEVdhdGNoUXVldWVGaWd1cmVzEiMua3F1ZXVleS52MS5MaXN0UXVldWVGaWd1cmVzUmVxdWVzdBokLmtxdWV1ZXkudjEuTGlzdFF1ZXVlRmlndXJlc1Jlc3BvbnNlMAEaA4gCAUIWWhRrcXVldWV5L3YxO2txdWV1ZXl2MWIGcHJvdG8z", [file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
 
 /**
  * @generated from message kqueuey.v1.PeekMessagesRequest
@@ -56,6 +56,17 @@ export type PeekMessagesRequest = Message<"kqueuey.v1.PeekMessagesRequest"> & {
    * Returns only messages of this message group. With either filter, `state` defaults to `all` and must not be `next`.
    */
   groupId: string;
+
+  /**
+   * Follows the history: returns the `finished` records after this cursor, oldest first and each once. Start with an
+   * empty string, and then pass `follow.cursor` of each response. Not valid with `after` or a filter.
+   */
+  cursor?: string | undefined;
+
+  /**
+   * The Unix time at which an empty cursor starts. By default it starts after the newest record.
+   */
+  sinceMs?: bigint | undefined;
 };
 
 /**
@@ -93,6 +104,11 @@ export type PeekMessagesResponse = Message<"kqueuey.v1.PeekMessagesResponse"> & 
    * Set for the state `finished`.
    */
   history?: HistoryCoverage | undefined;
+
+  /**
+   * Set if the request has a cursor.
+   */
+  follow?: FollowPosition | undefined;
 };
 
 /**
@@ -101,6 +117,35 @@ export type PeekMessagesResponse = Message<"kqueuey.v1.PeekMessagesResponse"> & 
  */
 export const PeekMessagesResponseSchema: GenMessage<PeekMessagesResponse> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_look, 1);
+
+/**
+ * Where a caller that follows a history continues.
+ *
+ * @generated from message kqueuey.v1.FollowPosition
+ */
+export type FollowPosition = Message<"kqueuey.v1.FollowPosition"> & {
+  /**
+   * It is valid at any node, after a failover, and after a change of partitions.
+   */
+  cursor: string;
+
+  /**
+   * True if further records can be read immediately.
+   */
+  hasMore: boolean;
+
+  /**
+   * True if records before this page may be missing, because they expired or were evicted or purged before this call.
+   */
+  hasGap: boolean;
+};
+
+/**
+ * Describes the message kqueuey.v1.FollowPosition.
+ * Use `create(FollowPositionSchema)` to create a new message.
+ */
+export const FollowPositionSchema: GenMessage<FollowPosition> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_look, 2);
 
 /**
  * How far back the history of a queue reaches.
@@ -124,7 +169,7 @@ export type HistoryCoverage = Message<"kqueuey.v1.HistoryCoverage"> & {
  * Use `create(HistoryCoverageSchema)` to create a new message.
  */
 export const HistoryCoverageSchema: GenMessage<HistoryCoverage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 2);
+  messageDesc(file_kqueuey_v1_look, 3);
 
 /**
  * How a message finished.
@@ -164,7 +209,7 @@ export type FinishedDetails = Message<"kqueuey.v1.FinishedDetails"> & {
  * Use `create(FinishedDetailsSchema)` to create a new message.
  */
 export const FinishedDetailsSchema: GenMessage<FinishedDetails> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 3);
+  messageDesc(file_kqueuey_v1_look, 4);
 
 /**
  * @generated from message kqueuey.v1.PeekedMessage
@@ -257,7 +302,7 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
   job?: JobDetails | undefined;
 
   /**
-   * Set for the state `finished`. Such a message has no attributes, sender, trace header or deduplication id.
+   * Set for the state `finished`. Such a message has no sender or trace header, and up to 512 bytes of attributes.
    */
   finished?: FinishedDetails | undefined;
 
@@ -272,7 +317,7 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
  * Use `create(PeekedMessageSchema)` to create a new message.
  */
 export const PeekedMessageSchema: GenMessage<PeekedMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 4);
+  messageDesc(file_kqueuey_v1_look, 5);
 
 /**
  * @generated from message kqueuey.v1.ExplainMessageRequest
@@ -291,7 +336,7 @@ export type ExplainMessageRequest = Message<"kqueuey.v1.ExplainMessageRequest"> 
  * Use `create(ExplainMessageRequestSchema)` to create a new message.
  */
 export const ExplainMessageRequestSchema: GenMessage<ExplainMessageRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 5);
+  messageDesc(file_kqueuey_v1_look, 6);
 
 /**
  * @generated from message kqueuey.v1.ExplainMessageResponse
@@ -361,7 +406,7 @@ export type ExplainMessageResponse = Message<"kqueuey.v1.ExplainMessageResponse"
  * Use `create(ExplainMessageResponseSchema)` to create a new message.
  */
 export const ExplainMessageResponseSchema: GenMessage<ExplainMessageResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 6);
+  messageDesc(file_kqueuey_v1_look, 7);
 
 /**
  * Deprecated: use ListQueueStatsRequest, which has the same fields.
@@ -387,7 +432,7 @@ export type ListQueueFiguresRequest = Message<"kqueuey.v1.ListQueueFiguresReques
  * Use `create(ListQueueFiguresRequestSchema)` to create a new message.
  */
 export const ListQueueFiguresRequestSchema: GenMessage<ListQueueFiguresRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 7);
+  messageDesc(file_kqueuey_v1_look, 8);
 
 /**
  * Deprecated: use ListQueueStatsResponse, which has the same fields.
@@ -409,7 +454,7 @@ export type ListQueueFiguresResponse = Message<"kqueuey.v1.ListQueueFiguresRespo
  * Use `create(ListQueueFiguresResponseSchema)` to create a new message.
  */
 export const ListQueueFiguresResponseSchema: GenMessage<ListQueueFiguresResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 8);
+  messageDesc(file_kqueuey_v1_look, 9);
 
 /**
  * Deprecated: use QueueStats, which has the same fields.
@@ -455,7 +500,7 @@ export type QueueFigures = Message<"kqueuey.v1.QueueFigures"> & {
  * Use `create(QueueFiguresSchema)` to create a new message.
  */
 export const QueueFiguresSchema: GenMessage<QueueFigures> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 9);
+  messageDesc(file_kqueuey_v1_look, 10);
 
 /**
  * Deprecated: use InspectService, which has the same behaviour.
