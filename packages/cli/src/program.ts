@@ -31,6 +31,7 @@ import {
 import { addMessageExplain } from "./commands/message/explain.ts";
 import { addExtend } from "./commands/message/extend.ts";
 import { addFind } from "./commands/message/find.ts";
+import { addHistory } from "./commands/message/history.ts";
 import { addMessagePeek } from "./commands/message/peek.ts";
 import { addReceive } from "./commands/message/receive.ts";
 import { addRelease } from "./commands/message/release.ts";
@@ -161,7 +162,7 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
   for (const add of [addWork, addMessage, addSchedule, addDlq]) add(program, context);
   for (const add of [addTopic, addPublish, addCluster, addKeys]) add(program, context);
   for (const add of [addTop, addDoctor, addBench, addCerts, addContext]) add(program, context);
-  for (const add of [addFind]) add(program, context);
+  for (const add of [addFind, addHistory]) add(program, context);
   addCompletion(program, context, async (words) =>
     serverCommandsIn(words).length > 0 ? buildFullProgram(context) : program,
   );

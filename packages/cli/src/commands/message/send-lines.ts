@@ -71,9 +71,7 @@ export async function sendLines(context: CliContext, call: LinesCall): Promise<v
   }
   progress.end();
   const dropped =
-    duplicates === 0
-      ? ""
-      : `, dropped ${formatCount(duplicates)} with a duplicate deduplication id`;
+    duplicates === 0 ? "" : `, dropped ${formatCount(duplicates)} with a duplicate key`;
   const unrouted = unmatched === 0 ? "" : `; ${formatCount(unmatched)} matched no subscription`;
   print(context, call.options, {
     json: {

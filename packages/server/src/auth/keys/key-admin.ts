@@ -165,7 +165,7 @@ export class KeyAdmin {
   }
 
   /**
-   * Records in the replicated settings that an administrator key is about to be revoked or to lose that right. Throws if
+   * Records in the replicated settings that an administrator key is about to be revoked or demoted. Throws if
    * no other administrator key would remain. Concurrent changes, also on other nodes, then count this key as gone. At
    * least one administrator key therefore always remains, and a failed revocation needs no rollback.
    */

@@ -1133,7 +1133,7 @@ export const AdminService: GenService<{
     output: typeof KeySecretResponseSchema;
   },
   /**
-   * Replaces the rights of an access key, which keeps its secret and its limits. A key that has neither `admin` nor `all`
+   * Replaces the rights of an access key, which keeps its secret and limits. A key that has neither `admin` nor `all`
    * cannot gain them. Errors: INVALID_ARGUMENT.
    *
    * @generated from rpc kqueuey.v1.AdminService.UpdateKey
