@@ -18,6 +18,7 @@ import {
 import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
 import { JOB_RULES } from "./admin/job-attributes.ts";
+import { exportMessages, removeMessages } from "./admin/message-exports.ts";
 import type {
   NewQueueAttributes,
   QueueAttributeChanges,
@@ -26,6 +27,7 @@ import type {
 } from "./api/attribute-types.ts";
 import type { ClientOptions, ClusterClient } from "./api/client-types.ts";
 import type { JobClient } from "./api/deprecated-types.ts";
+import type { ExportedPage, ExportOptions } from "./api/export-types.ts";
 import type { FindOptions, FoundPage } from "./api/find-types.ts";
 import type {
   Explanation,
@@ -35,6 +37,7 @@ import type {
   QueueHistoryOptions,
   QueueSample,
   QueueStatsPage,
+  WorkerList,
 } from "./api/inspect-types.ts";
 import type { MoveTask, RedriveOptions, StartMoveTaskOptions } from "./api/move-task-types.ts";
 import type { RawMessage } from "./api/new-message.ts";
@@ -341,6 +344,22 @@ class PooledClient implements ClusterClient {
 
   findMessages(text: string, options: FindOptions = {}): Promise<FoundPage> {
     return this.#inspector.findMessages(text, options);
+  }
+
+  exportMessages(name: string, options: ExportOptions = {}): Promise<ExportedPage> {
+    return exportMessages(this.#admin, name, options);
+  }
+
+  removeMessages(
+    name: string,
+    handles: readonly string[],
+    options: CallOptions = {},
+  ): Promise<void> {
+    return removeMessages(this.#admin, name, handles, options);
+  }
+
+  listWorkers(name: string, options: CallOptions = {}): Promise<WorkerList> {
+    return this.#inspector.listWorkers(name, options);
   }
 
   listQueueStats(options: ListQueueStatsOptions = {}): Promise<QueueStatsPage> {

@@ -66,6 +66,7 @@ export type {
   Worker,
   WorkOptions,
 } from "./api/deprecated-types.ts";
+export type { ExportedMessage, ExportedPage, ExportOptions } from "./api/export-types.ts";
 export type { Filter, FilterCondition } from "./api/filter-types.ts";
 export type { FindOptions, FoundMessage, FoundPage, SearchGap } from "./api/find-types.ts";
 export type {
@@ -82,6 +83,7 @@ export type {
   QueueStats,
   QueueStatsPage,
   QueueStatsSort,
+  WorkerList,
 } from "./api/inspect-types.ts";
 export type {
   MoveTask,

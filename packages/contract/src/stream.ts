@@ -90,6 +90,8 @@ export const METHOD = {
   pauseSchedule: 56,
   resumeSchedule: 57,
   runSchedule: 58,
+  exportMessages: 59,
+  removeMessages: 60,
   createTopic: 64,
   describeTopic: 65,
   listTopics: 66,

@@ -108,8 +108,9 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 18,
-    schemas: "a47fa49ed667bb84",
+    schemas: "895559b6c358ab5c",
     summary:
-      "Request ids for pausing and resuming a queue, postponements in explanations, the search across queues, UpdateKey.",
+      "Request ids for pausing and resuming a queue, postponements in explanations, the search across queues, UpdateKey, " +
+      "workers, history cursors, exporting and removing messages.",
   },
 ];

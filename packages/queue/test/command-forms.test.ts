@@ -36,6 +36,7 @@ receive, attempt id             38     656fdd0c  2              3           []  
 tombstone                       38     effb7e17  1              2           []            3
 tombstoneRanges                 42     ae3d1cd0  7              3           []            3
 tombstoneEarlier                38     6becade2  8              2           []            3
+removeMessages                  30     baed1997  8              1           []            3
 extend                          46     553e6497  1              2           []            3
 extend, reviving                62     65a975a1  2              2           []            3
 release                         46     2af7ff04  1              2           []            3
@@ -159,6 +160,7 @@ sendBatch         1              sent                yes
 tombstone         3              settled             no
 tombstoneRanges   3              settled             no
 tombstoneEarlier  122            settled             no
+removeMessages    123            settled             no
 extend            4              settled             no
 release           5              settled             no
 undelivered       6              settled             no

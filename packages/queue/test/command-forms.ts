@@ -86,6 +86,11 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
     usesRanges: true,
   }),
   tombstoneEarlier: command({ op: "tombstone", queue, leases, acceptsEarlier: true }),
+  removeMessages: encodeJobCommand({
+    op: "removeMessages",
+    queue,
+    removal: { sequence: 1, originQueue: 2, originSequence: 3 },
+  }),
   extend: command({ op: "extend", queue, leases }),
   "extend, reviving": command({ op: "extend", queue, leases, revives: true, id: "a" }),
   release: command({ op: "release", queue, leases }),

@@ -12,6 +12,7 @@ import {
   encodeFireSchedule,
   encodePutSchedule,
   encodeReleaseJobs,
+  encodeRemoveMessages,
   encodeSendJobs,
   fencingToken,
   type JobMessage,
@@ -21,6 +22,7 @@ import {
   messageIdBytes,
   type QueueAttributeChanges,
   queueId,
+  type Removal,
   type ResultView,
   type ScheduleDefinition,
   sequence,
@@ -52,6 +54,7 @@ export type JobCommand = { readonly queue: number; readonly id?: string | undefi
       readonly messages?: readonly TestFollowUp[];
     }
   | ({ readonly op: "changeMessage" } & MessageChange)
+  | { readonly op: "removeMessages"; readonly removal: Removal }
   | ({
       readonly op: "putSchedule";
       readonly name: string;
@@ -132,6 +135,9 @@ export function encodeJobCommand(command: JobCommand): Uint8Array {
     }
     case "changeMessage":
       encodeChangeMessage(writer, { ...command, ...to });
+      break;
+    case "removeMessages":
+      encodeRemoveMessages(writer, { ...to, messages: [command.removal] });
       break;
     case "putSchedule": {
       const { name, onlyIfMissing = false, job = {} } = command;

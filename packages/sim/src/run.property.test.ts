@@ -1,7 +1,7 @@
 /** Runs tuned plans and all recorded regressions through the full simulator. Campaigns run the plans of seeds. */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { withJobLoad } from "../planted/job-tuning.ts";
+import { withJobLoad, withRestarts } from "../planted/job-tuning.ts";
 import { SITUATION_PLANS, withTopicLoad } from "../planted/topic-tuning.ts";
 import { faultFree } from "../planted/tuning.ts";
 import type { Outcome } from "./campaign/job.ts";
@@ -104,6 +104,17 @@ test("a tick that a jump of the clock makes missed may be withdrawn in a run wit
     durationMs: 100,
   } as const;
   expect((await run({ ...plan, faults: [...jumps, fullDisk] })).violations).toEqual([]);
+});
+
+test("removals that race with workers, replacements and restarts cause no violations", async () => {
+  const plan = withJobLoad(planOf(1, { faultyMs: FAULTY_MS }), {
+    clients: { operators: 2 },
+    settings: { historyMs: 3_000 },
+    rates: { release: 3_000 },
+    jobRates: { slot: 5_000, ttl: 3_000, result: 5_000, removal: 5_000 },
+    hasDeadLetters: true,
+  });
+  expect((await run(withRestarts(plan))).violations).toEqual([]);
 });
 
 test("dead letters that return to their slots cause no violations", async () => {

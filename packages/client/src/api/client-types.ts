@@ -7,6 +7,7 @@ import type {
   WantedQueueAttributes,
   WithDeadLetterQueue,
 } from "./attribute-types.ts";
+import type { ExportedPage, ExportOptions } from "./export-types.ts";
 import type { FindOptions, FoundPage } from "./find-types.ts";
 import type {
   Explanation,
@@ -16,6 +17,7 @@ import type {
   QueueHistoryOptions,
   QueueSample,
   QueueStatsPage,
+  WorkerList,
 } from "./inspect-types.ts";
 import type { MoveTask, RedriveOptions, StartMoveTaskOptions } from "./move-task-types.ts";
 import type { RawMessage } from "./new-message.ts";
@@ -181,10 +183,19 @@ export interface ClusterClient extends AsyncDisposable {
   /** Explains why a message is not being delivered right now. */
   explainMessage(name: string, messageId: string, options?: CallOptions): Promise<Explanation>;
   /**
+   * Returns one page of whole messages without receiving them. To move messages to another system, as `kqueuey move`
+   * does, pause the queue, export them, store them there, and then remove them.
+   */
+  exportMessages(name: string, options?: ExportOptions): Promise<ExportedPage>;
+  /** Deletes up to 1,000 exported messages, unless they are in flight or have been replaced in their slots. */
+  removeMessages(name: string, handles: readonly string[], options?: CallOptions): Promise<void>;
+  /**
    * Searches the messages, dead letters and history of every queue that the caller may receive from, for an id or a
    * text. A call stops after about 10,000 messages or 100 matches, and returns what it left out and a cursor.
    */
   findMessages(text: string, options?: FindOptions): Promise<FoundPage>;
+  /** Lists the workers of a queue, whichever node they call. It needs the `receive` right. */
+  listWorkers(name: string, options?: CallOptions): Promise<WorkerList>;
   /** Returns one sorted page of per-queue message counts and rates. */
   listQueueStats(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
   /**
@@ -196,7 +207,7 @@ export interface ClusterClient extends AsyncDisposable {
   listQueueFigures(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
   /**
    * Starts a background task that returns the queue's current dead letters to it, with their attempts reset. `name` may
-   * also be a dead-letter queue, such as that of a subscription. Rejects with `TASK_RUNNING` during another redrive
+   * also be a dead-letter queue without attempts of its own. Rejects with `TASK_RUNNING` during another redrive
    * from the same dead-letter queue. For one message, use {@link QueueHandle.redrive}.
    */
   redrive(name: string, options?: RedriveOptions): Promise<{ readonly taskId: string }>;

@@ -23,6 +23,7 @@ const FIRST_PROTOCOL_VERSIONS = {
   topics: 17,
   activity: 18,
   findMessages: 18,
+  exports: 18,
 } as const;
 
 /** The first protocol version whose nodes show that they are alive while a large request arrives. */

@@ -40,6 +40,8 @@ const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> 
   cancelMessage: { mutates: true },
   rescheduleMessage: { mutates: true },
   retryMessage: { mutates: true },
+  exportMessages: { mutates: false },
+  removeMessages: { mutates: true },
   complete: { mutates: true },
   putSchedule: { mutates: true },
   listSchedules: { mutates: false },

@@ -93,6 +93,7 @@ export class JobModel {
   /** Applies a command, and returns the sequence numbers of a send, or else the result. */
   apply(command: JobCommand): unknown {
     if (command.op === "sendJobs") return this.#send(command.messages, 0);
+    if (command.op === "removeMessages") return this.#remove(command);
     if (command.op === "changeMessage") return this.#change(command);
     if (command.op !== "complete" && command.op !== "releaseJobs") throw new Error(command.op);
     const message = this.#leased(command.lease);
@@ -260,6 +261,14 @@ export class JobModel {
     else if (message.receives === 0) this.#start(message, this.now + delayMs);
     else this.#put(message, delayMs > 0 ? "delayed" : "ready", this.now + delayMs);
     return action === "cancel" ? "cancelled" : "rescheduled";
+  }
+
+  #remove({ removal }: Extract<JobCommand, { op: "removeMessages" }>): string {
+    const message = this.messages.find((m) => m.sequence === removal.sequence);
+    if (message?.id !== removal.originSequence) return "gone";
+    if (message.state === "leased") return "stale";
+    this.#end(message, "unknown");
+    return "ok";
   }
 
   #replace(old: Message, job: TestJob): void {

@@ -99,6 +99,15 @@ class Draws {
       const messages = this.one([], jobs()).map((job) => ({ ...job, target: queue }));
       return { op, queue, lease: this.lease(queue), result: "done", messages };
     }
+    if (op === "changeMessage" && level >= 7 && this.below(3) === 0) {
+      const sequence = Math.max(0, end - this.below(8));
+      const originSequence = this.one(sequence, sequence, end - 1);
+      return {
+        op: "removeMessages",
+        queue,
+        removal: { sequence, originQueue: queue, originSequence },
+      };
+    }
     if (op === "changeMessage") {
       const action = this.one("cancel", "reschedule", "reschedule", "retry");
       const message = this.rarely(4, "x", "y") ?? Math.max(0, end - this.below(8));
@@ -247,7 +256,7 @@ function run(driver: JobDriver, command: TestCommand | JobCommand): unknown {
 }
 
 function isJobCommand(command: TestCommand | JobCommand): command is JobCommand {
-  return /Jobs$|Schedule$|^complete$|^changeMessage$/.test(command.op);
+  return /Jobs$|Schedule$|^complete$|^changeMessage$|^removeMessages$/.test(command.op);
 }
 
 function compareWithRestored(seed: number): void {

@@ -15,6 +15,7 @@ import { listWorkers } from "./inspect/queue-workers.ts";
 import { ReceiptActions } from "./leases/receipt-actions.ts";
 import { Receiver, type ReceiverDeps } from "./leases/receiver.ts";
 import { MessageChanges } from "./message-changes/message-changes.ts";
+import { MessageExports } from "./moves/message-exports.ts";
 import { MoveTasks } from "./moves/move-tasks.ts";
 import { operationsOf } from "./operation-mapping.ts";
 import type { MessageOperation } from "./operations.ts";
@@ -56,6 +57,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
   const broker: Broker = withCurrentMetadata(engine, {
     ...messageOperations(calls, deps),
     ...operationsOf(new QueueOperations({ engine, settings: deps.settings, admin, pauses })),
+    ...operationsOf(new MessageExports(calls)),
     ...operationsOf(new MoveTasks(calls)),
     ...operationsOf(new MessageGroups(calls, deps)),
     ...operationsOf(new Inspector(calls, pauses, deps)),

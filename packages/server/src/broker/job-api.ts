@@ -1,6 +1,7 @@
 /** The job control part of `Broker`: changing single messages, results and schedules. It mirrors jobs.proto. */
 
 import type { CallContext } from "./call-context.ts";
+import type { ExportApi } from "./export-api.ts";
 import type { NewMessage } from "./new-message.ts";
 
 /** Names a message by its id, or the waiting message of a slot. */
@@ -134,7 +135,7 @@ export interface SchedulePage {
 }
 
 /** The broker's job control calls. */
-export interface JobApi {
+export interface JobApi extends ExportApi {
   /** Removes a waiting message, or a dead letter that is in `queue` or came from it. */
   cancelMessage(
     context: CallContext,

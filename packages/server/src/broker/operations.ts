@@ -150,6 +150,13 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
     actions: ["ChangeMessageVisibility"],
     metric: "change_message",
   },
+  exportMessages: { on: "queue", needs: "receive", actions: ["ReceiveMessage"], metric: "look" },
+  removeMessages: {
+    on: "queue",
+    needs: "receive",
+    actions: ["DeleteMessage"],
+    metric: "change_message",
+  },
   /** Each follow-up message also needs `send` on its queue. */
   complete: { on: "queue", needs: "receive", actions: ["DeleteMessage"], metric: "tombstone" },
   getResult: { on: "queue", needs: "receive", actions: ["ReceiveMessage"], metric: "get_result" },

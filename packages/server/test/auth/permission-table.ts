@@ -91,6 +91,8 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   cancelMessage: ["cancelMessage", { queue, messageId: "x" }, "send or receive"],
   rescheduleMessage: ["rescheduleMessage", { queue, messageId: "x", delayMs: 1_000 }],
   retryMessage: ["retryMessage", { queue, messageId: "x" }],
+  exportMessages: ["exportMessages", { queue }],
+  removeMessages: ["removeMessages", { queue }],
   complete: ["complete", { queue, receiptHandle: "x" }],
   getResult: ["getResult", { queue, messageId: "x" }, "send or receive"],
   putSchedule: [

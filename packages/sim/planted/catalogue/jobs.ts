@@ -23,6 +23,20 @@ const PRIORITIZED: JobTuning = { jobRates: { priority: 10_000 }, load: BACKLOG }
 
 const MESSAGE_BUGS: readonly PlantedBug[] = [
   {
+    name: "removal-deletes-a-replacement",
+    promise: "a mover removes only the messages that it has read",
+    patches: [
+      {
+        file: "queue/src/apply/changes/remove-messages.ts",
+        find: "  if (!isSame) return SETTLED.gone;\n",
+        replace: "",
+      },
+    ],
+    caughtBy: ["auditor"],
+    plan: tuned({ ...OPERATED, jobRates: { slot: 10_000, removal: 3_000 } }),
+    seedsMax: 6,
+  },
+  {
     name: "cancel-keeps-the-message",
     promise: "a cancelled message is never delivered afterwards",
     patches: [

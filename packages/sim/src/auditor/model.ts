@@ -32,6 +32,7 @@ export type Fate =
   | "dead-lettered"
   | "moved"
   | "retired"
+  | "exported"
   | "cancelled"
   | "replaced"
   | "overwritten";

@@ -260,6 +260,12 @@ export class Rules {
     this.touched.add(message.queue);
   }
 
+  /** Deletes a message that another system has stored. It leaves no result. */
+  removeExported(message: Message, at: Moment): void {
+    message.queue.jobs.history.finished(message, "moved", at.now);
+    this.jobs.handOver(message, at, () => leave(message, "exported", at));
+  }
+
   /** Returns how many more messages the queue's maximum length allows. */
   roomIn({ attributes, live }: Queue): number {
     const { maxMessages } = attributes.jobs;

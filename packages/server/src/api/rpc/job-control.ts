@@ -10,11 +10,19 @@ import type {
   FollowUpMessage as FollowUpRequest,
   JobService,
   NewMessage as NewMessageRequest,
+  RpcResponseInit,
   ScheduleDefinition as ScheduleDefinitionRequest,
   ScheduleSchema,
 } from "@kqueuey/contract";
-import { fromDelayFields, JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import {
+  fromDelayFields,
+  JOB_LIMITS,
+  KQueueyError,
+  RELAXED_LIMITS,
+  toDelayFields,
+} from "@kqueuey/contract";
 import type { NewMessage } from "../../broker/broker.ts";
+import type { ExportedPage } from "../../broker/export-api.ts";
 import type {
   FollowUpMessage,
   MessageTarget,
@@ -22,7 +30,7 @@ import type {
   ScheduleInput,
 } from "../../broker/job-api.ts";
 import { listAllSchedules } from "./all-schedules.ts";
-import { checkQueueName, checkTopicName, contextFor } from "./caller.ts";
+import { checkQueueName, checkRange, checkTopicName, contextFor } from "./caller.ts";
 import type { Handler, Handlers } from "./handler-types.ts";
 import { toJobOptions } from "./job-conversion.ts";
 import { validateMessage } from "./message-validation.ts";
@@ -43,6 +51,17 @@ export const JOB_HANDLERS: Handlers<keyof typeof JobService.method> = {
   async retryMessage(broker, caller, { queue, messageId, requestId }) {
     const context = contextFor(caller, queue, requestId);
     return { outcome: await broker.retryMessage(context, queue, messageId) };
+  },
+  async exportMessages(broker, caller, { queue, after, limit }) {
+    const { batchEntries } = RELAXED_LIMITS;
+    const query = { after, limit: limit === 0 ? batchEntries.max : limit };
+    checkRange("limit", query.limit, batchEntries);
+    return toExportedPage(await broker.exportMessages(contextFor(caller, queue, ""), queue, query));
+  },
+  async removeMessages(broker, caller, { queue, handles }) {
+    checkRange("the number of handles", handles.length, { ...RELAXED_LIMITS.batchEntries, min: 0 });
+    await broker.removeMessages(contextFor(caller, queue, ""), queue, handles);
+    return {};
   },
   async complete(broker, caller, { queue, receiptHandle, result, messages, requestId }) {
     const context = contextFor(caller, queue, requestId);
@@ -97,6 +116,25 @@ function setPaused(isPaused: boolean): Handler<"pauseSchedule" | "resumeSchedule
   return async (broker, caller, { queue, name, requestId }) => {
     const context = contextFor(caller, queue, requestId);
     return { changed: await broker.pauseSchedule(context, queue, { name, isPaused }) };
+  };
+}
+
+function toExportedPage({ messages, ...page }: ExportedPage): RpcResponseInit<"exportMessages"> {
+  return {
+    messages: messages.map(({ messageId, handle, obstacle, message }) => ({
+      messageId,
+      handle,
+      obstacle,
+      message: {
+        body: { case: "data", value: message.body },
+        attributes: message.attributes.map(toAttribute),
+        traceHeader: message.traceHeader,
+        groupId: message.groupId,
+        job: message.job && toJobOptions(message.job),
+        ...toDelayFields(message.delayMs ?? 0),
+      },
+    })),
+    ...page,
   };
 }
 

@@ -99,6 +99,10 @@ export type JobCommand =
     }
   | { readonly step: "claimKey"; readonly isRevocation: boolean }
   | { readonly step: "limitMemory"; readonly isCapped: boolean }
+  | {
+      readonly step: "removeMessages";
+      readonly messages: readonly { readonly sequence: number; readonly id: string }[];
+    }
   | Completion
   | MessageChange
   | { readonly step: "storeRuns"; readonly offers: readonly RunOffer[] };
@@ -172,6 +176,8 @@ export function readJobCommand(
         message,
       };
     }
+    case 123:
+      return readRemoveMessages(reader);
     case 53:
       // Any other fingerprint only tells the sender where to look for the message.
       return { step: "claimKey", isRevocation: reader.u32() === 0 };
@@ -198,6 +204,14 @@ export function readJobCommand(
     default:
       return undefined;
   }
+}
+
+function readRemoveMessages(reader: ByteReader): JobCommand {
+  const messages = Array.from({ length: reader.remaining / 18 }, () => ({
+    sequence: reader.u48(),
+    id: `${reader.u48()}/${reader.u48()}`,
+  }));
+  return { step: "removeMessages", messages };
 }
 
 /** Decodes the job record of a message in a shipment. */

@@ -63,6 +63,12 @@ export class JobOperations {
         const hasLeft = result === "gone" && queue.isSealed && typeof command.message === "string";
         return hasLeft ? rejected("moved") : jobOutcome(result);
       }
+      case "removeMessages":
+        return settled(
+          command.messages.map(({ sequence, id }) =>
+            this.#remove(queue.live.get(sequence), id, at),
+          ),
+        );
       case "claimKey":
         return queue.isSealed && !command.isRevocation
           ? rejected("moved")
@@ -203,6 +209,13 @@ export class JobOperations {
       case "retry":
         return this.#retry(message, at);
     }
+  }
+
+  #remove(message: Message | undefined, id: MessageId, at: Moment): Settled {
+    if (message?.id !== id) return "gone";
+    if (message.state === "leased" || message.state === "outbox") return "stale";
+    this.#rules.removeExported(message, at);
+    return "ok";
   }
 
   #reschedule(message: Message, dueAt: number, at: Moment): string {

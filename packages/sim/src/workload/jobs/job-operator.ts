@@ -3,7 +3,7 @@
  * changes their job attributes. It finds its messages by peeking at the leaders, so a message may have changed by the
  * time the command arrives.
  */
-import { TASK_ID_BYTES } from "@kqueuey/queue";
+import { encodeRemoveMessages, firstLevelWith, type Removal, TASK_ID_BYTES } from "@kqueuey/queue";
 import {
   cancelMoveRequest,
   purgeRequest,
@@ -14,14 +14,13 @@ import { destinationOf, type KnownQueue, partitionOf, type Request } from "../co
 import type { Client, WorkloadContext } from "../context.ts";
 import { drawSettings } from "./draw-jobs.ts";
 import { DELAYS_MS, SLOTS } from "./job-maker.ts";
-import { attributesOf, changeRequest } from "./job-requests.ts";
+import { attributesOf, changeRequest, jobRequest } from "./job-requests.ts";
 
 const PEEK = { order: "all", after: 0, limit: 20 } as const;
 
 /** A message in a queue or a partition. */
-interface Found {
+interface Found extends Removal {
   readonly partition: KnownQueue;
-  readonly sequence: number;
   readonly isDeadLetter: boolean;
 }
 
@@ -29,6 +28,7 @@ interface Found {
 export class JobOperator {
   readonly #context: WorkloadContext;
   readonly #client: Client;
+  #exported: readonly Found[] = [];
   #started: { readonly source: KnownQueue; readonly taskId: Uint8Array } | undefined;
 
   constructor(context: WorkloadContext, client: Client) {
@@ -53,10 +53,11 @@ export class JobOperator {
       const settings = drawSettings(random, { isFifo: queue.fifo !== undefined, isPartitionable });
       return setRequest(queue, { jobs: attributesOf(settings, writesOldData) }, ids.next());
     }
-    const { purge = 0, redrive = 0 } = plan.jobs?.rates ?? {};
+    const { purge = 0, redrive = 0, removal = 0 } = plan.jobs?.rates ?? {};
     if (purge > 0 && random.chance(purge, 10_000))
       return purgeRequest(queue, ids.next(), undefined);
     if (redrive > 0 && random.chance(redrive, 10_000)) return this.#redrive(queue);
+    if (removal > 0 && random.chance(removal, 10_000)) return this.#remove(queue);
     const delayMs = random.pick(DELAYS_MS);
     const action = random.pick(["cancel", "cancel", "reschedule", "reschedule", "retry"] as const);
     if (queue.fifo === undefined && random.chance(1, 6)) {
@@ -99,6 +100,25 @@ export class JobOperator {
     );
   }
 
+  /** Removes the messages of the previous read, which workers and senders have had time to change. */
+  #remove(queue: KnownQueue): Request | undefined {
+    const { random, ids } = this.#client;
+    const exported = this.#exported;
+    this.#exported = this.#peek(queue);
+    if (exported.length === 0) return undefined;
+    const { partition } = random.pick(exported);
+    const level = this.#context.cluster.leadingReplica(partition.group)?.machine.level ?? 0;
+    if (level < firstLevelWith("exportsMessages")) return undefined;
+    const messages = exported.filter((each) => each.partition.id === partition.id);
+    const { requestKey: _, ...request } = jobRequest(
+      "remove",
+      partition,
+      ids.next(),
+      (writer, { queueId }) => encodeRemoveMessages(writer, { queueId, messages }),
+    );
+    return request;
+  }
+
   #peek(queue: KnownQueue): Found[] {
     const { cluster } = this.#context;
     return cluster.activeGroups.flatMap((group) => {
@@ -108,9 +128,9 @@ export class JobOperator {
         .queueIds()
         .filter((id) => (machine.partitions.parentOf(id) ?? id) === queue.id);
       return ids.flatMap((queueId) =>
-        (machine.peek(queueId, PEEK)?.messages ?? []).map(({ sequence, sourceQueue }) => ({
+        (machine.peek(queueId, PEEK)?.messages ?? []).map(({ sourceQueue, ...message }) => ({
+          ...message,
           partition: partitionOf(queue, { queueId, group }),
-          sequence,
           isDeadLetter: sourceQueue !== undefined,
         })),
       );

@@ -37,6 +37,8 @@ export interface JobRates {
   readonly purge?: number;
   /** An operator's action starts or cancels a redrive of dead letters. The default is 0. */
   readonly redrive?: number;
+  /** An operator's action reads messages and removes those that it read before, as a mover does. The default is 0. */
+  readonly removal?: number;
   /** A sender uses its access key, and so owns the messages and their results. The default is 0. */
   readonly owned?: number;
   /** A worker loses its lease, and then deletes the message as a slow SQS consumer does. The default is 0. */

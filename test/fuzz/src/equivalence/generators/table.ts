@@ -7,6 +7,7 @@ import { DRAIN_ROUNDS } from "../timing.ts";
 import { TOPIC_OPERATIONS } from "../topics/table.ts";
 import type { Choices, Generator, ProgramKind } from "./choices.ts";
 import { DEAD_LETTER_GENERATORS } from "./dead-letters.ts";
+import { EXPORT_GENERATORS } from "./exports.ts";
 import { HISTORY } from "./history.ts";
 import { endRound, INSPECTION_GENERATORS } from "./inspection.ts";
 import { JOB_GENERATORS } from "./jobs.ts";
@@ -27,6 +28,7 @@ const OPERATION_GENERATORS: Readonly<Record<QueueOperation, Generator>> = {
   ...MESSAGE_GENERATORS,
   ...QUEUE_GENERATORS,
   ...MOVE_GENERATORS,
+  ...EXPORT_GENERATORS,
   ...INSPECTION_GENERATORS,
   ...JOB_GENERATORS,
   ...SCHEDULE_GENERATORS,

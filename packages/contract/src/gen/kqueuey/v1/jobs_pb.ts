@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/jobs.proto.
  */
 export const file_kqueuey_v1_jobs: GenFile = /*@__PURE__*/
-  fileDesc("ChVrcXVldWV5L3YxL2pvYnMucHJvdG8SCmtxdWV1ZXkudjEilgEKFENhbmNlbE1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEg8KB3J1bm5pbmcYBCABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXQiyQEKGFJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgptZXNzYWdlX2lkGAIgASgJSAASDgoEc2xvdBgDIAEoCUgAEhoKEGRlZHVwbGljYXRpb25faWQYBiABKAlIABIQCghkZWxheV9tcxgEIAEoDRIaCg1sb25nX2RlbGF5X21zGAUgASgESAGIAQESEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCEAoOX2xvbmdfZGVsYXlfbXMiTAoTUmV0cnlNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiKAoVQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEg8KB291dGNvbWUYASABKAkipQEKD0NvbXBsZXRlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEi0KCG1lc3NhZ2VzGAUgAygLMhsua3F1ZXVleS52MS5Gb2xsb3dVcE1lc3NhZ2USEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZyZXN1bHQiWAoPRm9sbG93VXBNZXNzYWdlEg0KBXF1ZXVlGAEgASgJEicKB21lc3NhZ2UYAiABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDQoFdG9waWMYAyABKAkiOAoQQ29tcGxldGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJIkYKEEdldFJlc3VsdFJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRIPCgd3YWl0X21zGAMgASgNIpMBChFHZXRSZXN1bHRSZXNwb25zZRIOCgZzdGF0dXMYASABKAkSDgoEdGV4dBgCIAEoCUgAEg4KBGRhdGEYAyABKAxIABIVCghwcm9ncmVzcxgEIAEoCUgBiAEBEhQKB2ZhaWx1cmUYBSABKAlIAogBAUIICgZyZXN1bHRCCwoJX3Byb2dyZXNzQgoKCF9mYWlsdXJlIp8BChJTY2hlZHVsZURlZmluaXRpb24SDgoEY3JvbhgBIAEoCUgAEhIKCGV2ZXJ5X21zGAIgASgNSAASEQoJdGltZV96b25lGAMgASgJEicKB21lc3NhZ2UYBCABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDgoGbWlzc2VkGAUgASgJEg8KB292ZXJsYXAYBiABKAlCCAoGdGltaW5nIr0BCghTY2hlZHVsZRIMCgRuYW1lGAEgASgJEjIKCmRlZmluaXRpb24YAiABKAsyHi5rcXVldWV5LnYxLlNjaGVkdWxlRGVmaW5pdGlvbhIRCglpc19wYXVzZWQYAyABKAgSFAoMbmV4dF9ydW5zX21zGAQgAygEEhgKC2xhc3RfcnVuX21zGAUgASgESACIAQESEgoFcXVldWUYCiABKAlIAYgBAUIOCgxfbGFzdF9ydW5fbXNCCAoGX3F1ZXVlIpIBChJQdXRTY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRIyCgpkZWZpbml0aW9uGAMgASgLMh4ua3F1ZXVleS52MS5TY2hlZHVsZURlZmluaXRpb24SFwoPb25seV9pZl9taXNzaW5nGAQgASgIEhIKCnJlcXVlc3RfaWQYDyABKAkiYAoTUHV0U2NoZWR1bGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEisKCHNjaGVkdWxlGAIgASgLMhQua3F1ZXVleS52MS5TY2hlZHVsZUgAiAEBQgsKCV9zY2hlZHVsZSJRChRMaXN0U2NoZWR1bGVzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDRIMCgRuYW1lGAQgASgJImgKFUxpc3RTY2hlZHVsZXNSZXNwb25zZRInCglzY2hlZHVsZXMYASADKAsyFC5rcXVldWV5LnYxLlNjaGVkdWxlEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBAUINCgtfbmV4dF9hZnRlciJCCg9TY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIikKFkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USDwoHY2hhbmdlZBgBIAEoCCIpChNSdW5TY2hlZHVsZVJlc3BvbnNlEhIKCm1lc3NhZ2VfaWQYASABKAkykAcKCkpvYlNlcnZpY2USVAoNQ2FuY2VsTWVzc2FnZRIgLmtxdWV1ZXkudjEuQ2FuY2VsTWVzc2FnZVJlcXVlc3QaIS5rcXVldWV5LnYxLkNoYW5nZU1lc3NhZ2VSZXNwb25zZRJcChFSZXNjaGVkdWxlTWVzc2FnZRIkLmtxdWV1ZXkudjEuUmVzY2hlZHVsZU1lc3NhZ2VSZXF1ZXN0GiEua3F1ZXVleS52MS5DaGFuZ2VNZXNzYWdlUmVzcG9uc2USUgoMUmV0cnlNZXNzYWdlEh8ua3F1ZXVleS52MS5SZXRyeU1lc3NhZ2VSZXF1ZXN0GiEua3F1ZXVleS52MS5DaGFuZ2VNZXNzYWdlUmVzcG9uc2USRQoIQ29tcGxldGUSGy5rcXVldWV5LnYxLkNvbXBsZXRlUmVxdWVzdBocLmtxdWV1ZXkudjEuQ29tcGxldGVSZXNwb25zZRJICglHZXRSZXN1bHQSHC5rcXVldWV5LnYxLkdldFJlc3VsdFJlcXVlc3QaHS5rcXVldWV5LnYxLkdldFJlc3VsdFJlc3BvbnNlEk4KC1B1dFNjaGVkdWxlEh4ua3F1ZXVleS52MS5QdXRTY2hlZHVsZVJlcXVlc3QaHy5rcXVldWV5LnYxLlB1dFNjaGVkdWxlUmVzcG9uc2USVAoNTGlzdFNjaGVkdWxlcxIgLmtxdWV1ZXkudjEuTGlzdFNjaGVkdWxlc1JlcXVlc3QaIS5rcXVldWV5LnYxLkxpc3RTY2hlZHVsZXNSZXNwb25zZRJRCg5EZWxldGVTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlElAKDVBhdXNlU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBoiLmtxdWV1ZXkudjEuQ2hhbmdlU2NoZWR1bGVSZXNwb25zZRJRCg5SZXN1bWVTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlEksKC1J1blNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaHy5rcXVldWV5LnYxLlJ1blNjaGVkdWxlUmVzcG9uc2VCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw", [file_kqueuey_v1_queue]);
+  fileDesc("ChVrcXVldWV5L3YxL2pvYnMucHJvdG8SCmtxdWV1ZXkudjEilgEKFENhbmNlbE1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEg8KB3J1bm5pbmcYBCABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXQiyQEKGFJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgptZXNzYWdlX2lkGAIgASgJSAASDgoEc2xvdBgDIAEoCUgAEhoKEGRlZHVwbGljYXRpb25faWQYBiABKAlIABIQCghkZWxheV9tcxgEIAEoDRIaCg1sb25nX2RlbGF5X21zGAUgASgESAGIAQESEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCEAoOX2xvbmdfZGVsYXlfbXMiTAoTUmV0cnlNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiKAoVQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEg8KB291dGNvbWUYASABKAkipQEKD0NvbXBsZXRlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEi0KCG1lc3NhZ2VzGAUgAygLMhsua3F1ZXVleS52MS5Gb2xsb3dVcE1lc3NhZ2USEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZyZXN1bHQiWAoPRm9sbG93VXBNZXNzYWdlEg0KBXF1ZXVlGAEgASgJEicKB21lc3NhZ2UYAiABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDQoFdG9waWMYAyABKAkiOAoQQ29tcGxldGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJIkYKEEdldFJlc3VsdFJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRIPCgd3YWl0X21zGAMgASgNIpMBChFHZXRSZXN1bHRSZXNwb25zZRIOCgZzdGF0dXMYASABKAkSDgoEdGV4dBgCIAEoCUgAEg4KBGRhdGEYAyABKAxIABIVCghwcm9ncmVzcxgEIAEoCUgBiAEBEhQKB2ZhaWx1cmUYBSABKAlIAogBAUIICgZyZXN1bHRCCwoJX3Byb2dyZXNzQgoKCF9mYWlsdXJlIp8BChJTY2hlZHVsZURlZmluaXRpb24SDgoEY3JvbhgBIAEoCUgAEhIKCGV2ZXJ5X21zGAIgASgNSAASEQoJdGltZV96b25lGAMgASgJEicKB21lc3NhZ2UYBCABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDgoGbWlzc2VkGAUgASgJEg8KB292ZXJsYXAYBiABKAlCCAoGdGltaW5nIr0BCghTY2hlZHVsZRIMCgRuYW1lGAEgASgJEjIKCmRlZmluaXRpb24YAiABKAsyHi5rcXVldWV5LnYxLlNjaGVkdWxlRGVmaW5pdGlvbhIRCglpc19wYXVzZWQYAyABKAgSFAoMbmV4dF9ydW5zX21zGAQgAygEEhgKC2xhc3RfcnVuX21zGAUgASgESACIAQESEgoFcXVldWUYCiABKAlIAYgBAUIOCgxfbGFzdF9ydW5fbXNCCAoGX3F1ZXVlIpIBChJQdXRTY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRIyCgpkZWZpbml0aW9uGAMgASgLMh4ua3F1ZXVleS52MS5TY2hlZHVsZURlZmluaXRpb24SFwoPb25seV9pZl9taXNzaW5nGAQgASgIEhIKCnJlcXVlc3RfaWQYDyABKAkiYAoTUHV0U2NoZWR1bGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEisKCHNjaGVkdWxlGAIgASgLMhQua3F1ZXVleS52MS5TY2hlZHVsZUgAiAEBQgsKCV9zY2hlZHVsZSJRChRMaXN0U2NoZWR1bGVzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDRIMCgRuYW1lGAQgASgJImgKFUxpc3RTY2hlZHVsZXNSZXNwb25zZRInCglzY2hlZHVsZXMYASADKAsyFC5rcXVldWV5LnYxLlNjaGVkdWxlEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBAUINCgtfbmV4dF9hZnRlciJCCg9TY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIikKFkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USDwoHY2hhbmdlZBgBIAEoCCIpChNSdW5TY2hlZHVsZVJlc3BvbnNlEhIKCm1lc3NhZ2VfaWQYASABKAkiRAoVRXhwb3J0TWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg0KBWFmdGVyGAIgASgJEg0KBWxpbWl0GAMgASgNIoIBChZFeHBvcnRNZXNzYWdlc1Jlc3BvbnNlEi0KCG1lc3NhZ2VzGAEgAygLMhsua3F1ZXVleS52MS5FeHBvcnRlZE1lc3NhZ2USFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBEhEKCWlzX3BhdXNlZBgDIAEoCEINCgtfbmV4dF9hZnRlciKCAQoPRXhwb3J0ZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSDgoGaGFuZGxlGAIgASgJEhUKCG9ic3RhY2xlGAMgASgJSACIAQESJwoHbWVzc2FnZRgEIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZUILCglfb2JzdGFjbGUiNwoVUmVtb3ZlTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg8KB2hhbmRsZXMYAiADKAkiGAoWUmVtb3ZlTWVzc2FnZXNSZXNwb25zZTLCCAoKSm9iU2VydmljZRJUCg1DYW5jZWxNZXNzYWdlEiAua3F1ZXVleS52MS5DYW5jZWxNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlElwKEVJlc2NoZWR1bGVNZXNzYWdlEiQua3F1ZXVleS52MS5SZXNjaGVkdWxlTWVzc2FnZVJlcXVlc3QaIS5rcXVldWV5LnYxLkNoYW5nZU1lc3NhZ2VSZXNwb25zZRJSCgxSZXRyeU1lc3NhZ2USHy5rcXVldWV5LnYxLlJldHJ5TWVzc2FnZVJlcXVlc3QaIS5rcXVldWV5LnYxLkNoYW5nZU1lc3NhZ2VSZXNwb25zZRJFCghDb21wbGV0ZRIbLmtxdWV1ZXkudjEuQ29tcGxldGVSZXF1ZXN0Ghwua3F1ZXVleS52MS5Db21wbGV0ZVJlc3BvbnNlEkgKCUdldFJlc3VsdBIcLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVxdWVzdBodLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVzcG9uc2USTgoLUHV0U2NoZWR1bGUSHi5rcXVldWV5LnYxLlB1dFNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUHV0U2NoZWR1bGVSZXNwb25zZRJUCg1MaXN0U2NoZWR1bGVzEiAua3F1ZXVleS52MS5MaXN0U2NoZWR1bGVzUmVxdWVzdBohLmtxdWV1ZXkudjEuTGlzdFNjaGVkdWxlc1Jlc3BvbnNlElEKDkRlbGV0ZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USUAoNUGF1c2VTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlElEKDlJlc3VtZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USSwoLUnVuU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUnVuU2NoZWR1bGVSZXNwb25zZRJXCg5FeHBvcnRNZXNzYWdlcxIhLmtxdWV1ZXkudjEuRXhwb3J0TWVzc2FnZXNSZXF1ZXN0GiIua3F1ZXVleS52MS5FeHBvcnRNZXNzYWdlc1Jlc3BvbnNlElcKDlJlbW92ZU1lc3NhZ2VzEiEua3F1ZXVleS52MS5SZW1vdmVNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLlJlbW92ZU1lc3NhZ2VzUmVzcG9uc2VCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw", [file_kqueuey_v1_queue]);
 
 /**
  * @generated from message kqueuey.v1.CancelMessageRequest
@@ -525,6 +525,119 @@ export const RunScheduleResponseSchema: GenMessage<RunScheduleResponse> = /*@__P
   messageDesc(file_kqueuey_v1_jobs, 17);
 
 /**
+ * @generated from message kqueuey.v1.ExportMessagesRequest
+ */
+export type ExportMessagesRequest = Message<"kqueuey.v1.ExportMessagesRequest"> & {
+  queue: string;
+
+  /**
+   * The `next_after` of the previous page.
+   */
+  after: string;
+
+  /**
+   * 1 to 1,000. Defaults to 1,000 if absent or 0. A page also ends once it has 4 MiB.
+   */
+  limit: number;
+};
+
+/**
+ * Describes the message kqueuey.v1.ExportMessagesRequest.
+ * Use `create(ExportMessagesRequestSchema)` to create a new message.
+ */
+export const ExportMessagesRequestSchema: GenMessage<ExportMessagesRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 18);
+
+/**
+ * @generated from message kqueuey.v1.ExportMessagesResponse
+ */
+export type ExportMessagesResponse = Message<"kqueuey.v1.ExportMessagesResponse"> & {
+  /**
+   * An empty page is not necessarily the last one.
+   */
+  messages: ExportedMessage[];
+
+  /**
+   * Absent on the last page.
+   */
+  nextAfter?: string | undefined;
+
+  /**
+   * True if the queue is paused, and no earlier receive can still get one of these messages.
+   */
+  isPaused: boolean;
+};
+
+/**
+ * Describes the message kqueuey.v1.ExportMessagesResponse.
+ * Use `create(ExportMessagesResponseSchema)` to create a new message.
+ */
+export const ExportMessagesResponseSchema: GenMessage<ExportMessagesResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 19);
+
+/**
+ * @generated from message kqueuey.v1.ExportedMessage
+ */
+export type ExportedMessage = Message<"kqueuey.v1.ExportedMessage"> & {
+  messageId: string;
+
+  /**
+   * Identifies the message in RemoveMessages.
+   */
+  handle: string;
+
+  /**
+   * Why the message must not be moved now: it is `in_flight`, it waits for the running message of its `slot`, it will
+   * have `expired` when it is due, or its body is `lost`.
+   */
+  obstacle?: string | undefined;
+
+  /**
+   * Valid input for Send, with the body as `data`, the delay and time to live that remain, and no deduplication id.
+   */
+  message?: NewMessage | undefined;
+};
+
+/**
+ * Describes the message kqueuey.v1.ExportedMessage.
+ * Use `create(ExportedMessageSchema)` to create a new message.
+ */
+export const ExportedMessageSchema: GenMessage<ExportedMessage> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 20);
+
+/**
+ * @generated from message kqueuey.v1.RemoveMessagesRequest
+ */
+export type RemoveMessagesRequest = Message<"kqueuey.v1.RemoveMessagesRequest"> & {
+  queue: string;
+
+  /**
+   * At most 1,000.
+   */
+  handles: string[];
+};
+
+/**
+ * Describes the message kqueuey.v1.RemoveMessagesRequest.
+ * Use `create(RemoveMessagesRequestSchema)` to create a new message.
+ */
+export const RemoveMessagesRequestSchema: GenMessage<RemoveMessagesRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 21);
+
+/**
+ * @generated from message kqueuey.v1.RemoveMessagesResponse
+ */
+export type RemoveMessagesResponse = Message<"kqueuey.v1.RemoveMessagesResponse"> & {
+};
+
+/**
+ * Describes the message kqueuey.v1.RemoveMessagesResponse.
+ * Use `create(RemoveMessagesResponseSchema)` to create a new message.
+ */
+export const RemoveMessagesResponseSchema: GenMessage<RemoveMessagesResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 22);
+
+/**
  * Acts on single messages, returns their results and manages schedules. `request_id` works as in QueueService.
  *
  * @generated from service kqueuey.v1.JobService
@@ -642,6 +755,28 @@ export const JobService: GenService<{
     methodKind: "unary";
     input: typeof ScheduleRequestSchema;
     output: typeof RunScheduleResponseSchema;
+  },
+  /**
+   * Returns one page of whole messages in the order in which they were stored, without receiving them. To move messages
+   * to another system, pause the queue, export them, store them there, and then remove them.
+   *
+   * @generated from rpc kqueuey.v1.JobService.ExportMessages
+   */
+  exportMessages: {
+    methodKind: "unary";
+    input: typeof ExportMessagesRequestSchema;
+    output: typeof ExportMessagesResponseSchema;
+  },
+  /**
+   * Deletes exported messages, unless they are in flight or have been replaced in their slots. They end as `moved` in
+   * the history, and their deduplication ids stay in use. Repeating the call is harmless.
+   *
+   * @generated from rpc kqueuey.v1.JobService.RemoveMessages
+   */
+  removeMessages: {
+    methodKind: "unary";
+    input: typeof RemoveMessagesRequestSchema;
+    output: typeof RemoveMessagesResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_kqueuey_v1_jobs, 0);
