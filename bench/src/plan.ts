@@ -2,6 +2,7 @@
 
 import type { JobsSpec, Measurements, Tuning, WorkloadSpec } from "./load-protocol.ts";
 import { metadataCosts } from "./metadata-costs.ts";
+import { MOVE } from "./move.ts";
 import { OUTBOX } from "./outbox.ts";
 import { PYTHON_BATCHES } from "./python/python-batches.ts";
 import { PYTHON_JOBS } from "./python/python-jobs.ts";
@@ -103,6 +104,7 @@ export function workloads(): readonly Workload[] {
     PYTHON_JOBS,
     OUTBOX,
     PYTHON_BATCHES,
+    MOVE,
   ];
 }
 

@@ -8,6 +8,8 @@ export interface Step {
   readonly done: number;
   /** The completed fraction, from 0 to 1. Undefined if the total is unknown. */
   readonly fraction: number | undefined;
+  /** Whether the fraction is also drawn as a bar. */
+  readonly hasBar?: boolean;
 }
 
 interface Sample extends Step {
@@ -19,6 +21,7 @@ const SILENT_MS = 1_000;
 const SHOW_EVERY_MS = 200;
 /** The rate and the estimate use this sliding window, so that they reflect the current speed. */
 const RECENT_MS = 10_000;
+const BAR_COLUMNS = 12;
 
 /** Moves the cursor to the start of the line and erases the line. */
 export const CLEAR_LINE = "\r\u001b[K";
@@ -57,7 +60,7 @@ export class Progress {
       this.#samples.shift();
     }
     if (atMs - this.#beganMs < SILENT_MS) return;
-    const text = `${this.#verb} ${this.#text(step, atMs)}`;
+    const text = `${barOf(step)}${this.#verb} ${this.#text(step, atMs)}`;
     this.#context.err(`${CLEAR_LINE}${truncateToScreen(this.#context, text)}`);
     this.#isShown = true;
   }
@@ -79,6 +82,11 @@ export class Progress {
     if (grown <= 0) return `${head}, ${percent}`;
     return `${head}, ${percent}, ${formatShortDuration(((1 - fraction) * tookMs) / grown)} left`;
   }
+}
+
+function barOf({ hasBar, fraction }: Step): string {
+  if (hasBar !== true || fraction === undefined) return "";
+  return `[${"#".repeat(Math.floor(fraction * BAR_COLUMNS)).padEnd(BAR_COLUMNS, "-")}] `;
 }
 
 /**

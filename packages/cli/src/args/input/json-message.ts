@@ -32,7 +32,7 @@ const decoder = new TextDecoder("utf-8", { fatal: true });
 
 /** Parses a line into a message. Throws INVALID_MESSAGE with a description of the expected form. */
 export function parseJsonMessage(line: string | Uint8Array): MessageObject {
-  return messageOf(parse(line));
+  return messageOf(parseJsonObject(line));
 }
 
 /** Parses a line of `ack --send-jsonl`, which is a message with the name of its queue. */
@@ -40,12 +40,13 @@ export function parseJsonFollowUp(line: string): {
   readonly queue: string;
   readonly message: MessageObject;
 } {
-  const { queue, ...fields }: { readonly queue?: unknown } = parse(line);
+  const { queue, ...fields }: { readonly queue?: unknown } = parseJsonObject(line);
   if (typeof queue === "string") return { queue, message: messageOf(fields) };
   throw invalidMessage('a message must name its queue, such as {"queue":"emails","body":"hello"}');
 }
 
-function messageOf(value: object): MessageObject {
+/** Converts the fields of a line into a message. */
+export function messageOf(value: object): MessageObject {
   const fields = new Map(Object.entries(value));
   const take = (name: string): unknown => {
     const field: unknown = fields.get(name) ?? undefined;
@@ -90,7 +91,8 @@ function jobOptionsOf(take: (name: string) => unknown): JobOptions {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }
 
-function parse(line: string | Uint8Array): object {
+/** Parses a line that must hold one JSON object. */
+export function parseJsonObject(line: string | Uint8Array): object {
   let value: unknown;
   let text: string | undefined;
   try {

@@ -1,0 +1,35 @@
+/** What the source and the target share if they are KQueuey queues. */
+import type { ClusterClient, QueueDescription } from "@kqueuey/client";
+import type { QueueTraits } from "./sides.ts";
+
+/** A queue as it was at the start of the move. */
+export interface ClusterQueue {
+  readonly client: ClusterClient;
+  readonly name: string;
+  readonly description: QueueDescription;
+  readonly identity: string;
+  readonly traits: QueueTraits;
+  /** The command line that resumes the queue. */
+  readonly resumeCommand: string;
+}
+
+/** Describes a queue. `flags` select its cluster on a command line. */
+export async function openClusterQueue(
+  client: ClusterClient,
+  name: string,
+  flags: readonly string[],
+): Promise<ClusterQueue> {
+  const description = await client.describeQueue(name);
+  const { fifo, maximumMessageBytes, delayMs } = description.attributes;
+  // A cluster that was restored from another's backup differs from it only in its nodes.
+  const { clusterId, nodes } = await client.clusterStatus();
+  const addresses = nodes.map(({ peerAddress }) => peerAddress).sort();
+  return {
+    client,
+    name,
+    description,
+    identity: JSON.stringify([clusterId, addresses, name, description.createdAtMs]),
+    traits: { isFifo: fifo !== undefined, messageBytesMax: maximumMessageBytes, delayMs },
+    resumeCommand: ["kqueuey queue resume", name, ...flags].join(" "),
+  };
+}

@@ -1,0 +1,44 @@
+/** What the source and the target share if they are files. */
+import { type FileHandle, open, stat } from "node:fs/promises";
+import { UsageError } from "../args/usage-error.ts";
+import type { SideDeps } from "./sides.ts";
+
+/** An open file. */
+export interface MessageFile {
+  readonly path: string;
+  readonly handle: FileHandle;
+  readonly identity: string;
+}
+
+/** Opens a regular file until the command ends. Only its owner can read a new file. */
+export async function openMessageFile(
+  path: string,
+  flags: "r" | "a+",
+  deps: SideDeps,
+): Promise<MessageFile> {
+  const existing = await stat(path).catch(() => undefined);
+  if (existing?.isFile() === false)
+    throw new UsageError(
+      `${path} must be a regular file, so that an interrupted move can continue`,
+    );
+  const handle = await open(path, flags, 0o600);
+  deps.onClose(() => handle.close());
+  const { dev, ino } = await handle.stat({ bigint: true });
+  return { path, handle, identity: `${dev}:${ino}` };
+}
+
+/** Reads `length` bytes, or fewer at the end of the file. */
+export async function readAt(
+  { handle }: MessageFile,
+  offset: number,
+  length: number,
+): Promise<Buffer> {
+  const buffer = Buffer.allocUnsafe(length);
+  let filled = 0;
+  while (filled < length) {
+    const { bytesRead } = await handle.read(buffer, filled, length - filled, offset + filled);
+    if (bytesRead === 0) break;
+    filled += bytesRead;
+  }
+  return buffer.subarray(0, filled);
+}

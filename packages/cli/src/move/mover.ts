@@ -1,0 +1,166 @@
+/**
+ * Moves messages from a source to a target, one batch at a time, which keeps their order and bounds the memory.
+ *
+ * A batch is removed from the source only after the target has confirmed it, so a crash loses nothing. The next run
+ * reads that batch again, and the target recognises its keys.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { KQueueyError } from "@kqueuey/contract";
+import type { Step } from "../render/progress.ts";
+import { type MovedMessage, timeToLiveOf } from "./message.ts";
+import type { SideDeps, Source, Target } from "./sides.ts";
+import { findUnfit, whyIncompatible } from "./suitability.ts";
+
+/** The collaborators of `Mover`. */
+export interface MoverDeps extends Pick<SideDeps, "follows" | "notify"> {
+  /** Ends the move after the current batch. */
+  readonly signal: AbortSignal;
+  progress(verb: "checked" | "moved", step: Step): void;
+}
+
+/** What a move has done. */
+export interface MoveTotals {
+  moved: number;
+  /** The moved messages that the target already had. */
+  duplicates: number;
+  /** The messages that were not sent, because their time to live had ended. */
+  expired: number;
+}
+
+const IDLE_MS = 200;
+const RETRY_MS = 1_000;
+const UNFIT_ADVICE = "Remove or change such messages, or move the messages to a file and edit it";
+
+/** One run of `kqueuey move`. */
+export class Mover {
+  readonly totals: MoveTotals = { moved: 0, duplicates: 0, expired: 0 };
+  readonly #source: Source;
+  readonly #target: Target;
+  readonly #deps: MoverDeps;
+  /** False while both sides may have the current batch. */
+  #isSettled = true;
+  #hasReportedWait = false;
+
+  constructor(source: Source, target: Target, deps: MoverDeps) {
+    this.#source = source;
+    this.#target = target;
+    this.#deps = deps;
+  }
+
+  /** Moves until the source is empty or the signal is aborted. It changes nothing if the target is unsuitable. */
+  async run(): Promise<void> {
+    const expected = await this.#check();
+    await this.#target.start?.();
+    await this.#source.start();
+    try {
+      let hasMore = true;
+      while (hasMore && !this.#deps.signal.aborted) {
+        hasMore = await this.#step();
+        const done = this.totals.moved;
+        this.#deps.progress("moved", {
+          done,
+          fraction: done < expected ? done / expected : undefined,
+        });
+      }
+    } finally {
+      await this.#source.stop(this.#isSettled);
+    }
+  }
+
+  /** Returns the number of messages in the source, or throws if the target cannot hold them. */
+  async #check(): Promise<number> {
+    const conflict = whyIncompatible(this.#source, this.#target);
+    if (conflict !== undefined) throw this.#refusal(conflict);
+    let done = 0;
+    for await (const messages of this.#source.scan?.() ?? []) {
+      this.#deps.signal.throwIfAborted();
+      this.#checkMessages(messages);
+      done += messages.length;
+      this.#deps.progress("checked", { done, fraction: undefined });
+    }
+    const { messages } = await this.#source.remainder();
+    const room = await this.#room();
+    if (this.#deps.follows || messages <= room) return messages;
+    throw this.#refusal(
+      `the target has room for ${room} of ${messages} messages: raise its maximum length, or use --follow to wait for room`,
+    );
+  }
+
+  /** Moves one batch, or waits briefly. Returns false if the move is complete. */
+  async #step(): Promise<boolean> {
+    const limit = Math.min(this.#target.batchMax, await this.#retry(() => this.#room()));
+    const options = { limit, onlyDue: this.#target.traits?.isFifo === true };
+    const messages = limit > 0 ? await this.#retry(() => this.#source.read(options)) : [];
+    if (messages.length > 0) {
+      await this.#transfer(messages);
+      return true;
+    }
+    if (!this.#deps.follows) {
+      const { isFinal, parts } = await this.#source.remainder();
+      if (isFinal) return false;
+      if (limit > 0) this.#reportWait(`waiting for the source, which has ${parts.join(", ")}`);
+    }
+    if (limit === 0) this.#reportWait("waiting for room in the target");
+    await sleep(IDLE_MS);
+    return true;
+  }
+
+  async #transfer(messages: readonly MovedMessage[]): Promise<void> {
+    this.#checkMessages(messages);
+    this.#isSettled = false;
+    const stored = await this.#retry(() => this.#write(messages));
+    await this.#retry(() => this.#source.remove(stored));
+    this.#isSettled = true;
+    this.totals.moved += stored.length;
+    this.totals.expired += messages.length - stored.length;
+  }
+
+  async #write(messages: readonly MovedMessage[]): Promise<readonly MovedMessage[]> {
+    const nowMs = Date.now();
+    const live = messages.filter((message) => timeToLiveOf(message, nowMs) !== 0);
+    this.totals.duplicates += await this.#target.write(live);
+    return live;
+  }
+
+  async #room(): Promise<number> {
+    return (await this.#target.room?.()) ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** The clients retry each call for a limited time. A move that follows its source outlasts any outage. */
+  async #retry<T>(call: () => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        return await call();
+      } catch (error) {
+        if (!this.#deps.follows || this.#deps.signal.aborted || !isTransient(error)) throw error;
+        this.#deps.notify(`${error.message}; trying again`);
+        await sleep(RETRY_MS);
+      }
+    }
+  }
+
+  #checkMessages(messages: readonly MovedMessage[]): void {
+    const unfit = findUnfit(messages, this.#target);
+    if (unfit !== undefined) throw this.#refusal(`${unfit}. ${UNFIT_ADVICE}`);
+  }
+
+  #refusal(reason: string): KQueueyError {
+    const { moved } = this.totals;
+    const outcome = moved === 0 ? "nothing was moved" : "the move has stopped";
+    return new KQueueyError("INVALID_ARGUMENT", `${outcome}, because ${reason}`, {
+      details: { moved },
+    });
+  }
+
+  #reportWait(text: string): void {
+    if (!this.#hasReportedWait) this.#deps.notify(text);
+    this.#hasReportedWait = true;
+  }
+}
+
+function isTransient(error: unknown): error is KQueueyError {
+  if (!KQueueyError.is(error)) return false;
+  return (
+    error.retryable || ["DEADLINE_EXCEEDED", "OUTCOME_UNKNOWN", "QUEUE_FULL"].includes(error.code)
+  );
+}

@@ -1,0 +1,76 @@
+/** The interfaces of the two sides of a move, which a KQueuey queue, an SQS queue and a file implement. */
+import type { MovedMessage } from "./message.ts";
+
+/** The settings of a queue that decide which messages it holds. */
+export interface QueueTraits {
+  readonly isFifo: boolean;
+  readonly messageBytesMax: number;
+  readonly delayMs: number;
+}
+
+interface Side {
+  /** Equal for two sides that are the same queue or file. */
+  readonly identity: string;
+  /** Undefined for a file. */
+  readonly traits: QueueTraits | undefined;
+}
+
+/** Selects the messages of one read. */
+export interface ReadOptions {
+  readonly limit: number;
+  /** Leaves messages that are not due, and those that must follow them, for a later read. */
+  readonly onlyDue: boolean;
+}
+
+/** What a source still has. */
+export interface Remainder {
+  readonly messages: number;
+  /** Whether none of them can ever be moved, as far as the last read has shown. */
+  readonly isFinal: boolean;
+  readonly isPaused?: boolean;
+  /** Describes everything that a move leaves behind, such as "3 in flight". */
+  readonly parts: readonly string[];
+}
+
+/** The side from which messages are taken. */
+export interface Source extends Side {
+  /** Lists the messages without changing anything. It is absent if the source cannot do that. */
+  scan?(): AsyncIterable<readonly MovedMessage[]>;
+  remainder(): Promise<Remainder>;
+  /** Makes the changes that reading needs. */
+  start(): Promise<void>;
+  /** Returns the next messages, which no consumer gets meanwhile. It returns none at the end of each pass. */
+  read(options: ReadOptions): Promise<readonly MovedMessage[]>;
+  /** Completes the last read. `stored` are its messages without those that have expired. */
+  remove(stored: readonly MovedMessage[]): Promise<void>;
+  /** Undoes `start` as far as that is safe. Unless `isSettled`, both sides may have the messages of the last read. */
+  stop(isSettled: boolean): Promise<void>;
+}
+
+/** The side to which messages go. */
+export interface Target extends Side {
+  /** The maximum number of messages in one write. */
+  readonly batchMax: number;
+  /** Returns why this kind of target cannot hold a message. It is absent if only its traits matter. */
+  whyUnfit?(message: MovedMessage, nowMs: number): string | undefined;
+  /** Returns how many more messages fit. It is absent if there is no limit. */
+  room?(): Promise<number>;
+  /** Makes the changes that writing needs. */
+  start?(): Promise<void>;
+  /** Stores messages durably and in order, and returns how many of them the target already had. */
+  write(messages: readonly MovedMessage[]): Promise<number>;
+}
+
+/** What the sides use of the command that opens them. */
+export interface SideDeps {
+  readonly follows: boolean;
+  /** Tells the user something. */
+  notify(text: string): void;
+  /** Registers a function that runs when the command ends. */
+  onClose(close: () => unknown): void;
+}
+
+/** Returns "3 delayed" and the like for each count that is not 0. */
+export function describeCounts(counts: Readonly<Record<string, number>>): string[] {
+  return Object.entries(counts).flatMap(([noun, count]) => (count > 0 ? `${count} ${noun}` : []));
+}

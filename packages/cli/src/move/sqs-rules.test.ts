@@ -1,0 +1,34 @@
+/** Tests which messages can be moved to SQS. */
+import { expect, test } from "vitest";
+import { parseLine } from "./file-format.ts";
+import { sqsContentOf, unsupportedBySqs } from "./sqs-rules.ts";
+
+const TRAITS = { isFifo: false, messageBytesMax: 1_024, delayMs: 0 };
+
+function messageWith(fields: object) {
+  return parseLine(Buffer.from(JSON.stringify({ body: "x", ...fields })), "a line", () => "key");
+}
+
+test.each([
+  [{ priority: "low" }, "priority"],
+  [{ slot: "s" }, "slot"],
+  [{ ttlMs: 60_000 }, "time to live"],
+  [{ keepResultMs: 1 }, "result"],
+  [{ delayMs: 3_600_000 }, "15 minutes"],
+  [{ body: "\0" }, "body"],
+  [{ body: null, bodyBase64: "/w==" }, "body"],
+  [{ groupId: "Acme Inc" }, "group"],
+  [{ attributes: { "AWS.x": "1" } }, "AWS.x"],
+  [{ attributes: { a: "\0" } }, "attribute a"],
+])("SQS cannot hold a message with %j", (fields, reason) => {
+  expect(unsupportedBySqs(messageWith(fields), TRAITS, Date.now())).toContain(reason);
+});
+
+test("a trace header of OpenTelemetry becomes an attribute", () => {
+  const message = messageWith({ body: "é😀\n", delayMs: 900_000, traceHeader: "00-a-b-01" });
+  expect(unsupportedBySqs(message, TRAITS, Date.now())).toBeUndefined();
+  expect(sqsContentOf(message.content)).toMatchObject({
+    traceHeader: undefined,
+    attributes: { traceparent: { value: "00-a-b-01" } },
+  });
+});
