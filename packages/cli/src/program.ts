@@ -37,6 +37,7 @@ import { addReceive } from "./commands/message/receive.ts";
 import { addRelease } from "./commands/message/release.ts";
 import { addMessageResult } from "./commands/message/result.ts";
 import { addSend } from "./commands/message/send.ts";
+import { addMoveCommand } from "./commands/move/move.ts";
 import { addStatefulSet } from "./commands/node/statefulset.ts";
 import { addQueueCreate } from "./commands/queue/create.ts";
 import { addQueueDelete } from "./commands/queue/delete.ts";
@@ -162,7 +163,7 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
   for (const add of [addWork, addMessage, addSchedule, addDlq]) add(program, context);
   for (const add of [addTopic, addPublish, addCluster, addKeys]) add(program, context);
   for (const add of [addTop, addDoctor, addBench, addCerts, addContext]) add(program, context);
-  for (const add of [addFind, addHistory]) add(program, context);
+  for (const add of [addFind, addHistory, addMoveCommand]) add(program, context);
   addCompletion(program, context, async (words) =>
     serverCommandsIn(words).length > 0 ? buildFullProgram(context) : program,
   );
