@@ -66,7 +66,7 @@ const FOLDERS = {
   "sim/src":
     "disk faults history cluster workload auditor checkers outages plans report nemesis shrink traffic campaign",
   "console/src": "text api stats health components attributes messages shell pages",
-  "console/src/pages": "cluster dead-letters message queues schedules topics overview queue",
+  "console/src/pages": "cluster dead-letters find message queues schedules topics overview queue",
 };
 
 /** @type {import('dependency-cruiser').IConfiguration} */

@@ -9,6 +9,7 @@ import { Link } from "./components/link.tsx";
 import { Empty } from "./components/notice.tsx";
 import { Toasts } from "./components/toasts.tsx";
 import { Cluster } from "./pages/cluster/cluster.tsx";
+import { Find } from "./pages/find/find.tsx";
 import { Message } from "./pages/message/message.tsx";
 import { Overview } from "./pages/overview/overview.tsx";
 import { Page } from "./pages/page.tsx";
@@ -53,6 +54,8 @@ function pageOf(route: Route): ReactNode {
       return <Queue key={route.queue} {...route} />;
     case "message":
       return <Message key={`${route.queue} ${route.id}`} {...route} />;
+    case "find":
+      return <Find search={route.search} />;
     case "topics":
       return <Topics />;
     case "topic":

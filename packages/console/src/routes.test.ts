@@ -7,6 +7,7 @@ test("every route survives a round trip through its URL path", () => {
     { page: "overview" },
     { page: "queues" },
     { page: "cluster" },
+    { page: "find", search: { text: "../a?b&c=%#", by: "key" } },
     { page: "queue", queue: "orders.fifo", tab: "now" },
     { page: "queue", queue: "orders", tab: "dead-letters" },
     { page: "message", queue: "orders", id: "b2f1c0de-0000-4000-8000-000000000001" },

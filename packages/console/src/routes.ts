@@ -9,6 +9,9 @@ export type QueueTab = (typeof QUEUE_TABS)[number];
 /** The filters of the messages tab, which are the query string of its URL. An empty text selects the default. */
 export type MessageFilters = Readonly<Record<"state" | "search" | "group", string>>;
 
+/** A search across all queues, which is the query string of its URL. An empty `by` or `since` does not narrow it. */
+export type MessageSearch = Readonly<Record<"text" | "by" | "since", string>>;
+
 /** A page and its parameters. */
 export type Route =
   | { readonly page: "overview" }
@@ -20,6 +23,7 @@ export type Route =
       readonly filters?: Partial<MessageFilters>;
     }
   | { readonly page: "message"; readonly queue: string; readonly id: string }
+  | { readonly page: "find"; readonly search: Partial<MessageSearch> }
   | { readonly page: "topics" }
   | { readonly page: "topic"; readonly topic: string }
   | { readonly page: "schedules" }
@@ -39,6 +43,8 @@ export function pathOf(route: Route): string {
     case "schedules":
     case "cluster":
       return `${ROOT}/${route.page}`;
+    case "find":
+      return `${ROOT}/find${queryOf(route.search)}`;
     case "topic":
       return `${ROOT}/topics/${encodeURIComponent(route.topic)}`;
     case "queue": {
@@ -54,13 +60,22 @@ export function pathOf(route: Route): string {
   }
 }
 
-function queryOf(filters: Partial<MessageFilters>): string {
+function queryOf(filters: Partial<MessageFilters & MessageSearch>): string {
   const query = new URLSearchParams(Object.entries(filters).filter(([, text]) => text !== ""));
   return query.size === 0 ? "" : `?${query.toString()}`;
 }
 
-/** Parses a URL path into a route. */
-export function parseRoute(path: string): Route {
+/** Parses a URL path and its query string into a route. */
+export function parseRoute(address: string): Route {
+  const [path = ""] = address.split("?");
+  if (path !== `${ROOT}/find`) return parsePath(path);
+  return {
+    page: "find",
+    search: Object.fromEntries(new URLSearchParams(address.slice(path.length))),
+  };
+}
+
+function parsePath(path: string): Route {
   const parts = path
     .slice(ROOT.length)
     .split("/")
@@ -88,17 +103,21 @@ function decode(part: string): string {
   }
 }
 
-/** The path that the browser currently shows. */
-export const currentPath = createStore(globalThis.location?.pathname ?? ROOT);
+function browserPath(): string {
+  return location.pathname + location.search;
+}
 
-globalThis.window?.addEventListener("popstate", () => currentPath.set(location.pathname));
+/** The path and the query string to which the browser last navigated. */
+export const currentPath = createStore(globalThis.location === undefined ? ROOT : browserPath());
+
+globalThis.window?.addEventListener("popstate", () => currentPath.set(browserPath()));
 
 /** Navigates to a route without a page load. */
 export function goTo(route: Route): void {
   const address = pathOf(route);
   if (address === currentPath.get()) return;
   history.pushState(null, "", address);
-  currentPath.set(location.pathname);
+  currentPath.set(browserPath());
   scrollTo(0, 0);
 }
 

@@ -72,9 +72,9 @@ describe("the console", () => {
     await page.getByText(ALL).waitFor();
     await page.keyboard.press("/");
     await page.keyboard.type("01777");
-    await page.getByText(`1 of ${ALL}`).waitFor();
+    await page.getByText("1 matching queue", { exact: true }).waitFor();
     await page.getByRole("link", { name: "tenant-01777" }).waitFor();
-    await page.getByRole("searchbox").fill("");
+    await page.getByLabel("Search queues").fill("");
     await page.getByRole("button", { name: "Sent/s" }).click();
     const first = page.locator("tbody tr").first();
     await first.getByRole("link", { name: "orders" }).waitFor();
@@ -86,7 +86,7 @@ describe("the console", () => {
   test("the overview reports a queue that is not among those with the oldest messages", async () => {
     const client = createClient({ endpoints: [...cluster.endpoints] });
     onTestFinished(() => client.close());
-    // Queues of the same age are ordered by name, so the last one is never among the six oldest.
+    // Queues of the same age are ordered by name, so the last one is never among the five oldest.
     for (let at = 0; at < 10; at++) await client.queue(`tenant-0000${at}`).send("waiting");
     await client.pauseQueue("tenant-00009");
     const { page } = await visit(browser, consoleUrl(""));
@@ -183,7 +183,7 @@ describe("the console", () => {
     const follower = cluster.otherThan(leader);
     const { page, errors } = await visit(browser, consoleUrl("", follower));
     const requested: string[] = [];
-    page.on("request", (request) => requested.push(request.url()));
+    page.on("request", (request) => requested.push(`${request.url()} ${request.postData()}`));
     const other = await visit(browser, consoleUrl("", leader));
     await page.getByText("The cluster is healthy.").waitFor();
     await other.page.getByText("The cluster is healthy.").waitFor();
@@ -206,10 +206,11 @@ describe("the console", () => {
       .poll(() => page.getByRole("main").textContent())
       .toContain("The cluster is healthy.");
     expect(errors).toEqual([]);
-    // The node pushes changes, so the page must not poll.
-    expect(
-      requested.filter((url) => /\/(Status|ListQueueStats|ListQueueFigures)$/.test(url)),
-    ).toEqual([]);
+    // The node pushes changes, so the page must poll only for its rankings by failures and dead letters.
+    const polls = requested.filter((call) =>
+      /\/(Status|ListQueueStats|ListQueueFigures) /.test(call),
+    );
+    expect(polls.filter((call) => !/"sort":"failed"|"search":"\.dead"/.test(call))).toEqual([]);
     await Promise.all([page.context().close(), other.page.context().close()]);
   });
 

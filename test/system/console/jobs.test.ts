@@ -10,6 +10,7 @@ import { type Cluster, createCluster } from "../harness/cluster.ts";
 import { at, call, listAt, numberAt, textAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { accessibilityViolations, browserPath, NO_BROWSER, openBrowser, visit } from "./browser.ts";
+import { checkLayout, expectToFitPhone } from "./layout.ts";
 import { saveScreenshot } from "./screenshots.ts";
 
 const isRewriting = process.env["REWRITE"] === "1";
@@ -43,7 +44,7 @@ beforeEach(({ skip }) => {
 });
 
 describe("job control in the console", () => {
-  test("dead letters are counted, grouped, searched, and retried or deleted singly or by selection", async () => {
+  test("dead letters are counted, grouped, searched, and redriven or deleted singly or by selection", async () => {
     const queue = "webhooks";
     await createWithDeadLetters(queue);
     const customers = ["acme", "acme", "globex", "initech", "globex", "acme"];
@@ -61,19 +62,19 @@ describe("job control in the console", () => {
     expect(await accessibilityViolations(page)).toEqual([]);
     await screenshot(page, "dead-letters", "light");
     // The search hides one of the three selected messages, which must then be left alone.
-    await page.getByRole("searchbox").fill("ACME");
+    await page.getByRole("main").getByRole("searchbox").fill("ACME");
     await page.getByText("2 selected").waitFor();
-    await button(page, "Retry selected").press("Enter");
-    await page.getByText("2 dead letters retried").waitFor();
+    await button(page, "Redrive selected").press("Enter");
+    await page.getByText("2 dead letters redriven").waitFor();
     await expect.poll(() => bodiesIn(queue)).toEqual(texts.slice(0, 2));
 
-    await page.getByRole("searchbox").fill("");
+    await page.getByRole("main").getByRole("searchbox").fill("");
     await button(page, "2 HTTP 410 Gone").click();
     await page.getByLabel("Select all 2").check();
     await button(page, "Delete selected …").click();
     await button(page.getByRole("dialog"), "Delete 2 dead letters").click();
     await page.getByText("2 dead letters deleted").waitFor();
-    await button(page, `Retry ${texts[2]}`).click();
+    await button(page, `Redrive ${texts[2]}`).click();
     await expect.poll(() => bodiesIn(`${queue}-dead`)).toEqual([texts[5]]);
     await page.getByRole("tab", { name: "Dead letters 1" }).waitFor();
     await expectToFitPhone(page);
@@ -88,7 +89,7 @@ describe("job control in the console", () => {
     const page = await open(`/queues/${queue}/dead-letters`);
     await page.getByText("Only the oldest 5,000 dead letters are loaded").waitFor();
     await page.getByText("5,001 dead letters").waitFor();
-    await page.getByRole("searchbox").fill("needle");
+    await page.getByRole("main").getByRole("searchbox").fill("needle");
     await page.getByText("No dead letter matches the search").waitFor();
     await button(page, "Load more").click();
     await page.locator("summary", { hasText: "needle" }).click();
@@ -97,7 +98,7 @@ describe("job control in the console", () => {
       .toMatch(/ end$/);
   });
 
-  test("a message's page shows each attempt's error and its result, and reschedules and retries it", async () => {
+  test("a message's page shows each attempt's error and its result, and reschedules and redrives it", async () => {
     const queue = "reports";
     await createWithDeadLetters(queue);
     const page = await open(`/queues/${queue}`);
@@ -127,7 +128,7 @@ describe("job control in the console", () => {
       .getByText(/Attempt 2.*the disk is full\s*Attempt 1.*the database is busy/)
       .waitFor();
     expect(await accessibilityViolations(page)).toEqual([]);
-    await button(page, "Retry").click();
+    await button(page, "Redrive").click();
 
     const [receiptHandle] = await receive(queue, 1);
     const entries = [{ receiptHandle, visibilityTimeoutMs: 600_000, progress: "page 3 of 9" }];
@@ -360,6 +361,7 @@ describe("search, history and overviews in the console", () => {
     await acknowledge();
     await page.getByRole("link", { name: queue, exact: true }).click();
     await page.getByText("Based on 5 messages").waitFor();
+    await page.getByText("The history reaches back").waitFor();
     await checkLayout(page, "times");
     await page.getByRole("tab", { name: "Dead letters 2" }).click();
     await button(page, "2 550 no mailbox …").waitFor();
@@ -371,8 +373,8 @@ describe("search, history and overviews in the console", () => {
     await button(page, 'Cancel {"to":"max@example.com"}').click();
     await button(page, "Cancel 1 message").click();
     await page.getByText("1 message cancelled", { exact: true }).waitFor();
-    await button(page, "Finished").click();
-    await page.getByText("The history reaches back to").waitFor();
+    await button(page, "History").click();
+    await page.getByRole("status").getByText("The history reaches back").waitFor();
     await screenshot(page, "finished", "light");
     await page.locator("summary", { hasText: "bob@" }).click();
     await page.getByText("at Smtp.<anonymous>").waitFor();
@@ -400,7 +402,7 @@ describe("search, history and overviews in the console", () => {
     await button(nightly, "Pause").click();
     await nightly.getByText("paused").waitFor();
     await checkLayout(page, "all-schedules");
-    await page.getByRole("searchbox").fill("BILL");
+    await page.getByRole("main").getByRole("searchbox").fill("BILL");
     await page.getByText("2 schedules.").waitFor();
     await button(page.getByRole("article", { name: "remind" }), "Edit …").click();
     await page.getByLabel("Cron expression").fill("0 10 * * FRI");
@@ -413,21 +415,6 @@ describe("search, history and overviews in the console", () => {
     expect(JSON.stringify(visible)).not.toMatch(/billing|task/);
   });
 });
-
-/** Checks a page's accessibility and its width on a phone. `SCREENSHOTS` names a folder for images of both widths. */
-async function checkLayout(page: Page, name: string): Promise<void> {
-  const folder = process.env["SCREENSHOTS"];
-  const save = async (file: string): Promise<void> => {
-    if (folder !== undefined) await page.screenshot({ path: join(folder, file), fullPage: true });
-  };
-  await page.setViewportSize({ width: 1280, height: 900 });
-  await save(`${name}.png`);
-  expect(await accessibilityViolations(page)).toEqual([]);
-  await expectToFitPhone(page);
-  await page.setViewportSize({ width: 390, height: 1_400 });
-  await save(`${name}-phone.png`);
-  await page.setViewportSize({ width: 1280, height: 900 });
-}
 
 function consoleUrl(path: string): string {
   return `${cluster.url(1)}/console${path}`;
@@ -449,13 +436,6 @@ async function open(path: string, keyId = "ops"): Promise<Page> {
 
 function button(within: Page | Locator, name: string): Locator {
   return within.getByRole("button", { name, exact: true });
-}
-
-async function expectToFitPhone(page: Page): Promise<void> {
-  await page.setViewportSize({ width: 390, height: 780 });
-  await expect
-    .poll(() => page.evaluate("document.documentElement.scrollWidth"))
-    .toBeLessThanOrEqual(390);
 }
 
 async function screenshot(page: Page, name: string, colorScheme: "light" | "dark"): Promise<void> {

@@ -12,7 +12,7 @@ test("the console partitions a FIFO queue and shows the progress", async ({ skip
   const { page, errors } = await visit(browser, `${cluster.url(1)}/console/queues`);
   await page.getByRole("button", { name: "New queue" }).first().click();
   await page.getByLabel("Name", { exact: true }).fill("orders.fifo");
-  await page.getByText("Timeouts, dead-letter queue and partitions").click();
+  await page.getByText("Timeouts, attempts and partitions").click();
   await page.getByLabel("Partitions", { exact: true }).fill("2");
   await page.getByRole("button", { name: "Create queue" }).click();
   await page.getByText("To partition a FIFO queue").waitFor();

@@ -2,7 +2,7 @@
  * Tests the console's views of placement in a real browser. `REWRITE=1` also regenerates their screenshot in
  * docs/operate/console.md.
  */
-import { type AdminClient, createAdminClient, createClient } from "@kqueuey/client";
+import { type ClusterAdmin, createAdminClient, createClient } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
@@ -64,7 +64,7 @@ test("the console shows where the groups are, a move in progress and its complet
  */
 async function startStalledCopy(
   cluster: Cluster,
-  admin: Required<AdminClient>,
+  admin: ClusterAdmin,
   target: number,
 ): Promise<void> {
   const isDown = async (): Promise<boolean> =>

@@ -61,6 +61,8 @@ test("the console subscribes, explains filters, publishes, and shows backlogs an
   await client.queue("slow").send("fills the queue");
   await page.getByRole("button", { name: "Publish" }).click();
   await submit(page, "Publish");
+  await page.getByText("It matched 1 subscription.").waitFor();
+  await submit(page, "Done");
   await branch("slow").getByText("1 waiting").waitFor();
   await branch("billing").getByText("1 filtered out").waitFor();
   expect(await accessibilityViolations(page)).toEqual([]);

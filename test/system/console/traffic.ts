@@ -1,5 +1,5 @@
 /** Generates the data that the console tests display: many idle queues and a few active ones. */
-import { type Client, createClient, DeadLetter } from "@kqueuey/client";
+import { type ClusterClient, createClient, DeadLetter } from "@kqueuey/client";
 
 const ORDER = {
   order: 4711,
@@ -14,7 +14,7 @@ const CREATIONS_AT_ONCE = 250;
 
 /** Runs senders and workers on a few queues until it is stopped. */
 export class Traffic {
-  readonly #client: Client;
+  readonly #client: ClusterClient;
   #timer: ReturnType<typeof setInterval> | undefined;
   #round = 0;
 

@@ -51,7 +51,10 @@ export async function scanRemainingBacklogs(signal: AbortSignal): Promise<Backlo
   const pages = scanBacklogs(async (request) => {
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
     const beganMs = performance.now();
-    const { queues } = await inspectApi.listQueueStats(request, { signal });
+    const { queues } = await inspectApi.listQueueStats(
+      { omitManaged: true, ...request },
+      { signal },
+    );
     pauseMs = (performance.now() - beganMs) * PAUSE_FACTOR;
     return queues;
   }, STREAMED_QUEUES);

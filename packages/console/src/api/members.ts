@@ -1,7 +1,7 @@
 /** Adapts the shared admin client to the cluster page. Its calls go to the node that serves the page. */
 import {
-  type AdminClient,
   adminClientOn,
+  type ClusterAdmin,
   type ClusterMember,
   type PlacementPlan,
   type RemovalPlan,
@@ -97,7 +97,7 @@ function rethrow(error: unknown): never {
 }
 
 /** Creates a client for one call, because the access key and the cluster behind this address can both change. */
-function admin(): Required<AdminClient> {
+function admin(): ClusterAdmin {
   const key = accessKey.get();
   return adminClientOn({
     endpoints: [location.origin],

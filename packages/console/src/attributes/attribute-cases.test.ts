@@ -41,12 +41,12 @@ edit partitions=64 => {"partitions":64}
 edit partitions=65 => "Partitions must be a whole number from 1 to 64."
 edit partitions= => "Partitions must be a whole number from 1 to 64."
 edit partitions=x => "Partitions must be a whole number from 1 to 64."
-edit dead-queue=dead&dead-after=0 => "Max receives must be a whole number from 1 to 1,000."
-edit dead-queue=dead&dead-after=1 => {"deadLetter":{"queue":"dead","maximumReceives":1}}
-edit dead-queue=dead&dead-after=1000 => {"deadLetter":{"queue":"dead","maximumReceives":1000}}
-edit dead-queue=dead&dead-after=1001 => {"deadLetter":{"queue":"dead","maximumReceives":1001}}
-edit dead-queue=dead&dead-after= => "Max receives must be a whole number from 1 to 1,000."
-edit dead-queue=dead&dead-after=x => "Max receives must be a whole number from 1 to 1,000."
+edit dead-queue=dead&attempts=0 => "A dead-letter queue needs a number of attempts."
+edit dead-queue=dead&attempts=1 => {"deadLetter":{"queue":"dead","maximumReceives":1}}
+edit dead-queue=dead&attempts=1000 => {"deadLetter":{"queue":"dead","maximumReceives":1000}}
+edit dead-queue=dead&attempts=1001 => "Attempts must be a whole number from 1 to 1,000."
+edit dead-queue=dead&attempts= => "A dead-letter queue needs a number of attempts."
+edit dead-queue=dead&attempts=x => "Attempts must be a whole number from 1 to 1,000."
 jobs-off => {}
 jobs-on => {}
 jobs-on maxMessages=-1 => "Maximum length must be a whole number from 0 to 4,294,967,295."

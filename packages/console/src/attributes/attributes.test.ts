@@ -3,13 +3,13 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { type QueueAttributes, QueueAttributesSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { submittedForm } from "../testing/form-data.ts";
-import { AttributeFields, attributesIn } from "./attributes.tsx";
+import { AttributeFields, attributesIn, removesDeadLetterPolicy } from "./attributes.tsx";
 
 type Others = Omit<MessageInitShape<typeof QueueAttributesSchema>, "deadLetter" | "$typeName">;
 
-function attributes(other: Others = {}): QueueAttributes {
+function attributes(other: Others = {}, queue = "orders-dead"): QueueAttributes {
   const times = { visibilityTimeoutMs: 500, delayMs: 0, retentionMs: 4_294_967_295 };
-  const deadLetter = { queue: "orders-dead", maximumReceives: 3 };
+  const deadLetter = { queue, maximumReceives: 3 };
   return create(QueueAttributesSchema, { ...times, receiveWaitMs: 1, deadLetter, ...other });
 }
 
@@ -31,7 +31,7 @@ test("an untouched form changes no attribute, even for durations that are not wh
 test("only the edited attributes are changed", () => {
   const now = attributes();
   expect(attributesIn(formOf(now, { delayMs: "1.5" }), now)).toEqual({ delayMs: 1_500 });
-  expect(attributesIn(formOf(now, { "dead-after": "7" }), now)).toEqual({
+  expect(attributesIn(formOf(now, { attempts: "7" }), now)).toEqual({
     deadLetter: { queue: "orders-dead", maximumReceives: 7 },
   });
 });
@@ -66,9 +66,23 @@ test("a FIFO queue gets partitions only with consent to deduplicate within each 
   });
 });
 
-test("a new queue gets attempts without a dead-letter queue", () => {
+test("a new queue gets attempts with or without a dead-letter queue", () => {
   const form = formOf(undefined, { attempts: "5" });
   expect(attributesIn(form)).toMatchObject({ jobs: { attempts: 5 } });
   form.set("dead-queue", "dead");
-  expect(attributesIn(form)).toBe("Give either attempts or a dead-letter queue.");
+  expect(attributesIn(form)).toMatchObject({ deadLetter: { queue: "dead", maximumReceives: 5 } });
+});
+
+test("the form hides a managed dead-letter queue, and removes a policy only if one of its fields is cleared", () => {
+  const managed = attributes({ jobs: { attempts: 3 } }, "orders.dead");
+  const save = (now: QueueAttributes, typed = {}) => {
+    const form = formOf(now, typed);
+    return [attributesIn(form, now), removesDeadLetterPolicy(form, now)];
+  };
+  expect(formOf(managed).get("dead-queue")).toBe("");
+  expect(save(managed)).toEqual([{}, false]);
+  expect(save(managed, { attempts: "4" })).toEqual([{ jobs: { attempts: 4 } }, false]);
+  expect(save(managed, { attempts: "" })).toEqual([{}, true]);
+  expect(save(attributes())).toEqual([{}, false]);
+  expect(save(attributes(), { "dead-queue": "" })).toEqual([{ jobs: { attempts: 3 } }, true]);
 });

@@ -5,6 +5,7 @@ import {
   differingAttributes,
   JOB_SCALARS,
   type OptionalScalars,
+  ownerOfManagedQueue,
   PARTITIONS_ATTRIBUTE,
   type QueueAttributes,
 } from "@kqueuey/contract";
@@ -29,9 +30,7 @@ interface Fifo {
 /** The scalar attributes that the form has a field for. The console only shows the maximum message size. */
 export const EDITABLE_SCALARS = BASIC_SCALARS.filter(({ name }) => name !== "maximumMessageBytes");
 
-/** A new queue can get attempts at once. An existing queue has that field among its job settings. */
 const ATTEMPTS = JOB_SCALARS.filter((row) => row.name === "attempts");
-const RECEIVES_DEFAULT = 5;
 const GROUP_SCOPE = "Deduplicate within each message group";
 
 /** Renders the fields. `now` holds the current attributes, or is undefined for a new queue. */
@@ -47,24 +46,18 @@ export function AttributeFields({
       {EDITABLE_SCALARS.map((row) => (
         <ScalarField key={row.name} row={row} value={now?.[row.name] ?? row.default} />
       ))}
-      {now === undefined &&
-        ATTEMPTS.map((row) => <ScalarField key={row.name} row={row} value={undefined} />)}
+      {ATTEMPTS.map((row) => (
+        <ScalarField key={row.name} row={row} value={now?.deadLetter?.maximumReceives} />
+      ))}
       <Field
         label="Dead-letter queue"
-        hint="An existing queue. Without one or attempts, messages are redelivered until their retention expires."
+        hint="Optional: an existing queue that takes the dead letters. Otherwise they stay with this queue."
       >
         <input
           name="dead-queue"
-          defaultValue={now?.deadLetter?.queue ?? ""}
+          defaultValue={namedDeadLetterQueueOf(now) ?? ""}
           spellCheck={false}
           autoComplete="off"
-        />
-      </Field>
-      <Field label="Max receives" hint="Receives before a message is dead-lettered: 1 to 1,000.">
-        <input
-          name="dead-after"
-          inputMode="numeric"
-          defaultValue={now?.deadLetter?.maximumReceives ?? RECEIVES_DEFAULT}
         />
       </Field>
       <PartitionFields
@@ -144,21 +137,31 @@ function scalarsAndDeadLetterIn(form: FormData, now?: QueueAttributes): NewAttri
   const jobs = scalarChangesIn(form, ATTEMPTS, undefined);
   if (typeof jobs === "string") return jobs;
   const { attempts = 0 } = jobs;
-  if (attempts > 0)
-    return queue === ""
-      ? { ...scalars, jobs: { attempts } }
-      : "Give either attempts or a dead-letter queue.";
-  if (queue === "") return scalars;
-  const maximumReceives = numberIn(form, "dead-after");
-  if (!Number.isInteger(maximumReceives) || maximumReceives < 1) {
-    return "Max receives must be a whole number from 1 to 1,000.";
+  if (queue === "") {
+    const isKept = attempts === 0 || attempts === now?.jobs?.attempts;
+    return isKept ? scalars : { ...scalars, jobs: { attempts } };
   }
-  const deadLetter = { queue, maximumReceives };
+  if (attempts === 0) return "A dead-letter queue needs a number of attempts.";
+  const deadLetter = { queue, maximumReceives: attempts };
   const isSame = differingAttributes(now ?? {}, { deadLetter }).length === 0;
   return isSame ? scalars : { ...scalars, deadLetter };
 }
 
+/** Whether the user has cleared the attempts, or the name of a dead-letter queue, so that the current policy must go. */
+export function removesDeadLetterPolicy(form: FormData, now: QueueAttributes | undefined): boolean {
+  if (now?.deadLetter === undefined || deadLetterQueueIn(form) !== "") return false;
+  return namedDeadLetterQueueOf(now) !== undefined || !(numberIn(form, "attempts") > 0);
+}
+
+/** Returns the dead-letter queue that a user has chosen, as opposed to the one that `attempts` has created. */
+export function namedDeadLetterQueueOf(
+  attributes: QueueAttributes | undefined,
+): string | undefined {
+  const queue = attributes?.deadLetter?.queue;
+  return queue !== undefined && ownerOfManagedQueue(queue) === undefined ? queue : undefined;
+}
+
 /** Returns the name of the dead-letter queue in the form, or "" for none. */
-export function deadLetterQueueIn(form: FormData): string {
+function deadLetterQueueIn(form: FormData): string {
   return textIn(form, "dead-queue").trim();
 }

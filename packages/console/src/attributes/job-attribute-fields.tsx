@@ -32,7 +32,7 @@ export function JobAttributeFields({
             key={row.name}
             row={row}
             value={jobs?.[row.name]}
-            hint={lacksTarget ? "This needs a dead-letter queue." : whyNot}
+            hint={lacksTarget ? "This needs a number of attempts." : whyNot}
             isDisabled={whyNot !== undefined}
           />
         );

@@ -3,10 +3,11 @@ import { Toggle } from "@base-ui/react/toggle";
 import { ToggleGroup } from "@base-ui/react/toggle-group";
 import type { QueueStats } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
-import { failureRateOf } from "../stats/failure-rate.ts";
+import { failedPercentOf } from "../stats/failure-rate.ts";
 import { ALL_QUEUES } from "../stats/samples.ts";
 import { useSamples } from "../stats/stored-samples.ts";
 import { count, duration, plural, rate, shortCount } from "../text/format.ts";
+import { FailureRate } from "./failure-rate.tsx";
 import { Link } from "./link.tsx";
 import { type Line, TimeChart } from "./time-chart.tsx";
 
@@ -43,7 +44,7 @@ interface StatsPanelProps {
 export function StatsPanel({ label, queue, stats, queueCount }: StatsPanelProps): ReactNode {
   const oldest =
     stats === undefined || stats.oldestMs === 0n ? "none" : duration(Number(stats.oldestMs));
-  const { receivesWaiting = 0, failedPerSecond = 0 } = stats ?? {};
+  const { receivesWaiting = 0, failedPerSecond = 0, recentFailures = 0 } = stats ?? {};
   return (
     <section className="panel" aria-label={label}>
       <dl className="figures">
@@ -61,9 +62,13 @@ export function StatsPanel({ label, queue, stats, queueCount }: StatsPanelProps)
         )}
         <Stat
           name="Failure rate"
-          note={failedPerSecond > 0 && `${rate(failedPerSecond)} per second`}
+          note={
+            failedPerSecond > 0
+              ? `${rate(failedPerSecond)} per second`
+              : recentFailures > 0 && `${shortCount(recentFailures)} failed in 15 min`
+          }
         >
-          {stats === undefined ? "–" : failureRateOf(stats)}
+          {stats === undefined ? "–" : <FailureRate percent={failedPercentOf(stats)} />}
         </Stat>
         {stats?.deadLetterQueue !== undefined && (
           <Stat name="Dead letters">

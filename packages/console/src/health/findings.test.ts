@@ -73,8 +73,8 @@ test("queues whose messages are not being delivered are reported, most severe fi
   const dead = new Set(["forgotten-dead"]);
   expect(queueFindings(queues, dead).map(({ title, advice }) => `${title}. ${advice}`)).toEqual([
     "forgotten-dead holds 5 dead letters. Check why they failed, then redrive them.",
-    "mail.fifo may have a blocked message group. 5 messages are waiting, the oldest for 5 min. One slow or failing message holds back the rest of its group.",
-    "forgotten has no consumers. 5 messages are waiting, the oldest for 5 min. Check that its workers are running.",
-    "held is paused. 1 message is waiting. Resume the queue to continue delivery.",
+    "mail.fifo may have a blocked message group. 5 messages are available, the oldest for 5 min. One slow or failing message holds back the rest of its group.",
+    "forgotten has no workers. 5 messages are available, the oldest for 5 min. Check that its workers are running.",
+    "held is paused. 1 message is available. Resume the queue to continue delivery.",
   ]);
 });

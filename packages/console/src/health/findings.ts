@@ -154,7 +154,7 @@ function conditionFindings({ id, conditions }: NodeStatus): readonly Finding[] {
 
 /**
  * Returns the findings about queues whose messages are not being delivered, most severe first. The queues in
- * `deadLetterQueues` are expected to have no consumers, so their dead letters are reported instead.
+ * `deadLetterQueues` are expected to have no workers, so their dead letters are reported instead.
  */
 export function queueFindings(
   queues: readonly QueueStats[],
@@ -167,7 +167,7 @@ export function queueFindings(
 
 function queueFinding(stats: QueueStats, holdsDeadLetters: boolean): Finding | undefined {
   const { queue, available, oldestMs } = stats;
-  const waiting = `${plural(available, "message")} ${available === 1 ? "is waiting" : "are waiting"}`;
+  const waiting = `${plural(available, "message")} ${available === 1 ? "is" : "are"} available`;
   const backlog = `${waiting}, the oldest for ${duration(Number(oldestMs))}`;
   const route = (tab: QueueTab): Route => ({ page: "queue", queue, tab });
   const owner = ownerOfManagedQueue(queue);
@@ -205,7 +205,7 @@ function queueFinding(stats: QueueStats, holdsDeadLetters: boolean): Finding | u
           }
         : {
             severity: "info",
-            title: `${queue} has no consumers`,
+            title: `${queue} has no workers`,
             advice: `${backlog}. Check that its workers are running.`,
             route: route("now"),
           };

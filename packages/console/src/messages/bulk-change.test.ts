@@ -1,4 +1,4 @@
-/** Tests the reports of retrying a selection of dead letters. */
+/** Tests the reports of redriving a selection of dead letters. */
 import { afterEach, expect, test, vi } from "vitest";
 import { changeAll } from "./bulk-change.ts";
 
@@ -7,7 +7,7 @@ afterEach(() => {
 });
 
 /** Retries messages whose ids are the outcomes or HTTP statuses that the cluster responds with. */
-async function retry(ids: readonly string[], stopAfter = Number.POSITIVE_INFINITY) {
+async function redrive(ids: readonly string[], stopAfter = Number.POSITIVE_INFINITY) {
   let calls = 0;
   vi.stubGlobal("fetch", async (_address: string, { body }: RequestInit) => {
     calls++;
@@ -17,7 +17,7 @@ async function retry(ids: readonly string[], stopAfter = Number.POSITIVE_INFINIT
   });
   const stopping = new AbortController();
   const report = await changeAll(
-    { action: "retry", queue: "dead", ids },
+    { action: "redrive", queue: "dead", ids },
     stopping.signal,
     (done) => {
       if (done >= stopAfter) stopping.abort();
@@ -28,27 +28,30 @@ async function retry(ids: readonly string[], stopAfter = Number.POSITIVE_INFINIT
 
 const MANY = Array.from({ length: 20 }, () => "retried");
 
-test("a bulk retry counts the messages that it changed, and says why it skipped others", async () => {
-  expect(await retry(MANY)).toMatchObject({ title: "20 dead letters retried", type: "done" });
-  expect(await retry(["gone", "retried", "gone"])).toMatchObject({
-    title: "1 of 3 dead letters retried",
+test("a bulk redrive counts the messages that it changed, and says why it skipped others", async () => {
+  expect(await redrive(MANY)).toMatchObject({ title: "20 dead letters redriven", type: "done" });
+  expect(await redrive(["gone", "retried", "gone"])).toMatchObject({
+    title: "1 of 3 dead letters redriven",
     description: "The message is no longer in the queue.",
     type: "rejected",
   });
 });
 
-test("a bulk retry ends at the first failed call and reports its error", async () => {
-  expect(await retry(["403", ...MANY])).toMatchObject({
+test("a bulk redrive ends at the first failed call and reports its error", async () => {
+  expect(await redrive(["403", ...MANY])).toMatchObject({
     calls: 3,
-    title: "2 of 21 dead letters retried",
+    title: "2 of 21 dead letters redriven",
     description: "Your access key does not allow this.",
   });
-  expect(await retry(["502", ...MANY])).toMatchObject({
+  expect(await redrive(["502", ...MANY])).toMatchObject({
     title: "The outcome is unknown",
-    description: "At least 2 of 21 dead letters retried. This node is unreachable.",
+    description: "At least 2 of 21 dead letters redriven. This node is unreachable.",
   });
 });
 
-test("a stopped bulk retry makes no further calls", async () => {
-  expect(await retry(MANY, 6)).toMatchObject({ calls: 6, title: "6 of 20 dead letters retried" });
+test("a stopped bulk redrive makes no further calls", async () => {
+  expect(await redrive(MANY, 6)).toMatchObject({
+    calls: 6,
+    title: "6 of 20 dead letters redriven",
+  });
 });

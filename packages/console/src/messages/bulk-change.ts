@@ -8,7 +8,7 @@ import { count, plural } from "../text/format.ts";
 import { whyUnchanged } from "./outcomes.ts";
 
 /** What can be done with a selection. The first two apply to dead letters. */
-export type BulkAction = "retry" | "delete" | "run" | "cancel";
+export type BulkAction = "redrive" | "delete" | "run" | "cancel";
 
 interface ActionTexts {
   readonly verb: string;
@@ -23,12 +23,12 @@ interface ActionTexts {
 
 /** How the console presents each action. */
 export const BULK_ACTIONS: Readonly<Record<BulkAction, ActionTexts>> = {
-  retry: {
-    verb: "Retry",
-    label: "Retry selected",
+  redrive: {
+    verb: "Redrive",
+    label: "Redrive selected",
     icon: "retry",
     noun: "dead letter",
-    done: "retried",
+    done: "redriven",
   },
   delete: {
     verb: "Delete",
@@ -83,7 +83,7 @@ export async function changeAll(
   onProgress: (attempted: number) => void,
 ): Promise<BulkReport> {
   const call = (messageId: string): Promise<{ readonly outcome: string }> => {
-    if (action === "retry") return jobApi.retryMessage({ queue, messageId });
+    if (action === "redrive") return jobApi.retryMessage({ queue, messageId });
     const target = { case: "messageId", value: messageId } as const;
     if (action === "run") return jobApi.rescheduleMessage({ queue, target, delayMs: 0 });
     return jobApi.cancelMessage({

@@ -1,6 +1,6 @@
 /** Describes finished messages and the history that holds their records. */
 import type { FinishedDetails, HistoryCoverage } from "@kqueuey/contract";
-import { elapsed, plural, timestamp } from "../text/format.ts";
+import { duration, elapsed, plural, timestamp } from "../text/format.ts";
 
 /** Names the way in which a message finished. */
 export function outcomeOf({ outcome }: FinishedDetails): string {
@@ -15,8 +15,8 @@ export function describeRun({ waitMs, runMs, worker }: FinishedDetails): string 
 }
 
 /** Says how far back a history reaches. */
-export function describeCoverage({ sinceMs, evicted }: HistoryCoverage): string {
-  const reach = `The history reaches back to ${timestamp(Number(sinceMs))}.`;
+export function describeCoverage({ sinceMs, evicted }: HistoryCoverage, nowMs: number): string {
+  const reach = `The history reaches back ${duration(nowMs - Number(sinceMs))}, to ${timestamp(Number(sinceMs))}.`;
   if (evicted === 0n) return reach;
   return `${reach} Its size limit has removed ${plural(Number(evicted), "older record")}.`;
 }

@@ -1,5 +1,10 @@
 /** The expandable list of peeked messages. */
-import { escapeDisplayControls, type JobDetails, type PeekedMessage } from "@kqueuey/contract";
+import {
+  escapeDisplayControls,
+  type JobDetails,
+  ownerOfManagedQueue,
+  type PeekedMessage,
+} from "@kqueuey/contract";
 import { type ReactNode, useEffect, useState } from "react";
 import { inspectApi } from "../api/clients.ts";
 import { failureOf, sourceOf } from "../api/dead-letter.ts";
@@ -33,7 +38,7 @@ export function MessageList({ messages, ...shared }: MessageListProps): ReactNod
   return (
     <ul className="messages">
       {messages.map((message) => (
-        // A message that was dead-lettered and retried has several records in the history.
+        // A message that was dead-lettered and redriven has several records in the history.
         <Entry
           key={`${message.messageId} ${message.finished?.finishedAtMs}`}
           message={message}
@@ -53,7 +58,7 @@ function Entry({ queue, message, nowMs, controlsOf }: EntryProps): ReactNode {
   const [isOpen, setOpen] = useState(false);
   const controls = controlsOf?.(message);
   const { finished } = message;
-  const [meta, reason] = [metaOf(message), reasonOf(message)];
+  const [meta, reason] = [metaOf(message), reasonOf(message, queue)];
   const priority = message.job?.priority;
   return (
     <li>
@@ -132,20 +137,20 @@ export function excerptOf({ body, isLost }: PeekedMessage): string {
 }
 
 /** Returns a message's group, and its times and attempts once it has finished. */
-function metaOf({ groupId, finished, receiveCount }: PeekedMessage): string {
+export function metaOf({ groupId, finished, receiveCount }: PeekedMessage): string {
   const attempts = finished !== undefined && receiveCount > 1 && plural(receiveCount, "attempt");
   return [groupId && `group ${groupId}`, finished && describeRun(finished), attempts]
     .filter(Boolean)
     .join(" · ");
 }
 
-/** Returns the last error of a message that has not succeeded. For a dead letter it also names the source. */
-function reasonOf(message: PeekedMessage): string | undefined {
+/** Returns the last error of a message that has not succeeded, and the source of another queue's dead letter. */
+export function reasonOf(message: PeekedMessage, queue: string): string | undefined {
   if (message.finished?.outcome === "done") return undefined;
-  if (sourceOf(message) === undefined) return message.lastFailure;
-  const receives = `received ${plural(message.receiveCount, "time")}`;
-  const reason = failureOf(message) ?? receives;
-  return `From ${sourceOf(message)}: ${reason}`;
+  const source = sourceOf(message);
+  if (source === undefined) return message.lastFailure;
+  const reason = failureOf(message) ?? `no reason after ${plural(message.receiveCount, "attempt")}`;
+  return source === (ownerOfManagedQueue(queue) ?? queue) ? reason : `From ${source}: ${reason}`;
 }
 
 const STATES: Readonly<Record<string, string>> = {
@@ -169,10 +174,19 @@ export function MessageFacts({ message }: { readonly message: PeekedMessage }): 
   const facts: (readonly [string, ReactNode])[] = [
     ["Id", <code key="id">{message.messageId}</code>],
     ["Sent", `${timestamp(Number(message.sentAtMs))}${isNamed ? ` by ${sender}` : ""}`],
-    ["Received", message.receiveCount === 0 ? "never" : plural(message.receiveCount, "time")],
+    ["Attempts", message.receiveCount],
   ];
+  if (message.publishId !== undefined) {
+    const copies = { page: "find", search: { text: message.publishId, by: "id" } } as const;
+    facts.push([
+      "Published",
+      <Link key="copies" to={copies}>
+        View all copies
+      </Link>,
+    ]);
+  }
   if (groupId !== undefined) facts.push(["Group", groupId]);
-  if (deduplicationId !== undefined) facts.push(["Deduplication id", deduplicationId]);
+  if (deduplicationId !== undefined) facts.push(["Key", deduplicationId]);
   if (deadLetterSource !== undefined) facts.push(["Source queue", deadLetterSource]);
   if (message.lastFailure !== undefined) facts.push(["Last error", message.lastFailure]);
   if (message.finished === undefined) facts.push(...jobDetailsOf(message.job));

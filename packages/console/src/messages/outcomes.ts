@@ -1,11 +1,11 @@
-/** Explains why a request to cancel, reschedule or retry a message had no effect. */
+/** Explains why a request to cancel, reschedule or redrive a message had no effect. */
 
 const REASONS: ReadonlyMap<string, string> = new Map([
   ["in_flight", "A worker is processing the message."],
   ["moving", "The message is being moved to another queue."],
   ["gone", "The message is no longer in the queue."],
   ["not_dead_letter", "The cluster has no source queue on record for the message."],
-  ["dead_letter", "The message is a dead letter. Retry it instead."],
+  ["dead_letter", "The message is a dead letter. Redrive it instead."],
 ]);
 
 const EFFECTIVE: ReadonlySet<string> = new Set(["cancelled", "rescheduled", "retried"]);

@@ -11,6 +11,7 @@ import type { Route } from "../routes.ts";
 import { useStore } from "../store.ts";
 import { THEMES, type Theme, theme } from "../theme.ts";
 import { ConnectionBanner } from "./connection-banner.tsx";
+import { FindBox } from "./find-box.tsx";
 import { Logo } from "./logo.tsx";
 
 interface Section {
@@ -56,6 +57,7 @@ export function Shell({ route, children }: ShellProps): ReactNode {
           <span className="shell__product">KQueuey</span>
           <span className="shell__cluster">{status?.clusterId}</span>
         </Link>
+        <FindBox searched={route.page === "find" ? route.search.text : undefined} />
         <nav aria-label="Console" className="shell__nav">
           {sections.map(({ route: to, name, icon, pages }) => (
             <Link key={name} to={to} aria-current={pages.includes(route.page) ? "page" : undefined}>

@@ -1,6 +1,6 @@
 /** Tests the failure rate. */
 import { expect, test } from "vitest";
-import { failureRateOf } from "./failure-rate.ts";
+import { failedPercentOf, failureSeverityOf, formatFailureRate } from "./failure-rate.ts";
 
 test.each([
   [0, 0, "0%"],
@@ -11,12 +11,21 @@ test.each([
   "%d failures and %d acknowledgements per second give a failure rate of %s",
   (failedPerSecond, deletedPerSecond, text) => {
     const receivedPerSecond = failedPerSecond + deletedPerSecond;
-    expect(failureRateOf({ failedPerSecond, deletedPerSecond, receivedPerSecond })).toBe(text);
+    expect(
+      formatFailureRate(failedPercentOf({ failedPerSecond, deletedPerSecond, receivedPerSecond })),
+    ).toBe(text);
   },
 );
 
 test("a queue that dead-letters every message has a failure rate of 100%", () => {
-  expect(failureRateOf({ failedPerSecond: 2, deletedPerSecond: 2, receivedPerSecond: 2 })).toBe(
-    "100%",
-  );
+  expect(
+    formatFailureRate(
+      failedPercentOf({ failedPerSecond: 2, deletedPerSecond: 2, receivedPerSecond: 2 }),
+    ),
+  ).toBe("100%");
+});
+
+test("a failure rate is a warning from 5% and critical from 50%", () => {
+  const severities = [4, 5, 49, 50].map(failureSeverityOf);
+  expect(severities).toEqual([undefined, "warning", "warning", "critical"]);
 });

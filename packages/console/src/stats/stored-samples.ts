@@ -2,7 +2,7 @@
 import { useCallback } from "react";
 import { inspectApi } from "../api/clients.ts";
 import { usePolling } from "../api/live.ts";
-import { mergeSamples, type Point, samplesOf, storedPointsOf } from "./samples.ts";
+import { ALL_QUEUES, mergeSamples, type Point, samplesOf, storedPointsOf } from "./samples.ts";
 
 /** This must be shorter than `SAMPLES_KEPT_MS`, so that the node's samples replace the live ones before those expire. */
 const RELOAD_MS = 60_000;
@@ -14,7 +14,10 @@ const RELOAD_MS = 60_000;
 export function useSamples(queue: string): readonly Point[] {
   const load = useCallback(
     async (signal: AbortSignal) => {
-      const { samples } = await inspectApi.getQueueHistory({ queue }, { signal });
+      const { samples } = await inspectApi.getQueueHistory(
+        { queue, omitManaged: queue === ALL_QUEUES },
+        { signal },
+      );
       return storedPointsOf(samples, Date.now());
     },
     [queue],

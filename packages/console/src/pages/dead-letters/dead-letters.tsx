@@ -13,6 +13,7 @@ import { type Peek, type PeekControls, usePeek } from "../../messages/peek.ts";
 import { goTo } from "../../routes.ts";
 import { count, plural, timestamp } from "../../text/format.ts";
 import { LetterBrowser } from "./letter-browser.tsx";
+import { PurgeDeadLetters } from "./purge-dead-letters.tsx";
 import { allComeFrom } from "./redrive-check.ts";
 import { scanDeadLetters } from "./scan.ts";
 
@@ -23,7 +24,7 @@ interface DeadLettersProps {
   readonly onChange: () => void;
 }
 
-/** Lists a queue's dead letters, and offers to retry, delete or redrive them. */
+/** Lists a queue's dead letters, and offers to redrive, delete or purge them. */
 export function DeadLetters({ description, reported = 0, onChange }: DeadLettersProps): ReactNode {
   const { queue, attributes, available, inFlight, delayed } = description;
   const target = attributes?.deadLetter?.queue;
@@ -38,10 +39,10 @@ export function DeadLetters({ description, reported = 0, onChange }: DeadLetters
   if (loaded > 0 && !hadLetters) setHadLetters(true);
   if (loaded === 0 && !hadLetters && target === undefined && !tasks.value?.length) {
     return (
-      <Empty title="This queue has no dead-letter queue">
+      <Empty title="This queue keeps no dead letters">
         <p>
-          Failed messages are redelivered until their retention expires. Set a number of attempts or
-          a dead-letter queue to collect them instead.
+          Failed messages are redelivered until their retention expires. Set a number of attempts to
+          collect them instead.
         </p>
         <button
           type="button"
@@ -91,7 +92,7 @@ function DeadLetterList(props: DeadLetterListProps): ReactNode {
   const redrive = async (): Promise<void> => {
     try {
       if (destination !== undefined && !(await allComeFrom(destination, where))) {
-        const description = `Not all of them came from ${destination}. To move them anyway, run kqueuey queue redrive ${where} --to ${destination}.`;
+        const description = `Not all of them came from ${destination}. To move them anyway, run kqueuey dlq redrive ${where} --to ${destination}.`;
         toasts.add({ title: "Redrive not started", description, type: "rejected" });
         return;
       }
@@ -133,6 +134,9 @@ function DeadLetterList(props: DeadLetterListProps): ReactNode {
           >
             {destination === undefined ? "Redrive all" : `Redrive all to ${destination}`}
           </button>
+          {queue !== where && (
+            <PurgeDeadLetters holder={where} isDisabled={total === 0} onPurged={onChange} />
+          )}
         </div>
       </div>
       <Tasks tasks={tasks.value ?? []} where={where} onChange={tasks.refresh} />

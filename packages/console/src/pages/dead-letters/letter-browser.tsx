@@ -14,7 +14,7 @@ const REASONS_SHOWN = 6;
 interface LetterBrowserProps {
   readonly peeking: PeekControls;
   readonly peek: Peek;
-  /** Called after messages were retried or deleted. */
+  /** Called after messages were redriven or deleted. */
   readonly onChange: () => void;
 }
 
@@ -52,7 +52,12 @@ export function LetterBrowser({ peeking, peek, onChange }: LetterBrowserProps): 
         {messages.length === 0 ? (
           <Empty title="No dead letter matches the search" />
         ) : (
-          <SelectableList {...peek} messages={messages} actions={["retry", "delete"]} bulk={bulk} />
+          <SelectableList
+            {...peek}
+            messages={messages}
+            actions={["redrive", "delete"]}
+            bulk={bulk}
+          />
         )}
       </div>
     </div>

@@ -24,7 +24,7 @@ export async function scanDeadLetters(query: PeekQuery, signal: AbortSignal): Pr
     const request = { ...query, after, limit: PAGE_SIZE, bodyBytes: SCAN_BODY_BYTES };
     const { messages, nextAfter, queue } = await inspectApi.peekMessages(request, { signal });
     const found = messages.filter((one) => isDeadLetterQueue || sourceOf(one) !== undefined);
-    // A message that is moving has already been retried or redriven.
+    // A message that is moving has already been redriven.
     letters.push(...found.filter(({ state }) => state !== "moving"));
     // A queue that starts with ordinary messages is not a dead-letter queue, and its backlog is not worth reading.
     const isOrdinary = after === 0n && messages.length > 0 && found.length === 0;

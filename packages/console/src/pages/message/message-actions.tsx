@@ -1,4 +1,4 @@
-/** The buttons of the message page, which cancel, reschedule or retry the message. */
+/** The buttons of the message page, which cancel, reschedule or redrive the message. */
 
 import { Toast } from "@base-ui/react/toast";
 import { RELAXED_LIMITS, toDelayFields } from "@kqueuey/contract";
@@ -19,13 +19,13 @@ interface ActionProps {
   readonly onChange: () => void;
 }
 
-/** Offers retry and delete for a dead letter, and reschedule and cancel for any other message. */
+/** Offers redrive and delete for a dead letter, and reschedule and cancel for any other message. */
 export function MessageActions(props: ActionProps): ReactNode {
   const { source, disabledReason } = props.choices;
   return (
     <div className="message-actions">
       <div className="buttons">
-        {source === undefined ? <Reschedule {...props} /> : <Retry {...props} source={source} />}
+        {source === undefined ? <Reschedule {...props} /> : <Redrive {...props} source={source} />}
         <Cancel {...props} />
       </div>
       {disabledReason !== undefined && <p className="quiet">{disabledReason}</p>}
@@ -33,20 +33,20 @@ export function MessageActions(props: ActionProps): ReactNode {
   );
 }
 
-function Retry({ id, choices, source, onChange }: ActionProps & { source: string }): ReactNode {
+function Redrive({ id, choices, source, onChange }: ActionProps & { source: string }): ReactNode {
   const toasts = Toast.useToastManager();
   const [isBusy, setBusy] = useState(false);
-  const retry = async (): Promise<void> => {
+  const redrive = async (): Promise<void> => {
     setBusy(true);
     try {
       const { outcome } = await jobApi.retryMessage({ queue: choices.queue, messageId: id });
       const reason = whyUnchanged(outcome);
       if (reason === undefined) {
-        toasts.add({ title: "Message retried", description: `It returns to ${source}.` });
+        toasts.add({ title: "Message redriven", description: `It returns to ${source}.` });
         goTo({ page: "message", queue: source, id });
-      } else toasts.add(errorToast(false, "Message not retried", reason));
+      } else toasts.add(errorToast(false, "Message not redriven", reason));
     } catch (error) {
-      toasts.add(errorToastOf(error, "Message not retried"));
+      toasts.add(errorToastOf(error, "Message not redriven"));
     }
     setBusy(false);
     onChange();
@@ -56,10 +56,10 @@ function Retry({ id, choices, source, onChange }: ActionProps & { source: string
       type="button"
       className="button"
       disabled={isBusy || choices.disabledReason !== undefined}
-      onClick={() => void retry()}
+      onClick={() => void redrive()}
     >
       <Icon name="retry" />
-      Retry
+      Redrive
     </button>
   );
 }

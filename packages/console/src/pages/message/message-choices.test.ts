@@ -16,7 +16,7 @@ test("the actions of a message are disabled with the reason while it runs", () =
   expect(choicesFor({ reason: "gone" })).toBeUndefined();
 });
 
-test("a dead letter can be retried from the page of its source and of its dead-letter queue", () => {
+test("a dead letter can be redriven from the page of its source and of its dead-letter queue", () => {
   expect(choicesFor({ reason: "dead_letter", deadLetterQueue: "dead" })?.source).toBe("orders");
   const explained = create(ExplainMessageResponseSchema, { reason: "ready" });
   const message = create(PeekedMessageSchema, { state: "ready", deadLetterSource: "orders" });

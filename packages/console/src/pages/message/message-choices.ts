@@ -6,7 +6,7 @@ import type { Lookup } from "./find-message.ts";
 export interface MessageChoices {
   /** The queue to name in a request. */
   readonly queue: string;
-  /** For a dead letter, the queue to which a retry returns it. */
+  /** For a dead letter, the queue to which a redrive returns it. */
   readonly source: string | undefined;
   readonly disabledReason: string | undefined;
   /** A running message cannot be rescheduled, but it can be cancelled. */

@@ -1,5 +1,5 @@
 /** The console's page for one message. */
-import { escapeDisplayControls } from "@kqueuey/contract";
+import { escapeDisplayControls, ownerOfManagedQueue } from "@kqueuey/contract";
 import { type ReactNode, useCallback } from "react";
 import { usePolling } from "../../api/live.ts";
 import { Link } from "../../components/link.tsx";
@@ -22,11 +22,20 @@ interface MessageProps {
 export function Message({ queue, id }: MessageProps): ReactNode {
   const load = useCallback((signal: AbortSignal) => findMessage(queue, id, signal), [queue, id]);
   const { value, problem, refresh } = usePolling(load);
+  const owner = ownerOfManagedQueue(queue);
   const above = (
     <>
       <Link to={{ page: "queues" }}>Queues</Link>
       <span aria-hidden="true"> / </span>
-      <Link to={{ page: "queue", queue, tab: "messages" }}>{queue}</Link>
+      <Link
+        to={{
+          page: "queue",
+          queue: owner ?? queue,
+          tab: owner === undefined ? "messages" : "dead-letters",
+        }}
+      >
+        {owner ?? queue}
+      </Link>
     </>
   );
   if (value === undefined) {
@@ -52,7 +61,7 @@ export function Message({ queue, id }: MessageProps): ReactNode {
         )}
         {message !== undefined && (
           <ol className="life">
-            {timelineOf(message, explained, receivesMax).map(({ title, text, when }) => (
+            {timelineOf(queue, message, explained, receivesMax).map(({ title, text, when }) => (
               <li key={title} className={`life__step life__step--${when}`}>
                 <p className="life__title">{title}</p>
                 <p className="quiet">{escapeDisplayControls(text)}</p>

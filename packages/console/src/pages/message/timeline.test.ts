@@ -9,6 +9,7 @@ function currentTextFor(reason: string, remainingMs?: bigint): string | undefine
   const message = create(PeekedMessageSchema, { state: "ready" });
   const explanation = { reason, ...(remainingMs !== undefined && { remainingMs }) };
   const timeline = timelineOf(
+    "orders",
     message,
     create(ExplainMessageResponseSchema, explanation),
     undefined,
@@ -41,9 +42,26 @@ test("a ready message is shown as receivable only if nothing holds it back", () 
 test("the timeline distinguishes a postponed message from one that was sent with a delay", () => {
   const message = create(PeekedMessageSchema, { state: "delayed" });
   const titles = (fields: { postponements?: number }): string[] =>
-    timelineOf(message, create(ExplainMessageResponseSchema, fields), undefined).map(
+    timelineOf("orders", message, create(ExplainMessageResponseSchema, fields), undefined).map(
       ({ title }) => title,
     );
   expect(titles({ postponements: 2 })).toEqual(["Sent", "Postponed", "Delayed"]);
   expect(titles({})).toEqual(["Sent", "Delayed"]);
+});
+
+test.each([
+  ["orders", { reason: "dead_letter", deadLetterQueue: "orders.dead" }],
+  ["failed-orders", { reason: "ready" }],
+])("a dead letter's timeline in %s names the error and ends as a dead letter", (queue, fields) => {
+  const message = create(PeekedMessageSchema, {
+    state: "ready",
+    receiveCount: 3,
+    deadLetterSource: "orders",
+    lastFailure: "no total",
+  });
+  const steps = timelineOf(queue, message, create(ExplainMessageResponseSchema, fields), undefined);
+  expect(steps.slice(1).map(({ title, text }) => `${title}. ${text}`)).toEqual([
+    "3 attempts. Last error: no total",
+    "Dead letter. It does not run in orders again unless it is redriven.",
+  ]);
 });

@@ -11,25 +11,33 @@ export interface Step {
   readonly when: "past" | "now" | "next";
 }
 
-/**
- * Returns the sentence that summarises a message of `queue`. The node explains a message of a dead-letter queue like
- * any other, as ready to be received, but the reader wants to know why it is there.
- */
+/** Returns the sentence that summarises a message of `queue`. For a dead letter, it says where and why it failed. */
 export function headlineOf(
   queue: string,
   message: PeekedMessage | undefined,
-  { text, deadLetterQueue }: ExplainMessageResponse,
+  explained: ExplainMessageResponse,
 ): string {
-  if (message?.state !== "ready" || deadLetterQueue !== undefined) return sentence(text);
-  const source = sourceOf(message);
-  // A copy that a worker dead-lettered still names its source after it was redriven there.
-  if (source === undefined || source === queue) return sentence(text);
+  const source = message && deadLetterSourceOf(queue, message, explained);
+  if (message === undefined || source === undefined) return sentence(explained.text);
   const why = failureOf(message) ?? "no failure reason was reported";
   return sentence(`dead-lettered from ${source}: ${why}`);
 }
 
+/** Returns the queue in which the message failed, if it is now a dead letter that nobody is processing. */
+function deadLetterSourceOf(
+  queue: string,
+  message: PeekedMessage,
+  { deadLetterQueue }: ExplainMessageResponse,
+): string | undefined {
+  if (message.state !== "ready") return undefined;
+  const source = sourceOf(message);
+  // A copy that a worker dead-lettered still names its source after it was redriven there.
+  return source === (deadLetterQueue ?? queue) ? undefined : source;
+}
+
 /** Returns the timeline. `receivesMax` is the number of receives after which the message is dead-lettered. */
 export function timelineOf(
+  queue: string,
   message: PeekedMessage,
   explained: ExplainMessageResponse,
   receivesMax: number | undefined,
@@ -44,15 +52,21 @@ export function timelineOf(
     steps.push({ title: "First received", text, when: "past" });
   }
   if (receiveCount > 1) {
-    const text = "It was redelivered because its lease expired or it was released.";
-    steps.push({ title: `Received ${plural(receiveCount, "time")}`, text, when: "past" });
+    const failure = message.job?.attempts.at(-1)?.failure || failureOf(message);
+    const text = failure ? `Last error: ${failure}` : "No failure reason was reported.";
+    steps.push({ title: plural(receiveCount, "attempt"), text, when: "past" });
+  }
+  const source = deadLetterSourceOf(queue, message, explained);
+  if (source !== undefined) {
+    const text = `It does not run in ${source} again unless it is redriven.`;
+    return [...steps, { title: "Dead letter", text, when: "now" }];
   }
   if (message.deadLetterSource !== undefined) {
     const title = `Dead-lettered from ${message.deadLetterSource}`;
     steps.push({ title, text: "It was moved to the dead-letter queue.", when: "past" });
   }
   if (explained.postponements !== undefined) {
-    const text = "A worker asked to run it later, which does not count as a receive.";
+    const text = "A worker asked to run it later, which does not use an attempt.";
     steps.push({ title: "Postponed", text, when: "past" });
   }
   steps.push(currentStep(message, explained));
@@ -90,7 +104,7 @@ function currentStep(
       // Some reasons, such as a paused queue, have no known end time.
       const text = HELD_BACK.has(reason) ? "It is held back." : "It can be received.";
       return {
-        title: "In the queue",
+        title: "Available",
         text: left === "" ? text : `Held back for${left}`,
         when: "now",
       };
@@ -113,7 +127,7 @@ function nextStep(
   if (left === undefined || left <= 0) return undefined;
   return {
     title: "Received",
-    text: `It is dead-lettered after ${plural(left, "more receive")}.`,
+    text: `It is dead-lettered after ${plural(left, "more attempt")}.`,
     when: "next",
   };
 }

@@ -1,5 +1,9 @@
 /** The console's start page, which summarises the cluster's health and the load on its queues. */
-import type { ListQueueStatsResponse, QueueStats, StatusResponse } from "@kqueuey/contract";
+import {
+  diagnoseBacklog,
+  type ListQueueStatsResponse,
+  type StatusResponse,
+} from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import {
   type Backlogs,
@@ -19,20 +23,21 @@ import { StatsPanel } from "../../components/stats-panel.tsx";
 import { clusterFindings, queueFindings, spareNodesOf } from "../../health/findings.ts";
 import { useTopicFindings } from "../../health/topic-findings.ts";
 import { ALL_QUEUES, recordSample } from "../../stats/samples.ts";
-import { count, duration, plural } from "../../text/format.ts";
+import { count, plural } from "../../text/format.ts";
 import { ClusterDiagram } from "../cluster/cluster-diagram.tsx";
 import { Page } from "../page.tsx";
+import { AttentionLists } from "./attention-lists.tsx";
 
-const OLDEST_SHOWN = 6;
 const QUEUE_FINDINGS_SHOWN = 8;
 const TOPIC_FINDINGS_SHOWN = 4;
 
-/** Shows the cluster's health, a diagram of its nodes, the total statistics and the queues with the oldest messages. */
+/** Shows the cluster's health, the queues that need attention, the total statistics and a diagram of the nodes. */
 export function Overview(): ReactNode {
   const { value: status, problem } = useCluster();
-  const { value: stats } = useStream(watch, read);
+  const { value: stats, problem: statsProblem } = useStream(watch, read);
   const isScanning = needsScan(stats?.queues ?? []);
   const scan = usePolling(isScanning ? scanRemainingBacklogs : skipScan, SCAN_EVERY_MS);
+  const backlogs = stats && mergeBacklogs(stats.backlogs, scan.value);
   if (status === undefined) {
     return (
       <Page title="Overview">
@@ -42,11 +47,12 @@ export function Overview(): ReactNode {
   }
   return (
     <Page title="Overview">
-      <HealthSummary
-        status={status}
-        isCurrent={problem === undefined}
-        backlogs={stats && mergeBacklogs(stats.backlogs, scan.value)}
-      />
+      <HealthSummary status={status} isCurrent={problem === undefined} backlogs={backlogs} />
+      {stats === undefined || backlogs === undefined ? (
+        <Loading text="Loading queues …" problem={statsProblem} />
+      ) : (
+        <AttentionLists oldest={stats.queues} backlogs={backlogs} />
+      )}
       {isScanning && (scan.value === undefined || scan.problem !== undefined) && (
         <p className="quiet">
           {scan.problem === undefined
@@ -54,26 +60,27 @@ export function Overview(): ReactNode {
             : `Not all queues could be checked: ${scan.problem.message}`}
         </p>
       )}
-      <section className="panel" aria-label="Cluster">
-        <ClusterDiagram status={status} />
-      </section>
       <StatsPanel
         label="Totals of all queues"
         stats={stats?.total}
         queue={ALL_QUEUES}
         queueCount={stats?.queueCount}
       />
-      {stats !== undefined && <OldestMessages queues={stats.queues} />}
+      <section className="panel" aria-label="Cluster">
+        <ClusterDiagram status={status} />
+      </section>
     </Page>
   );
 }
 
 function watch(signal: AbortSignal): AsyncIterable<ListQueueStatsResponse> {
-  const request = { sort: "oldest", descending: true, limit: STREAMED_QUEUES };
+  const request = { sort: "oldest", descending: true, limit: STREAMED_QUEUES, omitManaged: true };
   return inspectApi.watchQueueStats(request, { signal, ...NO_TIMEOUT });
 }
 
-async function read({ queues, queueCount, total }: ListQueueStatsResponse, signal: AbortSignal) {
+async function read(response: ListQueueStatsResponse, signal: AbortSignal) {
+  const { queues, found: queueCount } = response;
+  const total = response.ownerTotal ?? response.total;
   if (total !== undefined) recordSample({ ...total, queue: ALL_QUEUES }, Date.now());
   return { queues, queueCount, total, backlogs: await examineBacklogs(queues, signal) };
 }
@@ -93,12 +100,14 @@ interface HealthSummaryProps {
 /** Shows one sentence if the cluster is healthy, otherwise its problems, most severe first. */
 function HealthSummary({ status, isCurrent, backlogs }: HealthSummaryProps): ReactNode {
   const problems = clusterFindings(status);
-  const findings = queueFindings(backlogs?.urgent ?? [], backlogs?.deadLetterQueues);
+  // The lists below the summary have the queues without workers and the dead letters.
+  const findings = queueFindings(
+    (backlogs?.urgent ?? []).filter((stats) => diagnoseBacklog(stats) !== "unconsumed"),
+  );
   const shown = findings.slice(0, QUEUE_FINDINGS_SHOWN);
   const more = findings.length - shown.length + (backlogs?.omitted ?? 0);
   const ofTopics = useTopicFindings();
   const moreOfTopics = ofTopics.length - TOPIC_FINDINGS_SHOWN;
-  const hasQueueWarning = findings.some(({ severity }) => severity !== "info");
   return (
     <>
       {!isCurrent && (
@@ -109,9 +118,7 @@ function HealthSummary({ status, isCurrent, backlogs }: HealthSummaryProps): Rea
           </span>
         </p>
       )}
-      {isCurrent && problems.length === 0 && (
-        <Healthy status={status} hasQueueWarning={hasQueueWarning} />
-      )}
+      {isCurrent && problems.length === 0 && <Healthy status={status} />}
       <Notices findings={[...problems, ...ofTopics.slice(0, TOPIC_FINDINGS_SHOWN), ...shown]} />
       {moreOfTopics > 0 && (
         <p className="quiet">
@@ -129,12 +136,7 @@ function HealthSummary({ status, isCurrent, backlogs }: HealthSummaryProps): Rea
   );
 }
 
-interface HealthyProps {
-  readonly status: StatusResponse;
-  readonly hasQueueWarning: boolean;
-}
-
-function Healthy({ status, hasQueueWarning }: HealthyProps): ReactNode {
+function Healthy({ status }: { readonly status: StatusResponse }): ReactNode {
   const { nodes } = status;
   const all =
     nodes.length === 1 ? "The node is reachable" : `All ${count(nodes.length)} nodes are reachable`;
@@ -146,41 +148,7 @@ function Healthy({ status, hasQueueWarning }: HealthyProps): ReactNode {
       <span>
         <strong>The cluster is healthy.</strong> {all}.
         {spare > 0 && ` It can tolerate the failure of ${any} of them.`}
-        {hasQueueWarning && <strong> Some queues need attention.</strong>}
       </span>
     </p>
-  );
-}
-
-/** Lists the queues with the oldest messages, where a backlog shows first. Delayed messages are no backlog. */
-function OldestMessages({ queues }: { readonly queues: readonly QueueStats[] }): ReactNode {
-  const waiting = queues
-    .filter(({ available, inFlight }) => available + inFlight > 0)
-    .slice(0, OLDEST_SHOWN);
-  const hasDelayed = queues.some(({ delayed }) => delayed > 0);
-  return (
-    <section className="panel" aria-labelledby="longest">
-      <div className="panel__head">
-        <h2 id="longest">Oldest messages</h2>
-        <Link to={{ page: "queues" }}>All queues</Link>
-      </div>
-      {waiting.length === 0 ? (
-        <p className="quiet">
-          {hasDelayed ? "The oldest messages are all delayed." : "All queues are empty."}
-        </p>
-      ) : (
-        <ul className="longest">
-          {waiting.map(({ queue, oldestMs, available, inFlight }) => (
-            <li key={queue}>
-              <Link to={{ page: "queue", queue, tab: "now" }}>{queue}</Link>
-              <span className="longest__size">
-                {count(available)} available, {count(inFlight)} in flight
-              </span>
-              <span className="longest__age">{duration(Number(oldestMs))}</span>
-            </li>
-          ))}
-        </ul>
-      )}
-    </section>
   );
 }

@@ -54,7 +54,7 @@ export function MessageGroups({ description, onDenied }: MessageGroupsProps): Re
           <tr>
             <th scope="col">Group</th>
             <th scope="col" className="groups__number">
-              Waiting
+              Backlog
             </th>
             <td className="groups__extra" />
             <th scope="col" className="groups__number">
@@ -79,7 +79,7 @@ export function MessageGroups({ description, onDenied }: MessageGroupsProps): Re
       <p className="quiet panel__foot">
         {groups.length === 0
           ? "No such group was found."
-          : "Waiting messages are available or delayed."}
+          : "The backlog consists of the available and the delayed messages."}
         {hasMore && " Only the largest groups are listed. Enter a full name to find any other."}
       </p>
     </section>

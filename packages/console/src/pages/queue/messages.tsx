@@ -58,14 +58,14 @@ const VIEWS: readonly View[] = [
   },
   {
     state: "dead_letters",
-    label: "Dead",
+    label: "Dead letters",
     emptyText: "No dead letters",
-    actions: ["retry", "delete"],
+    actions: ["redrive", "delete"],
   },
   {
     state: "finished",
-    label: "Finished",
-    emptyText: "The history has no finished messages",
+    label: "History",
+    emptyText: "The history is empty",
     actions: [],
   },
 ];
@@ -194,7 +194,7 @@ function Results({ queue, view, search, groupId }: ResultsProps): ReactNode {
     <>
       <div className="browser__summary">
         <p className="quiet" role="status">
-          {summaryOf(peek, isFiltered)} {peek.history && describeCoverage(peek.history)}
+          {summaryOf(peek, isFiltered)} {peek.history && describeCoverage(peek.history, peek.atMs)}
         </p>
         <div className="buttons">
           {hasMore && (isFiltered || peek.messages.length === 0) && (
@@ -222,9 +222,11 @@ function Results({ queue, view, search, groupId }: ResultsProps): ReactNode {
         <Empty title={isFiltered ? "No message in this state matches" : view.emptyText} />
       )}
       <p className="quiet browser__note">
-        Viewing messages does not consume them or change their receive count.
+        Viewing messages does not consume them or use an attempt.
         {search !== "" &&
-          ` The first ${view.state === "finished" ? "256 bytes" : "16 KiB"} of each body are searched.`}
+          (view.state === "finished"
+            ? " The history keeps only the first 256 bytes of each body, and 512 bytes of attributes."
+            : " The first 16 KiB of each body are searched.")}
       </p>
     </>
   );

@@ -11,6 +11,7 @@ import { goTo, QUEUE_TABS, type QueueTab } from "../../routes.ts";
 import { recordSample } from "../../stats/samples.ts";
 import { shortCount } from "../../text/format.ts";
 import { DeadLetters } from "../dead-letters/dead-letters.tsx";
+import { EarlierDeadLetters } from "../dead-letters/earlier-dead-letters.tsx";
 import { Page } from "../page.tsx";
 import { Schedules } from "../schedules/schedules.tsx";
 import { Actions } from "./actions.tsx";
@@ -75,6 +76,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
           <Messages description={description} />
         </Tabs.Panel>
         <Tabs.Panel value="dead-letters">
+          <EarlierDeadLetters description={description} />
           <DeadLetters description={description} reported={deadLetters} onChange={refresh} />
         </Tabs.Panel>
         <Tabs.Panel value="schedules">

@@ -6,8 +6,9 @@ import { queueApi } from "../../api/clients.ts";
 import {
   AttributeFields,
   attributesIn,
-  deadLetterQueueIn,
   EDITABLE_SCALARS,
+  namedDeadLetterQueueOf,
+  removesDeadLetterPolicy,
 } from "../../attributes/attributes.tsx";
 import { jobFactsOf } from "../../attributes/job-attributes.ts";
 import { scalarFact } from "../../attributes/scalar-attribute.tsx";
@@ -18,6 +19,7 @@ import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
 import { timestamp } from "../../text/format.ts";
 import { DeliverySettings } from "./delivery-settings.tsx";
+import { HistoryReach } from "./history-reach.tsx";
 
 interface SettingsProps {
   readonly description: DescribeQueueResponse;
@@ -40,6 +42,9 @@ export function Settings({ description, onChange }: SettingsProps): ReactNode {
           </Fact>
         ))}
       </dl>
+      {(description.attributes?.jobs?.historyMs ?? 0) > 0 && (
+        <HistoryReach queue={description.queue} />
+      )}
       <div className="buttons">
         <button type="button" className="button" onClick={() => setOpen("attributes")}>
           <Icon name="edit" />
@@ -63,19 +68,23 @@ function factsOf({
   modifiedAtMs,
 }: DescribeQueueResponse): [string, ReactNode][] {
   const { deadLetter, fifo, partitions } = attributes ?? {};
-  const letters =
-    deadLetter === undefined ? (
-      "none: messages are redelivered until their retention expires"
-    ) : (
-      <>
-        <Link to={{ page: "queue", queue: deadLetter.queue, tab: "now" }}>{deadLetter.queue}</Link>,
-        after {deadLetter.maximumReceives} receives
-      </>
-    );
-  const facts: [string, ReactNode][] = [
-    ...SHOWN_SCALARS.map((row) => scalarFact(row, attributes?.[row.name] ?? 0)),
-    ["Dead-letter queue", letters],
-  ];
+  const facts: [string, ReactNode][] = SHOWN_SCALARS.map((row) =>
+    scalarFact(row, attributes?.[row.name] ?? 0),
+  );
+  // The job attributes below include the attempts of a queue that keeps its own dead letters.
+  if (!attributes?.jobs?.attempts)
+    facts.push([
+      "Attempts",
+      deadLetter?.maximumReceives ?? "unlimited, until the retention expires",
+    ]);
+  const named = namedDeadLetterQueueOf(attributes);
+  if (named !== undefined)
+    facts.push([
+      "Dead-letter queue",
+      <Link key={named} to={{ page: "queue", queue: named, tab: "dead-letters" }}>
+        {named}
+      </Link>,
+    ]);
   if (fifo !== undefined) {
     const by = fifo.contentBasedDeduplication
       ? "deduplication id, or the body if there is none"
@@ -116,7 +125,7 @@ function EditForm({ description, onChange, onClose }: Omit<EditProps, "isOpen">)
   const save = async (form: FormData): Promise<string | undefined> => {
     const attributes = attributesIn(form, before, before?.fifo);
     if (typeof attributes === "string") return attributes;
-    const removeDeadLetter = before?.deadLetter !== undefined && deadLetterQueueIn(form) === "";
+    const removeDeadLetter = removesDeadLetterPolicy(form, before);
     if (removeDeadLetter || Object.keys(attributes).length > 0) {
       await queueApi.setQueueAttributes({ queue, attributes, removeDeadLetter });
       toasts.add({ title: `Settings of ${queue} saved` });

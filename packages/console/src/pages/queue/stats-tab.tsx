@@ -11,6 +11,7 @@ import { Partitions } from "./partitions.tsx";
 import { QueuePlacement } from "./queue-placement.tsx";
 import { QueueTopics } from "./queue-topics.tsx";
 import { TimingCharts } from "./timing-charts.tsx";
+import { Workers } from "./workers.tsx";
 
 interface StatsTabProps {
   readonly description: DescribeQueueResponse;
@@ -34,13 +35,16 @@ export function StatsTab({ description, stats, deadLetterQueues }: StatsTabProps
     <>
       <Notices findings={queueFindings(stats, deadLetterQueues)} />
       <StatsPanel label="Statistics" queue={queue} stats={stats[0]} />
+      {mayRead && <Workers queue={queue} onDenied={onDenied} />}
       {description.topics && <QueueTopics queue={queue} totals={description.topics} />}
       {mayRead && hasHistory && <TimingCharts queue={queue} />}
       <DeliveryStatus description={description} limitedBy={stats[0]?.limitedBy ?? ""} />
       {mayRead ? (
         <MessageGroups description={description} onDenied={onDenied} />
       ) : (
-        <p className="quiet">Message groups, wait times and run times need the receive right.</p>
+        <p className="quiet">
+          Workers, message groups, wait times and run times need the receive right.
+        </p>
       )}
       {partitions.length > 0 ? (
         <Partitions partitions={partitions} />

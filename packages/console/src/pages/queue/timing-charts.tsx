@@ -13,6 +13,7 @@ import {
   timingPointsOf,
 } from "../../stats/timings.ts";
 import { elapsed, plural, timestamp } from "../../text/format.ts";
+import { HistoryReach } from "./history-reach.tsx";
 
 const REFRESH_MS = 5_000;
 const WAIT_LINES = linesOf("wait");
@@ -34,7 +35,7 @@ export function TimingCharts({ queue }: { readonly queue: string }): ReactNode {
       <div className="panel__head">
         <h2 id="timings">Wait and run times</h2>
         <Link to={{ page: "queue", queue, tab: "messages", filters: { state: "finished" } }}>
-          View finished messages
+          View the history
         </Link>
       </div>
       {timings === undefined ? (
@@ -42,6 +43,7 @@ export function TimingCharts({ queue }: { readonly queue: string }): ReactNode {
       ) : (
         <Charts timings={timings} />
       )}
+      <HistoryReach queue={queue} />
     </section>
   );
 }

@@ -73,7 +73,7 @@ function Fields(): ReactNode {
         </span>
       </label>
       <details className="more">
-        <summary>Timeouts, dead-letter queue and partitions</summary>
+        <summary>Timeouts, attempts and partitions</summary>
         <div className="form__fields">
           <AttributeFields isFifo={isFifo || hasFifoName} />
         </div>

@@ -25,9 +25,8 @@ export const view = createStore<View>({ search: "", sort: "name", descending: fa
 
 /** The loaded part of the queue list. */
 export interface QueueList {
-  /** The number of queues that match the search. `queueCount` is the number of all queues. */
+  /** The number of queues that match the search. */
   readonly found: number;
-  readonly queueCount: number;
   /** Rows by index. A row that was scrolled out of view keeps its old values until it is loaded again. */
   readonly rows: ReadonlyMap<number, QueueStats>;
 }
@@ -37,14 +36,14 @@ export function useQueueList(order: View, { first, count }: RowWindow): Live<Que
   const cache = useRef({ order, rows: new Map<number, QueueStats>() });
   const watch = useCallback(
     (signal: AbortSignal): AsyncIterable<ListQueueStatsResponse> => {
-      // The row of a queue with `attempts` shows its dead letters. A search also finds the queue that stores them.
-      const request = { ...order, omitManaged: order.search === "", offset: first, limit: count };
+      // The row of a queue with `attempts` shows its dead letters.
+      const request = { ...order, omitManaged: true, offset: first, limit: count };
       return inspectApi.watchQueueStats(request, { signal, ...NO_TIMEOUT });
     },
     [order, first, count],
   );
   const read = useCallback(
-    ({ queues, found, queueCount }: ListQueueStatsResponse): QueueList => {
+    ({ queues, found }: ListQueueStatsResponse): QueueList => {
       // Cached rows are dropped when the search or sort order changes, because their indexes no longer apply.
       const rows = new Map(cache.current.order === order ? cache.current.rows : []);
       cache.current = { order, rows };
@@ -53,7 +52,7 @@ export function useQueueList(order: View, { first, count }: RowWindow): Live<Que
         rows.set(first + index, queue);
         recordSample(queue, atMs);
       }
-      return { found, queueCount, rows };
+      return { found, rows };
     },
     [order, first],
   );

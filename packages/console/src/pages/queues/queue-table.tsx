@@ -1,10 +1,11 @@
 /** The table of queues. It renders only the rows near the viewport, so it stays fast with thousands of queues. */
 import type { QueueStats } from "@kqueuey/contract";
 import type { ReactNode } from "react";
+import { FailureRate } from "../../components/failure-rate.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
 import { Sparkline } from "../../components/sparkline.tsx";
-import { failureRateOf } from "../../stats/failure-rate.ts";
+import { failedPercentOf } from "../../stats/failure-rate.ts";
 import { samplesOf } from "../../stats/samples.ts";
 import { useStore } from "../../store.ts";
 import { age, count, plural, rate, shortCount } from "../../text/format.ts";
@@ -22,7 +23,7 @@ interface Column {
   readonly isExtra?: boolean;
   /** Whether the heading or the values need more than the usual width. */
   readonly isWide?: boolean;
-  readonly of: (queue: QueueStats) => string;
+  readonly of: (queue: QueueStats) => ReactNode;
 }
 
 const COLUMNS: readonly Column[] = [
@@ -48,7 +49,11 @@ const COLUMNS: readonly Column[] = [
     isExtra: true,
     of: (queue) => rate(queue.receivedPerSecond),
   },
-  { name: "Failed", of: failureRateOf },
+  {
+    name: "Failed",
+    of: (queue) =>
+      queue.failedPerSecond === 0 ? "0%" : <FailureRate percent={failedPercentOf(queue)} />,
+  },
   {
     name: "Dead letters",
     isWide: true,

@@ -3,7 +3,7 @@ import { type ReactNode, useDeferredValue, useEffect, useRef, useState } from "r
 import { Icon } from "../../components/icon.tsx";
 import { Empty, Loading } from "../../components/notice.tsx";
 import { useStore } from "../../store.ts";
-import { count, plural } from "../../text/format.ts";
+import { plural } from "../../text/format.ts";
 import { Page } from "../page.tsx";
 import { CreateQueue } from "./create-queue.tsx";
 import { useQueueList, type View, view } from "./queue-list.ts";
@@ -29,9 +29,7 @@ export function Queues(): ReactNode {
         <Search />
         <p className="toolbar__count" role="status">
           {list !== undefined &&
-            (shown.search === ""
-              ? plural(list.found, "queue")
-              : `${count(list.found)} of ${plural(list.queueCount, "queue")}`)}
+            plural(list.found, shown.search === "" ? "queue" : "matching queue")}
         </p>
       </div>
       <div ref={body}>

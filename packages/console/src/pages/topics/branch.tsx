@@ -4,18 +4,20 @@ import type { ReactNode } from "react";
 import { ActionMenu, MenuItem } from "../../components/action-menu.tsx";
 import { FilterText } from "../../components/filter-text.tsx";
 import { Link } from "../../components/link.tsx";
-import { duration, rate, sentence, shortCount } from "../../text/format.ts";
+import { duration, plural, rate, sentence, shortCount } from "../../text/format.ts";
 import type { TopicAction } from "./topic-dialog.tsx";
 
 interface BranchProps {
   readonly subscription: Subscription;
+  /** The number of dead letters of the subscribed queue. */
+  readonly deadLetters: number;
   /** Why the message that is being tried does not match. It is empty for a match, and undefined without a message. */
   readonly reasons: readonly string[] | undefined;
   readonly onAction: (action: TopicAction) => void;
 }
 
 /** Renders one subscription. Everything that a colour or a line shows is also written out. */
-export function Branch({ subscription, reasons, onAction }: BranchProps): ReactNode {
+export function Branch({ subscription, deadLetters, reasons, onAction }: BranchProps): ReactNode {
   const { queue, filter, filterScope, counts, state = "ok" } = subscription;
   const verdict = reasons && (reasons.length === 0 ? "match" : "mismatch");
   const flow = (counts?.deliveredPerSecond ?? 0) > 0 ? "flowing" : "idle";
@@ -37,14 +39,17 @@ export function Branch({ subscription, reasons, onAction }: BranchProps): ReactN
       </div>
       <p className="branch__wire">{counts && `${rate(counts.deliveredPerSecond)}/s`}</p>
       <div className="branch__queue">
-        <Target subscription={subscription} />
+        <Target subscription={subscription} deadLetters={deadLetters} />
         <Actions subscription={subscription} onAction={onAction} />
       </div>
     </li>
   );
 }
 
-function Target({ subscription }: Pick<BranchProps, "subscription">): ReactNode {
+function Target({
+  subscription,
+  deadLetters,
+}: Pick<BranchProps, "subscription" | "deadLetters">): ReactNode {
   const { queue, counts, deadLetterQueue, envelope, isDraining, state = "ok" } = subscription;
   return (
     <div>
@@ -55,6 +60,11 @@ function Target({ subscription }: Pick<BranchProps, "subscription">): ReactNode 
           <Link to={{ page: "queue", queue, tab: "now" }}>{queue}</Link>
         )}
         {state !== "ok" && <span className="tag tag--warn">{state}</span>}
+        {deadLetters > 0 && (
+          <Link to={{ page: "queue", queue, tab: "dead-letters" }} className="tag tag--dead">
+            {plural(deadLetters, "dead letter")}
+          </Link>
+        )}
         {isDraining && <span className="tag">unsubscribed</span>}
         {envelope && <span className="tag">SNS envelope</span>}
       </div>
@@ -89,13 +99,16 @@ function Counts({ counts }: { readonly counts: SubscriptionCounts }): ReactNode 
         `waiting, oldest ${duration(Number(counts.oldestAgeMs))}`,
         "branch__backlog",
       )}
-      {part(counts.deadLettered, "dead-lettered")}
+      {part(counts.deadLettered, "undeliverable and kept")}
       {part(counts.dropped, "dropped", "branch__drops")}
     </p>
   );
 }
 
-function Actions({ subscription, onAction }: Omit<BranchProps, "reasons">): ReactNode {
+function Actions({
+  subscription,
+  onAction,
+}: Pick<BranchProps, "subscription" | "onAction">): ReactNode {
   const { queue, isDraining, counts } = subscription;
   return (
     <ActionMenu label={`Actions for the subscription of ${queue}`} className="button--bare">

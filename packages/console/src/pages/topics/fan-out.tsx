@@ -7,6 +7,7 @@ import { subscriptionFindings } from "../../health/topic-findings.ts";
 import { count, rate } from "../../text/format.ts";
 import { Branch } from "./branch.tsx";
 import { describeTrial, type Sample, trySample } from "./sample.tsx";
+import type { SubscriberStats } from "./subscriber-stats.ts";
 import type { TopicAction } from "./topic-dialog.tsx";
 
 /** The number of branches that are drawn at first, and that each click adds. */
@@ -15,13 +16,15 @@ const BRANCHES_STEP = 20;
 interface FanOutProps {
   readonly topic: TopicSummary;
   readonly subscriptions: readonly Subscription[];
+  readonly subscribers: SubscriberStats | undefined;
   /** The message that is being tried, if any. */
   readonly sample: Sample | undefined;
   readonly onAction: (action: TopicAction) => void;
 }
 
 /** Draws the branches by name. If they do not all fit, matches and problems come first, and a search appears. */
-export function FanOut({ topic, subscriptions, sample: typed, onAction }: FanOutProps): ReactNode {
+export function FanOut(props: FanOutProps): ReactNode {
+  const { topic, subscriptions, subscribers, sample: typed, onAction } = props;
   const [search, setSearch] = useState("");
   const [limit, setLimit] = useState(BRANCHES_STEP);
   const sample = useDeferredValue(typed);
@@ -59,7 +62,13 @@ export function FanOut({ topic, subscriptions, sample: typed, onAction }: FanOut
         </p>
         <ul>
           {found.slice(0, limit).map(({ key, subscription, reasons }) => (
-            <Branch key={key} subscription={subscription} reasons={reasons} onAction={onAction} />
+            <Branch
+              key={key}
+              subscription={subscription}
+              deadLetters={subscribers?.get(subscription.queue)?.deadLetters ?? 0}
+              reasons={reasons}
+              onAction={onAction}
+            />
           ))}
         </ul>
       </div>

@@ -1,30 +1,24 @@
 /** The dialog that publishes a message to a topic. */
-import { Toast } from "@base-ui/react/toast";
-import { isFifoQueueName, type Subscription } from "@kqueuey/contract";
+import { isFifoQueueName, type SendResult } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { topicApi } from "../../api/clients.ts";
 import { Dialog } from "../../components/dialog.tsx";
 import { Field, Form, textIn } from "../../components/form.tsx";
+import { Link } from "../../components/link.tsx";
 import { attributesOf } from "../../messages/message-attributes.ts";
 import { newRequestId } from "../../messages/new-message.ts";
-import { sentence } from "../../text/format.ts";
-import { describeTrial, type Sample, SampleFields, trySample } from "./sample.tsx";
+import { plural, sentence } from "../../text/format.ts";
+import { type Sample, SampleFields } from "./sample.tsx";
 
 interface PublishDialogProps {
   readonly topic: string;
-  readonly subscriptions: readonly Subscription[];
   readonly initial: Sample;
   readonly onClose: () => void;
 }
 
 /** Publishes one message. All attempts share a request id, so a retry after a lost response is not stored twice. */
-export function PublishDialog({
-  topic,
-  subscriptions,
-  initial,
-  onClose,
-}: PublishDialogProps): ReactNode {
-  const toasts = Toast.useToastManager();
+export function PublishDialog({ topic, initial, onClose }: PublishDialogProps): ReactNode {
+  const [published, setPublished] = useState<SendResult>();
   const [sample, setSample] = useState(initial);
   const [requestId] = useState(newRequestId);
   const publish = async (form: FormData): Promise<string | undefined> => {
@@ -37,20 +31,14 @@ export function PublishDialog({
       attributes,
       ...(groupId !== "" && { groupId }),
     } as const;
-    const [result] = (await topicApi.publish({ topic, messages: [message], requestId })).results;
+    const { results } = await topicApi.publish({ topic, messages: [message], requestId });
+    const [result] = results;
     if (result?.messageId === undefined)
       return sentence(result?.error?.message ?? "the message was rejected");
-    toasts.add(
-      result.duplicate
-        ? { title: "Dropped as a duplicate of an earlier message" }
-        : {
-            title: "Message published",
-            description: describeTrial(trySample(sample, subscriptions)),
-          },
-    );
-    onClose();
+    setPublished(result);
     return undefined;
   };
+  if (published !== undefined) return <Outcome result={published} onClose={onClose} />;
   return (
     <Dialog
       isOpen
@@ -66,6 +54,40 @@ export function PublishDialog({
           </Field>
         )}
       </Form>
+    </Dialog>
+  );
+}
+
+interface OutcomeProps {
+  readonly result: SendResult;
+  readonly onClose: () => void;
+}
+
+/** Says how many subscriptions have matched. Unlike a toast, it keeps the link to the copies until it is closed. */
+function Outcome({ result, onClose }: OutcomeProps): ReactNode {
+  const { messageId = "", duplicate, matched = 0 } = result;
+  const [title, text] = duplicate
+    ? ["Dropped as a duplicate", "An earlier message had the same deduplication id."]
+    : matched === 0
+      ? ["No subscription matched", "The message reached no queue, and is not kept."]
+      : ["Message published", `It matched ${plural(matched, "subscription")}.`];
+  return (
+    <Dialog isOpen onClose={onClose} title={title} text={text}>
+      <div className="form">
+        <div className="form__actions">
+          <button type="button" className="button" onClick={onClose}>
+            Done
+          </button>
+          {(duplicate || matched > 0) && (
+            <Link
+              to={{ page: "find", search: { text: messageId, by: "id" } }}
+              className="button button--main"
+            >
+              View its copies
+            </Link>
+          )}
+        </div>
+      </div>
     </Dialog>
   );
 }

@@ -13,6 +13,7 @@ import { age, duration, plural, rate, shortCount } from "../../text/format.ts";
 import { Page } from "../page.tsx";
 import { FanOut } from "./fan-out.tsx";
 import { type Sample, SampleFields } from "./sample.tsx";
+import { type SubscriberStats, totalDeadLetters, useSubscriberStats } from "./subscriber-stats.ts";
 import { type TopicAction, TopicDialog } from "./topic-dialog.tsx";
 
 const FINDINGS_SHOWN = 3;
@@ -24,6 +25,7 @@ export function Topic({ topic: name }: { readonly topic: string }): ReactNode {
     [name],
   );
   const { value, problem, refresh } = usePolling(load);
+  const subscribers = useSubscriberStats(value?.subscriptions ?? []);
   const [action, setAction] = useState<TopicAction>();
   const [sample, setSample] = useState<Sample>({ body: "", attributes: "" });
   const [isTrying, setTrying] = useState(false);
@@ -50,7 +52,7 @@ export function Topic({ topic: name }: { readonly topic: string }): ReactNode {
       {more > 0 && (
         <p className="quiet">The subscriptions below show {plural(more, "more problem")}.</p>
       )}
-      <Totals counts={topic.counts} />
+      <Totals counts={topic.counts} subscribers={subscribers} />
       <section className="panel" aria-labelledby="subscriptions">
         <div className="panel__head">
           <h2 id="subscriptions">{plural(topic.subscriptionCount, "subscription")}</h2>
@@ -72,6 +74,7 @@ export function Topic({ topic: name }: { readonly topic: string }): ReactNode {
         <FanOut
           topic={topic}
           subscriptions={subscriptions}
+          subscribers={subscribers}
           sample={isTrying ? sample : undefined}
           onAction={setAction}
         />
@@ -124,7 +127,12 @@ function Badges({ topic }: { readonly topic: TopicSummary }): ReactNode {
   );
 }
 
-function Totals({ counts }: { readonly counts: TopicCounts | undefined }): ReactNode {
+interface TotalsProps {
+  readonly counts: TopicCounts | undefined;
+  readonly subscribers: SubscriberStats | undefined;
+}
+
+function Totals({ counts, subscribers }: TotalsProps): ReactNode {
   if (counts === undefined) {
     const title = "The topic or one of its partitions is unavailable";
     const advice = "Its counts are unknown meanwhile. Check the nodes of the cluster.";
@@ -137,11 +145,11 @@ function Totals({ counts }: { readonly counts: TopicCounts | undefined }): React
     ["Published", counts.published, `${rate(counts.publishedPerSecond)} per second`],
     ["Copies delivered", counts.delivered, `${rate(counts.deliveredPerSecond)} per second`],
     ["Backlog", backlog, backlog > 0n && `oldest ${duration(Number(oldestAgeMs))}`],
-    ["Dead-lettered", counts.deadLettered, false],
     [
-      "Dropped",
-      counts.dropped,
-      droppedAt !== undefined && `last ${age(Date.now() - Number(droppedAt))} ago`,
+      "Undeliverable",
+      counts.deadLettered + counts.dropped,
+      droppedAt !== undefined &&
+        `${shortCount(Number(counts.dropped))} dropped, last ${age(Date.now() - Number(droppedAt))} ago`,
     ],
   ] as const;
   return (
@@ -152,6 +160,12 @@ function Totals({ counts }: { readonly counts: TopicCounts | undefined }): React
             {shortCount(Number(total))}
           </Stat>
         ))}
+        <Stat
+          name="Dead letters"
+          note={subscribers !== undefined && `of ${plural(subscribers.size, "subscribed queue")}`}
+        >
+          {subscribers === undefined ? "–" : shortCount(totalDeadLetters(subscribers))}
+        </Stat>
       </dl>
     </section>
   );

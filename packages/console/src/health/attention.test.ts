@@ -1,0 +1,33 @@
+/** Tests the overview's lists of queues that need attention. */
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { QueueStatsSchema } from "@kqueuey/contract";
+import { expect, test } from "vitest";
+import { attentionOf } from "./attention.ts";
+
+function statsOf(...rows: MessageInitShape<typeof QueueStatsSchema>[]) {
+  return rows.map((row) => create(QueueStatsSchema, row));
+}
+
+test("dead letters are listed under their queue, and never as a backlog or as a queue without workers", () => {
+  const lists = attentionOf({
+    oldest: statsOf(
+      { queue: "shared-dead", available: 9 },
+      { queue: "invoices-dead", available: 3 },
+      { queue: "forgotten", available: 2 },
+      { queue: "paused", available: 2, isPaused: true },
+      { queue: "busy", available: 2, workers: 1 },
+      { queue: "later", delayed: 2 },
+    ),
+    failing: statsOf(
+      { queue: "invoices", deadLetterQueue: "invoices-dead", recentFailures: 3 },
+      { queue: "idle" },
+    ),
+    managed: statsOf({ queue: "mail.dead.fifo", available: 4 }, { queue: "idle.dead" }),
+    backlogs: { urgent: [], omitted: 0, deadLetterQueues: new Set(["shared-dead"]) },
+  });
+  const names = (rows: readonly { queue: string }[]) => rows.map(({ queue }) => queue);
+  expect(names(lists.failures)).toEqual(["invoices"]);
+  expect(names(lists.deadLetters)).toEqual(["shared-dead", "mail.fifo", "invoices"]);
+  expect(names(lists.oldest)).toEqual(["forgotten", "paused", "busy"]);
+  expect(names(lists.withoutWorkers)).toEqual(["forgotten"]);
+});

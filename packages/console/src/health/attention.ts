@@ -1,0 +1,74 @@
+/** Sorts the queues that need attention into the four lists of the overview. Dead letters are never a backlog. */
+import { diagnoseBacklog, ownerOfManagedQueue, type QueueStats } from "@kqueuey/contract";
+import type { Backlogs } from "../api/backlogs.ts";
+
+/** The statistics that the overview has loaded. */
+export interface AttentionSources {
+  /** The queues with the oldest messages, oldest first, without managed dead-letter queues. */
+  readonly oldest: readonly QueueStats[];
+  /** The queues with the most recent failures. */
+  readonly failing: readonly QueueStats[];
+  /** The largest managed dead-letter queues. */
+  readonly managed: readonly QueueStats[];
+  readonly backlogs: Backlogs;
+}
+
+/** The dead letters of one queue. */
+interface DeadLetterCount {
+  /** The queue in which they failed, or their named dead-letter queue if it has no single known source. */
+  readonly queue: string;
+  /** The statistics of the queue that stores them. */
+  readonly holder: QueueStats;
+  readonly total: number;
+}
+
+/** The lists, each with its most urgent queue first. */
+export interface Attention {
+  readonly failures: readonly QueueStats[];
+  readonly deadLetters: readonly DeadLetterCount[];
+  readonly oldest: readonly QueueStats[];
+  readonly withoutWorkers: readonly QueueStats[];
+}
+
+/** Builds the lists. */
+export function attentionOf({ oldest, failing, managed, backlogs }: AttentionSources): Attention {
+  // Of two entries for a queue, the later one is newer.
+  const known = [
+    ...new Map(
+      [...backlogs.urgent, ...failing, ...oldest].map((stats) => [stats.queue, stats]),
+    ).values(),
+  ];
+  const holders = new Set([
+    ...backlogs.deadLetterQueues,
+    ...known.map((stats) => stats.deadLetterQueue),
+  ]);
+  const isHolder = ({ queue }: QueueStats): boolean => holders.has(queue);
+  return {
+    failures: known
+      .filter((stats) => stats.recentFailures > 0 || stats.failedPerSecond > 0)
+      .sort((a, b) => b.recentFailures - a.recentFailures || b.failedPerSecond - a.failedPerSecond),
+    deadLetters: [...managed, ...known.filter(isHolder)]
+      .map((holder) => deadLettersIn(holder, known))
+      .filter(({ total }) => total > 0)
+      .sort((a, b) => b.total - a.total),
+    oldest: oldest.filter((stats) => !isHolder(stats) && stats.available + stats.inFlight > 0),
+    withoutWorkers: known
+      .filter((stats) => !isHolder(stats) && lacksWorkers(stats))
+      .sort((a, b) => b.available - a.available),
+  };
+}
+
+function deadLettersIn(holder: QueueStats, known: readonly QueueStats[]): DeadLetterCount {
+  const sources = known.filter(({ deadLetterQueue }) => deadLetterQueue === holder.queue);
+  const source = sources.length === 1 ? sources[0]?.queue : undefined;
+  const queue = ownerOfManagedQueue(holder.queue) ?? source ?? holder.queue;
+  return { queue, holder, total: holder.available + holder.inFlight + holder.delayed };
+}
+
+function lacksWorkers(stats: QueueStats): boolean {
+  if (stats.available === 0 || stats.isPaused) return false;
+  return (
+    stats.workers + stats.inFlight + stats.receivesWaiting === 0 ||
+    diagnoseBacklog(stats) === "unconsumed"
+  );
+}

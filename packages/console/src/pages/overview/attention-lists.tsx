@@ -1,0 +1,143 @@
+/** The four lists with which the overview opens: failures, dead letters, old backlogs and queues without workers. */
+import { ownerOfManagedQueue, type QueueStats } from "@kqueuey/contract";
+import type { ReactNode } from "react";
+import { inspectApi } from "../../api/clients.ts";
+import { type Live, usePolling } from "../../api/live.ts";
+import { FailureRate } from "../../components/failure-rate.tsx";
+import { Link } from "../../components/link.tsx";
+import { type AttentionSources, attentionOf } from "../../health/attention.ts";
+import type { QueueTab } from "../../routes.ts";
+import { failedPercentOf } from "../../stats/failure-rate.ts";
+import { age, count, duration, plural, rate, shortCount } from "../../text/format.ts";
+
+const ROWS_SHOWN = 5;
+/** Two more streams would take too many of the browser's six connections, so these rankings are polled, slowly. */
+const RANKINGS_EVERY_MS = 10_000;
+/** One more row than is shown tells whether the list is complete. */
+const LARGEST = { descending: true, limit: ROWS_SHOWN + 1 };
+
+interface Row {
+  readonly queue: string;
+  /** Identifies the row if the queue can have several. */
+  readonly key?: string;
+  readonly detail: string;
+  readonly figure: ReactNode;
+}
+
+/** Shows the most urgent queues of each list. */
+export function AttentionLists(streamed: Pick<AttentionSources, "oldest" | "backlogs">): ReactNode {
+  const failing = usePolling(loadFailing, RANKINGS_EVERY_MS);
+  const managed = usePolling(loadManaged, RANKINGS_EVERY_MS);
+  const lists = attentionOf({
+    ...streamed,
+    failing: failing.value ?? [],
+    managed: managed.value ?? [],
+  });
+  return (
+    <div className="attention">
+      <List
+        title="Failures"
+        emptyText="No attempt has failed recently."
+        ranking={failing}
+        rows={lists.failures.map(failureRowOf)}
+      />
+      <List
+        title="Dead letters"
+        emptyText="No queue has dead letters."
+        tab="dead-letters"
+        ranking={managed}
+        rows={lists.deadLetters.map(({ queue, holder, total }) => ({
+          queue,
+          key: holder.queue,
+          detail:
+            (ownerOfManagedQueue(holder.queue) ?? holder.queue) === queue
+              ? `oldest ${age(Number(holder.oldestMs))}`
+              : `in ${holder.queue}`,
+          figure: <strong className="alarm">{count(total)}</strong>,
+        }))}
+      />
+      <List
+        title="Oldest backlog"
+        emptyText="No queue has a backlog."
+        rows={lists.oldest.map(({ queue, available, inFlight, oldestMs }) => ({
+          queue,
+          detail: `${shortCount(available)} available, ${shortCount(inFlight)} in flight`,
+          figure: duration(Number(oldestMs)),
+        }))}
+      />
+      <List
+        title="Queues without workers"
+        emptyText="No backlog lacks workers."
+        rows={lists.withoutWorkers.map(({ queue, available, oldestMs }) => ({
+          queue,
+          detail: `oldest ${age(Number(oldestMs))}`,
+          figure: <strong className="alarm">{shortCount(available)} available</strong>,
+        }))}
+      />
+    </div>
+  );
+}
+
+async function loadFailing(signal: AbortSignal): Promise<readonly QueueStats[]> {
+  const request = { sort: "failed", omitManaged: true, ...LARGEST };
+  return (await inspectApi.listQueueStats(request, { signal })).queues;
+}
+
+/** Only the names of managed dead-letter queues can contain `.dead`. */
+async function loadManaged(signal: AbortSignal): Promise<readonly QueueStats[]> {
+  const request = { sort: "available", search: ".dead", ...LARGEST };
+  return (await inspectApi.listQueueStats(request, { signal })).queues;
+}
+
+function failureRowOf(stats: QueueStats): Row {
+  const { queue, recentFailures, recentDeliveries, failedPerSecond } = stats;
+  // During a rolling upgrade, the cluster reports only the current rate.
+  if (recentFailures === 0)
+    return {
+      queue,
+      detail: `${rate(failedPerSecond)} per second`,
+      figure: <FailureRate percent={failedPercentOf(stats)} />,
+    };
+  const attempts = Math.max(recentFailures, recentDeliveries);
+  return {
+    queue,
+    detail: `${count(recentFailures)} of ${plural(attempts, "attempt")} in 15 min`,
+    figure: <FailureRate percent={(100 * recentFailures) / attempts} />,
+  };
+}
+
+interface ListProps {
+  readonly title: string;
+  readonly emptyText: string;
+  readonly rows: readonly Row[];
+  /** The tab to which the rows link. */
+  readonly tab?: QueueTab;
+  /** The poll that the list depends on. The list does not claim to be empty unless the poll has succeeded. */
+  readonly ranking?: Live<unknown>;
+}
+
+function List({ title, emptyText, rows, tab = "now", ranking }: ListProps): ReactNode {
+  const isLoading = ranking !== undefined && ranking.value === undefined;
+  return (
+    <section className="panel" aria-label={title}>
+      <div className="panel__head">
+        <h2>{title}</h2>
+        {rows.length > ROWS_SHOWN && <Link to={{ page: "queues" }}>More queues</Link>}
+      </div>
+      <ul>
+        {rows.slice(0, ROWS_SHOWN).map(({ queue, key = queue, detail, figure }) => (
+          <li key={key}>
+            <Link to={{ page: "queue", queue, tab }}>{queue}</Link>
+            <span className="attention__detail">{detail}</span>
+            <span className="attention__figure">{figure}</span>
+          </li>
+        ))}
+      </ul>
+      {ranking?.problem === undefined ? (
+        rows.length === 0 && <p className="quiet">{isLoading ? "Loading …" : emptyText}</p>
+      ) : (
+        <p className="quiet">This list may be incomplete. {ranking.problem.message}</p>
+      )}
+    </section>
+  );
+}

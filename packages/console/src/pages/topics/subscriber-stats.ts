@@ -1,0 +1,50 @@
+/** Streams the statistics of a topic's subscribed queues, which hold the copies that their workers have failed on. */
+import {
+  type ListQueueStatsResponse,
+  type QueueStats,
+  RELAXED_LIMITS,
+  type Subscription,
+} from "@kqueuey/contract";
+import { useCallback } from "react";
+import { inspectApi, NO_TIMEOUT } from "../../api/clients.ts";
+import { useStream } from "../../api/live.ts";
+
+/** The statistics of the subscribed queues that the access key may see, by name. */
+export type SubscriberStats = ReadonlyMap<string, QueueStats>;
+
+const QUEUES_MAX = RELAXED_LIMITS.listLimit.max;
+
+/** Returns the statistics of the first `QUEUES_MAX` subscribed queues, or undefined while there are none. */
+export function useSubscriberStats(
+  subscriptions: readonly Subscription[],
+): SubscriberStats | undefined {
+  // Each poll of the topic returns a new list, but the stream must restart only when the names change.
+  const names = subscriptions
+    .slice(0, QUEUES_MAX)
+    .map(({ queue }) => queue)
+    .join(" ");
+  const watch = useCallback(
+    async function* (signal: AbortSignal) {
+      if (names === "") return;
+      yield* inspectApi.watchQueueStats(
+        { queues: names.split(" "), limit: QUEUES_MAX },
+        { signal, ...NO_TIMEOUT },
+      );
+    },
+    [names],
+  );
+  const { value } = useStream(watch, byName);
+  return names === "" ? undefined : value;
+}
+
+/** Adds up the dead letters. A dead-letter queue that several subscribers share counts once. */
+export function totalDeadLetters(subscribers: SubscriberStats): number {
+  const sizes = new Map(
+    [...subscribers.values()].map((each) => [each.deadLetterQueue, each.deadLetters]),
+  );
+  return [...sizes.values()].reduce((sum, size) => sum + size, 0);
+}
+
+function byName({ queues }: ListQueueStatsResponse): SubscriberStats {
+  return new Map(queues.map((stats) => [stats.queue, stats]));
+}
