@@ -44,6 +44,8 @@ export interface PeekedMessage {
   readonly body: Uint8Array;
   readonly bodyLength: number;
   readonly attributes: readonly BodyAttribute[];
+  /** The number of attributes that did not fit into a history record. */
+  readonly omittedAttributes?: number | undefined;
   readonly traceHeader: string | undefined;
   readonly sender: string;
   /** Wall clock, ms. */

@@ -474,6 +474,20 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     seedsMax: 6,
   },
   {
+    name: "history-hides-a-gap",
+    promise: "a caller that follows a history is told about the records that it has missed",
+    patches: [
+      {
+        file: "queue/src/views/messages/history-view.ts",
+        find: "return { records, hasMore, resumesAfter };",
+        replace: "return { records, hasMore, resumesAfter: after };",
+      },
+    ],
+    caughtBy: ["history"],
+    plan: tuned(WITH_HISTORY),
+    seedsMax: 6,
+  },
+  {
     name: "result-loses-its-value",
     promise: "a lookup returns the result that the worker reported",
     patches: [

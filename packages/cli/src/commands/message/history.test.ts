@@ -68,3 +68,15 @@ test("--follow --since starts with earlier jobs, and ends when the output is clo
   const { out } = await run("history", "q", "--follow", "--since", "1h");
   expect(out).toMatch(new RegExp(`^\\S+Z  ${messageId}  cancelled  hello\\n$`));
 });
+
+test("queue show has the reach of the history and the workers", async () => {
+  const { run, client } = setUp();
+  const own = await client("q");
+  await run("queue", "set", "q", "--history", "2h");
+  expect((await run("queue", "show", "q")).out).toMatch(
+    /^workers +0$.*^history +2h, reaches back/ms,
+  );
+  await own.queue("q").send("hello");
+  await own.queue("q").receive();
+  expect((await run("queue", "show", "q")).out).toMatch(/^workers +1$.* busy +\S+ ago$/ms);
+});

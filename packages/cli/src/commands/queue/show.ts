@@ -25,6 +25,7 @@ import { partitionsToJson, renderPartitions } from "../../render/partitions.ts";
 import { formatShortDuration } from "../../render/progress.ts";
 import { formatCount, formatTime, renderPairs, renderTable } from "../../render/table.ts";
 import { describeSubscription, subscriptionToJson } from "../../render/topics.ts";
+import { type Activity, readActivity, renderWorkers, withReach, workerPairs } from "./activity.ts";
 import { attributePairs, descriptionToJson } from "./attributes.ts";
 
 type Expiries = Pick<QueueStats, "expired" | "lastExpiredAtMs">;
@@ -34,7 +35,7 @@ export function addQueueShow(parent: Command, context: CliContext): void {
   const command = parent
     .command("show")
     .summary("show a queue's attributes and depth")
-    .description("Shows a queue's message counts, attributes, tags and partitions.")
+    .description("Shows a queue's message counts, workers, attributes, tags and partitions.")
     .argument("<queue>", "queue name");
   addClusterOptions(command, [
     "kqueuey queue show orders",
@@ -48,20 +49,27 @@ async function showQueue(
   options: ClusterOptions,
 ): Promise<void> {
   const { signal } = context;
-  const { description, stats, subscriptions, status } = await withClient(
+  const { description, stats, activity, subscriptions, status } = await withClient(
     context,
     options,
     async (client) => {
       const description = await client.describeQueue(name, { signal });
       const stats = (await readOwnerRows(client, [name], signal)).get(name);
+      const activity = await readActivity(
+        client,
+        description,
+        stats && (stats.workers ?? 0),
+        signal,
+      );
       const subscriptions =
         description.topics &&
         (await subscriptionsOf(client, { queue: name, signal }).catch(ignoreUnlessCancelled));
       if ((description.raftGroup ?? description.partitions) === undefined)
-        return { description, stats, subscriptions };
+        return { description, stats, activity, subscriptions };
       return {
         description,
         stats,
+        activity,
         subscriptions,
         status: await client.clusterStatus({ signal }).catch(ignoreUnlessCancelled),
       };
@@ -83,12 +91,14 @@ async function showQueue(
       ...descriptionToJson(description),
       deadLetters: deadLetterCountsToJson(deadLetters),
       ...expiries,
+      ...activity,
       ...placement,
       ...placed,
       subscriptions: subscriptions?.map(subscriptionToJson),
     },
     text:
-      renderDescription(description, deadLetters, expiries, status) +
+      renderDescription(description, deadLetters, { ...expiries, ...activity }, status) +
+      renderWorkers(activity) +
       table +
       renderSubscriptions(subscriptions),
   });
@@ -97,7 +107,7 @@ async function showQueue(
 function renderDescription(
   description: QueueDescription,
   deadLetters: DeadLetterCounts,
-  expiries: Expiries,
+  observed: Expiries & Activity,
   status: ClusterStatus | undefined,
 ): string {
   const tags = Object.entries(description.tags).map(([name, value]) => `${name}=${value}`);
@@ -112,12 +122,13 @@ function renderDescription(
     ...transitPairs(description),
     ...topicPairs(description),
     ...jobCountPairs(description.jobs, description.available),
-    ...expiredPairs(expiries),
+    ...expiredPairs(observed),
+    ...workerPairs(observed),
     ...noisyPairs(description),
     ...pausedPairs(description),
     ...groupPairs(description, status),
     ...partitionPairs(description),
-    ...settingPairs(description),
+    ...withReach(settingPairs(description), observed),
     ["tags", tags.length === 0 ? "none" : tags.join(", ")],
     ["created", formatTime(description.createdAtMs)],
     ["changed", formatTime(description.modifiedAtMs)],

@@ -20,7 +20,7 @@ test("only the form with metadata has the key, the publish and the attributes", 
   const fields = { groupId: "g", deduplicationId: "k", attributes };
   const record = { topic: TOPIC, ...fields };
   expect(toHex(excerptOf(record, false))).toBe("07000000000001016709");
-  expect(toHex(excerptOf(record))).toBe("070000000080010167016b04050101610153010809");
+  expect(toHex(excerptOf(record))).toBe("070000000080010167016b0405010161015301080009");
   expect(readExcerpt(excerptOf(record))).toMatchObject({ sentAtMs: 7, ...fields });
   expect(readExcerpt(excerptOf({ topic: TOPIC }))?.publish).toEqual(PUBLISH);
 });
@@ -33,5 +33,6 @@ test.each([
   const ids = { groupId: "€".repeat(2_000), deduplicationId: "€".repeat(2_000) };
   const excerpt = excerptOf({ attributes, body: new Uint8Array(999), topic: TOPIC, ...ids });
   expect(readExcerpt(excerpt)?.attributes).toHaveLength(count);
+  expect(readExcerpt(excerpt)?.omittedAttributes).toBe(1 - count);
   expect(excerpt.length).toBeLessThanOrEqual(EXCERPT_BYTES_MAX);
 });

@@ -3,7 +3,7 @@
  *
  *     u48 send time · varint length of the whole body · text message group id · [metadata] · the start of the body
  *     metadata: text deduplication key · varint queue of the publish, or 0 · [varint sequence of the publish]
- *               varint attribute count · for each attribute (text name, text type, blob value)
+ *               varint attribute count · for each attribute (text name, text type, blob value) · u8 number left out
  *
  * The top bit of the send time says that the metadata is present, which needs the rule `excerptsHaveMetadata`.
  */
@@ -38,6 +38,8 @@ export interface Excerpt {
   /** For a copy of a published message, what the id of the publish is derived from. */
   readonly publish?: TopicFields["followUp"] | undefined;
   readonly attributes?: readonly BodyAttribute[];
+  /** The number of attributes that did not fit. */
+  readonly omittedAttributes?: number;
 }
 
 const plain = { sentAtMs: 0, senderEnd: 0, bodyStart: 0 };
@@ -90,13 +92,19 @@ function writeMetadata(writer: ByteWriter, record: BodyRecord): void {
     else count += 1;
   }
   if (count > 0) writer.view(countAt)[0] = count;
+  writer.u8(record.attributes.length - count);
 }
 
 function readMetadata(
   reader: ByteReader,
-): Pick<Excerpt, "deduplicationId" | "publish" | "attributes"> {
+): Pick<Excerpt, "deduplicationId" | "publish" | "attributes" | "omittedAttributes"> {
   const deduplicationId = reader.text() || undefined;
   const queue = reader.varint();
   const publish = queue === 0 ? undefined : { queue, sequence: reader.varint() };
-  return { deduplicationId, publish, attributes: readAttributes(reader) };
+  return {
+    deduplicationId,
+    publish,
+    attributes: readAttributes(reader),
+    omittedAttributes: reader.u8(),
+  };
 }

@@ -177,6 +177,7 @@ export class FinishedMessages {
       body: excerpt?.body.slice(0, bodyBytes) ?? new Uint8Array(0),
       bodyLength: excerpt?.bodyLength ?? 0,
       attributes: excerpt?.attributes ?? [],
+      omittedAttributes: excerpt?.omittedAttributes,
       traceHeader: undefined,
       sender: "",
       sentAtMs: excerpt?.sentAtMs ?? 0,

@@ -201,6 +201,8 @@ test("a new leader keeps the recent failures, and says that it does not know a b
   const workers = await bench.run((broker) => broker.listWorkers(context(), "q"));
   expect(workers).toEqual({ workers: [], hasMore: true });
   expect(await statsOf(bench, "q")).toMatchObject({ recentFailures: 1, recentDeliveries: 2 });
+  // The failure must be in a sample before the jump, because a late sample is spread over the time that it has missed.
+  bench.cluster.advance(31_000);
   bench.cluster.jump(16 * 60_000);
   bench.settle();
   expect((await statsOf(bench, "q")).recentFailures).toBeUndefined();
