@@ -139,7 +139,7 @@ async function runPlan(
     if (options.json !== true) context.out(renderStep(step, false));
   }
   for (const deletion of plan.deletions ?? []) {
-    await runDeletion(deletion, options);
+    await runDeletion(deletion);
     if (options.json !== true) context.out(`deleted ${subjectOf(deletion.subject)}\n`);
   }
   return { steps, deletions: plan.deletions };

@@ -119,3 +119,16 @@ test("prune refuses to delete the dead-letter queue that a declared queue still 
     err: expect.stringContaining("after:1: queues.kept still uses the dead-letter queue old"),
   });
 });
+
+test("--discard does not cover a queue that the plan showed as empty", async () => {
+  const { prune, names, own, spy } = await setUpPrune();
+  spy.beforeCall = (method) => method === "deleteSchedule" && own.queue("old").send("late");
+  expect((await prune("--yes", "--discard")).code).toBe(5);
+  expect(await names()).toContain("old");
+});
+
+test("prune rejects an empty file, such as the output of a generator that has failed", async () => {
+  const { prune, names } = await setUpPrune({}, "");
+  expect((await prune("--yes")).code).toBe(2);
+  expect(await names()).toEqual(NAMES);
+});

@@ -43,7 +43,8 @@ export interface Deletion extends Resource {
   readonly held: HeldMessages;
 }
 
-const ADVICE = "process or move the messages first, or confirm their loss with --discard";
+const ADVICE =
+  "process or move the messages first, or run the command again with --discard to delete them";
 
 /** Returns the deletions in the order of their execution. Throws CONFIG_INVALID if one would break a declared queue. */
 export async function planDeletions(
@@ -72,12 +73,9 @@ export function checkNothingIsHeld(deletions: readonly Deletion[]): void {
   throw new KQueueyError("UNSAFE", `nothing was changed, because ${reason}: ${ADVICE}`);
 }
 
-/** Makes one deletion. Without `discard`, it throws UNSAFE instead if messages have arrived since the plan. */
-export async function runDeletion(
-  deletion: Deletion,
-  { discard = false }: { readonly discard?: boolean },
-): Promise<void> {
-  const held = discard ? {} : await deletion.count();
+/** Makes one confirmed deletion. It throws UNSAFE instead if the plan showed no messages, and some have arrived. */
+export async function runDeletion(deletion: Deletion): Promise<void> {
+  const held = totalOf(deletion.held) > 0 ? {} : await deletion.count();
   if (totalOf(held) > 0) {
     const text = `${subjectOf(deletion.subject)} was not deleted, because it now holds ${describeHeld(held)}`;
     throw new KQueueyError("UNSAFE", `${text}: ${ADVICE}`);

@@ -10,7 +10,7 @@ export interface Mapping {
 
 const PLAIN = /^\w[\w./-]*$/;
 /** The texts that YAML readers take for a number, a flag or a missing value unless they are in quotes. */
-const TYPED = /^([\d.]+|null|true|false|yes|no|on|off)$/i;
+const TYPED = /^([\d._]+(e-?\d+)?|0[box]\w+|null|true|false|yes|no|on|off)$/i;
 const INVISIBLE = /[\p{Cc}\p{Bidi_Control}\u00a0\u2028\u2029\ufeff\ufffe\uffff]/gu;
 
 /** Returns the YAML text of a mapping. A key with an empty mapping is written without a value. */
