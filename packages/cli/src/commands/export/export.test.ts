@@ -1,0 +1,84 @@
+/** Tests the text that `kqueuey export` prints, and what it names as left out. */
+import { CreateQueueCommand, SQSClient } from "@aws-sdk/client-sqs";
+import { expect, test } from "vitest";
+import { setUp } from "../../testing/command-line.ts";
+
+const FILE = `queues:
+  billing:
+    retry:
+      initial: 1s
+    attempts: 3
+    schedules:
+      nightly:
+        cron: "0 3 * * *"
+        body: '{"kind":"sales"}'
+  emails:
+    deadLetter:
+      queue: failed
+    limit:
+      rate: 10/s
+    attempts: 5
+  failed:
+  steps.fifo:
+    attempts: 2
+topics:
+  orders:
+    subscriptions:
+      billing:
+`;
+
+test("export prints a file without defaults or managed dead-letter queues", async () => {
+  const { run } = setUp({ readFile: () => Buffer.from(FILE) });
+  expect((await run("export")).out).toBe("queues:\n");
+  await run("apply", "q.yaml");
+  expect(await run("export")).toEqual({ code: 0, out: FILE, err: "" });
+});
+
+test("export names what the file cannot express, and applying the rest changes nothing", async () => {
+  let file = "";
+  const { run, client, cluster } = setUp({ readFile: () => Buffer.from(file) });
+  const own = await client("b", "gone");
+  const Attributes = { RedriveAllowPolicy: '{"redrivePermission":"allowAll"}' };
+  await new SQSClient((await cluster()).sqs).send(
+    new CreateQueueCommand({ QueueName: "a", Attributes, tags: { team: "x" } }),
+  );
+  await own.setQueueAttributes("a", { deadLetter: { queue: "b", maximumReceives: 1 } });
+  await own.setQueueAttributes("b", { deadLetter: { queue: "a", maximumReceives: 1 } });
+  await own.pauseQueue("b");
+  await own.createQueue("c", { attributes: { attempts: 1 } });
+  const messages = {
+    binary: Uint8Array.of(0xff),
+    large: "x".repeat(2_000),
+    paused: "x",
+    typed: { body: "x", attributes: { n: { type: "Number", value: "1" } } },
+  };
+  for (const [name, message] of Object.entries(messages))
+    await own.queue("c").putSchedule(name, { everyMs: 60_000, message });
+  await own.queue("c").pauseSchedule("paused");
+  await own.setQueueAttributes("c", { maximumMessageBytes: 1_024 });
+  await own.setQueueAttributes("c.dead", { retentionMs: 345_600_000 });
+  await own.createTopic("t", { tags: { team: "x" } });
+  await own.topic("t").subscribe("gone");
+  await own.deleteQueue("gone");
+
+  const omitted = [
+    "the tags of queue a (team)",
+    "the AWS attributes of queue a (RedriveAllowPolicy)",
+    "the pause of queue b",
+    "the dead-letter queue and the attempts of queue b, because the dead letters of queue a lead back to it",
+    "schedule binary of queue c, because its body is not text",
+    "schedule large of queue c, because queues.c.schedules.large has a message of 2000 bytes, which exceeds maximumMessageSize",
+    "the pause of schedule paused of queue c",
+    "schedule typed of queue c, because its attribute n is not of the type String",
+    "the settings of the dead letters of queue c (retention)",
+    "the tags of topic t (team)",
+    "the subscription of queue gone to topic t, because queue gone is not in the file",
+  ];
+  const { out, err } = await run("export");
+  expect(err).toBe(omitted.map((each) => `warning: this file leaves out ${each}\n`).join(""));
+  expect(out).toContain(err.replaceAll("warning:", "#"));
+  const json = (await run("export", "--json")).out;
+  expect(JSON.parse(json)["x-omitted"]).toEqual(omitted);
+  for (file of [out, json])
+    expect((await run("apply", "q.yaml")).out).toBe("0 created, 0 updated, 5 unchanged\n");
+});
