@@ -162,8 +162,8 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/receives/receive-handler.ts",
-        find: "this.#nowMs);\n    this.#answerWatches(queue);\n  }\n\n  /** Returns true if an earlier",
-        replace: "this.#nowMs);\n  }\n\n  /** Returns true if an earlier",
+        find: "this.#nowMs, workers);\n    this.#answerWatches(queue);\n  }\n\n  /** Returns true if an earlier",
+        replace: "this.#nowMs, workers);\n  }\n\n  /** Returns true if an earlier",
       },
     ],
     caughtBy: ["long-polls"],

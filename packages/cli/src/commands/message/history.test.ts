@@ -31,7 +31,9 @@ test("--follow prints each job once as JSON Lines, reports a gap, and ends with 
   const own = await client();
   await own.createQueue("q", { attributes: { historyMs: 3_600_000 } });
   const finish = async (key: string): Promise<void> => {
-    const { messageId } = await own.queue("q").send(key, { key, attributes: { shop: "north" } });
+    const { messageId } = await own
+      .queue("q")
+      .send({ body: key, key, attributes: { shop: "north" } });
     await own.queue("q").cancel(messageId);
   };
   await finish("earlier");

@@ -46,10 +46,7 @@ export function addHistory(parent: Command, context: CliContext): void {
       countParser(0, Number.MAX_SAFE_INTEGER),
     )
     .addOption(
-      new Option("-f, --follow", "print jobs as they end, until Ctrl-C").conflicts([
-        "limit",
-        "after",
-      ]),
+      new Option("--follow", "print jobs as they end, until Ctrl-C").conflicts(["limit", "after"]),
     )
     .option("--since <time>", "only jobs that ended within this time, such as 10m", parseDuration);
   addClusterOptions(command, [
