@@ -9,8 +9,8 @@ const FOLDER = fileURLToPath(new URL("../../../docs/operate/console/", import.me
 const PHONE = { viewport: { width: 390, height: 780 }, isMobile: true, hasTouch: true };
 
 const SCREENSHOTS: readonly (readonly [string, string, BrowserContextOptions])[] = [
-  ["overview", "", { viewport: { width: 1280, height: 1040 } }],
-  ["queue-dark", "/queues/orders", { colorScheme: "dark", viewport: { width: 1280, height: 560 } }],
+  ["overview", "", { viewport: { width: 1280, height: 1100 } }],
+  ["queue-dark", "/queues/orders", { colorScheme: "dark", viewport: { width: 1280, height: 690 } }],
   ["phone", "/queues", PHONE],
   ["phone-dark", "", { ...PHONE, colorScheme: "dark" }],
 ];

@@ -61,7 +61,7 @@ export function StatsPanel({ label, queue, stats, queueCount }: StatsPanelProps)
           </Stat>
         )}
         <Stat
-          name="Failure rate"
+          name="Failure rate now"
           note={
             failedPerSecond > 0
               ? `${rate(failedPerSecond)} per second`
