@@ -40,7 +40,7 @@ export function addFind(parent: Command, context: CliContext): void {
     .summary("find a message in any queue, including dead letters and history")
     .description(
       "Searches every queue that you may receive from, and lists the matches in the order in which they were " +
-        "sent. The id of a publish finds all its copies. The search stops after about 30,000 messages or 100 " +
+        "sent. The id of a publish finds all its copies. The search stops after a few seconds or 100 " +
         "matches, and says what it left out. No message is leased.",
     )
     .argument("<text>", "an id, or a text in a body, attribute, key, group or error")
@@ -79,7 +79,7 @@ export function addFind(parent: Command, context: CliContext): void {
 }
 
 /** Parses a date, or a duration before now, into a Unix time. */
-function parsePastTime(text: string): number {
+export function parsePastTime(text: string): number {
   return Math.max(
     1,
     text.includes("-") ? parseTime(text).getTime() : Date.now() - parseDuration(text),
@@ -96,7 +96,7 @@ async function search(
   const bounds = all === true ? BOUNDS_WITH_ALL : BOUNDS;
   const query = { by, queues, sinceMs, untilMs, signal: context.signal };
   const progress = new Progress(context, "searched");
-  const matches: FoundMessage[] = [];
+  const distinct = new Map<string, FoundMessage>();
   const totals = { examined: 0, queuesSearched: 0 };
   let gaps: SearchGap[] = [];
   let cursor: string | undefined;
@@ -104,7 +104,8 @@ async function search(
   try {
     do {
       const page = await client.findMessages(text, { cursor, ...query });
-      matches.push(...page.matches);
+      for (const match of page.matches)
+        distinct.set(`${match.holder} ${match.message.id} ${match.message.sequence}`, match);
       gaps = gaps.filter(({ reason }) => reason !== "unfinished");
       gaps.push(...page.gaps.filter((gap) => isNew(gap, gaps)));
       totals.examined += page.examined;
@@ -112,11 +113,13 @@ async function search(
       progress.show({ done: totals.examined, fraction: undefined });
       cursor = page.cursor;
       calls += 1;
-    } while (cursor !== undefined && calls < bounds.calls && matches.length < bounds.matches);
+    } while (cursor !== undefined && calls < bounds.calls && distinct.size < bounds.matches);
   } finally {
     progress.end();
   }
-  matches.sort((one, other) => one.message.sentAtMs - other.message.sentAtMs);
+  const matches = [...distinct.values()].sort(
+    (one, other) => one.message.sentAtMs - other.message.sentAtMs,
+  );
   return { matches, gaps, cursor, ...totals };
 }
 

@@ -14,6 +14,7 @@ import { QueueCalls } from "../calls/queue-calls.ts";
 import type { FindQuery, FoundPage } from "../find-api.ts";
 import { ClusterSearch } from "./cluster-search.ts";
 import { encodeCursor, newScan } from "./search-cursor.ts";
+import { SearchRate } from "./search-rate.ts";
 
 const TRACKED = { jobs: { historyMs: 3_600_000, attempts: 1 } };
 
@@ -223,6 +224,33 @@ test("the searches of a node share one rate, and a ninth is throttled", async ()
   const running = Promise.all(Array.from({ length: 8 }, find));
   await expect(find()).rejects.toMatchObject({ code: "THROTTLED" });
   await bench.finish(running);
-  expect(time.nowMs - startMs).toBeGreaterThan(1_000);
+  expect(time.nowMs - startMs).toBeGreaterThan(800);
   expect(await bench.finish(find())).toMatchObject({ examined: 1_000 });
+});
+
+test.each([
+  [0, 200],
+  [100, 1_000],
+])(
+  "at %i log entries per second, 1,000 messages beyond the burst take %i ms",
+  (entries, waitMs) => {
+    const rate = new SearchRate();
+    rate.charge(0, 0, 0);
+    rate.charge(4_000, 1_000, entries);
+    expect(rate.waitMs(1_000)).toBe(waitMs);
+  },
+);
+
+test("a message that a worker finishes ahead of the scan is found in the history", async () => {
+  const bench = new SearchBench({ nodes: 1 });
+  await bench.create("q", TRACKED);
+  const bodies = [...numbered("m", 100), ...numbered("x", 100), "x last"];
+  await bench.send(
+    "q",
+    bodies.map((body) => message(body)),
+  );
+  const { cursor } = await bench.find("x");
+  const received = await bench.receive("q", { maxMessages: bodies.length });
+  await bench.acknowledge("q", received.slice(-1));
+  expect(pathOf(await bench.find("x", { cursor }))).toEqual(["q finished done"]);
 });

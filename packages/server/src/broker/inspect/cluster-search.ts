@@ -16,15 +16,13 @@ import { holdersOf } from "../calls/holders.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import { type FindApi, type FindQuery, type FoundPage, SEARCH_QUEUES_MAX } from "../find-api.ts";
 import { decodeCursor, encodeCursor, newScan, type Scan } from "./search-cursor.ts";
+import { SearchRate } from "./search-rate.ts";
 import { SearchResults } from "./search-results.ts";
 import { type ScanStep, SearchScanner } from "./search-scanner.ts";
 
 /** The work of one call, in units of one small message. */
 const CALL_WORK_MAX = 10_000;
 const CALL_MS_MAX = 2_000;
-/** The sustained rate of all searches of a node, and the time for which unused work is saved up. */
-const WORK_PER_MS = 5;
-const BURST_MS = 400;
 /** A queue that does not respond within this time counts as unavailable. It outlasts an election. */
 const STEP_MS_MAX = 3_000;
 const RUNNING_MAX = 8;
@@ -51,8 +49,7 @@ export class ClusterSearch implements FindApi {
   readonly #broker: () => Broker;
   readonly #deps: ClusterSearchDeps;
   #running = 0;
-  /** The monotonic time at which the work so far conforms to the rate. */
-  #nextStepMs = Number.NEGATIVE_INFINITY;
+  readonly #rate = new SearchRate();
 
   constructor(calls: QueueCalls, broker: () => Broker, deps: ClusterSearchDeps) {
     this.#calls = calls;
@@ -96,12 +93,11 @@ export class ClusterSearch implements FindApi {
         position.lastQueue = name;
         started += 1;
       }
-      const isLate =
-        this.#deps.monotonicMs() - startMs > CALL_MS_MAX + (hasFailed ? STEP_MS_MAX : 0);
-      const isOver = isLate || work >= CALL_WORK_MAX || started >= NAMES_MAX || results.isFull;
-      const scan = isOver ? undefined : scans.shift();
+      const endMs: number = startMs + CALL_MS_MAX + (hasFailed ? STEP_MS_MAX : 0);
+      const isOver =
+        scans.length === 0 || work >= CALL_WORK_MAX || started >= NAMES_MAX || results.isFull;
+      const scan = isOver || !(await this.#awaitTurn(endMs)) ? undefined : scans.shift();
       if (scan === undefined) break;
-      await this.#awaitRate();
       if (!mayRead(scan.queue)) continue;
       // The call waits for an election only once.
       const isSkipped: boolean = hasFailed && !this.#hasLeaders(scan.queue);
@@ -113,8 +109,7 @@ export class ClusterSearch implements FindApi {
       }
       scans.push(...step.next.filter(({ queue }) => mayRead(queue)));
       work += step.work;
-      const earliestMs = this.#deps.monotonicMs() - BURST_MS;
-      this.#nextStepMs = Math.max(this.#nextStepMs, earliestMs) + step.work / WORK_PER_MS;
+      this.#charge(step.work);
     }
     for (const { queue } of scans) results.addGap("unfinished", queue);
     return results.toPage(scans.length === 0 ? "" : encodeCursor(position), names.length > 0);
@@ -166,10 +161,19 @@ export class ClusterSearch implements FindApi {
     }
   }
 
-  async #awaitRate(): Promise<void> {
-    const waitMs = this.#nextStepMs - this.#deps.monotonicMs();
-    if (waitMs > 0 && this.#deps.hasSimulatedTime !== true)
-      await new Promise<void>((resolve) => this.#after(waitMs, resolve));
+  /** Waits until the rate allows a step. Returns false if the call's time ends first. */
+  async #awaitTurn(endMs: number): Promise<boolean> {
+    const nowMs = this.#deps.monotonicMs();
+    const turnMs = nowMs + (this.#deps.hasSimulatedTime === true ? 0 : this.#rate.waitMs(nowMs));
+    const waitMs = Math.min(turnMs, endMs) - nowMs;
+    if (waitMs > 0) await new Promise<void>((resolve) => this.#after(waitMs, resolve));
+    return turnMs <= endMs;
+  }
+
+  #charge(work: number): void {
+    let entries = 0;
+    for (const { machine } of this.#calls.engine.replicas()) entries += machine.appliedIndex;
+    this.#rate.charge(work, this.#deps.monotonicMs(), entries);
   }
 
   #after(delayMs: number, run: () => void): void {

@@ -19,6 +19,11 @@ export interface Scan {
   readonly after: number;
   /** Identifies the message that an index has already found, which the scan must not report again. */
   readonly reported: string;
+  /**
+   * When the newest history record at the start of the search had finished, or 0 if that does not matter. A long scan of
+   * messages ends with a scan of the later records, because workers may have finished messages ahead of it.
+   */
+  readonly recordedMs: number;
 }
 
 /** What remains of a search. */
@@ -30,14 +35,14 @@ export interface SearchPosition {
 }
 
 /** Returns the scan that starts a part of a queue. */
-export function newScan(queue: string, part: Scan["part"]): Scan {
-  return { queue, part, after: 0, reported: "" };
+export function newScan(queue: string, part: Scan["part"], recordedMs = 0): Scan {
+  return { queue, part, after: 0, reported: "", recordedMs };
 }
 
 /** Encodes a position as an opaque text. */
 export function encodeCursor({ lastQueue, scans }: SearchPosition): string {
-  const lines = scans.map(({ queue, part, after, reported }) =>
-    [queue, part, after, reported].join(),
+  const lines = scans.map(({ queue, part, after, reported, recordedMs }) =>
+    [queue, part, after, reported, recordedMs].join(),
   );
   return Buffer.from([lastQueue, ...lines].join("\n")).toString("base64url");
 }
@@ -52,16 +57,16 @@ export function decodeCursor(cursor: string): SearchPosition {
 }
 
 function decodeScan(line: string): Scan {
-  const [queue = "", part, after = "", reported = ""] = line.split(",");
+  const [queue = "", part, after = "", reported = "", recordedMs = ""] = line.split(",");
   const isPart = part === "description" || part === "messages" || part === "history";
   if (
     !isPart ||
     !parseQueueName(queue).ok ||
-    !/^\d+$/.test(after) ||
+    ![after, recordedMs].every((each) => /^\d+$/.test(each)) ||
     Number(after) > AFTER_MAX[part]
   )
     throw invalidCursor();
-  return { queue, part, after: Number(after), reported };
+  return { queue, part, after: Number(after), reported, recordedMs: Number(recordedMs) };
 }
 
 function invalidCursor(): KQueueyError {

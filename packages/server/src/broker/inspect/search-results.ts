@@ -118,14 +118,16 @@ export class SearchResults {
       case "short_history":
         return `Jobs that finished before ${new Date(this.#historySinceMs).toISOString()} may be missing from the history of ${queues}.`;
       case "long_bodies":
-        return `Only the start of long messages was searched in ${queues}.`;
+        return `Only the start of long messages was searched in ${queues}: 16 KiB, or 256 bytes in history.`;
     }
   }
 }
 
-function isCut({ body, bodyLength, attributes }: PeekedMessage): boolean {
+function isCut({ body, bodyLength, attributes, omittedAttributes = 0 }: PeekedMessage): boolean {
   return (
-    body.length < bodyLength || attributes.some(({ value }) => value.length > SEARCHED_BODY_BYTES)
+    body.length < bodyLength ||
+    omittedAttributes > 0 ||
+    attributes.some(({ value }) => value.length > SEARCHED_BODY_BYTES)
   );
 }
 

@@ -65,14 +65,15 @@ export class SearchScanner {
     if (inTransit !== undefined || (topics?.waiting.count ?? 0) > 0)
       results.addGap("in_transit", queue);
     // The parts are read in the order in which a message passes through them.
-    const next = [newScan(queue, "messages")];
+    let next = [newScan(queue, "messages")];
     if ((attributes.jobs?.historyMs ?? 0) > 0) {
       const newest = { state: "finished", after: 0, limit: 1, bodyBytes: 0 } as const;
-      const { sinceMs = 0, evicted = 0 } =
-        (await broker.peekMessages(context, queue, newest)).history ?? {};
+      const { history, messages } = await broker.peekMessages(context, queue, newest);
+      const { sinceMs = 0, evicted = 0 } = history ?? {};
       const isShort = evicted > 0 || sinceMs > createdAtMs + CREATION_MS;
       if (isShort && sinceMs > (this.#query.sinceMs ?? 0)) results.addShortHistory(queue, sinceMs);
-      next.push(newScan(queue, "history"));
+      const recordedMs = messages[0]?.finished?.finishedAtMs ?? 1;
+      next = [newScan(queue, "messages", recordedMs), newScan(queue, "history")];
     } else if (!isManaged) results.addGap("no_history", queue);
     const target = attributes.deadLetter?.queue;
     if (target !== undefined && this.#query.queues.includes(queue) && !this.#included.has(target)) {
@@ -84,8 +85,9 @@ export class SearchScanner {
 
   async #readPage(context: CallContext, scan: Scan): Promise<ScanStep> {
     const { broker, calls, results } = this.#deps;
-    const { by, text, sinceMs = 0 } = this.#query;
-    const { queue, after } = scan;
+    const { by, text } = this.#query;
+    const { queue, after, recordedMs } = scan;
+    const sinceMs = Math.max(this.#query.sinceMs ?? 0, recordedMs + 1);
     const isHistory = scan.part === "history";
     const { messages, nextAfter } = await broker.peekMessages(context, queue, {
       state: isHistory ? "finished" : "all",
@@ -97,20 +99,27 @@ export class SearchScanner {
     // A history is read from its newest record.
     const isBeforeRange = (messages.at(-1)?.finished?.finishedAtMs ?? sinceMs) < sinceMs;
     const hasMore = nextAfter !== undefined && !isBeforeRange;
-    const id = hasMore && after === 0 ? await this.#soughtId(context, queue) : undefined;
+    const id =
+      hasMore && after === 0 && !(isHistory && recordedMs > 0)
+        ? await this.#soughtId(context, queue)
+        : undefined;
     const indexed = id === undefined ? undefined : await this.#lookUp(context, scan, id);
     if (indexed !== undefined) results.examine(queue, indexed);
     const reported = indexed === undefined ? scan.reported : identityOf(indexed);
-    let pageWork = STEP_WORK;
+    let pageWork = 0;
     for (const message of messages) {
-      if (reported === "" || identityOf(message) !== reported) results.examine(queue, message);
+      const isNew = message.finished === undefined || message.finished.finishedAtMs > recordedMs;
+      if (isNew && (reported === "" || identityOf(message) !== reported))
+        results.examine(queue, message);
       pageWork += 1 + (isHistory ? 0 : storedBytes(message) / BYTES_PER_WORK);
     }
     // Each partition has read a page, of which the peek has kept the first messages.
     const pages = calls.directory.findLocal(queue)?.partitions?.length ?? 1;
+    const laterRecords =
+      !isHistory && after > 0 && recordedMs > 0 ? [newScan(queue, "history", recordedMs)] : [];
     return {
-      next: hasMore ? [{ ...scan, after: nextAfter, reported }] : [],
-      work: pages * (pageWork + (id === undefined ? 0 : LOOKUP_WORK)),
+      next: hasMore ? [{ ...scan, after: nextAfter, reported }] : laterRecords,
+      work: (hasMore ? pages : 1) * pageWork + pages * (id === undefined ? STEP_WORK : LOOKUP_WORK),
     };
   }
 
