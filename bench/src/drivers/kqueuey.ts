@@ -5,8 +5,8 @@
 import {
   type ClusterClient,
   createClient,
+  type Message,
   type QueueHandle,
-  type ReceivedMessage,
   type TopicHandle,
   type WorkerHandle,
 } from "@kqueuey/client";
@@ -24,7 +24,7 @@ const PRIORITIES = ["high", "normal", "low"] as const;
 
 /** A message whose handler is waiting. `acknowledge` makes the handler return, and the worker then acknowledges it. */
 interface ActiveMessage {
-  readonly message: ReceivedMessage;
+  readonly message: Message;
   readonly acknowledge: () => void;
 }
 
@@ -125,6 +125,6 @@ export class KqueueyDriver implements Driver {
   }
 }
 
-function hasMetadata({ attributes, traceHeader }: ReceivedMessage): boolean {
+function hasMetadata({ attributes, traceHeader }: Message): boolean {
   return attributes["tenant"] !== undefined && traceHeader !== undefined;
 }

@@ -1,6 +1,6 @@
 /** The demo's worker process. It receives batches of records, extracts each city's population and acknowledges them. */
 import { setTimeout as pause } from "node:timers/promises";
-import { createClient, type QueueHandle, type ReceivedMessage } from "@kqueuey/client";
+import { createClient, type Message, type QueueHandle } from "@kqueuey/client";
 import { type Body, nowMs, receiveAssignment, report } from "./ipc.ts";
 import type { AckOutcome } from "./ledger.ts";
 
@@ -32,7 +32,7 @@ async function work(source: QueueHandle): Promise<void> {
       kind: "processed",
       records: bodies.map((body) => body.record),
       messageIds: messages.map((message) => message.id),
-      attempts: messages.map((message) => message.attempt),
+      attempts: messages.map(({ attempt = 1 }) => attempt),
       fencingTokens: messages.map((message) => message.fencingToken),
       outcomes,
       countries: bodies.map((body) => body.country),
@@ -43,7 +43,7 @@ async function work(source: QueueHandle): Promise<void> {
   }
 }
 
-async function receiveBatch(source: QueueHandle): Promise<ReceivedMessage[]> {
+async function receiveBatch(source: QueueHandle): Promise<Message[]> {
   try {
     return await source.receive({ maxMessages: BATCH, waitMs: 1_000 });
   } catch {
@@ -59,7 +59,7 @@ async function receiveBatch(source: QueueHandle): Promise<ReceivedMessage[]> {
  */
 async function acknowledge(
   source: QueueHandle,
-  messages: readonly ReceivedMessage[],
+  messages: readonly Message[],
 ): Promise<AckOutcome[]> {
   try {
     const outcomes = await source.tombstone(messages);

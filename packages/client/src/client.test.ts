@@ -2,7 +2,8 @@
 import { inspect } from "node:util";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import type { Client, ClientOptions } from "./api/client-types.ts";
+import type { ClientOptions } from "./api/client-types.ts";
+import type { Client } from "./api/deprecated-types.ts";
 import type { Transport } from "./api/transport.ts";
 import { createClient } from "./client.ts";
 import { createTestCluster, type TestClusterOptions } from "./testing/index.ts";

@@ -26,7 +26,7 @@ import type {
   WithDeadLetterQueue,
 } from "./api/attribute-types.ts";
 import type { ClientOptions, ClusterClient } from "./api/client-types.ts";
-import type { JobClient } from "./api/deprecated-types.ts";
+import type { InferredClient, JobClient } from "./api/deprecated-types.ts";
 import type { ExportedPage, ExportOptions } from "./api/export-types.ts";
 import type { FindOptions, FoundPage } from "./api/find-types.ts";
 import type {
@@ -139,15 +139,16 @@ const START_MOVE_TASK: RulesOf<StartMoveTaskOptions> = {
 const QUEUES_MAX = 10_000;
 
 /**
- * Creates a client for the cluster that the environment names, as the `kqueuey` command does: `KQUEUEY_ENDPOINT` with
- * `KQUEUEY_ACCESS_KEY`, or else the saved context `KQUEUEY_CONTEXT`. Throws `INVALID_ARGUMENT` if neither is set.
+ * Creates a {@link ClusterClient} for the cluster that the environment names, as the `kqueuey` command does:
+ * `KQUEUEY_ENDPOINT` with `KQUEUEY_ACCESS_KEY`, or else the saved context `KQUEUEY_CONTEXT`. Throws `INVALID_ARGUMENT`
+ * if neither is set.
  */
 export function createClient(
   options?: Omit<ClientOptions, "endpoints"> & { readonly endpoints?: never },
-): ClusterClient;
+): InferredClient;
 /**
- * Creates a client for the cluster at `endpoints`. It connects on first use. Throws `INVALID_ARGUMENT` for invalid
- * options. It reads neither endpoints nor an access key from the environment.
+ * Creates a {@link ClusterClient} for the cluster at `endpoints`. It connects on first use. Throws `INVALID_ARGUMENT`
+ * for invalid options. It reads neither endpoints nor an access key from the environment.
  *
  * ```ts
  * import { createClient } from "@kqueuey/client";
@@ -163,7 +164,7 @@ export function createClient(
  * await client.close();
  * ```
  */
-export function createClient(options: ClientOptions): ClusterClient;
+export function createClient(options: ClientOptions): InferredClient;
 /**
  * `ReturnType` and mocking libraries use this last overload, so existing test doubles need no further members.
  * @hidden

@@ -67,17 +67,17 @@ test("the deprecated names for attempts, states and a redrive give the same resu
   const peek = async (state: PeekState) => (await client.peekMessages("jobs", { state })).messages;
   expect(await peek("available")).toMatchObject([{ id: messageId }]);
   expect(await peek("ready")).toEqual(await peek("available"));
-  const seen: number[] = [];
+  const seen: unknown[] = [];
   const worker = jobs.work(
-    ({ attempt, receiveCount }) => {
-      seen.push(attempt, receiveCount);
+    ({ attempt, receiveCount }, context) => {
+      seen.push(context.attempt, attempt, receiveCount);
       throw new Error("no stock");
     },
     { onError: () => {} },
   );
   await kq.until(async () => (await peek("dead")).length === 1);
   await worker.stop();
-  expect(seen).toEqual([1, 1, 2, 2]);
+  expect(seen).toEqual([1, 1, 1, 2, 2, 2]);
   expect(await peek("dead_letters")).toMatchObject([{ attempts: 2, receiveCount: 2 }]);
   expect(await jobs.retry(messageId)).toBe("retried");
 });

@@ -1,7 +1,7 @@
 /**
  * The KQueuey client for Node.js. Start with {@link createClient}.
  *
- * The types of clients, handles, messages and contexts may gain members in any release. Give a test double only the
+ * The types of clients, handles and contexts may gain members in any release. Give a test double only the
  * members that it needs, as in `Pick<QueueHandle, "send">`.
  */
 export type { AccessKey, ErrorCode, ErrorDetails } from "@kqueuey/contract";
@@ -51,20 +51,20 @@ export type {
   Client,
   Handler,
   HandlerContext,
+  InferredClient,
+  InferredQueue,
   JobClient,
   JobContext,
   JobHandler,
   JobQueue,
   KQueueyClient,
   ListQueueFiguresOptions,
-  Message,
   Queue,
   QueueFigureSort,
   QueueFigures,
   QueueFiguresPage,
   Topic,
   Worker,
-  WorkOptions,
 } from "./api/deprecated-types.ts";
 export type { ExportedMessage, ExportedPage, ExportOptions } from "./api/export-types.ts";
 export type { Filter, FilterCondition } from "./api/filter-types.ts";
@@ -169,10 +169,10 @@ export type { SocketEvents, StreamSocket, Timers, Transport } from "./api/transp
 export type {
   CallOptions,
   ExtendOptions,
+  Message,
   MessagesOptions,
   Receipt,
   ReceiptOutcome,
-  ReceivedMessage,
   ReceiveOptions,
   ReleaseOptions,
   RetryDelays,
@@ -181,8 +181,8 @@ export type {
   SendFailure,
   Sent,
   WorkerHandle,
-  WorkerOptions,
   WorkerStats,
+  WorkOptions,
 } from "./api/types.ts";
 export { createClient } from "./client.ts";
 export { type AdminClientOptions, createAdminClient } from "./cluster/create-admin-client.ts";

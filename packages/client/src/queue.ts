@@ -12,17 +12,17 @@ import type { QueueDescription } from "./api/queue-types.ts";
 import type {
   CallOptions,
   ExtendOptions,
+  Message,
   MessagesOptions,
   Receipt,
   ReceiptOutcome,
-  ReceivedMessage,
   ReceiveOptions,
   ReleaseOptions,
   SendBatchOptions,
   SendBatchResult,
   Sent,
   WorkerHandle,
-  WorkerOptions,
+  WorkOptions,
 } from "./api/types.ts";
 import type { BatcherConfig } from "./async/batcher.ts";
 import { noop } from "./async/noop.ts";
@@ -80,7 +80,7 @@ const MESSAGES: RulesOf<MessagesOptions> = {
   waitMs: checkedLater,
   signal: CALL_RULES.signal,
 };
-const WORK: RulesOf<WorkerOptions> = {
+const WORK: RulesOf<WorkOptions> = {
   concurrency: checkedLater,
   ...MESSAGES,
   handlerTimeoutMs: checkedLater,
@@ -240,11 +240,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
   }
 
   /** `prepare` processes received messages before the handler sees them. */
-  work(
-    handler: MessageHandler,
-    given: WorkerOptions = {},
-    prepare?: PrepareMessages,
-  ): WorkerHandle {
+  work(handler: MessageHandler, given: WorkOptions = {}, prepare?: PrepareMessages): WorkerHandle {
     if (typeof handler !== "function") {
       throw invalidValue("the handler", handler, "a function, such as async (message) => { … }");
     }
@@ -264,7 +260,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
   messages(
     given: MessagesOptions = {},
     prepare?: PrepareMessages,
-  ): AsyncGenerator<ReceivedMessage, void, undefined> {
+  ): AsyncGenerator<Message, void, undefined> {
     const options = checkOptions("messages", given, MESSAGES);
     return iterateMessages(this.#depsWith(prepare), options, this.#iterations);
   }

@@ -2,7 +2,7 @@
 import { describe, expect, expectTypeOf, onTestFinished, test } from "vitest";
 import type { QueueHandle } from "./api/queue-handle-types.ts";
 import type { StandardSchema } from "./api/standard-schema.ts";
-import type { ReceivedMessage } from "./api/types.ts";
+import type { Message } from "./api/types.ts";
 import { createClient } from "./client.ts";
 import { createTestCluster } from "./testing/index.ts";
 import { InvalidDataError } from "./validation/data-schema.ts";
@@ -118,8 +118,8 @@ describe.each([false, true])(
 test("without a schema, a type argument sets the type of data", async () => {
   const client = await start();
   const orders = client.queue<Order>("orders");
-  expectTypeOf(orders.work).parameter(0).parameter(0).toEqualTypeOf<ReceivedMessage<Order>>();
-  expectTypeOf(client.queue("orders")).toEqualTypeOf<QueueHandle>();
+  expectTypeOf(orders.work).parameter(0).parameter(0).toEqualTypeOf<Message<Order>>();
+  expectTypeOf(client.queue("orders")).toExtend<QueueHandle>();
 });
 
 test("a message with the at option is delivered no earlier than that time", async () => {

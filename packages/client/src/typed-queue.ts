@@ -5,17 +5,17 @@ import type { MessageHandler, QueueHandle } from "./api/queue-handle-types.ts";
 import type {
   CallOptions,
   ExtendOptions,
+  Message,
   MessagesOptions,
   Receipt,
   ReceiptOutcome,
-  ReceivedMessage,
   ReceiveOptions,
   ReleaseOptions,
   SendBatchOptions,
   SendBatchResult,
   Sent,
   WorkerHandle,
-  WorkerOptions,
+  WorkOptions,
 } from "./api/types.ts";
 import type { DeliveredMessage } from "./consumer/delivered-message.ts";
 import { BaseQueue } from "./handles/base-queue.ts";
@@ -49,7 +49,7 @@ export class TypedQueue extends BaseQueue implements QueueHandle {
     return this.#queue.sendBatch(serialiseAll(this.name, this.#schema, messages), options);
   }
 
-  async receive(options?: ReceiveOptions): Promise<ReceivedMessage[]> {
+  async receive(options?: ReceiveOptions): Promise<Message[]> {
     return this.#validateReceived(await this.#queue.receive(options));
   }
 
@@ -69,11 +69,11 @@ export class TypedQueue extends BaseQueue implements QueueHandle {
     return this.#queue.release(receipts, options);
   }
 
-  work(handler: MessageHandler, options?: WorkerOptions): WorkerHandle {
+  work(handler: MessageHandler, options?: WorkOptions): WorkerHandle {
     return this.#queue.work(handler, options, this.#validateReceived);
   }
 
-  messages(options?: MessagesOptions): AsyncGenerator<ReceivedMessage, void, undefined> {
+  messages(options?: MessagesOptions): AsyncGenerator<Message, void, undefined> {
     return this.#queue.messages(options, this.#validateReceived);
   }
 

@@ -3,7 +3,7 @@
  * contains the message's number, so a delivery identifies its message.
  */
 import { crc32 } from "node:zlib";
-import type { ReceivedMessage } from "@kqueuey/client";
+import type { Message } from "@kqueuey/client";
 
 /** The totals of a ledger. */
 export interface Counts {
@@ -95,7 +95,7 @@ export class Ledger {
 
   deliver(
     message: number,
-    { id, fencingToken: token }: Pick<ReceivedMessage, "id" | "fencingToken">,
+    { id, fencingToken: token }: Pick<Message, "id" | "fencingToken">,
     isIntact: boolean,
   ): void {
     this.#deliveries += 1;

@@ -8,8 +8,8 @@ import { isDeepStrictEqual } from "node:util";
 import {
   type ClusterClient,
   createClient,
+  type Message,
   type QueueHandle,
-  type ReceivedMessage,
   type WorkerHandle,
 } from "@kqueuey/client";
 import hdr from "hdr-histogram-js";
@@ -228,10 +228,10 @@ export class Load {
   async #finish(
     queue: QueueHandle,
     { ledger, workload }: TrackedQueue,
-    messages: readonly ReceivedMessage[],
+    messages: readonly Message[],
   ): Promise<void> {
-    const done: ReceivedMessage[] = [];
-    const stragglers: ReceivedMessage[] = [];
+    const done: Message[] = [];
+    const stragglers: Message[] = [];
     for (const message of messages) {
       const number = numberOf(message);
       const isFirst = message.receiveCount === 1 && !ledger.wasDelivered(number);
@@ -248,7 +248,7 @@ export class Load {
     await Promise.all(stragglers.map((each) => each.release({ delayMs: STRAGGLER_DELAY_MS })));
   }
 
-  #isIntact(workload: Workload, message: ReceivedMessage): boolean {
+  #isIntact(workload: Workload, message: Message): boolean {
     const sent = contentOf(workload, numberOf(message), this.#options.bodyBytes);
     // The cluster adds attributes of its own, whose names have this prefix.
     const own = Object.entries(message.attributes).filter(([name]) => !name.startsWith("kqueuey."));

@@ -2,7 +2,7 @@
 import type {
   ClusterClient,
   JobOptions,
-  ReceivedMessage,
+  Message,
   SendBatchResult,
   WorkerHandle,
 } from "@kqueuey/client";
@@ -34,7 +34,7 @@ export interface Destination {
 /** The parts of a message that must arrive unchanged. */
 export interface Content {
   readonly body: string;
-  readonly attributes?: ReceivedMessage["attributes"];
+  readonly attributes?: Message["attributes"];
   readonly traceHeader?: string | undefined;
 }
 
@@ -127,7 +127,7 @@ export function contentOf(workload: Workload, number: number, bodyBytes: number)
 }
 
 /** Returns the number of a delivered message, or NaN if its body has none. */
-export function numberOf({ text }: Pick<ReceivedMessage, "text">): number {
+export function numberOf({ text }: Pick<Message, "text">): number {
   return Number.parseInt(text, 10);
 }
 

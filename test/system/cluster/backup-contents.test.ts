@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { type ClusterClient, createClient, type ReceivedMessage } from "@kqueuey/client";
+import { type ClusterClient, createClient, type Message } from "@kqueuey/client";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { type Cluster, createCluster } from "../harness/cluster.ts";
 import { identityFlags } from "../harness/commands.ts";
@@ -26,8 +26,8 @@ const FIFO = { deduplicationScope: "queue", contentBasedDeduplication: false } a
 
 /** The messages that were in flight when the backup was taken. */
 interface InFlight {
-  readonly order: ReceivedMessage;
-  readonly step: ReceivedMessage;
+  readonly order: Message;
+  readonly step: Message;
 }
 
 async function populate(client: ClusterClient): Promise<InFlight> {

@@ -1,7 +1,7 @@
 /** Tests a partitioned queue on a secured cluster: through a follower, with direct routing, and across a restore. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createClient, type QueueHandle, type ReceivedMessage } from "@kqueuey/client";
+import { createClient, type Message, type QueueHandle } from "@kqueuey/client";
 import { authorizationOf } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
@@ -43,8 +43,8 @@ function forwardedSends(cluster: Cluster): Promise<readonly number[]> {
   );
 }
 
-async function receiveAll(queue: QueueHandle, count: number): Promise<readonly ReceivedMessage[]> {
-  const messages: ReceivedMessage[] = [];
+async function receiveAll(queue: QueueHandle, count: number): Promise<readonly Message[]> {
+  const messages: Message[] = [];
   while (messages.length < count)
     messages.push(...(await queue.receive({ maxMessages: 100, waitMs: 1_000 })));
   return messages;

@@ -3,7 +3,7 @@
  * target queue: even jobs send a follow-up message, and odd jobs are dead-lettered.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { type ClusterClient, DeadLetter, type ReceivedMessage } from "@kqueuey/client";
+import { type ClusterClient, DeadLetter, type Message } from "@kqueuey/client";
 import { expect } from "vitest";
 import { until } from "../harness/until.ts";
 
@@ -24,8 +24,8 @@ export class JobPipeline {
   /** The message id of each confirmed job, indexed by the job's number. */
   readonly #confirmed: string[] = [];
   /** The messages that each worker has received, by message id. A redelivery adds no entry, but a duplicate does. */
-  readonly #handled = new Map<string, ReceivedMessage>();
-  readonly #arrived = new Map<string, ReceivedMessage>();
+  readonly #handled = new Map<string, Message>();
+  readonly #arrived = new Map<string, Message>();
   readonly #producing: Promise<void>;
   #sendError: unknown;
   #isStopped = false;
@@ -93,6 +93,6 @@ export class JobPipeline {
   }
 }
 
-function inJobOrder(messages: ReadonlyMap<string, ReceivedMessage>): ReceivedMessage[] {
+function inJobOrder(messages: ReadonlyMap<string, Message>): Message[] {
   return [...messages.values()].toSorted((a, b) => Number(a.text) - Number(b.text));
 }

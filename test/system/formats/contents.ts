@@ -1,6 +1,6 @@
 /** Defines the data that one version writes into a format fixture, and checks that later versions read all of it. */
 import assert from "node:assert/strict";
-import type { ClusterClient, QueueDescription, ReceivedMessage } from "@kqueuey/client";
+import type { ClusterClient, Message, QueueDescription } from "@kqueuey/client";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
 import { take } from "./features/feature.ts";
 import { checkJobs, JOBS_QUEUE } from "./job-contents.ts";
@@ -193,7 +193,7 @@ async function checkKey(client: ClusterClient, key: string): Promise<void> {
   assert.equal((await client.describeQueue("bulk")).available, 0);
 }
 
-function numberOf(message: ReceivedMessage): number {
+function numberOf(message: Message): number {
   const number = Number(message.attributes["number"]);
   assert.equal(message.text, `order ${number} ü`);
   assert.deepEqual(

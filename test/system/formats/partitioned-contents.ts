@@ -1,6 +1,6 @@
 /** Defines the partitioned queues of the fixtures from feature level 4, and checks that later versions read them. */
 import assert from "node:assert/strict";
-import type { ClusterClient, ReceivedMessage } from "@kqueuey/client";
+import type { ClusterClient, Message } from "@kqueuey/client";
 import { until } from "../harness/until.ts";
 
 /** The queues that `populatePartitions` creates. */
@@ -115,12 +115,8 @@ async function countsOf(client: ClusterClient, queue: string): Promise<number[]>
   return partitions.map(({ available }) => available);
 }
 
-async function receiveAll(
-  client: ClusterClient,
-  queue: string,
-  count: number,
-): Promise<ReceivedMessage[]> {
-  const all: ReceivedMessage[] = [];
+async function receiveAll(client: ClusterClient, queue: string, count: number): Promise<Message[]> {
+  const all: Message[] = [];
   while (all.length < count) {
     const some = await client.queue(queue).receive({ maxMessages: 100, waitMs: 20_000 });
     assert.ok(some.length > 0, `queue ${queue} delivered ${all.length} of ${count} messages`);

@@ -1,5 +1,5 @@
 /** Lets the workload of the fault-injection tests make its calls through the KQueuey client library. */
-import { type ClusterClient, createClient, type ReceivedMessage } from "@kqueuey/client";
+import { type ClusterClient, createClient, type Message } from "@kqueuey/client";
 import type { Caller, CallerOptions, Outcome, Received } from "./caller.ts";
 
 const TIMEOUT_MS = 15_000;
@@ -45,7 +45,7 @@ export class ClientCaller implements Caller {
   }
 }
 
-function receivedOf(message: ReceivedMessage): Received {
+function receivedOf(message: Message): Received {
   return {
     body: message.text,
     messageId: message.id,

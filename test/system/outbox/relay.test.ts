@@ -1,6 +1,6 @@
 /** Runs `kqueuey outbox` between a real PostgreSQL server and a real cluster, and crashes each of the three. */
 import { readFileSync } from "node:fs";
-import { createClient, type ReceivedMessage } from "@kqueuey/client";
+import { createClient, type Message } from "@kqueuey/client";
 import { Client } from "pg";
 import { afterAll, beforeEach, expect, onTestFailed, onTestFinished, test } from "vitest";
 import { run } from "../harness/commands.ts";
@@ -40,7 +40,7 @@ async function setUp() {
       // Each query starts a server process.
       intervalMsMin: 100,
     });
-  const drain = async (queue: string): Promise<ReceivedMessage[]> => {
+  const drain = async (queue: string): Promise<Message[]> => {
     const messages = await client.queue(queue).receive({ maxMessages: 1_000 });
     await Promise.all(messages.map((message) => message.ack()));
     return messages.length === 0 ? [] : [...messages, ...(await drain(queue))];
@@ -66,13 +66,13 @@ function insertNumbers(name: string, first: number, last: number): string {
 }
 
 /** Expects each number from 1 to `count` once, and in a FIFO queue in the order of its group. */
-function expectNumbers(name: string, messages: readonly ReceivedMessage[], count: number): void {
+function expectNumbers(name: string, messages: readonly Message[], count: number): void {
   const order = (a: number, b: number) => (name.endsWith(".fifo") ? (a % 5) - (b % 5) : a - b);
   const expected = Array.from({ length: count }, (_, at) => at + 1);
   expect(textsOf(messages).map(Number).sort(order), name).toEqual(expected.sort(order));
 }
 
-function textsOf(messages: readonly ReceivedMessage[]): string[] {
+function textsOf(messages: readonly Message[]): string[] {
   return messages.map(({ body }) => Buffer.from(body).toString());
 }
 

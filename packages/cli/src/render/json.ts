@@ -1,5 +1,5 @@
 /** JSON output: one document per command, or one object per line for streams. */
-import type { ReceivedMessage } from "@kqueuey/client";
+import type { Message } from "@kqueuey/client";
 import { escapeDisplayControls, type KQueueyError } from "@kqueuey/contract";
 
 /** Renders one document, indented for human readers. */
@@ -13,7 +13,7 @@ export function renderJsonLine(value: unknown): string {
 }
 
 /** Converts a received message. A UTF-8 body becomes `body`; any other body becomes `bodyBase64`. */
-export function messageToJson(message: ReceivedMessage): Record<string, unknown> {
+export function messageToJson(message: Message): Record<string, unknown> {
   const body = bodyText(message.body);
   return {
     messageId: message.id,
@@ -53,7 +53,7 @@ export function attributesToJson(
 }
 
 /** Returns the attribute types that the values do not imply, such as Number, so that resending preserves them. */
-function attributeTypesOf(message: ReceivedMessage): {
+function attributeTypesOf(message: Message): {
   readonly attributeTypes?: Record<string, string>;
 } {
   const typed: unknown = "typedAttributes" in message ? message.typedAttributes : undefined;

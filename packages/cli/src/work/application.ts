@@ -1,6 +1,6 @@
 /** The interface between `kqueuey work` and the user's application, which is a command or an HTTP server. */
 import type { IncomingHttpHeaders } from "node:http";
-import type { ReceivedMessage } from "@kqueuey/client";
+import type { Message } from "@kqueuey/client";
 import { formatDurationText } from "@kqueuey/contract";
 import type { JobOutput } from "./job-output.ts";
 
@@ -15,7 +15,7 @@ export interface Application {
   /** Resolves to the reason why the application cannot take a job now, or to undefined if it can. */
   check(): Promise<string | undefined>;
   /** Runs one job. It rejects with `Unavailable`, or with an error that has its usual meaning for a worker. */
-  run(message: ReceivedMessage, signal: AbortSignal): Promise<JobOutput | undefined>;
+  run(message: Message, signal: AbortSignal): Promise<JobOutput | undefined>;
   /** Ends the jobs that are still running, and frees all resources. */
   close(): void;
 }
@@ -30,7 +30,7 @@ export interface BatchApplication extends Omit<Application, "run"> {
 export interface Batch {
   readonly queue: string;
   /** At least one message. */
-  readonly messages: readonly ReceivedMessage[];
+  readonly messages: readonly Message[];
   /** The JSON text that describes the messages. */
   readonly body: Uint8Array;
 }

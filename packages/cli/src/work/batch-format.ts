@@ -2,7 +2,7 @@
  * The format of `--batch`: a JSON array of jobs, and an optional document that lists the outcomes of some of them.
  * A job that is not listed is acknowledged, so a list that cannot be understood fails the whole batch.
  */
-import { DeadLetter, Postpone, type ReceivedMessage } from "@kqueuey/client";
+import { DeadLetter, type Message, Postpone } from "@kqueuey/client";
 import { JOB_LIMITS } from "@kqueuey/contract";
 import { attributesToJson, bodyText } from "../render/json.ts";
 import { type BatchResponse, JobFailure, POSTPONE_MIN_MS } from "./application.ts";
@@ -26,7 +26,7 @@ const EXPECTED_FORM =
 type BatchOutcomes = ReadonlyMap<string, JobOutput | Error>;
 
 /** Returns the input of the application. */
-export function encodeBatch(messages: readonly ReceivedMessage[]): Uint8Array {
+export function encodeBatch(messages: readonly Message[]): Uint8Array {
   return Buffer.from(JSON.stringify(messages.map(jobToJson)));
 }
 
@@ -39,14 +39,14 @@ export function decodeOutcomes(response: BatchResponse, ids: ReadonlySet<string>
   }
 }
 
-function jobToJson(message: ReceivedMessage): object {
+function jobToJson(message: Message): object {
   const body = bodyText(message.body);
   return {
     messageId: message.id,
     body,
     bodyBase64: body === undefined ? Buffer.from(message.body).toString("base64") : undefined,
     attributes: attributesToJson(message.attributes),
-    attempt: message.attempt,
+    attempt: message.receiveCount,
     fencingToken: message.fencingToken,
     lastAttempt: message.isLastAttempt === true ? true : undefined,
     groupId: message.groupId,

@@ -1,5 +1,5 @@
 /** Runs each job, or each batch of jobs, as a process. All its processes are killed before a message is settled. */
-import type { ReceivedMessage } from "@kqueuey/client";
+import type { Message } from "@kqueuey/client";
 import type { Application, Batch, BatchApplication, BatchResponse } from "./application.ts";
 import { type CommandInput, type CommandOptions, CommandRunner } from "./command/command-runner.ts";
 import { jobVariables } from "./job-metadata.ts";
@@ -19,7 +19,7 @@ export class CommandApplication implements Application, BatchApplication {
     return this.#runner.check();
   }
 
-  async run(message: ReceivedMessage, signal: AbortSignal): Promise<JobOutput | undefined> {
+  async run(message: Message, signal: AbortSignal): Promise<JobOutput | undefined> {
     const job = { input: message.body, variables: jobVariables(message) };
     return parseResultFile(await this.#execute(job, signal));
   }

@@ -5,7 +5,7 @@
  * that takes the application down causes such a pause every time, so its batch would be repeated for ever. Jobs that
  * come back from an unfinished search therefore run alone.
  */
-import type { ReceivedMessage } from "@kqueuey/client";
+import type { Message } from "@kqueuey/client";
 
 /** Beyond this number, the oldest job is forgotten. Other workers may have finished it long ago. */
 const JOBS_MAX = 100_000;
@@ -16,14 +16,14 @@ export class FailedBatches {
   readonly #tokens = new Map<string, number>();
 
   /** Whether any of the messages was part of a failed batch in an earlier delivery. */
-  hasRedelivered(messages: readonly ReceivedMessage[]): boolean {
+  hasRedelivered(messages: readonly Message[]): boolean {
     return messages.some(
       ({ id, fencingToken }) => (this.#tokens.get(id) ?? fencingToken) !== fencingToken,
     );
   }
 
   /** Records a failed batch, and returns false if it is only a part of one that has already failed. */
-  add(messages: readonly ReceivedMessage[]): boolean {
+  add(messages: readonly Message[]): boolean {
     const isNew = messages.some(({ id }) => !this.#tokens.has(id));
     for (const { id, fencingToken } of messages) this.#tokens.set(id, fencingToken);
     for (const oldest of this.#tokens.keys()) {
@@ -33,7 +33,7 @@ export class FailedBatches {
     return isNew;
   }
 
-  delete(messages: readonly ReceivedMessage[]): void {
+  delete(messages: readonly Message[]): void {
     for (const { id } of messages) this.#tokens.delete(id);
   }
 }

@@ -1,6 +1,6 @@
 /** Runs each job or batch as an HTTP request, and converts the response to its outcome. */
 import { unescape as percentDecode } from "node:querystring";
-import { DeadLetter, Postpone, type ReceivedMessage } from "@kqueuey/client";
+import { DeadLetter, type Message, Postpone } from "@kqueuey/client";
 import { JOB_LIMITS } from "@kqueuey/contract";
 import { bodyText } from "../render/json.ts";
 import {
@@ -69,7 +69,7 @@ export class HttpApplication implements Application, BatchApplication {
     return problem;
   }
 
-  async run(message: ReceivedMessage, signal: AbortSignal): Promise<JobOutput | undefined> {
+  async run(message: Message, signal: AbortSignal): Promise<JobOutput | undefined> {
     const { body } = message;
     const headers = [...this.#headers, "Content-Length", `${body.length}`];
     if (!this.#hasContentType) headers.push("Content-Type", contentTypeOf(body));

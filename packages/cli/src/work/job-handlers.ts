@@ -2,9 +2,9 @@
 import {
   type BatchContext,
   type ClusterClient,
+  type Message,
   type MessageContext,
   Postpone,
-  type ReceivedMessage,
 } from "@kqueuey/client";
 import { errorMessage } from "@kqueuey/contract";
 import {
@@ -49,11 +49,7 @@ export class JobHandlers {
   }
 
   /** Runs one job, and resolves to its result. */
-  async runJob(
-    application: Application,
-    message: ReceivedMessage,
-    job: MessageContext,
-  ): Promise<unknown> {
+  async runJob(application: Application, message: Message, job: MessageContext): Promise<unknown> {
     try {
       const output = await application.run(message, job.signal);
       this.#deps.monitor.recordJobRan();
@@ -67,7 +63,7 @@ export class JobHandlers {
   /** Runs one batch in KQueuey's own format. */
   runBatch(
     application: BatchApplication,
-    messages: readonly ReceivedMessage[],
+    messages: readonly Message[],
     batch: BatchContext,
   ): Promise<void> {
     return this.superviseBatch(messages, batch, async () => {
@@ -84,7 +80,7 @@ export class JobHandlers {
 
   /** Calls `run`, which passes a batch to the application in any format, and handles a failure of the whole batch. */
   async superviseBatch(
-    messages: readonly ReceivedMessage[],
+    messages: readonly Message[],
     batch: BatchContext,
     run: () => Promise<void>,
   ): Promise<void> {
@@ -129,7 +125,7 @@ export class JobHandlers {
   }
 
   /** An invalid follow-up message fails only its own job. */
-  #completeInBatch(message: ReceivedMessage, batch: BatchContext, output: JobOutput): void {
+  #completeInBatch(message: Message, batch: BatchContext, output: JobOutput): void {
     try {
       this.#applyOutput(message, batch.job(message), output);
       batch.setResult(message, output.result);
@@ -138,7 +134,7 @@ export class JobHandlers {
     }
   }
 
-  #applyOutput(message: ReceivedMessage, job: MessageContext, output: JobOutput): void {
+  #applyOutput(message: Message, job: MessageContext, output: JobOutput): void {
     const { client, log, nowMs } = this.#deps;
     if (output.warning !== undefined && nowMs() - this.#warnedMs >= WARNING_INTERVAL_MS) {
       this.#warnedMs = nowMs();
@@ -156,7 +152,7 @@ export function describeError(error: unknown): string {
 /** A follow-up message continues the job's trace, unless it has its own or has no room for more attributes. */
 function addFollowUps(
   client: ClusterClient,
-  parent: ReceivedMessage,
+  parent: Message,
   job: MessageContext,
   { followUps }: JobOutput,
 ): void {

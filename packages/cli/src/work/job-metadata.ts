@@ -2,7 +2,7 @@
  * Passes a job's metadata to the application, as environment variables or as HTTP headers. Senders choose groups and
  * attributes, so their text appears only in values, is encoded where necessary, and is limited in size.
  */
-import type { ReceivedMessage } from "@kqueuey/client";
+import type { Message } from "@kqueuey/client";
 import { attributesToJson } from "../render/json.ts";
 
 /** Linux refuses to start a process that has a variable of more than 128 KiB. */
@@ -20,13 +20,13 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 interface Field {
   readonly header: string;
   readonly variable: string;
-  read(message: ReceivedMessage): string | number | true | undefined;
+  read(message: Message): string | number | true | undefined;
 }
 
 const FIELDS: readonly Field[] = [
   field("Queue", (message) => message.queue),
   field("Message-Id", (message) => message.id),
-  field("Attempt", (message) => message.attempt),
+  field("Attempt", (message) => message.receiveCount),
   field("Fencing-Token", (message) => message.fencingToken),
   field("Last-Attempt", (message) => (message.isLastAttempt === true ? true : undefined)),
   field("Group", (message) => message.groupId),
@@ -56,7 +56,7 @@ export function inheritedEnvironment(env: Environment, secret: string | undefine
 }
 
 /** Returns the environment variables that describe a job. */
-export function jobVariables(message: ReceivedMessage): Environment {
+export function jobVariables(message: Message): Environment {
   const { json, omitted } = encodeAttributes(message, VARIABLE_ATTRIBUTES_BYTES_MAX);
   return Object.fromEntries([
     ...FIELDS.map(({ variable, read }) => [
@@ -70,7 +70,7 @@ export function jobVariables(message: ReceivedMessage): Environment {
 }
 
 /** Appends the headers that describe a job to a list of alternating names and values. */
-export function appendJobHeaders(headers: string[], message: ReceivedMessage): void {
+export function appendJobHeaders(headers: string[], message: Message): void {
   for (const { header, read } of FIELDS) {
     const value = read(message);
     if (value !== undefined) headers.push(header, percentEncode(`${value}`));
@@ -82,7 +82,7 @@ export function appendJobHeaders(headers: string[], message: ReceivedMessage): v
 }
 
 /** Returns the message's W3C trace context as names and values, or nothing if it is malformed. */
-export function traceContext({ attributes }: ReceivedMessage): [name: string, value: string][] {
+export function traceContext({ attributes }: Message): [name: string, value: string][] {
   const { traceparent, tracestate } = attributes;
   if (typeof traceparent !== "string" || !TRACEPARENT.test(traceparent)) return [];
   const pairs: [string, string][] = [["traceparent", traceparent]];
@@ -102,7 +102,7 @@ function limited(text: string | undefined, bytesMax: number): string | undefined
 
 /** Encodes the attributes as a JSON object in printable ASCII, without the largest ones if it would be too long. */
 function encodeAttributes(
-  { attributes }: ReceivedMessage,
+  { attributes }: Message,
   bytesMax: number,
 ): { readonly json?: string; readonly omitted: number } {
   if (Object.keys(attributes).length === 0) return { omitted: 0 };

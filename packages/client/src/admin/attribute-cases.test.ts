@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { Client } from "../api/client-types.ts";
+import type { Client } from "../api/deprecated-types.ts";
 import { startTestCluster } from "../testing/index.ts";
 
 const FILE = fileURLToPath(new URL("../../testdata/attributes/client.txt", import.meta.url));

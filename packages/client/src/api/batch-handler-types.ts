@@ -1,7 +1,7 @@
 /** Public types for handlers that process several messages in one call. */
 
 import type { MessageContext } from "./queue-handle-types.ts";
-import type { ReceivedMessage } from "./types.ts";
+import type { Message } from "./types.ts";
 
 /**
  * Processes one or more messages. If the handler returns, the worker acknowledges all messages except those that were
@@ -12,7 +12,7 @@ import type { ReceivedMessage } from "./types.ts";
  * applies to all messages of the call.
  */
 export type BatchHandler<Data = unknown, Result = unknown> = (
-  messages: ReceivedMessage<Data>[],
+  messages: Message<Data>[],
   batch: BatchContext<Result>,
 ) => unknown;
 
@@ -28,16 +28,16 @@ export interface BatchContext<Result = unknown> {
    * {@link RetryLater} or a {@link Postpone}. The later messages of its FIFO group return to the queue without using an
    * attempt, so the handler should skip them.
    */
-  readonly fail: (message: ReceivedMessage, error: unknown) => void;
+  readonly fail: (message: Message, error: unknown) => void;
   /**
    * Repeats a message in a call of its own without using an attempt, and then the later messages of its FIFO group. If
    * the message is already alone, it fails with `error`.
    */
-  readonly retryAlone: (message: ReceivedMessage, error: unknown) => void;
+  readonly retryAlone: (message: Message, error: unknown) => void;
   /** Sets the result of a message, which is stored if the message was sent with `keepResultMs`. */
-  readonly setResult: (message: ReceivedMessage, result: Result) => void;
+  readonly setResult: (message: Message, result: Result) => void;
   /** Returns the context for the follow-up messages and the progress of one message. */
-  readonly job: (message: ReceivedMessage) => MessageContext;
+  readonly job: (message: Message) => MessageContext;
 }
 
 /** Options of {@link batchHandler}. */

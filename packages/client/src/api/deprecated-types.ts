@@ -3,7 +3,7 @@
  *
  * The interfaces are frozen: they list their members by name, so a member that a recommended type gains does not become
  * required in a double. Never add to these lists. Each recommended type must stay assignable to the one that it
- * replaces, and each deprecated handler or options type to its replacement.
+ * replaces, and each deprecated handler type to its replacement.
  */
 import type { ClusterAdmin } from "./admin-types.ts";
 import type { QueueAttributeChanges } from "./attribute-types.ts";
@@ -21,14 +21,37 @@ import type { CreateQueueOptions, EnsuredQueue, EnsureQueueOptions } from "./que
 import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
 import type { InProcessCluster } from "./test-cluster-types.ts";
 import type { TopicHandle } from "./topic-types.ts";
-import type {
-  MessagesOptions,
-  ReceivedMessage,
-  ReceiveOptions,
-  WorkerHandle,
-  WorkerOptions,
-} from "./types.ts";
+import type { Message, WorkerHandle, WorkOptions } from "./types.ts";
 import type { Uninferred } from "./uninferred.ts";
+
+/**
+ * A {@link ClusterClient}, which is the name to use in annotations. In this intersection, a call takes the first
+ * signature of a method, which has the recommended types. `ReturnType` and mocking libraries take the last one, which
+ * has the frozen types, so a spy on a real client still accepts an existing test double.
+ * @hidden
+ */
+export type InferredClient = InferredQueues & ClusterClient & Required<JobClient>;
+
+interface InferredQueues {
+  /** Returns a {@link QueueHandle} that validates data with a Standard Schema. See {@link ClusterClient.queue}. */
+  queue<S extends StandardSchema, Result = unknown>(
+    name: string,
+    options: { readonly schema: S },
+  ): InferredQueue<InputOf<S>, OutputOf<S>, never, Result>;
+  /** Returns a {@link QueueHandle} without checking that the queue exists. See {@link ClusterClient.queue}. */
+  queue<Data = unknown, Result = unknown>(
+    name: string,
+  ): InferredQueue<Data, Data, RawMessage<Data>, Result>;
+}
+
+/** A {@link QueueHandle}, with the frozen signatures last as in `InferredClient`. @hidden */
+export type InferredQueue<Data, Received, Raw, Result> = QueueHandle<Data, Received, Raw, Result> &
+  JobQueue<Data, Received, Raw, Result>;
+
+/** An {@link InProcessCluster}, with the frozen signatures last as in `InferredClient`. @hidden */
+export type InferredCluster = Pick<LocalCluster<InferredClient>, "client"> &
+  InProcessCluster &
+  LocalCluster<Required<JobClient>>;
 
 /** @deprecated Use {@link ClusterClient}. @hidden */
 export interface JobClient
@@ -128,6 +151,8 @@ export interface JobQueue<Data = unknown, Received = Data, Raw = RawMessage<Data
     | "name"
     | "send"
     | "sendBatch"
+    | "receive"
+    | "messages"
     | "tombstone"
     | "extend"
     | "release"
@@ -145,9 +170,7 @@ export interface JobQueue<Data = unknown, Received = Data, Raw = RawMessage<Data
     | "resumeSchedule"
     | "runSchedule"
   > {
-  receive(options?: ReceiveOptions): Promise<Message<Received>[]>;
   work(handler: JobHandler<Received, Result>, options?: WorkOptions): Worker;
-  messages(options?: MessagesOptions): AsyncGenerator<Message<Received>, void, undefined>;
 }
 
 /** @deprecated Use {@link QueueHandle}. @hidden */
@@ -166,47 +189,11 @@ export interface Topic<Data = unknown, Raw = RawMessage<Data>>
     "name" | "publish" | "publishBatch" | "subscribe" | "unsubscribe" | "discardBacklog"
   > {}
 
-/** @deprecated Use {@link ReceivedMessage}. @hidden */
-export interface Message<Data = unknown>
-  extends Pick<
-    ReceivedMessage<Data>,
-    | "id"
-    | "queue"
-    | "body"
-    | "text"
-    | "data"
-    | "json"
-    | "attributes"
-    | "traceHeader"
-    | "sender"
-    | "sentAtMs"
-    | "firstReceivedAtMs"
-    | "receiveCount"
-    | "isLastAttempt"
-    | "lastError"
-    | "fencingToken"
-    | "deadLetterSource"
-    | "groupId"
-    | "sequenceNumber"
-    | "deduplicationId"
-    | "receiptHandle"
-    | "remainingMs"
-    | "ack"
-    | "extend"
-    | "release"
-  > {}
-
 /** @deprecated Use {@link WorkerHandle}. @hidden */
 export interface Worker
   extends AsyncDisposable,
     Pick<WorkerHandle, "stop" | "finished" | "stats">,
     Partial<Pick<WorkerHandle, "pause" | "resume">> {}
-
-/** @deprecated Use {@link WorkerOptions}. @hidden */
-export interface WorkOptions extends Omit<WorkerOptions, "retryDelayMs" | "onError"> {
-  readonly retryDelayMs?: (message: Message, error: unknown) => number;
-  readonly onError?: (error: unknown, message: Message | undefined) => void;
-}
 
 /** @deprecated Use `MessageHandler`. @hidden */
 export type JobHandler<Data = unknown, Result = unknown> = (

@@ -19,17 +19,17 @@ import type {
 import type { Publishable, TopicHandle } from "./topic-types.ts";
 import type {
   ExtendOptions,
+  Message,
   MessagesOptions,
   Receipt,
   ReceiptOutcome,
-  ReceivedMessage,
   ReceiveOptions,
   ReleaseOptions,
   SendBatchOptions,
   SendBatchResult,
   Sent,
   WorkerHandle,
-  WorkerOptions,
+  WorkOptions,
 } from "./types.ts";
 import type { Uninferred } from "./uninferred.ts";
 
@@ -67,7 +67,7 @@ export interface QueueHandle<
     options?: SendBatchOptions,
   ): Promise<SendBatchResult>;
   /** Receives and leases up to `maxMessages` messages. Resolves to an empty array if none is available. */
-  receive(options?: ReceiveOptions): Promise<ReceivedMessage<Received>[]>;
+  receive(options?: ReceiveOptions): Promise<Message<Received>[]>;
   /** Acknowledges (deletes) received messages. Resolves to one outcome per receipt, in the same order. */
   tombstone(receipts: readonly Receipt[], options?: CallOptions): Promise<ReceiptOutcome[]>;
   /** Sets the leases to expire `visibilityTimeoutMs` from now. Resolves to one outcome per receipt. */
@@ -82,12 +82,12 @@ export interface QueueHandle<
    */
   release(receipts: readonly Receipt[], options?: ReleaseOptions): Promise<ReceiptOutcome[]>;
   /** Starts a worker that calls `handler` for each message. */
-  work(handler: MessageHandler<Received, Result>, options?: WorkerOptions): WorkerHandle;
+  work(handler: MessageHandler<Received, Result>, options?: WorkOptions): WorkerHandle;
   /**
    * Iterates over messages as they arrive. The lease of the current message is renewed until the loop requests the next
    * one, and the loop must acknowledge messages itself. Leaving the loop releases prefetched messages.
    */
-  messages(options?: MessagesOptions): AsyncGenerator<ReceivedMessage<Received>, void, undefined>;
+  messages(options?: MessagesOptions): AsyncGenerator<Message<Received>, void, undefined>;
   /** Removes a waiting message or a dead letter. It interrupts a handler only with the option `running`. */
   cancel(target: MessageTarget | KeyTarget, options?: CancelOptions): Promise<CancelOutcome>;
   /** Changes when a waiting message becomes available. Its retention period restarts at the new time. */
@@ -243,6 +243,8 @@ export interface Completion {
 
 /** The second argument of a {@link MessageHandler}. */
 export interface MessageContext {
+  /** The number of this attempt, from 1. A postponed delivery does not count, and a redrive starts again at 1. */
+  readonly attempt: number;
   /**
    * Aborted when the handler should stop, because the message may soon be delivered to another worker. The abort reason
    * is a `KQueueyError`. The signal is aborted:
@@ -278,7 +280,7 @@ export interface MessageContext {
  * if the message was sent with `keepResultMs`. See {@link Completion.result}.
  */
 export type MessageHandler<Data = unknown, Result = unknown> = (
-  message: ReceivedMessage<Data>,
+  message: Message<Data>,
   context: MessageContext,
 ) => HandlerResult<Result>;
 

@@ -1,5 +1,5 @@
 /** Compile-time tests that the recommended types are complete, and work together with the deprecated ones. */
-import { expectTypeOf, test } from "vitest";
+import { expectTypeOf, test, vi } from "vitest";
 import type * as Api from "../index.ts";
 import { createAdminClient, createClient } from "../index.ts";
 import { type InProcessCluster, type LocalCluster, startTestCluster } from "../testing/index.ts";
@@ -22,7 +22,7 @@ test("no recommended type has an optional method", () => {
     | Api.QueueHandle
     | Api.TopicHandle
     | Api.WorkerHandle
-    | Api.ReceivedMessage
+    | Api.Message
     | Api.MessageContext
     | Api.BatchContext
     | Api.BackupStream
@@ -36,20 +36,19 @@ test("a program without annotations gets the recommended types", () => {
   expectTypeOf(() => createClient({ endpoints })).returns.toExtend<Api.ClusterClient>();
   expectTypeOf(() => createAdminClient({ endpoints })).returns.toExtend<Api.ClusterAdmin>();
   expectTypeOf(() => startTestCluster()).returns.resolves.toExtend<InProcessCluster>();
-  const work = (client: Api.ClusterClient) =>
-    client
+  const work = () =>
+    createClient({ endpoints })
       .queue("q")
-      .work(({ attempt }) => attempt + 1, { retryDelayMs: ({ attempt }) => attempt });
+      .work((_, { attempt }) => attempt + 1);
   expectTypeOf(work).returns.toExtend<Api.WorkerHandle>();
 });
 
-test("real objects fit the deprecated types, and deprecated handlers and options fit real queues", () => {
+test("real objects fit the deprecated types, and deprecated handlers fit real queues", () => {
   expectTypeOf<Api.ClusterClient>().toExtend<Required<Api.JobClient> & Api.KQueueyClient>();
   expectTypeOf<Api.ClusterAdmin>().toExtend<Required<Api.AdminClient>>();
   expectTypeOf<InProcessCluster>().toExtend<LocalCluster<Required<Api.JobClient>>>();
   expectTypeOf<Api.JobHandler<string, number>>().toExtend<Api.MessageHandler<string, number>>();
   expectTypeOf<Api.Handler<string>>().toExtend<Api.MessageHandler<string>>();
-  expectTypeOf<Api.WorkOptions>().toExtend<Api.WorkerOptions>();
 });
 
 test("a double that is typed with ReturnType needs only the frozen members", () => {
@@ -79,6 +78,34 @@ test("a follow-up message must have the data type of its target, whether the tar
     old.send(to.queue, message);
     old.send(to.topic, message);
     expectTypeOf<{ data: string }>().not.toExtend<Parameters<typeof send<number>>[1]>();
+  };
+  expectTypeOf(use).toBeFunction();
+});
+
+test("spies on real objects accept doubles of the deprecated types", () => {
+  interface Doubles {
+    readonly client: Required<Api.JobClient>;
+    readonly queue: Api.JobQueue;
+    readonly topic: Api.Topic;
+    readonly worker: Api.Worker;
+    readonly message: Omit<Api.Message, "attempt">;
+    readonly context: Api.JobContext;
+  }
+  const use = async (doubles: Doubles) => {
+    const kq = await startTestCluster();
+    const client = createClient(kq);
+    const queue = kq.client().queue("q");
+    vi.spyOn(kq, "client").mockReturnValue(doubles.client);
+    vi.spyOn(client, "queue").mockReturnValue(doubles.queue);
+    vi.spyOn(client, "topic").mockReturnValue(doubles.topic);
+    vi.spyOn(client, "createQueue").mockImplementation(doubles.client.createQueue);
+    vi.spyOn(queue, "receive").mockResolvedValue([doubles.message]);
+    vi.spyOn(queue, "work").mockImplementation((handler) => {
+      void handler(doubles.message, doubles.context);
+      return doubles.worker;
+    });
+    expectTypeOf<Api.ClusterClient>().toExtend<typeof client>();
+    expectTypeOf<InProcessCluster>().toExtend<typeof kq>();
   };
   expectTypeOf(use).toBeFunction();
 });

@@ -94,10 +94,10 @@ export interface ReceiveOptions extends CallOptions {
 }
 
 /**
- * A received message. It is hidden from other consumers until its lease expires. Call {@link ReceivedMessage.ack} when
+ * A received message. It is hidden from other consumers until its lease expires. Call {@link Message.ack} when
  * it has been processed, or it is redelivered.
  */
-export interface ReceivedMessage<Data = unknown> {
+export interface Message<Data = unknown> {
   /** The message id, a UUID. It is the same in every delivery of the message. */
   readonly id: string;
   /** The name of the queue that the message was received from. */
@@ -126,8 +126,8 @@ export interface ReceivedMessage<Data = unknown> {
   readonly sentAtMs: number;
   /** When the message was first received, as a Unix timestamp in milliseconds. */
   readonly firstReceivedAtMs: number;
-  /** The number of this attempt, from 1. A postponed delivery does not count, and a redrive starts again at 1. */
-  readonly attempt: number;
+  /** The same number as {@link MessageContext.attempt}. Only a test double may lack it. */
+  readonly attempt?: number;
   /** @deprecated Use `attempt`. @hidden */
   readonly receiveCount: number;
   /** Whether the queue's attempts are used up if this one fails. Older servers do not report it. */
@@ -169,7 +169,7 @@ export interface ReceivedMessage<Data = unknown> {
   release(options?: ReleaseOptions): Promise<boolean>;
 }
 
-/** Options of {@link ReceivedMessage.release} and {@link QueueHandle.release}. */
+/** Options of {@link Message.release} and {@link QueueHandle.release}. */
 export interface ReleaseOptions extends CallOptions {
   /** The delay before the redelivery, up to 2,592,000,000 ms (30 days). */
   readonly delayMs?: number;
@@ -186,7 +186,7 @@ export interface ReleaseOptions extends CallOptions {
   readonly error?: string | undefined;
 }
 
-/** Options of {@link ReceivedMessage.extend} and {@link QueueHandle.extend}. */
+/** Options of {@link Message.extend} and {@link QueueHandle.extend}. */
 export interface ExtendOptions extends CallOptions {
   /** The progress to show in the message's result, in up to 256 bytes. */
   readonly progress?: string | undefined;
@@ -208,7 +208,7 @@ export type ReceiptOutcome =
 export type Receipt = string | { readonly receiptHandle: string };
 
 /** Options of {@link QueueHandle.work}. */
-export interface WorkerOptions {
+export interface WorkOptions {
   /** The maximum number of handlers that run at once, from 1 to 10,000. Default: 10. */
   readonly concurrency?: number;
   /**
@@ -246,7 +246,7 @@ export interface WorkerOptions {
    * Returns the retry delay in milliseconds for a failed message. A delay above 30 days is shortened to that limit
    * and reported to `onError`. Use either this option or `retry`.
    */
-  readonly retryDelayMs?: (message: ReceivedMessage, error: unknown) => number;
+  readonly retryDelayMs?: (message: Message, error: unknown) => number;
   /**
    * What happens to a message whose body is not JSON or does not match the queue's schema.
    *
@@ -268,7 +268,7 @@ export interface WorkerOptions {
    * aborted because the worker stops, even if the handler rethrows the abort reason of the `signal` option. By default
    * errors are emitted as process warnings, and so is an exception or rejection of this callback.
    */
-  readonly onError?: (error: unknown, message: ReceivedMessage | undefined) => void;
+  readonly onError?: (error: unknown, message: Message | undefined) => void;
   /** Aborting the signal stops the worker, like {@link WorkerHandle.stop}. */
   readonly signal?: AbortSignal | undefined;
   /**

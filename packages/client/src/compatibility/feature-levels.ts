@@ -21,7 +21,7 @@ const FIRST_LEVELS = {
   progress: 5,
   /** A worker reports the postponement, and retries the message as after a failure. */
   postpone: 6,
-  /** `ReceivedMessage.isLastAttempt` is undefined. */
+  /** `Message.isLastAttempt` is undefined. */
   lastAttempt: 6,
   /** A worker does not check for cancellations, and a request to cancel a running job is rejected. */
   cancelRunning: 6,

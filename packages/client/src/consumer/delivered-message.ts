@@ -6,8 +6,8 @@ import type { Timers } from "../api/transport.ts";
 import type {
   CallOptions,
   ExtendOptions,
+  Message,
   ReceiptOutcome,
-  ReceivedMessage,
   ReleaseOptions,
 } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
@@ -45,9 +45,9 @@ export interface DeliveryContext {
 }
 
 /**
- * The implementation of `ReceivedMessage`. Members outside that interface are internal to workers and lease tracking.
+ * The implementation of `Message`. Members outside that interface are internal to workers and lease tracking.
  */
-export class DeliveredMessage implements ReceivedMessage, Leased {
+export class DeliveredMessage implements Message, Leased {
   readonly #hot: HotReceivedMessage;
   readonly #context: DeliveryContext;
   /** The copy of the body that a handler was given. */
@@ -90,7 +90,7 @@ export class DeliveredMessage implements ReceivedMessage, Leased {
   }
 
   /** Returns the fields that loggers and `JSON.stringify` show. */
-  toJSON(): Pick<ReceivedMessage, "id" | "queue" | "text" | "attributes" | "receiveCount"> {
+  toJSON(): Pick<Message, "id" | "queue" | "text" | "attributes" | "receiveCount"> {
     const { id, queue, text, attributes, receiveCount } = this;
     return { id, queue, text, attributes, receiveCount };
   }

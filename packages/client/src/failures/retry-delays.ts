@@ -1,6 +1,6 @@
 /** Computes the exponential backoff before a failed message is redelivered. */
 import { isRecord, JOB_LIMITS, KQueueyError, retryWithDefaults } from "@kqueuey/contract";
-import type { ReceivedMessage, RetryDelays, WorkerOptions } from "../api/types.ts";
+import type { Message, RetryDelays, WorkOptions } from "../api/types.ts";
 import { checkedLater, checkRange, invalidValue, type RulesOf } from "../validation/arguments.ts";
 import { warnUnknownOptions } from "../validation/unknown-options.ts";
 
@@ -15,9 +15,9 @@ const EXPONENT_MAX = 100;
  * Returns the delay function that the options describe. `random` returns numbers in [0, 1). Throws INVALID_ARGUMENT.
  */
 export function retryDelaysOf(
-  { retry, retryDelayMs }: Pick<WorkerOptions, "retry" | "retryDelayMs">,
+  { retry, retryDelayMs }: Pick<WorkOptions, "retry" | "retryDelayMs">,
   random: () => number,
-): (message: ReceivedMessage, error: unknown) => number {
+): (message: Message, error: unknown) => number {
   if (retryDelayMs !== undefined) {
     if (retry === undefined) return retryDelayMs;
     throw new KQueueyError(
@@ -50,7 +50,7 @@ const ALIASES = {
 function exponentialBackoff(
   retry: RetryDelays,
   random: () => number,
-): (message: ReceivedMessage) => number {
+): (message: Message) => number {
   warnUnknownOptions("retry", retry, RETRY);
   const { max: delayMax } = JOB_LIMITS.retryDelayMs;
   const initialMs = readField(retry, "initialMs", 0, delayMax) ?? FIRST_MS;
@@ -90,6 +90,6 @@ function readField(
 }
 
 /** Returns the default retry delay for a message. */
-export function defaultRetryDelay({ receiveCount }: Pick<ReceivedMessage, "receiveCount">): number {
+export function defaultRetryDelay({ receiveCount }: Pick<Message, "receiveCount">): number {
   return Math.min(LONGEST_MS, FIRST_MS * FACTOR ** Math.min(receiveCount - 1, EXPONENT_MAX));
 }

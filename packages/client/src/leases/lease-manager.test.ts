@@ -1,7 +1,7 @@
 /** Tests lease renewal when handlers change their own leases or the queue's visibility timeout is very short. */
 import { expect, test } from "vitest";
 import type { QueueHandle } from "../api/queue-handle-types.ts";
-import type { ReceivedMessage } from "../api/types.ts";
+import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { LeaseBatch, type Leased } from "../consumer/lease-batch.ts";
@@ -19,7 +19,7 @@ test.each([{ others: [] }, { others: ["renewed"] }])(
     const jobs = client.queue("jobs");
     const texts = ["extended", ...others];
     await jobs.sendBatch(texts);
-    const messages: ReceivedMessage[] = [];
+    const messages: Message[] = [];
     const finish: (() => void)[] = [];
     const errors: unknown[] = [];
     const worker = jobs.work(
@@ -77,7 +77,7 @@ test("shortening a batch never lengthens a lease that expires sooner", () => {
   expect(batch).toMatchObject({ untilMs: 32_000, renewAtMs: 30_000 });
 });
 
-test.each<[string, (message: ReceivedMessage, queue: QueueHandle) => Promise<unknown>]>([
+test.each<[string, (message: Message, queue: QueueHandle) => Promise<unknown>]>([
   ["message.extend", (message) => message.extend(2_000)],
   ["queue.extend", (message, queue) => queue.extend([message], 2_000)],
 ])("a handler that shortens its lease with %s keeps its message", async (_, shorten) => {
@@ -113,7 +113,7 @@ test.each(["work", "messages"] as const)(
     const jobs = client.queue("jobs");
     await jobs.send("x");
     const counts: number[] = [];
-    const handle = async (message: ReceivedMessage): Promise<void> => {
+    const handle = async (message: Message): Promise<void> => {
       counts.push(message.receiveCount);
       await new Promise<void>((resolve) => void transport.timers.schedule(5_000, resolve));
       await message.ack();

@@ -1,7 +1,7 @@
 /** Tests that long polls take turns when a client has more of them than it may run concurrently. */
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import type { JobQueue } from "../api/queue-handle-types.ts";
+import type { JobQueue } from "../api/deprecated-types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";
 

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { isRecord, KQueueyError } from "@kqueuey/contract";
 import { declareFile, MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
 import type { ClientOptions, ClusterClient } from "../api/client-types.ts";
-import type { LocalCluster } from "../api/deprecated-types.ts";
+import type { InferredCluster, LocalCluster } from "../api/deprecated-types.ts";
 import type { Duration, InProcessCluster, SqsClientConfig } from "../api/test-cluster-types.ts";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { createClient } from "../client.ts";
@@ -56,7 +56,7 @@ export interface TestFaults {
 }
 
 /**
- * Starts a cluster in this process. It runs the code of a production node with an in-memory network and disks and a
+ * Starts an {@link InProcessCluster}. It runs the code of a production node with an in-memory network and disks and a
  * virtual clock, and has a leader when the promise resolves.
  *
  * ```ts
@@ -74,7 +74,7 @@ export interface TestFaults {
  * await kq.stop();
  * ```
  */
-export function startTestCluster(options?: StartTestClusterOptions): Promise<InProcessCluster>;
+export function startTestCluster(options?: StartTestClusterOptions): Promise<InferredCluster>;
 /**
  * `ReturnType` and mocking libraries use this last overload, so existing test doubles need no further members.
  * @hidden

@@ -8,7 +8,7 @@ import { isRecord, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { NewMessage } from "../api/new-message.ts";
 import type { MessageContext } from "../api/queue-handle-types.ts";
 import type { OpenTelemetry, TelemetrySpan } from "../api/telemetry-types.ts";
-import type { ReceivedMessage, SendBatchResult, Sent } from "../api/types.ts";
+import type { Message, SendBatchResult, Sent } from "../api/types.ts";
 import { isAbort } from "../async/is-abort.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import { failureText } from "../failures/failure-text.ts";
@@ -87,11 +87,8 @@ export class Tracing {
 
   /** Wraps a handler in a span that continues the sender's trace. */
   handler<Context extends MessageContext>(
-    handler: (message: ReceivedMessage, context: Context) => unknown,
-  ): (
-    message: ReceivedMessage,
-    context: Context & { span: HandlerSpan | undefined },
-  ) => Promise<unknown> {
+    handler: (message: Message, context: Context) => unknown,
+  ): (message: Message, context: Context & { span: HandlerSpan | undefined }) => Promise<unknown> {
     const { propagation, trace, ROOT_CONTEXT, SpanKind } = this.#api;
     return (message, running) => {
       const { queue, id, receiveCount } = message;
@@ -112,7 +109,7 @@ export class Tracing {
   /** Traces one call of a batch handler. A span has only one parent, so it starts a trace with links to the senders. */
   batch(
     queue: string,
-    messages: readonly ReceivedMessage[],
+    messages: readonly Message[],
     running: TracedCall,
     call: () => unknown,
   ): Promise<unknown> {

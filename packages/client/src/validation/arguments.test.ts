@@ -5,14 +5,14 @@ import { beforeAll, describe, expect, test, vi } from "vitest";
 import { js } from "../../test/untyped.ts";
 import type { ClusterClient } from "../api/client-types.ts";
 import type { QueueHandle } from "../api/queue-handle-types.ts";
-import type { ReceivedMessage } from "../api/types.ts";
+import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";
 
 let client: ClusterClient;
 let queue: QueueHandle;
 let fifo: QueueHandle;
-let message: ReceivedMessage;
+let message: Message;
 
 beforeAll(async () => {
   const { endpoints, transport } = createTestCluster();

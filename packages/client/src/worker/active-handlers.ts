@@ -40,6 +40,16 @@ export class ActiveHandler implements MessageContext {
     this.#outputs = outputs;
   }
 
+  get attempt(): number {
+    return this.message.receiveCount;
+  }
+
+  /** Programs from before this property existed assign their own `attempt`. */
+  set attempt(value: number) {
+    const own = { value, writable: true, enumerable: true, configurable: true };
+    Object.defineProperty(this, "attempt", own);
+  }
+
   /** This and `progress` are getters, so that they can be destructured and cost nothing until they are used. */
   get send(): MessageContext["send"] {
     return (queue, message) => this.#outputs.send(this, queue, message);

@@ -13,7 +13,7 @@ import {
 import { expect, test } from "vitest";
 import type { StandardSchema } from "../api/standard-schema.ts";
 import type { Transport } from "../api/transport.ts";
-import type { WorkerOptions } from "../api/types.ts";
+import type { WorkOptions } from "../api/types.ts";
 import { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { createClient, DeadLetter } from "../index.ts";
 import { startTestCluster } from "../testing/index.ts";
@@ -204,7 +204,7 @@ test("invalid data is dead-lettered at once with invalidData dead-letter, and re
   const errors: string[] = [];
   const ids: number[] = [];
   const onError = (error: unknown): void => void errors.push(String(error));
-  const work = (options: WorkerOptions) =>
+  const work = (options: WorkOptions) =>
     client.queue("jobs", { schema: ORDER }).work((message) => void ids.push(message.data.id), {
       onError,
       ...options,

@@ -12,7 +12,7 @@ import type { DeadLetterPolicy } from "../api/attribute-types.ts";
 import type { AttributeValue, NewMessage } from "../api/new-message.ts";
 import type { QueueDescription } from "../api/queue-types.ts";
 import type { Timers } from "../api/transport.ts";
-import type { WorkerOptions } from "../api/types.ts";
+import type { WorkOptions } from "../api/types.ts";
 import { offers } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { truncateFailure } from "../failures/failure-text.ts";
@@ -141,7 +141,7 @@ export class DeadLetters {
 export function deadLetterReason(
   { dataError }: DeliveredMessage,
   error: unknown,
-  invalidData: WorkerOptions["invalidData"],
+  invalidData: WorkOptions["invalidData"],
 ): string | undefined {
   if (invalidData === "dead-letter" && error === dataError) return dataError?.message;
   try {

@@ -3,12 +3,12 @@
 import { expect, test } from "vitest";
 import { startJobCluster } from "../../test/job-cluster.ts";
 import { sleep } from "../../test/queue-kinds.ts";
-import { RetryLater, type WorkerOptions } from "../index.ts";
+import { RetryLater, type WorkOptions } from "../index.ts";
 
 const ignore = (): void => {};
 
 const HOUR_MS = 3_600_000;
-test.for<[string, WorkerOptions, Error, number]>([
+test.for<[string, WorkOptions, Error, number]>([
   ["the queue's policy by default", {}, new Error("x"), 2],
   ["the worker's retry option", { retry: { first: 3 * HOUR_MS } }, new Error("x"), 3],
   ["the worker's retryDelayMs", { retryDelayMs: () => 24 * HOUR_MS }, new Error("x"), 24],

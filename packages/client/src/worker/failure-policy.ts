@@ -4,7 +4,7 @@
  */
 
 import { JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
-import type { ReceivedMessage } from "../api/types.ts";
+import type { Message } from "../api/types.ts";
 import type { CallerContext } from "../async/caller-context.ts";
 import { warnIfRejected } from "../async/warning.ts";
 import { featureLevelError, offers, UPGRADE_ADVICE } from "../compatibility/feature-levels.ts";
@@ -23,13 +23,13 @@ type FailureSettings = Pick<WorkerSettings, "errorText" | "retryDelayMs" | "hasO
 export class FailurePolicy {
   readonly #settings: FailureSettings;
   readonly #context: CallerContext;
-  readonly #report: (error: unknown, message: ReceivedMessage) => void;
+  readonly #report: (error: unknown, message: Message) => void;
   readonly #featureLevel: () => number;
 
   constructor(
     settings: FailureSettings,
     context: CallerContext,
-    report: (error: unknown, message: ReceivedMessage) => void,
+    report: (error: unknown, message: Message) => void,
     featureLevel: () => number,
   ) {
     this.#featureLevel = featureLevel;

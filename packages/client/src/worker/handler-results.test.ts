@@ -5,7 +5,7 @@
 import { runInNewContext } from "node:vm";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import type { JobQueue } from "../api/queue-handle-types.ts";
+import type { JobQueue } from "../api/deprecated-types.ts";
 import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster, startTestCluster } from "../testing/index.ts";

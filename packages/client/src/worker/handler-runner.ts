@@ -5,7 +5,7 @@
 
 import { KQueueyError } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
-import type { ReceivedMessage } from "../api/types.ts";
+import type { Message } from "../api/types.ts";
 import type { CallerContext } from "../async/caller-context.ts";
 import { isAbort } from "../async/is-abort.ts";
 import { noop } from "../async/noop.ts";
@@ -32,7 +32,7 @@ import type { WorkerSettings } from "./worker-settings.ts";
 const INTERRUPTED: Retry = { ms: 0, failure: "the worker stopped while processing this message" };
 
 /** The user's handler, or the wrapper that traces it. */
-export type WorkerHandler = (message: ReceivedMessage, running: ActiveHandler) => unknown;
+export type WorkerHandler = (message: Message, running: ActiveHandler) => unknown;
 
 interface HandlerRunnerDeps {
   readonly timers: Timers;
@@ -47,7 +47,7 @@ interface HandlerRunnerDeps {
   readonly shutdown: Pick<Shutdown, "hasBegun">;
   isPaused(): boolean;
   /** Passes an error to the worker's `onError`. */
-  report(error: unknown, message: ReceivedMessage): void;
+  report(error: unknown, message: Message): void;
   /** Called once for each handler, when it no longer counts as running. */
   ended(running: ActiveHandler): void;
 }
@@ -112,7 +112,7 @@ export class HandlerRunner {
   }
 
   /** Returns a promise unless the handler is synchronous. A thenable's own code also runs in the handler's context. */
-  readonly #callHandler = (message: ReceivedMessage, running: ActiveHandler): unknown => {
+  readonly #callHandler = (message: Message, running: ActiveHandler): unknown => {
     const result = this.#handler(message, running);
     return isPromiseLike(result) ? Promise.resolve(result) : result;
   };

@@ -1,7 +1,7 @@
 /** Implements `QueueHandle.messages()`: an async iterator that prefetches messages and renews their leases. */
 
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
-import type { MessagesOptions, ReceivedMessage } from "../api/types.ts";
+import type { Message, MessagesOptions } from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { noop } from "../async/noop.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
@@ -24,7 +24,7 @@ export async function* iterateMessages(
   deps: WorkerDeps,
   options: MessagesOptions,
   iterations: Set<Iteration>,
-): AsyncGenerator<ReceivedMessage, void, undefined> {
+): AsyncGenerator<Message, void, undefined> {
   const { receiveMessages, receiveWaitMs } = RELAXED_LIMITS;
   const prefetch = checkRange("prefetch", options.prefetch ?? 10, 1, receiveMessages.max);
   const waitMs = checkRange(

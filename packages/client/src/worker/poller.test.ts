@@ -1,6 +1,6 @@
 /** Tests how many polls a worker makes, and when. */
 import { expect, test } from "vitest";
-import type { JobQueue } from "../api/queue-handle-types.ts";
+import type { JobQueue } from "../api/deprecated-types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";
 

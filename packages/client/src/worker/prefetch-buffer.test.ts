@@ -2,9 +2,9 @@
 import { describe, expect, test } from "vitest";
 import { type JobCluster, startJobCluster } from "../../test/job-cluster.ts";
 import { QUEUE_KINDS, sleep, startKindOfQueue } from "../../test/queue-kinds.ts";
-import type { ReceivedMessage } from "../index.ts";
+import type { Message } from "../index.ts";
 
-type Consume = (cluster: JobCluster, handle: (message: ReceivedMessage) => Promise<void>) => void;
+type Consume = (cluster: JobCluster, handle: (message: Message) => Promise<void>) => void;
 type Interference = (cluster: JobCluster, id: string) => Promise<unknown>;
 
 const CONSUMERS: [string, Consume][] = [

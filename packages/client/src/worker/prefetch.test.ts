@@ -1,6 +1,6 @@
 /** Tests the automatic tuning of a worker's prefetch count. */
 import { expect, test } from "vitest";
-import type { JobQueue } from "../api/queue-handle-types.ts";
+import type { JobQueue } from "../api/deprecated-types.ts";
 import type { WorkOptions } from "../api/types.ts";
 import { type LocalCluster, startTestCluster } from "../testing/index.ts";
 

@@ -1,6 +1,6 @@
 /** Validates a worker's options and fills in the defaults. */
 import { RELAXED_LIMITS } from "@kqueuey/contract";
-import type { ReceivedMessage, WorkerOptions } from "../api/types.ts";
+import type { Message, WorkOptions } from "../api/types.ts";
 import { contained, warn } from "../async/warning.ts";
 import { failureText } from "../failures/failure-text.ts";
 import { retryDelaysOf } from "../failures/retry-delays.ts";
@@ -11,7 +11,7 @@ import { DeadLetter } from "./dead-letters.ts";
 
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
-/** The effective settings of a worker. See `WorkerOptions` for their meanings. */
+/** The effective settings of a worker. See `WorkOptions` for their meanings. */
 export interface WorkerSettings {
   readonly concurrency: number;
   /** Undefined means that the prefetch count is tuned automatically. */
@@ -20,13 +20,13 @@ export interface WorkerSettings {
   readonly waitMs: number;
   readonly handlerTimeoutMs: number | undefined;
   readonly blockedMaxMs: number;
-  readonly retryDelayMs: (message: ReceivedMessage, error: unknown) => number;
+  readonly retryDelayMs: (message: Message, error: unknown) => number;
   /** Whether the user has chosen the retry delays, so that the queue's retry policy does not apply. */
   readonly hasOwnRetryDelays: boolean;
   readonly invalidData: "retry" | "dead-letter";
   readonly errorText: (error: unknown) => string | undefined;
   /** Never throws. */
-  readonly onError: (error: unknown, message: ReceivedMessage | undefined) => void;
+  readonly onError: (error: unknown, message: Message | undefined) => void;
   readonly signal: AbortSignal | undefined;
   readonly stopTimeoutMs: number;
 }
@@ -34,7 +34,7 @@ export interface WorkerSettings {
 /** Resolves the options. `random` returns numbers in [0, 1). Throws INVALID_ARGUMENT. */
 export function settingsOf(
   queue: string,
-  options: WorkerOptions,
+  options: WorkOptions,
   random: () => number,
 ): WorkerSettings {
   const concurrency = checkRange("concurrency", options.concurrency ?? 10, 1, 10_000);
@@ -72,7 +72,7 @@ export function settingsOf(
 }
 
 /** The default `onError`. A `DeadLetter` or `RetryLater` is deliberate, so its stack trace is omitted. */
-function warnOfError(queue: string, error: unknown, message: ReceivedMessage | undefined): void {
+function warnOfError(queue: string, error: unknown, message: Message | undefined): void {
   const delivery = message && `, message ${message.id}, attempt ${message.receiveCount}`;
   const isDeliberate = DeadLetter.is(error) || RetryLater.is(error);
   warn(isDeliberate ? failureText(error) : error, `queue ${queue}${delivery ?? ""}`);

@@ -1,7 +1,7 @@
 /** Tests workers and `messages()`: concurrency, lease renewal, retries, timeouts and graceful shutdown. */
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
-import type { JobContext } from "../api/queue-handle-types.ts";
+import type { JobContext } from "../api/deprecated-types.ts";
 import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster, type TestRequest, type Verdict } from "../testing/index.ts";

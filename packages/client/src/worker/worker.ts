@@ -10,7 +10,7 @@
  */
 
 import type { KQueueyError } from "@kqueuey/contract";
-import type { ReceivedMessage, WorkerHandle, WorkerOptions, WorkerStats } from "../api/types.ts";
+import type { Message, WorkerHandle, WorkerStats, WorkOptions } from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { CallerContext } from "../async/caller-context.ts";
 import { noop } from "../async/noop.ts";
@@ -89,7 +89,7 @@ export class QueueWorker implements WorkerHandle {
 
   constructor(
     handler: WorkerHandler,
-    options: WorkerOptions,
+    options: WorkOptions,
     deps: WorkerDeps,
     batch?: BatchDefinition,
   ) {
@@ -99,7 +99,7 @@ export class QueueWorker implements WorkerHandle {
     const { prefetch, concurrency } = this.#settings;
     this.#prefetchTuner = new PrefetchTuner(prefetch, concurrency, deps.timers.nowMs());
     this.#leases = this.#createLeases();
-    const report = (error: unknown, message: ReceivedMessage): void => this.#report(error, message);
+    const report = (error: unknown, message: Message): void => this.#report(error, message);
     this.#outputs = new HandlerOutputs(deps, this.#leases, report);
     this.#overdue = new OverdueHandlers(concurrency, {
       timers: deps.timers,
@@ -455,7 +455,7 @@ export class QueueWorker implements WorkerHandle {
     this.#resume();
   }
 
-  #report(error: unknown, message: ReceivedMessage | undefined): void {
+  #report(error: unknown, message: Message | undefined): void {
     if (this.#shutdown.hasEnded) return;
     this.#context.run(this.#settings.onError, error, message);
   }

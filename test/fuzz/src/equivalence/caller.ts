@@ -5,8 +5,8 @@
 import { KQueueyError } from "@kqueuey/contract";
 import type {
   ClusterClient,
+  Message,
   QueueHandle,
-  ReceivedMessage,
   ReceiveOptions,
 } from "../../../../packages/client/src/index.ts";
 import { type Deployment, SqsFailure } from "./deployment.ts";
@@ -59,7 +59,7 @@ export class Caller {
   }
 
   /** Makes a native short poll whose empty result means that no message is available. */
-  receive(queue: string, options: ReceiveOptions): Promise<readonly ReceivedMessage[]> {
+  receive(queue: string, options: ReceiveOptions): Promise<readonly Message[]> {
     return this.poll(queue, () => this.queue(queue).receive(options));
   }
 

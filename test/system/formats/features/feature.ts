@@ -1,6 +1,6 @@
 /** Defines how the state of one feature is written into a fixture, and how later versions check it. */
 import assert from "node:assert/strict";
-import type { ClusterClient, QueueHandle, ReceivedMessage } from "@kqueuey/client";
+import type { ClusterClient, Message, QueueHandle } from "@kqueuey/client";
 
 /** One day in milliseconds. */
 export const DAY_MS = 86_400_000;
@@ -30,8 +30,8 @@ export interface Feature {
 }
 
 /** Receives exactly `count` messages, with leases that outlast the recording and the test. */
-export async function take(queue: QueueHandle, count: number): Promise<ReceivedMessage[]> {
-  const all: ReceivedMessage[] = [];
+export async function take(queue: QueueHandle, count: number): Promise<Message[]> {
+  const all: Message[] = [];
   while (all.length < count) {
     const maxMessages = count - all.length;
     const some = await queue.receive({
@@ -46,15 +46,15 @@ export async function take(queue: QueueHandle, count: number): Promise<ReceivedM
 }
 
 /** Receives one message. */
-export async function takeOne(queue: QueueHandle): Promise<ReceivedMessage> {
+export async function takeOne(queue: QueueHandle): Promise<Message> {
   const [message] = await take(queue, 1);
   assert.ok(message !== undefined);
   return message;
 }
 
 /** Receives and acknowledges `count` messages one by one. Throws if the queue then has another one available. */
-export async function drain(queue: QueueHandle, count: number): Promise<ReceivedMessage[]> {
-  const all: ReceivedMessage[] = [];
+export async function drain(queue: QueueHandle, count: number): Promise<Message[]> {
+  const all: Message[] = [];
   while (all.length < count) {
     const message = await takeOne(queue);
     await message.ack();
@@ -65,6 +65,6 @@ export async function drain(queue: QueueHandle, count: number): Promise<Received
 }
 
 /** Returns the bodies of the messages. */
-export function textsOf(messages: readonly ReceivedMessage[]): string[] {
+export function textsOf(messages: readonly Message[]): string[] {
   return messages.map(({ text }) => text);
 }

@@ -1,5 +1,5 @@
 /** `kqueuey receive` (also `kqueuey poll`): receives messages and prints them. */
-import type { ClusterClient, ReceivedMessage } from "@kqueuey/client";
+import type { ClusterClient, Message } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { countParser, parseDuration } from "../../args/values.ts";
@@ -81,7 +81,7 @@ async function receive(
   context: CliContext,
   client: ClusterClient,
   call: { readonly queue: string; readonly options: Options },
-): Promise<readonly ReceivedMessage[]> {
+): Promise<readonly Message[]> {
   const { max, wait, visibilityTimeout, follow } = call.options;
   const waitMs = wait ?? (follow === true ? FOLLOW_WAIT_MS : undefined);
   const { signal } = context;
@@ -96,7 +96,7 @@ async function receive(
   }
 }
 
-function printMessage(context: CliContext, options: Options, message: ReceivedMessage): void {
+function printMessage(context: CliContext, options: Options, message: Message): void {
   if (options.json === true) {
     context.out(renderJsonLine(messageToJson(message)));
     return;
@@ -116,7 +116,7 @@ function printMessage(context: CliContext, options: Options, message: ReceivedMe
   );
 }
 
-function optionalFields(message: ReceivedMessage): readonly (readonly [string, string])[] {
+function optionalFields(message: Message): readonly (readonly [string, string])[] {
   const { groupId, sequenceNumber, deduplicationId, lastError, attributes } = message;
   const shown = [
     ["  group", groupId],
@@ -131,7 +131,7 @@ function optionalFields(message: ReceivedMessage): readonly (readonly [string, s
 async function acknowledge(
   context: CliContext,
   client: ClusterClient,
-  call: { readonly queue: string; readonly messages: readonly ReceivedMessage[] },
+  call: { readonly queue: string; readonly messages: readonly Message[] },
 ): Promise<void> {
   const { messages } = call;
   if (messages.length === 0) return;

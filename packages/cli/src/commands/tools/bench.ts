@@ -1,6 +1,6 @@
 /** `kqueuey bench`: a simple load generator that checks a cluster and measures its approximate throughput. */
 import { randomFillSync } from "node:crypto";
-import type { ClusterClient, QueueHandle, ReceivedMessage } from "@kqueuey/client";
+import type { ClusterClient, Message, QueueHandle } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { countParser, parseSize } from "../../args/values.ts";
@@ -179,7 +179,7 @@ async function receiveLoop(run: Run): Promise<void> {
  * Makes one long poll. Returns no messages if the poll is cancelled because the other receive loops have received all
  * messages.
  */
-async function receive(run: Run): Promise<readonly ReceivedMessage[]> {
+async function receive(run: Run): Promise<readonly Message[]> {
   const { allReceived } = run;
   const signal = AbortSignal.any([run.signal, allReceived.signal]);
   try {

@@ -1,11 +1,11 @@
 /** Tests how the responses and errors of a Lambda handler become the outcomes of its messages. */
-import type { ReceivedMessage } from "@kqueuey/client";
+import type { Message } from "@kqueuey/client";
 import { expect, test, vi } from "vitest";
 import { type BatchResponse, JobFailure } from "../application.ts";
 import { findRecordError } from "./function-error.ts";
 import { runLambdaBatch } from "./lambda-batch.ts";
 
-const MESSAGE: ReceivedMessage = {
+const MESSAGE: Message = {
   id: "",
   queue: "orders",
   body: new Uint8Array(),
@@ -16,7 +16,6 @@ const MESSAGE: ReceivedMessage = {
   sender: "shop",
   sentAtMs: 0,
   firstReceivedAtMs: 0,
-  attempt: 1,
   receiveCount: 1,
   isLastAttempt: false,
   fencingToken: 1,
@@ -38,10 +37,7 @@ const listing = (...ids: unknown[]): string =>
   JSON.stringify({ batchItemFailures: ids.map((itemIdentifier) => ({ itemIdentifier })) });
 
 /** Runs the messages a, b and c, and returns their marks, or the error of the whole batch. */
-function run(
-  response: BatchResponse | Error,
-  fields: Partial<ReceivedMessage> = {},
-): Promise<string> {
+function run(response: BatchResponse | Error, fields: Partial<Message> = {}): Promise<string> {
   const marks: string[] = [];
   const runBatch = () =>
     response instanceof Error ? Promise.reject(response) : Promise.resolve(response);

@@ -7,7 +7,7 @@
  * - It follows another failure in a FIFO batch. Such handlers stop at the first failure and list all the remaining
  *   messages, even those of other groups, without having processed them.
  */
-import type { BatchContext, ReceivedMessage } from "@kqueuey/client";
+import type { BatchContext, Message } from "@kqueuey/client";
 import { type BatchApplication, JobFailure, Unavailable } from "../application.ts";
 import type { Environment } from "../job-metadata.ts";
 import { readFailedIds } from "./batch-response.ts";
@@ -22,7 +22,7 @@ interface LambdaDeps {
 /** Runs one invocation. It rejects as `BatchApplication.runBatch` does. */
 export async function runLambdaBatch(
   deps: LambdaDeps,
-  messages: readonly ReceivedMessage[],
+  messages: readonly Message[],
   batch: Pick<BatchContext, "signal" | "fail" | "retryAlone">,
 ): Promise<void> {
   const ids = await invoke(deps, messages, batch.signal);
@@ -37,7 +37,7 @@ export async function runLambdaBatch(
 /** Resolves to the ids of the failed messages. */
 async function invoke(
   { application, env }: LambdaDeps,
-  messages: readonly ReceivedMessage[],
+  messages: readonly Message[],
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
   const ids = new Set(messages.map(({ id }) => id));

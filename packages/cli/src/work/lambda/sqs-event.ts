@@ -1,17 +1,17 @@
 /** Encodes messages as the event with which AWS Lambda invokes a function for an SQS queue. */
-import type { ReceivedMessage } from "@kqueuey/client";
+import type { Message } from "@kqueuey/client";
 import type { HotAttribute } from "@kqueuey/contract";
 import { attributesDigest, isBinary, nodeDigests } from "@kqueuey/server";
 import type { Environment } from "../job-metadata.ts";
 import { arnOf, regionOf } from "./lambda-environment.ts";
 
 /** The client's messages also have their attributes with the data types, which its public interface leaves out. */
-interface TypedMessage extends ReceivedMessage {
+interface TypedMessage extends Message {
   readonly typedAttributes?: readonly HotAttribute[];
 }
 
 /** Returns the event as JSON. As in the SQS API, bytes of a body that are not valid UTF-8 become U+FFFD. */
-export function encodeSqsEvent(messages: readonly ReceivedMessage[], env: Environment): Uint8Array {
+export function encodeSqsEvent(messages: readonly Message[], env: Environment): Uint8Array {
   return Buffer.from(JSON.stringify({ Records: messages.map((each) => recordOf(each, env)) }));
 }
 
@@ -22,7 +22,7 @@ function recordOf(message: TypedMessage, env: Environment): object {
     receiptHandle: message.receiptHandle,
     body: text,
     attributes: {
-      ApproximateReceiveCount: `${message.attempt}`,
+      ApproximateReceiveCount: `${message.receiveCount}`,
       AWSTraceHeader: message.traceHeader,
       SentTimestamp: `${message.sentAtMs}`,
       SequenceNumber: message.sequenceNumber,

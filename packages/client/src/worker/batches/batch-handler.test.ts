@@ -8,10 +8,10 @@ import {
   type BatchHandlerOptions,
   batchHandler,
   DeadLetter,
+  type Message,
   type NewQueueAttributes,
   Postpone,
-  type ReceivedMessage,
-  type WorkerOptions,
+  type WorkOptions,
 } from "../../index.ts";
 
 const succeed = (): void => undefined;
@@ -30,7 +30,7 @@ async function start(letters: string, name = "jobs", attributes: NewQueueAttribu
   const work = (
     handler: BatchHandler,
     limits: BatchHandlerOptions = {},
-    options: WorkerOptions = {},
+    options: WorkOptions = {},
   ) => {
     const recorded: BatchHandler = (messages, batch) => {
       calls.push(messages.map(({ text }) => text).join(""));
@@ -58,7 +58,7 @@ function throwFor(letters: string): BatchHandler {
   };
 }
 
-function forEach(handle: (message: ReceivedMessage, batch: BatchContext) => void): BatchHandler {
+function forEach(handle: (message: Message, batch: BatchContext) => void): BatchHandler {
   return (messages, batch) => {
     for (const message of messages) handle(message, batch);
   };
@@ -240,7 +240,7 @@ test("each marked message gets the usual treatment for its error", async () => {
   expect([done, await dead()]).toEqual([["d1", "c1", "a2"], "b"]);
 });
 
-test.each<[string, (message: ReceivedMessage, batch: BatchContext) => void]>([
+test.each<[string, (message: Message, batch: BatchContext) => void]>([
   ["is marked as failed", (message, batch) => batch.fail(message, new Error("no"))],
   [
     "has a result that is too large",

@@ -3,7 +3,7 @@
 import { KQueueyError } from "@kqueuey/contract";
 import type { BatchContext } from "../../api/batch-handler-types.ts";
 import type { MessageContext } from "../../api/queue-handle-types.ts";
-import type { ReceivedMessage } from "../../api/types.ts";
+import type { Message } from "../../api/types.ts";
 import { invalidValue } from "../../validation/arguments.ts";
 
 /** The failure of one message. */
@@ -22,12 +22,12 @@ interface Call {
 
 /** The implementation of `BatchContext`. Its functions are properties, so that they can be destructured. */
 export class BatchMarks implements BatchContext {
-  readonly failures: Map<ReceivedMessage, Failure> = new Map();
-  readonly results: Map<ReceivedMessage, unknown> = new Map();
-  readonly #jobs: ReadonlyMap<ReceivedMessage, MessageContext>;
+  readonly failures: Map<Message, Failure> = new Map();
+  readonly results: Map<Message, unknown> = new Map();
+  readonly #jobs: ReadonlyMap<Message, MessageContext>;
   readonly #call: Call;
 
-  constructor(jobs: ReadonlyMap<ReceivedMessage, MessageContext>, call: Call) {
+  constructor(jobs: ReadonlyMap<Message, MessageContext>, call: Call) {
     this.#jobs = jobs;
     this.#call = call;
   }
@@ -60,6 +60,7 @@ export class BatchMarks implements BatchContext {
       job.send(target, followUp);
     };
     return {
+      attempt: message.receiveCount,
       send,
       progress: job.progress,
       get signal() {
@@ -68,14 +69,14 @@ export class BatchMarks implements BatchContext {
     };
   };
 
-  #checkChange(method: string, message: ReceivedMessage): void {
+  #checkChange(method: string, message: Message): void {
     this.#jobOf(method, message);
     if (!this.#call.hasEnded) return;
     const text = `batch.${method} was called after the handler had ended: await the work that calls it`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
 
-  #jobOf(method: string, message: ReceivedMessage): MessageContext {
+  #jobOf(method: string, message: Message): MessageContext {
     const job = this.#jobs.get(message);
     if (job !== undefined) return job;
     const expected = "one of the messages that the handler was called with";

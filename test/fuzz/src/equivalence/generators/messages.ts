@@ -1,8 +1,8 @@
 /** Generates the native calls that send, receive, acknowledge, extend and release messages. */
 import { ok } from "node:assert";
 import type {
+  Message,
   ReceiptOutcome,
-  ReceivedMessage,
   ReceiveOptions,
   ReleaseOptions,
   Sent,
@@ -160,7 +160,7 @@ export function tombstone(queue: string, labels: readonly string[]): Step {
 
 /** Receives all available messages. One receive may return fewer, because it is served by one partition. */
 export async function drain(caller: Caller, queue: string, options: ReceiveOptions = {}) {
-  const all: ReceivedMessage[] = [];
+  const all: Message[] = [];
   for (;;) {
     const messages = await caller.receive(queue, { maxMessages: 1_000, ...options });
     if (messages.length === 0) break;
@@ -173,14 +173,14 @@ export async function drain(caller: Caller, queue: string, options: ReceiveOptio
 }
 
 /** Records the receipt of a message, and returns what its consumer can see. */
-export function observeDelivery(caller: Caller, message: ReceivedMessage) {
+export function observeDelivery(caller: Caller, message: Message) {
   const { queue, id, text, attributes, fencingToken } = message;
   const label = caller.identify(queue, id, text, attributes["kqueuey.tick"]);
   const hasHigherToken = fencingToken > (caller.fencingTokens.get(`${queue} ${id}`) ?? -1);
   caller.fencingTokens.set(`${queue} ${id}`, fencingToken);
   caller.hold(label, { queue, receipt: message });
-  // A new property of `ReceivedMessage` does not compile until it is listed here.
-  const properties: Omit<ReceivedMessage, Unobserved> = {
+  // A new property of `Message` does not compile until it is listed here.
+  const properties: Omit<Message, Unobserved> = {
     id,
     text,
     attributes,
@@ -195,7 +195,7 @@ export function observeDelivery(caller: Caller, message: ReceivedMessage) {
     sender: message.sender,
     sentAtMs: message.sentAtMs,
     firstReceivedAtMs: message.firstReceivedAtMs,
-  } satisfies Record<Exclude<keyof ReceivedMessage, Unobserved>, unknown>;
+  } satisfies Record<Exclude<keyof Message, Unobserved>, unknown>;
   return { label, hasHigherToken, ...properties };
 }
 

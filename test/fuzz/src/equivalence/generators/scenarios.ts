@@ -1,9 +1,5 @@
 /** Generates the steps that belong to no single operation: time, partitions, workers and concurrent calls. */
-import {
-  DeadLetter,
-  Postpone,
-  type ReceivedMessage,
-} from "../../../../../packages/client/src/index.ts";
+import { DeadLetter, type Message, Postpone } from "../../../../../packages/client/src/index.ts";
 import { type Caller, describeFailure } from "../caller.ts";
 import { inPromisedOrder } from "../freedoms.ts";
 import { callText, type Step, step } from "../step.ts";
@@ -127,7 +123,7 @@ function longPoll(queue: string, message: LabelledMessage): Step {
 /** A step that receives all messages singly, with numbered attempt ids. Running it again repeats each attempt. */
 function receiveWithAttemptIds(queue: string, prefix: string): Step {
   return step(callText("receiveAllWithAttemptIds", queue, prefix), async (caller) => {
-    const all: ReceivedMessage[] = [];
+    const all: Message[] = [];
     for (;;) {
       const attemptId = `${prefix}-${all.length}`;
       const [message] = await caller.receive(queue, { maxMessages: 1, attemptId });

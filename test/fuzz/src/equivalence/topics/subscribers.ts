@@ -1,7 +1,7 @@
 /** The steps of topic programs that act on queues. Each keeps the caller's ledger up to date. */
 import { deepStrictEqual } from "node:assert";
 import { isFifoQueueName } from "@kqueuey/contract";
-import type { ReceivedMessage } from "../../../../../packages/client/src/index.ts";
+import type { Message } from "../../../../../packages/client/src/index.ts";
 import type { Caller } from "../caller.ts";
 import { inPromisedOrder } from "../freedoms.ts";
 import { observeDelivery } from "../generators/messages.ts";
@@ -94,8 +94,8 @@ export async function awaitTimers(
   return counts;
 }
 
-async function receiveAll(caller: Caller, queue: string): Promise<ReceivedMessage[]> {
-  const all: ReceivedMessage[] = [];
+async function receiveAll(caller: Caller, queue: string): Promise<Message[]> {
+  const all: Message[] = [];
   for (;;) {
     const messages = await caller.receive(queue, { maxMessages: 1_000 });
     if (messages.length === 0) return all;
@@ -104,7 +104,7 @@ async function receiveAll(caller: Caller, queue: string): Promise<ReceivedMessag
   }
 }
 
-function observeCopy(caller: Caller, message: ReceivedMessage) {
+function observeCopy(caller: Caller, message: Message) {
   const { Timestamp, ...body } = JSON.parse(message.text);
   const label: string =
     Timestamp === undefined ? body.label : `${JSON.parse(body.Message).label}+envelope`;
