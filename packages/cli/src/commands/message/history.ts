@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterClient, PeekedPage } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
-import { countParser, parseDuration } from "../../args/values.ts";
+import { countParser } from "../../args/values.ts";
 import {
   addClusterOptions,
   type ClusterOptions,
@@ -14,6 +14,7 @@ import type { CliContext } from "../../environment.ts";
 import { renderFinished, renderFinishedLine } from "../../render/finished-messages.ts";
 import { renderJsonLine } from "../../render/json.ts";
 import { formatTime } from "../../render/table.ts";
+import { parsePastTime } from "./find.ts";
 import { bodyPreview, messageToJson, peekMany } from "./peek.ts";
 
 interface Options extends ClusterOptions {
@@ -48,7 +49,11 @@ export function addHistory(parent: Command, context: CliContext): void {
     .addOption(
       new Option("--follow", "print jobs as they end, until Ctrl-C").conflicts(["limit", "after"]),
     )
-    .option("--since <time>", "only jobs that ended within this time, such as 10m", parseDuration);
+    .option(
+      "--since <time>",
+      "only jobs that ended since then: 10m or 2030-01-31T08:00Z",
+      parsePastTime,
+    );
   addClusterOptions(command, [
     "kqueuey history orders",
     "kqueuey history orders --follow",
@@ -106,7 +111,7 @@ async function follow(
 }
 
 function startOf({ since }: Options): { readonly sinceMs?: number } {
-  return since === undefined ? {} : { sinceMs: Math.max(0, Math.floor(Date.now() - since)) };
+  return since === undefined ? {} : { sinceMs: Math.floor(since) };
 }
 
 /** A gap is part of the output, so that the log that keeps the records also shows where it is incomplete. */
