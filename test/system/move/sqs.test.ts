@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { type Message, SQS } from "@aws-sdk/client-sqs";
 import { createClient } from "@kqueuey/client";
 import { expect, onTestFinished, type TestContext, test } from "vitest";
+import { run } from "../harness/commands.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { freePorts } from "../harness/ports.ts";
@@ -17,7 +18,6 @@ import { TOOLS } from "../tools/catalogue.ts";
 const ENV = {
   AWS_ACCESS_KEY_ID: "fake",
   AWS_SECRET_ACCESS_KEY: "fake",
-  AWS_PROFILE: "",
   AWS_REGION: "us-east-1",
   AWS_EC2_METADATA_DISABLED: "true",
 };
@@ -97,6 +97,17 @@ test("a standard SQS queue gets short delays, and a long one prevents the move",
   });
 });
 
+test("a queue is not moved to its own SQS URL", async () => {
+  const node = (await sharedCluster()).url(1);
+  await run(["queue", "create", "own", "--endpoint", node]);
+  const env = { AWS_PROFILE: "", ...ENV };
+  const mover = new Program(["move", "own", `${node}/000000000000/own`, "--endpoint", node], {
+    env,
+  });
+  await mover.ended();
+  expect(mover.output).toContain("the source and the target are the same");
+});
+
 /** Starts moto, and creates the queue on both sides. */
 async function setUp(skip: TestContext["skip"], queue: string) {
   const python = join(requireTool(TOOLS.moto, skip), "bin", "python");
@@ -123,7 +134,9 @@ async function setUp(skip: TestContext["skip"], queue: string) {
   const created = await sqs.createQueue({ QueueName: queue, Attributes });
   const QueueUrl = `http://127.0.0.1:${port}${new URL(created.QueueUrl ?? "").pathname}`;
   const move = (from: string, to: string): Program => {
-    const mover = new Program(["move", from, to, "--endpoint", node], { env: ENV });
+    // An inherited profile would take precedence over the fake credentials.
+    const env = { AWS_PROFILE: "", ...ENV };
+    const mover = new Program(["move", from, to, "--endpoint", node], { env });
     onTestFinished(async () => void (await mover.kill()));
     return mover;
   };

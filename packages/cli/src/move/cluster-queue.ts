@@ -8,6 +8,7 @@ export interface ClusterQueue {
   readonly name: string;
   readonly description: QueueDescription;
   readonly identity: string;
+  readonly urls: readonly string[];
   readonly traits: QueueTraits;
   /** The command line that resumes the queue. */
   readonly resumeCommand: string;
@@ -29,6 +30,7 @@ export async function openClusterQueue(
     name,
     description,
     identity: JSON.stringify([clusterId, addresses, name, description.createdAtMs]),
+    urls: nodes.map(({ clientUrl }) => `${clientUrl}/${name}`),
     traits: { isFifo: fifo !== undefined, messageBytesMax: maximumMessageBytes, delayMs },
     resumeCommand: ["kqueuey queue resume", name, ...flags].join(" "),
   };

@@ -78,9 +78,11 @@ export class Mover {
       done += messages.length;
       this.#deps.progress("checked", { done, fraction: undefined });
     }
-    const { messages } = await this.#source.remainder();
+    const { messages, isPaused } = await this.#source.remainder();
     const room = await this.#room();
-    if (this.#deps.follows || messages <= room) return messages;
+    // An interrupted move leaves its source paused, and its last batch may count on both sides.
+    const repeated = isPaused === true ? this.#target.batchMax : 0;
+    if (this.#deps.follows || messages - repeated <= room) return messages;
     throw this.#refusal(
       `the target has room for ${room} of ${messages} messages: raise its maximum length, or use --follow to wait for room`,
     );

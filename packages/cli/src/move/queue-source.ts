@@ -36,6 +36,7 @@ class Pass {
 /** Takes the messages of a KQueuey queue. */
 export class QueueSource implements Source {
   readonly identity: string;
+  readonly urls: readonly string[];
   readonly traits: QueueTraits;
   readonly #queue: ClusterQueue;
   readonly #deps: SideDeps;
@@ -45,6 +46,7 @@ export class QueueSource implements Source {
 
   constructor(queue: ClusterQueue, deps: SideDeps) {
     this.identity = queue.identity;
+    this.urls = queue.urls;
     this.traits = queue.traits;
     this.#queue = queue;
     this.#deps = deps;

@@ -18,6 +18,7 @@ export function queueTarget(queue: ClusterQueue, deps: SideDeps): Target {
     );
   return {
     identity,
+    urls: queue.urls,
     traits,
     batchMax: RELAXED_LIMITS.batchEntries.max,
     async room() {

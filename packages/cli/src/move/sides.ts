@@ -11,6 +11,8 @@ export interface QueueTraits {
 interface Side {
   /** Equal for two sides that are the same queue or file. */
   readonly identity: string;
+  /** For a KQueuey queue, its name after the address of each node, which is its SQS URL without the account. */
+  readonly urls?: readonly string[];
   /** Undefined for a file. */
   readonly traits: QueueTraits | undefined;
 }
