@@ -20,7 +20,7 @@ export interface Scan {
   /** Identifies the message that an index has already found, which the scan must not report again. */
   readonly reported: string;
   /**
-   * When the newest history record at the start of the search had finished, or 0 if that does not matter. A long scan of
+   * When the newest history record at the start of the search had finished, or 0 if it is not needed. A long scan of
    * messages ends with a scan of the later records, because workers may have finished messages ahead of it.
    */
   readonly recordedMs: number;

@@ -1,5 +1,5 @@
 /**
- * The token bucket that all searches of a node share. Work is counted in units of one small message. Searches run on the
+ * The token bucket that all searches of a node share. The unit of work is one small message. Searches run on the
  * thread that also serves sends, so the bucket refills more slowly while the node is applying many log entries.
  */
 
