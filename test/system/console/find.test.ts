@@ -1,7 +1,8 @@
 /**
  * Follows one order through the console in a real browser: the overview, the search across queues, its topic and its
- * dead letter. `REWRITE=1` also regenerates the screenshot of the search.
+ * dead letter. `REWRITE=1` also regenerates the screenshots of the search and the topic.
  */
+import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { startCluster } from "../harness/fixture.ts";
 import { call, listAt, textAt } from "../harness/rpc.ts";
@@ -34,10 +35,11 @@ test("the console shows what needs attention, finds an order in every queue, and
     );
     return textAt(messages[0], "receiptHandle");
   };
-  for (const queue of ["billing", "emails", "shipping"]) {
+  for (const queue of ["emails", "shipping", "billing"]) {
     const jobs = { attempts: 2, historyMs: queue === "shipping" ? 0 : 3_600_000 };
     await api("QueueService/CreateQueue", { queue, attributes: { jobs } });
-    await api("TopicService/Subscribe", { topic: "orders", queue });
+    const filter = queue === "shipping" ? '{"order":[{"numeric":[">",1000]}]}' : "";
+    await api("TopicService/Subscribe", { topic: "orders", queue, filter });
   }
   await api("TopicService/Publish", { topic: "orders", messages: [{ text: ORDER }] });
   await api("JobService/Complete", { queue: "emails", receiptHandle: await receive("emails") });
@@ -68,10 +70,7 @@ test("the console shows what needs attention, finds an order in every queue, and
   await page.getByRole("link", { name: "shipping available" }).waitFor();
   await page.getByRole("list", { name: "Not searched" }).getByText("shipping").waitFor();
   await checkLayout(page, "find");
-  if (process.env["REWRITE"] === "1") {
-    await page.setViewportSize({ width: 1280, height: 500 });
-    await saveScreenshot(page, "find");
-  }
+  await screenshot(page, "find", 500);
   await page.getByRole("button", { name: "Group" }).click();
   await page.getByText("Found 0 messages.").waitFor();
   await page.goBack();
@@ -84,6 +83,7 @@ test("the console shows what needs attention, finds an order in every queue, and
     .getByText(/Dead letters\s*1\s*of 3/)
     .waitFor();
   await checkLayout(page, "topic");
+  await screenshot(page, "topic", 640);
   await page.getByRole("button", { name: "Publish" }).click();
   await page.getByLabel("Body").fill('{"order":4712}');
   await page.getByRole("dialog").getByRole("button", { name: "Publish" }).click();
@@ -108,3 +108,9 @@ test("the console shows what needs attention, finds an order in every queue, and
   });
   expect(errors).toEqual([]);
 });
+
+async function screenshot(page: Page, name: string, height: number): Promise<void> {
+  if (process.env["REWRITE"] !== "1") return;
+  await page.setViewportSize({ width: 1280, height });
+  await saveScreenshot(page, name);
+}
