@@ -70,11 +70,10 @@ test("a FIFO queue moves from SQS and back, complete and in order, while the mov
   expect(byGroup(returned.map(({ Body }) => Body))).toEqual(byGroup(BODIES));
   for (const { Body = "", Attributes, MessageAttributes } of returned) {
     expect(MessageAttributes).toMatchObject(ATTRIBUTES);
-    expect(Attributes).toMatchObject({
-      MessageGroupId: Body.slice(0, 1),
-      AWSTraceHeader: TRACE_HEADER,
-    });
+    expect(Attributes?.MessageGroupId).toBe(Body.slice(0, 1));
   }
+  // moto ignores the trace headers of a batch, so only the requests show them.
+  expect(proxy.requests.join("")).toContain(TRACE_HEADER);
 });
 
 test("a standard SQS queue gets short delays, and a long one prevents the move", async ({
@@ -146,6 +145,7 @@ async function setUp(skip: TestContext["skip"], queue: string) {
 /** Starts a proxy for a queue, which can kill a mover instead of passing on a request or a response. */
 async function startProxy(queue: URL, port: number) {
   let intercepts = (_event: string): boolean => false;
+  const requests: Buffer[] = [];
   const server = createServer((incoming, outgoing) => {
     const { method, headers } = incoming;
     const action = String(headers["x-amz-target"]).split(".")[1];
@@ -154,6 +154,7 @@ async function startProxy(queue: URL, port: number) {
       if (intercepts(`${action} response`)) response.resume();
       else response.pipe(outgoing.writeHead(response.statusCode ?? 502, response.headers));
     });
+    incoming.on("data", (chunk: Buffer) => requests.push(chunk));
     incoming.pipe(forwarded).on("error", () => outgoing.destroy());
   });
   await once(server.listen(port, "127.0.0.1"), "listening");
@@ -167,7 +168,7 @@ async function startProxy(queue: URL, port: number) {
     };
     expect((await mover.ended()).signal, mover.output).toBe("SIGKILL");
   };
-  return { url: `http://127.0.0.1:${port}${queue.pathname}`, kill };
+  return { url: `http://127.0.0.1:${port}${queue.pathname}`, kill, requests };
 }
 
 async function drain(sqs: SQS, QueueUrl: string): Promise<Message[]> {
