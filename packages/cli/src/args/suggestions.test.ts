@@ -14,8 +14,10 @@ const namesIn = (group: Command): string[] =>
   group.commands.flatMap((each) => [each.name(), ...each.aliases()]);
 
 // These lists are deliberately independent of the product's classification.
-const DESTRUCTIVE =
-  /\b(ack|bench|cancel|delete|discard|move|purge|recover|remove|replace|restore|revoke|rotate|secure|unsubscribe|upgrade)$/;
+const DESTRUCTIVE = new RegExp(
+  "\\b(ack|bench|cancel|delete|discard|move|purge|recover|remove|replace|restore|revoke|rotate|" +
+    "secure|unsubscribe|upgrade)$",
+);
 const READING =
   /\b(backups|doctor|explain|export|find|help|history|list|lost|nodes|peek|plan|result|show|status|top)$/;
 const DELETING_WORDS = "delete remove rm del drop".split(" ");
