@@ -32,7 +32,7 @@ test("a partitioned FIFO queue moves out of a secured cluster with edges, and ba
   );
   const client = createClient({ endpoints: [secured.url(1)], accessKey: { id: "admin", secret } });
   onTestFinished(() => client.close());
-  const fifo = { deduplicationScope: "messageGroup" } as const;
+  const fifo = { deduplicationScope: "messageGroup", contentBasedDeduplication: false } as const;
   await client.createQueue(QUEUE, { attributes: { fifo, partitions: 2 } });
   await client.queue(QUEUE).sendBatch(MESSAGES.slice(0, 4));
   await client.setQueueAttributes(QUEUE, { partitions: 3 });
