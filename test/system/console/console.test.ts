@@ -190,14 +190,14 @@ describe("the console", () => {
     if (isRewriting) await saveScreenshots(browser, (path) => consoleUrl(path, follower));
 
     await cluster.kill(leader);
-    await page.getByText(`Node ${leader} is unreachable`).waitFor();
+    await page.getByText(`Node ${leader} is unreachable`, { exact: true }).waitFor();
     await page.getByText("leader", { exact: true }).waitFor();
     // The killed node's page keeps its last data and links to a node that is still up.
-    await other.page.getByText("This node is unreachable.").waitFor();
+    await other.page.locator(".connection").getByText("This node is unreachable.").waitFor();
     await other.page.getByText("The cluster's health is unknown.").waitFor();
     expect(await other.page.getByText("The cluster is healthy.").count()).toBe(0);
     await other.page.getByRole("link", { name: `node ${follower}` }).click();
-    await other.page.getByText(`Node ${leader} is unreachable`).waitFor();
+    await other.page.getByText(`Node ${leader} is unreachable`, { exact: true }).waitFor();
 
     cluster.start(leader);
     await until(() => cluster.ready(leader), { what: "the restarted node to be ready" });

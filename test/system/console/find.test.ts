@@ -70,7 +70,7 @@ test("the console shows what needs attention, finds an order in every queue, and
   await page.getByRole("link", { name: "shipping available" }).waitFor();
   await page.getByRole("list", { name: "Not searched" }).getByText("shipping").waitFor();
   await checkLayout(page, "find");
-  await screenshot(page, "find", 500);
+  await screenshot(page, "find", 440);
   await page.getByRole("button", { name: "Group" }).click();
   await page.getByText("Found 0 messages.").waitFor();
   await page.goBack();
@@ -80,10 +80,10 @@ test("the console shows what needs attention, finds an order in every queue, and
 
   await page.goto(`${cluster.url(1)}/console/topics/orders`);
   await region("Statistics")
-    .getByText(/Dead letters\s*1\s*of 3/)
+    .getByText(/Dead letters\s*1\s*across 3/)
     .waitFor();
   await checkLayout(page, "topic");
-  await screenshot(page, "topic", 640);
+  await screenshot(page, "topic", 540);
   await page.getByRole("button", { name: "Publish" }).click();
   await page.getByLabel("Body").fill('{"order":4712}');
   await page.getByRole("dialog").getByRole("button", { name: "Publish" }).click();

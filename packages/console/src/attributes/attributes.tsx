@@ -147,7 +147,7 @@ function scalarsAndDeadLetterIn(form: FormData, now?: QueueAttributes): NewAttri
   return isSame ? scalars : { ...scalars, deadLetter };
 }
 
-/** Whether the user has cleared the attempts, or the name of a dead-letter queue, so that the current policy must go. */
+/** Whether the user has cleared the attempts, or the name of a dead-letter queue, which ends the policy. */
 export function removesDeadLetterPolicy(form: FormData, now: QueueAttributes | undefined): boolean {
   if (now?.deadLetter === undefined || deadLetterQueueIn(form) !== "") return false;
   return namedDeadLetterQueueOf(now) !== undefined || !(numberIn(form, "attempts") > 0);

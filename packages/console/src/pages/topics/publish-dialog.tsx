@@ -65,12 +65,15 @@ interface OutcomeProps {
 
 /** Says how many subscriptions have matched. Unlike a toast, it keeps the link to the copies until it is closed. */
 function Outcome({ result, onClose }: OutcomeProps): ReactNode {
-  const { messageId = "", duplicate, matched = 0 } = result;
+  const { messageId = "", duplicate, matched } = result;
   const [title, text] = duplicate
     ? ["Dropped as a duplicate", "An earlier message had the same deduplication id."]
     : matched === 0
       ? ["No subscription matched", "The message reached no queue, and is not kept."]
-      : ["Message published", `It matched ${plural(matched, "subscription")}.`];
+      : [
+          "Message published",
+          matched === undefined ? "" : `It matched ${plural(matched, "subscription")}.`,
+        ];
   return (
     <Dialog isOpen onClose={onClose} title={title} text={text}>
       <div className="form">
@@ -78,7 +81,7 @@ function Outcome({ result, onClose }: OutcomeProps): ReactNode {
           <button type="button" className="button" onClick={onClose}>
             Done
           </button>
-          {(duplicate || matched > 0) && (
+          {(duplicate || matched !== 0) && (
             <Link
               to={{ page: "find", search: { text: messageId, by: "id" } }}
               className="button button--main"

@@ -162,7 +162,7 @@ function Totals({ counts, subscribers }: TotalsProps): ReactNode {
         ))}
         <Stat
           name="Dead letters"
-          note={subscribers !== undefined && `of ${plural(subscribers.size, "subscribed queue")}`}
+          note={subscribers !== undefined && `across ${plural(subscribers.size, "queue")}`}
         >
           {subscribers === undefined ? "–" : shortCount(totalDeadLetters(subscribers))}
         </Stat>
