@@ -87,6 +87,7 @@ export class AdmissionBench {
         },
         samples: { read: () => ({ ageMs: 0, samples: [] }), recentFailures: () => undefined },
         receives: {
+          hasStoppedLeasing: () => false,
           submit: (_ticket, request) => this.receives.push(request),
           expectSend: (_queue, _send, pending) => {
             this.expected += 1;

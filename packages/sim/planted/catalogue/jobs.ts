@@ -32,9 +32,9 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
         replace: "",
       },
     ],
-    caughtBy: ["auditor"],
+    caughtBy: ["counters", "message-fate"],
     plan: tuned({ ...OPERATED, jobRates: { slot: 10_000, removal: 3_000 } }),
-    seedsMax: 6,
+    seedsMax: 25,
   },
   {
     name: "cancel-keeps-the-message",
