@@ -13,7 +13,7 @@ import { type Peek, type PeekControls, usePeek } from "../../messages/peek.ts";
 import { goTo } from "../../routes.ts";
 import { count, plural, timestamp } from "../../text/format.ts";
 import { LetterBrowser } from "./letter-browser.tsx";
-import { PurgeDeadLetters } from "./purge-dead-letters.tsx";
+import { PurgeDeadLetters, PurgeHint } from "./purge-dead-letters.tsx";
 import { allComeFrom } from "./redrive-check.ts";
 import { scanDeadLetters } from "./scan.ts";
 
@@ -134,8 +134,8 @@ function DeadLetterList(props: DeadLetterListProps): ReactNode {
           >
             {destination === undefined ? "Redrive all" : `Redrive all to ${destination}`}
           </button>
-          {queue !== where && (
-            <PurgeDeadLetters holder={where} isDisabled={total === 0} onPurged={onChange} />
+          {ownerOfManagedQueue(where) === queue && (
+            <PurgeDeadLetters queue={queue} isDisabled={total === 0} onPurged={onChange} />
           )}
         </div>
       </div>
@@ -146,6 +146,7 @@ function DeadLetterList(props: DeadLetterListProps): ReactNode {
       ) : (
         <LetterBrowser peeking={peeking} peek={peek} onChange={onChange} />
       )}
+      {total > 0 && <PurgeHint queue={queue} holder={where} />}
     </section>
   );
 }

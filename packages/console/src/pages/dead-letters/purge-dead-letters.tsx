@@ -1,26 +1,25 @@
 /** The button and the confirmation that purge a queue's dead letters. */
 import { Toast } from "@base-ui/react/toast";
-import { ownerOfManagedQueue } from "@kqueuey/contract";
+import { managedQueueNameOf } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
 import { ConfirmByName } from "../../components/confirm-by-name.tsx";
 
 interface PurgeDeadLettersProps {
-  /** The queue that stores the dead letters. */
-  readonly holder: string;
+  /** The queue in which the messages failed. */
+  readonly queue: string;
   readonly isDisabled: boolean;
   readonly onPurged: () => void;
 }
 
-/** Purges all that the tab lists. Other queues may share a named dead-letter queue, so the user must type its name. */
+/** Purges only the queue's managed dead-letter queue, which holds neither live jobs nor other queues' dead letters. */
 export function PurgeDeadLetters({
-  holder,
+  queue,
   isDisabled,
   onPurged,
 }: PurgeDeadLettersProps): ReactNode {
   const toasts = Toast.useToastManager();
   const [isOpen, setOpen] = useState(false);
-  const owner = ownerOfManagedQueue(holder);
   return (
     <>
       <button type="button" className="button" disabled={isDisabled} onClick={() => setOpen(true)}>
@@ -29,20 +28,29 @@ export function PurgeDeadLetters({
       <ConfirmByName
         isOpen={isOpen}
         onClose={() => setOpen(false)}
-        name={owner ?? holder}
-        title={owner === undefined ? `Purge ${holder}` : `Purge the dead letters of ${owner}`}
-        text={
-          owner === undefined
-            ? `Deletes every message in ${holder}, including the dead letters of other queues that share it.`
-            : "Deletes every dead letter, whatever the search. The queue's other messages are kept."
-        }
+        name={queue}
+        title={`Purge the dead letters of ${queue}`}
+        text="Deletes every dead letter, whatever the search. The queue's other messages are kept."
         action="Purge dead letters"
         onConfirm={async () => {
-          await queueApi.purgeQueue({ queue: holder });
+          await queueApi.purgeQueue({ queue: managedQueueNameOf(queue) });
           toasts.add({ title: "Dead letters purged" });
           onPurged();
         }}
       />
     </>
+  );
+}
+
+/** Names the command for a named dead-letter queue, whose other messages a purge of the whole queue would delete. */
+export function PurgeHint({
+  queue,
+  holder,
+}: Readonly<Record<"queue" | "holder", string>>): ReactNode {
+  if (holder === queue || holder === managedQueueNameOf(queue)) return null;
+  return (
+    <p className="quiet panel__foot">
+      To purge the dead letters of this queue only, run <code>kqueuey dlq purge {queue}</code>.
+    </p>
   );
 }
