@@ -9,7 +9,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { Step } from "../render/progress.ts";
 import { type MovedMessage, timeToLiveOf } from "./message.ts";
 import type { SideDeps, Source, Target } from "./sides.ts";
-import { findUnfit, whyIncompatible } from "./suitability.ts";
+import { findUnfit, holdsEverything, whyIncompatible } from "./suitability.ts";
 
 /** The collaborators of `Mover`. */
 export interface MoverDeps extends Pick<SideDeps, "follows" | "notify"> {
@@ -72,7 +72,8 @@ export class Mover {
     const conflict = whyIncompatible(this.#source, this.#target);
     if (conflict !== undefined) throw this.#refusal(conflict);
     let done = 0;
-    for await (const messages of this.#source.scan?.() ?? []) {
+    const pages = (await holdsEverything(this.#source, this.#target)) ? [] : this.#source.scan?.();
+    for await (const messages of pages ?? []) {
       this.#deps.signal.throwIfAborted();
       this.#checkMessages(messages);
       done += messages.length;

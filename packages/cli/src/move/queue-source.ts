@@ -5,7 +5,7 @@
  * stored never runs in the source too. The mover reads the queue in *passes* from its oldest to its newest message.
  * Once a pass has skipped a message of a FIFO group, it skips the rest of that group.
  */
-import type { ExportedMessage } from "@kqueuey/client";
+import type { ExportedMessage, ExportedPage } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterQueue } from "./cluster-queue.ts";
 import { keyOf, type MovedMessage, timesOf } from "./message.ts";
@@ -21,10 +21,20 @@ import {
 /** A pass ends early once it has skipped this many FIFO groups, which bounds its memory. */
 const SKIPPED_GROUPS_MAX = 200_000;
 
+/** A page that was read ahead is read again after this time, because the queue may have changed. */
+const PAGE_AGE_MS_MAX = 1_000;
+
+/** A page, and the Unix time from which its delays count. */
+interface TimedPage extends ExportedPage {
+  readonly readAtMs: number;
+}
+
 /** The state of one pass. */
 class Pass {
   /** The cursor, which is undefined after the last page. */
   after: string | undefined = "";
+  /** The page at the cursor, which is read while the target stores the previous one. A failed read is repeated. */
+  ahead: Promise<TimedPage | undefined> | undefined;
   readonly skippedGroups = new Set<string | undefined>();
   /** Whether the pass has left a message that can be moved later. */
   hasSkipped = false;
@@ -59,6 +69,7 @@ export class QueueSource implements Source {
       const page = await client.exportMessages(name, { after });
       yield this.#convert(
         page.messages.filter(({ obstacle }) => obstacle !== "lost" && obstacle !== "expired"),
+        Date.now(),
       );
       after = page.nextAfter;
     } while (after !== undefined);
@@ -87,7 +98,7 @@ export class QueueSource implements Source {
       [schedules === 1 ? "schedule" : "schedules"]: schedules,
       [subscriptions === 1 ? "subscription" : "subscriptions"]: subscriptions,
     });
-    return { messages, isFinal, parts, isPaused: pausedAtMs !== undefined };
+    return { messages, isFinal, parts, hasDelays: delayed > 0, isPaused: pausedAtMs !== undefined };
   }
 
   async start(): Promise<void> {
@@ -101,10 +112,16 @@ export class QueueSource implements Source {
   }
 
   async read({ limit, onlyDue }: ReadOptions): Promise<readonly MovedMessage[]> {
-    const { client, name } = this.#queue;
+    const { name } = this.#queue;
     const pass = this.#pass;
     while (pass.after !== undefined && pass.skippedGroups.size < SKIPPED_GROUPS_MAX) {
-      const page = await client.exportMessages(name, { after: pass.after, limit });
+      const ahead = await pass.ahead;
+      pass.ahead = undefined;
+      const isUsable =
+        ahead !== undefined &&
+        ahead.messages.length <= limit &&
+        Date.now() - ahead.readAtMs < PAGE_AGE_MS_MAX;
+      const page = isUsable ? ahead : await this.#readPage(pass.after, limit);
       if (!page.isPaused) {
         if (!(await this.#isPaused())) throw resumedError(name);
         // A receive from before the pause is still being applied.
@@ -112,8 +129,10 @@ export class QueueSource implements Source {
         break;
       }
       pass.after = page.nextAfter;
+      if (pass.after !== undefined)
+        pass.ahead = this.#readPage(pass.after, limit).catch(() => undefined);
       const taken = page.messages.filter((each) => this.#takes(each, onlyDue));
-      if (taken.length > 0) return this.#convert(taken);
+      if (taken.length > 0) return this.#convert(taken, page.readAtMs);
     }
     this.#lastPass = pass;
     this.#pass = new Pass();
@@ -153,16 +172,24 @@ export class QueueSource implements Source {
     return false;
   }
 
-  #convert(messages: readonly ExportedMessage[]): MovedMessage[] {
-    const nowMs = Date.now();
-    return messages.map(({ id, handle, message: { delayMs, ttlMs, ...content } }) => ({
-      label: `message ${id}`,
-      key: keyOf(id, this.#queue.name),
-      handle,
-      isFifo: this.traits.isFifo,
-      content,
-      ...timesOf(delayMs, ttlMs, nowMs),
-    }));
+  async #readPage(after: string, limit: number): Promise<TimedPage> {
+    const page = await this.#queue.client.exportMessages(this.#queue.name, { after, limit });
+    return { readAtMs: Date.now(), ...page };
+  }
+
+  #convert(messages: readonly ExportedMessage[], readAtMs: number): MovedMessage[] {
+    const { name, traits } = this.#queue;
+    return messages.map(({ id, handle, message }) => {
+      const { body, attributes, traceHeader, groupId, priority, slot, keepResultMs } = message;
+      return {
+        label: `message ${id}`,
+        key: keyOf(id, name),
+        handle,
+        isFifo: traits.isFifo,
+        content: { body, attributes, traceHeader, groupId, priority, slot, keepResultMs },
+        ...timesOf(message.delayMs, message.ttlMs, readAtMs),
+      };
+    });
   }
 
   async #isPaused(): Promise<boolean> {

@@ -30,6 +30,7 @@ export interface Remainder {
   /** Whether none of them can ever be moved, as far as the last read has shown. */
   readonly isFinal: boolean;
   readonly isPaused?: boolean;
+  readonly hasDelays?: boolean;
   /** Describes everything that a move leaves behind, such as "3 in flight". */
   readonly parts: readonly string[];
 }

@@ -1,5 +1,5 @@
 /** Decides whether a target can hold the messages of a source with their order, their times and their options. */
-import { STRICT_LIMITS } from "@kqueuey/contract";
+import { RELAXED_LIMITS, STRICT_LIMITS } from "@kqueuey/contract";
 import { delayOf, type MovedMessage, sizeOf, timeToLiveOf } from "./message.ts";
 import type { Source, Target } from "./sides.ts";
 
@@ -20,6 +20,17 @@ export function whyIncompatible(source: Source, target: Target): string | undefi
   return from.messageBytesMax > to.messageBytesMax
     ? `the source may have messages of ${from.messageBytesMax} bytes: raise the target's maximum message size of ${to.messageBytesMax}`
     : undefined;
+}
+
+/** Whether the target can hold any message that the source can have now, so that they need no check in advance. */
+export async function holdsEverything(source: Source, target: Target): Promise<boolean> {
+  const [from, to] = [source.traits, target.traits];
+  if (from === undefined || target.whyUnfit !== undefined) return false;
+  if (to === undefined) return true;
+  // The source's own maximum may have been higher when its messages were sent.
+  if (to.messageBytesMax < RELAXED_LIMITS.maximumMessageBytes.max || from.isFifo !== to.isFifo)
+    return false;
+  return !to.isFifo || (await source.remainder()).hasDelays === false;
 }
 
 /** Returns a sentence about the first message that the target cannot hold, or undefined. */

@@ -360,8 +360,11 @@ function decodeNewMessage(reader: WireReader): HotNewMessage {
   // Fast path: most messages have no optional fields. Only the others pay for a second object.
   const isGrouped = groupId !== undefined || deduplicationId !== undefined;
   if (delayMs === undefined && traceHeader === undefined && !isGrouped) return message;
+  // An object that starts with a spread gets a hidden class of its own, which slows every later access to it.
   return {
-    ...message,
+    body,
+    attributes: message.attributes,
+    ...(job === undefined ? {} : { job }),
     ...(groupId === undefined ? {} : { groupId }),
     ...(deduplicationId === undefined ? {} : { deduplicationId }),
     ...(delayMs === undefined ? {} : { delayMs }),

@@ -325,8 +325,21 @@ export class Inspector {
 }
 
 function withoutBodyRef(message: MessageView): InspectedMessage["view"] {
-  const { entry: _entry, offset: _offset, envelope: _envelope, ...view } = message;
-  return view;
+  // A rest pattern is many times slower, which matters for exports.
+  const { sequence, state, receiveCount, firstReceivedMs, untilMs } = message;
+  const { originQueue, originSequence, sourceQueue, failure, job } = message;
+  return {
+    sequence,
+    state,
+    receiveCount,
+    firstReceivedMs,
+    untilMs,
+    originQueue,
+    originSequence,
+    sourceQueue,
+    failure,
+    ...(job !== undefined && { job }),
+  };
 }
 
 function toInspectedMessage(

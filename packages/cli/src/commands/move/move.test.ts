@@ -181,6 +181,17 @@ describe("moving from a queue", () => {
     expect(cli.spy.methods).not.toContain("pauseQueue");
   });
 
+  test("a FIFO message with a long backoff prevents the move", async () => {
+    const cli = setUp();
+    const client = await cli.client("old.fifo", "new.fifo");
+    await client.queue("old.fifo").sendBatch(inGroups("a1", "b1"));
+    const [first] = await client.queue("old.fifo").receive();
+    await first?.release({ delayMs: HOUR_MS });
+    expect((await cli.run("move", "old.fifo", "new.fifo")).err).toMatch(
+      /nothing was moved.*15 minutes/,
+    );
+  });
+
   test("a terminal shows a progress bar", async () => {
     let nowMs = 0;
     const cli = setUp({ errIsTerminal: true, nowMs: () => 1_000 * nowMs++ });

@@ -193,7 +193,7 @@ export class Sender {
       const { deduplicationId: key } = message;
       if (key === undefined) return [];
       const requestId = deduplicationRequestId(queueId, key);
-      const call = { ...sent, requestId, isFirstAttempt };
+      const call = { isFirstAttempt, ...sent, requestId };
       const onKnownKey = (original: StoredMessage): void => {
         knownKeys.push({ position, original, repeat: () => store(call, [message]) });
       };
