@@ -21,6 +21,7 @@ export const EXTENDED_TESTS: readonly string[] = [
 /** The slow in-process tests, which only the full suite runs. A file that takes about three seconds is a candidate. */
 export const CAMPAIGN_TESTS: readonly string[] = [
   // These run many simulations or random programs.
+  "packages/cli/src/commands/export/export.property.test.ts",
   "packages/client/src/chaos.property.test.ts",
   "packages/client/src/worker/batches/batch-handler.property.test.ts",
   "packages/client/test/partial-failures/",
@@ -54,6 +55,7 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/server/src/backup/groups.test.ts",
   "packages/server/src/backup/schedule-handover.test.ts",
   "packages/server/src/backup/recover-group.test.ts",
+  "packages/server/src/broker/inspect/cluster-search.test.ts",
   "packages/server/src/broker/schedules/schedule-runs.test.ts",
   "packages/server/src/broker/follow-ups/topic-follow-ups.test.ts",
   "packages/server/src/broker/publish/keyed-publisher.test.ts",

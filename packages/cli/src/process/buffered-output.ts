@@ -10,7 +10,7 @@ import { isatty } from "node:tty";
 /** Writers that can wait do so while more than this is buffered. */
 const HIGH_WATER_BYTES = 262_144;
 const BUFFERED_BYTES_MAX = 16 * 1_048_576;
-/** Nobody waits for a reader that has taken nothing for this long. */
+/** Writers stop waiting for a reader that has read nothing for this long. */
 const STALLED_MS = 5_000;
 /** The delay before a write to a full pipe is retried grows up to this value. */
 const RETRY_MS_MAX = 50;

@@ -144,7 +144,7 @@ function checkedSchedule({ name, attributes }: StoredQueue, schedule: Schedule):
 function omitManagedSettings(draft: Draft, queue: StoredQueue, owner: string): void {
   const subject = `the dead letters of queue ${owner}`;
   omitUndeclarable(draft, queue, subject);
-  // The cluster chooses the deduplication scope, and nobody can change it.
+  // The cluster chooses the deduplication scope, which cannot be changed.
   const fifo = queue.attributes.fifo && {
     ...queue.attributes.fifo,
     deduplicationScope: FIFO_DEFAULTS.deduplicationScope,

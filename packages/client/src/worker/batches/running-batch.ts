@@ -65,7 +65,7 @@ export class RunningBatch {
       if (!call.isAborted || call.timeoutError !== undefined) thrown ??= call.thrown;
       await this.#backOff(call);
     }
-    // Without this report, nobody would notice a handler that fails for every large batch.
+    // Without this report, a handler that fails for every large batch would go unnoticed.
     const hasCulprit = this.#members.some(({ hasThrown }) => hasThrown);
     if (thrown !== undefined && !hasCulprit && !this.#deps.isSuspended())
       this.#deps.report(thrown.error);

@@ -23,7 +23,7 @@ export function headlineOf(
   return sentence(`dead-lettered from ${source}: ${why}`);
 }
 
-/** Returns the queue in which the message failed, if it is now a dead letter that nobody is processing. */
+/** Returns the queue in which the message failed, if it is now a dead letter that is not in flight. */
 function deadLetterSourceOf(
   queue: string,
   message: PeekedMessage,
