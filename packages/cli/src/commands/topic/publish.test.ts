@@ -45,7 +45,7 @@ test("publish reports a duplicate in a FIFO topic", async () => {
   await run("topic", "create", "t.fifo");
   const line = "publish t.fifo hello --group g --key k".split(" ");
   const { out } = await run(...line);
-  expect((await run(...line)).out).toBe(out.replace("published", "dropped as a duplicate of"));
+  expect((await run(...line)).out).toBe(`dropped as a duplicate of ${out.split(" ")[1]}\n`);
   for (const verb of ["publish", "send"]) {
     expect(await run(verb, "t.fifo", "hello")).toMatchObject({
       code: 2,
