@@ -22,6 +22,7 @@ it("the limits equal those of every released version", () => {
     LEVEL_MIN: 6,
     LEVEL_MAX: 7,
     PARTITIONS_MAX: 64,
+    POSTPONEMENTS_COUNTED_MAX: 100,
     GENERATIONS_MAX: 4,
     GENERATION_MAX: 1_000,
     MOVE_SHARES_MAX: 256,

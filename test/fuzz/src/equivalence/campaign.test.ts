@@ -28,14 +28,17 @@ test.each(PROGRAM_KINDS)(
 );
 
 test("programs reach stored batches with metadata, and read them as runs and as single records", async () => {
-  const program = await generateProgram(1, { focus: ["sendPacked"] });
   const readers = (["copyMetadataLengths", "expand"] as const).map((name) =>
     vi.spyOn(BatchRecord.prototype, name),
   );
   onTestFinished(() => {
     vi.restoreAllMocks();
   });
-  const finding = await checkProgram(program, PARTITIONED);
-  if (finding !== undefined) expect.fail(formatFinding(await shrink(finding)));
+  // Each new generator changes the program of every seed, so no single seed keeps reaching both readers.
+  for (let seed = 1; seed <= 8 && readers.some(({ mock }) => mock.calls.length === 0); seed++) {
+    const program = await generateProgram(seed, { focus: ["sendPacked"] });
+    const finding = await checkProgram(program, PARTITIONED);
+    if (finding !== undefined) expect.fail(formatFinding(await shrink(finding)));
+  }
   for (const reader of readers) expect(reader).toHaveBeenCalled();
 });
