@@ -92,6 +92,13 @@ describe("a data group's leader", () => {
     expect(leader.run()).toEqual(["setLayout"]);
   });
 
+  test("copies a new placement although a dead member keeps the level from rising", () => {
+    const leader = new Leader();
+    leader.machine.level = LEVEL_MIN - 1;
+    const run = (): string[] => leader.run(200, leader.placement([1, 2], 6));
+    expect([...run(), ...run(), ...run()]).toEqual(["raiseLevel", "setLayout", "raiseLevel"]);
+  });
+
   test("ignores an older placement in a stale copy of group 0", () => {
     const leader = new Leader();
     expect(leader.run(200, leader.placement([1, 2, 4], 4))).toEqual([]);

@@ -44,6 +44,7 @@ export class GroupLeaderDuties {
   readonly #inheritedIndex: LogIndex;
   readonly #preferred: PreferredLeader;
   #nextTransferMs = 0;
+  #hasProposedLevel = false;
 
   constructor(replica: LedReplica, handOverAfterMs: number, health: PeerHealth) {
     this.#preferred = new PreferredLeader(handOverAfterMs, health);
@@ -78,11 +79,16 @@ export class GroupLeaderDuties {
     const { machine } = replica;
     const requestId = NO_REQUEST_ID;
     if (secret === undefined) return;
+    const isOutdated = placement.epoch > (machine.layout?.version ?? 0);
+    // A dead member keeps the level from rising, and only a new placement removes that member.
+    const defersLevel = this.#hasProposedLevel && isOutdated && machine.layout !== undefined;
+    this.#hasProposedLevel = false;
     if (machine.secret === undefined) {
       this.#proposer.submit(replica, (writer) => encodeInitCluster(writer, { requestId, secret }));
-    } else if (machine.level < level) {
+    } else if (machine.level < level && !defersLevel) {
+      this.#hasProposedLevel = true;
       this.#proposer.submit(replica, (writer) => encodeRaiseLevel(writer, { requestId, level }));
-    } else if (placement.epoch > (machine.layout?.version ?? 0)) {
+    } else if (isOutdated) {
       this.#proposer.submit(replica, (out) => encodeSetLayout(out, encodePlacement(placement)));
     }
   }
