@@ -197,7 +197,8 @@ export class DrainMonitor implements LeaderTask {
 
   #record(queueId: QueueId, step: DrainStep | undefined): void {
     const pause = (): void => this.#pause(queueId);
-    if (step === undefined) {
+    const { remoteQueues } = this.#deps.machine();
+    if (step === undefined || (step === "finished" && remoteQueues.awaitsOlderCreation(queueId))) {
       pause();
       return;
     }

@@ -83,6 +83,12 @@ export class RemoteQueuesView {
       .sort((one, other) => one - other);
   }
 
+  /** Whether a partition cannot finish yet, because its group has not confirmed the creation of an older queue. */
+  awaitsOlderCreation(queueId: QueueId): boolean {
+    const group = this.#catalogue.partition(queueId)?.partition.group;
+    return group !== undefined && this.#catalogue.lowestReservedId(group) <= queueId;
+  }
+
   /** Returns the command that brings the group of a queue or partition to the current version. */
   syncCommand(queueId: QueueId): SyncQueueCommand | undefined {
     const { record, partition } = this.#catalogue.holder(queueId) ?? {};
