@@ -1,5 +1,5 @@
 # The image of one KQueuey node. No image is published, so build it from the root of the repository:
-#   docker build --file deploy/docker/Dockerfile --tag kqueuey:0.6.0 .
+#   docker build --file deploy/docker/Dockerfile --tag kqueuey:1.0.0 .
 FROM node:24-slim AS build
 WORKDIR /build
 COPY . .
