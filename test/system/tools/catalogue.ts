@@ -69,6 +69,7 @@ export const TOOLS = {
   ),
   latestNode: npmTool("node-latest", `${LATEST_NODE.name}@${LATEST_NODE.version}`),
   imageNode: npmTool("node-image", `${IMAGE_NODE.name}@${IMAGE_NODE.version}`),
+  latestNpm: npmTool("npm-latest", "npm@12.2.3"),
   /** An independent SQS server. Its extra `server` would install the dependencies of all of AWS's services. */
   moto: pythonTool("moto", "moto==5.2.7", "flask", "flask-cors"),
   otherBrokers: condaTool("other-brokers", "redis-server", "rabbitmq-server"),
@@ -82,6 +83,7 @@ export const TOOLS = {
   minio: condaTool("minio", "minio-server"),
   openTofu: condaTool("opentofu", "opentofu=1.11", "terraform-provider-aws=6.46"),
   helm: condaTool("helm", "kubernetes-helm>=4"),
+  actionlint: condaTool("actionlint", "actionlint"),
   manifestValidator: {
     name: "manifest-validator",
     fingerprint: `${contentsOf("deploy/validator")}${JSON.stringify(KUBERNETES_SCHEMAS)}`,
