@@ -34,7 +34,7 @@ growth of memory, disk usage, file descriptors and latency.
   --backlog COUNT     messages that the workers leave in the queues (default 5000)
   --body-bytes COUNT  size of each message body (default 1024)
   --out FOLDER        output folder for soak.json and soak.svg (default .kqueuey/soak)
-  --write-docs        regenerate docs/internals/soak.md
+  --write-docs        also write the report to soak.md in the output folder
 
 Examples:
   npm run soak -- --minutes 5
@@ -153,9 +153,7 @@ function writeResults(result: Result): number {
   writeFileSync(join(flags.out, "soak.json"), `${JSON.stringify(result, undefined, 1)}\n`);
   writeFileSync(join(flags.out, "soak.svg"), plot);
   if (flags["write-docs"]) {
-    mkdirSync(join(ROOT, "docs/soak"), { recursive: true });
-    writeFileSync(join(ROOT, "docs/soak/soak.svg"), plot);
-    writeFileSync(join(ROOT, "docs/internals/soak.md"), describePage(result, "../soak/soak.svg"));
+    writeFileSync(join(flags.out, "soak.md"), describePage(result, "soak.svg"));
   }
   console.log(`\n${describeResult(result)}\n`);
   console.log(`written to ${flags.out}`);

@@ -1,4 +1,4 @@
-/** Formats the result of a soak run, for the terminal and for `docs/internals/soak.md`. */
+/** Formats the result of a soak run, for the terminal and as a Markdown page. */
 import type { FaultKind, FaultRecord } from "./fault-schedule.ts";
 import type { GrowthCheck } from "./growth-check.ts";
 import type { Counts } from "./ledger.ts";
@@ -80,12 +80,11 @@ export function describeResult(result: Result): string {
   ].join("\n");
 }
 
-/** Returns the documentation page. `plot` is the path of the SVG relative to that page. */
+/** Returns the complete report as a Markdown page. `plot` is the path of the SVG relative to that page. */
 export function describePage(result: Result, plot: string): string {
   const { at, commit, minutes, seed, machine } = result;
   return [
-    INTRODUCTION,
-    "## Latest result",
+    "# Soak test report",
     `Measured on ${at} at commit ${commit}, for ${minutes} minutes with seed ${seed}, on ${machine}. The same machine generated the load.`,
     describeLoad(result),
     `**${describeVerdict(result)}**`,
@@ -93,44 +92,6 @@ export function describePage(result: Result, plot: string): string {
     `![Throughput, latency, memory, disk and more over time](${plot})\n`,
   ].join("\n\n");
 }
-
-const INTRODUCTION = `# Soak test
-
-\`npm run soak -- --minutes M\` runs a real three-node cluster under constant load and faults, to find problems that take
-time to appear. It checks that memory, file descriptors, disk usage and latency do not grow without bound, and that no
-message is lost or delivered after its tombstone. The code is in \`test/soak\`, and \`--write-docs\` generates this page.
-
-The latencies below include the effect of the faults, on a machine that may be busy with other work. For performance on
-an idle machine, see the [benchmarks](../benchmarks.md).
-
-## Method
-
-- **Load.** Clients send at a fixed rate regardless of the responses (an open loop), and workers leave a standing
-  backlog. Each body contains the message's number, and a ledger for each queue tracks every message in a few bytes.
-  Workers release one message in 499 for a minute, so that it outlives its batch. The messages are divided as follows:
-  - 25 % are sent in batches of 20.
-  - 40 % are sent in batches of 1,000, every second of which has attributes and trace headers. Faults at the leader hit
-    the leader of this queue.
-  - 15 % go to a queue with three partitions.
-  - 10 % are jobs with priorities, delays, results, retries, a concurrency limit and history. Each must arrive in a
-    second queue, either as a follow-up message or as a dead letter.
-  - 10 % are published to a topic with two subscriptions, one of which has a filter and a partitioned queue.
-- **Faults.** The nemesis injects one fault at a time and waits for the cluster to recover before the next. It kills,
-  restarts and pauses processes; cuts and slows links and drops packets; fills, slows, stalls and powers off disks;
-  corrupts files, wipes data directories and restores stale copies of them; and shifts wall clocks. Faults that the
-  host does not support are skipped and listed in the output. In the second half, faults that stop a process or modify
-  its files hit only one node, so that the other processes run long enough for a leak to show.
-- **Growth.** Only the second half is evaluated. The slope is the Theil-Sen estimate (the median of the slopes between
-  all pairs of points), because checkpoints, garbage collections and faults cause outliers that would distort a
-  least-squares fit. The growth over the window must not exceed a fraction of the median plus a fixed amount. Unbounded
-  growth is proportional to time and eventually exceeds any such bound, whereas fluctuation around a level does not.
-- **Memory.** Memory and file descriptors are evaluated only for processes that ran through the whole second half. The
-  heap is measured after a major garbage collection. A node that becomes leader for the first time fills caches that
-  followers do not use, so its memory is evaluated from 90 seconds after that.
-- **Delivery.** At the end the queues are drained. A message is lost if its send was confirmed and it was never
-  delivered, or not again after its release. It was stored twice if it arrives with two ids. Every delivery is compared
-  with what was sent. A delivery comes after the tombstone if its fencing token is higher than that of the delivery
-  whose tombstone took effect.`;
 
 function describeLoad({ clients, rate, bodyBytes, backlog }: Result): string {
   const load = `${clients} clients sent a total of ${rate} messages per second, each of ${bodyBytes} bytes`;
