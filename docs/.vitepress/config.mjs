@@ -18,7 +18,7 @@ const SECTIONS = {
   Guides: ["guides/workers.md", "guides/"],
   Migrating: ["migrate/sqs.md", "migrate/"],
   Operating: ["operate/install.md", "operate/security.md", "operate/init.md", "operate/"],
-  Reference: ["api/cli.md", "reference/index.md", "api/queue-attributes.md", "api/"],
+  Reference: ["api/cli.md", "client-api/index.md", "api/queue-attributes.md", "api/"],
   Internals: [
     "ARCHITECTURE.md",
     "STYLE.md",

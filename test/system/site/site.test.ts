@@ -29,7 +29,7 @@ test("search finds a guide and the API reference, and no other host is contacted
 
   for (const [query, path] of [
     ["rolling upgrade", "/operate/upgrade.html"],
-    ["startTestCluster", "/reference/"],
+    ["startTestCluster", "/client-api/"],
   ] as const) {
     const input = page.locator("#localsearch-input");
     // The button works only once the page's script has loaded.
