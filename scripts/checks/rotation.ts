@@ -63,7 +63,16 @@ export const ROTATION: readonly RotatingTests[] = [
       "packages/client/package.json",
       "packages/cli/package.json",
     ],
-    tools: ["jest", "oldTypeScript", "nest", "latestNode", "imageNode", "pythonApp"],
+    tools: [
+      "jest",
+      "oldTypeScript",
+      "nest",
+      "oldestNode",
+      "latestNode",
+      "latestNpm",
+      "imageNode",
+      "pythonApp",
+    ],
   },
   {
     share: 1,
@@ -82,12 +91,7 @@ export const ROTATION: readonly RotatingTests[] = [
       "python-guide",
       "topics",
     ),
-    files: [
-      "test/system/sdk/python/",
-      "docs/guides/celery.md",
-      "docs/guides/python.md",
-      "docs/guides/jobs-python.md",
-    ],
+    files: ["test/system/sdk/python/", "docs/guides/celery.md", "docs/guides/python.md"],
     tools: ["boto3", "boto3Query", "awsCli", "celery", "pythonApp"],
   },
   {

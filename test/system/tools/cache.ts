@@ -43,7 +43,8 @@ export function requireTool(tool: Tool, skip: TestContext["skip"]): string {
   return skip(`${tool.name} is not installed; npm run test:prepare installs it or says why not`);
 }
 
-function folderOf({ name, fingerprint }: Tool): string {
+/** Returns the folder in which the tool is or will be installed. */
+export function folderOf({ name, fingerprint }: Tool): string {
   const hash = createHash("sha256").update(fingerprint).digest("hex").slice(0, 12);
   return join(CACHE, `${name}-${hash}`);
 }

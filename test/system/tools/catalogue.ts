@@ -5,6 +5,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { runtimeFor } from "../../../scripts/release/node-runtime.ts";
 import type { Tool } from "./cache.ts";
 import { lambdaClientTool } from "./lambda-client.ts";
 import { type RunResult, run } from "./run.ts";
@@ -26,11 +27,14 @@ const KUBERNETES_SCHEMAS: Readonly<Record<string, readonly string[]>> = {
   "github.com/kedacore/keda/v2@v2.20.2": ["config/crd/bases/keda.sh_scaledobjects.yaml"],
 };
 
-/** The newest Node release line, as an npm package. */
-export const LATEST_NODE = { name: `node-${process.platform}-${process.arch}`, version: "26.15.1" };
+/** The Node version of the container image, the standalone archive and the extended suite in CI, as an npm package. */
+export const IMAGE_NODE = runtimeFor(`${process.platform}-${process.arch}`);
 
-/** The Node release line of the container image. */
-export const IMAGE_NODE = { name: LATEST_NODE.name, version: "24.24.0" };
+/** The newest Node release line. */
+export const LATEST_NODE = { name: IMAGE_NODE.name, version: "26.15.1" };
+
+/** The oldest Node version that the packages support. */
+export const OLDEST_NODE = { name: IMAGE_NODE.name, version: "20.19.0" };
 
 export const TOOLS = {
   boto3: pythonTool("boto3", "boto3==1.43.11"),
@@ -68,6 +72,7 @@ export const TOOLS = {
     ...["@nestjs/core@12.7.0", "@nestjs/common@12.7.2", "reflect-metadata@0.2.2", "rxjs@7.8.2"],
   ),
   latestNode: npmTool("node-latest", `${LATEST_NODE.name}@${LATEST_NODE.version}`),
+  oldestNode: npmTool("node-oldest", `${OLDEST_NODE.name}@${OLDEST_NODE.version}`),
   imageNode: npmTool("node-image", `${IMAGE_NODE.name}@${IMAGE_NODE.version}`),
   latestNpm: npmTool("npm-latest", "npm@12.2.3"),
   /** An independent SQS server. Its extra `server` would install the dependencies of all of AWS's services. */
