@@ -3,6 +3,9 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./bootstrap.mjs";
 
+const HEAD = "This package contains the following libraries.\n\n";
+const SEPARATOR = `\n${"-".repeat(80)}\n\n`;
+
 /** Returns one text with the licence of every library among the inputs of an esbuild metafile. */
 export function noticesOf(metafile) {
   const folders = new Set();
@@ -14,8 +17,17 @@ export function noticesOf(metafile) {
     const { name, version, license } = readJson(join(ROOT, folder, "package.json"));
     return `${name} ${version} (${license})\n\n${licenceIn(join(ROOT, folder))}`;
   });
-  const head = "This package contains the following libraries.\n\n";
-  return head + parts.join(`\n${"-".repeat(80)}\n\n`);
+  return HEAD + parts.join(SEPARATOR);
+}
+
+/** Returns the libraries in a text from `noticesOf`. */
+export function librariesIn(notices) {
+  const parts = notices.slice(HEAD.length).split(SEPARATOR);
+  return parts.flatMap((part) => {
+    const [, name, version, license] = /^(\S+) (\d\S*) \((.+)\)\n/.exec(part) ?? [];
+    // A licence text may contain the separator itself.
+    return name === undefined ? [] : [{ name, version, license }];
+  });
 }
 
 function readJson(path) {

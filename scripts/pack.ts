@@ -1,14 +1,15 @@
 /**
- * `npm run pack`: writes the release tarballs to release/ and prints their paths. It refuses to pack uncommitted
- * changes unless `-- --dirty` is given. `-- --to FOLDER` chooses another folder. `-- --standalone` writes the archive
- * that includes Node.js instead.
+ * `npm run pack`: the predecessor of `npm run release`, which keeps its flags and outputs for existing scripts. It
+ * builds the npm packages, or with `--standalone` the archive for this machine and a `.sha256` file.
  */
-import { execFileSync } from "node:child_process";
-import { mkdirSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { ROOT } from "./bootstrap.mjs";
-import { stageClient, stageCommand } from "./release/staging.ts";
+import { checksumsOf } from "./release/checksums.ts";
+import { HOST_PLATFORM } from "./release/node-runtime.ts";
+import { buildInto } from "./release/output-folder.ts";
+import { packPackages } from "./release/packages.ts";
 import { packStandalone } from "./release/standalone.ts";
 import { uncommittedChanges } from "./release/uncommitted.ts";
 
@@ -27,21 +28,16 @@ async function main(): Promise<void> {
     return;
   }
   const folder = values.to === undefined ? join(ROOT, "release") : resolve(values.to);
-  if (values.standalone) {
-    for (const path of packStandalone(folder)) console.log(relative("", path));
-    return;
-  }
-  mkdirSync(folder, { recursive: true });
-  await stageClient(join(folder, "client"));
-  stageCommand(join(folder, "kqueuey"));
-  for (const name of ["client", "kqueuey"]) console.log(relative("", pack(folder, name)));
+  const paths = values.standalone
+    ? await buildInto(folder, packArchive)
+    : (await packPackages(folder)).map(({ file }) => join(folder, file));
+  for (const path of paths) console.log(relative("", path));
 }
 
-/** Packs the package staged in `folder`/`name`, and returns the tarball's path. */
-function pack(folder: string, name: string): string {
-  const args = ["pack", `./${name}`, "--pack-destination", ".", "--loglevel", "error"];
-  const made = execFileSync("npm", args, { cwd: folder, encoding: "utf8" });
-  return join(folder, made.trim());
+function packArchive(folder: string): string[] {
+  const { file } = packStandalone(folder, HOST_PLATFORM);
+  writeFileSync(join(folder, `${file}.sha256`), checksumsOf(folder, [file]));
+  return [file, `${file}.sha256`];
 }
 
 await main().catch((error: unknown) => {

@@ -7,6 +7,9 @@ import { ROOT } from "../bootstrap.mjs";
 /** A package.json. */
 export type Manifest = Readonly<Record<string, unknown>>;
 
+/** The version of the release. */
+export const VERSION: string = String(readManifest(".")["version"]);
+
 /** Fields that refer to the workspace, and are therefore not published. */
 const WORKSPACE_FIELDS = [
   "private",

@@ -44,13 +44,19 @@ const RUNTIMES: Readonly<Record<string, NodeRuntime>> = {
   },
 };
 
+/** The platforms that have a standalone archive. */
+export const PLATFORMS: readonly string[] = Object.keys(RUNTIMES);
+
+/** The platform of this machine. */
+export const HOST_PLATFORM: string = `${process.platform}-${process.arch}`;
+
 /** Returns the runtime for a platform such as `linux-x64`. Throws if the platform is not supported. */
 export function runtimeFor(platform: string): NodeRuntime {
   const runtime = RUNTIMES[platform];
   if (runtime !== undefined) return runtime;
-  const supported = Object.keys(RUNTIMES).join(", ");
+  const supported = PLATFORMS.join(", ");
   throw new Error(
-    `there is no standalone archive for ${platform}; build it on one of ${supported}, or omit --standalone`,
+    `there is no standalone archive for ${platform}; give "npm run release" one of ${supported}, or use the npm packages`,
   );
 }
 

@@ -11,13 +11,12 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { join, relative, sep } from "node:path";
+import { basename, join, relative, sep } from "node:path";
 import { ROOT } from "../bootstrap.mjs";
 import { noticesOf } from "../notices.mjs";
 import { bundleLibrary } from "./bundle-library.ts";
 import { type Manifest, publicManifest } from "./manifest.ts";
 import { withoutDeadLinks } from "./page-links.ts";
-import { bundleTypes } from "./types.ts";
 
 const CLIENT = "packages/client";
 const COMMAND = "packages/cli";
@@ -34,6 +33,8 @@ const OPERATOR_FILES = {
 };
 /** The files in `docs` that build the web site or are generated for it. */
 const SITE_BUILD = /^docs[\\/](\.|node_modules|reference|[^\\/]+\.json$)/;
+/** Hidden files, logs and editor backups. git may ignore them, so they can exist in a clone that has no changes. */
+const LOCAL_FILE = /^\.|\.(log|orig)$|~$/;
 
 /** Stages `@kqueuey/client` for both `import` and `require`, with types for each. */
 export async function stageClient(folder: string): Promise<void> {
@@ -41,6 +42,8 @@ export async function stageClient(folder: string): Promise<void> {
   const entries = { index: `${CLIENT}/dist/index`, testing: `${CLIENT}/dist/testing/index` };
   const code = Object.entries(entries).map(([name, path]) => [name, `${path}.js`]);
   const metafile = await bundleLibrary(Object.fromEntries(code), dist);
+  // This module loads the TypeScript compiler, which the other artefacts do not need.
+  const { bundleTypes } = await import("./types.ts");
   const types = bundleTypes(Object.values(entries).map((path) => `${path}.d.ts`));
   Object.keys(entries).forEach((name, at) => {
     for (const end of ["d.ts", "d.cts"]) {
@@ -66,7 +69,10 @@ export async function stageClient(folder: string): Promise<void> {
 
 function copyClientPages(folder: string): void {
   for (const page of PAGES) {
-    cpSync(join(ROOT, "docs", page), join(folder, "docs", page), { recursive: true });
+    cpSync(join(ROOT, "docs", page), join(folder, "docs", page), {
+      recursive: true,
+      filter: isPublished,
+    });
   }
   // A link whose target does not exist at all is kept, so that the test of the package reports it.
   const isKept = (path: string): boolean =>
@@ -95,8 +101,14 @@ export function stageCommand(folder: string): void {
   });
 }
 
+/** Stages the Helm chart. */
+export function stageChart(folder: string): void {
+  cpSync(join(ROOT, "deploy/helm/kqueuey"), folder, { recursive: true, filter: isPublished });
+  cpSync(join(ROOT, "LICENSE"), join(folder, "LICENSE"));
+}
+
 function isPublished(path: string): boolean {
-  return !SITE_BUILD.test(relative(ROOT, path));
+  return !LOCAL_FILE.test(basename(path)) && !SITE_BUILD.test(relative(ROOT, path));
 }
 
 /**

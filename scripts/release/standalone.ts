@@ -1,53 +1,30 @@
-/**
- * Builds the standalone archive, which has the contents of the `kqueuey` package, a Node.js runtime and a launcher. The
- * archive gets its final name only when it is complete, so a failed build leaves an earlier archive untouched.
- */
+/** Builds a standalone archive, which has the contents of the `kqueuey` package, a Node.js runtime and a launcher. */
 import { execFileSync } from "node:child_process";
-import { createHash } from "node:crypto";
-import {
-  chmodSync,
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { ROOT } from "../bootstrap.mjs";
-import { readManifest } from "./manifest.ts";
-import { runtimeFor, stageRuntime } from "./node-runtime.ts";
+import { checksumsOf } from "./checksums.ts";
+import { readManifest, VERSION } from "./manifest.ts";
+import { HOST_PLATFORM, runtimeFor, stageRuntime } from "./node-runtime.ts";
+import { type Artefact, commandComponents, runtimeComponent } from "./sbom.ts";
 import { stageCommand } from "./staging.ts";
+import { filesIn, writeTarball } from "./tarball.ts";
 
 const LAUNCHER = "bin/kqueuey";
 
-/** Writes the archive for this platform and its checksum file to `folder`, and returns their paths. */
-export function packStandalone(folder: string): readonly string[] {
-  const platform = `${process.platform}-${process.arch}`;
+/** Writes the archive for `platform` to `folder`. The bundle has no native modules, so any machine can build it. */
+export function packStandalone(folder: string, platform: string): Artefact {
   const runtime = runtimeFor(platform);
-  const name = `kqueuey-${String(readManifest(".")["version"])}-${platform}`;
-  mkdirSync(folder, { recursive: true });
-  const scratch = mkdtempSync(join(folder, ".standalone-"));
-  try {
-    const root = join(scratch, name);
-    stageProgram(root);
-    stageRuntime(runtime, join(root, "runtime"));
-    const files = pathsIn(root).filter((path) => statSync(join(root, path)).isFile());
-    writeFileSync(join(root, "SHA256SUMS"), checksumsOf(root, files));
-    normalizeModes(root);
-    checkThatItStarts(root);
-    const archive = compress(scratch, name);
-    writeFileSync(join(scratch, `${archive}.sha256`), checksumsOf(scratch, [archive]));
-    const results = [archive, `${archive}.sha256`];
-    for (const file of results) renameSync(join(scratch, file), join(folder, file));
-    return results.map((file) => join(folder, file));
-  } finally {
-    rmSync(scratch, { recursive: true, force: true });
-  }
+  const name = `kqueuey-${VERSION}-${platform}`;
+  const root = join(folder, name);
+  stageProgram(root);
+  stageRuntime(runtime, join(root, "runtime"));
+  writeFileSync(join(root, "SHA256SUMS"), checksumsOf(root, filesIn(root)));
+  if (platform === HOST_PLATFORM) checkThatItStarts(root);
+  const file = `${name}.tar.gz`;
+  writeTarball(root, join(folder, file), { top: name, folders: true });
+  return { file, components: [...commandComponents(root), runtimeComponent(runtime)] };
 }
 
 /** Stages the `kqueuey` package, and replaces the parts that assume an installed Node.js. */
@@ -66,27 +43,6 @@ function stageProgram(root: string): void {
   writeFileSync(join(root, "package.json"), `${JSON.stringify(manifest, undefined, 2)}\n`);
 }
 
-function pathsIn(root: string): string[] {
-  return readdirSync(root, { recursive: true, encoding: "utf8" }).sort();
-}
-
-/** Returns checksums in the format of `sha256sum`. */
-function checksumsOf(folder: string, files: readonly string[]): string {
-  const lines = files.map((file) => {
-    const hash = createHash("sha256").update(readFileSync(join(folder, file)));
-    return `${hash.digest("hex")}  ${file}\n`;
-  });
-  return lines.join("");
-}
-
-/** Makes every file readable by a service account and writable only by its owner, regardless of the builder's umask. */
-function normalizeModes(root: string): void {
-  for (const path of [".", ...pathsIn(root)]) {
-    const isExecutable = (statSync(join(root, path)).mode & 0o100) !== 0;
-    chmodSync(join(root, path), isExecutable ? 0o755 : 0o644);
-  }
-}
-
 /** The name of a platform does not reveal its C library, so only a trial shows whether the runtime works on it. */
 function checkThatItStarts(root: string): void {
   try {
@@ -97,18 +53,4 @@ function checkThatItStarts(root: string): void {
       { cause },
     );
   }
-}
-
-/** Archives the folder `name` in `parent`, and returns the archive's file name. */
-function compress(parent: string, name: string): string {
-  const archive = `${name}.tar.gz`;
-  // When root unpacks an archive, tar restores the owners, and the builder's user id may belong to anyone there.
-  const isGnu = execFileSync("tar", ["--version"], { encoding: "utf8" }).includes("GNU tar");
-  const owner = isGnu ? ["--owner=0", "--group=0"] : ["--uid", "0", "--gid", "0"];
-  execFileSync("tar", ["-czf", archive, ...owner, "--numeric-owner", name], {
-    cwd: parent,
-    // Without this variable, the tar of macOS adds a metadata file for each file with extended attributes.
-    env: { ...process.env, COPYFILE_DISABLE: "1" },
-  });
-  return archive;
 }

@@ -1,9 +1,13 @@
 /** Checks that a release would contain exactly what the current commit says. */
 import { execFileSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { ROOT } from "../bootstrap.mjs";
 
 /** Returns an error message that names the uncommitted files, or undefined when there are none. */
 export function uncommittedChanges(): string | undefined {
+  // A source archive has no commit to compare with, and its user may not have git.
+  if (!existsSync(join(ROOT, ".git"))) return undefined;
   const status = execFileSync("git", ["status", "--porcelain", "--", "."], {
     cwd: ROOT,
     encoding: "utf8",

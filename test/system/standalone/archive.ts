@@ -7,6 +7,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } fro
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished, type TestContext } from "vitest";
+import { HOST_PLATFORM } from "../../../scripts/release/node-runtime.ts";
 import { NODE_MODULES, ROOT } from "../install/installed.ts";
 import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
@@ -14,7 +15,7 @@ import { run, succeeds } from "../tools/run.ts";
 
 /** An unpacked archive that belongs to the current test. */
 export interface Standalone {
-  /** The path of the archive. Its checksum file is beside it. */
+  /** The path of the archive. SHA256SUMS and the SBOM are beside it. */
   readonly archive: string;
   /** A temporary folder that contains `root`, and which the test may write to. */
   readonly folder: string;
@@ -33,22 +34,26 @@ const BUILD_ONCE = `
   set -e
   [ ! -e "$CACHE/$FINGERPRINT" ] || exit 0
   rm -rf "$CACHE"
-  "$NODE" --import tsx scripts/pack.ts --standalone --dirty --to "$CACHE"
+  "$NODE" --import tsx scripts/release/main.ts "$PLATFORM" --dirty --to "$CACHE"
   tar -xzf "$CACHE"/*.tar.gz -C "$CACHE"
   touch "$CACHE/$FINGERPRINT"`;
 
 /** Installs the archive for the current test, or skips the test if the archive cannot be built on this machine. */
-export async function requireStandalone(skip: TestContext["skip"]): Promise<Standalone> {
+export async function requireStandalone(
+  skip: TestContext["skip"],
+  platform: string = HOST_PLATFORM,
+): Promise<Standalone> {
   // The image uses the same runtime, so its installation has put the package into npm's cache.
   requireTool(TOOLS.imageNode, skip);
   if (!(await succeeds("flock", "--version"))) skip("flock is not installed");
-  mkdirSync(join(CACHE, ".."), { recursive: true });
-  const { ok, output } = await run("flock", [`${CACHE}.lock`, "sh", "-c", BUILD_ONCE], {
+  mkdirSync(CACHE, { recursive: true });
+  const cache = join(CACHE, platform);
+  const { ok, output } = await run("flock", [`${cache}.lock`, "sh", "-c", BUILD_ONCE], {
     cwd: ROOT,
-    env: { CACHE, FINGERPRINT: fingerprint(), NODE: process.execPath },
+    env: { CACHE: cache, PLATFORM: platform, FINGERPRINT: fingerprint(), NODE: process.execPath },
   });
   if (!ok) throw new Error(`the standalone archive could not be built:\n${output}`);
-  const archive = join(CACHE, readdirSync(CACHE).find((name) => name.endsWith(".tar.gz")) ?? "");
+  const archive = join(cache, readdirSync(cache).find((name) => name.endsWith(".tar.gz")) ?? "");
   // Inside the repository, a library that the bundle lacks would be found in node_modules.
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-standalone-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
@@ -65,7 +70,6 @@ function fingerprint(): string {
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name));
   const hash = createHash("sha256");
-  for (const path of [join(ROOT, "scripts/pack.ts"), ...files.sort()])
-    hash.update(readFileSync(path));
+  for (const path of files.sort()) hash.update(readFileSync(path));
   return hash.digest("hex");
 }

@@ -56,5 +56,7 @@ test("a registry without the runtime package is reported", async () => {
 });
 
 test("a platform without a pinned runtime is refused with the list of platforms", () => {
-  expect(() => runtimeFor("win32-x64")).toThrow(/win32-x64; build it on one of linux-x64, /);
+  expect(() => runtimeFor("win32-x64")).toThrow(
+    /win32-x64; give "npm run release" one of linux-x64, /,
+  );
 });

@@ -65,7 +65,7 @@ describe("the standalone archive", () => {
   }) => {
     const { archive, root } = await requireStandalone(skip);
     const check = (file: string, cwd: string) => run("sha256sum", ["--quiet", "-c", file], { cwd });
-    expect(await check(`${archive}.sha256`, dirname(archive))).toEqual({ ok: true, output: "" });
+    expect(await check("SHA256SUMS", dirname(archive))).toEqual({ ok: true, output: "" });
     expect(await check("SHA256SUMS", root)).toEqual({ ok: true, output: "" });
     const read = (path: string): string => readFileSync(join(root, path), "utf8");
     const entries = (await run("tar", ["-tvzf", archive])).output.trim().split("\n");
