@@ -145,9 +145,7 @@ export class ReceiveHandler {
     const { command } = request;
     const untilMs = deadlineMs;
     const receive: Receive = { ticket, command, maxMessages, requestKey, untilMs, waiter, worker };
-    // A short poll does not wait for a send that is still being written. At a partition it may be part of a long poll.
-    const mayWait = request.waitMs > 0 || machine.partitions.parentOf(queue) !== undefined;
-    const incoming = mayWait ? this.#waiters.incoming(queue) : 0;
+    const incoming = this.#incomingFor(queue, request.waitMs);
     const isUnclaimed = !this.#isPaused(queue) && !this.#isDueToWaiters(queue);
     const available = isUnclaimed ? machine.receivable(queue) + incoming : 0;
     const isKnown = machine.isKnownRequest(command);
@@ -198,10 +196,20 @@ export class ReceiveHandler {
     );
   }
 
+  /**
+   * Returns how many messages of proposed sends a receive may claim. A short poll does not wait for a send that is
+   * still being written, except at a partition, where it may be part of a long poll.
+   */
+  #incomingFor(queue: QueueId, waitMs: number): number {
+    const mayWait = waitMs > 0 || this.#deps.machine().partitions.parentOf(queue) !== undefined;
+    return mayWait ? this.#waiters.incoming(queue) : 0;
+  }
+
+  /** Reports only what a short poll would get, because the watcher sends one and watches again if it is empty. */
   #answerWatches(queue: QueueId): void {
     const machine = this.#deps.machine();
     const claimed = this.#waiters.reserved(queue);
-    const receivable = machine.receivable(queue) + this.#waiters.incoming(queue) - claimed;
+    const receivable = machine.receivable(queue) + this.#incomingFor(queue, 0) - claimed;
     if (machine.nextSequence(queue) === undefined)
       this.#watches.answer(queue, rejected("queue-not-found"));
     else if (receivable > 0 && !this.#isPaused(queue))
