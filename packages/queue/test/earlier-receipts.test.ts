@@ -88,7 +88,7 @@ test.each<[string, QueueAttributeChanges, TestJob]>([
   },
 );
 
-test("the worker of a kept lease is told to stop, and nothing ends its message a second time", () => {
+test("the worker of a kept lease receives a cancellation, and nothing ends its message a second time", () => {
   const { driver, first, second } = redelivered({}, { slot: "s" });
   acknowledge(driver, first);
   expect(

@@ -179,7 +179,7 @@ test("an uncaught exception is the reason, and the history keeps its redacted st
 
 test.runIf(IS_LINUX).each([
   ["a closed pipe and a full disk", "3<>pipe >pipe 3<&- 2>/dev/full"],
-  ["a pipe that nobody reads", "1<>pipe 2>&1"],
+  ["a pipe without a reader", "1<>pipe 2>&1"],
 ])("output to %s fails no job, and loses no reason", async (_what, redirection) => {
   const { queue, work, deadLetters } = await prepareWork(await cluster());
   await queue.sendBatch(["good", "bad"]);

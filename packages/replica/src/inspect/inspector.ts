@@ -176,7 +176,7 @@ export class Inspector {
     const view = this.#deps.machine().describe(queue);
     if (view === undefined) return { kind: "no-queue" };
     const found = this.#deps.receives.listWorkers(queue, LISTED_WORKERS_MAX + 1);
-    // A new leader does not know who holds the leases of its predecessor.
+    // A new leader does not know which workers hold the leases of its predecessor.
     const hasUnknown = view.inFlight > 0 && !found.some(({ isBusy }) => isBusy);
     const workers = found.slice(0, LISTED_WORKERS_MAX);
     return { kind: "workers", workers, hasMore: hasUnknown || workers.length < found.length };
