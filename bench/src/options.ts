@@ -44,7 +44,7 @@ const HELP = `npm run bench -- [flags]
 Benchmarks KQueuey on this machine, and ends with a table. Peers that are not installed are skipped; bench/README.md
 explains how to install them. If Java and Maven are installed, Kafka and ElasticMQ are downloaded when first needed.
 
-Without flags it runs the main benchmarks, which take about twelve minutes on two cores and need 10 GiB of disk:
+Without flags it runs the main benchmarks, which take about fifteen minutes on two cores and need 10 GiB of disk:
 ${ROWS.map(({ name, title }) => `    ${name.padEnd(18)}${title}`).join("\n")}
 
   --rows NAME,…       rows to measure (default: all)
@@ -70,11 +70,11 @@ Any other flag selects the comparison with peers:
                       but at most ${QUICK_WARM_UP_LIMIT_SECONDS} in a quick run)
   --growth COUNT,…    backlog sizes for "backlog", in messages (default: 0,100000,1000000,10000000)
   --json FILE         write the results to FILE as JSON
-  --docs              update the tables and the chart of docs/benchmarks.md
+  --docs              update the tables of docs/benchmarks.md
   --profile FOLDER    write each KQueuey node's CPU profile and its thread, garbage collection and file statistics;
                       read a profile with: node bench/src/read-profile.mjs FOLDER/PID.cpuprofile
 
-Workloads (docs/benchmarks.md defines them, and * marks those of a quick run):
+Workloads (bench/README.md defines them, and * marks those of a quick run):
 ${workloads().map(describe).join("\n")}
 
 Examples:

@@ -7,7 +7,7 @@ import type { Results } from "./results.ts";
 
 const HELP = `node scripts/run.mjs bench/src/publish.ts FILE…
 
-Replaces the generated tables and the chart of docs/benchmarks.md with the results that \`npm run bench -- --json FILE\`
+Replaces the generated tables of docs/benchmarks.md with the results that \`npm run bench -- --json FILE\`
 saved. The runs must be of the same commit and Node version, and of different workloads.`;
 
 const { positionals: files } = readFlags(HELP, { options: {}, allowPositionals: true });

@@ -5,7 +5,7 @@ import type { SamplingOptions } from "./sampling.ts";
 export const ROWS = [
   { name: "sqs", title: "signed SQS calls with an SDK's headers, over all three nodes" },
   { name: "elasticmq", title: "the same calls, relative to a warm ElasticMQ" },
-  { name: "idle", title: "their rate after a minute of idleness, relative to the warm rate" },
+  { name: "idle", title: "their rate after 150 idle seconds, relative to the warm rate" },
   { name: "batches", title: "batches of 1,000 messages" },
   { name: "single-messages", title: "one message per call" },
   { name: "backlog", title: "batches with a backlog of a million, relative to none" },
@@ -42,7 +42,8 @@ export function createMethod(
   const scaled = (value: number): number => Math.ceil((value * scalePercent) / 100);
   return {
     sampleMs: 1_000,
-    idleSeconds: scaled(60),
+    // V8 may wait 100 seconds before it discards compiled code.
+    idleSeconds: scaled(150),
     backlogMessages: scaled(1_000_000),
     restartMessages: scaled(10_000_000),
     restartReadsMessages: scaled(2_000_000),
