@@ -1,6 +1,6 @@
 /**
  * The courier's rules for the lanes of subscriptions: which of them may be shipped to which group, what the results of
- * a shipment mean for them, and when their copies are undeliverable. See docs/internals/topics/delivery.md.
+ * a shipment mean for them, and when their copies are undeliverable. See docs/internals/topics.md.
  */
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import type { Lane, OutboxItem, OutboxMessage, Partition, QueueMachine } from "@kqueuey/queue";

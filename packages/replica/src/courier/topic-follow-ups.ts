@@ -1,5 +1,5 @@
 /**
- * The courier's part in follow-up messages whose target is a topic. See docs/internals/topics/publish.md.
+ * The courier's part in follow-up messages whose target is a topic. See docs/internals/topics.md.
  *
  * Such a message is filtered whenever a delivery is encoded, with this node's replica of group 0. The topic omits it if
  * that replica was stale. Once the topic has stored it, its copies are still on their way, so the leader keeps a

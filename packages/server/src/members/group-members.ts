@@ -1,7 +1,7 @@
 /**
  * What a change of the members means for the data groups: which groups a node holds, whether a new node has its
  * replicas yet, whether each group keeps its quorum without a node, and whether each survives the loss of a zone. See
- * docs/internals/groups/routing.md.
+ * docs/internals/groups/placement.md.
  */
 import { type GroupId, nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";

@@ -1,6 +1,6 @@
 /**
  * A subscription, its limits and its encoding. Group 0 stores the subscriptions, and a topic's data group knows only
- * their ids. See docs/internals/topics/catalogue.md.
+ * their ids. See docs/internals/topics.md.
  */
 import type { Codec, FieldCodecs } from "@kqueuey/base";
 import {

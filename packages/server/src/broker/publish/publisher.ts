@@ -1,7 +1,7 @@
 /**
  * Implements publish, in the node or in an edge. It filters the messages with its own view of the topic, and the
  * command carries the version of that view. If the topic's Raft group knows a later version, it rejects the command,
- * and the publisher refreshes its view and filters again. See docs/internals/topics/publish.md.
+ * and the publisher refreshes its view and filters again. See docs/internals/topics.md.
  */
 
 import { assert, must, toHex } from "@kqueuey/base";
