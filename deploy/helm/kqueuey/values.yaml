@@ -1,4 +1,4 @@
-# docs/operate/kubernetes.md describes how to secure, upgrade, resize, repair and restore a release.
+# docs/operate/install.md describes how to secure, upgrade, resize, repair and restore a release.
 
 # The number of nodes. An upgrade that changes it adds or removes nodes, but never shrinks a cluster below 3.
 nodes: 3

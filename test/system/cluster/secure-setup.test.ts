@@ -1,4 +1,4 @@
-/** Runs the section "Set up a secure cluster" of docs/operate/security.md against real nodes. */
+/** Runs the section "Create a cluster" of docs/operate/install.md against real nodes. */
 import { expect, test } from "vitest";
 import { STABLE_LEADERS } from "../harness/cluster.ts";
 import { call, listAt, numberAt, textAt } from "../harness/rpc.ts";

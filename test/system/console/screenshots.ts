@@ -6,13 +6,9 @@ import { takeScreenshot, visit } from "./browser.ts";
 
 const FOLDER = fileURLToPath(new URL("../../../docs/operate/console/", import.meta.url));
 
-const PHONE = { viewport: { width: 390, height: 780 }, isMobile: true, hasTouch: true };
-
 const SCREENSHOTS: readonly (readonly [string, string, BrowserContextOptions])[] = [
   ["overview", "", { viewport: { width: 1280, height: 1100 } }],
   ["queue-dark", "/queues/orders", { colorScheme: "dark", viewport: { width: 1280, height: 690 } }],
-  ["phone", "/queues", PHONE],
-  ["phone-dark", "", { ...PHONE, colorScheme: "dark" }],
 ];
 
 /** How long the pages stay open first, so that their charts have data to show. */

@@ -1,6 +1,6 @@
 /**
- * Simulates an operator's workstation and machines on loopback, for tests that follow "Set up a secure cluster" in
- * docs/operate/security.md. The workstation's commands come from that page, and only addresses and paths are replaced,
+ * Simulates an operator's workstation and machines on loopback, for tests that follow "Create a cluster" in
+ * docs/operate/install.md. The workstation's commands come from that page, and only addresses and paths are replaced,
  * so the page cannot go stale. Each machine runs the files that the install script of `kqueuey init` gives it.
  */
 import { execFile } from "node:child_process";
@@ -15,7 +15,7 @@ import { Program } from "./node-process.ts";
 import { untilReady } from "./pacing.ts";
 import { freePortBase } from "./ports.ts";
 
-const PAGE = new URL("../../../docs/operate/security.md", import.meta.url);
+const PAGE = new URL("../../../docs/operate/install.md", import.meta.url);
 const CLI = fileURLToPath(new URL("../../../packages/cli/bin/kqueuey.js", import.meta.url));
 
 /** The three machines of the page, and a spare one. */
@@ -31,7 +31,7 @@ export function codeBlock(step: number): string {
   const sections = readFileSync(PAGE, "utf8").split(/^#{2,3} /m);
   const section = sections.find((text) => text.startsWith(`${step}. `)) ?? "";
   const block = /^```sh\n(.*?)^```/ms.exec(section)?.[1];
-  if (block === undefined) throw new Error(`step ${step} of security.md has no sh block`);
+  if (block === undefined) throw new Error(`step ${step} of install.md has no sh block`);
   return block;
 }
 
