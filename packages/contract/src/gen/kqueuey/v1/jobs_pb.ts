@@ -695,8 +695,8 @@ export const JobService: GenService<{
     output: typeof GetResultResponseSchema;
   },
   /**
-   * Creates or replaces a schedule. A schedule whose timing is unchanged keeps its next run. Not available in a
-   * partitioned queue. Errors: INVALID_ARGUMENT, LIMIT_REACHED.
+   * Creates or replaces a schedule. A schedule whose timing is unchanged keeps its next run.
+   * Errors: INVALID_ARGUMENT, LIMIT_REACHED.
    *
    * @generated from rpc kqueuey.v1.JobService.PutSchedule
    */
