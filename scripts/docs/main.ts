@@ -5,53 +5,65 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { regenerateManual } from "../../packages/cli/src/manual.ts";
-import { ERRORS } from "../../packages/contract/src/errors.ts";
-import { describeConfig } from "../../packages/server/src/config/print.ts";
-import { METRICS } from "../../packages/server/src/observe/metrics/catalogue.ts";
+import {
+  AdminService,
+  ClusterService,
+  InspectService,
+  JobService,
+  QueueService,
+  TopicService,
+} from "../../packages/contract/src/index.ts";
+import { SNS_ACTIONS } from "../../packages/server/src/api/sns/actions/registry.ts";
+import { ACTION_NAMES } from "../../packages/server/src/api/sqs/actions/registry.ts";
 import { BEHAVIOURS } from "../../packages/server/test/sqs/conformance/index.ts";
 import { ROOT } from "../bootstrap.mjs";
+import { ERROR_TABLES } from "./errors.ts";
+import { API_LIMITS_TABLE, JOB_LIMITS_TABLE, QUEUE_LIMITS_TABLE } from "./limits.ts";
+import { codeList, table, withSections } from "./markdown.ts";
+import { methodTable } from "./methods.ts";
+import { alertTable, metricTables } from "./metrics.ts";
 import { ATTRIBUTE_NAMES, ATTRIBUTE_VALUES } from "./queue-attributes.ts";
+import { SETTINGS_TABLE } from "./settings.ts";
 
-const errors = table(
-  ["Code", "HTTP", "Connect, gRPC", "Retryable", "Meaning"],
-  Object.entries(ERRORS).map(([code, { http, rpc, retryable, doc }]) => [
-    `\`${code}\``,
-    String(http),
-    `\`${rpc}\``,
-    retryable ? "yes" : "no",
-    doc,
-  ]),
-);
-
-const metrics = table(
-  ["Metric", "Type", "Labels", "Description"],
-  Object.entries(METRICS).map(([name, metric]) => {
-    const labels = "labels" in metric ? metric.labels.map((label) => `\`${label}\``) : [];
-    return [`\`${name}\``, metric.type, labels.join(", "), metric.help];
-  }),
-);
-
+/** A case that links to a section of the page is an extension, which that section already describes. */
 const sqsDifferences = table(
-  ["Action", "Case", "Amazon SQS", "KQueuey"],
+  ["Case", "Amazon SQS", "KQueuey"],
   BEHAVIOURS.flatMap(({ action, behaviour, service, ours }) =>
-    ours === undefined ? [] : [[action, behaviour, service, ours]],
+    ours === undefined || behaviour.includes("](#")
+      ? []
+      : [[`${action}: ${behaviour}`, service, ours]],
   ),
 );
 
 const queueAttributes = [
   "## Ranges and defaults",
-  table(["Attribute", "Description", "Values", "Default", "Queues"], ATTRIBUTE_VALUES),
+  table(["Attribute", "Description", "Values", "Default"], ATTRIBUTE_VALUES),
   "## Names in each interface",
   table(["Native API", "SQS API", "Command line", "YAML"], ATTRIBUTE_NAMES),
 ].join("\n\n");
 
+const nativeMethods = Object.fromEntries(
+  [QueueService, JobService, TopicService, InspectService, ClusterService].map((service) => [
+    service.name,
+    methodTable(service),
+  ]),
+);
+
 const PAGES: Readonly<Record<string, (page: string) => string | Promise<string>>> = {
+  "docs/api/admin.md": withSections({ table: methodTable(AdminService) }),
   "docs/api/cli.md": regenerateManual,
-  "docs/api/errors.md": withTable(errors),
-  "docs/api/queue-attributes.md": withTable(queueAttributes),
-  "docs/api/sqs.md": withTable(sqsDifferences),
-  "docs/operate/config.md": withTable(describeConfig().trimEnd()),
-  "docs/operate/metrics.md": withTable(metrics),
+  "docs/api/errors.md": withSections({ table: ERROR_TABLES }),
+  "docs/api/native.md": withSections(nativeMethods),
+  "docs/api/queue-attributes.md": withSections({ table: queueAttributes }),
+  "docs/api/sns.md": withSections({ actions: codeList([...SNS_ACTIONS.keys()]) }),
+  "docs/api/sqs.md": withSections({ actions: codeList(ACTION_NAMES), table: sqsDifferences }),
+  "docs/operate/config.md": withSections({ table: SETTINGS_TABLE }),
+  "docs/operate/limits.md": withSections({
+    apis: API_LIMITS_TABLE,
+    queues: QUEUE_LIMITS_TABLE,
+    jobs: JOB_LIMITS_TABLE,
+  }),
+  "docs/operate/metrics.md": withSections({ alerts: alertTable(), table: metricTables() }),
 };
 
 for (const [path, update] of Object.entries(PAGES)) {
@@ -65,19 +77,4 @@ for (const [path, update] of Object.entries(PAGES)) {
     writeFileSync(join(ROOT, path), updated);
     console.log(`updated ${path}`);
   }
-}
-
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
-  return [line(head), `|${"---|".repeat(head.length)}`, ...rows.map(line)].join("\n");
-}
-
-/** Returns a function that puts `text` between the two marker comments of a page. */
-function withTable(text: string): (page: string) => string {
-  const [begin, end] = ["<!-- table: written by npm run docs -->", "<!-- end of table -->"];
-  return (page) => {
-    const [from, to] = [page.indexOf(begin), page.indexOf(end)];
-    if (from < 0 || to < from) throw new Error(`a page lacks the markers ${begin} and ${end}`);
-    return `${page.slice(0, from)}${begin}\n\n${text}\n\n${page.slice(to)}`;
-  };
 }

@@ -8,32 +8,35 @@ import {
   formatDurationText,
   rangeWhenOn,
 } from "../../packages/contract/src/index.ts";
-
-type Rows = readonly (readonly string[])[];
+import { code, codeList, count, type Rows, size } from "./markdown.ts";
 
 /** The description, values, default and availability of each attribute. */
 export const ATTRIBUTE_VALUES: Rows = ATTRIBUTES.map((row) => [
   code(row.name),
-  `**${row.label}.** ${row.description}`,
+  [descriptionOf(row), ...restrictionsOf(row)].join(" "),
   valuesOf(row),
   defaultOf(row),
-  queuesOf(row),
 ]);
 
 /** The name of each attribute in the native API, the SQS API, the CLI and YAML. */
 export const ATTRIBUTE_NAMES: Rows = ATTRIBUTES.map((row) => [
   code(row.within === undefined ? row.name : `${row.within}.${row.name}`),
   row.sqs === undefined ? "not available" : code(row.sqs),
-  (row.type === "compound" ? row.flags : [row.flag]).map(code).join(", "),
+  codeList(row.type === "compound" ? row.flags : [row.flag]),
   code(row.yaml),
 ]);
+
+/** The description of a flag continues its label. Any other label only repeats the attribute's name. */
+function descriptionOf({ type, label, description }: Attribute): string {
+  return type === "flag" ? `${label}. ${description}` : description;
+}
 
 function valuesOf(row: Attribute): string {
   if (row.type === "compound") return "an object";
   if (row.type === "flag") return "true or false";
   const range = row.within === "jobs" ? rangeWhenOn(row.range) : row.range;
   if (row.type === "duration") return formatDurationRange(range);
-  return `from ${formatNumber("count", range.min)} to ${formatNumber(row.type, range.max)}`;
+  return `from ${formatNumber(row.type, range.min)} to ${formatNumber(row.type, range.max)}`;
 }
 
 function defaultOf(row: Attribute): string {
@@ -42,21 +45,18 @@ function defaultOf(row: Attribute): string {
   return row.name === "fairness" ? `${inFlightMin} in flight and ${inFlightPercent} %` : "off";
 }
 
-function queuesOf({ feature }: Attribute): string {
+function restrictionsOf({ feature }: Attribute): readonly string[] {
   const excluded = [false, true].map(
     (isFifo) => feature && excludedBy(feature, { isFifo, isPartitioned: true }),
   );
-  const conditions = { standard: "FIFO", fifo: "standard", partitioned: "without partitions" };
-  return (
-    [...new Set(excluded.flatMap((kind) => (kind ? conditions[kind] : [])))].join(", ") || "all"
-  );
+  const restrictions = {
+    standard: "FIFO queues only.",
+    fifo: "Standard queues only.",
+    partitioned: "Not available with partitions.",
+  };
+  return [...new Set(excluded.flatMap((kind) => (kind ? restrictions[kind] : [])))];
 }
 
 function formatNumber(type: "duration" | "size" | "count", value: number): string {
-  if (type === "duration") return formatDurationText(value);
-  return `${value.toLocaleString("en-US")}${type === "size" ? " bytes" : ""}`;
-}
-
-function code(text: string): string {
-  return `\`${text}\``;
+  return { duration: formatDurationText, size, count }[type](value);
 }

@@ -65,7 +65,7 @@ function fieldRow(field: ConfigField): string {
   return `| ${[...cells, field.form, field.doc].join(" | ").replaceAll("||", "\\|\\|")} |`;
 }
 
-/** Returns the Markdown table of all keys, from which the configuration reference is generated. */
+/** Returns a Markdown table of all keys with their flags and variables. */
 export function describeConfig(): string {
   const head = "| key | flag | variable | default | values | meaning |\n|---|---|---|---|---|---|";
   return `${head}\n${CONFIG_FIELDS.map(fieldRow).join("\n")}\n`;
