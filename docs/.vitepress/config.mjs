@@ -8,24 +8,32 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 /** The sidebar. A folder stands for all its pages that no entry names, so that a new page is never left out. */
 const SECTIONS = {
-  "Getting started": [
-    "quick-start.md",
-    "concepts.md",
-    "guarantees.md",
-    "glossary.md",
-    "benchmarks.md",
+  "Getting started": ["tutorial.md", "concepts.md", "guarantees.md", "benchmarks.md"],
+  Guides: [
+    "guides/workers.md",
+    "guides/retries.md",
+    "guides/jobs.md",
+    "guides/rate-limits.md",
+    "guides/schedules.md",
+    "guides/topics.md",
+    "guides/testing.md",
+    "guides/",
   ],
-  Guides: ["guides/workers.md", "guides/"],
   Migrating: ["migrate/sqs.md", "migrate/"],
-  Operating: ["operate/install.md", "operate/security.md", "operate/init.md", "operate/"],
-  Reference: ["api/cli.md", "client-api/index.md", "api/queue-attributes.md", "api/"],
-  Internals: [
-    "ARCHITECTURE.md",
-    "STYLE.md",
-    "internals/",
-    "internals/groups/",
-    "internals/topics/",
+  Operating: ["operate/install.md", "operate/security.md", "operate/"],
+  Reference: [
+    "api/cli.md",
+    "api/client.md",
+    "client-api/index.md",
+    "api/queue-attributes.md",
+    "api/",
+    "operate/config.md",
+    "operate/metrics.md",
+    "operate/limits.md",
+    "reference/",
+    "glossary.md",
   ],
+  Internals: ["ARCHITECTURE.md", "STYLE.md", "internals/", "internals/groups/"],
   Decisions: ["adr/"],
 };
 
@@ -69,7 +77,10 @@ function titleOf(page) {
   return title.replaceAll("`", "");
 }
 
-/** Points links that leave `docs/` at a text copy of the file. Links to folders become plain text. */
+/**
+ * Points links that leave `docs/` at a text copy of the file. Links to folders become plain text, and
+ * links to the index lead to the home page.
+ */
 function rewriteLinks({ tokens, env }) {
   const inline = tokens.flatMap((token) => token.children ?? []);
   for (const [index, token] of inline.entries()) {
@@ -80,6 +91,8 @@ function rewriteLinks({ tokens, env }) {
     if (status?.isDirectory()) {
       const close = inline.slice(index).find(({ type }) => type === "link_close");
       for (const each of [token, close]) Object.assign(each, { type: "text", content: "" });
+    } else if (path === "docs/README.md") {
+      token.attrSet("href", "/");
     } else if (status !== undefined && !/^docs\/.*\.md$/.test(path)) {
       linkedFiles.add(path);
       token.attrSet("href", `/files/${path}.txt`);

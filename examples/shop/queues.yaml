@@ -1,4 +1,3 @@
-# The shop's queues. `kqueuey apply` and the tests both read this file.
 queues:
   payments:
     attempts: 3
@@ -7,12 +6,12 @@ queues:
   invoices:
     attempts: 3
     history: 1d
-  customs:
-    attempts: 3
-    history: 1d
   reports:
     schedules:
       sales: { cron: "0 6 * * *", timeZone: Europe/Paris }
+  customs:
+    attempts: 3
+    history: 1d
 
 topics:
   orders:

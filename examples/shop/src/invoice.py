@@ -1,4 +1,4 @@
-"""Handles one job for `kqueuey work`. An exception fails the attempt, and a normal exit acknowledges the job."""
+"""Writes one invoice. A normal exit acknowledges the message, and an exception fails the attempt."""
 import json
 import sys
 

@@ -10,7 +10,7 @@ const ROOT = new URL("../../../", import.meta.url);
 const LEARNING_PATHS = [
   "README.md",
   "packages/*/README.md",
-  "docs/quick-start.md",
+  "docs/tutorial.md",
   "docs/concepts.md",
   "docs/api/cli.md",
   "docs/guides",
