@@ -11,17 +11,20 @@ import { hasNpmExited } from "./parent-watch.mjs";
 /** The folder of the root package.json. */
 export const ROOT = fileURLToPath(new URL("..", import.meta.url));
 
-const NODE_MINIMUM = [20, 19];
-
-/** Exits with a clear message, instead of a stack trace, when this Node version is too old. */
+/** Exits with a clear message, instead of a stack trace, when the build tools cannot run on this Node version. */
 export function requireNode() {
-  const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
-  const [majorMinimum, minorMinimum] = NODE_MINIMUM;
-  if (major > majorMinimum || (major === majorMinimum && minor >= minorMinimum)) return;
+  if (canBuildOn(process.versions.node)) return;
   console.error(
-    `KQueuey needs Node ${NODE_MINIMUM.join(".")} or later; this is ${process.versions.node}.`,
+    `KQueuey cannot be built on Node ${process.versions.node}. ` +
+      "Use Node 22.12 or later, or a Node 20 release from 20.19 on. Node 24 is recommended.",
   );
   process.exit(1);
+}
+
+/** Whether the bundler supports a Node version. On other versions, npm silently omits the bundler's native binary. */
+export function canBuildOn(version) {
+  const [major = 0, minor = 0] = version.split(".").map(Number);
+  return (major === 20 && minor >= 19) || (major === 22 && minor >= 12) || major > 22;
 }
 
 /**
@@ -37,8 +40,21 @@ export function isInstalled(root) {
     if (path === "" || entry.optional === true || entry.devOptional === true) continue;
     const found = present[path];
     if (found === undefined || found.version !== entry.version) return false;
+    if (lacksNativeBinary(entry, wanted, present)) return false;
   }
   return true;
+}
+
+/**
+ * Whether a package has optional binaries for this machine, of which none is installed. That happens when it was
+ * installed on an unsupported Node version or another platform. One is enough, because each C library has its own.
+ */
+function lacksNativeBinary(entry, wanted, present) {
+  const binaries = Object.keys(entry.optionalDependencies ?? {})
+    .map((name) => `node_modules/${name}`)
+    .filter((path) => wanted[path]?.os?.includes(process.platform))
+    .filter((path) => wanted[path].cpu?.includes(process.arch));
+  return binaries.length > 0 && binaries.every((path) => present[path] === undefined);
 }
 
 function readLock(path) {

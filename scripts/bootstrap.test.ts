@@ -1,11 +1,25 @@
-/** Tests the decision to install dependencies, and that build steps stop when npm is killed. */
+/** Tests the Node version check, the decision to install dependencies, and that build steps stop when npm is killed. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { isInstalled } from "./bootstrap.mjs";
+import { canBuildOn, isInstalled } from "./bootstrap.mjs";
+
+test.each(["18.20.8", "20.18.3", "21.7.3", "22.11.0"])(
+  "a build on Node %s is refused",
+  (version) => {
+    expect(canBuildOn(version)).toBe(false);
+  },
+);
+
+test.each(["20.19.0", "22.12.0", "23.0.0", "24.0.0"])(
+  "a build on Node %s is allowed",
+  (version) => {
+    expect(canBuildOn(version)).toBe(true);
+  },
+);
 
 describe("isInstalled", () => {
   let root = "";
@@ -29,6 +43,23 @@ describe("isInstalled", () => {
     const other = { "node_modules/other-platform": { version: "1.0.0", optional: true } };
     write("package-lock.json", { "": { name: "root" }, ...ws, ...other });
     write("node_modules/.package-lock.json", ws);
+    expect(isInstalled(root)).toBe(true);
+  });
+
+  test("a native binary that npm omitted on an unsupported Node version requires an installation", () => {
+    const optionalDependencies = { glibc: "1.0.0", musl: "1.0.0" };
+    const bundler = { "node_modules/bundler": { version: "1.0.0", optionalDependencies } };
+    const binary = {
+      version: "1.0.0",
+      optional: true,
+      os: [process.platform],
+      cpu: [process.arch],
+    };
+    const complete = { ...bundler, "node_modules/glibc": binary };
+    write("package-lock.json", { ...complete, "node_modules/musl": binary });
+    write("node_modules/.package-lock.json", bundler);
+    expect(isInstalled(root)).toBe(false);
+    write("node_modules/.package-lock.json", complete);
     expect(isInstalled(root)).toBe(true);
   });
 

@@ -3,10 +3,11 @@
  * stages them in release/, which is what that project receives. Inside the repository it does nothing.
  */
 import { join, relative } from "node:path";
-import { build, ROOT, run } from "./bootstrap.mjs";
+import { build, ROOT, requireNode, run } from "./bootstrap.mjs";
 
 const start = relative(ROOT, process.env.INIT_CWD ?? ROOT);
 if (start.startsWith("..")) {
+  requireNode();
   await build();
   const program = join(ROOT, "scripts", "pack.ts");
   process.exitCode = await run(process.execPath, ["--import", "tsx", program, "--dirty"]);
