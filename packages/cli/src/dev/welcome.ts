@@ -65,8 +65,9 @@ Data and logs are in ${dataDir}. Ctrl-C stops all nodes; the data is kept (--fre
 `;
 }
 
+/** Without `--no`, npx would download any package of this name if the program is not installed. */
 function programName(launcher: string | undefined): string {
-  return launcher === undefined ? "npx kqueuey" : shellWord(launcher);
+  return launcher === undefined ? "npx --no kqueuey" : shellWord(launcher);
 }
 
 /** Confirms that the declared queues exist. It is empty without `--declare`. */

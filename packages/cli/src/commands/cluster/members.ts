@@ -168,8 +168,8 @@ async function invite(
   const request = { lastsMs: options.expires, replaces, signal };
   const { token, nodeId, endsMs, flags } = await admin.inviteMember(request);
   const ends = formatTime(endsMs);
-  // In a clone of the repository the program is only available through npx.
-  const program = context.env["npm_command"] === "exec" ? "npx kqueuey" : "kqueuey";
+  // In a clone of the repository the program is only available through npx. `--no` forbids a download.
+  const program = context.env["npm_command"] === "exec" ? "npx --no kqueuey" : "kqueuey";
   const newNode = { program, token, id: nodeId, replaces, flags };
   const { command, notes } = joinCommand(nodes, newNode);
   const replacement = replaces === undefined ? "" : ` and replaces node ${replaces}`;
