@@ -83,9 +83,9 @@ describe("NodeDisk", () => {
     expect(onto).toMatchObject({ ok: false, error: { code: "exists" } });
   });
 
-  test("a write to a full disk fails with no-space", async () => {
+  test("a write to a full disk fails with no-space", async ({ skip }) => {
     // Every write to /dev/full fails with ENOSPC, so a link to it simulates a file on a full disk.
-    if (!fs.existsSync("/dev/full")) return;
+    if (!fs.existsSync("/dev/full")) skip("this system has no /dev/full");
     fs.symlinkSync("/dev/full", path.join(root, "full"));
     const disk = new NodeDisk(root);
     const file = await value<FileHandle>((done) => disk.open("full", { mode: "write" }, done));

@@ -1,0 +1,153 @@
+# Tests every change, and publishes a release when a tag such as v1.2.3 is pushed.
+# docs/internals/releasing.md lists the settings that publishing needs.
+name: CI
+
+on:
+  push:
+    branches: [main]
+    tags: ["v*"]
+  pull_request:
+
+# Each publishing job adds the one permission that it needs. The jobs that run npm dependencies can only read.
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  test:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest, macos-latest]
+        node: ["20.19", "24"]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: ${{ matrix.node }}
+      - run: npm test
+
+  # The extended tests need Linux.
+  full-suite:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    env:
+      ALL_RELEASES: ${{ github.ref_type == 'tag' && '1' || '0' }}
+      CHANGED_SINCE: ${{ github.event.pull_request.base.sha || github.event.before }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          # The upgrade tests build earlier releases from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version-file: .nvmrc
+      - uses: mamba-org/setup-micromamba@v2
+      # The script needs root to install system packages and to build the container image.
+      - run: sudo --preserve-env=ALL_RELEASES,CHANGED_SINCE env "PATH=$PATH" .ci/run
+
+  build:
+    if: github.ref_type == 'tag'
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version-file: .nvmrc
+      - run: node scripts/run.mjs --no-build scripts/check-tag.ts "$GITHUB_REF_NAME"
+      - run: npm run release
+      - uses: actions/upload-artifact@v6
+        with:
+          name: release
+          path: release/
+          if-no-files-found: error
+          compression-level: 0
+
+  publish-image:
+    needs: [test, full-suite, build]
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    environment: release
+    permissions:
+      contents: read
+      packages: write
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - name: Log in to the container registry
+        env:
+          TOKEN: ${{ github.token }}
+        run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+      # The Dockerfile runs commands only on the builder's architecture, so the build needs no emulator.
+      - name: Build and push the image
+        run: |
+          image="ghcr.io/${GITHUB_REPOSITORY,,}"
+          docker buildx create --use
+          docker buildx build --push --platform linux/amd64,linux/arm64 --file deploy/docker/Dockerfile \
+            --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
+            --label "org.opencontainers.image.revision=$GITHUB_SHA" \
+            --tag "$image:${GITHUB_REF_NAME#v}" --tag "$image:latest" .
+
+  # A version on npm cannot be replaced, so this waits for the image. Each package has its own job, which can be rerun.
+  publish-npm:
+    needs: publish-image
+    strategy:
+      fail-fast: false
+      matrix:
+        package: [kqueuey, kqueuey-client]
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    environment: release
+    permissions:
+      # npm uses the job's identity to sign the provenance statement.
+      id-token: write
+    steps:
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "24"
+          registry-url: https://registry.npmjs.org
+      - uses: actions/download-artifact@v7
+        with:
+          name: release
+      - name: Publish the package
+        env:
+          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+          PACKAGE: ${{ matrix.package }}
+        run: npm publish "./$PACKAGE-${GITHUB_REF_NAME#v}.tgz" --access public --provenance
+
+  publish-files:
+    needs: publish-npm
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    environment: release
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: release
+      - run: sha256sum --check SHA256SUMS
+      - name: Create the GitHub release
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          changelog="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md"
+          gh release create "$GITHUB_REF_NAME" ./* --repo "$GITHUB_REPOSITORY" --verify-tag \
+            --title "KQueuey ${GITHUB_REF_NAME#v}" --notes "Read the [changelog]($changelog) before you upgrade."
