@@ -30,6 +30,8 @@ if (!isUpToDate()) {
   writeFileSync(join(FOLDER, "LICENSES.txt"), noticesOf({ inputs }));
 }
 
+// With any other value in the builder's environment, Vite would bundle the development build of React.
+process.env.NODE_ENV = "production";
 const site = join(FOLDER, "console");
 await buildConsole(noticesOf);
 if (changedMs(join(site, CONSOLE_PAGE)) < changedMs(join(CONSOLE_SITE, CONSOLE_PAGE))) {

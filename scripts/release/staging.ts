@@ -32,7 +32,7 @@ const OPERATOR_FILES = {
   proto: "packages/contract/proto",
 };
 /** The files in `docs` that build the web site or are generated for it. */
-const SITE_BUILD = /^docs[\\/](\.|node_modules|reference|[^\\/]+\.json$)/;
+const SITE_BUILD = /^docs[\\/](\.|node_modules|client-api|[^\\/]+\.json$)/;
 /** Hidden files, logs and editor backups. git may ignore them, so they can exist in a clone that has no changes. */
 const LOCAL_FILE = /^\.|\.(log|orig)$|~$/;
 

@@ -3,10 +3,11 @@ import { cpSync, existsSync, readdirSync, readFileSync, symlinkSync, writeFileSy
 import { join } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, type TestContext, test } from "vitest";
+import { followTutorial } from "../examples/tutorial-runner.ts";
 import { type Cluster, createCluster } from "../harness/cluster.ts";
 import { requireTool, type Tool } from "../tools/cache.ts";
-import { LATEST_NODE, TOOLS } from "../tools/catalogue.ts";
-import { installProject, NODE_MODULES, type Project, ROOT } from "./installed.ts";
+import { LATEST_NODE, OLDEST_NODE, TOOLS } from "../tools/catalogue.ts";
+import { installProject, NODE_MODULES, type Project } from "./installed.ts";
 import { copyPrograms, deadLinks } from "./readme.ts";
 
 /** Packing bundles the type declarations, which is slow on a busy machine. */
@@ -106,7 +107,7 @@ describe("the installed client README", () => {
   test("the README's example programs produce the documented output", async () => {
     const readme = readFileSync(join(project.client, "README.md"), "utf8");
     const [endpoint = ""] = cluster.endpoints;
-    // Send SIGINT once both orders are processed. The example's retry delay is also shortened below.
+    // Send SIGINT once both orders are processed.
     const end = `
       const ends = setInterval(() => {
         if (worker.stats().completed < 2) return;
@@ -114,9 +115,10 @@ describe("the installed client README", () => {
         process.kill(process.pid, "SIGINT");
       }, 10);`;
     copyPrograms(readme, project.folder, (code) =>
-      `${code}${code.includes("const worker = client") ? end : ""}`
-        .replace("http://127.0.0.1:9324", endpoint)
-        .replace("first: 1_000", "first: 10"),
+      `${code}${code.includes("const worker = client") ? end : ""}`.replace(
+        "http://127.0.0.1:9324",
+        endpoint,
+      ),
     );
     expect(await project.run("node", "--test", "orders.test.mjs")).toMatch(/pass 1\b/);
     await project.run("node", "send.mjs");
@@ -138,12 +140,15 @@ describe("the installed command line", () => {
     expect(files).toEqual(
       expect.arrayContaining([
         "docs/operate/install.md",
+        "docs/reference/guarantees.md",
         "deploy/systemd/kqueuey.service",
         "deploy/helm/kqueuey/templates/_helpers.tpl",
         "proto/kqueuey/v1/queue.proto",
       ]),
     );
-    expect(files.filter((name) => /node_modules|vitepress|package-lock/.test(name))).toEqual([]);
+    expect(
+      files.filter((name) => /node_modules|vitepress|client-api|package-lock/.test(name)),
+    ).toEqual([]);
   });
 
   test("the installed kqueuey command sends and receives a message", async () => {
@@ -154,21 +159,9 @@ describe("the installed command line", () => {
     expect(await project.run(command, "receive", "lines", "--ack")).toContain("hello");
   });
 
-  test("the quick start's commands and program work with the installed packages", async () => {
-    const page = readFileSync(join(ROOT, "docs", "quick-start.md"), "utf8");
+  test("the tutorial's commands and programs work with the installed packages", async () => {
     const [endpoint = ""] = cluster.endpoints;
-    const end = `
-      const ends = setInterval(() => {
-        if (worker.stats().completed === 0) return;
-        clearInterval(ends);
-        process.kill(process.pid, "SIGINT");
-      }, 10);`;
-    const adapt = (text: string): string =>
-      text.replaceAll("orders", "first-orders").replace("http://127.0.0.1:9324", endpoint);
-    copyPrograms(page, project.folder, (code) => adapt(code) + end);
-    const [, lines = ""] = /^```sh\n(npx kqueuey [\s\S]*?)^```$/m.exec(page) ?? [];
-    await project.run("sh", "-ec", adapt(lines));
-    expect(await project.run("node", "worker.mjs")).toBe("order 7\n");
+    await followTutorial(project.folder, { KQUEUEY_ENDPOINT: endpoint });
   });
 });
 
@@ -221,4 +214,13 @@ test("the client runs on Node 26", { timeout: 240_000 }, async ({ skip }) => {
   // This Node version strips the types itself.
   cpSync(join(project.folder, "order.ts"), join(project.folder, "order.mts"));
   expect(await project.run(node, "order.mts")).toBe("order 1 test\n");
+});
+
+test("the client and the command run on the oldest supported Node version", async ({ skip }) => {
+  const node = join(modulesOf(TOOLS.oldestNode, skip), OLDEST_NODE.name, "bin", "node");
+  expect(await project.run(node, "--version")).toBe(`v${OLDEST_NODE.version}\n`);
+  expect(await project.run(node, "order.mjs")).toBe(`${EXPECTED_OUTPUT}\n`);
+  expect(await project.run(node, "order.cjs")).toBe(`${EXPECTED_OUTPUT} true\n`);
+  const command = join("node_modules", ".bin", "kqueuey");
+  expect(await project.run(node, command, "queue", "create", "oldest")).toContain("oldest");
 });

@@ -1,13 +1,16 @@
 /**
  * Provides the standalone archive to tests. The first test that needs it builds and unpacks it, and all test files then
- * share that result until the bundle or the packaging changes.
+ * share that result until its contents or the packaging change.
  */
 import { createHash } from "node:crypto";
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished, type TestContext } from "vitest";
+import { checksumsOf } from "../../../scripts/release/checksums.ts";
 import { HOST_PLATFORM } from "../../../scripts/release/node-runtime.ts";
+import { stageCommand } from "../../../scripts/release/staging.ts";
+import { filesIn } from "../../../scripts/release/tarball.ts";
 import { NODE_MODULES, ROOT } from "../install/installed.ts";
 import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
@@ -38,6 +41,8 @@ const BUILD_ONCE = `
   tar -xzf "$CACHE"/*.tar.gz -C "$CACHE"
   touch "$CACHE/$FINGERPRINT"`;
 
+let currentFingerprint: string | undefined;
+
 /** Installs the archive for the current test, or skips the test if the archive cannot be built on this machine. */
 export async function requireStandalone(
   skip: TestContext["skip"],
@@ -47,10 +52,16 @@ export async function requireStandalone(
   requireTool(TOOLS.imageNode, skip);
   if (!(await succeeds("flock", "--version"))) skip("flock is not installed");
   mkdirSync(CACHE, { recursive: true });
+  currentFingerprint ??= fingerprint();
   const cache = join(CACHE, platform);
   const { ok, output } = await run("flock", [`${cache}.lock`, "sh", "-c", BUILD_ONCE], {
     cwd: ROOT,
-    env: { CACHE: cache, PLATFORM: platform, FINGERPRINT: fingerprint(), NODE: process.execPath },
+    env: {
+      CACHE: cache,
+      PLATFORM: platform,
+      FINGERPRINT: currentFingerprint,
+      NODE: process.execPath,
+    },
   });
   if (!ok) throw new Error(`the standalone archive could not be built:\n${output}`);
   const archive = join(cache, readdirSync(cache).find((name) => name.endsWith(".tar.gz")) ?? "");
@@ -63,13 +74,17 @@ export async function requireStandalone(
   return { archive, folder, root, launcher: join(bin, "kqueuey"), env: { PATH: bin } };
 }
 
+/** Covers all contents of the archive, because a test compares the cached archive with a new one. */
 function fingerprint(): string {
-  const folders = ["packages/cli/bundle", "scripts/release", "deploy"];
-  const files = folders
-    .flatMap((folder) => readdirSync(join(ROOT, folder), { recursive: true, withFileTypes: true }))
-    .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name));
-  const hash = createHash("sha256");
-  for (const path of files.sort()) hash.update(readFileSync(path));
-  return hash.digest("hex");
+  const folder = mkdtempSync(join(tmpdir(), "kqueuey-fingerprint-"));
+  try {
+    stageCommand(folder);
+    const hash = createHash("sha256");
+    for (const source of [folder, join(ROOT, "scripts/release")]) {
+      hash.update(checksumsOf(source, filesIn(source)));
+    }
+    return hash.update(process.version).digest("hex");
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
 }
