@@ -17,8 +17,6 @@ type Action =
   | { readonly kind: "write"; readonly path: string; readonly text: string }
   | { readonly kind: "run"; readonly script: string; readonly shown: readonly string[] };
 
-type Environment = Readonly<Record<string, string>>;
-
 /** One numbered section of the tutorial. */
 export interface Step {
   readonly title: string;
@@ -31,6 +29,7 @@ export interface Step {
 export const ROOT: string = fileURLToPath(new URL("../../..", import.meta.url));
 
 const PAGE = readFileSync(join(ROOT, "docs/tutorial.md"), "utf8");
+const PAGE_ENDPOINT = "http://127.0.0.1:9324";
 const BLOCK =
   /(?:(?:create|append\sto)\s`(\S+)`:\n\n)?^```(\w+)\n(.*?)^```\n(?:\n```text\n(.*?)^```)?/gims;
 const [, TERMINAL_SETUP = ""] = /^```sh\n(.*?)^```/ms.exec(PAGE) ?? [];
@@ -49,19 +48,23 @@ export function readSteps(): Step[] {
     }));
 }
 
-/** Follows one step in `folder`, which stands for the root of the clone. `env` names the cluster. */
-export async function followStep(step: Step, folder: string, env: Environment): Promise<void> {
+/** Follows one step in `folder`, which stands for the root of the clone. */
+export async function followStep(step: Step, folder: string, endpoint: string): Promise<void> {
   for (const action of step.actions) {
     if (action.kind === "write") appendFileSync(join(folder, "shop", action.path), action.text);
-    else await runScript(action.script, action.shown, { cwd: folder, env });
+    else await runScript(action.script, action.shown, { cwd: folder, endpoint });
   }
 }
 
 /** Follows all steps in a project that has installed the packages. The repository provides only tsx. */
-export async function followTutorial(folder: string, env: Environment): Promise<void> {
+export async function followTutorial(
+  folder: string,
+  env: { readonly KQUEUEY_ENDPOINT: string },
+): Promise<void> {
   mkdirSync(join(folder, "shop/node_modules"), { recursive: true });
   symlinkSync(join(ROOT, "node_modules/tsx"), join(folder, "shop/node_modules/tsx"));
-  for (const step of readSteps()) if (!step.lacksPython) await followStep(step, folder, env);
+  for (const step of readSteps())
+    if (!step.lacksPython) await followStep(step, folder, env.KQUEUEY_ENDPOINT);
 }
 
 function parseAction([, path, language, text = "", output = ""]: RegExpMatchArray): Action {
@@ -73,11 +76,14 @@ function parseAction([, path, language, text = "", output = ""]: RegExpMatchArra
 async function runScript(
   script: string,
   shown: readonly string[],
-  options: { readonly cwd: string; readonly env: Environment },
+  { cwd, endpoint }: { readonly cwd: string; readonly endpoint: string },
 ): Promise<void> {
+  // The address comes from the page and not from the test's environment, because a reader has only the page.
+  expect(TERMINAL_SETUP).toContain(`export KQUEUEY_ENDPOINT=${PAGE_ENDPOINT}`);
+  const setup = TERMINAL_SETUP.replace(PAGE_ENDPOINT, endpoint);
   // A worker replaces the shell, so that it gets the signal.
   const commands = script === TERMINAL_SETUP ? "" : script.replace(WORKER, "exec $1");
-  const shell = new Program(["-ec", TERMINAL_SETUP + commands], { program: "sh", ...options });
+  const shell = new Program(["-ec", setup + commands], { program: "sh", cwd });
   const missing = (): string[] => shown.filter((line) => !patternOf(line).test(shell.output));
   try {
     if (WORKER.test(script)) {

@@ -44,7 +44,7 @@ describe("the tutorial", () => {
   for (const step of STEPS) {
     test(`the step "${step.title}" works as the tutorial shows`, async ({ skip }) => {
       skip(step.lacksPython, "python3 is not installed");
-      await followStep(step, folder, { KQUEUEY_ENDPOINT: `http://127.0.0.1:${port}` });
+      await followStep(step, folder, `http://127.0.0.1:${port}`);
     });
   }
 });
