@@ -9,7 +9,7 @@ import { RELAXED_LIMITS } from "@kqueuey/contract";
 import { UsageError } from "../args/usage-error.ts";
 import { LINE_BYTES_MAX, LINE_FEED, parseLine } from "./file-format.ts";
 import type { MovedMessage } from "./message.ts";
-import { type MessageFile, openMessageFile, readAt } from "./message-file.ts";
+import { type MessageFile, openMessageFile, readAt, refuseUtf16 } from "./message-file.ts";
 import {
   describeCounts,
   type ReadOptions,
@@ -129,6 +129,8 @@ export class FileSource implements Source {
   async #readLines({ offset, lines }: Position): Promise<Buffer> {
     for (let length = CHUNK_BYTES; length <= LINE_BYTES_MAX; length *= 2) {
       const bytes = await readAt(this.#file, offset, length);
+      // A followed file may have been empty when it was opened, so its encoding is checked here.
+      if (offset === 0) await refuseUtf16(this.#file);
       const isAtEnd = bytes.length < length;
       if (isAtEnd && !this.#deps.follows) return bytes;
       const end = bytes.lastIndexOf(LINE_FEED) + 1;

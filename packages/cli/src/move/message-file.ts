@@ -10,6 +10,13 @@ export interface MessageFile {
   readonly identity: string;
 }
 
+/** The first four bytes of UTF-16 text in hexadecimal: a byte-order mark, or two ASCII characters. */
+const UTF_16_STARTS = [
+  { encoding: "UTF-16", pattern: /^(?:fffe(?!0000)|feff)/ },
+  { encoding: "UTF-16LE", pattern: /^(?:(?!00)..00){2}/ },
+  { encoding: "UTF-16BE", pattern: /^(?:00(?!00)..){2}/ },
+] as const;
+
 /** Opens a regular file until the command ends. Only its owner can read a new file. */
 export async function openMessageFile(
   path: string,
@@ -25,6 +32,16 @@ export async function openMessageFile(
   deps.onClose(() => handle.close());
   const { dev, ino } = await handle.stat({ bigint: true });
   return { path, handle, identity: `${dev}:${ino}` };
+}
+
+/** Throws if the file is UTF-16. A move splits and appends lines as bytes, which works only for UTF-8. */
+export async function refuseUtf16(file: MessageFile): Promise<void> {
+  const start = (await readAt(file, 0, 4)).toString("hex");
+  const encoding = UTF_16_STARTS.find(({ pattern }) => pattern.test(start))?.encoding;
+  if (encoding !== undefined)
+    throw new UsageError(
+      `${file.path} is ${encoding}, but a move needs UTF-8: convert it first, for instance with iconv -f ${encoding} -t UTF-8`,
+    );
 }
 
 /** Reads `length` bytes, or fewer at the end of the file. */

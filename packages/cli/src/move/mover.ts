@@ -53,6 +53,7 @@ export class Mover {
     await this.#target.start?.();
     await this.#source.start();
     try {
+      await this.#target.create?.();
       let hasMore = true;
       while (hasMore && !this.#deps.signal.aborted) {
         hasMore = await this.#step();

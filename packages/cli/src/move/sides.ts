@@ -60,6 +60,8 @@ export interface Target extends Side {
   room?(): Promise<number>;
   /** Makes the changes that writing needs. */
   start?(): Promise<void>;
+  /** Creates the target if it is missing. It is called after both sides have accepted the move. */
+  create?(): Promise<void>;
   /** Stores messages durably and in order, and returns how many of them the target already had. */
   write(messages: readonly MovedMessage[]): Promise<number>;
 }

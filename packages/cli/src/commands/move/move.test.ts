@@ -1,5 +1,12 @@
 /** Tests `kqueuey move` between queues and files. test/system/move has the tests with SQS and with real crashes. */
-import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ClusterClient, KQueueyError } from "@kqueuey/client";
@@ -253,6 +260,70 @@ describe("moving with files", () => {
       expect(cli.spy.methods).not.toContain("sendBatch");
     },
   );
+
+  test.each([
+    ["UTF-16", "little-endian", "\uFEFF"],
+    ["UTF-16", "big-endian", "\uFEFF"],
+    ["UTF-16LE", "little-endian", ""],
+    ["UTF-16BE", "big-endian", ""],
+  ])(
+    "a %s file (%s) is refused on either side, and the error names its encoding",
+    async (encoding, order, mark) => {
+      const [cli, file] = [setUp(), newFile()];
+      const client = await cli.client("q");
+      await client.queue("q").send("a");
+      const bytes = Buffer.from(`${mark}{"body":"b"}\r\n`, "utf16le");
+      if (order === "big-endian") bytes.swap16();
+      writeFileSync(file, bytes);
+      const refusal = { code: 2, err: expect.stringContaining(`${file} is ${encoding},`) };
+      expect(await cli.run("move", file, "q")).toMatchObject(refusal);
+      expect(await cli.run("move", "q", file)).toMatchObject(refusal);
+      expect(readFileSync(file)).toEqual(bytes);
+      expect(await textsIn(client, "q")).toEqual(["a"]);
+    },
+  );
+
+  test("a UTF-8 file with a byte-order mark is moved", async () => {
+    const [cli, file] = [setUp(), newFile()];
+    const client = await cli.client("q");
+    writeFileSync(file, '\uFEFF{"body":"a"}\r\n');
+    await cli.run("move", file, "q");
+    expect(await textsIn(client, "q")).toEqual(["a"]);
+  });
+
+  test("a move that is refused because of an invalid line leaves no target file", async () => {
+    const [cli, source, target] = [setUp(), newFile(), newFile()];
+    writeFileSync(source, "text\n");
+    expect((await cli.run("move", source, target)).err).toContain(`line 1 of ${source}`);
+    expect(existsSync(target)).toBe(false);
+  });
+
+  test("a move that may not pause its source leaves no target file", async () => {
+    const [cli, file] = [setUp(), newFile()];
+    await cli.client("q");
+    cli.spy.beforeCall = (name) => {
+      if (name === "pauseQueue") throw new KQueueyError("ACCESS_DENIED", "denied");
+    };
+    expect((await cli.run("move", "q", file)).err).toContain("ACCESS_DENIED");
+    expect(existsSync(file)).toBe(false);
+  });
+
+  test("a move from an empty queue creates an empty file", async () => {
+    const [cli, file] = [setUp(), newFile()];
+    await cli.client("q");
+    expect((await cli.run("move", "q", file)).code).toBe(0);
+    expect(readFileSync(file, "utf8")).toBe("");
+  });
+
+  test("a target in a missing folder is refused before the source is paused", async () => {
+    const [cli, folder] = [setUp(), newFile()];
+    await cli.client("q");
+    expect(await cli.run("move", "q", join(folder, "new.jsonl"))).toMatchObject({
+      code: 2,
+      err: expect.stringContaining(folder),
+    });
+    expect(cli.spy.methods).not.toContain("pauseQueue");
+  });
 
   test("a target file with other content is left as it is", async () => {
     const [cli, file] = [setUp(), newFile()];
