@@ -22,7 +22,8 @@ function findSnippets(): Map<string, string> {
     const folder = `${source}../../../docs/${name}/`;
     return readdirSync(folder).map((page) => `${folder}${page}`);
   });
-  for (const page of [`${source}../README.md`, ...pages]) {
+  const reference = `${source}../../../docs/reference/workers.md`;
+  for (const page of [`${source}../README.md`, reference, ...pages]) {
     const name = basename(page, ".md").toLowerCase();
     for (const [, code = ""] of readFileSync(page, "utf8").matchAll(/^```ts\n([\s\S]*?)^```$/gm)) {
       snippets.set(`${source}snippet-${snippets.size + 1}-of-${name}.ts`, code);

@@ -1,4 +1,4 @@
-/** Runs the snippets of the FIFO, migration, idempotency and partitioning guides exactly as they are printed. */
+/** Runs the snippets of the shorter guides and the migration pages exactly as they are printed. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import * as library from "../src/index.ts";
 import { startTestCluster } from "../src/testing/index.ts";
@@ -48,4 +48,12 @@ test("the partitioning guide's example creates a partitioned queue", async () =>
 
 test("the history guide's example reads an empty history", async () => {
   expect(await printedBy("guides/history.md", 0)).toEqual([]);
+});
+
+test("the RabbitMQ guide's worker processes its message", async () => {
+  expect(await printedBy("migrate/rabbitmq.md", 1)).toEqual(["order 7"]);
+});
+
+test("the topic guide's subscriber gets the order that matches its filter", async () => {
+  expect(await printedBy("guides/topics.md", 1)).toEqual(["120"]);
 });

@@ -1,8 +1,8 @@
-/** Runs the tests in docs/guides/testing.md exactly as they are printed. */
+/** Runs the tests in docs/guides/testing.md exactly as they are printed, and tests what its prose describes. */
 import assert from "node:assert/strict";
 import * as sdk from "@aws-sdk/client-sqs";
 import { test } from "vitest";
-import * as client from "../src/index.ts";
+import * as library from "../src/index.ts";
 import * as testing from "../src/testing/index.ts";
 import { runSnippet, snippetsOf } from "./run-snippet.ts";
 
@@ -14,7 +14,37 @@ for (const snippet of snippets) {
     "node:assert/strict": assert,
     "node:test": { test },
     "@aws-sdk/client-sqs": sdk,
-    "@kqueuey/client": client,
+    "@kqueuey/client": library,
     "@kqueuey/client/testing": testing,
   });
 }
+
+test("a reminder arrives after ten minutes and is redelivered if it is not acknowledged", async () => {
+  const kq = await testing.startTestCluster();
+  const client = kq.client();
+  await client.createQueue("reminders", { attributes: { visibilityTimeoutMs: 30_000 } });
+  const reminders = client.queue("reminders");
+  await reminders.send({ body: "call back", delayMs: 600_000 });
+
+  assert.equal((await reminders.receive()).length, 0);
+  await kq.advance("10m");
+  const [first] = await reminders.receive();
+  assert.equal(first?.text, "call back");
+
+  await kq.advance("31s"); // The lease expires.
+  const [second] = await reminders.receive();
+  assert.equal(second?.attempt, 2);
+  assert.equal(await first?.ack(), false); // The first lease is no longer valid.
+  await kq.stop();
+});
+
+test("a send that is denied rejects with ACCESS_DENIED", async () => {
+  const { endpoints, transport } = testing.createTestCluster({
+    intercept: ({ method }) =>
+      method === "send" ? new library.KQueueyError("ACCESS_DENIED", "denied") : "answer",
+  });
+  const client = library.createClient({ endpoints, transport });
+  await client.createQueue("orders");
+  await assert.rejects(client.queue("orders").send("order 1"), { code: "ACCESS_DENIED" });
+  await client.close();
+});

@@ -1,10 +1,10 @@
-/** Runs the programs in docs/guides/workers.md exactly as they are printed, in sequence on one cluster. */
+/** Runs the manual's example workers and its reader of dead letters as they are printed, in sequence on one cluster. */
 import { expect, test, vi } from "vitest";
 import * as client from "../src/index.ts";
 import { startTestCluster } from "../src/testing/index.ts";
 import { runSnippet, snippetsOf } from "./run-snippet.ts";
 
-const page = new URL("../../../docs/guides/workers.md", import.meta.url);
+const DOCS = new URL("../../../docs/", import.meta.url);
 
 test("the example worker in the workers guide processes a valid order and dead-letters an empty order", async () => {
   const kq = await startTestCluster();
@@ -12,7 +12,9 @@ test("the example worker in the workers guide processes a valid order and dead-l
   const printed: unknown[][] = [];
   const log = vi.spyOn(console, "log").mockImplementation((...args) => void printed.push(args));
   const signals = process.listeners("SIGTERM");
-  const [worker = "", functions = "", reading = ""] = snippetsOf(page);
+  const [worker = ""] = snippetsOf(new URL("guides/workers.md", DOCS));
+  const [functions = ""] = snippetsOf(new URL("reference/workers.md", DOCS));
+  const reading = snippetsOf(new URL("guides/retries.md", DOCS)).at(-1) ?? "";
   await runSnippet(worker, modules);
   const stop = process.listeners("SIGTERM").find((listener) => !signals.includes(listener));
   const orders = kq.client().queue("orders");

@@ -1,4 +1,4 @@
-/** Runs the Python snippets of docs/guides/jobs-python.md as one program, and checks the output of each print. */
+/** Runs a boto3 program that uses the job control of docs/guides/python.md, and checks the output of each print. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -7,12 +7,9 @@ import { requireTool } from "../tools/cache.ts";
 import { sourceFolder, TOOLS } from "../tools/catalogue.ts";
 import { clientEnv, startProgram } from "./scenario.ts";
 
-const GUIDE = new URL("../../../docs/guides/jobs-python.md", import.meta.url);
-
-test("the boto3 snippets of the job control guide print what the guide says", async ({ skip }) => {
+test("every job control feature works from a program that uses boto3", async ({ skip }) => {
   const python = join(requireTool(TOOLS.boto3, skip), "bin", "python");
-  const blocks = readFileSync(GUIDE, "utf8").matchAll(/^```python\n(.*?)^```$/gms);
-  const source = [...blocks].map(([, code]) => code).join("\n");
+  const source = readFileSync(sourceFolder("sdk/python/job_control.py"), "utf8");
   const expected = [...source.matchAll(/^ *print\(.*\) {2}# (.*)$/gm)].map(([, line]) => line);
   expect(expected.length).toBeGreaterThan(0);
 

@@ -1,4 +1,4 @@
-/** Runs the handlers and the boto3 sender of docs/guides/python.md. The standalone tests run its outbox example. */
+/** Runs the handlers and the clients of docs/guides/python.md. The standalone tests run its outbox example. */
 import { join } from "node:path";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { run } from "../harness/commands.ts";
@@ -34,6 +34,10 @@ test("the guide's HTTP handler returns a result, and gets the job that boto3 sen
   const messageId = await send();
   expect(await send()).toBe(messageId);
   await handler.waitForLine(`order 2, message ${messageId}`);
+
+  const reader = startProgram([python, "result.py", messageId], { cwd, env: {} });
+  expect(await reader.ended()).toBe(0);
+  expect(reader.output.trim()).toBe('done {"shipped": 2}');
 });
 
 test("the guide's script returns a result", async ({ skip }) => {

@@ -1,16 +1,5 @@
-# Job control from Python with boto3
+"""Uses each job control feature through boto3. The comment after each print is the output that the test expects."""
 
-An unmodified SQS client can use priorities, debouncing, backoff, expiry, rate limits and atomic follow-up messages.
-Options of a message are message attributes named `kqueuey.*`, and options of a queue are queue attributes named
-`KQueuey.*`. The [SQS reference](../api/sqs.md#job-control) lists them, and [Job control](jobs.md) explains each feature.
-The [Python guide](python.md) shows how to run workers.
-
-The snippets on this page form one program. Set `KQUEUEY_ENDPOINT` to the URL of any node, such as
-`http://127.0.0.1:9324`, and run them in order. The comment after each `print` shows its output.
-
-## Connect
-
-```python
 import json
 import os
 import urllib.request
@@ -42,26 +31,17 @@ def receive(url, count=1, wait=10):
 
 def bodies(messages):
     return [message["Body"] for message in messages]
-```
 
-## Priorities
 
-Receivers need no change. A message without a priority is `normal`.
-
-```python
+# Priorities
 mail = create("mail")
 sqs.send_message(QueueUrl=mail, MessageBody="newsletter", MessageAttributes=options(priority="low"))
 sqs.send_message(QueueUrl=mail, MessageBody="receipt")
 sqs.send_message(QueueUrl=mail, MessageBody="password reset", MessageAttributes=options(priority="high"))
 print(bodies(receive(mail, count=3)))  # ['password reset', 'receipt', 'newsletter']
-```
 
-## Debounce, reschedule and cancel
 
-A send to a *slot* replaces the message that waits there, including its delay. `maxDelaySeconds` limits how long repeated
-sends can postpone the delivery.
-
-```python
+# Debounce, reschedule and cancel
 index = create("index")
 for version in (1, 2, 3):
     sqs.send_message(
@@ -71,63 +51,42 @@ for version in (1, 2, 3):
         MessageAttributes=options(slot="document-7", maxDelaySeconds=300),
     )
 print(bodies(receive(index, count=10)))  # ['document 7, version 3']
-```
 
-To cancel the waiting message, delete the handle `slot:NAME`. This never interrupts a worker.
-
-```python
 reminders = create("reminders")
 sqs.send_message(QueueUrl=reminders, MessageBody="finish your order", DelaySeconds=900, MessageAttributes=options(slot="cart-42"))
 sqs.delete_message(QueueUrl=reminders, ReceiptHandle="slot:cart-42")
 counts = sqs.get_queue_attributes(QueueUrl=reminders, AttributeNames=["ApproximateNumberOfMessagesDelayed"])
 print(counts["Attributes"])  # {'ApproximateNumberOfMessagesDelayed': '0'}
-```
 
-## Retry with backoff
 
-With a retry policy, a message whose visibility timeout expires is delayed before its next delivery. This policy waits about
-one second, then four, then 16, and never more than a day. The worker only has to leave a failed message alone.
-
-```python
+# Retry with backoff
 policy = {"initialMs": 1000, "factor": 4, "maxMs": 86_400_000}
 webhooks = create("webhooks", {"VisibilityTimeout": "1", "KQueuey.RetryPolicy": json.dumps(policy)})
 sqs.send_message(QueueUrl=webhooks, MessageBody="order paid")
 receive(webhooks)
 [retried] = receive(webhooks)
 print(retried["Attributes"]["ApproximateReceiveCount"])  # 2
-```
 
-## Expire messages
 
-No delivery starts after a message's time to live. The message is deleted, or dead-lettered if the queue has
-`KQueuey.DeadLetterExpired`.
-
-```python
+# Expire messages
 missed = create("missed-codes")
 arn = sqs.get_queue_attributes(QueueUrl=missed, AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
 redrive = json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 5})
 codes = create("codes", {"RedrivePolicy": redrive, "KQueuey.DeadLetterExpired": "true"})
 sqs.send_message(QueueUrl=codes, MessageBody="login code", MessageAttributes=options(ttlSeconds=1))
 print(bodies(receive(missed)))  # ['login code']
-```
 
-## Limit the length of a queue
 
-```python
+# Limit the length of a queue
 imports = create("imports", {"KQueuey.MaxMessages": "1"})
 sqs.send_message(QueueUrl=imports, MessageBody="first")
 try:
     sqs.send_message(QueueUrl=imports, MessageBody="second")
 except ClientError as error:
     print(error.response["Error"]["Code"])  # OverLimit
-```
 
-## Limit rate and concurrency
 
-Limits apply across all workers. A limited receive waits or returns fewer messages, and never fails. Here the queue
-delivers at most 100 messages per second, and each customer has at most one message in flight.
-
-```python
+# Limit rate and concurrency
 calls = create("calls", {
     "KQueuey.Limit": json.dumps({"rate": {"count": 100, "perMs": 1000}}),
     "KQueuey.GroupLimit": json.dumps({"inFlight": 1}),
@@ -135,15 +94,9 @@ calls = create("calls", {
 for customer, body in [("acme", "acme 1"), ("acme", "acme 2"), ("initech", "initech 1")]:
     sqs.send_message(QueueUrl=calls, MessageBody=body, MessageGroupId=customer)
 print(sorted(bodies(receive(calls, count=10))))  # ['acme 1', 'initech 1']
-```
 
-## Acknowledge and send in one step
 
-A send with `kqueuey.completes` deletes the received message and stores the new one, or does neither. A crash can then
-neither lose nor duplicate the next step. The send fails with `InvalidParameterValue` if the message was already deleted or
-was delivered to another worker.
-
-```python
+# Acknowledge and send in one step
 orders, shipping = create("orders"), create("shipping")
 sqs.send_message(QueueUrl=orders, MessageBody="order 1")
 
@@ -154,26 +107,16 @@ for order in receive(orders):
     sqs.delete_message(QueueUrl=orders, ReceiptHandle=order["ReceiptHandle"])
 
 print(bodies(receive(shipping)))  # ['ship order 1']
-```
 
-To send several messages in that step, give them the same `kqueuey.completes` in one `send_message_batch`.
 
-## Wait for a result
-
-SQS has no action for results or schedules, so these use JSON requests to the [native API](../api/native.md#jobservice) on the
-same port. If the cluster requires [access keys](../operate/security.md), add the header `Authorization: Bearer ID:SECRET`.
-
-```python
+# Wait for a result
 def call(method, **request):
     url = f"{ENDPOINT}/kqueuey.v1.JobService/{method}"
     post = urllib.request.Request(url, json.dumps(request).encode(), {"Content-Type": "application/json"})
     with urllib.request.urlopen(post) as response:
         return json.load(response)
-```
 
-A worker reports a result with `Complete`. `delete_message` also completes the job, with an empty result.
 
-```python
 reports = create("reports")
 sent = sqs.send_message(QueueUrl=reports, MessageBody="sales", MessageAttributes=options(keepResultSeconds=600))
 
@@ -182,14 +125,9 @@ for report in receive(reports):
 
 result = call("GetResult", queue="reports", messageId=sent["MessageId"], waitMs=20_000)
 print(result["status"], result["text"])  # done 42 orders
-```
 
-## Schedules
 
-Each run of a schedule is an ordinary message with the attributes `kqueuey.schedule` and `kqueuey.tick`. `RunSchedule` sends
-one now, so that you need not wait for the night.
-
-```python
+# Schedules
 cleanup = create("cleanup")
 definition = {"cron": "0 3 * * *", "timeZone": "Europe/Berlin", "message": {"text": "delete old sessions"}}
 call("PutSchedule", queue="cleanup", name="nightly", definition=definition)
@@ -197,4 +135,3 @@ call("RunSchedule", queue="cleanup", name="nightly")
 
 [run] = receive(cleanup)
 print(run["MessageAttributes"]["kqueuey.schedule"]["StringValue"], run["Body"])  # nightly delete old sessions
-```
