@@ -6,8 +6,8 @@ import { availableParallelism } from "node:os";
 import { exitWithUsageError, integerFlag, readFlags } from "../../../scripts/flags.ts";
 import type { PlantedBug } from "./bug.ts";
 import { PLANTED_BUGS } from "./catalogue.ts";
-import { writeTable } from "./docs.ts";
 import { type HuntResult, hunt } from "./hunt.ts";
+import { writeReport } from "./report.ts";
 
 const HELP = `npm run sim:planted -- [flags]
 
@@ -20,7 +20,7 @@ Builds the simulator with one planted bug at a time and verifies that a checker 
   --seeds COUNT     maximum number of seeds per bug (default: each bug's own limit)
   --threads COUNT   number of bugs to run in parallel (default: one per CPU, at most 8)
   --json            print the results as JSON
-  --write-docs      update the table in docs/internals/simulation.md if all bugs were caught
+  --write-docs      write the results to .kqueuey/sim/planted-bugs.md if all bugs were caught
 
 Examples:
   npm run sim:planted
@@ -87,5 +87,5 @@ if (values.list) {
   const failed = results.filter(({ outcome }) => outcome.kind !== "caught").length;
   if (!values.json) console.log(`${results.length - failed} of ${results.length} caught`);
   process.exitCode = failed > 0 || results.length === 0 ? 3 : 0;
-  if (values["write-docs"] && failed === 0) await writeTable(results);
+  if (values["write-docs"] && failed === 0) await writeReport(results);
 }
