@@ -1,5 +1,6 @@
 /**
- * Verifies that every planted bug is unique, documented and still applies to the source, and tests patch application.
+ * Verifies that every planted bug is unique, belongs to the checkers of a guarantee and still applies to the source.
+ * It also tests patch application.
  */
 import { readFile } from "node:fs/promises";
 import { describe, expect, test } from "vitest";
@@ -7,7 +8,16 @@ import { sourceOf } from "./bundle.ts";
 import { PLANTED_BUGS } from "./catalogue.ts";
 import { applyPatches, StalePatch } from "./patch.ts";
 
-const CHECKERS_PAGE = new URL("../../../docs/internals/checkers.md", import.meta.url);
+const GUARANTEES_PAGE = new URL("../../../docs/internals/guarantee-tests.md", import.meta.url);
+/** The checks that the run, the nemesis and a scenario perform themselves. */
+const BUILT_IN_CHECKS = ["run", "nemesis", "scenario"];
+
+/** Returns the names in the paragraphs that list the checkers of a guarantee. */
+async function checkersOfGuarantees(): Promise<ReadonlySet<string>> {
+  const paragraphs = (await readFile(GUARANTEES_PAGE, "utf8")).split("\n\n");
+  const lists = paragraphs.filter((paragraph) => paragraph.startsWith("Checkers:"));
+  return new Set(lists.flatMap((list) => list.match(/(?<=`)[a-z-]+(?=`)/g) ?? []));
+}
 
 describe("planted bug catalogue", () => {
   test("every planted bug has a unique name", () => {
@@ -15,10 +25,17 @@ describe("planted bug catalogue", () => {
     expect(names).toEqual([...new Set(names)]);
   });
 
-  test("every planted bug is listed in docs/internals/checkers.md", async () => {
-    const page = await readFile(CHECKERS_PAGE, "utf8");
-    const missing = PLANTED_BUGS.filter(({ name }) => !page.includes(`\`${name}\``));
-    expect(missing.map(({ name }) => name)).toEqual([]);
+  const expectedCheckers = new Set(PLANTED_BUGS.flatMap(({ caughtBy }) => caughtBy));
+
+  test("every checker that a planted bug expects is listed under a guarantee", async () => {
+    const known = new Set([...BUILT_IN_CHECKS, ...(await checkersOfGuarantees())]);
+    expect([...expectedCheckers].filter((name) => !known.has(name))).toEqual([]);
+  });
+
+  test("every checker of a guarantee has a planted bug, apart from the two documented exceptions", async () => {
+    const listed = [...(await checkersOfGuarantees())];
+    const withoutBug = listed.filter((name) => !expectedCheckers.has(name));
+    expect(withoutBug).toEqual(["lease-expiry", "tombstone-final"]);
   });
 
   test.each(PLANTED_BUGS.map((bug) => [bug.name, bug] as const))(

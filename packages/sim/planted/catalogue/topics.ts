@@ -1,4 +1,4 @@
-/** Planted bugs of topics, starting with those of the situations in docs/internals/topics/simulation.md. */
+/** Planted bugs of topics, starting with those of the situations in src/checkers/topics/situations.ts. */
 import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import {

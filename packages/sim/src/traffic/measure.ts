@@ -1,6 +1,6 @@
 /**
  * Counts the frames, bytes and disk writes of a simulated cluster with data groups, first while it is idle and then
- * under a load that grows with the number of nodes. See docs/internals/groups/scaling.md for the method.
+ * under a load that grows with the number of nodes. See docs/internals/performance.md for the method.
  */
 import { assert, must } from "@kqueuey/base";
 import { SimCluster } from "../cluster/cluster.ts";

@@ -1,4 +1,4 @@
-/** Verifies that docs/internals/checkers.md mentions every checker and that each checker's file is named after it. */
+/** Verifies that docs/internals/guarantee-tests.md lists every checker, and that its file is named after it. */
 
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
@@ -27,7 +27,7 @@ function read(path: string): string {
 }
 
 describe("checker documentation", () => {
-  const page = read("docs/internals/checkers.md");
+  const page = read("docs/internals/guarantee-tests.md");
   const cluster = new SimCluster({ seed: 1, nodes: 3 });
   const groups = { cluster, audits: new Map(), hasLostData: () => false };
   const names = [

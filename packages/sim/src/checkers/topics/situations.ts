@@ -1,7 +1,7 @@
 /**
  * Recognises the rare situations in which a fan-out is most likely to go wrong. A campaign counts the runs in which
- * each occurs, because passing seeds prove nothing about a situation that they never reach. The number that starts a
- * name is its row in docs/internals/topics/simulation.md.
+ * each occurs, because passing seeds prove nothing about a situation that they never reach. Names that start with the
+ * same number are forms of one situation.
  */
 import type { Cause, Copy } from "../../auditor/topics/topic-model.ts";
 import type { SimCluster } from "../../cluster/cluster.ts";
