@@ -89,6 +89,15 @@ export class Deployment {
     return this.#delayMsMax;
   }
 
+  /** Returns a text that changes whenever a replica gains or loses leadership, or is elected again. */
+  describeLeaders(): string {
+    const running = this.#cluster.nodes.filter(({ isUp }) => isUp);
+    const termsByNode = running.map(({ engine }) =>
+      [...engine.replicas()].map(({ isLeader, raft }) => (isLeader ? raft.status().term : 0)),
+    );
+    return JSON.stringify(termsByNode);
+  }
+
   /** Returns the client that calls only `node`. The client of node 0 knows all nodes and calls the leaders. */
   client(node: number): ClusterClient {
     const key = Math.min(node, this.layout.nodes);

@@ -1,17 +1,49 @@
-/** Generates the step that lists the workers of a queue. */
+/**
+ * Generates the step that lists the workers of a queue. Each leader forgets idle workers at its own times, so the lists
+ * of two layouts may differ. The step therefore receives first, and asserts that the list shows that receive.
+ */
+import { ok, strictEqual } from "node:assert";
+import { hostname } from "node:os";
 import type { Caller } from "../caller.ts";
 import { callText, step } from "../step.ts";
+import { DRIFT_MS_MAX } from "../timing.ts";
 import type { Generator } from "./choices.ts";
+import { drain, isNotEmpty } from "./messages.ts";
 
-/** Each leader forgets workers at its own times, so the step compares only errors, and that no worker appears twice. */
+/** The name under which the client receives. */
+const WORKER = `${hostname()}:${process.pid}`;
+/** No node fails during the step, so only a few transfers of leadership can interrupt it. */
+const ATTEMPTS_MAX = 10;
+
+/** A worker that has just received is listed once, and is busy if it got a message. */
 export const LIST_WORKERS: Generator = {
   weight: 1,
   generate(choices) {
     const queue = choices.queue().name;
-    const run = async ({ client }: Caller) => {
-      const { workers } = await client.listWorkers(queue);
-      return new Set(workers.map(({ name }) => name)).size === workers.length;
-    };
-    return [step(callText("listWorkers", queue), run)];
+    const run = (caller: Caller) => receiveAndList(caller, queue);
+    return [step(callText("receiveAllAndListWorkers", queue), run, isNotEmpty)];
   },
 };
+
+/** Returns the messages that it received. */
+async function receiveAndList(caller: Caller, queue: string): Promise<readonly unknown[]> {
+  const { deployment } = caller;
+  const received: unknown[] = [];
+  await deployment.avoidFailures();
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const before = deployment.describeLeaders();
+    const messages = await drain(caller, queue);
+    received.push(...messages);
+    const { workers } = await caller.client.listWorkers(queue);
+    const byName = new Map(workers.map((worker) => [worker.name, worker]));
+    strictEqual(byName.size, workers.length, "no worker is listed twice");
+    // A new leader does not know the workers of its predecessor.
+    if (deployment.describeLeaders() !== before) continue;
+    const own = byName.get(WORKER);
+    ok(own !== undefined, "a worker that has just received is listed");
+    ok(own.lastSeenAgoMs <= DRIFT_MS_MAX, "the worker was last seen in this round");
+    ok(own.isBusy || messages.length === 0, "a worker that holds a message is busy");
+    return received;
+  }
+  throw new Error(`a leader changed during each of ${ATTEMPTS_MAX} attempts to list the workers`);
+}
