@@ -96,6 +96,11 @@ export function explain({ queue, label }: Target): Step {
 /** A step that reads the part of the cluster's status that does not describe the layout. */
 export function pausedQueues(): Step {
   return step("clusterStatus().pausedQueues", async (caller) => {
+    const { failures, elapsedMs: startMs } = caller.deployment;
+    const status = await caller.client.clusterStatus();
+    if (failures.recoveredAtMs <= startMs) return status.pausedQueues;
+    // The status must work without a leader, so a node that knows none yet responds from its own, stale replica.
+    await caller.deployment.awaitLeaders();
     return (await caller.client.clusterStatus()).pausedQueues;
   });
 }
