@@ -9,7 +9,7 @@ import { type DescMessage, fromBinary, toBinary } from "@bufbuild/protobuf";
 import * as wire from "../../packages/contract/src/index.ts";
 import { median } from "../src/results.ts";
 
-/** `totalMicros` is the CPU time per message of the servers and the client together, from docs/benchmarks.md. */
+/** `totalMicros` is the CPU time per message of the servers and the client together, from `npm run bench`. */
 const WORKLOADS = [
   { name: "W3", count: 1, totalMicros: 42 + 10.05, calls: 20_000 },
   { name: "W1", count: 100, totalMicros: 6.91 + 2.2, calls: 2_000 },

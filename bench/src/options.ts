@@ -58,7 +58,7 @@ Any other flag selects the comparison with peers:
 
   --full              run every workload on every variant of every peer, with a tuning sweep; this takes hours.
                       --workloads, --peers, --runs, --growth and --docs imply it, and the first two narrow it
-  --quick             one run, no sweep and one variant of each peer, also with those flags; about five minutes
+  --quick             one run, no sweep, one variant of each peer and workload, also with those flags; five minutes
   --no-sweep          use each system's first tuning in a full run too
   --workloads NAME,…  workloads to run, by name or alias (see below)
   --peers NAME,…      peers to run, or "none" for KQueuey alone:
@@ -120,7 +120,7 @@ export function readOptions(): Options {
     workloads:
       flags.workloads === undefined
         ? workloads().filter((workload) => !quick || workload.quick)
-        : selectByName("workloads", flags.workloads, workloads()),
+        : selectWorkloads(flags.workloads, quick),
     systems: selectSystems(flags.peers),
     quick,
     sweeps: !quick && flags["no-sweep"] !== true,
@@ -160,6 +160,12 @@ function readMainOptions(
     baseline: flags.baseline === undefined ? undefined : builtCheckout(flags.baseline),
     json: flags.json,
   };
+}
+
+/** Returns the named workloads. If a workload has several sizes or rates, a quick run uses only the first. */
+function selectWorkloads(names: string, quick: boolean): readonly Workload[] {
+  const named = selectByName("workloads", names, workloads());
+  return named.filter((each) => !quick || each === named.find(({ name }) => name === each.name));
 }
 
 function selectSystems(peers: string | undefined): readonly System[] {

@@ -1,4 +1,4 @@
-/** Defines the workloads (see docs/benchmarks.md) and the systems that take part in each. */
+/** Defines the workloads (see bench/README.md) and the systems that take part in each. */
 
 import type { JobsSpec, Measurements, Tuning, WorkloadSpec } from "./load-protocol.ts";
 import { metadataCosts } from "./metadata-costs.ts";

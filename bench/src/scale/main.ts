@@ -15,7 +15,7 @@ const HELP = `npm run bench:scale -- [flags]
 
 Compares one Raft group with many groups, on three and on nine nodes: throughput under an equal CPU quota per node, CPU
 time per message, and disk usage per node. It needs Linux and takes about six minutes.
-docs/internals/groups/scaling.md describes the method.
+bench/README.md describes the method.
 
   --cgroup FOLDER   the cgroup in which to create the nodes' cgroups (default: the cgroup of this process)
   --partitions      measure one partitioned queue instead: its throughput under the quota, the longest pause while

@@ -1,5 +1,5 @@
 /**
- * The parameters of the scaling benchmark. docs/internals/groups/scaling.md gives the reasons for them. They are not
+ * The parameters of the scaling benchmark. bench/README.md gives the reasons for them. They are not
  * flags, so that results from different runs stay comparable.
  */
 
