@@ -22,6 +22,7 @@ import { API_LIMITS_TABLE, JOB_LIMITS_TABLE, QUEUE_LIMITS_TABLE } from "./limits
 import { codeList, table, withSections } from "./markdown.ts";
 import { methodTable } from "./methods.ts";
 import { alertTable, metricTables } from "./metrics.ts";
+import { permissionRows } from "./permissions.ts";
 import { ATTRIBUTE_NAMES, ATTRIBUTE_VALUES } from "./queue-attributes.ts";
 import { SETTINGS_TABLE } from "./settings.ts";
 
@@ -64,6 +65,9 @@ const PAGES: Readonly<Record<string, (page: string) => string | Promise<string>>
     jobs: JOB_LIMITS_TABLE,
   }),
   "docs/operate/metrics.md": withSections({ alerts: alertTable(), table: metricTables() }),
+  "docs/reference/permissions.md": withSections({
+    table: table(["Calls", "Right", "Policy action"], permissionRows()),
+  }),
 };
 
 for (const [path, update] of Object.entries(PAGES)) {
