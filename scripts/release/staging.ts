@@ -21,9 +21,17 @@ import { withoutDeadLinks } from "./page-links.ts";
 const CLIENT = "packages/client";
 const COMMAND = "packages/cli";
 /**
- * The pages that the client's README links to. They ship with the package, so they match its version and work offline.
+ * The pages on using the client. They ship with the package, so they match its version and work offline.
  */
-const PAGES = ["guides", "api/admin.md", "api/client.md", "api/errors.md"];
+const PAGES = [
+  "guides",
+  "api/admin.md",
+  "api/client.md",
+  "api/errors.md",
+  "reference/jobs.md",
+  "reference/tools.md",
+  "reference/workers.md",
+];
 /** The sources of the command package's other contents. */
 const OPERATOR_FILES = {
   "CHANGELOG.md": "CHANGELOG.md",
