@@ -2,6 +2,7 @@
  * Bundles the compiled client and its libraries into a few files that load as ES modules, as CommonJS, and inside a
  * user's own bundle.
  */
+import { readFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { basename, join } from "node:path";
 import { type BuildOptions, build, type Metafile, type Plugin } from "esbuild";
@@ -40,15 +41,19 @@ export async function bundleLibrary(entries: Entries, folder: string): Promise<M
     plugins: [schemasOnDemand, importedBuiltins],
   });
   // The CommonJS files are converted from the ES modules, so that both formats have the same code and chunks.
-  const modules = Object.keys(metafile.outputs).map((path) => join(ROOT, path));
-  await build({
-    ...SHARED,
-    entryPoints: modules,
-    outdir: folder,
-    format: "cjs",
-    outExtension: { ".js": ".cjs" },
-    plugins: [siblingsAsCommonJs],
-  });
+  for (const path of Object.keys(metafile.outputs)) {
+    const name = basename(path, ".js");
+    await build({
+      ...SHARED,
+      // Given a file, esbuild would write its path into a comment and apply the settings of the surrounding project.
+      stdin: { contents: readFileSync(join(folder, `${name}.js`)), sourcefile: `${name}.js` },
+      outfile: join(folder, `${name}.cjs`),
+      format: "cjs",
+      // ES modules are always strict.
+      tsconfigRaw: { compilerOptions: { alwaysStrict: true } },
+      plugins: [siblingsAsCommonJs],
+    });
+  }
   return metafile;
 }
 

@@ -1,13 +1,33 @@
 /** Installs the release packages as a user would, and loads them with various module systems, compilers and runners. */
-import { cpSync, existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
-import { afterAll, beforeAll, describe, expect, type TestContext, test } from "vitest";
+import {
+  afterAll,
+  beforeAll,
+  describe,
+  expect,
+  onTestFinished,
+  type TestContext,
+  test,
+} from "vitest";
+import { checksumsOf } from "../../../scripts/release/checksums.ts";
 import { followTutorial } from "../examples/tutorial-runner.ts";
 import { type Cluster, createCluster } from "../harness/cluster.ts";
 import { requireTool, type Tool } from "../tools/cache.ts";
 import { LATEST_NODE, OLDEST_NODE, TOOLS } from "../tools/catalogue.ts";
-import { installProject, NODE_MODULES, type Project } from "./installed.ts";
+import { run } from "../tools/run.ts";
+import { installProject, NODE_MODULES, type Project, ROOT } from "./installed.ts";
 import { copyPrograms, deadLinks } from "./readme.ts";
 
 /** Packing bundles the type declarations, which is slow on a busy machine. */
@@ -101,6 +121,28 @@ describe("the installed client package", () => {
     const bare = [...STRICT, "--lib", "es2022", "--module", "nodenext"];
     expect(await project.run("node", tsc, "bare.ts", ...bare)).toBe("");
   });
+});
+
+test("npm run release reproduces the packages of npm run pack in a folder inside the repository", async () => {
+  mkdirSync(join(ROOT, "release"), { recursive: true });
+  const folder = mkdtempSync(join(ROOT, "release", ".test-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const args = [
+    "--import",
+    "tsx",
+    "scripts/release/main.ts",
+    "packages",
+    "--dirty",
+    "--to",
+    folder,
+  ];
+  const { ok, output } = await run(process.execPath, args, { cwd: ROOT });
+  expect(ok, output).toBe(true);
+  const tarballs = readdirSync(folder).filter((name) => name.endsWith(".tgz"));
+  expect(tarballs).toHaveLength(2);
+  expect(checksumsOf(folder, tarballs)).toBe(
+    checksumsOf(join(project.folder, "packages"), tarballs),
+  );
 });
 
 describe("the installed client README", () => {
