@@ -119,10 +119,13 @@ jobs:
       # npm uses the job's identity to sign the provenance statement.
       id-token: write
     steps:
+      - name: Read npm's default registry
+        id: registry
+        run: echo "url=$(npm config get registry)" >>"$GITHUB_OUTPUT"
       - uses: actions/setup-node@v6
         with:
           node-version: "24"
-          registry-url: https://registry.npmjs.org
+          registry-url: ${{ steps.registry.outputs.url }}
       - uses: actions/download-artifact@v7
         with:
           name: release
