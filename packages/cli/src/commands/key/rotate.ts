@@ -1,5 +1,5 @@
 /** `kqueuey key rotate`, `revoke` and `reseal`: replace, revoke and re-encrypt the secrets of access keys. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { parseDuration } from "../../args/values.ts";
 import { adminFor, withRecoveryAdvice } from "../../cluster/admin-command.ts";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
@@ -19,11 +19,13 @@ export function addKeyRotate(parent: Command, context: CliContext): void {
       "Creates a new secret for an access key and prints it once. The old secret stays valid for a grace period, so that clients can be updated one at a time.",
     )
     .argument("<name>", "access key name")
-    .option(
-      "--keep-old <time>",
-      "how long the old secret stays valid; 0 revokes it immediately",
-      parseDuration,
-      DAY_MS,
+    .addOption(
+      new Option(
+        "--keep-old <time>",
+        "how long the old secret stays valid; 0 revokes it immediately",
+      )
+        .argParser(parseDuration)
+        .default(DAY_MS, "1d"),
     );
   addClusterOptions(command, [
     "kqueuey key rotate shop",

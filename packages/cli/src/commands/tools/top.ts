@@ -53,7 +53,11 @@ export function addTop(parent: Command, context: CliContext): void {
       new Option("--sort <order>", "sort order of the queues").choices(names).default("available"),
     )
     .option("--search <text>", "show only queues whose names contain this text")
-    .option("--interval <time>", "refresh interval: at least 200ms", parseInterval, INTERVAL_MS);
+    .addOption(
+      new Option("--interval <time>", "refresh interval: at least 200ms")
+        .argParser(parseInterval)
+        .default(INTERVAL_MS, "2s"),
+    );
   addClusterOptions(command, ["kqueuey top", "kqueuey top --sort oldest --json"]).action(
     (options: Options) => top(context, options),
   );

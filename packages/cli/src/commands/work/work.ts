@@ -60,7 +60,7 @@ export function addWork(parent: Command, context: CliContext): void {
     )
     .option(
       "--job-timeout <time>",
-      "end a job or batch that runs longer (default: no limit)",
+      "end a job or batch that runs longer (default: none, but a lease lasts at most 12h)",
       parseTimeout,
     )
     .option(
