@@ -1,21 +1,31 @@
 # The image of one KQueuey node. No image is published, so build it from the root of the repository:
 #   docker build --file deploy/docker/Dockerfile --tag kqueuey:1.0.0 .
-FROM node:24-slim AS build
+
+# Another base image must provide Node.js 24, npm, a shell and /usr/bin/env.
+ARG BASE_IMAGE=docker.io/library/node:24-slim
+
+# The bundle has no native code, so one build on the builder's own architecture serves every target architecture.
+FROM --platform=$BUILDPLATFORM $BASE_IMAGE AS build
 WORKDIR /build
 COPY . .
-RUN npm ci --no-audit --no-fund && npm run build
+RUN npm ci --ignore-scripts --include=dev --workspace packages --include-workspace-root && npm run build
+RUN mkdir -p /image/kqueuey /image/bin /image/data \
+    && cp -R LICENSE packages/cli/package.json packages/cli/bin packages/cli/bundle /image/kqueuey \
+    && chmod -R a+rX /image \
+    && ln -s /kqueuey/bin/kqueuey.js /image/bin/kqueuey
 
-FROM node:24-slim
+# This stage has no RUN instruction, so building it for another architecture needs no emulator.
+FROM $BASE_IMAGE
 # UV_THREADPOOL_SIZE ensures that writes to the write-ahead log never wait for a free thread.
 ENV NODE_ENV=production UV_THREADPOOL_SIZE=12 \
     KQUEUEY_CLIENT_LISTEN=0.0.0.0:9324 KQUEUEY_PEER_LISTEN=0.0.0.0:9325 \
     KQUEUEY_STORAGE_DIRECTORY=/data KQUEUEY_LOG_FORMAT=json
 WORKDIR /kqueuey
-COPY --from=build /build/packages/cli/package.json ./
-COPY --from=build /build/packages/cli/bin ./bin
-COPY --from=build /build/packages/cli/bundle ./bundle
-RUN ln -s /kqueuey/bin/kqueuey.js /usr/local/bin/kqueuey && mkdir /data && chown node:node /data
-USER node
+COPY --from=build /image/kqueuey /kqueuey
+COPY --from=build /image/bin /usr/local/bin
+COPY --from=build --chown=1000:1000 /image/data /data
+# This is the user `node` of the default base image. Kubernetes can verify `runAsNonRoot` only for a numeric id.
+USER 1000:1000
 VOLUME /data
 EXPOSE 9324 9325
 # Checks liveness, not readiness (/readyz), so that a quorum loss does not cause restart loops.
