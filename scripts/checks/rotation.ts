@@ -35,6 +35,7 @@ const PACKAGING = [
   "scripts/prepack.mjs",
   "scripts/prepare.mjs",
   "scripts/bundle.mjs",
+  ...["bootstrap", "notices", "run", "start"].map((name) => `scripts/${name}.mjs`),
   "scripts/release/",
 ];
 
@@ -44,9 +45,24 @@ const inSystem = (folder: string, ...names: readonly string[]): string[] =>
 export const ROTATION: readonly RotatingTests[] = [
   {
     share: 0,
-    tests: inSystem("deploy", "deploy", "resize", "upgrade", "image", "alerts", "monitoring"),
+    tests: inSystem("deploy", "deploy", "resize", "upgrade", "alerts", "monitoring"),
     files: ["deploy/", "test/system/deploy/", "packages/cli/src/statefulset/"],
-    tools: ["helm", "manifestValidator", "controlPlane", "imageNode"],
+    tools: ["helm", "manifestValidator", "controlPlane"],
+  },
+  {
+    share: 2,
+    tests: inSystem("deploy", "image"),
+    files: [
+      "deploy/docker/",
+      ".dockerignore",
+      ".nvmrc",
+      "package.json",
+      "scripts/bundle.mjs",
+      "scripts/release/node-runtime.ts",
+      "test/system/deploy/buildah.ts",
+      "test/system/tools/debian-root.ts",
+    ],
+    tools: ["debianRoot", "imageNode", "latestNpm"],
   },
   {
     share: 0,
@@ -56,14 +72,17 @@ export const ROTATION: readonly RotatingTests[] = [
   },
   {
     share: 1,
-    tests: ["test/system/install/", "test/system/standalone/"],
+    tests: ["test/system/install/", "test/system/standalone/", "test/system/platforms/"],
     files: [
       ...PACKAGING,
+      ".github/",
       "package.json",
       "packages/client/package.json",
       "packages/cli/package.json",
     ],
     tools: [
+      "actionlint",
+      "helm",
       "jest",
       "oldTypeScript",
       "nest",

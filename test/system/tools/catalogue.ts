@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { runtimeFor } from "../../../scripts/release/node-runtime.ts";
 import type { Tool } from "./cache.ts";
+import { DEBIAN_ROOT } from "./debian-root.ts";
 import { lambdaClientTool } from "./lambda-client.ts";
 import { type RunResult, run } from "./run.ts";
 
@@ -78,6 +79,7 @@ export const TOOLS = {
   /** An independent SQS server. Its extra `server` would install the dependencies of all of AWS's services. */
   moto: pythonTool("moto", "moto==5.2.7", "flask", "flask-cors"),
   otherBrokers: condaTool("other-brokers", "redis-server", "rabbitmq-server"),
+  debianRoot: DEBIAN_ROOT,
   nginx: condaTool("nginx", "nginx"),
   controlPlane: condaTool(
     "control-plane",

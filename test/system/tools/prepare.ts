@@ -7,12 +7,13 @@ import { install, isInstalled, type Tool } from "./cache.ts";
 import { TOOLS } from "./catalogue.ts";
 import { succeeds } from "./run.ts";
 
-/** How pip, go, mvn, npm and micromamba report that a download is not possible. */
+/** How pip, go, mvn, npm, micromamba and debootstrap report that a download is not possible. */
 const DOWNLOAD_FAILURE = new RegExp(
   [
     "name resolution|resolve host|unknown host|no such host|could not transfer|dial tcp|offline",
     "connection (refused|timed out|error)|newconnectionerror|network is unreachable",
     "getaddrinfo|econnrefused|network connectivity|download error",
+    "failed getting release file|couldn't download",
     // A registry may withhold a version, and conda-forge has no build for some platforms.
     "version is not available|does not exist \\(perhaps a typo or a missing channel",
   ].join("|"),
