@@ -1,20 +1,32 @@
 /**
- * Pins the checkpoints of feature level 6 for states that the recorded data directories lack, because they are brief,
- * or need an upgrade, access keys or a shortage of memory. Released versions have written these checkpoints, so an
- * existing row must never change.
+ * Pins the checkpoints of feature levels 6 and 7 for states that the recorded data directories lack, because they are
+ * brief, or need an upgrade, access keys or a shortage of memory. Released versions have written these checkpoints, so
+ * an existing row must never change.
  */
 
 import { crc32 } from "node:zlib";
-import { assert, groupId } from "@kqueuey/base";
+import { assert, clusterTime, groupId, wallTime } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { encodeLimitMemory } from "../src/format/limits/limit-memory-command.ts";
-import { GROUP_STEPS_MAX } from "../src/format/limits.ts";
+import { ENTRY_OPERATIONS_MAX, GROUP_STEPS_MAX } from "../src/format/limits.ts";
 import { PLAIN_JOB } from "../src/format/messages/job-record.ts";
-import { encodeReportRoom, type QueueAttributeChanges, queueId } from "../src/index.ts";
+import { encodeShip } from "../src/format/transfers/transfer-commands.ts";
+import {
+  EntryBuilder,
+  encodeReportRoom,
+  type QueueAttributeChanges,
+  queueId,
+} from "../src/index.ts";
 import { parseTable } from "./command-forms.ts";
 import { keyOf } from "./commands.ts";
 import { checkpoint, Driver, entryOf, restore, type UnitStore } from "./driver.ts";
-import { encoded, syncQueue } from "./group-commands.ts";
+import {
+  advancePartition,
+  confirmSync,
+  encoded,
+  partitionQueue,
+  syncQueue,
+} from "./group-commands.ts";
 import {
   atOnce,
   encodeJobCommand,
@@ -36,9 +48,17 @@ FIFO key with time in transit   427    112b190c
 awaited schedules               337    2fc757a5
 pending runs                    595    c1b1533e
 data group after a handover     221    eaa52ec9
+two outages                     299    759e3c3c
+unfinished FIFO delay change    488206  0235e960
+lowest token of a replacement   356    a15bf418
+superseded moved message        496    fb4e526d
+evicted history                 349    fda66808
+shipped range of follow-ups     508    98a324f7
+over 256 quiet FIFO partitions  10285  c1e702c2
 `;
 
 const RAISE = { op: "raise", level: 6 } as const;
+const WITH_HISTORY = { jobs: { historyMs: 600_000 } };
 const SCHEDULE = { queue: 1, name: "n" };
 const PUT_SCHEDULE = encodeJobCommand({ op: "putSchedule", ...SCHEDULE });
 
@@ -106,6 +126,92 @@ const STATES: Readonly<Record<string, () => Driver>> = {
     apply(driver, syncQueue(1, 1, {}), PUT_SCHEDULE).run([RAISE]);
     return apply(driver, dropSchedules(driver.machine.jobs.registry.localSchedules()));
   },
+  "two outages"() {
+    const driver = withQueue({ retentionMs: 60_000 }, 7);
+    for (const timeMs of [1_000_000, 3_000_000]) {
+      driver.send({});
+      driver.advance(5_000);
+      driver.timeMs = timeMs;
+      const times = { clusterTimeMs: clusterTime(timeMs), wallTimeMs: wallTime(timeMs) };
+      driver.apply(new EntryBuilder().finish({ endsOutage: true, ...times }));
+    }
+    expect(driver.depth()).toEqual([2, 0, 0]);
+    return driver;
+  },
+  "unfinished FIFO delay change"() {
+    const driver = withQueue({ delayMs: 60_000, ...FIFO_QUEUE }, 7);
+    const length = ENTRY_OPERATIONS_MAX / 8;
+    // The change needs more than the two entries that follow these sends.
+    const sends = 17;
+    for (let i = 0; i < sends; i++) {
+      const messages = Array.from({ length }, (_, at) => ({
+        group: "g",
+        deduplicationId: `${i}-${at}`,
+      }));
+      driver.job({ op: "sendFifoJobs", queue: 1, messages });
+    }
+    driver.run([{ op: "set", queue: 1, attributes: { delayMs: 30_000 } }]);
+    const exempt = { message: sends * length, delayMs: 5_000 };
+    apply(
+      driver,
+      encodeJobCommand({ op: "changeMessage", queue: 1, action: "reschedule", ...exempt }),
+    );
+    expect(driver.machine.pending()).toBe(true);
+    return driver;
+  },
+  "lowest token of a replacement"() {
+    const driver = withQueue({}, 7);
+    driver.send({ slot: "s" });
+    driver.run([{ op: "undelivered", queue: 1, leases: [driver.leaseOne()] }]);
+    driver.send({ slot: "s" });
+    expect(driver.depth()).toEqual([1, 0, 0]);
+    return driver;
+  },
+  "superseded moved message"() {
+    const driver = withQueue(WITH_HISTORY, 7);
+    driver.send({ slot: "s" });
+    const job = { ...PLAIN_JOB, movedSlot: { name: "s", leftAtMs: 5 } };
+    driver.run([deliver(1, arriving(1, { sourceQueue: 0, job }))]);
+    expect(historyOf(driver)).toMatchObject([{ outcome: "cancelled", job: { slot: "s" } }]);
+    return driver;
+  },
+  "evicted history"() {
+    const driver = withQueue(WITH_HISTORY, 7);
+    driver.send({ keepResultMs: 60_000 });
+    driver.job({ op: "complete", queue: 1, lease: driver.leaseOne(), result: "ok" });
+    const limit = { isCapped: false, evictBytes: 1 };
+    apply(
+      driver,
+      encoded((writer) => encodeLimitMemory(writer, queueId(1), limit)),
+    );
+    expect([historyOf(driver), driver.result(1)?.status]).toEqual([[], "done"]);
+    return driver;
+  },
+  "shipped range of follow-ups"() {
+    const driver = withQueue({}, 7);
+    driver.send({});
+    const messages = [{ target: 50 }, { target: 50 }];
+    driver.job({ op: "complete", queue: 1, lease: driver.leaseOne(), messages });
+    const ranges = [{ queue: 1, target: 50, count: 2 }];
+    const ship = encoded((writer) =>
+      encodeShip(writer, { group: groupId(7), number: 1, items: [], ranges }),
+    );
+    expect(driver.apply(entryOf(ship, driver.timeMs))).toMatchObject([{ changed: true }]);
+    return driver;
+  },
+  "over 256 quiet FIFO partitions"() {
+    const driver = new Level5Driver();
+    const fifo = { deduplicationScope: "messageGroup", contentBasedDeduplication: false } as const;
+    driver.run([
+      { op: "raise", level: 7 },
+      { op: "reserve", name: "q.fifo" },
+      { op: "create", queue: 1, attributes: { fifo } },
+      { op: "confirm", queue: 1 },
+    ]);
+    for (const count of [64, 63, 64, 63, 64, 2]) repartition(driver, count);
+    expect(partitionsAt(driver, "quiet")).toHaveLength(319);
+    return driver;
+  },
 };
 
 test("every pinned state keeps the bytes of its checkpoint, and loads from them", () => {
@@ -122,9 +228,9 @@ test("every pinned state keeps the bytes of its checkpoint, and loads from them"
   expect(rows).toEqual(parseTable(CHECKPOINTS));
 });
 
-function withQueue(attributes: QueueAttributeChanges): JobDriver {
+function withQueue(attributes: QueueAttributeChanges, level = 6): JobDriver {
   const driver = new Level5Driver(attributes);
-  driver.run([RAISE]);
+  driver.run([{ op: "raise", level }]);
   return driver;
 }
 
@@ -138,6 +244,26 @@ function awaitingSchedules(): Driver {
   ]);
   apply(driver, PUT_SCHEDULE).run([RAISE]);
   return driver;
+}
+
+function historyOf({ machine }: Driver): unknown {
+  const query = { queueId: queueId(1), before: 0, limit: 10, id: undefined };
+  return machine.history.read(query, machine.now)?.records;
+}
+
+/** Gives queue 1 a new generation of partitions, and makes the previous generation quiet. */
+function repartition(driver: Driver, count: number): void {
+  apply(driver, partitionQueue(1, count));
+  for (const stage of ["creating", "sealing"]) {
+    const version = driver.machine.remoteQueues.get(queueId(1))?.version ?? 0;
+    apply(driver, ...partitionsAt(driver, stage).map((id) => confirmSync(id, version)));
+  }
+  apply(driver, ...partitionsAt(driver, "sealed").map((id) => advancePartition(id, "quiet")));
+}
+
+function partitionsAt({ machine }: Driver, stage: string): number[] {
+  const partitions = machine.catalogueEntry(queueId(1))?.partitions ?? [];
+  return partitions.filter((each) => each.stage === stage).map((each) => each.queueId);
 }
 
 function apply(driver: Driver, ...commands: readonly Uint8Array[]): Driver {

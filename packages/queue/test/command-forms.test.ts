@@ -150,6 +150,8 @@ deliver, moved slot             137    116ce667  7              1           [119
 deliver, long delay             141    b6c576e7  7              1           [123]         5
 ship, ranges                    38     609f9626  7              501         []            3
 settleShipment, 501 items       523    8ea448bf  7              501         []            3
+raiseLevel, to 7                13     7918d068  8              1           []            7
+sendJobs, time in transit       65     75c13688  8              1           [45]          5
 `;
 
 /** The retry record of each kind of command, except for a receive, whose retry depends on its leases. */

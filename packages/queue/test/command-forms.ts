@@ -55,6 +55,7 @@ const queue = 1;
 const address = { requestId: NO_REQUEST_ID, queueId: queueId(queue) };
 const texts = { extra: new Map([["e", "1"]]), tags: new Map([["t", "2"]]) };
 const messages = [{ size: 3 }, { size: 5, delayMs: 7 }];
+const inTransit = { ttlMs: 5, transitMs: 9 };
 const grouped = messages.map(({ size }) => ({ size, group: "g", deduplicationId: `d${size}` }));
 const leases = [
   [1, 2, 3],
@@ -286,6 +287,8 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   "settleShipment, 501 items": command(
     settle(1, ...Array.from({ length: 501 }, () => DELIVERY.stored)),
   ),
+  "raiseLevel, to 7": command({ op: "raise", level: 7 }),
+  "sendJobs, time in transit": encodeJobCommand({ op: "sendJobs", queue, messages: [inTransit] }),
 };
 
 /** Returns the cells of a table whose columns are separated by two or more spaces, without its heading. */

@@ -20,6 +20,13 @@ const CHANGES = [
     movesSelectSources dropsDeletedDeadLetterTarget queuesStoreSchedules hasScheduleRegistry
     hasStoredBatches`,
   ],
+  [
+    7,
+    `countsPostponements acceptsEarlierReceipts readsSqsHandles explainsUndeliverableCopies
+    exportsMessages retentionSkipsOutages recordsSupersededSlot dividesDelayChanges
+    exemptsQuietGenerations hasNodeBudget excerptsHaveMetadata hasActivityQueries storesPageRuns
+    shipsFollowUpRuns`,
+  ],
 ] as const;
 
 test.each(CHANGES)(

@@ -134,6 +134,8 @@ deliver, moved slot             6        STORAGE_FULL     direct
 deliver, long delay             6        STORAGE_FULL     direct
 ship, ranges                    6        admitted         direct
 settleShipment, 501 items       6        admitted         direct
+raiseLevel, to 7                7        admitted         direct
+sendJobs, time in transit       7        STORAGE_FULL     direct
 `;
 
 const LEVELS = Array.from({ length: LEVEL_MAX }, (_, index) => index + 1);

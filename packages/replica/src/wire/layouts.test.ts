@@ -94,6 +94,16 @@ const REQUESTS: Pinned<EngineRequest> = [
   ["16 010000000000", { kind: "drainStage", queueId: queueId(1) }],
   ["07 10 010000000000", { kind: "inspect", query: { kind: "history", queueId: queueId(1) } }],
   ["07 10 000000000000", { kind: "inspect", query: { kind: "history", queueId: 0 } }],
+  [
+    "07 19 010000000000 0200000000000000 0300",
+    { kind: "inspect", query: { kind: "follow", queueId: queueId(1), after: 2, limit: 3 } },
+  ],
+  ["07 1a 010000000000", { kind: "inspect", query: { kind: "workers", queueId: queueId(1) } }],
+  ["07 1b", { kind: "inspect", query: { kind: "ownerHistory" } }],
+  [
+    "07 3c 010000000000 020000000000 0300",
+    { kind: "inspect", query: { kind: "export", queueId: queueId(1), after: 2, limit: 3 } },
+  ],
   ["06 010000000000", { kind: "moveTasks", queueId: queueId(1) }],
   [
     "07 01 010000000000 04 090000000000 6400 00040000",
@@ -124,6 +134,21 @@ const REQUESTS: Pinned<EngineRequest> = [
         sort: "deleted",
         descending: true,
         offset: 1,
+        limit: 2,
+      },
+    },
+  ],
+  [
+    "07 03 00 0000 08 00 00000000 0200",
+    {
+      kind: "inspect",
+      query: {
+        kind: "stats",
+        search: "",
+        names: [],
+        sort: "failed",
+        descending: false,
+        offset: 0,
         limit: 2,
       },
     },

@@ -492,6 +492,63 @@ pin("a reply of job control", REPLY, [
   ["16 01 03 020000000000 01 020506 0170 0166", { kind: "result", result: RESULT }],
 ]);
 
+pin("an inspection result of feature level 7", REPLY, [
+  [
+    "09 19 0100000000000000 0000 0000 01 02000000 030000000000 040000000000 050000000000",
+    {
+      kind: "inspected",
+      result: {
+        kind: "followed",
+        resumesAfter: 1,
+        records: [],
+        traces: [],
+        hasMore: true,
+        periodMs: 2,
+        startedAtMs: 3,
+        lostUntilMs: 4,
+        evicted: 5,
+      },
+    },
+  ],
+  [
+    "09 1a 0100 0161 020000000000 01 00",
+    {
+      kind: "inspected",
+      result: {
+        kind: "workers",
+        workers: [{ name: "a", lastSeenAgoMs: 2, isBusy: true }],
+        hasMore: false,
+      },
+    },
+  ],
+  [
+    "091b010000000100000000000200000000000300000000000101000000",
+    {
+      kind: "inspected",
+      result: {
+        overview: { failing: [{ id: queueId(1), failures: 2, deliveries: 3 }], ownerTotal: TOTAL },
+        ...STATS,
+      },
+    },
+  ],
+  [
+    `09 3c 010000000000 01 0100 0173 02000000 03000000 040000000000 0100 010000000000 03 02000000
+     030000000000 010000000000 010000000000 010000000000 010000000000
+     106e6f207375636820637573746f6d6572 46000000 01 020506`,
+    {
+      kind: "inspected",
+      result: {
+        kind: "exported",
+        nowMs: 1,
+        isPaused: true,
+        options: [{ slot: "s", ttlMs: 2, keepResultMs: 3 }],
+        nextAfter: sequence(4),
+        messages: [SEEN],
+      },
+    },
+  ],
+]);
+
 test("a reply with an invalid enum value is rejected", () => {
   const reserved = { kind: "reserved", group: groupId(0), placement: 0, state: "active" } as const;
   const outcome = { ...reserved, queueId: queueId(1), created: true, replayed: false };
