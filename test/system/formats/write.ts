@@ -2,7 +2,7 @@
  * Records data directories and backups of the current version as fixtures for formats.test.ts. Run it once for each
  * new format, with the fixtures' name and their contents, and never again after that format has been released:
  *
- *     node scripts/run.mjs test/system/formats/write.ts 0.6.0-features features
+ *     node scripts/run.mjs test/system/formats/write.ts 1.0.0-features features
  *
  * A file in the repository has at most 64 KiB, so the contents are divided among the recordings in `RECORDINGS`.
  * Add `--drop-replicas` after `queues` if the format of the WAL has changed. It makes the fixture larger.
@@ -25,7 +25,8 @@ import {
   DATA_FOLDER,
   RESTORED_FOLDER,
 } from "./directories.ts";
-import { AGEING_FEATURES, FEATURES, writeFeatures } from "./features/catalogue.ts";
+import { BULK_BODY, BULK_COUNT, OUTAGE_MS } from "./features/backlogs.ts";
+import { AGEING_FEATURES, BULK_FEATURES, FEATURES, writeFeatures } from "./features/catalogue.ts";
 import { RECORDED_AT_MS } from "./features/feature.ts";
 import { createTarget, sendFollowUps, TARGET_QUEUE } from "./features/transit.ts";
 import { changeJobsInLog, populateJobs } from "./job-contents.ts";
@@ -35,13 +36,13 @@ import { clockOf, setClock } from "./shifted-clock.ts";
 
 /** With four nodes, every node lacks one group, and one group can be stopped while another works. */
 const NODES = 4;
-const BULK_BODY = "x".repeat(1_000_000);
 const KEY = "order-17";
 const WAIT_MS = 300_000;
 
 const RECORDINGS = new Map([
   ["queues", { nodes: NODES, record: recordQueues }],
   ["features", { nodes: 1, record: recordFeatures }],
+  ["log", { nodes: 1, record: recordLog }],
   // With five nodes, group 0 keeps its quorum while a data group has lost its own.
   ["transit", { nodes: 5, record: recordTransit }],
 ]);
@@ -62,6 +63,7 @@ const cluster = await createCluster({
 // The date is in the past, so a check that depends on the real date fails at once instead of months later.
 let now = setClock(cluster.folder, RECORDED_AT_MS);
 const client = createClient({ endpoints: cluster.endpoints, timeoutMs: WAIT_MS });
+const connection = { client, url: cluster.url(1) };
 const backupFolder = join(cluster.folder, "backup");
 try {
   cluster.startAll();
@@ -94,20 +96,17 @@ async function recordQueues(): Promise<void> {
   save(DATA_FOLDER, pack(cluster.folder, all));
 }
 
-/** Records each feature in a checkpoint and in the log, and then a backup of the checkpoint and its restore. */
+/** Records each feature in a checkpoint and some in the log, and then a backup of the checkpoint and its restore. */
 async function recordFeatures(): Promise<void> {
-  const aged = await writeFeatures(client, "aged", AGEING_FEATURES);
+  const aged = await writeFeatures(connection, "aged", AGEING_FEATURES);
   await compactAndArchive();
-  const saved = [...aged, ...(await writeFeatures(client, "saved", FEATURES))];
+  const bulk = await writeFeatures(connection, "saved", BULK_FEATURES);
+  const saved = [...aged, ...bulk, ...(await writeFeatures(connection, "saved", FEATURES))];
   mkdirSync(backupFolder);
   await backUp();
   const backup = pack(backupFolder, { features: saved, writtenAtMs: now() });
   rmSync(backupFolder, { recursive: true });
-  const checkpoints = manifestsOf(1);
-  const features = [...saved, ...(await writeFeatures(client, "logged", FEATURES))];
-  await stop([1]);
-  assert.equal(manifestsOf(1), checkpoints, "a checkpoint covers the commands for the log");
-  save(DATA_FOLDER, pack(cluster.folder, { features, nodes: 1, writtenAtMs: now() }));
+  await recordLog(AGEING_FEATURES, saved);
   save(BACKUP_FOLDER, backup);
 
   rmSync(cluster.node(1).directory, { recursive: true });
@@ -117,6 +116,15 @@ async function recordFeatures(): Promise<void> {
   assert.equal((await restore.ended()).code, 0, restore.output);
   rmSync(backupFolder, { recursive: true });
   save(RESTORED_FOLDER, pack(cluster.folder, { features: saved, writtenAtMs: now() }));
+}
+
+/** Records features in the log, after the `saved` instances that a checkpoint already holds. */
+async function recordLog(logged = FEATURES, saved: readonly unknown[] = []): Promise<void> {
+  const checkpoints = manifestsOf(1);
+  const features = [...saved, ...(await writeFeatures(connection, "logged", logged))];
+  await stop([1]);
+  assert.equal(manifestsOf(1), checkpoints, "a checkpoint covers the commands for the log");
+  save(DATA_FOLDER, pack(cluster.folder, { features, nodes: 1, writtenAtMs: now() }));
 }
 
 /** Records messages in transit from topics and from a deleted and a purged queue, in a checkpoint and in the log. */
@@ -154,7 +162,7 @@ async function recordTransit(): Promise<void> {
 /** Makes node 1 archive request ids and counters by skipping time, and compact its first WAL segment by filling it. */
 async function compactAndArchive(): Promise<void> {
   await stop([1]);
-  now = setClock(cluster.folder, now() + 600_000);
+  now = setClock(cluster.folder, now() + OUTAGE_MS);
   cluster.startAll();
   await client.createQueue("bulk");
   await fillSegment("bulk");
@@ -172,7 +180,7 @@ async function compactAndArchive(): Promise<void> {
 /** Passes more data through a queue than fits into a WAL segment. */
 async function fillSegment(queueName: string): Promise<void> {
   const queue = client.queue(queueName);
-  for (let i = 0; i < 17; i++) {
+  for (let i = 0; i < BULK_COUNT; i++) {
     await queue.send(BULK_BODY);
     await queue.tombstone(await queue.receive({ waitMs: 10_000 }));
   }

@@ -3,12 +3,14 @@
  * feature here does not affect the fixtures that have already been recorded.
  */
 import assert from "node:assert/strict";
-import type { ClusterClient } from "@kqueuey/client";
 import { listAt, textAt } from "../../harness/rpc.ts";
+import { DETACHED_SEGMENT, PAGE_RUNS, POSTPONEMENTS } from "./backlogs.ts";
 import { BATCH_KEY, storedBatch } from "./batches.ts";
-import type { Feature } from "./feature.ts";
+import type { Connection, Feature } from "./feature.ts";
 import { CHANGED_JOBS, FOLLOW_UPS, HISTORY, PARTITIONED_JOBS } from "./jobs.ts";
+import { EARLIER_RECEIPTS } from "./receipts.ts";
 import {
+  COPY_METADATA,
   DELETED_TOPIC,
   FIFO_TOPIC,
   REPARTITIONED_TOPIC,
@@ -26,11 +28,15 @@ export const AGEING_FEATURES: Features = {
   metadata: storedBatch({ count: 40, acknowledged: 33, hasMetadata: true }),
   "batch-key": BATCH_KEY,
   repartitioned: REPARTITIONED_TOPIC,
+  runs: PAGE_RUNS,
 };
 
-/** All features, by the names that the fixtures store. */
+/** The features that are recorded both in a checkpoint and in the log, by the names that the fixtures store. */
 export const FEATURES: Features = {
   ...AGEING_FEATURES,
+  "copy-metadata": COPY_METADATA,
+  receipts: EARLIER_RECEIPTS,
+  postponed: POSTPONEMENTS,
   history: HISTORY,
   partitioned: PARTITIONED_JOBS,
   changed: CHANGED_JOBS,
@@ -41,32 +47,37 @@ export const FEATURES: Features = {
   backlog: FIFO_TOPIC,
 };
 
+/** The features that fill a WAL segment. That causes a checkpoint, so they cannot be recorded in the log. */
+export const BULK_FEATURES: Features = { detached: DETACHED_SEGMENT };
+
+const ALL_FEATURES: Features = { ...FEATURES, ...BULK_FEATURES };
+
 /** Writes an instance of each feature, and returns the records that `checkFeatures` needs. */
 export async function writeFeatures(
-  client: ClusterClient,
+  connection: Connection,
   prefix: string,
   features: Features,
 ): Promise<unknown[]> {
   const records: unknown[] = [];
   for (const [feature, definition] of Object.entries(features)) {
     const name = `${prefix}-${feature}`;
-    records.push({ feature, name, notes: await definition.write({ client, name }) });
+    records.push({ feature, name, notes: await definition.write({ name, ...connection }) });
   }
   return records;
 }
 
 /** Throws unless every recorded instance is unchanged. */
 export async function checkFeatures(
-  client: ClusterClient,
+  connection: Connection,
   records: readonly unknown[],
   isRestored: boolean,
 ): Promise<void> {
   const check = async (record: unknown): Promise<string[]> => {
     const name = textAt(record, "name");
-    const feature = FEATURES[textAt(record, "feature")];
+    const feature = ALL_FEATURES[textAt(record, "feature")];
     assert.ok(feature !== undefined, `the feature of ${name} is unknown`);
     const notes = listAt(record, "notes").map(String);
-    return await feature.check({ client, name, notes, isRestored }).then(
+    return await feature.check({ name, notes, isRestored, ...connection }).then(
       () => [],
       (error: unknown) => [`${name}: ${String(error)}`],
     );

@@ -7,9 +7,15 @@ export const DAY_MS = 86_400_000;
 /** The time at which the clock of a recorded cluster starts. */
 export const RECORDED_AT_MS: number = Date.UTC(2026, 0, 15, 12);
 
-/** One instance of a feature's state. A fixture has one instance in a checkpoint, and another one in the log. */
-export interface Instance {
+/** The ways to call a fixture's cluster. */
+export interface Connection {
   readonly client: ClusterClient;
+  /** The URL of a node, for calls to the SQS API. */
+  readonly url: string;
+}
+
+/** One instance of a feature's state. The fixtures have one instance in a checkpoint, and another one in the log. */
+export interface Instance extends Connection {
   /** The prefix of the names of the instance's queues and topics. */
   readonly name: string;
 }

@@ -142,3 +142,34 @@ export const DELETED_TOPIC: Feature = {
     assert.deepEqual(textsOf(await drain(client.queue(name), 1)), ["delivered"]);
   },
 };
+
+/**
+ * What feature level 7 stores about copies: a history record with the key, the attributes and the id of its publish,
+ * and a subscription's dead letter with its failure reason.
+ */
+export const COPY_METADATA: Feature = {
+  async write({ client, name }) {
+    const attributes = { historyMs: DAY_MS, maximumMessageBytes: 1_024 };
+    await client.createQueue(name, { attributes });
+    await client.createQueue(`${name}-failed`);
+    const topic = client.topic(name);
+    await topic.subscribe(name, { deadLetterQueue: `${name}-failed` });
+    const { messageId } = await topic.publish({ key: "k", ...TAGGED });
+    await drain(client.queue(name), 1);
+    await topic.publish(OVERSIZED);
+    return [messageId];
+  },
+
+  async check({ client, name, notes: [publishId] }) {
+    const [record] = (await client.peekMessages(name, { state: "finished" })).messages;
+    assert.deepEqual(
+      [record?.text, record?.deduplicationId, record?.attributes["kind"], record?.publishId],
+      [FRENCH, "k", "tagged", publishId],
+    );
+    const [deadLetter] = (await client.peekMessages(`${name}-failed`)).messages;
+    assert.equal(
+      deadLetter?.lastError,
+      `the subscribed queue ${name} refused the size of the message or its number of attributes`,
+    );
+  },
+};
