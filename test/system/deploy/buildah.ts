@@ -1,7 +1,7 @@
 /**
- * Builds the Dockerfile and runs its image with buildah, in a private storage folder. Chroot isolation and the vfs driver
- * also work on a machine that is itself a container. They give a container its own file system, user and host name, but
- * no PID namespace.
+ * Builds the Dockerfile and runs its image with buildah, in a private storage folder. Chroot isolation and the vfs
+ * driver also work on a machine that is itself a container. They give a container its own file system, user and host
+ * name, but no PID namespace.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -103,8 +103,8 @@ export class Buildah {
     const volumes = [`${file}:/root/.npmrc:ro`, `${await setting("cache")}:/root/.npm`];
     const certificates = process.env["NODE_EXTRA_CA_CERTS"];
     if (certificates !== undefined) {
-      settings.push("cafile=/root/ca.crt");
-      volumes.push(`${certificates}:/root/ca.crt:ro`);
+      settings.push("cafile=/etc/npm-ca.crt");
+      volumes.push(`${certificates}:/etc/npm-ca.crt:ro`);
     }
     writeFileSync(file, settings.join("\n"));
     return volumes;

@@ -1,6 +1,6 @@
 /**
- * Runs the Linux arm64 archive on an x64 machine under qemu-user. Emulated nodes are many times slower than native ones,
- * so the test starts them only once and gives them long timeouts.
+ * Runs the Linux arm64 archive on an x64 machine under qemu-user. Emulated nodes are many times slower than native
+ * ones, so the test starts them only once and gives them long timeouts.
  */
 import { existsSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -10,7 +10,7 @@ import { run } from "./run.ts";
 const BUILD = `trap 'rm -rf --one-file-system root' EXIT
 debootstrap --foreign --variant=minbase bookworm root
 rm -rf --one-file-system root/debootstrap root/dev root/proc root/usr/share root/var
-printf '%s\\n' root:x:0:0::/root:/bin/sh node:x:1000:1000::/home/node:/bin/sh >root/etc/passwd
+printf '%s\\n' root:x:0:0::/root:/bin/sh node:x:1000:1000::/nonexistent:/bin/sh >root/etc/passwd
 printf '%s\\n' root:x:0: node:x:1000: >root/etc/group
 tar -cf root.tar -C root .`;
 
