@@ -25,7 +25,7 @@ export class SdkModel {
   readonly enums: Map<string, readonly string[]> = new Map();
   /** The HTTP status of each error that has a code for the Query protocol. */
   readonly statuses: Map<string, number> = new Map();
-  /** The HTML comments, by the name of an operation or by `Structure.Member`. */
+  /** The comments in HTML or Markdown, by the name of an operation or by `Structure.Member`. */
   readonly #comments = new Map<string, string>();
 
   constructor(service: Service) {
@@ -64,20 +64,20 @@ export class SdkModel {
   /** Returns the documentation as plain text, without separators in its numbers. */
   textOf(subject: string): string {
     return this.#commentOf(subject)
-      .replace(/<[^>]+>|(?<=\d),(?=\d{3})/g, "")
+      .replace(/<[^>]+>|`|\]\([^)]*\)|(?<=\d),(?=\d{3})/g, "")
       .replace(/ +/g, " ");
   }
 
   /** Returns the names with which the list items of the documentation begin: attributes, and some of their values. */
   listedBy(subject: string): readonly string[] {
-    return captures(this.#commentOf(subject), /<li> <p> ?<code>(\w+)<\/code>/g);
+    return captures(this.#commentOf(subject), /<li> <p> ?(?:<code>|`)(\w+)(?:<\/code>|`)/g);
   }
 
+  /** Returns a comment on one line, with the list markers of Markdown replaced by those of HTML. */
   #commentOf(subject: string): string {
-    return must(this.#comments.get(subject), `the documentation of ${subject}`).replace(
-      /[\s*]+/g,
-      " ",
-    );
+    return must(this.#comments.get(subject), `the documentation of ${subject}`)
+      .replace(/^ *\*[ >]+(?:-|\d+\.) /gm, "<li> <p>")
+      .replace(/[\s*]+/g, " ");
   }
 
   #addOperation(name: string, source: string): void {
