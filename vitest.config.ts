@@ -33,6 +33,8 @@ const LONGEST = [
   "test/system/versions/migration.test.ts",
   "test/system/sdk/terraform.test.ts",
   "test/system/install/install.test.ts",
+  "test/system/platforms/",
+  "test/system/deploy/image.test.ts",
   "test/system/versions/client-api.test.ts",
   "test/system/deploy/operations.test.ts",
   "test/system/faults/",

@@ -119,7 +119,11 @@ export function suites(
   const tools = live(
     check("external tools", [...TSX, "test/system/tools/prepare.ts", ...omitted.tools]),
   );
-  const env = { OMITTED_TESTS: omitted.tests.join(" ") };
+  const env = {
+    OMITTED_TESTS: omitted.tests.join(" "),
+    // The tests start the same programs many times. Node 20 ignores this variable.
+    NODE_COMPILE_CACHE: join(folder, "compile-cache"),
+  };
   const extended = live({ ...vitest("extended system tests", "extended"), env });
   return new Map([
     ["check", [[BUILD], STATIC, [inProcess]]],
