@@ -4,6 +4,7 @@ import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { V8_FLAGS } from "./packages/sim/src/campaign/v8-settings.ts";
 import {
+  BOUNDARY_TESTS,
   CAMPAIGN_TESTS,
   CORE_SYSTEM_TESTS,
   EXTENDED_TESTS,
@@ -78,9 +79,8 @@ const NATIVE = {
 const globOf = (path: string): string => (path.endsWith("/") ? `${path}**/*.test.ts` : path);
 const CAMPAIGNS = CAMPAIGN_TESTS.map(globOf);
 const CORE_SYSTEM = CORE_SYSTEM_TESTS.map(globOf);
+const BOUNDARY = BOUNDARY_TESTS.map(globOf);
 const EXTENDED = EXTENDED_TESTS.map(globOf);
-/** The full suite names the tests that it leaves to other commits. See `scripts/checks/rotation.ts`. */
-const OMITTED = (process.env["OMITTED_TESTS"]?.match(/\S+/g) ?? []).map(globOf);
 
 /** These extended tests start so many nodes that they would starve any test beside them, so they run last and alone. */
 const LARGE = ["test/system/cli/dev-scale.test.ts", "test/system/cluster/scale-out.test.ts"];
@@ -119,7 +119,7 @@ export default defineConfig({
             "packages/*/src/**/*.test.ts",
             "packages/*/test/**/*.test.ts",
             "packages/sim/planted/**/*.test.ts",
-            "test/{fuzz,mutation,soak}/src/**/*.test.ts",
+            "test/*/src/**/*.test.ts",
             "scripts/**/*.test.ts",
             "examples/*/src/*.test.ts",
           ],
@@ -150,7 +150,7 @@ export default defineConfig({
           ...NATIVE,
           isolate: false,
           include: ["packages/**/*.property.test.ts"],
-          exclude: [...CAMPAIGNS, "**/node_modules/**", "**/dist/**"],
+          exclude: [...CAMPAIGNS, ...EXTENDED, "**/node_modules/**", "**/dist/**"],
           testTimeout: 300_000,
         },
       },
@@ -161,6 +161,7 @@ export default defineConfig({
           ...NATIVE,
           isolate: false,
           include: CAMPAIGNS,
+          exclude: [...EXTENDED, "**/node_modules/**"],
           testTimeout: 300_000,
         },
       },
@@ -172,12 +173,13 @@ export default defineConfig({
           ...SYSTEM,
         },
       },
+      { test: { name: "boundary", ...BUILT, include: BOUNDARY, ...SYSTEM } },
       {
         test: {
           name: "extended",
           ...BUILT,
           include: EXTENDED,
-          exclude: [...CORE_SYSTEM, ...LARGE, ...IN_PACKAGES, ...OMITTED, "**/node_modules/**"],
+          exclude: [...CORE_SYSTEM, ...BOUNDARY, ...LARGE, ...IN_PACKAGES, "**/node_modules/**"],
           ...SYSTEM,
         },
       },

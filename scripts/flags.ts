@@ -25,6 +25,13 @@ export function integerFlag(name: string, text: string, min = 0): number {
   return exitWithUsageError(`--${name} must be an integer of at least ${min}, not "${text}"`);
 }
 
+/** Parses the value of `--minutes`, which may be a fraction, and returns it in milliseconds. */
+export function minutesFlagMs(text: string): number {
+  const minutes = Number(text);
+  if (Number.isFinite(minutes) && minutes > 0) return minutes * 60_000;
+  return exitWithUsageError(`--minutes must be a positive number, not "${text}"`);
+}
+
 /** Prints a usage error and exits with status 2. */
 export function exitWithUsageError(problem: string): never {
   console.error(`${problem.replace(/\.?$/, ".")} Use --help to list the flags.`);

@@ -1,4 +1,5 @@
-# Tests every change, and publishes a release when a tag such as v1.2.3 is pushed.
+# Runs the gate on every change, and the full suite and fresh seeds every night. A tag such as v1.2.3 runs all of them,
+# and then publishes a release.
 # docs/internals/releasing.md lists the settings that publishing needs.
 name: CI
 
@@ -7,13 +8,15 @@ on:
     branches: [main]
     tags: ["v*"]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
 
 # Each publishing job adds the one permission that it needs. The jobs that run npm dependencies can only read.
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 defaults:
@@ -39,13 +42,9 @@ jobs:
           node-version: ${{ matrix.node }}
       - run: npm test
 
-  # The extended tests need Linux.
-  full-suite:
+  gate:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
-    env:
-      ALL_RELEASES: ${{ github.ref_type == 'tag' && '1' || '0' }}
-      CHANGED_SINCE: ${{ github.event.pull_request.base.sha || github.event.before }}
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
         with:
@@ -55,9 +54,37 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version-file: .nvmrc
+      # The script needs root to install system packages.
+      - run: sudo env "PATH=$PATH" .ci/run
+
+  long-tests:
+    if: github.event_name == 'schedule' || github.ref_type == 'tag'
+    strategy:
+      fail-fast: false
+      matrix:
+        command: ["test:full", "explore -- --minutes 60"]
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version-file: .nvmrc
       - uses: mamba-org/setup-micromamba@v2
-      # The script needs root to install system packages and to build the container image.
-      - run: sudo --preserve-env=ALL_RELEASES,CHANGED_SINCE env "PATH=$PATH" .ci/run
+      - run: sudo .ci/install-packages full
+      # The tests need root to inject network and disk faults and to build the container image.
+      - run: sudo env "PATH=$PATH" CI=true npm run ${{ matrix.command }}
+      - if: failure()
+        uses: actions/upload-artifact@v6
+        with:
+          name: failures-${{ strategy.job-index }}
+          path: |
+            .kqueuey/
+            !.kqueuey/checks/compile-cache/
+          include-hidden-files: true
 
   build:
     if: github.ref_type == 'tag'
@@ -80,7 +107,7 @@ jobs:
           compression-level: 0
 
   publish-image:
-    needs: [test, full-suite, build]
+    needs: [test, gate, long-tests, build]
     runs-on: ubuntu-latest
     timeout-minutes: 30
     environment: release

@@ -18,10 +18,10 @@ test("a failing step fails the check and skips the remaining steps", async () =>
   expect(run).toMatchObject({ outcome: "failed", output: "" });
 });
 
-test("a low-priority check runs its steps at the lowest priority", async () => {
-  const step = "setInterval(() => os.getPriority() === 19 && process.exit(), 5)";
-  const run = await runCheck({ lowPriority: true, ...checkOf(step) }, tmpdir(), 150_000);
-  expect(run.outcome).toBe("passed");
+test.runIf(process.platform === "linux")("a check reports the CPU time of its steps", async () => {
+  const step = "while (process.cpuUsage().user < 100_000);";
+  const run = await runCheck(checkOf(step, step), tmpdir());
+  expect(run.cpuMs).toBeGreaterThanOrEqual(180);
 });
 
 test("a step that produces no output for too long is killed as hung", async () => {

@@ -6,8 +6,7 @@
  * output, which indicates a hang.
  */
 import { type ChildProcess, spawn } from "node:child_process";
-import { writeFileSync } from "node:fs";
-import { constants, setPriority } from "node:os";
+import { takeChildCpuMs } from "./child-cpu.ts";
 
 /** Longer than any single test's timeout, and than the installation of any one external tool. */
 const SILENCE_MS_MAX = 25 * 60_000;
@@ -27,17 +26,24 @@ export interface Check {
   readonly kinds?: readonly TestKind[];
   /** Whether to show the output while the check runs, instead of only after a failure. */
   readonly live?: boolean;
-  /** Whether the check gets only the CPU time that others leave idle. It must then have no limits in real time. */
-  readonly lowPriority?: boolean;
 }
 
 /** The name of a project in `vitest.config.ts`. */
-export type TestKind = "unit" | "script" | "property" | "campaign" | "system" | "extended";
+export type TestKind =
+  | "unit"
+  | "script"
+  | "property"
+  | "campaign"
+  | "system"
+  | "boundary"
+  | "extended";
 
 export interface CheckRun {
   readonly outcome: "passed" | "failed" | "hung";
   readonly output: string;
   readonly durationMs: number;
+  /** The CPU time of the steps and of the processes that they waited for. It is 0 except on Linux. */
+  readonly cpuMs: number;
 }
 
 const running = new Set<ChildProcess>();
@@ -60,18 +66,18 @@ export async function runCheck(
     if (check.live === true) process.stdout.write(text);
   };
   let outcome: CheckRun["outcome"] = "passed";
-  const { lowPriority = false, env } = check;
+  let cpuMs = 0;
   for (const step of check.steps) {
-    outcome = await runStep(step, { root, silenceMsMax, lowPriority, env, onOutput });
+    outcome = await runStep(step, { root, silenceMsMax, env: check.env, onOutput });
+    cpuMs += takeChildCpuMs();
     if (outcome !== "passed") break;
   }
-  return { outcome, output, durationMs: performance.now() - startedMs };
+  return { outcome, output, cpuMs, durationMs: performance.now() - startedMs };
 }
 
 interface StepOptions {
   readonly root: string;
   readonly silenceMsMax: number;
-  readonly lowPriority: boolean;
   readonly env: Check["env"];
   onOutput(text: string): void;
 }
@@ -85,7 +91,6 @@ function runStep(args: readonly string[], options: StepOptions): Promise<CheckRu
       env: { ...process.env, ...options.env, FORCE_COLOR: "0", NO_COLOR: "1" },
     });
     running.add(child);
-    if (options.lowPriority) lowerPriority(child);
     const finish = (outcome: CheckRun["outcome"]): void => {
       if (!running.delete(child)) return;
       clearTimeout(watchdog);
@@ -106,18 +111,6 @@ function runStep(args: readonly string[], options: StepOptions): Promise<CheckRu
     });
     child.once("exit", (code) => finish(code === 0 ? "passed" : "failed"));
   });
-}
-
-function lowerPriority({ pid }: ChildProcess): void {
-  if (pid === undefined) return;
-  const { PRIORITY_LOW } = constants.priority;
-  try {
-    setPriority(pid, PRIORITY_LOW);
-    // Linux first divides CPU time among autogroups, and a detached process has an autogroup of its own.
-    writeFileSync(`/proc/${pid}/autogroup`, String(PRIORITY_LOW));
-  } catch {
-    // The process has already exited, or the system has no autogroups.
-  }
 }
 
 function killGroup(child: ChildProcess): void {

@@ -1,33 +1,28 @@
-/**
- * Runs the named suites of checks, in order: `main.ts core extended`. The last line of output is `N passed, N failed`.
- */
-import { mkdtempSync, rmSync } from "node:fs";
-import { availableParallelism, tmpdir } from "node:os";
+/** Runs one suite of checks. The last line of output is `N passed, N failed`. */
+import { mkdirSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "../bootstrap.mjs";
-import { omittedFor, readChange } from "./rotation.ts";
+import { exitWithUsageError, readFlags } from "../flags.ts";
 import { runStages } from "./runner.ts";
 import { suites } from "./suites.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kqueuey-checks-"));
-try {
-  const names = process.argv.slice(2);
-  const omitted = omittedFor(
-    names.includes("extended") ? readChange(ROOT, process.env) : undefined,
-  );
-  if (omitted.tests.length > 0)
-    console.log(`Left to other commits (ALL_RELEASES=1 runs them): ${omitted.tests.join(", ")}`);
-  const known = suites(folder, omitted);
-  const stages = names.flatMap((name) => {
-    const suite = known.get(name);
-    if (suite === undefined)
-      throw new Error(`unknown suite "${name}"; use ${[...known.keys()].join(", ")}`);
-    return suite;
-  });
-  const concurrency = Math.min(2, availableParallelism());
-  const { passed, failed } = await runStages(stages, { root: ROOT, concurrency });
-  console.log(`${passed} passed, ${failed} failed`);
-  process.exitCode = failed === 0 && passed > 0 ? 0 : 1;
-} finally {
-  rmSync(folder, { recursive: true, force: true });
-}
+const REPORTS = ".kqueuey/checks";
+
+const HELP = `npm test                       the quick tests
+npm run check                  the static checks and the quick in-process tests
+.ci/run                        the gate: npm test, and then npm run test:gate
+npm run test:full              every test
+npm run test:full -- PATH...   every test file whose path contains a PATH
+
+The reports in ${REPORTS} have the duration of each test.`;
+
+const [name = "", ...paths] = readFlags(HELP, { allowPositionals: true }).positionals;
+if (paths.length > 0 && name !== "full") exitWithUsageError("Only npm run test:full takes paths");
+const folder = join(ROOT, REPORTS);
+const stages = suites(folder, paths).get(name) ?? exitWithUsageError(`Unknown suite "${name}"`);
+mkdirSync(folder, { recursive: true });
+const concurrency = Math.min(2, availableParallelism());
+const { passed, failed } = await runStages(stages, { root: ROOT, concurrency });
+console.log(`${passed} passed, ${failed} failed`);
+process.exitCode = failed === 0 && passed > 0 ? 0 : 1;

@@ -1,7 +1,12 @@
 /** Reads Vitest's JSON report and counts the passed, failed and skipped tests. */
 import { existsSync, readFileSync } from "node:fs";
 import type { TestKind } from "./check.ts";
-import { CAMPAIGN_TESTS, CORE_SYSTEM_TESTS, EXTENDED_TESTS } from "./test-selection.ts";
+import {
+  BOUNDARY_TESTS,
+  CAMPAIGN_TESTS,
+  CORE_SYSTEM_TESTS,
+  EXTENDED_TESTS,
+} from "./test-selection.ts";
 
 export interface Counts {
   readonly passed: number;
@@ -77,6 +82,7 @@ export function kindOf(name: string): TestKind {
   const isIn = (paths: readonly string[]): boolean =>
     paths.some((path) => name.includes(`/${path}`));
   if (isIn(CORE_SYSTEM_TESTS)) return "system";
+  if (isIn(BOUNDARY_TESTS)) return "boundary";
   if (isIn(EXTENDED_TESTS)) return "extended";
   if (isIn(CAMPAIGN_TESTS)) return "campaign";
   if (name.endsWith(".script.test.ts")) return "script";

@@ -1,5 +1,5 @@
 /** Runs stages of checks, continues after a failure, and prints a summary. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { relative } from "node:path";
 import { type Check, killRunning, runCheck } from "./check.ts";
 import { readReport, slowestOf, type TimedFile } from "./report.ts";
@@ -12,6 +12,7 @@ export interface Totals {
 interface CheckResult extends Totals {
   readonly name: string;
   readonly durationMs: number;
+  readonly cpuMs: number;
   readonly note: string;
   readonly failures: readonly string[];
   readonly files: readonly TimedFile[];
@@ -54,6 +55,7 @@ export async function runStages(
   process.off("SIGINT", onSignal);
   process.off("SIGTERM", onSignal);
   printSlowest(results, options.root);
+  printTimes(results);
   return summarise(results, performance.now() - startedMs);
 }
 
@@ -62,6 +64,10 @@ function progressOf({ progressPath: path }: Check): string {
 }
 
 async function runAndReport(check: Check, root: string): Promise<CheckResult> {
+  // A check that crashes must not be judged by the report of an earlier run.
+  for (const path of [check.reportPath, check.progressPath]) {
+    if (path !== undefined) rmSync(path, { force: true });
+  }
   const run = await runCheck(check, root);
   const result = count(check, run.outcome === "passed");
   const ok = result.failed === 0;
@@ -70,11 +76,14 @@ async function runAndReport(check: Check, root: string): Promise<CheckResult> {
     `  ${ok ? "ok    " : "FAILED"} ${check.name} ${seconds(run.durationMs)}${note && ` (${note})`}`,
   );
   if (!ok && check.live !== true) console.log(indent(run.output));
-  return { ...result, name: check.name, durationMs: run.durationMs, note };
+  return { ...result, name: check.name, durationMs: run.durationMs, cpuMs: run.cpuMs, note };
 }
 
 /** A check with a test report counts its tests; any other check counts as one test. */
-function count(check: Check, succeeded: boolean): Omit<CheckResult, "name" | "durationMs"> {
+function count(
+  check: Check,
+  succeeded: boolean,
+): Omit<CheckResult, "name" | "durationMs" | "cpuMs"> {
   if (check.reportPath === undefined) {
     return {
       passed: succeeded ? 1 : 0,
@@ -107,6 +116,14 @@ function printSlowest(results: readonly CheckResult[], root: string): void {
   if (slowest.length > 0) console.log("\nSlowest test files:");
   for (const { name, durationMs } of slowest) {
     console.log(`${seconds(durationMs).padStart(9)}  ${relative(root, name)}`);
+  }
+}
+
+function printTimes(results: readonly CheckResult[]): void {
+  console.log(`\n${"Elapsed".padStart(9)}${"CPU".padStart(10)}  Check`);
+  for (const { name, durationMs, cpuMs } of results) {
+    const cpu = cpuMs > 0 ? seconds(cpuMs) : "unknown";
+    console.log(`${seconds(durationMs).padStart(9)}${cpu.padStart(10)}  ${name}`);
   }
 }
 

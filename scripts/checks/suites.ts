@@ -1,7 +1,6 @@
-/** Defines which checks `npm run check`, `npm test` and `npm run test:full` run. */
+/** Defines which checks `npm run check`, `npm test`, the gate and `npm run test:full` run. All seeds are fixed. */
 import { join } from "node:path";
 import type { Check, TestKind } from "./check.ts";
-import type { RotatingTests } from "./rotation.ts";
 
 /** Checks that may run at the same time. */
 export type Stage = readonly Check[];
@@ -41,44 +40,20 @@ const STATIC: Stage = [
   ]),
   check("unused code", [bin.knip, "--no-config-hints"]),
   check("repository rules", [...TSX, "scripts/tidy/main.ts"]),
+  check("every test has a command", [...TSX, "scripts/checks/unassigned-tests.ts"]),
   check("generated docs", [...TSX, "scripts/docs/main.ts", "--check"]),
 ];
 
 /** Runs every fuzz target briefly with fixed inputs. The canary target must fail. */
 const FUZZ_SMOKE = check("fuzz smoke test", [...TSX, "test/fuzz/src/main.ts", "smoke"]);
 
-/** A few mutants that the tests are known to kill, and must keep killing. */
-const MUTANT_SAMPLE = check("known mutants", [...TSX, "test/mutation/src/main.ts", "--sample"]);
-
-/** The seeds are fixed, so a failure comes from the change under test. Each runs twice, to prove determinism. */
-const FIRST_FIXED_SEEDS = check("simulation, seeds 1 to 4", [
-  ...SIM,
-  "--first",
-  "1",
-  "--seeds",
-  "4",
-  "--twice",
-  "--workers",
-  "1",
-]);
-const OTHER_FIXED_SEEDS = live(
-  check("simulation, seeds 5 to 60", [...SIM, "--first", "5", "--seeds", "56", "--twice"]),
-);
-
-/** The seeds derive from the commit: each commit tries new ones, and a commit that passed passes again. */
-const FRESH_SEEDS = live(
-  check("simulation, fresh seeds", [...SIM, "--first", "commit", "--seeds", "200"]),
-);
-
-/** Each program runs on every layout, one of which kills and pauses nodes. */
-const FRESH_PROGRAMS = check("equivalence, fresh seeds", [
+const EQUIVALENCE = check("equivalence, seeds 101 to 104", [
   ...TSX,
   "test/fuzz/src/equivalence/main.ts",
-  "--first",
-  "commit",
-  "--seeds",
-  "4",
+  ...["--first", "101", "--seeds", "4"],
 ]);
+
+const TOOLS = live(check("external tools", [...TSX, "test/system/tools/prepare.ts"]));
 
 const DOCS_SITE = check("docs site", ["scripts/site.mjs"]);
 
@@ -87,14 +62,17 @@ const DOCS_SITE = check("docs site", ["scripts/site.mjs"]);
  *
  * - `check` is for quick feedback, and starts no cluster.
  * - `core` is `npm test`. It needs only Node and npm, and compiles no outside program.
- * - `extended` is what `npm run test:full` adds: linters, slow tests, and tests that need other programs.
+ * - `gate` is what `.ci/run` adds: static checks, slow in-process tests, and the boundary tests.
+ * - `full` is `npm run test:full`: both of those, with every earlier release, and all other tests.
+ *
+ * With `paths`, `full` runs only the test files whose path contains one of them.
  */
 export function suites(
   folder: string,
-  omitted: Pick<RotatingTests, "tests" | "tools">,
+  paths: readonly string[] = [],
 ): ReadonlyMap<string, readonly Stage[]> {
   const vitest = (name: string, ...kinds: readonly TestKind[]): Check => {
-    const reportPath = join(folder, `${kinds.join("-")}.json`);
+    const reportPath = join(folder, `${kinds.join("-") || "selected"}.json`);
     const progressPath = `${reportPath}.progress`;
     const reporters = [
       "--reporter=default",
@@ -107,7 +85,7 @@ export function suites(
     // A kind of test may have several projects, whose names start with the kind.
     const projects = kinds.flatMap((kind) => ["--project", `${kind}*`]);
     return {
-      ...check(name, [bin.vitest, "run", ...reporters, ...projects]),
+      ...check(name, [bin.vitest, "run", ...reporters, ...projects, ...paths]),
       kinds,
       reportPath,
       progressPath,
@@ -116,37 +94,46 @@ export function suites(
   const inProcess = vitest("unit, script and property tests", "unit", "script", "property");
   const system = vitest("core system tests", "system");
   const campaigns = vitest("campaigns", "campaign");
-  const tools = live(
-    check("external tools", [...TSX, "test/system/tools/prepare.ts", ...omitted.tools]),
-  );
-  const env = {
-    OMITTED_TESTS: omitted.tests.join(" "),
-    // The tests start the same programs many times. Node 20 ignores this variable.
-    NODE_COMPILE_CACHE: join(folder, "compile-cache"),
-  };
-  const extended = live({ ...vitest("extended system tests", "extended"), env });
+  const boundaries = vitest("boundary tests", "boundary");
+  const extended = vitest("extended tests", "extended");
+  // The tests start the same programs many times. Node 20 ignores this variable.
+  const cached = { NODE_COMPILE_CACHE: join(folder, "compile-cache") };
+  const withAllReleases = (tests: Check): Check =>
+    live({ ...tests, env: { ...cached, ALL_RELEASES: "1" } });
+  const core = [inProcess, system, simulation(1, 4, "--twice")];
+  const deterministic = [campaigns, simulation(5, 40), ...STATIC, FUZZ_SMOKE];
+  // Tests with real processes are subject to timing, so nothing runs beside them.
+  const full =
+    paths.length > 0
+      ? [[TOOLS, DOCS_SITE], [withAllReleases(vitest("selected tests"))]]
+      : [
+          core,
+          [TOOLS, ...deterministic, DOCS_SITE, EQUIVALENCE, simulation(41, 200, "--twice")],
+          [withAllReleases(boundaries)],
+          [withAllReleases(extended)],
+        ];
   return new Map([
     ["check", [[BUILD], STATIC, [inProcess]]],
-    ["core", [[BUILD], [inProcess, system, FIRST_FIXED_SEEDS]]],
-    [
-      "extended",
-      [
-        [BUILD],
-        // The installation often waits for downloads, so the campaigns run beside it.
-        [campaigns, tools, DOCS_SITE, FUZZ_SMOKE, MUTANT_SAMPLE, FRESH_PROGRAMS],
-        // Checks without limits in real time run in the gaps that the system tests leave.
-        [extended, ...[FRESH_SEEDS, OTHER_FIXED_SEEDS, ...STATIC].map(lowPriority)],
-      ],
-    ],
+    ["core", [[BUILD], core]],
+    ["gate", [[BUILD], deterministic, [live({ ...boundaries, env: cached })]]],
+    ["full", [[BUILD], ...full]],
+  ]);
+}
+
+/** Runs the seeds from `first` to `last` on one thread, because each thread must compile the simulator again. */
+function simulation(first: number, last: number, ...flags: readonly string[]): Check {
+  const seeds = ["--first", String(first), "--seeds", String(last - first + 1)];
+  return check(`simulation, seeds ${first} to ${last}`, [
+    ...SIM,
+    ...seeds,
+    "--workers",
+    "1",
+    ...flags,
   ]);
 }
 
 function check(name: string, ...steps: (readonly string[])[]): Check {
   return { name, steps };
-}
-
-function lowPriority(normal: Check): Check {
-  return { ...normal, lowPriority: true };
 }
 
 function live(quiet: Check): Check {

@@ -4,10 +4,15 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { ROOT } from "../bootstrap.mjs";
 import { kindOf } from "./report.ts";
-import { CAMPAIGN_TESTS, CORE_SYSTEM_TESTS, EXTENDED_TESTS } from "./test-selection.ts";
+import {
+  BOUNDARY_TESTS,
+  CAMPAIGN_TESTS,
+  CORE_SYSTEM_TESTS,
+  EXTENDED_TESTS,
+} from "./test-selection.ts";
 
 test("every listed test file and folder exists", () => {
-  const paths = [...CORE_SYSTEM_TESTS, ...EXTENDED_TESTS, ...CAMPAIGN_TESTS];
+  const paths = [...CORE_SYSTEM_TESTS, ...BOUNDARY_TESTS, ...EXTENDED_TESTS, ...CAMPAIGN_TESTS];
   expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
 });
 

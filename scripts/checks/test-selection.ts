@@ -1,6 +1,7 @@
 /**
- * Decides which test files `npm test` runs, and which it leaves to `npm run test:full`. The paths start at the
- * repository root, and one that ends in a slash is a folder.
+ * Decides which command runs each test file. `npm test` runs the files that no list names, and the core system tests.
+ * The gate adds the campaigns and the boundary tests, and `npm run test:full` adds the extended tests. The paths start
+ * at the repository root, and one that ends in a slash is a folder.
  */
 
 /** The tests with real processes that `npm test` runs. They need only Node, and the first one kills leaders. */
@@ -11,14 +12,34 @@ export const CORE_SYSTEM_TESTS: readonly string[] = [
   "test/system/sqs/aws-sdk.test.ts",
 ];
 
-/** The tests with real processes or other programs. Apart from the core ones, only the full suite runs them. */
+/**
+ * The gate's other tests with real processes: one file for each boundary that simulation lacks. The core system tests
+ * cover SIGKILL and the AWS SDK. To keep the gate short, a new file must displace another.
+ */
+export const BOUNDARY_TESTS: readonly string[] = Object.values({
+  "graceful shutdown": "test/system/cluster/shutdown.test.ts",
+  "TLS and access keys": "test/system/cluster/secure-setup.test.ts",
+  "edge processes": "test/system/edges/cluster.test.ts",
+  "the renewal thread": "test/system/client/blocking-handler.test.ts",
+  "kqueuey work": "test/system/work/command.test.ts",
+  "backup and restore": "test/system/cluster/backup.test.ts",
+  "stored formats": "test/system/formats/formats.test.ts",
+  "a rolling upgrade": "test/system/versions/upgrade.test.ts",
+  "earlier clients and commands": "test/system/versions/earlier-callers.test.ts",
+  "programs for earlier clients": "test/system/versions/client-api.test.ts",
+  "the console": "test/system/console/console.test.ts",
+  "the tutorial": "test/system/examples/tutorial.test.ts",
+});
+
+/** The tests that only `npm run test:full` runs, unless a list above names them. */
 export const EXTENDED_TESTS: readonly string[] = [
   "packages/client/test/effects-once.test.ts",
   "packages/server/test/edges/",
+  "packages/sim/planted/gate.property.test.ts",
   "test/system/",
 ];
 
-/** The slow in-process tests, which only the full suite runs. A file that takes about three seconds is a candidate. */
+/** The slow in-process tests, which the gate adds to `npm test`. A file that takes about three seconds is a candidate. */
 export const CAMPAIGN_TESTS: readonly string[] = [
   // These run many simulations or random programs.
   "packages/cli/src/commands/export/export.property.test.ts",
@@ -30,7 +51,6 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/server/src/api/sqs/sqs-api.property.test.ts",
   "packages/server/src/broker/engine-broker.property.test.ts",
   "packages/server/src/broker/fifo-broker.property.test.ts",
-  "packages/sim/planted/gate.property.test.ts",
   "packages/sim/src/cluster/cluster.property.test.ts",
   "packages/sim/src/run.property.test.ts",
   "packages/sim/src/traffic/measure.test.ts",

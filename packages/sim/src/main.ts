@@ -21,10 +21,7 @@ process.exitCode = await main();
 
 async function main(): Promise<number> {
   try {
-    const options = parseOptions(process.argv.slice(2), {
-      now: Date.now(),
-      commit: git(["rev-parse", "HEAD"]),
-    });
+    const options = parseOptions(process.argv.slice(2), Date.now());
     if (options === undefined) {
       process.stdout.write(HELP);
       return EXIT.ok;

@@ -2,7 +2,12 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { exitWithUsageError, integerFlag, readFlags } from "../../../scripts/flags.ts";
+import {
+  exitWithUsageError,
+  integerFlag,
+  minutesFlagMs,
+  readFlags,
+} from "../../../scripts/flags.ts";
 import { type Budget, type Outcome, replay, runCampaign } from "./campaign.ts";
 import { TARGETS } from "./registry.ts";
 import type { Target } from "./target.ts";
@@ -18,6 +23,7 @@ saved to a file, and the command that replays it is printed.
 
   --list            list the targets and the property that each checks
   --seconds COUNT   time limit per target (default 60)
+  --minutes M       time limit for all targets together, instead of --seconds
   --inputs COUNT    maximum number of inputs per target
   --seed SEED       seed of the input generator (default random)
   --input FILE      replay one saved input
@@ -32,6 +38,7 @@ const { values: flags, positionals } = readFlags(HELP, {
   options: {
     list: { type: "boolean", default: false },
     seconds: { type: "string", default: "60" },
+    minutes: { type: "string" },
     inputs: { type: "string" },
     seed: { type: "string" },
     input: { type: "string" },
@@ -61,7 +68,10 @@ async function main(): Promise<number> {
       ? Math.floor(Math.random() * 2 ** 32)
       : integerFlag("seed", flags.seed);
   if (flags.input !== undefined) return await replayFile(first, seed, flags.input);
-  const seconds = integerFlag("seconds", flags.seconds, 1);
+  const seconds =
+    flags.minutes === undefined
+      ? integerFlag("seconds", flags.seconds, 1)
+      : minutesFlagMs(flags.minutes) / 1_000 / chosen.length;
   const inputs =
     flags.inputs === undefined ? Number.POSITIVE_INFINITY : integerFlag("inputs", flags.inputs, 1);
   const budget = { inputs, seconds, guided: !flags.blind };

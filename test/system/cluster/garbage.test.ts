@@ -3,9 +3,9 @@ import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
-import { seedOfCommit } from "../harness/seed.ts";
 import { Workload } from "../harness/workload.ts";
 
+const SEED = 1;
 const ROUNDS = 60;
 
 const shared = shareCluster();
@@ -18,8 +18,7 @@ describe("random bytes", () => {
       const workload = new Workload({ endpoints: cluster.endpoints, queue: port });
       await workload.createQueue();
       workload.startSenders(1);
-      const seed = seedOfCommit();
-      const next = generator(seed);
+      const next = generator(SEED);
       for (let round = 0; round < ROUNDS; round += 1) {
         const layout = cluster.nodes[round % cluster.nodes.length];
         if (layout === undefined) break;
@@ -28,7 +27,7 @@ describe("random bytes", () => {
           garbageOf(next, round),
         );
       }
-      expect({ seed, running: cluster.running }).toEqual({ seed, running: [1, 2, 3] });
+      expect(cluster.running).toEqual([1, 2, 3]);
       await expectHealthy(cluster, workload);
     },
   );

@@ -1,8 +1,10 @@
 /**
- * Lists the earlier releases, and chooses those that one run of the tests starts. The number is fixed, so a release
- * does not make the suite longer. The stored formats of all releases are always tested, in ../formats.
+ * Lists the earlier releases, and chooses those that one run of the tests starts. The gate starts a fixed number, so a
+ * release does not make it longer, and `npm run test:full` sets `ALL_RELEASES=1` to start all of them.
+ *
+ * The stored formats of all releases are always tested, in ../formats.
  */
-import { findCommit, type Release } from "./earlier-program.ts";
+import type { Release } from "./earlier-program.ts";
 
 /** The highest feature level of the current version. */
 export const CURRENT_LEVEL = 7;
@@ -27,15 +29,13 @@ const OLDER_RELEASES: readonly Release[] = [
 const RELEASES = [...OLDER_RELEASES, PREVIOUS_RELEASE];
 const TESTS_ALL = process.env["ALL_RELEASES"] === "1";
 
-/** The releases whose clients and backups this run tests. `ALL_RELEASES=1` selects every release. */
-export const TESTED_RELEASES: readonly Release[] = TESTS_ALL
-  ? RELEASES
-  : chooseReleases(RELEASES, findCommit("HEAD"));
+/** The releases whose clients and backups this run tests: the oldest and the newest, or all of them. */
+export const TESTED_RELEASES: readonly Release[] = RELEASES.filter(isTested);
 
 /** The releases below the served levels whose clusters this run migrates: the oldest and the newest, or all of them. */
 export const MIGRATED_RELEASES: readonly Release[] = OLDER_RELEASES.filter(
   ({ level }) => level < PREVIOUS_RELEASE.level,
-).filter((_, index, all) => TESTS_ALL || index === 0 || index === all.length - 1);
+).filter(isTested);
 
 /** Returns the release with this version number. */
 export function releaseOf(version: string): Release {
@@ -44,9 +44,6 @@ export function releaseOf(version: string): Release {
   return release;
 }
 
-/** Returns the oldest release, the newest one, and one between them that depends only on the hash `commit`. */
-export function chooseReleases<T>(releases: readonly T[], commit = "0"): T[] {
-  const last = releases.length - 1;
-  const rotating = 1 + (Number.parseInt(commit.slice(0, 8), 16) % Math.max(1, last - 1));
-  return releases.filter((_, index) => index === 0 || index === rotating || index === last);
+function isTested(_release: Release, index: number, all: readonly Release[]): boolean {
+  return TESTS_ALL || index === 0 || index === all.length - 1;
 }

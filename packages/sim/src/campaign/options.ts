@@ -60,8 +60,7 @@ with fault injection and checkers.
 
   --seeds N          number of seeds (default: 20, or unlimited with --minutes)
   --minutes M        start new runs for M minutes of real time
-  --first S          first seed (default: derived from the time); "commit" derives it from the commit,
-                     so that a rerun uses the same seeds
+  --first S          first seed (default: derived from the time)
   --seed S           run only this seed
   --plan PLAN        run only this plan: a printed plan code, or a file such as .kqueuey/sim/42.json
   --regressions      run the plans in packages/sim/seeds/regressions.json
@@ -90,22 +89,12 @@ Exit codes: 0 no violations, 1 the simulator crashed, 2 invalid command line, 3 
 4 a campaign of ${COMPLETE_MIX_SEEDS_MIN} or more default seeds did not reach every feature.
 `;
 
-/** The inputs from which a fresh first seed is derived. */
-export interface Freshness {
-  readonly now: number;
-  /** The commit hash or a prefix of it, if known. */
-  readonly commit: string | undefined;
-}
-
-/** Returns undefined if help was requested. Throws `UsageError`. */
-export function parseOptions(
-  args: readonly string[],
-  fresh: Freshness,
-): CampaignOptions | undefined {
+/** A fresh first seed is derived from `nowMs`. Returns undefined if help was requested. Throws `UsageError`. */
+export function parseOptions(args: readonly string[], nowMs: number): CampaignOptions | undefined {
   const flags = parseFlags(args);
   if (flags.help) return undefined;
   return {
-    source: sourceOf(flags, fresh),
+    source: sourceOf(flags, nowMs),
     faultyMs: faultyMsOf(flags.virtual),
     kind: choicesOf(flags),
     workers: integer("--workers", flags.workers, 1),
@@ -206,7 +195,7 @@ function faultyMsOf(virtual: string | undefined): number | undefined {
 
 const DEFAULT_SEEDS = 20;
 
-function sourceOf(flags: Flags, fresh: Freshness): Source {
+function sourceOf(flags: Flags, nowMs: number): Source {
   const { seed, plan, regressions, first, seeds, minutes } = flags;
   const chosen = [seed, plan, first ?? seeds ?? minutes].filter((each) => each !== undefined);
   if (chosen.length + (regressions ? 1 : 0) > 1) {
@@ -223,20 +212,17 @@ function sourceOf(flags: Flags, fresh: Freshness): Source {
   const defaultCount = forMs === undefined ? DEFAULT_SEEDS : undefined;
   return {
     kind: "seeds",
-    first: firstSeed(first, fresh),
+    first: firstSeed(first, nowMs),
     count: seeds === undefined ? defaultCount : integer("--seeds", seeds, 1),
     forMs,
   };
 }
 
-/** The size of the seed range reserved for each millisecond or commit. */
+/** The size of the seed range reserved for each millisecond. */
 const SEED_RANGE = 1_000;
 
-function firstSeed(first: string | undefined, { now, commit }: Freshness): number {
-  if (first === undefined) return (now % 1_000_000_000) * SEED_RANGE;
-  if (first !== "commit") return integer("--first", first, 0);
-  // Ten hex digits keep the resulting seeds within the safe integer range.
-  return Number.parseInt(commit?.slice(0, 10) ?? "0", 16) * SEED_RANGE;
+function firstSeed(first: string | undefined, nowMs: number): number {
+  return first === undefined ? (nowMs % 1_000_000_000) * SEED_RANGE : integer("--first", first, 0);
 }
 
 function number(name: string, text: string, minimum: number): number {

@@ -7,7 +7,7 @@ import { parseOptions } from "./options.ts";
 import { type Verdict, verdictOf } from "./verdict.ts";
 
 function judge(reached: readonly string[], plans: number, args: readonly string[] = []): Verdict {
-  const options = must(parseOptions(args, { now: 0, commit: undefined }), "the options");
+  const options = must(parseOptions(args, 0), "the options");
   const features = Object.fromEntries(reached.map((name) => [name, 1]));
   return verdictOf(options, { failures: [], tally: { ...NO_TALLY, plans, features } });
 }

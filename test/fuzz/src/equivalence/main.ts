@@ -1,8 +1,12 @@
 /** The entry point of `npm run equivalence`, which compares clusters with one node on random programs. */
-import { execFileSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { tuneCompiler } from "../../../../packages/sim/src/campaign/v8-settings.ts";
-import { exitWithUsageError, integerFlag, readFlags } from "../../../../scripts/flags.ts";
+import {
+  exitWithUsageError,
+  integerFlag,
+  minutesFlagMs,
+  readFlags,
+} from "../../../../scripts/flags.ts";
 import { FailureCounts } from "./failures/failure-counts.ts";
 import { FEATURES, KNOWN_DIFFERENCES } from "./generators/choices.ts";
 import { FAILING, PARTITIONED, PLAIN } from "./layouts.ts";
@@ -10,17 +14,16 @@ import { checkOnClusters, generateProgram, PROGRAM_KINDS } from "./program.ts";
 import { formatFinding, shrink } from "./shrink.ts";
 
 const LAYOUTS = { plain: PLAIN, partitions: PARTITIONED, failures: FAILING };
-/** The size of the seed range that is reserved for each commit. */
-const SEEDS_PER_COMMIT = 1_000;
 
 const HELP = `npm run equivalence -- [flags]
 
 Runs random programs on one node and on five nodes, also with changing partitions and with node failures. It stops at
 the first program whose results differ, shrinks it and prints it.
 
-  --first SEED      the first seed (default random); "commit" derives it from the current commit
+  --first SEED      the first seed (default random)
   --seed SEED       like --first, but runs one seed by default
-  --seeds COUNT     the number of seeds (default 1 with --seed, and otherwise 100)
+  --seeds COUNT     the number of seeds (default 1 with --seed, unlimited with --minutes, and otherwise 100)
+  --minutes M       start new programs for this long
   --kind NAME       queues or topics (default: that of the focus, or else topics for every fourth seed)
   --layouts NAMES   the clusters to compare with one node: ${Object.keys(LAYOUTS).join(", ")} (default all)
   --without NAMES   features to leave out, separated by commas: ${FEATURES.join(", ")}
@@ -35,6 +38,7 @@ const { values: flags } = readFlags(HELP, {
     layouts: { type: "string" },
     seed: { type: "string" },
     seeds: { type: "string" },
+    minutes: { type: "string" },
     kind: { type: "string" },
     without: { type: "string" },
     focus: { type: "string" },
@@ -46,7 +50,9 @@ const { values: flags } = readFlags(HELP, {
 if (flags.first !== undefined && flags.seed !== undefined)
   exitWithUsageError("--first and --seed cannot be combined");
 const first = flags.seed === undefined ? firstSeed(flags.first) : integerFlag("seed", flags.seed);
-const count = integerFlag("seeds", flags.seeds ?? (flags.seed === undefined ? "100" : "1"), 1);
+const limitMs =
+  flags.minutes === undefined ? Number.POSITIVE_INFINITY : minutesFlagMs(flags.minutes);
+const count = seedCount();
 const attemptsMax = flags.shrink === undefined ? undefined : integerFlag("shrink", flags.shrink);
 const [kindName] = parseNames(
   flags.kind,
@@ -74,8 +80,9 @@ const counts = new FailureCounts();
 process.on("uncaughtExceptionMonitor", () =>
   console.log(`Seed ${first + passed + failed} crashed:`),
 );
-console.log(`Seeds ${first} to ${first + count - 1}`);
-for (let seed = first; seed < first + count && (failed === 0 || flags["keep-going"]); seed++) {
+console.log(`Seeds starting at ${first}`);
+const endMs = performance.now() + limitMs;
+for (let seed = first; seed < first + count && performance.now() < endMs; seed++) {
   const program = await generateProgram(seed, { kind, without, focus });
   const finding = await checkOnClusters(program, layouts, counts);
   if (finding === undefined) {
@@ -83,23 +90,21 @@ for (let seed = first; seed < first + count && (failed === 0 || flags["keep-goin
   } else {
     console.log(formatFinding(await shrink(finding, attemptsMax)));
     failed += 1;
+    if (!flags["keep-going"]) break;
   }
 }
 console.log(counts.format());
 console.log(`${passed} passed, ${failed} failed`);
 process.exitCode = failed === 0 ? 0 : 1;
 
+function seedCount(): number {
+  if (flags.seeds !== undefined) return integerFlag("seeds", flags.seeds, 1);
+  if (flags.minutes !== undefined) return Number.POSITIVE_INFINITY;
+  return flags.seed === undefined ? 100 : 1;
+}
+
 function firstSeed(text: string | undefined): number {
-  if (text === undefined) return randomInt(2 ** 31);
-  if (text !== "commit") return integerFlag("first", text);
-  try {
-    const commit = execFileSync("git", ["rev-parse", "HEAD"], { encoding: "utf8", stdio: "pipe" });
-    // Ten hex digits keep the seeds within the safe integer range.
-    return Number.parseInt(commit.slice(0, 10), 16) * SEEDS_PER_COMMIT;
-  } catch {
-    // A source archive has no commit. Like the simulator, it runs the first range of seeds.
-    return 0;
-  }
+  return text === undefined ? randomInt(2 ** 31) : integerFlag("first", text);
 }
 
 function parseNames<Name extends string>(text: string | undefined, names: readonly Name[]): Name[] {
