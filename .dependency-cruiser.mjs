@@ -12,7 +12,7 @@ const NODE_CORE = { dependencyTypes: ["core"] };
 /** A rule that lets a package, or one folder of it, import only the named packages. */
 function layer(name, allowed, from = { path: `^packages/${name}/` }) {
   const others = ["base", "contract", "raft", "queue", "storage", "replica", "server", "client"];
-  const forbidden = [...others, "cli", "console", "sim"].filter(
+  const forbidden = [...others, "cli", "console", "sim", "stack"].filter(
     (other) => other !== name && !allowed.includes(other),
   );
   return {
@@ -65,6 +65,7 @@ const FOLDERS = {
     "args process render contexts errors cluster certificates completion backups dev doctor init move outbox statefulset work commands",
   "sim/src":
     "disk faults history cluster workload auditor checkers outages plans report nemesis shrink traffic campaign",
+  "stack/src": "cluster checks workload run",
   "console/src": "text api stats health components attributes messages shell pages",
   "console/src/pages": "cluster dead-letters find message queues schedules topics overview queue",
 };
@@ -103,6 +104,7 @@ export default {
     layer("cli", ["client", "contract", "server"]),
     layer("console", ["client", "contract"]),
     layer("sim", ["base", "contract", "raft", "queue", "storage", "replica"]),
+    layer("stack", ["base", "contract", "server", "client", "sim"]),
     ...Object.entries(FOLDERS).flatMap(folderOrder),
     {
       name: "folders-import-no-root-file",
@@ -116,7 +118,7 @@ export default {
       name: "packages-do-not-import-scripts",
       comment: "The scripts build the packages. Pass what a package's build needs as an argument.",
       severity: "error",
-      from: { path: "^packages/", pathNot: "^packages/sim/(src|planted)/main\\.ts$" },
+      from: { path: "^packages/", pathNot: "^packages/(sim|stack)/(src|planted)/main\\.ts$" },
       to: { path: "^scripts/" },
     },
     {
@@ -158,18 +160,18 @@ export default {
       from: { path: "^packages/([^/]+)/" },
       to: {
         path: "^packages/[^/]+/(src|dist)/",
-        pathNot: "^packages/($1/|[^/]+/(src|dist)/(index|testing/index|cluster/admin-client)\\.)",
+        pathNot: "^packages/($1/|[^/]+/(src|dist)/(index|(testing|campaign)/index|cluster/admin-client)\\.)",
       },
     },
     {
       name: "system-tests-use-public-interfaces",
       comment:
-        "System tests, benchmarks, the soak test and examples use the published client and the CLI, as a user would. Microbenchmarks and the simulator's history checkers are exempt.",
+        "System tests, benchmarks, the soak test and examples use the published client and the CLI, as a user would. Microbenchmarks, the simulator's history checkers and the job workload are exempt.",
       severity: "error",
       from: { path: "^(test/system|bench|test/soak|examples)/", pathNot: "^bench/micro/" },
       to: {
         path: "^packages/",
-        pathNot: "^packages/(client|contract|sim)/(src|dist)/(testing/)?index\\.",
+        pathNot: "^packages/(client|contract|sim|stack)/(src|dist)/(testing/|workload/)?index\\.",
       },
     },
     {
@@ -192,7 +194,7 @@ export default {
       name: "no-tests-in-production",
       comment: "Production code must not import tests, fixtures or planted bugs.",
       severity: "error",
-      from: { path: "^packages/", pathNot: `^packages/sim/planted/|${TEST}` },
+      from: { path: "^packages/", pathNot: `^packages/(sim/planted|stack)/|${TEST}` },
       to: { path: TEST, pathNot: "^node_modules/" },
     },
     {
