@@ -17,3 +17,4 @@ export type {
 export { History } from "./history/history.ts";
 export { Nemesis } from "./nemesis/nemesis.ts";
 export { stream } from "./random-streams.ts";
+export { minimise } from "./shrink/ddmin.ts";

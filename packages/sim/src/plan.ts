@@ -72,6 +72,12 @@ export interface UpgradePlan {
   readonly pauseMs: number;
 }
 
+/** What the plans of all simulators have in common. Every subset of a plan's faults is also a valid plan. */
+export interface BasePlan {
+  readonly seed: number;
+  readonly faults: readonly { readonly kind: string; readonly atMs: number }[];
+}
+
 /** Everything that determines a run. */
 export interface Plan {
   readonly seed: number;

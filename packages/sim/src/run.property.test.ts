@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { withJobLoad, withRestarts } from "../planted/job-tuning.ts";
 import { SITUATION_PLANS, withTopicLoad } from "../planted/topic-tuning.ts";
 import { faultFree } from "../planted/tuning.ts";
+import { ENGINE_SIMULATOR } from "./campaign/engine-simulator.ts";
 import type { Outcome } from "./campaign/job.ts";
 import { Pool } from "./campaign/pool.ts";
 import { readRegressions } from "./campaign/regressions.ts";
@@ -23,7 +24,7 @@ let file: WorkerFile;
 let pool: Pool;
 
 beforeAll(async () => {
-  file = await makeWorkerFile();
+  file = await makeWorkerFile(ENGINE_SIMULATOR.worker);
   pool = new Pool({ threads: 1, jobLimitMs: RUN_LIMIT_MS, workerPath: file.path });
 });
 
@@ -76,7 +77,7 @@ describe("simulation of topics", () => {
 });
 
 describe("recorded regressions", () => {
-  test.each(readRegressions())("does not recur: $symptom", async ({ plan }) => {
+  test.each(readRegressions(ENGINE_SIMULATOR))("does not recur: $symptom", async ({ plan }) => {
     expect((await run(plan)).violations).toEqual([]);
   });
 });

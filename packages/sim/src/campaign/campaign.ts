@@ -3,22 +3,24 @@
  * failures as they occur, and at the end shrinks the first failure of each kind to a minimal plan.
  */
 
-import type { Plan } from "../plan.ts";
-import { planOfSeed } from "../plans/seed-plan.ts";
+import type { BasePlan } from "../plan.ts";
 import { describeFailure, type Failure } from "../report/failure.ts";
 import { describeProgress, NO_TALLY, type Tally } from "../report/progress.ts";
 import type { Outcome } from "./job.ts";
 import type { CampaignOptions } from "./options.ts";
 import { Pool } from "./pool.ts";
 import { type Shrunk, shrinkFailure } from "./shrink-failure.ts";
+import type { Program } from "./simulator.ts";
 import { makeWorkerFile } from "./worker-file.ts";
 
 /** A plan to run, with its display name and its replay command. */
-export interface Trial {
+export interface Trial<P> {
   /** For example "seed 42". */
   readonly name: string;
-  readonly plan: Plan;
+  readonly plan: P;
   readonly replay: string;
+  /** Whether the plan runs twice even without `--twice`. */
+  readonly twice?: boolean;
 }
 
 /** The output callbacks and environment of a campaign. */
@@ -47,22 +49,24 @@ const JOB_LIMIT_MS = 120_000;
 const SHOW_EVERY_MS = 1_000;
 
 /** Runs trials on a worker pool and collects their results. */
-export class Campaign {
+export class Campaign<P extends BasePlan> {
+  readonly #program: Program<P>;
   readonly #options: CampaignOptions;
   readonly #deps: CampaignDeps;
-  readonly #failures: Failure[] = [];
+  readonly #failures: Failure<P>[] = [];
   readonly #began: number = performance.now();
   readonly #processorBefore: NodeJS.CpuUsage = process.cpuUsage();
   #tally: Tally = NO_TALLY;
 
-  constructor(options: CampaignOptions, deps: CampaignDeps) {
+  constructor(program: Program<P>, options: CampaignOptions, deps: CampaignDeps) {
+    this.#program = program;
     this.#options = options;
     this.#deps = deps;
   }
 
   /** Runs all trials. `total` is their number, if known, and is used to estimate the remaining time. */
-  async run(trials: Iterator<Trial>, total: number | undefined): Promise<CampaignResult> {
-    const worker = await makeWorkerFile();
+  async run(trials: Iterator<Trial<P>>, total: number | undefined): Promise<CampaignResult> {
+    const worker = await makeWorkerFile(this.#program.worker);
     const pool = new Pool({
       threads: this.#options.workers,
       jobLimitMs: JOB_LIMIT_MS,
@@ -84,12 +88,12 @@ export class Campaign {
     }
   }
 
-  async #work(pool: Pool, trials: Iterator<Trial>): Promise<void> {
-    const { twice, trace, failuresMax } = this.#options;
+  async #work(pool: Pool, trials: Iterator<Trial<P>>): Promise<void> {
+    const { trace, failuresMax } = this.#options;
     while (this.#failures.length < failuresMax) {
       const next = trials.next();
       if (next.done === true) return;
-      const trial = next.value;
+      const { twice = this.#options.twice, ...trial } = next.value;
       const outcome = await pool.run({ plan: trial.plan, twice, trace });
       this.#count(outcome);
       if (trace) for (const line of outcome.trace) this.#deps.print(line);
@@ -97,7 +101,7 @@ export class Campaign {
     }
   }
 
-  #fail(failure: Failure): void {
+  #fail(failure: Failure<P>): void {
     this.#failures.push(failure);
     for (const line of describeFailure(failure, this.#deps.commit)) this.#deps.print(line);
   }
@@ -132,9 +136,9 @@ export class Campaign {
 
   /** Shrinks one failure per checker and property, because failures that share both usually share a cause. */
   async #shrinkAll(pool: Pool): Promise<Shrunk[]> {
-    const { shrinkMs, twice } = this.#options;
+    const { shrinkMs } = this.#options;
     if (shrinkMs === 0) return [];
-    const kinds = new Map<string, Failure>();
+    const kinds = new Map<string, Failure<P>>();
     for (const failure of this.#failures) {
       const [first] = failure.violations;
       const kind = `${first?.checker}: ${first?.promise}`;
@@ -144,35 +148,48 @@ export class Campaign {
     for (const failure of kinds.values()) {
       this.#deps.showProgress(`shrinking ${failure.name}`);
       const { print, folder } = this.#deps;
-      shrunk.push(await shrinkFailure(failure, pool, { shrinkMs, twice, print, folder }));
+      shrunk.push(await shrinkFailure(failure, this.#program, pool, { shrinkMs, print, folder }));
     }
     return shrunk;
   }
 }
 
 /** Yields trials for consecutive seeds from `first`, until `count` is reached or the time is up. */
-export function* trialsOfSeeds(
+export function* trialsOfSeeds<P extends BasePlan>(
+  program: Program<P>,
   first: number,
   count: number | undefined,
   options: SeedOptions & { readonly untilMs: number },
-): Generator<Trial, undefined> {
+): Generator<Trial<P>, undefined> {
   for (let seed = first; count === undefined || seed < first + count; seed++) {
     if (performance.now() >= options.untilMs) return undefined;
-    yield trialOfSeed(seed, options);
+    const twice = options.twice || (count !== 1 && runsTwice(seed));
+    yield trialOfSeed(program, seed, { ...options, twice });
   }
   return undefined;
 }
 
 type SeedOptions = Pick<CampaignOptions, "faultyMs" | "twice" | "kind">;
 
-function trialOfSeed(seed: number, { faultyMs, twice, kind }: SeedOptions): Trial {
-  const words = ["npm run sim --", `--seed ${seed}`];
+/** Selects one seed in ten. The last digit decides a seed's kind of run, so the selected digit rotates. */
+function runsTwice(seed: number): boolean {
+  const turn = Math.floor(seed / 10) + Math.floor(seed / 100);
+  return seed % 10 === (4 + 3 * turn) % 10;
+}
+
+function trialOfSeed<P extends BasePlan>(
+  program: Program<P>,
+  seed: number,
+  { faultyMs, twice, kind }: SeedOptions,
+): Trial<P> {
+  const words = [`npm run ${program.script} --`, `--seed ${seed}`];
   if (faultyMs !== undefined) words.push(`--virtual ${faultyMs / 1_000}`);
   for (const [part, isWanted] of Object.entries(kind)) {
     if (isWanted !== undefined) words.push(isWanted ? `--${part}` : `--no-${part}`);
   }
   if (twice) words.push("--twice");
-  return { name: `seed ${seed}`, plan: planOfSeed(seed, kind, faultyMs), replay: words.join(" ") };
+  const plan = program.planOfSeed(seed, kind, faultyMs);
+  return { name: `seed ${seed}`, plan, twice, replay: words.join(" ") };
 }
 
 /** Returns the counts with one more for each of the names. */

@@ -1,30 +1,19 @@
 /** The messages exchanged with the simulator's worker threads: a job (one plan to run) and its outcome. */
 import type { Violation } from "../checkers/checker.ts";
 import type { Plan } from "../plan.ts";
+import type { RunReport } from "./simulator.ts";
 
 /** A request to run one plan. */
-export interface Job {
-  readonly plan: Plan;
+export interface Job<P = Plan> {
+  readonly plan: P;
   /** Whether to run the plan a second time and require identical traces. */
   readonly twice: boolean;
   /** Whether to return the trace. */
   readonly trace: boolean;
 }
 
-/** The violations and statistics of a job. */
-export interface Outcome {
-  readonly violations: readonly Violation[];
-  /** The features that took effect. */
-  readonly features: readonly string[];
-  /** The rare situations of topics that occurred. */
-  readonly situations: readonly string[];
-  readonly acknowledged: number;
-  readonly tombstones: number;
-  /** The number of faults that were injected. */
-  readonly faults: number;
-  /** The virtual duration of the first run. `steps` is its number of events. */
-  readonly virtualMs: number;
-  readonly steps: number;
+/** The report of a job's first run, and the cost of all its runs. */
+export interface Outcome extends Required<RunReport> {
   /** The real time of all runs of the job, in ms. */
   readonly ms: number;
   /** The number of runs: 1, or 2 with `twice`. */

@@ -1,9 +1,10 @@
-/** Parses the command line of `npm run sim`. */
+/** Parses the command line of a campaign. */
 
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { type KindChoices, PARTS_WITH_GROUPS } from "../plans/run-kind.ts";
+import type { BasePlan } from "../plan.ts";
 import { COMPLETE_MIX_SEEDS_MIN } from "../report/mix.ts";
+import type { Choices, Program } from "./simulator.ts";
 
 /** The settings of a campaign. */
 export interface CampaignOptions {
@@ -12,7 +13,7 @@ export interface CampaignOptions {
   /** Length of the fault phase of generated plans, in virtual ms. If undefined, each seed draws its own. */
   readonly faultyMs: number | undefined;
   /** The parts that generated plans must have or lack. */
-  readonly kind: KindChoices;
+  readonly kind: Choices;
   readonly workers: number;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -45,58 +46,56 @@ export class UsageError extends Error {
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60_000;
 
-/** The text printed by `--help`. */
-export const HELP: string = `Simulates whole clusters under virtual time: one run per seed,
-with fault injection and checkers.
+/** Returns the text that `--help` prints. */
+export function helpOf<P extends BasePlan>({ script, summary, parts }: Program<P>): string {
+  const partLines = Object.entries(parts).map(([name, text]) => `  --${name.padEnd(16)} ${text}`);
+  return `${summary}
 
-  npm run sim                              run 20 fresh seeds
-  npm run sim -- --seeds 2000              run 2,000 fresh seeds
-  npm run sim -- --minutes 30              run fresh seeds for 30 minutes
-  npm run sim -- --seed 42 --trace         replay one seed and print its trace
-  npm run sim -- --first 1 --seeds 100 --twice
-                                           run 100 fixed seeds twice each and compare the traces
-  npm run sim -- --regressions             run every seed and plan that has failed before
-  npm run sim -- --plan 42:q1YqSy0…       replay a shrunk plan from its printed code
+  npm run ${script}                         run 20 fresh seeds
+  npm run ${script} -- --minutes 30         run fresh seeds for 30 minutes
+  npm run ${script} -- --first 1 --seeds 9  run nine fixed seeds
+  npm run ${script} -- --seed 42 --trace    replay one seed and print its trace
+  npm run ${script} -- --plan 42:q1YqSy0…   replay a shrunk plan from its printed code
 
   --seeds N          number of seeds (default: 20, or unlimited with --minutes)
   --minutes M        start new runs for M minutes of real time
   --first S          first seed (default: derived from the time)
   --seed S           run only this seed
-  --plan PLAN        run only this plan: a printed plan code, or a file such as .kqueuey/sim/42.json
-  --regressions      run the plans in packages/sim/seeds/regressions.json
+  --plan PLAN        run only this plan: a printed plan code, or a saved plan file
+  --regressions      run the plans that have failed before, from the package's seeds/regressions.json
   --virtual SECONDS  length of the fault phase, with unthrottled load (default: each seed draws its size)
-  --groups           simulate only clusters with data groups (default: seven of ten seeds)
-  --no-groups        simulate only clusters with one Raft group
-  --partitions       simulate only clusters with partitioned queues (default: half of those with data groups)
-  --no-partitions    simulate no partitioned queues
-  --jobs             simulate only runs that use job control (default: three of ten seeds)
-  --no-jobs          simulate no job control
-  --topics           simulate only runs with topics, and count their rare situations (default: three of ten seeds)
-  --no-topics        simulate no topics
-  --migration        simulate only runs that start from old data (default: one of ten seeds)
-  --no-migration     simulate only new clusters
-  --shortage         give every new cluster too little disk space or memory (default: one of ten seeds)
-  --no-shortage      simulate no lasting shortage
   --workers K        number of threads (default: one per CPU)
-  --twice            run each plan twice and compare the traces
+  --twice            run each plan twice and compare the traces (default: one of ten seeds)
   --trace            print the trace of each run
   --json             print the result as JSON, and progress to standard error
   --shrink SECONDS   time limit for shrinking a failure; 0 disables shrinking (default: 60)
   --failures N       stop after N failures (default: 20)
   -h, --help         show this help
 
+--NAME adds one of these parts to every run, and --no-NAME leaves it out:
+${partLines.join("\n")}
+
 Exit codes: 0 no violations, 1 the simulator crashed, 2 invalid command line, 3 a checker found a violation,
 4 a campaign of ${COMPLETE_MIX_SEEDS_MIN} or more default seeds did not reach every feature.
 `;
+}
 
 /** A fresh first seed is derived from `nowMs`. Returns undefined if help was requested. Throws `UsageError`. */
-export function parseOptions(args: readonly string[], nowMs: number): CampaignOptions | undefined {
-  const flags = parseFlags(args);
+export function parseOptions<P extends BasePlan>(
+  program: Program<P>,
+  args: readonly string[],
+  nowMs: number,
+): CampaignOptions | undefined {
+  const parts = Object.keys(program.parts);
+  const flags = parseFlags(args, parts);
   if (flags.help) return undefined;
+  const kind = Object.fromEntries(parts.map((part) => [part, choiceOf(part, flags)]));
+  const conflict = program.conflictOf?.(kind);
+  if (conflict !== undefined) throw new UsageError(conflict);
   return {
     source: sourceOf(flags, nowMs),
     faultyMs: faultyMsOf(flags.virtual),
-    kind: choicesOf(flags),
+    kind,
     workers: integer("--workers", flags.workers, 1),
     twice: flags.twice,
     trace: flags.trace,
@@ -114,18 +113,6 @@ interface Flags {
   readonly plan?: string | undefined;
   readonly regressions: boolean;
   readonly virtual?: string | undefined;
-  readonly groups: boolean;
-  readonly "no-groups": boolean;
-  readonly partitions: boolean;
-  readonly "no-partitions": boolean;
-  readonly jobs: boolean;
-  readonly "no-jobs": boolean;
-  readonly topics: boolean;
-  readonly "no-topics": boolean;
-  readonly migration: boolean;
-  readonly "no-migration": boolean;
-  readonly shortage: boolean;
-  readonly "no-shortage": boolean;
   readonly workers: string;
   readonly twice: boolean;
   readonly trace: boolean;
@@ -135,7 +122,8 @@ interface Flags {
   readonly help: boolean;
 }
 
-function parseFlags(args: readonly string[]): Flags {
+function parseFlags(args: readonly string[], parts: readonly string[]): Flags {
+  const switches = parts.flatMap((part) => [part, `no-${part}`]);
   try {
     return parseArgs({
       args: [...args],
@@ -147,18 +135,7 @@ function parseFlags(args: readonly string[]): Flags {
         plan: { type: "string" },
         regressions: { type: "boolean", default: false },
         virtual: { type: "string" },
-        groups: { type: "boolean", default: false },
-        "no-groups": { type: "boolean", default: false },
-        partitions: { type: "boolean", default: false },
-        "no-partitions": { type: "boolean", default: false },
-        jobs: { type: "boolean", default: false },
-        "no-jobs": { type: "boolean", default: false },
-        topics: { type: "boolean", default: false },
-        "no-topics": { type: "boolean", default: false },
-        migration: { type: "boolean", default: false },
-        "no-migration": { type: "boolean", default: false },
-        shortage: { type: "boolean", default: false },
-        "no-shortage": { type: "boolean", default: false },
+        ...Object.fromEntries(switches.map((name) => [name, { type: "boolean" } as const])),
         workers: { type: "string", default: String(availableParallelism()) },
         twice: { type: "boolean", default: false },
         trace: { type: "boolean", default: false },
@@ -173,17 +150,9 @@ function parseFlags(args: readonly string[]): Flags {
   }
 }
 
-function choicesOf(flags: Flags): KindChoices {
-  const dependent = PARTS_WITH_GROUPS.find((name) => flags[name]);
-  if (dependent !== undefined && flags["no-groups"])
-    throw new UsageError(`--${dependent} needs data groups: omit --no-groups`);
-  const parts = ["groups", ...PARTS_WITH_GROUPS] as const;
-  return Object.fromEntries(parts.map((part) => [part, choiceOf(part, flags)]));
-}
-
 /** Reads a pair of flags such as `--jobs` and `--no-jobs`. Returns undefined if neither is given. */
-function choiceOf(name: keyof KindChoices, flags: Flags): boolean | undefined {
-  const [isWanted, isRefused] = [flags[name], flags[`no-${name}`]];
+function choiceOf(name: string, flags: Flags): boolean | undefined {
+  const [isWanted, isRefused] = [name in flags, `no-${name}` in flags];
   if (isWanted && isRefused) throw new UsageError(`use only one of --${name} and --no-${name}`);
   return isWanted || isRefused ? isWanted : undefined;
 }

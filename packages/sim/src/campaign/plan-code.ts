@@ -3,25 +3,27 @@
  * The generated plan's JSON is the compression dictionary, so only the difference takes space.
  */
 import { deflateRawSync, inflateRawSync } from "node:zlib";
-import { type Plan, planOf } from "../plan.ts";
+import type { BasePlan } from "../plan.ts";
 import { decodePlan, PlanError } from "./plan-file.ts";
+import type { Simulator } from "./simulator.ts";
 
-/** The plan that serves as the dictionary always has a fault phase of this length, whatever the encoded plan has. */
-const FAULTY_MS = 8_000;
 const CODE = /^(\d+):([A-Za-z0-9_-]+)$/;
 
 /** Encodes a plan as `SEED:BASE64URL`. */
-export function codeOfPlan(plan: Plan): string {
-  const dictionary = dictionaryOf(plan.seed);
+export function codeOfPlan<P extends BasePlan>(plan: P, simulator: Simulator<P>): string {
+  const dictionary = dictionaryOf(plan.seed, simulator);
   const bytes = deflateRawSync(JSON.stringify(plan), { dictionary, level: 9 });
   return `${plan.seed}:${bytes.toString("base64url")}`;
 }
 
 /** Decodes a plan. Returns undefined if the text is not a plan code (it may be a file name). Throws `PlanError`. */
-export function planOfCode(text: string): Plan | undefined {
+export function planOfCode<P extends BasePlan>(
+  text: string,
+  simulator: Simulator<P>,
+): P | undefined {
   const [, seed, code] = CODE.exec(text) ?? [];
   if (seed === undefined || code === undefined) return undefined;
-  const dictionary = dictionaryOf(Number(seed));
+  const dictionary = dictionaryOf(Number(seed), simulator);
   let plan: unknown;
   try {
     plan = JSON.parse(inflateRawSync(Buffer.from(code, "base64url"), { dictionary }).toString());
@@ -30,11 +32,11 @@ export function planOfCode(text: string): Plan | undefined {
       `the plan code is invalid or was made by another version of the simulator: ${String(error)}`,
     );
   }
-  return decodePlan(plan);
+  return decodePlan<P>(plan, simulator.sample);
 }
 
 /** The faults come first because deflate uses only the end of a long dictionary. */
-function dictionaryOf(seed: number): Buffer {
-  const { faults, ...rest } = planOf(seed, { faultyMs: FAULTY_MS });
+function dictionaryOf<P extends BasePlan>(seed: number, simulator: Simulator<P>): Buffer {
+  const { faults, ...rest } = simulator.planOfSeed(seed, {});
   return Buffer.from(JSON.stringify({ faults, ...rest }));
 }

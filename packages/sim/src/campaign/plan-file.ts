@@ -3,8 +3,7 @@
  * would not reproduce the original run.
  */
 
-import { type Plan, planOf } from "../plan.ts";
-import { plainWorkload } from "../workload/plan.ts";
+import type { BasePlan, Plan } from "../plan.ts";
 
 /** A plan that is malformed or was written by an incompatible version of the simulator. */
 export class PlanError extends Error {
@@ -12,25 +11,24 @@ export class PlanError extends Error {
 }
 
 /** Serialises a plan as indented JSON. */
-export function writePlan(plan: Plan): string {
+export function writePlan(plan: BasePlan): string {
   return `${JSON.stringify(plan, undefined, 2)}\n`;
 }
 
 /** Parses a plan from JSON text. Throws `PlanError`. */
-export function readPlan(text: string): Plan {
+export function readPlan<P extends BasePlan = Plan>(text: string, sample: object): P {
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch (error) {
     throw new PlanError(`the plan is not valid JSON: ${String(error)}`);
   }
-  return decodePlan(value);
+  return decodePlan<P>(value, sample);
 }
 
-/** Validates a parsed JSON value as a plan. Throws `PlanError`. */
-export function decodePlan(value: unknown): Plan {
-  const { faults: _, ...sample } = planOf(1, { faultyMs: 1_000 });
-  checkShape(value, { ...sample, workload: plainWorkload(0) }, "plan");
+/** Validates a parsed JSON value as a plan that has the fields of `sample`. Throws `PlanError`. */
+export function decodePlan<P extends BasePlan = Plan>(value: unknown, sample: object): P {
+  checkShape(value, sample, "plan");
   const faults = field(value, "faults");
   if (!Array.isArray(faults)) throw new PlanError("plan.faults must be a list");
   for (const fault of faults) {
@@ -39,7 +37,7 @@ export function decodePlan(value: unknown): Plan {
     }
   }
   // The cast is safe because the shape was validated against a sample plan above.
-  return value as Plan;
+  return value as P;
 }
 
 /** Requires every field of `sample` in `value`, with the same type. List items must match the sample's first item. */

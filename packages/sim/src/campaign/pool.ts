@@ -4,6 +4,7 @@
  */
 import process from "node:process";
 import { Worker } from "node:worker_threads";
+import type { BasePlan } from "../plan.ts";
 import type { FirstFailing } from "../shrink/ddmin.ts";
 import { failedOutcome, type Job, type Outcome } from "./job.ts";
 import { tuneCompiler, YOUNG_MB_MAX } from "./v8-settings.ts";
@@ -37,7 +38,7 @@ export class Pool {
   }
 
   /** Runs a job as soon as a thread is free. Never throws. */
-  async run(job: Job): Promise<Outcome> {
+  async run(job: Job<BasePlan>): Promise<Outcome> {
     const worker = this.#idle.pop() ?? (await this.#nextFree());
     this.#busy.add(worker);
     const outcome = await this.#runOn(worker, job);
@@ -51,7 +52,7 @@ export class Pool {
    * undefined if none does, or if the deadline `untilMs` passes first.
    */
   async firstFailing(
-    jobs: readonly Job[],
+    jobs: readonly Job<BasePlan>[],
     fails: (outcome: Outcome) => boolean,
     untilMs: number,
   ): ReturnType<FirstFailing<Job>> {
@@ -80,7 +81,7 @@ export class Pool {
     else next(worker);
   }
 
-  #runOn(worker: Worker, job: Job): Promise<Outcome> {
+  #runOn(worker: Worker, job: Job<BasePlan>): Promise<Outcome> {
     const began = performance.now();
     const limit = this.#jobLimitMs;
     return new Promise((resolve) => {

@@ -3,31 +3,29 @@
  * so each entry stores the whole plan, which stays valid.
  */
 import { readFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
-import type { Plan } from "../plan.ts";
+import type { BasePlan } from "../plan.ts";
 import { decodePlan, PlanError } from "./plan-file.ts";
+import type { Program } from "./simulator.ts";
 
 /** A past failure and the plan that reproduced it. */
-export interface Regression {
+export interface Regression<P> {
   /** A one-sentence description of the bug. */
   readonly symptom: string;
   /** The ISO date on which the bug was found. */
   readonly found: string;
   /** The commit that fixed the bug. */
   readonly fixedBy: string;
-  readonly plan: Plan;
+  readonly plan: P;
 }
 
-const PATH = fileURLToPath(new URL("../../seeds/regressions.json", import.meta.url));
-
-/** Reads `seeds/regressions.json`. Throws `PlanError`. */
-export function readRegressions(): Regression[] {
-  const list: unknown = JSON.parse(readFileSync(PATH, "utf8"));
+/** Reads a simulator's `seeds/regressions.json`. Throws `PlanError`. */
+export function readRegressions<P extends BasePlan>(program: Program<P>): Regression<P>[] {
+  const list: unknown = JSON.parse(readFileSync(program.regressions, "utf8"));
   if (!Array.isArray(list)) throw new PlanError("regressions.json must contain a list");
-  return list.map(decode);
+  return list.map((value, at) => decode<P>(value, at, program.sample));
 }
 
-function decode(value: unknown, at: number): Regression {
+function decode<P extends BasePlan>(value: unknown, at: number, sample: object): Regression<P> {
   const entry = new Map<string, unknown>(
     typeof value === "object" && value !== null ? Object.entries(value) : [],
   );
@@ -38,6 +36,6 @@ function decode(value: unknown, at: number): Regression {
       `entry ${at + 1} of seeds/regressions.json needs a non-empty string "${key}"`,
     );
   };
-  const plan = decodePlan(entry.get("plan"));
+  const plan = decodePlan<P>(entry.get("plan"), sample);
   return { symptom: text("symptom"), found: text("found"), fixedBy: text("fixedBy"), plan };
 }

@@ -1,16 +1,28 @@
 /** Runs one plan for a campaign. On request it runs the plan twice and compares the traces, to check determinism. */
+import { parentPort } from "node:worker_threads";
 import type { Violation } from "../checkers/checker.ts";
-import { execute, type RunResult } from "../run.ts";
+import type { BasePlan } from "../plan.ts";
 import { failedOutcome, type Job, type Outcome } from "./job.ts";
+import type { RunReport, Simulator } from "./simulator.ts";
+
+/** Makes the current worker thread run the jobs that its pool sends, one at a time. */
+export function serveJobs<P extends BasePlan>(execute: Simulator<P>["execute"]): void {
+  parentPort?.on("message", (job: Job<P>) => {
+    void runJob(job, execute).then((outcome) => parentPort?.postMessage(outcome));
+  });
+}
 
 /** Runs a job on the current thread. An exception counts as a violation, because it would stop a real process. */
-export function runJob(job: Job): Outcome {
+export async function runJob<P extends BasePlan>(
+  job: Job<P>,
+  execute: Simulator<P>["execute"],
+): Promise<Outcome> {
   const began = performance.now();
   try {
-    const first = execute(job.plan);
+    const first = await execute(job.plan);
     const violations = [...first.violations];
-    if (job.twice) violations.push(...compare(first, execute(job.plan)));
-    const { features, situations, acknowledged, tombstones, faults, virtualMs, steps } = first;
+    if (job.twice) violations.push(...compare(first, await execute(job.plan)));
+    const { features, situations = [], acknowledged, tombstones, faults, virtualMs, steps } = first;
     const trace = job.trace ? first.trace : [];
     const ms = performance.now() - began;
     const runs = job.twice ? 2 : 1;
@@ -34,7 +46,7 @@ export function runJob(job: Job): Outcome {
   }
 }
 
-function compare(first: RunResult, second: RunResult): Violation[] {
+function compare(first: RunReport, second: RunReport): Violation[] {
   const length = Math.max(first.trace.length, second.trace.length);
   for (let at = 0; at < length; at++) {
     const [one, other] = [first.trace[at], second.trace[at]];

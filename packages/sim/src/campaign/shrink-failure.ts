@@ -1,20 +1,20 @@
 /** Shrinks a failing plan within a time limit, saves it for replay and prints a report. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
-import type { Plan } from "../plan.ts";
+import type { BasePlan } from "../plan.ts";
 import { describeShrunk, type Failure } from "../report/failure.ts";
 import { summariseTrace } from "../report/summary.ts";
 import { renderTimeline } from "../report/timeline.ts";
 import { failsLike, shrink } from "../shrink/shrink.ts";
-import type { Job } from "./job.ts";
 import { codeOfPlan } from "./plan-code.ts";
 import { writePlan } from "./plan-file.ts";
 import type { Pool } from "./pool.ts";
+import type { Program } from "./simulator.ts";
 
 /** A shrunk failure. */
 export interface Shrunk {
   readonly name: string;
-  readonly plan: Plan;
+  readonly plan: BasePlan;
   /** The path of the saved plan file. */
   readonly path: string;
   readonly replay: string;
@@ -23,7 +23,6 @@ export interface Shrunk {
 /** The time limit and output settings for shrinking. */
 export interface ShrinkOptions {
   readonly shrinkMs: number;
-  readonly twice: boolean;
   readonly folder: string;
   print(line: string): void;
 }
@@ -32,30 +31,35 @@ export interface ShrinkOptions {
 const LINES_SHOWN = 40;
 
 /** Shrinks the failure's plan, writes the plan and its trace to `folder`, and prints a summary. */
-export async function shrinkFailure(
-  failure: Failure,
+export async function shrinkFailure<P extends BasePlan>(
+  failure: Failure<P>,
+  program: Program<P>,
   pool: Pool,
-  { shrinkMs, twice, folder, print }: ShrinkOptions,
+  { shrinkMs, folder, print }: ShrinkOptions,
 ): Promise<Shrunk> {
   const [first] = failure.violations;
+  const twice = first?.checker === "determinism";
   const untilMs = performance.now() + shrinkMs;
-  const firstFailing = (plans: readonly Plan[]): Promise<number | undefined> =>
+  const firstFailing = (plans: readonly P[]): Promise<number | undefined> =>
     pool.firstFailing(
-      plans.map((plan): Job => ({ plan, twice, trace: false })),
+      plans.map((plan) => ({ plan, twice, trace: false })),
       ({ violations }) => first !== undefined && failsLike(first, violations),
       untilMs,
     );
   const failsAgain = (await firstFailing([failure.plan])) !== undefined;
-  const plan = failsAgain ? await shrink(failure.plan, firstFailing) : failure.plan;
+  const plan = failsAgain
+    ? await shrink(failure.plan, firstFailing, program.simplifications)
+    : failure.plan;
   const last = await pool.run({ plan, twice, trace: true });
   const base = join(folder, failure.name.replaceAll(/[^a-z0-9-]+/gi, "-").replace(/^seed-/, ""));
   mkdirSync(folder, { recursive: true });
   writeFileSync(`${base}.json`, writePlan(plan));
   writeFileSync(`${base}.trace.txt`, `${renderTimeline(last.trace).join("\n")}\n`);
   const path = relative(process.cwd(), `${base}.json`);
-  const replay = `npm run sim -- --plan ${codeOfPlan(plan)}${twice ? " --twice" : ""}`;
+  const replay = `npm run ${program.script} -- --plan ${codeOfPlan(plan, program)}${twice ? " --twice" : ""}`;
   print(`${failure.name}, shrunk:`);
-  for (const line of describeShrunk(failure.plan, plan)) print(line);
+  for (const line of describeShrunk(failure.plan, plan, (each) => program.describeSize(each)))
+    print(line);
   for (const { checker, promise, what } of last.violations.slice(0, 3)) {
     print(`  violated: ${promise}`);
     print(`    found by ${checker}: ${what.slice(0, 600)}`);

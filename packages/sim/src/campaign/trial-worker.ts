@@ -1,6 +1,5 @@
-/** Entry point of a campaign's worker thread. It receives jobs and posts their outcomes, one at a time. */
-import { parentPort } from "node:worker_threads";
-import type { Job } from "./job.ts";
-import { runJob } from "./run-job.ts";
+/** Entry point of the engine simulator's worker threads. */
+import { execute } from "../run.ts";
+import { serveJobs } from "./run-job.ts";
 
-parentPort?.on("message", (job: Job) => parentPort?.postMessage(runJob(job)));
+serveJobs(execute);

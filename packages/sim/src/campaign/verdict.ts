@@ -1,9 +1,9 @@
 /** Decides whether a finished campaign has passed: no run may have a violation, and its mix must be complete. */
-import { COMPLETE_MIX_SEEDS_MIN, MIX_FEATURES } from "../report/mix.ts";
+import { COMPLETE_MIX_SEEDS_MIN } from "../report/mix.ts";
 import type { CampaignResult } from "./campaign.ts";
 import type { CampaignOptions } from "./options.ts";
 
-/** The exit codes of `npm run sim`. A crash of the simulator exits with 1. */
+/** The exit codes of a campaign. A crash of the simulator exits with 1. */
 export const EXIT = { ok: 0, usage: 2, violation: 3, incompleteMix: 4 } as const;
 
 /** The exit code of a campaign, and the last line that it prints. */
@@ -16,6 +16,7 @@ export interface Verdict {
 export function verdictOf(
   { source, kind, faultyMs }: CampaignOptions,
   { failures, tally }: Pick<CampaignResult, "failures" | "tally">,
+  features: readonly string[],
 ): Verdict {
   if (failures.length > 0) {
     const names = failures.map(({ name }) => name).join(", ");
@@ -23,7 +24,7 @@ export function verdictOf(
   }
   const isDefault = [faultyMs, ...Object.values(kind)].every((choice) => choice === undefined);
   const needsAll = source.kind === "seeds" && isDefault && tally.plans >= COMPLETE_MIX_SEEDS_MIN;
-  const missing = MIX_FEATURES.filter((name) => (tally.features[name] ?? 0) === 0);
+  const missing = features.filter((name) => (tally.features[name] ?? 0) === 0);
   if (!needsAll || missing.length === 0) return { exitCode: EXIT.ok, text: "no violations" };
   return {
     exitCode: EXIT.incompleteMix,

@@ -6,7 +6,6 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { build } from "esbuild";
 
 /** A temporary bundle of the worker script. */
 export interface WorkerFile {
@@ -15,18 +14,25 @@ export interface WorkerFile {
   remove(): Promise<void>;
 }
 
-/** Builds the bundle in a temporary directory. */
-export async function makeWorkerFile(): Promise<WorkerFile> {
+/** Bundles the module `entry` in a temporary directory. */
+export async function makeWorkerFile(entry: URL): Promise<WorkerFile> {
   const folder = await mkdtemp(join(tmpdir(), "kqueuey-sim-"));
   const path = join(folder, "trial-worker.mjs");
+  const { build } = await import("esbuild");
   await build({
-    entryPoints: [fileURLToPath(new URL("./trial-worker.ts", import.meta.url))],
+    entryPoints: [fileURLToPath(entry)],
     outfile: path,
     bundle: true,
     format: "esm",
     platform: "node",
     target: "node20",
     conditions: ["dev"],
+    // The workers import this module with the rest of the campaign, but never call it.
+    external: ["esbuild"],
+    // CommonJS dependencies, such as `ws`, load the modules of Node.js with `require`.
+    banner: {
+      js: `const require = (await import("node:module")).createRequire(import.meta.url);`,
+    },
     sourcemap: "inline",
     logLevel: "warning",
   });

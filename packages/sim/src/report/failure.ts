@@ -1,15 +1,15 @@
 /** Formats the report of a failed run. */
 import type { Violation } from "../checkers/checker.ts";
-import type { Plan } from "../plan.ts";
+import type { BasePlan } from "../plan.ts";
 import { describeFault } from "./timeline.ts";
 
 /** A plan whose run had violations. */
-export interface Failure {
+export interface Failure<P = BasePlan> {
   /** For example "seed 42". */
   readonly name: string;
   /** The command that replays the failure. */
   readonly replay: string;
-  readonly plan: Plan;
+  readonly plan: P;
   readonly violations: readonly Violation[];
 }
 
@@ -30,17 +30,12 @@ export function describeFailure(failure: Failure, commit: string): string[] {
 }
 
 /** Returns the lines that compare a plan with its shrunk form and list the remaining faults. */
-export function describeShrunk(before: Plan, after: Plan): string[] {
+export function describeShrunk<P extends BasePlan>(
+  before: P,
+  after: P,
+  describeSize: (plan: P) => string,
+): string[] {
   const lines = [`  shrunk from ${describeSize(before)}`, `           to ${describeSize(after)}`];
   for (const fault of after.faults) lines.push(`    ${describeFault(fault)}`);
   return lines;
-}
-
-function describeSize({ faults, nodes, faultyMs, workload }: Plan): string {
-  const { senders, workers, readers, administrators, movers, queues } = workload;
-  const clients = senders + workers + readers + administrators + movers;
-  return (
-    `${faults.length} faults, ${nodes} nodes, ${faultyMs / 1_000} s, ${clients} clients, ` +
-    `${queues.length} queues`
-  );
 }

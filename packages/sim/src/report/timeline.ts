@@ -2,7 +2,7 @@
  * Formats a trace for reading, with the virtual time in seconds, the node and the event. Faults and violations are
  * marked in the margin.
  */
-import type { Fault } from "../faults/fault.ts";
+import type { BasePlan } from "../plan.ts";
 
 /** The prefix of a violation in a trace. */
 export const VIOLATION_PREFIX: string = "violated: ";
@@ -36,7 +36,7 @@ function shortened(text: string): string {
 }
 
 /** Describes a fault in one line: its time, kind and parameters. */
-export function describeFault(fault: Fault): string {
+export function describeFault(fault: BasePlan["faults"][number]): string {
   const { kind, atMs, ...parameters } = fault;
   const words = Object.entries(parameters).map(([key, value]) => `${key} ${JSON.stringify(value)}`);
   return `at ${(atMs / 1_000).toFixed(3)} s ${kind}: ${words.join(", ")}`;

@@ -4,6 +4,7 @@ import type { Violation } from "../checkers/checker.ts";
 import { type Plan, planOf } from "../plan.ts";
 import { minimise } from "./ddmin.ts";
 import { failsLike, shrink } from "./shrink.ts";
+import { SIMPLIFICATIONS } from "./simplifications.ts";
 
 /** Builds a `firstFailing` function from the predicate `fails`. */
 function failingWhen<T>(fails: (candidate: T) => boolean): {
@@ -48,7 +49,7 @@ describe("shrink", () => {
     const { firstFailing } = failingWhen<Plan>(({ faults }) =>
       faults.some((fault) => fault.kind === "power-cut"),
     );
-    const shrunk = await shrink(plan, firstFailing);
+    const shrunk = await shrink(plan, firstFailing, SIMPLIFICATIONS);
     expect(shrunk.faults.map((fault) => fault.kind)).toEqual(["power-cut"]);
     expect(shrunk.nodes).toBe(3);
     expect(shrunk.clocks).toHaveLength(3);
@@ -62,21 +63,21 @@ describe("shrink", () => {
       ({ nodes, workload, faults }) =>
         nodes >= 5 && workload.rates.release > 0 && faults.length >= 2,
     );
-    const shrunk = await shrink(plan, firstFailing);
+    const shrunk = await shrink(plan, firstFailing, SIMPLIFICATIONS);
     expect(shrunk.nodes).toBe(5);
     expect(shrunk.faults).toHaveLength(2);
     expect(Object.values(shrunk.workload.rates).filter((rate) => rate > 0)).toHaveLength(1);
   });
 
   test("shrinking returns the plan unchanged when the time is up", async () => {
-    expect(await shrink(plan, async () => undefined)).toBe(plan);
+    expect(await shrink(plan, async () => undefined, SIMPLIFICATIONS)).toBe(plan);
   });
 
   test("shrinking the cluster redirects faults to the remaining nodes", async () => {
     const { firstFailing } = failingWhen<Plan>(({ faults }) =>
       faults.some((fault) => fault.kind === "wipe"),
     );
-    const shrunk = await shrink(plan, firstFailing);
+    const shrunk = await shrink(plan, firstFailing, SIMPLIFICATIONS);
     expect(shrunk.nodes).toBe(3);
     expect(shrunk.faults).toMatchObject([{ kind: "wipe", victim: 3 }]);
   });

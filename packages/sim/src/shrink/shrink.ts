@@ -3,9 +3,9 @@
  * nodes and clients and makes the network, clocks and disks ideal, until nothing more can be removed or the time is up.
  */
 import type { Violation } from "../checkers/checker.ts";
-import type { Plan } from "../plan.ts";
+import type { BasePlan } from "../plan.ts";
 import { type FirstFailing, minimise } from "./ddmin.ts";
-import { SIMPLIFICATIONS, type Simplification } from "./simplifications.ts";
+import type { Simplification } from "./simplifications.ts";
 
 /** Whether `violations` includes one of the same checker and property as `failure`. */
 export function failsLike(failure: Violation, violations: readonly Violation[]): boolean {
@@ -15,30 +15,34 @@ export function failsLike(failure: Violation, violations: readonly Violation[]):
 }
 
 /** Returns a simpler plan that still fails. `firstFailing` returns undefined when the time is up. */
-export async function shrink(plan: Plan, firstFailing: FirstFailing<Plan>): Promise<Plan> {
+export async function shrink<P extends BasePlan>(
+  plan: P,
+  firstFailing: FirstFailing<P>,
+  simplifications: readonly Simplification<P>[],
+): Promise<P> {
   let best = plan;
   for (;;) {
     const before = best;
     best = await fewerFaults(best, firstFailing);
-    for (const simplification of SIMPLIFICATIONS) {
+    for (const simplification of simplifications) {
       best = await simplified(best, simplification, firstFailing);
     }
     if (best === before) return best;
   }
 }
 
-async function fewerFaults(plan: Plan, firstFailing: FirstFailing<Plan>): Promise<Plan> {
+async function fewerFaults<P extends BasePlan>(plan: P, firstFailing: FirstFailing<P>): Promise<P> {
   const faults = await minimise(plan.faults, (candidates) =>
     firstFailing(candidates.map((each) => ({ ...plan, faults: each }))),
   );
   return faults.length === plan.faults.length ? plan : { ...plan, faults };
 }
 
-async function simplified(
-  plan: Plan,
-  simplification: Simplification,
-  firstFailing: FirstFailing<Plan>,
-): Promise<Plan> {
+async function simplified<P>(
+  plan: P,
+  simplification: Simplification<P>,
+  firstFailing: FirstFailing<P>,
+): Promise<P> {
   let best = plan;
   for (;;) {
     const candidates = simplification(best);

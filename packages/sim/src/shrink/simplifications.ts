@@ -11,7 +11,7 @@ import type { FairPlan, FifoPlan, WorkloadPlan, WorkloadRates } from "../workloa
 import type { TopicsPlan } from "../workload/topics/topic-plan.ts";
 
 /** Returns simpler variants of a plan, the most aggressive first, or none if there are none left. */
-export type Simplification = (plan: Plan) => readonly Plan[];
+export type Simplification<P = Plan> = (plan: P) => readonly P[];
 
 /** The simplifications in the order in which they are tried. Those that make later runs cheaper come first. */
 export const SIMPLIFICATIONS: readonly Simplification[] = [
