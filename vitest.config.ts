@@ -161,7 +161,7 @@ export default defineConfig({
           ...NATIVE,
           isolate: false,
           include: CAMPAIGNS,
-          exclude: [...EXTENDED, "**/node_modules/**"],
+          exclude: [...EXTENDED, ...LOADED_BY_VITE, "**/*.script.test.ts", "**/node_modules/**"],
           testTimeout: 300_000,
         },
       },

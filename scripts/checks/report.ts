@@ -84,8 +84,8 @@ export function kindOf(name: string): TestKind {
   if (isIn(CORE_SYSTEM_TESTS)) return "system";
   if (isIn(BOUNDARY_TESTS)) return "boundary";
   if (isIn(EXTENDED_TESTS)) return "extended";
-  if (isIn(CAMPAIGN_TESTS)) return "campaign";
   if (name.endsWith(".script.test.ts")) return "script";
+  if (isIn(CAMPAIGN_TESTS)) return "campaign";
   return name.endsWith(".property.test.ts") ? "property" : "unit";
 }
 
