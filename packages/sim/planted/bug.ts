@@ -13,8 +13,8 @@ export interface Patch {
   readonly replace: string;
 }
 
-/** A deliberate bug, the run that exposes it and the checkers that must catch it. */
-export interface PlantedBug {
+/** A deliberate bug and the checkers that must catch it. */
+export interface Bug {
   /** What the code does wrong, in kebab case. */
   readonly name: string;
   /** The property that the bug violates. */
@@ -22,15 +22,15 @@ export interface PlantedBug {
   readonly patches: readonly Patch[];
   /**
    * The checkers of which at least one must catch the bug, most specific first. Each is a name from `src/checkers`, or
-   * `run`, `nemesis` or `scenario` for the checks that those perform themselves.
+   * `run`, `nemesis` or `scenario` for the checks that those perform themselves, or `assertion`.
    */
   readonly caughtBy: readonly string[];
-  /**
-   * The bug must be caught within this many seeds, which is about three times as many as it took when last measured.
-   */
+  /** The search for a new pin gives up after this many seeds. */
   readonly seedsMax: number;
-  /** Whether the bug is on the short list that runs with the full suite. */
-  readonly gate?: boolean;
+}
+
+/** A bug in the engine, with the run that exposes it. */
+export interface PlantedBug extends Bug {
   /** Adjusts the seed's plan so that the bug is triggered. By default the plan is unchanged. */
   readonly plan?: (plan: Plan) => Plan;
   /** A scripted scenario that triggers the bug and replaces the fault phase. */

@@ -6,8 +6,10 @@ import { build, type Plugin } from "esbuild";
 import type { Patch } from "./bug.ts";
 import { applyPatches, StalePatch } from "./patch.ts";
 
-const HERE = fileURLToPath(new URL(".", import.meta.url));
-const PACKAGES = join(HERE, "..", "..");
+/** The texts of source files, by their paths relative to `packages/`. */
+export type Sources = ReadonlyMap<string, string>;
+
+const PACKAGES = fileURLToPath(new URL("../..", import.meta.url));
 /** The CommonJS dependencies of the client and the server load Node's modules with `require`. */
 const DEFINE_REQUIRE =
   'const require = process.getBuiltinModule("node:module").createRequire(import.meta.url);';
@@ -16,8 +18,23 @@ const DEFINE_REQUIRE =
 export async function bundle(
   patches: readonly Patch[],
   outfile: string,
-  entry: string = join(HERE, "trial-worker.ts"),
+  entry: string,
 ): Promise<void> {
+  await bundleSources(await patchedSources(patches), outfile, entry);
+}
+
+/** Returns the patched text of each file that the patches change. Throws `StalePatch` if one does not apply. */
+export async function patchedSources(patches: readonly Patch[]): Promise<Sources> {
+  const sources = new Map<string, string>();
+  for (const patch of patches) {
+    const source = sources.get(patch.file) ?? (await sourceOf(patch.file));
+    sources.set(patch.file, applyPatches(source, [patch]));
+  }
+  return sources;
+}
+
+/** Writes a bundle in which `sources` replace their files. Throws `StalePatch` if the program does not import one. */
+export async function bundleSources(sources: Sources, outfile: string, entry: string): Promise<void> {
   const applied = new Set<string>();
   await build({
     entryPoints: [entry],
@@ -29,43 +46,29 @@ export async function bundle(
     conditions: ["dev"],
     banner: { js: DEFINE_REQUIRE },
     logLevel: "silent",
-    plugins: [patching(patches, applied)],
-  }).catch((error: unknown) => {
-    throw staleIn(error) ?? error;
+    plugins: [patching(sources, applied)],
   });
-  for (const { file } of patches) {
+  for (const file of sources.keys()) {
     if (!applied.has(file)) throw new StalePatch(`${file} is not part of the simulator`);
   }
 }
 
-function patching(patches: readonly Patch[], applied: Set<string>): Plugin {
+function patching(sources: Sources, applied: Set<string>): Plugin {
   return {
     name: "planted-bug",
     setup: ({ onLoad }) => {
       // Every match costs a round trip from esbuild's process to this one.
-      const names = patches.map(({ file }) => basename(file));
+      const names = [...sources.keys()].map((file) => basename(file));
       if (names.length === 0) return;
-      onLoad({ filter: new RegExp(`(${names.join("|")})$`) }, async ({ path }) => {
+      onLoad({ filter: new RegExp(`(${names.join("|")})$`) }, ({ path }) => {
         const file = relative(PACKAGES, path).split(sep).join("/");
-        const own = patches.filter((patch) => patch.file === file);
-        if (own.length === 0) return undefined;
+        const contents = sources.get(file);
+        if (contents === undefined) return undefined;
         applied.add(file);
-        const source = await readFile(path, "utf8");
-        return { contents: applyPatches(source, own), loader: "ts" };
+        return { contents, loader: "ts" };
       });
     },
   };
-}
-
-/** Extracts the plugin's `StalePatch` from the bundler's aggregate error. */
-function staleIn(error: unknown): StalePatch | undefined {
-  if (typeof error !== "object" || error === null || !("errors" in error)) return undefined;
-  const { errors } = error;
-  if (!Array.isArray(errors)) return undefined;
-  for (const each of errors as readonly { readonly detail?: unknown }[]) {
-    if (each.detail instanceof StalePatch) return each.detail;
-  }
-  return undefined;
 }
 
 /** Reads a source file, given its path relative to `packages/`. */

@@ -1,16 +1,16 @@
 /**
- * Verifies that every planted bug is unique, belongs to the checkers of a guarantee and still applies to the source.
- * It also tests patch application.
+ * Verifies that every planted bug is unique, has a pin, belongs to the checkers of a guarantee and still applies to the
+ * source. It also tests patch application.
  */
 import { readFile } from "node:fs/promises";
 import { describe, expect, test } from "vitest";
-import { sourceOf } from "./bundle.ts";
-import { PLANTED_BUGS } from "./catalogue.ts";
+import { ENGINE_SUITE } from "./engine-suite.ts";
 import { applyPatches, StalePatch } from "./patch.ts";
+import { catalogueErrors } from "./suite.ts";
 
 const GUARANTEES_PAGE = new URL("../../../docs/internals/guarantee-tests.md", import.meta.url);
-/** The checks that the run, the nemesis and a scenario perform themselves. */
-const BUILT_IN_CHECKS = ["run", "nemesis", "scenario"];
+/** The checks that the run, the nemesis and a scenario perform themselves, and the assertions in the code. */
+const BUILT_IN_CHECKS = ["run", "nemesis", "scenario", "assertion"];
 
 /** Returns the names in the paragraphs that list the checkers of a guarantee. */
 async function checkersOfGuarantees(): Promise<ReadonlySet<string>> {
@@ -20,34 +20,22 @@ async function checkersOfGuarantees(): Promise<ReadonlySet<string>> {
 }
 
 describe("planted bug catalogue", () => {
-  test("every planted bug has a unique name", () => {
-    const names = PLANTED_BUGS.map((bug) => bug.name);
-    expect(names).toEqual([...new Set(names)]);
+  test("every planted bug has a unique name, applies to the current source and has a pin", async () => {
+    expect(await catalogueErrors(ENGINE_SUITE)).toEqual([]);
   });
 
-  const expectedCheckers = new Set(PLANTED_BUGS.flatMap(({ caughtBy }) => caughtBy));
+  const expectedCheckers = new Set(ENGINE_SUITE.bugs.flatMap(({ caughtBy }) => caughtBy));
 
   test("every checker that a planted bug expects is listed under a guarantee", async () => {
     const known = new Set([...BUILT_IN_CHECKS, ...(await checkersOfGuarantees())]);
     expect([...expectedCheckers].filter((name) => !known.has(name))).toEqual([]);
   });
 
-  test("every checker of a guarantee has a planted bug, apart from the two documented exceptions", async () => {
+  test("every checker of a guarantee has a planted bug", async () => {
     const listed = [...(await checkersOfGuarantees())];
     const withoutBug = listed.filter((name) => !expectedCheckers.has(name));
-    expect(withoutBug).toEqual(["lease-expiry", "tombstone-final"]);
+    expect(withoutBug).toEqual([]);
   });
-
-  test.each(PLANTED_BUGS.map((bug) => [bug.name, bug] as const))(
-    "the patches of %s apply to the current source",
-    async (_, { patches }) => {
-      for (const file of new Set(patches.map((patch) => patch.file))) {
-        const source = await sourceOf(file);
-        const own = patches.filter((patch) => patch.file === file);
-        expect(applyPatches(source, own)).not.toBe(source);
-      }
-    },
-  );
 });
 
 describe("applyPatches", () => {

@@ -2,6 +2,7 @@
  * Runs trials (single simulation runs) of one simulator bundle on a worker thread. A run that hangs is reported as a
  * violation.
  */
+import { once } from "node:events";
 import { pathToFileURL } from "node:url";
 import { Worker } from "node:worker_threads";
 import { tuneCompiler, YOUNG_MB_MAX } from "../src/campaign/v8-settings.ts";
@@ -11,15 +12,37 @@ import type { Trial, Verdict } from "./trial-messages.ts";
 const RUN_LIMIT_MS = 300_000;
 const HEAP_MB_MAX = 1_024;
 
-/** A worker thread that runs one trial at a time. */
+/** A worker thread that runs one trial at a time. It starts on demand, also after a run has hung or crashed. */
 export class TrialThread {
-  /** True once a run has hung or crashed. The thread cannot run further trials. */
-  isStuck = false;
-  readonly #worker: Worker;
+  readonly bundlePath: string;
+  #worker: Worker | undefined;
 
   constructor(bundlePath: string) {
+    this.bundlePath = bundlePath;
+  }
+
+  async run(trial: Trial<unknown>): Promise<Verdict> {
+    this.#worker ??= this.#start();
+    this.#worker.postMessage(trial);
+    const signal = AbortSignal.timeout(RUN_LIMIT_MS);
+    try {
+      const [verdict] = await once(this.#worker, "message", { signal });
+      return verdict as Verdict;
+    } catch (error) {
+      await this.stop();
+      const what = signal.aborted ? `not finished after ${RUN_LIMIT_MS} ms` : String(error);
+      return { violations: [{ checker: "hang", promise: "every run terminates", what }] };
+    }
+  }
+
+  async stop(): Promise<void> {
+    await this.#worker?.terminate();
+    this.#worker = undefined;
+  }
+
+  #start(): Worker {
     tuneCompiler();
-    this.#worker = new Worker(pathToFileURL(bundlePath), {
+    return new Worker(pathToFileURL(this.bundlePath), {
       // The bundle needs no loader, so do not inherit this process's flags.
       execArgv: [],
       resourceLimits: {
@@ -29,30 +52,5 @@ export class TrialThread {
       stdout: true,
       stderr: true,
     });
-  }
-
-  run(trial: Trial): Promise<Verdict> {
-    return new Promise((resolve) => {
-      const hung = (what: string): void => {
-        const promise = "every run terminates";
-        this.isStuck = true;
-        settle({ violations: [{ checker: "hang", promise, what }] });
-      };
-      const timer = setTimeout(() => hung(`not finished after ${RUN_LIMIT_MS} ms`), RUN_LIMIT_MS);
-      const failed = (error: unknown): void => hung(String(error));
-      const settle = (verdict: Verdict): void => {
-        clearTimeout(timer);
-        this.#worker.off("message", settle);
-        this.#worker.off("error", failed);
-        resolve(verdict);
-      };
-      this.#worker.once("message", settle);
-      this.#worker.once("error", failed);
-      this.#worker.postMessage(trial);
-    });
-  }
-
-  async stop(): Promise<void> {
-    await this.#worker.terminate();
   }
 }

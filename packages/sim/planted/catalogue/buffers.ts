@@ -38,6 +38,5 @@ export const BUFFER_BUGS: readonly PlantedBug[] = [
     caughtBy: ["run"],
     plan: withPooledBuffers(2_048, 0),
     seedsMax: 5,
-    gate: true,
   },
 ];

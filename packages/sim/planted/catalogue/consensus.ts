@@ -52,7 +52,6 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     scenario: "figure-8",
     plan: (plan) => faultFree(plan, 5),
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "skip-the-pre-vote",
@@ -72,7 +71,6 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
           : [{ kind: "isolate", atMs, victim: "follower", ways: "both", durationMs: 10_000 }],
       ),
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "vote-for-a-shorter-log",
@@ -120,7 +118,6 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     plan: (plan) => faultFree(plan),
     scenario: "two-candidates",
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "vote-while-in-probation",
@@ -231,7 +228,6 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     scenario: "half-of-a-joint-change",
     plan: (plan) => faultFree(plan, 5),
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "learner-counted-in-the-quorum",
@@ -340,5 +336,33 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     plan: (plan) => faultFree(plan),
     scenario: "replaced-suffix",
     seedsMax: 5,
+  },
+  {
+    name: "current-boot-treated-as-stale",
+    promise: "a node with current state is trusted",
+    patches: [
+      {
+        file: "raft/src/match-records.ts",
+        find: "identity.boot < known.boot",
+        replace: "identity.boot <= known.boot",
+      },
+    ],
+    caughtBy: ["run"],
+    plan: (plan) => faultFree(plan),
+    seedsMax: 3,
+  },
+  {
+    name: "synced-entries-never-count-as-durable",
+    promise: "an entry is committed once it is durable on a majority",
+    patches: [
+      {
+        file: "raft/src/unstable.ts",
+        find: "this.#durableTo = Math.max(this.#durableTo, write.coversUpTo);",
+        replace: "",
+      },
+    ],
+    caughtBy: ["assertion"],
+    plan: (plan) => faultFree(plan),
+    seedsMax: 1,
   },
 ];

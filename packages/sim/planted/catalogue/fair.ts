@@ -40,7 +40,6 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     caughtBy: ["quiet-first"],
     plan: withBacklog,
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "noisy-groups-recomputed-during-a-receive",
@@ -121,7 +120,6 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     caughtBy: ["quiet-first", "state-equality"],
     plan: (plan) => restarting(withBacklog(plan)),
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "restore-drops-group-in-flight-counts",

@@ -62,7 +62,6 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     caughtBy: ["group-lock", "fifo-order"],
     plan: withUnreliableWorkers,
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "deliver-past-an-in-flight-message",
@@ -150,7 +149,6 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     caughtBy: ["deduplication", "responses"],
     plan: (plan) => restarting(withFifoQueues(faultFree(plan), { repeatedIds: 5_000 })),
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "deduplication-window-too-short",

@@ -252,7 +252,6 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     caughtBy: ["job-state"],
     plan: tuned({ rates: { extend: 5_000 } }),
     seedsMax: 3,
-    gate: true,
   },
 ];
 

@@ -28,7 +28,6 @@ export const LEADERSHIP_BUGS: readonly PlantedBug[] = [
       "this.#hears(one, other) && this.#hears(other, one)",
       "this.#hears(one, other)",
     ),
-    gate: true,
     ...CUT_LINK,
   },
   {

@@ -29,7 +29,6 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
     caughtBy: ["run"],
     plan: (plan) => migrating(plan, 2),
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "migration-waits-for-a-dead-member",
@@ -62,6 +61,5 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
       upgrade: { atMs: 100, pauseMs: 200 },
     }),
     seedsMax: 3,
-    gate: true,
   },
 ];

@@ -47,7 +47,6 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     caughtBy: ["stale-receipt", "responses"],
     plan: (plan) => withRates(faultFree(plan), { late: 3_000 }),
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "check-only-the-first-token-of-a-range",
@@ -83,7 +82,6 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     caughtBy: ["one-lease-at-a-time", "no-early-redelivery"],
     plan: (plan) => withRates(faultFree(plan), { late: 3_000, abandon: 2_000 }),
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "forget-the-receive-count-in-a-snapshot",
@@ -174,7 +172,6 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
         { kind: "power-cut", atMs, durationMs: 100 },
       ]),
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "execute-a-retry-again",
@@ -234,7 +231,6 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     caughtBy: ["counters"],
     plan: (plan) => withRates(faultFree(plan), { abandon: 5_000 }),
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "retention-ignored",
@@ -313,6 +309,38 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["one-lease-at-a-time", "no-early-redelivery", "counters"],
     plan: (plan) => withRates(faultFree(plan), { extend: 3_000, abandon: 3_000, forged: 6_000 }),
+    seedsMax: 5,
+  },
+  {
+    name: "acknowledged-message-requeued",
+    promise: "a successful tombstone is final",
+    patches: [
+      {
+        file: "queue/src/apply/leases/settle.ts",
+        find: "  deleteMessage(core, page, slot);",
+        replace: "  if (page.receiveCount(slot) === 2) requeue(core, page, slot);\n  else deleteMessage(core, page, slot);",
+      },
+    ],
+    caughtBy: ["tombstone-final"],
+    plan: (plan) => withRates(faultFree(plan), { abandon: 4_000 }),
+    seedsMax: 5,
+  },
+  {
+    name: "idle-leader-does-not-expire-leases",
+    promise: "a message is requeued within a bound after its deadline",
+    patches: [
+      {
+        file: "replica/src/leader/group-maintenance.ts",
+        find: "return due <= clusterNow || clusterNow - machine.now >= TIME_ENTRY_EVERY_MS;",
+        replace: "return clusterNow - machine.now >= 8_000;",
+      },
+    ],
+    caughtBy: ["lease-expiry"],
+    // Any entry expires the leases that are due, so the clients must be silent for a long time.
+    plan: (plan) => {
+      const load = { senders: 1, workers: 1, pauseMs: 30_000, waitMsMax: 20_000 };
+      return { ...withLoad(withRates(faultFree(plan), { abandon: 10_000 }), load), faultyMs: 20_000 };
+    },
     seedsMax: 5,
   },
 ];

@@ -59,8 +59,8 @@ export const RARE_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["responses", "counters"],
-    plan: (plan) =>
-      withRare(withRates(faultFree(plan), { release: 4_000, forged: 6_000 }), { revive: 1_000 }),
+    // Workers present random old receipts. With many releases, these often belong to messages that are still delayed.
+    plan: (plan) => withRare(withRates(faultFree(plan), { release: 9_000, forged: 10_000 }), {}),
     seedsMax: 5,
   },
   {

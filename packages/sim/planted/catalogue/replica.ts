@@ -166,7 +166,6 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
         { kind: "stall", atMs, victim: "leader", before: "response", durationMs: 500 },
       ]),
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "ignore-the-lineage-of-peers",
@@ -197,5 +196,20 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     plan: (plan) => ({ ...faultFree(plan), nodes: 3 }),
     scenario: "repeated-restores",
     seedsMax: 3,
+  },
+  {
+    name: "state-hashes-of-voters-ignored",
+    promise: "a node that diverges from the majority exits",
+    patches: [
+      {
+        file: "replica/src/apply/consistency-checker.ts",
+        find: "if (role !== \"voter\") continue;",
+        replace: "if (role === \"voter\") continue;",
+      },
+    ],
+    caughtBy: ["scenario"],
+    plan: (plan) => faultFree(plan),
+    scenario: "diverged-leader",
+    seedsMax: 1,
   },
 ];

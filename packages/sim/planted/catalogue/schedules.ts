@@ -47,7 +47,6 @@ export const SCHEDULE_BUGS: readonly PlantedBug[] = [
     caughtBy: ["schedule-ticks"],
     plan: repartitioned,
     seedsMax: 3,
-    gate: true,
   },
   {
     name: "repeated-offer-is-stored-again",
@@ -105,6 +104,5 @@ export const SCHEDULE_BUGS: readonly PlantedBug[] = [
     plan: (plan) => withLoad(faultFree(plan, 3), { senders: 0, workers: 0 }),
     scenario: "recovered-configuration",
     seedsMax: 1,
-    gate: true,
   },
 ];

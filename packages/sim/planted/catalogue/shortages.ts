@@ -39,7 +39,6 @@ export const SHORTAGE_BUGS: readonly PlantedBug[] = [
     caughtBy: ["run"],
     plan: only("small disks"),
     seedsMax: 3,
-    gate: true,
   },
   {
     name: "sends-ignore-the-memory-budget",
@@ -54,6 +53,5 @@ export const SHORTAGE_BUGS: readonly PlantedBug[] = [
     caughtBy: ["run"],
     plan: only("small memory"),
     seedsMax: 3,
-    gate: true,
   },
 ];

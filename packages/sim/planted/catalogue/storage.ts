@@ -25,7 +25,6 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         { kind: "power-cut", atMs, durationMs: 100 },
       ]),
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "checkpoint-ahead-of-the-log",
@@ -119,7 +118,6 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         { kind: "power-cut", atMs, durationMs: 100 },
       ]),
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "release-log-that-no-checkpoint-covers",
@@ -277,5 +275,19 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         { kind: "power-cut", atMs, durationMs: 100 },
       ]),
     seedsMax: 10,
+  },
+  {
+    name: "boot-number-decreases",
+    promise: "boot numbers only increase",
+    patches: [
+      {
+        file: "storage/src/node/node-meta.ts",
+        find: "return boot + between(",
+        replace: "return boot - between(",
+      },
+    ],
+    caughtBy: ["assertion"],
+    plan: (plan) => faultFree(plan),
+    seedsMax: 1,
   },
 ];

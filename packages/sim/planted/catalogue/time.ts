@@ -52,7 +52,6 @@ export const TIME_BUGS: readonly PlantedBug[] = [
     plan: (plan) => faultFree(plan),
     scenario: "long-outage",
     seedsMax: 5,
-    gate: true,
   },
   {
     name: "trust-a-single-wrong-clock",

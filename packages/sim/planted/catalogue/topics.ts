@@ -100,7 +100,6 @@ export const TOPIC_BUGS: readonly PlantedBug[] = [
     caughtBy: ["lane-state"],
     plan: withStalePublishers,
     seedsMax: 3,
-    gate: true,
   },
   {
     name: "stale-courier-gives-copies-up",

@@ -43,7 +43,6 @@ export const TRANSIT_BUGS: readonly PlantedBug[] = [
         rates: { release: 3_000 },
       }),
     seedsMax: 3,
-    gate: true,
   },
   {
     name: "deletion-removes-messages-in-transit",
@@ -102,6 +101,5 @@ export const TRANSIT_BUGS: readonly PlantedBug[] = [
     plan: (plan) =>
       withJobLoad(plan, { settings: { maxMessages: 1 }, jobRates: { followUp: 4_000 } }),
     seedsMax: 3,
-    gate: true,
   },
 ];
