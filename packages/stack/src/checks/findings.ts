@@ -1,0 +1,55 @@
+/** The promises that the job workload checks, and what one run has found. */
+import type { Violation } from "@kqueuey/sim";
+
+/** What users are promised, by the name of the check. */
+export const PROMISES = {
+  "ends-once":
+    "each confirmed job is stored once, and ends exactly once in a way that it has earned",
+  "intact-messages": "every delivered message was sent, and arrives unchanged",
+  "follow-ups": "a job has exactly the follow-up of the run whose acknowledgement took effect",
+  results: "a job has the result of the run whose acknowledgement took effect",
+  attempts: "a worker that can reconnect before its lease ends uses attempts only for failed runs",
+  "exclusive-leases": "one handler at a time has a valid lease of a job, and none after its end",
+  "fifo-order": "handlers with valid leases run the jobs of a FIFO group in order",
+  slots: "one handler at a time has a valid lease in a slot",
+  "in-flight-limits": "the handlers with valid leases stay within the concurrency limits",
+  "rate-limit": "handlers start no faster than the rate limit allows",
+  "topic-copies": "a publish reaches every matching subscription once, or none if it failed",
+  schedules: "each run of a schedule sends at most one message",
+  "access-keys": "a call succeeds only if its access key is valid and has the right",
+  "valid-calls": "a valid call succeeds or fails with a transient error",
+  drains: "after the faults have ended, all queues drain and all workers stop",
+} as const;
+
+/** The name of a check. */
+export type Check = keyof typeof PROMISES;
+
+/** Further violations of one check add no information. */
+const VIOLATIONS_PER_CHECK_MAX = 5;
+
+/** Collects violations, and counts events such as the effects of features. */
+export class Findings {
+  readonly violations: Violation[] = [];
+  readonly counts = new Map<string, number>();
+  readonly #onViolation: ((violation: Violation) => void) | undefined;
+
+  constructor(onViolation?: (violation: Violation) => void) {
+    this.#onViolation = onViolation;
+  }
+
+  report(checker: Check, what: string): void {
+    const earlier = this.violations.filter((each) => each.checker === checker);
+    if (earlier.length === VIOLATIONS_PER_CHECK_MAX) return;
+    const violation = { checker, promise: PROMISES[checker], what };
+    this.violations.push(violation);
+    this.#onViolation?.(violation);
+  }
+
+  add(event: string): void {
+    this.counts.set(event, this.count(event) + 1);
+  }
+
+  count(event: string): number {
+    return this.counts.get(event) ?? 0;
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * Checks each handler that starts against those that are running. Only handlers whose leases are certainly valid count,
+ * because a worker that was frozen or cut off may continue after its job has gone to another.
+ */
+import type { Check, Findings } from "./findings.ts";
+import { describeJob, isAcknowledged, type JobRules, type Run } from "./job.ts";
+
+/** Tracks the running handlers of one queue. */
+export class RunningHandlers {
+  readonly #rules: JobRules;
+  readonly #findings: Findings;
+  /** Each running handler, with a function that says whether its lease is valid now. */
+  readonly #running = new Map<Run, () => boolean>();
+  /** For each FIFO group, the highest job that a call has started with. All earlier jobs must have left the queue. */
+  readonly #heads = new Map<string | undefined, number>();
+  /** A token bucket for the starts of handlers. */
+  #bucket: { readonly tokens: number; readonly atMs: number };
+
+  constructor(rules: JobRules, findings: Findings, nowMs: number) {
+    this.#rules = rules;
+    this.#findings = findings;
+    this.#bucket = { tokens: rules.rate?.burst ?? 0, atMs: nowMs };
+  }
+
+  start(run: Run, hasLease: () => boolean, nowMs: number): void {
+    const { attempts, isFifo, inFlight, groupInFlight } = this.#rules;
+    if (attempts > 0 && run.attempt > attempts)
+      this.#report("attempts", run, "has no attempt left");
+    if (!hasLease()) return;
+    this.#checkEarlierRuns(run);
+    this.#checkRate(run, nowMs);
+    if (isFifo || (inFlight ?? groupInFlight ?? run.job.slot) !== undefined) {
+      const others = [...this.#running].flatMap(([other, isValid]) => (isValid() ? [other] : []));
+      const ofGroup = others.filter(({ job }) => job.group === run.job.group);
+      if (isFifo) this.#checkOrder(run, ofGroup);
+      if (run.job.slot !== undefined && others.some(({ job }) => job.slot === run.job.slot))
+        this.#report("slots", run, "started beside another job of its slot");
+      this.#checkLimit(run, others.length, inFlight, "inFlightLimit");
+      this.#checkLimit(run, ofGroup.length, groupInFlight, "groupLimit");
+    }
+    this.#running.set(run, hasLease);
+  }
+
+  end(run: Run): void {
+    this.#running.delete(run);
+  }
+
+  /** Forgets the handlers of a process that was killed. */
+  endAllOf(worker: string): void {
+    for (const run of this.#running.keys()) if (run.worker === worker) this.end(run);
+  }
+
+  #checkEarlierRuns(run: Run): void {
+    const { job, token, attempt } = run;
+    if (job.cancel === "waiting")
+      this.#report("exclusive-leases", run, "ran after its cancellation");
+    for (const earlier of job.runs) {
+      if (earlier === run) continue;
+      if (this.#running.get(earlier)?.() === true)
+        this.#report("exclusive-leases", run, "has two valid leases");
+      if (isAcknowledged(earlier))
+        this.#report("exclusive-leases", run, "ran after its acknowledgement");
+      // Only the repeated call of a batch handler has the same lease as an earlier run.
+      const tokenMin =
+        (earlier.token ?? 0) + Number(!run.isManaged || earlier.worker !== run.worker);
+      if (token !== undefined && token < tokenMin)
+        this.#report("exclusive-leases", run, "has a fencing token that did not increase");
+      // A FIFO batch returns a failed job as unprocessed if an earlier job of its group could not be acknowledged.
+      const isCounted = earlier.end === "failed" && !(this.#rules.isFifo && earlier.isManaged);
+      if (attempt < earlier.attempt + Number(isCounted || earlier.end === "abandoned"))
+        job.unlessRedriven ??= { check: "attempts", what: "failed without using an attempt" };
+    }
+  }
+
+  #checkOrder(run: Run, ofGroup: readonly Run[]): void {
+    const { job } = run;
+    if (ofGroup.some(({ call }) => call !== run.call))
+      this.#report("fifo-order", run, "started beside another handler of its group");
+    const head = this.#heads.get(job.group) ?? -1;
+    const latest = Math.max(head, ...ofGroup.map((other) => other.job.number));
+    // A send that has failed may be stored after later ones.
+    if (job.number < latest && job.send !== "unknown")
+      job.unlessRedriven ??= { check: "fifo-order", what: `started after job ${latest}` };
+    if (ofGroup.length === 0) this.#heads.set(job.group, Math.max(head, job.number));
+    if (head >= 0) this.#findings.add("fifo");
+  }
+
+  #checkLimit(run: Run, others: number, limit: number | undefined, feature: string): void {
+    if (others + 1 === limit) this.#findings.add(feature);
+    if (limit !== undefined && others >= limit)
+      this.#report("in-flight-limits", run, `started beside ${others} others under ${feature}`);
+  }
+
+  /** The limit applies to grants. A handler starts up to one lease later, so the bucket holds that much more. */
+  #checkRate(run: Run, nowMs: number): void {
+    const { rate, leaseMs } = this.#rules;
+    if (rate === undefined) return;
+    const perMs = rate.count / 1_000;
+    const refilled = this.#bucket.tokens + (nowMs - this.#bucket.atMs) * perMs;
+    const tokens = Math.min(rate.burst + leaseMs * perMs, refilled) - 1;
+    this.#bucket = { tokens, atMs: nowMs };
+    if (tokens < rate.count) this.#findings.add("rateLimit");
+    if (tokens < 0) this.#report("rate-limit", run, `exceeded ${rate.count} starts per second`);
+  }
+
+  #report(check: Check, { job }: Run, what: string): void {
+    this.#findings.report(check, `a job ${what}: ${describeJob(job)}`);
+  }
+}
