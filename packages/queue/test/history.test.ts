@@ -151,6 +151,19 @@ test("a longer period does not bring back an expired record", () => {
   expect(read(resumed(driver)).records).toMatchObject([{ sequence: 2 }]);
 });
 
+test("a replacement that retention removes is recorded in its inherited position, also after a restart", () => {
+  const original = start();
+  original.run([{ op: "set", queue: 1, attributes: { retentionMs: 2_000 } }]);
+  original.send({ slot: "a" }, {});
+  original.send({ slot: "a" });
+  for (const driver of [original, resumed(original)]) {
+    driver.run([], driver.timeMs + 4_000);
+    const expired = read(driver).records.filter(({ outcome }) => outcome === "expired");
+    expect(expired.toReversed().map(({ originSequence }) => originSequence)).toEqual([3, 2]);
+    expect(driver.machine.stateHash()).toBe(original.machine.stateHash());
+  }
+});
+
 test("the worker of a running message survives a checkpoint", () => {
   const original = start();
   original.send({}, {}, {});

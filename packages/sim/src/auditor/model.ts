@@ -257,7 +257,7 @@ export class Queue {
   /** The messages that move tasks have put in the outbox. Reads count them as available. */
   readonly offered: Set<Message> = new Set();
   readonly counters: QueueCounters = { available: 0, inFlight: 0, delayed: 0 };
-  /** Messages still in the queue, keyed by sequence number, which is also the insertion order. */
+  /** Messages still in the queue, keyed and ordered by sequence number. Add them with `insert`. */
   readonly live: Map<number, Message> = new Map();
   /** In the order of their fencing tokens, which have no gaps. */
   readonly grants: Grant[] = [];
@@ -338,6 +338,20 @@ export class Queue {
       this.fifo === undefined && first?.purpose === "follow-up" ? "" : (first?.sourceGroup ?? own),
     );
     return !groups.includes(group);
+  }
+
+  /** Adds a message to `live`. A replacement in a slot reuses a sequence number, so it goes before later messages. */
+  insert(message: Message): void {
+    this.live.set(message.sequence, message);
+    if (message.sequence >= this.nextSequence) {
+      this.nextSequence = message.sequence + 1;
+      return;
+    }
+    for (const [sequence, later] of [...this.live]) {
+      if (sequence <= message.sequence) continue;
+      this.live.delete(sequence);
+      this.live.set(sequence, later);
+    }
   }
 }
 

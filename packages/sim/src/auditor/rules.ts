@@ -167,10 +167,9 @@ export class Rules {
       expiresAt: 0,
       delays: [],
     };
-    queue.nextSequence = Math.max(queue.nextSequence, sequence + 1);
     // Failed attempts alone do not change how a queue behaves, and any dead letter may bring them along.
     queue.jobs.isUsed ||= job !== undefined && jobFor({ ...job, attempts: [] }) !== undefined;
-    queue.live.set(message.sequence, message);
+    queue.insert(message);
     if (queue.fifo !== undefined) queue.fifo.groups.join(message);
     else if (group !== "") queue.hasGroups = true;
     this.messages.push(message);

@@ -203,8 +203,7 @@ function hasExpired({ expiresAt }: Message, at: Moment): boolean {
 /** Returns the messages of a slot, oldest first. */
 export function messagesInSlot(queue: Queue, slot: string): Message[] {
   if (slot === "") return [];
-  const messages = [...queue.live.values()].filter(({ job }) => job?.slot === slot);
-  return messages.sort((a, b) => a.sequence - b.sequence);
+  return [...queue.live.values()].filter(({ job }) => job?.slot === slot);
 }
 
 function successorOf(message: Message): Message | undefined {

@@ -67,7 +67,6 @@ export class JobState implements Checker {
       this.snapshots.set(id, snapshots);
       snapshots.push({ index, attributes: queue.attributes, messages });
       const expected = [...queue.live.values()].filter((each) => !isWaitingFollowUp(each));
-      expected.sort((a, b) => a.sequence - b.sequence);
       const what = findDifference(messages, expected);
       if (what !== undefined) this.#violations.report(`at index ${index} ${queue.name} ${what}`);
     }
