@@ -3,6 +3,7 @@ import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
+import { HttpQueue } from "../harness/http-queue.ts";
 import { Workload } from "../harness/workload.ts";
 
 const SEED = 1;
@@ -35,9 +36,8 @@ describe("random bytes", () => {
   test("a random request body is rejected with a 4xx status and changes nothing", async () => {
     const cluster = await shared();
     const url = cluster.url(1);
-    const workload = new Workload({ endpoints: [url], queue: "work" });
-    await workload.createQueue();
-    await workload.send(5);
+    const queue = await HttpQueue.create(url, "work");
+    await queue.send(5);
     const next = generator(7);
     for (const type of ["application/json", "application/proto", "application/x-amz-json-1.0"]) {
       for (const path of ["/kqueuey.v1.QueueService/Send", "/", "/nowhere"]) {
@@ -52,7 +52,7 @@ describe("random bytes", () => {
         await response.text();
       }
     }
-    expect(await workload.depth()).toEqual({ available: 5, inFlight: 0, delayed: 0 });
+    expect(await queue.depth()).toEqual({ available: 5, inFlight: 0, delayed: 0 });
   });
 });
 

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
 import { type Cluster, STABLE_LEADERS } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
-import { Workload } from "../harness/workload.ts";
+import { HttpQueue } from "../harness/http-queue.ts";
 
 const shared = shareCluster({ flags: STABLE_LEADERS });
 
@@ -12,11 +12,10 @@ describe("long polling", () => {
   test("a long poll on any node returns as soon as a message arrives", async () => {
     const cluster = await shared();
     for (const layout of cluster.nodes) {
-      const workload = new Workload({ endpoints: [layout.clientUrl], queue: `soon${layout.id}` });
-      await workload.createQueue();
+      const queue = await HttpQueue.create(layout.clientUrl, `soon${layout.id}`);
       const startedMs = performance.now();
-      const poll = workload.receive(10, { waitMs: 15_000 });
-      await workload.send(1);
+      const poll = queue.receive(15_000);
+      await queue.send(1);
       expect(await poll).toHaveLength(1);
       expect(performance.now() - startedMs).toBeLessThan(10_000);
     }
@@ -25,15 +24,12 @@ describe("long polling", () => {
   test("a long poll whose client has disconnected is not given messages", async () => {
     const cluster = await shared();
     for (const layout of cluster.nodes) {
-      const workload = new Workload({ endpoints: [layout.clientUrl], queue: `q${layout.id}` });
-      await workload.createQueue({ visibilityTimeoutMs: 600_000 });
+      const queue = await HttpQueue.create(layout.clientUrl, `q${layout.id}`);
       for (let round = 0; round < 5; round += 1) await pollAndDisconnect(cluster, layout.id);
-      await workload.send(10);
-      const deliveries = await workload.receive(10, { waitMs: 5_000 });
+      await queue.send(10);
+      const deliveries = await queue.receive(5_000);
       // All ten arrive with a receive count of 1, so none was leased to the disconnected client.
-      expect(deliveries.map((delivery) => delivery.receiveCount)).toEqual(
-        Array.from({ length: 10 }, () => 1),
-      );
+      expect(deliveries).toMatchObject(Array.from({ length: 10 }, () => ({ receiveCount: 1 })));
     }
   });
 });
@@ -56,8 +52,7 @@ async function pollAndDisconnect(cluster: Cluster, id: number): Promise<void> {
     `POST /kqueuey.v1.QueueService/Receive HTTP/1.1\r\nhost: 127.0.0.1\r\n` +
       `content-type: application/json\r\ncontent-length: ${body.length}\r\n\r\n${body}`,
   );
-  const other = new Workload({ endpoints: [clientUrl], queue: `q${id}` });
-  await other.receive(1, { waitMs: 100 });
+  await new HttpQueue(clientUrl, `q${id}`).receive(100);
   await new Promise<void>((resolve) => {
     socket.once("close", () => resolve());
     socket.resetAndDestroy();

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
+import { HttpQueue } from "../harness/http-queue.ts";
 import { Program } from "../harness/node-process.ts";
-import { Workload } from "../harness/workload.ts";
 
 async function startWithoutPeers(cluster: Cluster, id: number): Promise<string> {
   const flags = cluster.flagsOf(id);
@@ -17,9 +17,8 @@ async function startWithoutPeers(cluster: Cluster, id: number): Promise<string> 
 
 test("a cluster member started without --peers exits and prints the peers that it expects", async () => {
   const cluster = await startCluster();
-  const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
-  await workload.createQueue();
-  await workload.send(10);
+  const queue = await HttpQueue.create(cluster.url(1), "work");
+  await queue.send(10);
   const leader = await cluster.leader();
   cluster.program(leader).signal("SIGTERM");
   await cluster.program(leader).ended();
@@ -31,5 +30,5 @@ test("a cluster member started without --peers exits and prints the peers that i
   expect(await startWithoutPeers(cluster, leader)).toContain("cluster of nodes 1, 2, 3");
   cluster.start(leader);
   await cluster.leader();
-  expect((await workload.depth()).available).toBe(10);
+  expect((await queue.depth()).available).toBe(10);
 });

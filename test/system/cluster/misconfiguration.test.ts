@@ -2,10 +2,10 @@
 import { describe, expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { prepareCluster, shareCluster } from "../harness/fixture.ts";
+import { HttpQueue } from "../harness/http-queue.ts";
 import { Program } from "../harness/node-process.ts";
 import { freePorts } from "../harness/ports.ts";
 import { until } from "../harness/until.ts";
-import { Workload } from "../harness/workload.ts";
 
 const shared = shareCluster();
 
@@ -110,16 +110,14 @@ describe("peer identity checks", () => {
     }
     cluster.start(3);
     await cluster.leader();
-    const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
-    await workload.createQueue();
-    await workload.send(10);
-    expect((await workload.depth()).available).toBe(10);
+    const queue = await HttpQueue.create(cluster.url(1), "work");
+    await queue.send(10);
+    expect((await queue.depth()).available).toBe(10);
   });
 
   test("a second node with the same node id does not replace the first", async () => {
     const cluster = await shared();
-    const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
-    await workload.createQueue();
+    const queue = await HttpQueue.create(cluster.url(1), "work");
     const [clientPort = 0, peerPort = 0] = await freePorts(2);
     const duplicate = new Program([
       "serve",
@@ -135,7 +133,7 @@ describe("peer identity checks", () => {
       ),
     ]);
     try {
-      await workload.send(100);
+      await queue.send(100);
       await until(
         () =>
           !duplicate.running || /refus|same id|another|already|probation/i.test(duplicate.output),
@@ -143,13 +141,13 @@ describe("peer identity checks", () => {
           what: "the duplicate node to be rejected",
         },
       );
-      await workload.send(100);
+      await queue.send(100);
       const status = await cluster.status(await cluster.leader());
       expect(status.nodes).toHaveLength(3);
     } finally {
       await duplicate.kill();
     }
-    expect((await workload.depth()).available).toBe(200);
+    expect((await queue.depth()).available).toBe(200);
     await cluster.leader();
   });
 });

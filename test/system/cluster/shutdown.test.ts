@@ -1,6 +1,7 @@
 /** Tests graceful shutdown on SIGTERM. */
 import { expect, test } from "vitest";
 import { startCluster } from "../harness/fixture.ts";
+import { HttpQueue } from "../harness/http-queue.ts";
 import { readinessOf } from "../harness/readiness.ts";
 import { call, listAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
@@ -53,8 +54,7 @@ test("on SIGTERM a node transfers every group that it leads before an election t
 
 test("a node that shuts down ends its long polls instead of leaving them hanging", async () => {
   const cluster = await startCluster();
-  const workload = new Workload({ endpoints: cluster.endpoints, queue: "work" });
-  await workload.createQueue();
+  await HttpQueue.create(cluster.url(1), "work");
   const leader = await cluster.leader({ queue: "work" });
   const poll = fetch(`${cluster.url(leader)}/kqueuey.v1.QueueService/Receive`, {
     method: "POST",
@@ -75,7 +75,7 @@ test("a node that shuts down ends its long polls instead of leaving them hanging
 test("a node that shuts down fails /readyz but accepts new connections during the drain notice", async () => {
   const times = ["--drain-notice-ms", "300000", "--drain-timeout-ms", "300000"];
   const cluster = await startCluster({ flags: times });
-  await new Workload({ endpoints: cluster.endpoints, queue: "work" }).createQueue();
+  await HttpQueue.create(cluster.url(1), "work");
   const leader = await cluster.leader({ queue: "work" });
   const url = cluster.url(leader);
   const others = cluster.running.filter((id) => id !== leader);

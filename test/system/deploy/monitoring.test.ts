@@ -2,16 +2,15 @@
  * Evaluates the alert rules, the dashboard and the KEDA query on the metrics of a real cluster with data groups. Users
  * keep the files of release 0.2.0 after an upgrade, so those are evaluated too.
  */
-
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createAdminClient } from "@kqueuey/client";
 import { test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
+import { HttpQueue } from "../harness/http-queue.ts";
 import { listAt, textAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
-import { Workload } from "../harness/workload.ts";
 import { run } from "../tools/run.ts";
 import { DEPLOY, evaluate, expectation, type Series } from "./promtool.ts";
 
@@ -41,10 +40,9 @@ test("the current and the earlier monitoring files count each message once and d
     },
     { what: "five groups of three replicas" },
   );
-  for (const queue of QUEUES) {
-    const workload = new Workload({ endpoints: cluster.endpoints, queue });
-    await workload.createQueue();
-    await workload.send(MESSAGES_PER_QUEUE);
+  for (const name of QUEUES) {
+    const queue = await HttpQueue.create(cluster.url(1), name);
+    await queue.send(MESSAGES_PER_QUEUE);
   }
 
   const healthy = await scrapeWhen(

@@ -17,7 +17,7 @@ import { until } from "../harness/until.ts";
 import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
 import { buildRelease } from "../versions/earlier-program.ts";
-import { PREVIOUS_RELEASE } from "../versions/releases.ts";
+import { LOWEST_LEVEL_RELEASE } from "../versions/releases.ts";
 import { Applications } from "./applications.ts";
 import { startNginx } from "./nginx.ts";
 
@@ -31,11 +31,11 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
   timeout: 900_000,
 }, async ({ skip }) => {
   const tool = requireTool(TOOLS.nginx, skip);
-  const previous = await buildRelease(PREVIOUS_RELEASE, skip);
+  const earlier = await buildRelease(LOWEST_LEVEL_RELEASE, skip);
 
   const site = await SecureSite.create();
   await site.init();
-  site.install(previous.program);
+  site.install(earlier.program);
   const adminKey = await setUpCluster(site);
 
   // The proxy's certificate has a CA of its own. Clients trust only that CA, so they cannot bypass the proxy.
@@ -88,7 +88,7 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
   await renewCertificates(site);
   await applications.waitForProgress();
 
-  // This backup reuses the repository of the previous release.
+  // This backup reuses the repository of release 0.6.0.
   await admin("backup backups/ --retain 48");
   await admin("verify backups/");
 

@@ -1,9 +1,9 @@
 /** Injects full, stalled and slow disks into a cluster under load. Each node has its own file system. */
 import { randomUUID } from "node:crypto";
 import { describe, expect } from "vitest";
+import { HttpQueue } from "../harness/http-queue.ts";
 import { CallFailure, call, callWithRetries, listAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
-import { Workload } from "../harness/workload.ts";
 import { disksUnavailable, throttlingUnavailable } from "../lab/capabilities.ts";
 import { startFaultTest, testUnless } from "../nemesis/fixture.ts";
 import type { Testbed } from "../nemesis/testbed.ts";
@@ -45,8 +45,7 @@ describe("disk faults", () => {
         attributes: { fifo: {} },
       });
       // The workers of the load may have emptied their queues by the time that the disks are full.
-      const backlog = new Workload({ endpoints: testbed.cluster.endpoints, queue: "backlog" });
-      await backlog.createQueue({ visibilityTimeoutMs: 600_000 });
+      const backlog = await HttpQueue.create(testbed.cluster.url(leader), "backlog");
       await backlog.send(1);
       const followers = testbed.ids.filter((id) => id !== leader);
       for (const id of followers) await testbed.disks?.fill(id);
@@ -73,7 +72,7 @@ describe("disk faults", () => {
       await until(async () => (await sendOne(testbed, "bulk.fifo", "tenant")) === "STORAGE_FULL", {
         what: "a send to another group to be rejected",
       });
-      const deliveries = await backlog.receive(1, { waitMs: 20_000 });
+      const deliveries = await backlog.receive(20_000);
       expect(await backlog.tombstone(deliveries)).toEqual(["effective"]);
       for (const id of followers) testbed.disks?.removeBallast(id);
       await until(async () => (await sendOne(testbed)) === "stored", {

@@ -9,7 +9,7 @@ import { Program } from "../harness/node-process.ts";
 import { listAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { expectLowestLevel } from "../versions/cluster-checks.ts";
-import { PREVIOUS_RELEASE } from "../versions/releases.ts";
+import { LOWEST_LEVEL } from "../versions/releases.ts";
 import { checkContents, checkRestoredContents, notesOf } from "./contents.ts";
 import { BACKUP_FILE, BACKUP_FOLDER, DATA_FOLDER, RESTORED_FOLDER } from "./directories.ts";
 import { checkFeatures } from "./features/catalogue.ts";
@@ -74,7 +74,7 @@ async function startFixture(file: URL, defaultNodes: number): Promise<Fixture> {
 async function expectLevel(cluster: Cluster, fileName: string): Promise<void> {
   const [release = ""] = fileName.split("-");
   const recorded = RECORDED_LEVELS.get(release) ?? 0;
-  if (recorded <= PREVIOUS_RELEASE.level) return await expectLowestLevel(cluster);
+  if (recorded <= LOWEST_LEVEL) return await expectLowestLevel(cluster);
   await cluster.leader();
   for (const id of cluster.running) {
     await until(async () => (await cluster.status(id)).level === recorded, {

@@ -1,6 +1,6 @@
 /**
- * Tests backups across versions. An earlier release's backup restores at the current feature level. The previous
- * release restores a current backup, and older releases refuse it.
+ * Tests backups across versions. An earlier release's backup restores at its own feature level, or at the lowest one
+ * that is served. The release can restore a backup of the resulting cluster only if the level has not changed.
  */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -8,9 +8,9 @@ import { createClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import { identityFlags, run } from "../harness/commands.ts";
 import { prepareCluster } from "../harness/fixture.ts";
-import { expectLowestLevel, waitForGroups } from "./cluster-checks.ts";
+import { expectLevel, waitForGroups } from "./cluster-checks.ts";
 import { buildRelease, GROUPS_LEVEL } from "./earlier-program.ts";
-import { PREVIOUS_RELEASE, TESTED_RELEASES } from "./releases.ts";
+import { LOWEST_LEVEL, TESTED_RELEASES } from "./releases.ts";
 import { startWith, stopNode } from "./rolling-restart.ts";
 
 test.for(TESTED_RELEASES.filter(({ hasBackups }) => hasBackups))(
@@ -38,7 +38,7 @@ test.for(TESTED_RELEASES.filter(({ hasBackups }) => hasBackups))(
     await target.leader();
     await using client = createClient({ endpoints: target.endpoints, timeoutMs: 60_000 });
     const at = ["--endpoint", target.url(1)];
-    await expectLowestLevel(target);
+    await expectLevel(target, Math.max(LOWEST_LEVEL, release.level));
     await waitForGroups(client, 2);
     await client.createQueue("new");
     expect((await client.describeQueue("new")).raftGroup).toBeGreaterThan(0);
@@ -59,7 +59,7 @@ test.for(TESTED_RELEASES.filter(({ hasBackups }) => hasBackups))(
     }
     const last = await prepareCluster({ nodes: 1 });
     const restore = ["restore", file, ...identityFlags(last, 1)];
-    const isSupported = release.level === PREVIOUS_RELEASE.level;
+    const isSupported = release.level >= LOWEST_LEVEL;
     if (isSupported) {
       await run(["backup", file, ...at]);
       await earlier.run(restore);

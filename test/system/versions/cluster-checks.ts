@@ -7,17 +7,22 @@ import { expect } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import type { Program } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
-import { PREVIOUS_RELEASE } from "./releases.ts";
+import { LOWEST_LEVEL } from "./releases.ts";
 
 /** What a node must say when it meets a peer whose release is too old. */
 export const BOTH_WAYS_FORWARD: RegExp = /stop all nodes.* or .*0\.6\.0.*kqueuey cluster upgrade/;
 
 /** Waits until the running nodes are ready, and expects that each is at the lowest served feature level by then. */
-export async function expectLowestLevel(cluster: Cluster): Promise<void> {
+export function expectLowestLevel(cluster: Cluster): Promise<void> {
+  return expectLevel(cluster, LOWEST_LEVEL);
+}
+
+/** Waits until the running nodes are ready, and expects that each is at the given feature level by then. */
+export async function expectLevel(cluster: Cluster, expected: number): Promise<void> {
   await cluster.leader();
   for (const id of cluster.running) {
     const { level } = await until(() => cluster.status(id), { what: `the status of node ${id}` });
-    expect(level, `the level of node ${id}`).toBe(PREVIOUS_RELEASE.level);
+    expect(level, `the level of node ${id}`).toBe(expected);
   }
 }
 

@@ -32,6 +32,14 @@ const PUBLIC_MODULES: Readonly<Record<string, string>> = {
   "testing/index.ts": "@kqueuey/client/testing",
 };
 
+/** The arguments for the exported types whose parameters have no defaults. */
+const TYPE_ARGUMENTS: Readonly<Record<string, string>> = {
+  DataMessage: "<number>",
+  InferredQueue: "<number, number, string, boolean>",
+  SchemaResult: "<number>",
+  WithDeadLetterQueue: "<{ delayMs: number }>",
+};
+
 /** This file tests only the wording of errors for invalid arguments, which no working program passes. */
 const INVALID_ARGUMENTS_TEST = "arguments.test.ts";
 
@@ -164,7 +172,7 @@ function doublesProgram(release: string): string {
     // These take a schema as their type argument and have no values of their own.
     .filter((name) => !["InputOf", "OutputOf"].includes(name));
   const uses = names.map((name) => {
-    const type = ["DataMessage", "SchemaResult"].includes(name) ? `${name}<number>` : name;
+    const type = name + (TYPE_ARGUMENTS[name] ?? "");
     return `export const use${name} = (value: Old.${type}): New.${type} => value;`;
   });
   return [

@@ -19,8 +19,9 @@ import { Program } from "../harness/node-process.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 /** Holds one folder per built commit. `npm ci` deletes it together with the dependencies that were bundled. */
-const CACHE = join(ROOT, "node_modules", ".cache", "kqueuey-versions");
+const CACHE = join(ROOT, "node_modules", ".cache", "kqueuey-releases");
 const PROGRAM = "packages/cli/dist/main.js";
+const EDGE = "packages/cli/dist/edge.js";
 const CLIENT = "packages/client/dist/index.js";
 
 /** The same banner as in scripts/bundle.mjs, which lets bundled CommonJS code call `require`. */
@@ -104,7 +105,11 @@ async function buildOnce(commit: string): Promise<string> {
   const staging = mkdtempSync(`${folder}-`);
   try {
     extract(commit, staging);
-    await Promise.all([PROGRAM, CLIENT].map((path) => bundle(staging, path)));
+    // The first releases have no edges.
+    const outputs = [PROGRAM, EDGE, CLIENT].filter((path) =>
+      existsSync(join(staging, sourceOf(path))),
+    );
+    await Promise.all(outputs.map((path) => bundle(staging, path)));
     renameSync(staging, folder);
   } catch (error) {
     rmSync(staging, { recursive: true, force: true });
@@ -132,7 +137,7 @@ function extract(commit: string, folder: string): void {
 async function bundle(folder: string, output: string): Promise<void> {
   await build({
     absWorkingDir: folder,
-    entryPoints: [output.replace(/dist\/(\w+)\.js$/, "src/$1.ts")],
+    entryPoints: [sourceOf(output)],
     outfile: output,
     bundle: true,
     format: "esm",
@@ -145,4 +150,8 @@ async function bundle(folder: string, output: string): Promise<void> {
     external: ["bufferutil", "utf-8-validate"],
     logLevel: "error",
   });
+}
+
+function sourceOf(output: string): string {
+  return output.replace(/dist\/(\w+)\.js$/, "src/$1.ts");
 }

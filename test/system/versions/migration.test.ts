@@ -32,7 +32,7 @@ import {
   storeMessages,
   storeSchedule,
 } from "./queue-checks.ts";
-import { MIGRATED_RELEASES, PREVIOUS_RELEASE, releaseOf } from "./releases.ts";
+import { LOWEST_LEVEL, MIGRATED_RELEASES, releaseOf } from "./releases.ts";
 import { startWith, stopNode } from "./rolling-restart.ts";
 
 const NODES = [1, 2, 3];
@@ -69,7 +69,7 @@ test.for(MIGRATED_RELEASES)(
     await client.createTopic("early");
     await expectLowestLevel(cluster);
     const finished = new RegExp(
-      `migration\\.finished .*from=${level} to=${PREVIOUS_RELEASE.level} .*the right send`,
+      `migration\\.finished .*from=${level} to=${LOWEST_LEVEL} .*the right send`,
     );
     for (const id of NODES) await cluster.program(id).waitForOutput(finished);
     await load.waitForProgress();

@@ -9,7 +9,7 @@ import { until } from "../harness/until.ts";
 import { BOTH_WAYS_FORWARD, expectLowestLevel, waitForGroups } from "./cluster-checks.ts";
 import { buildRelease, JOBS_LEVEL } from "./earlier-program.ts";
 import { expectFanOut, expectJobControl } from "./queue-checks.ts";
-import { PREVIOUS_RELEASE, releaseOf } from "./releases.ts";
+import { LOWEST_LEVEL_RELEASE, releaseOf } from "./releases.ts";
 import { startWith, stopNode } from "./rolling-restart.ts";
 
 const DEAD_NODE = 3;
@@ -57,12 +57,12 @@ test.for([
   },
 );
 
-test("a cluster that runs the previous release at an older level migrates when one follower is upgraded", async ({
+test("a cluster that runs release 0.6.0 at an older level migrates when one follower is upgraded", async ({
   skip,
 }) => {
-  const previous = await buildRelease(PREVIOUS_RELEASE, skip);
+  const earlier = await buildRelease(LOWEST_LEVEL_RELEASE, skip);
   const { cluster, notes } = await prepareFixture(new URL("0.5.0-jobs.br", DATA_FOLDER), 3);
-  for (const { id } of cluster.nodes) startWith(cluster, id, previous.program);
+  for (const { id } of cluster.nodes) startWith(cluster, id, earlier.program);
   const follower = cluster.otherThan(await cluster.leader());
   expect((await cluster.status(follower)).level).toBe(JOBS_LEVEL);
 

@@ -1,9 +1,8 @@
 /** Stores queues with one version, and checks that another version keeps them and gives them the current features. */
 import type { ClusterClient } from "@kqueuey/client";
 import { expect } from "vitest";
-import { listAt, textAt } from "../harness/rpc.ts";
+import { HttpQueue } from "../harness/http-queue.ts";
 import { until } from "../harness/until.ts";
-import { Workload } from "../harness/workload.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -27,12 +26,9 @@ export async function storeMessages(client: ClusterClient): Promise<Kept> {
 
 /** Expects that the node at `url` honours the receipt handle and the message id from `storeMessages`. */
 export async function expectMessagesKept(url: string, kept: Kept): Promise<void> {
-  const queue = new Workload({ endpoints: [url], queue: "kept" });
-  const received = listAt(await queue.call("Receive", { maxMessages: 10 }), "messages");
-  expect(received.map((message) => textAt(message, "messageId"))).toEqual([kept.waitingId]);
-  expect(await queue.call("Tombstone", { receiptHandles: [kept.receiptHandle] })).toMatchObject({
-    results: [{ outcome: "effective" }],
-  });
+  const queue = new HttpQueue(url, "kept");
+  expect(await queue.receive()).toMatchObject([{ messageId: kept.waitingId }]);
+  expect(await queue.tombstone([kept])).toEqual(["effective"]);
 }
 
 /** Creates the queue `scheduled` with a schedule that keeps at most one message in it. */

@@ -9,32 +9,34 @@ import type { Release } from "./earlier-program.ts";
 /** The highest feature level of the current version. */
 export const CURRENT_LEVEL = 7;
 
-/** The release with which a rolling upgrade and a rollback must work. */
-export const PREVIOUS_RELEASE: Release = {
-  version: "0.6.0",
-  commit: "eba008f7",
-  level: 6,
-  hasBackups: true,
-};
+/** The lowest feature level that the current version serves. It migrates older data to this level. */
+export const LOWEST_LEVEL = 6;
 
-/** The releases before the previous one, oldest first. */
-const OLDER_RELEASES: readonly Release[] = [
+/** All releases, oldest first. */
+const RELEASES: readonly Release[] = [
   { version: "0.1.0", commit: "ec621ad", level: 1, hasBackups: false },
   { version: "0.2.0", commit: "ac25d5c", level: 2, hasBackups: true },
   { version: "0.3.0", commit: "e9cec4c1", level: 3, hasBackups: true },
   { version: "0.4.0", commit: "56c2a142", level: 4, hasBackups: true },
   { version: "0.5.0", commit: "f8c3a257", level: 5, hasBackups: true },
+  { version: "0.6.0", commit: "eba008f7", level: 6, hasBackups: true },
+  { version: "1.0.0", commit: "9699d531", level: 7, hasBackups: true },
 ];
 
-const RELEASES = [...OLDER_RELEASES, PREVIOUS_RELEASE];
+/** The newest release, from which the gate tests a rolling upgrade and a rollback. */
+export const PREVIOUS_RELEASE: Release = releaseOf("1.0.0");
+
+/** The oldest release that can run beside the current version. Its feature level is `LOWEST_LEVEL`. */
+export const LOWEST_LEVEL_RELEASE: Release = releaseOf("0.6.0");
+
 const TESTS_ALL = process.env["ALL_RELEASES"] === "1";
 
 /** The releases whose clients and backups this run tests: the oldest and the newest, or all of them. */
 export const TESTED_RELEASES: readonly Release[] = RELEASES.filter(isTested);
 
 /** The releases below the served levels whose clusters this run migrates: the oldest and the newest, or all of them. */
-export const MIGRATED_RELEASES: readonly Release[] = OLDER_RELEASES.filter(
-  ({ level }) => level < PREVIOUS_RELEASE.level,
+export const MIGRATED_RELEASES: readonly Release[] = RELEASES.filter(
+  ({ level }) => level < LOWEST_LEVEL,
 ).filter(isTested);
 
 /** Returns the release with this version number. */

@@ -21,7 +21,7 @@ export function startWith(cluster: Cluster, id: number, program: string | undefi
 export async function rollTo(
   cluster: Cluster,
   program: string | undefined,
-  afterEach: () => Promise<void>,
+  afterEach: (id: number) => Promise<void>,
 ): Promise<void> {
   const leader = await cluster.leader();
   const followers = cluster.nodes.map(({ id }) => id).filter((id) => id !== leader);
@@ -29,6 +29,6 @@ export async function rollTo(
     await stopNode(cluster, id);
     startWith(cluster, id, program);
     await cluster.leader();
-    await afterEach();
+    await afterEach(id);
   }
 }
