@@ -9,6 +9,7 @@ import { NodeAccess } from "../../packages/server/dist/auth/node-access.js";
 import type { Broker, CallContext } from "../../packages/server/dist/broker/broker.js";
 import { CallAborter } from "../../packages/server/dist/broker/call-signal.js";
 import { loadConfig } from "../../packages/server/dist/config/load.js";
+import { nodeHost } from "../../packages/server/dist/host/node-host.js";
 import { Conditions } from "../../packages/server/dist/observe/conditions.js";
 import { createLogger } from "../../packages/server/dist/observe/log.js";
 import { MemoryCluster } from "../../packages/server/dist/testing/memory-cluster.js";
@@ -25,7 +26,7 @@ async function measure(count: number): Promise<number> {
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
   const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
   const deps = { engine, settings, conditions: new Conditions(logger, () => 0), logger };
-  const { access, keys } = new NodeAccess({ ...config, auth: "all" }, deps);
+  const { access, keys } = new NodeAccess({ ...config, auth: "all" }, { host: nodeHost, ...deps });
   const signal = new CallAborter();
   const callers = Array.from({ length: count }, (_, at) => {
     return { context: { principal: `key_${at}`, signal }, queue: `orders-${at}` };

@@ -12,6 +12,7 @@ import { memorySettings } from "../../packages/server/src/broker/settings/cluste
 import { nodeClock } from "../../packages/server/src/host/clock.ts";
 import { nodeCrc32 } from "../../packages/server/src/host/crc32.ts";
 import { NodeDisk } from "../../packages/server/src/host/disk.ts";
+import { nodeHost } from "../../packages/server/src/host/node-host.ts";
 import { nodeRandom, randomBytes } from "../../packages/server/src/host/random.ts";
 import { Driver } from "../../packages/server/src/lifecycle/driver.ts";
 import { sha256, testEngineConfig } from "../../packages/server/src/testing/memory-node.ts";
@@ -47,8 +48,7 @@ export class SingleNode {
     this.broker = createEngineBroker(this.#engine, {
       clusterId: "one",
       crc32: nodeCrc32,
-      monotonicMs: () => nodeClock.monotonicMs(),
-      wallMs: () => nodeClock.nowMs(),
+      host: nodeHost,
       settings: memorySettings(),
     });
   }

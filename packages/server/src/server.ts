@@ -30,6 +30,7 @@ import { SpareDescriptors } from "./host/descriptors.ts";
 import { checkpointChannel } from "./host/diagnostics.ts";
 import { lockDirectory } from "./host/directory-lock.ts";
 import { NodeDisk } from "./host/disk.ts";
+import { nodeHost } from "./host/node-host.ts";
 import { NodeInfoReporter } from "./host/node-info.ts";
 import { StartReserve } from "./host/start-reserve.ts";
 import { ClientPort } from "./lifecycle/client-port.ts";
@@ -167,8 +168,9 @@ class ServerNode implements RunningServer {
     );
     this.#startReserve = new StartReserve(config.storageDirectory);
     this.#engine = this.#makeEngine();
-    this.#settings = new ReplicatedSettings(this.#engine);
+    this.#settings = new ReplicatedSettings(this.#engine, nodeHost);
     this.#access = new NodeAccess(config, {
+      host: nodeHost,
       engine: this.#engine,
       settings: this.#settings,
       conditions: this.#conditions,
@@ -395,6 +397,7 @@ class ServerNode implements RunningServer {
   #makeClientPort(relay: PeerRelay): ClientPort {
     const engine = this.#engine;
     return new ClientPort(this.#config, {
+      host: nodeHost,
       relay,
       engine,
       settings: this.#settings,

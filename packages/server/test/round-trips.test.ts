@@ -8,6 +8,7 @@ import { guardBroker } from "../src/auth/guarded-broker.ts";
 import { NodeAccess } from "../src/auth/node-access.ts";
 import type { Broker, NewMessage } from "../src/broker/broker.ts";
 import { loadConfig } from "../src/config/load.ts";
+import { nodeHost } from "../src/host/node-host.ts";
 import { Conditions } from "../src/observe/conditions.ts";
 import { createLogger } from "../src/observe/log.ts";
 import type { MemoryNode } from "../src/testing/memory-node.ts";
@@ -137,5 +138,8 @@ function accessOf({ engine, settings }: MemoryNode): NodeAccess {
   const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
   const logger = createLogger({ level: "error", format: "json", fields: {}, write: () => 0 });
   const conditions = new Conditions(logger, () => 0);
-  return new NodeAccess({ ...config, auth: "all" }, { engine, settings, conditions, logger });
+  return new NodeAccess(
+    { ...config, auth: "all" },
+    { host: nodeHost, engine, settings, conditions, logger },
+  );
 }

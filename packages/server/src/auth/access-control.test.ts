@@ -4,6 +4,7 @@
  */
 import { expect, test } from "vitest";
 import { memorySettings } from "../broker/settings/cluster-settings.ts";
+import { nodeHost } from "../host/node-host.ts";
 import { createLogger } from "../observe/log.ts";
 import { AccessControl } from "./access-control.ts";
 import { AuditLog } from "./audit/audit-log.ts";
@@ -25,8 +26,8 @@ test("before a node has caught up with its cluster, monitoring requests are allo
     topics: () => [],
     partitionsOf: () => undefined,
     audit: new AuditLog({ node: 1, logger, wallMs }),
-    catchUp: new CatchUpGate(() => isCaughtUp, 0),
-    wallMs,
+    catchUp: new CatchUpGate(nodeHost, () => isCaughtUp, 0),
+    host: nodeHost,
   });
   const credentials = { authorization: undefined, from: undefined, operation: "GET /" };
   expect(() => access.guardFor("watch")(credentials)).not.toThrow();
@@ -48,8 +49,8 @@ test("an access key is accepted by HTTP Basic authentication or as a bearer toke
     topics: () => [],
     partitionsOf: () => undefined,
     audit: new AuditLog({ node: 1, logger, wallMs }),
-    catchUp: new CatchUpGate(() => true, 0),
-    wallMs,
+    catchUp: new CatchUpGate(nodeHost, () => true, 0),
+    host: nodeHost,
   });
   const encoded = btoa("shop:s3cret:/+x");
   const identify = (authorization: string): string =>

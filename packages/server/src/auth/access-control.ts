@@ -15,6 +15,7 @@ import {
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import type { Action } from "../config/rights-syntax.ts";
 import type { AuthMode } from "../config/spec.ts";
+import type { Host } from "../host/host-port.ts";
 import type { Connection } from "../http/exchange.ts";
 import type { Guard, RequestCredentials } from "../http/guard.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
@@ -36,6 +37,7 @@ import { RateLimiter } from "./limits/rate-limiter.ts";
 import type { PolicyEvaluator } from "./policy/policy-evaluator.ts";
 import { GRANTABLE, TOPIC_GRANTABLE } from "./required-permissions.ts";
 import type { Authenticate } from "./sigv4/authenticator.ts";
+import { type LoadAuthenticator, loadAuthenticator } from "./sigv4/load-authenticator.ts";
 import { SignatureError } from "./sigv4/signature-error.ts";
 
 /** The dependencies of `AccessControl`. */
@@ -60,8 +62,8 @@ export interface AccessControlDeps {
   readonly topics: QueueQuota["topics"];
   readonly audit: AuditLog;
   readonly catchUp: CatchUpGate;
-  /** The wall clock. */
-  readonly wallMs: () => number;
+  readonly host: Host;
+  readonly loadAuthenticator?: LoadAuthenticator | undefined;
 }
 
 interface KeyLookup {
@@ -77,8 +79,9 @@ export const ANONYMOUS = "anonymous";
 export class AccessControl implements Authorizer {
   readonly #deps: AccessControlDeps;
   readonly audit: AuditLog;
-  readonly #rateLimiter = new RateLimiter(() => performance.now());
-  readonly #connections = new ConnectionLimiter();
+  readonly host: Host;
+  readonly #rateLimiter: RateLimiter;
+  readonly #connections: ConnectionLimiter;
   #authenticate: Authenticate | undefined;
   /** The most recently looked-up key. `consumeRateLimit` runs right after authorization and reuses it. */
   #lastLookup: KeyLookup | undefined;
@@ -86,6 +89,9 @@ export class AccessControl implements Authorizer {
   constructor(deps: AccessControlDeps) {
     this.#deps = deps;
     this.audit = deps.audit;
+    this.host = deps.host;
+    this.#rateLimiter = new RateLimiter(deps.host.monotonicMs);
+    this.#connections = new ConnectionLimiter(deps.host);
   }
 
   /** The effective authentication mode. */
@@ -185,10 +191,10 @@ export class AccessControl implements Authorizer {
 
   /** Returns the current principal of a caller that was authenticated earlier with this access key and secret. */
   principalOf(id: string, secret: string): string {
-    const { keys, wallMs } = this.#deps;
+    const { keys, host } = this.#deps;
     const key = keys.get(id);
     const isValid =
-      key === undefined || validSecrets(key, wallMs()).some(({ text }) => text === secret);
+      key === undefined || validSecrets(key, host.wallMs()).some(({ text }) => text === secret);
     return !isValid ? expiredPrincipal(id) : id;
   }
 
@@ -326,7 +332,7 @@ export class AccessControl implements Authorizer {
           : key.rights.allows("manage", name),
       topics: this.#deps.topics,
       partitionsOf: this.#deps.partitionsOf,
-      exclusively: (create) => withCreationLock(this.#deps.settings, principal, create),
+      exclusively: (create) => withCreationLock(this.host, this.#deps.settings, principal, create),
     };
   }
 
@@ -356,16 +362,15 @@ export class AccessControl implements Authorizer {
 
   #verifiedKeyId(authorization: string): string | undefined {
     const { id, secret } = parseAuthorization(authorization);
-    const { keys, wallMs } = this.#deps;
-    return hasSecret(validSecrets(keys.get(id), wallMs()), secret) ? id : undefined;
+    const { keys, host } = this.#deps;
+    return hasSecret(validSecrets(keys.get(id), host.wallMs()), secret) ? id : undefined;
   }
 
-  async #makeAuthenticator(): Promise<Authenticate> {
-    const { createAuthenticator } = await import("./sigv4/authenticator.ts");
-    const { keys, wallMs } = this.#deps;
+  #makeAuthenticator(): Promise<Authenticate> {
+    const { keys, host } = this.#deps;
     const secretsOf = (id: string): readonly string[] =>
-      validSecrets(keys.get(id), wallMs()).map(({ text }) => text);
-    return createAuthenticator({ secretsOf, wallMs });
+      validSecrets(keys.get(id), host.wallMs()).map(({ text }) => text);
+    return (this.#deps.loadAuthenticator ?? loadAuthenticator)({ secretsOf, wallMs: host.wallMs });
   }
 }
 

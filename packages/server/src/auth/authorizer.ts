@@ -2,10 +2,12 @@
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
 import type { Action } from "../config/rights-syntax.ts";
+import type { Host } from "../host/host-port.ts";
 import type { QueueQuota } from "./limits/queue-quota.ts";
 
 /** The access control decisions that `guardBroker` needs. */
 export interface Authorizer {
+  readonly host: Host;
   /** Set while the node has not yet caught up with its cluster. Calls wait for it before they are authorized. */
   readonly pending: Promise<void> | undefined;
   /** Returns the error if the caller may not make the call, and undefined if it may. `name` is its queue or topic. */

@@ -7,17 +7,20 @@ import type { MonotonicMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import { type Host, sleep } from "../host/host-port.ts";
 
 const POLL_INTERVAL_MS = 10;
 
 /** Lets calls wait, for a limited time, until `check` first returns true. The gate then stays open. */
 export class CatchUpGate {
+  readonly #host: Host;
   readonly #check: () => boolean;
   readonly #timeoutMs: number;
   #isCaughtUp = false;
   #wait: Promise<void> | undefined;
 
-  constructor(check: () => boolean, timeoutMs: number) {
+  constructor(host: Host, check: () => boolean, timeoutMs: number) {
+    this.#host = host;
     this.#check = check;
     this.#timeoutMs = timeoutMs;
   }
@@ -41,10 +44,10 @@ export class CatchUpGate {
   }
 
   async #poll(): Promise<void> {
-    const endMs = performance.now() + this.#timeoutMs;
+    const endMs = this.#host.monotonicMs() + this.#timeoutMs;
     while (!this.#check()) {
-      if (performance.now() >= endMs) throw notCaughtUpError();
-      await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
+      if (this.#host.monotonicMs() >= endMs) throw notCaughtUpError();
+      await sleep(this.#host, POLL_INTERVAL_MS);
     }
   }
 }

@@ -225,7 +225,7 @@ function receiveWhileAuthorized(broker: Broker, authorizer: Authorizer): Broker[
 
 /** Starts a move task if the caller may do everything that the task does, and has not used up its share of tasks. */
 function startAuthorizedMove(broker: Broker, authorizer: Authorizer): Broker["startMoveTask"] {
-  const serializer = new CallSerializer();
+  const serializer = new CallSerializer(authorizer.host);
   return async (context, queue, options) => {
     if (authorizer.visibilityFilter(context) === undefined) {
       return broker.startMoveTask(context, queue, options);
@@ -255,7 +255,7 @@ function withinQuota(
   broker: Broker,
   authorizer: Authorizer,
 ): { readonly [Name in "createQueue" | "setQueueAttributes"]: Broker[Name] } {
-  const serializer = new CallSerializer();
+  const serializer = new CallSerializer(authorizer.host);
   return {
     createQueue: (context, queue, options) => {
       const quota = authorizer.queueQuotaOf(context);

@@ -6,6 +6,7 @@ import { message } from "../../test/partition-bench.ts";
 import type { CallContext } from "../broker/broker.ts";
 import { CallAborter } from "../broker/call-signal.ts";
 import { loadConfig } from "../config/load.ts";
+import { nodeHost } from "../host/node-host.ts";
 import { Conditions } from "../observe/conditions.ts";
 import { createLogger } from "../observe/log.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
@@ -32,7 +33,7 @@ async function start() {
   const conditions = new Conditions(logger, () => 0);
   const { access, keys } = new NodeAccess(
     { ...config, auth: "all" },
-    { engine, settings, logger, conditions },
+    { host: nodeHost, engine, settings, logger, conditions },
   );
   const broker = guardBroker(unguarded, access);
   const key = async (rights: string, limits?: KeyLimits): Promise<CallContext> => {

@@ -61,11 +61,12 @@ export function guardTopicCalls(
 class TopicGuard {
   readonly #broker: Broker;
   readonly #authorizer: Authorizer;
-  readonly #serializer = new CallSerializer();
+  readonly #serializer: CallSerializer;
 
   constructor(broker: Broker, authorizer: Authorizer) {
     this.#broker = broker;
     this.#authorizer = authorizer;
+    this.#serializer = new CallSerializer(authorizer.host);
   }
 
   /** SNS clients look up a topic by creating it, so any right on the topic allows a call that changes nothing. */

@@ -2,6 +2,7 @@
 import { monotonic } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
 import { loadConfig } from "../config/load.ts";
+import { nodeHost } from "../host/node-host.ts";
 import { SealingKey } from "../host/sealing-key.ts";
 import { Conditions } from "../observe/conditions.ts";
 import { createLogger } from "../observe/log.ts";
@@ -16,7 +17,7 @@ test.each([true, false])(
     const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
     const logger = createLogger({ level: "silent", format: "json", fields: {} });
     const conditions = new Conditions(logger, () => 0);
-    const access = new NodeAccess(config, { engine, settings, conditions, logger });
+    const access = new NodeAccess(config, { host: nodeHost, engine, settings, conditions, logger });
     const stillOpening = [
       vi.spyOn(engine, "replica").mockReturnValue(undefined),
       vi.spyOn(engine, "isMetadataCurrent", "get").mockReturnValue(false),
@@ -33,14 +34,14 @@ test("a node that lacks a sealing key is not ready, unless it verifies some keys
   const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
   const conditions = new Conditions(logger, () => 0);
-  const access = new NodeAccess(config, { engine, settings, conditions, logger });
+  const access = new NodeAccess(config, { host: nodeHost, engine, settings, conditions, logger });
   const reasonWith = (...names: readonly string[]): string | undefined =>
     access.unreadyReason(() =>
       engine
         .peerReports(monotonic(cluster.time.nowMs))
         .map((report) => ({ ...report, conditions: names })),
     );
-  const secret = new SealingKey("another node's key").encrypt("secret", "shop");
+  const secret = new SealingKey("another node's key").encrypt("secret", "shop", nodeHost);
   await settings.put(`${KEY_PREFIX}shop`, JSON.stringify({ allow: [], secret, createdAtMs: 0 }));
   // Without authentication, the node verifies no keys anyway.
   expect(reasonWith()).toBeUndefined();

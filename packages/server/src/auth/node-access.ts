@@ -7,7 +7,6 @@ import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { formatAddress } from "../config/parse.ts";
 import { readSealingKeys } from "../config/sealing-keys.ts";
 import type { ServerConfig } from "../config/spec.ts";
-import { nodeClock } from "../host/clock.ts";
 import { SealingKey } from "../host/sealing-key.ts";
 import {
   type NodeSecurity,
@@ -17,7 +16,7 @@ import {
 } from "../members/node-security.ts";
 import type { Conditions } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
-import { AccessControl } from "./access-control.ts";
+import { AccessControl, type AccessControlDeps } from "./access-control.ts";
 import { AuditLog } from "./audit/audit-log.ts";
 import { CatchUpGate, createCatchUpCheck } from "./catch-up-gate.ts";
 import { exposureWarning } from "./exposure-warning.ts";
@@ -28,7 +27,7 @@ import { QueuePolicies } from "./policy/queue-policies.ts";
 import { cacheUntilChanged, createChangeCounter } from "./setting-changes.ts";
 
 /** The dependencies of `NodeAccess`. */
-export interface NodeAccessDeps {
+export interface NodeAccessDeps extends Pick<AccessControlDeps, "host" | "loadAuthenticator"> {
   readonly engine: Pick<NodeEngine, "call" | "cancel" | "replica" | "peerReports">;
   readonly settings: ClusterSettings;
   readonly conditions: Conditions;
@@ -48,8 +47,7 @@ export class NodeAccess {
 
   /** Throws CONFIG_INVALID if the access key file or the sealing key file is unusable. */
   constructor(config: ServerConfig, deps: NodeAccessDeps) {
-    const { settings, conditions, logger } = deps;
-    const wallMs = (): number => nodeClock.nowMs();
+    const { host, settings, conditions, logger } = deps;
     this.#config = config;
     this.#logger = logger;
     this.#conditions = conditions;
@@ -64,9 +62,9 @@ export class NodeAccess {
         conditions.record("keys.sealed", { key, advice: UNDECRYPTABLE_ADVICE }),
     });
     const [fileKeys, keys] = [this.#fileKeys, this.#clusterKeys];
-    this.keys = new KeyAdmin({ settings, keys, fileKeys, wallMs });
-    const isCaughtUp = createCatchUpCheck(deps.engine, () => nodeClock.monotonicMs());
-    const audit = new AuditLog({ node: config.nodeId, logger, wallMs });
+    this.keys = new KeyAdmin({ settings, keys, fileKeys, host });
+    const isCaughtUp = createCatchUpCheck(deps.engine, host.monotonicMs);
+    const audit = new AuditLog({ node: config.nodeId, logger, wallMs: host.wallMs });
     const policies = new QueuePolicies(config);
     this.access = new AccessControl({
       audit,
@@ -81,8 +79,9 @@ export class NodeAccess {
       partitionsOf: (queue) =>
         deps.engine.replica(METADATA_GROUP)?.machine.findQueue(queue)?.partitions,
       topics: () => storedTopicNames(deps.engine),
-      catchUp: new CatchUpGate(isCaughtUp, config.requestTimeoutMs),
-      wallMs,
+      catchUp: new CatchUpGate(host, isCaughtUp, config.requestTimeoutMs),
+      host,
+      loadAuthenticator: deps.loadAuthenticator,
     });
   }
 

@@ -48,19 +48,20 @@ export interface EngineBrokerDeps
 
 /** Creates the broker of a node. Each subject supplies the operations after which its methods are named. */
 export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): Broker {
-  const calls = new QueueCalls(engine);
-  const pauses = new QueuePauses({ engine, calls }, deps);
+  const { host, settings } = deps;
+  const calls = new QueueCalls(engine, host);
+  const pauses = new QueuePauses({ engine, calls }, settings);
   const admin = new QueueAdmin(calls, {
     pauses,
-    groupsForNewQueue: () => groupsForNewQueue(engine, deps.after),
+    groupsForNewQueue: () => groupsForNewQueue(engine, host),
   });
   const broker: Broker = withCurrentMetadata(engine, {
     ...messageOperations(calls, deps),
-    ...operationsOf(new QueueOperations({ engine, settings: deps.settings, admin, pauses })),
+    ...operationsOf(new QueueOperations({ engine, host, settings, admin, pauses })),
     ...operationsOf(new MessageExports(calls)),
     ...operationsOf(new MoveTasks(calls)),
-    ...operationsOf(new MessageGroups(calls, deps)),
-    ...operationsOf(new Inspector(calls, pauses, deps)),
+    ...operationsOf(new MessageGroups(calls)),
+    ...operationsOf(new Inspector(calls, pauses)),
     ...operationsOf(new ClusterSearch(calls, () => broker, deps)),
     ...operationsOf(new MessageChanges(calls)),
     ...operationsOf(new Completions(calls, deps)),
@@ -69,7 +70,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     describeQueue: withSubscribedTopics((...args) => admin.describe(...args), calls, deps),
     getResult: (...args) => readResult(calls, ...args),
     listWorkers: (...args) => listWorkers(calls, ...args),
-    getQueueHistory: (...args) => getQueueHistory(engine, deps, ...args),
+    getQueueHistory: (...args) => getQueueHistory(engine, host, ...args),
     clusterStatus: async () => readClusterStatus(engine, deps, pauses.names),
   });
   return broker;

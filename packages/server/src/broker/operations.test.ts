@@ -10,6 +10,7 @@ import { guardBroker } from "../auth/guarded-broker.ts";
 import { NodeAccess } from "../auth/node-access.ts";
 import { loadConfig } from "../config/load.ts";
 import type { BrokerArguments } from "../edge/protocol.ts";
+import { nodeHost } from "../host/node-host.ts";
 import { Conditions } from "../observe/conditions.ts";
 import { createLogger } from "../observe/log.ts";
 import { CallMetrics } from "../observe/metrics/call-metrics.ts";
@@ -178,7 +179,7 @@ const logger = createLogger({ level: "silent", format: "json", fields: {} });
 const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
 const { access, keys } = new NodeAccess(
   { ...config, auth: "all" },
-  { engine, settings, logger, conditions: new Conditions(logger, () => 0) },
+  { host: nodeHost, engine, settings, logger, conditions: new Conditions(logger, () => 0) },
 );
 const metrics = new CallMetrics(() => 0);
 const broker = metrics.measure(guardBroker(unguarded, access));

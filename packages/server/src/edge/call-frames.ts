@@ -158,14 +158,27 @@ export function readReplyFrame(reader: ByteReader): ReplyFrame | undefined {
   return reply && { serial, reply, isHeld: (flags & REPLY.held) !== 0 };
 }
 
+/** The clocks that all processes of a machine share. The monotonic clock of a `Host` starts with its process. */
+export interface MachineClocks {
+  monotonicMicros(): number;
+  wallMs(): number;
+}
+
+/** The clocks of this machine. */
+export const machineClocks: MachineClocks = {
+  monotonicMicros: () => Number(process.hrtime.bigint() / 1_000n),
+  wallMs: () => Date.now(),
+};
+
 /** Encodes the cluster time of each group. `timeOf` is called after the time of the message has been fixed. */
 export function writeClocks(
   writer: ByteWriter,
+  machine: MachineClocks,
   groups: readonly GroupId[],
   timeOf: (group: GroupId) => ClusterTimeMs | undefined,
 ): void {
-  writer.u53(machineMicros());
-  writer.u48(Date.now());
+  writer.u53(machine.monotonicMicros());
+  writer.u48(machine.wallMs());
   for (const group of groups) {
     const time = timeOf(group);
     if (time === undefined) continue;
@@ -179,15 +192,14 @@ export function writeClocks(
  * paused, so its age is added. The monotonic clock, which all processes of a machine share, stops while the machine is
  * suspended, and the wall clock can be set back. The greater of their two ages is therefore used.
  */
-export function readClocks(reader: ByteReader): Map<GroupId, number> {
-  const ageMs = Math.max((machineMicros() - reader.u53()) / 1_000, Date.now() - reader.u48());
+export function readClocks(reader: ByteReader, machine: MachineClocks): Map<GroupId, number> {
+  const ageMs = Math.max(
+    (machine.monotonicMicros() - reader.u53()) / 1_000,
+    machine.wallMs() - reader.u48(),
+  );
   const times = new Map<GroupId, number>();
   while (reader.ok && reader.remaining > 0) times.set(groupId(reader.u32()), reader.u48() + ageMs);
   return times;
-}
-
-function machineMicros(): number {
-  return Number(process.hrtime.bigint() / 1_000n);
 }
 
 /**

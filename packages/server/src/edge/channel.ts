@@ -1,11 +1,3 @@
-/**
- * The pipe between a node and one of its edges. Messages are collected into batches, and each batch is one write:
- *
- *     batch: u32 length · messages          message: u32 length · u8 kind · payload
- *
- * Messages arrive in the order in which they were written. Both ends run the same build, so the format has no version.
- */
-import type { Duplex } from "node:stream";
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { FrameReader } from "../transport/frame-reader.ts";
 
@@ -18,6 +10,16 @@ export const MESSAGE = {
   reply: 5,
   clocks: 6,
 } as const;
+
+/** The part of a socket that a channel uses. */
+export interface Pipe {
+  readonly writableLength: number;
+  readonly destroyed: boolean;
+  write(bytes: Uint8Array): unknown;
+  destroy(): unknown;
+  on(event: "data" | "error" | "end", listener: (chunk: Uint8Array) => void): unknown;
+  once(event: "close", listener: () => void): unknown;
+}
 
 /** Dependencies of `Channel`. */
 export interface ChannelDeps {
@@ -39,7 +41,7 @@ const LENGTH_BYTES = 4;
 
 /** One end of the pipe. */
 export class Channel {
-  readonly #pipe: Duplex;
+  readonly #pipe: Pipe;
   readonly #deps: ChannelDeps;
   #writer = new ByteWriter(BUFFER_BYTES.initial);
   /** The position of the length of the message that is being written. */
@@ -47,7 +49,7 @@ export class Channel {
   #batches = 0;
   #isScheduled = false;
 
-  constructor(pipe: Duplex, deps: ChannelDeps) {
+  constructor(pipe: Pipe, deps: ChannelDeps) {
     this.#pipe = pipe;
     this.#deps = deps;
     const frames = new FrameReader(BACKLOG_BYTES_MAX);

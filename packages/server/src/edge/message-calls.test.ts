@@ -3,8 +3,6 @@
  * which makes the races between the two processes deterministic.
  */
 
-import { Duplex } from "node:stream";
-import { monotonic } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
 import {
@@ -17,29 +15,15 @@ import {
 import { A, B, envelopeOf, ONLY_A } from "../../test/publish-bench.ts";
 import { until } from "../../test/until.ts";
 import { leaderOfQueue } from "../api/rpc/leader-hint.ts";
-import { guardBroker } from "../auth/guarded-broker.ts";
-import { NodeAccess } from "../auth/node-access.ts";
+import type { NewKey } from "../auth/keys/key-admin.ts";
+import type { NodeAccess } from "../auth/node-access.ts";
 import type { Broker, CallContext, NewMessage, ReceivedMessage } from "../broker/broker.ts";
 import { CallAborter } from "../broker/call-signal.ts";
-import { loadConfig } from "../config/load.ts";
-import { nodeClock } from "../host/clock.ts";
-import { nodeCrc32 } from "../host/crc32.ts";
-import { Conditions } from "../observe/conditions.ts";
-import { createLogger } from "../observe/log.ts";
-import { CallMetrics } from "../observe/metrics/call-metrics.ts";
 import type { MemoryCluster, MemoryClusterOptions } from "../testing/memory-cluster.ts";
-import { Channel, MESSAGE } from "./channel.ts";
-import { openEdgeLink } from "./node/edge-link.ts";
-import type { NodeServices } from "./node/node-services.ts";
-import { StatePublisher } from "./node/state-publisher.ts";
-import { createEdgeBroker } from "./process/edge-broker.ts";
-import { NodeView } from "./process/node-view.ts";
-import { RemoteEngine } from "./process/remote-engine.ts";
-import type { EdgeCalls, NodeCalls } from "./protocol.ts";
-import { fromPlainError, Rpc } from "./rpc.ts";
+import { MemoryEdge } from "../testing/memory-edge.ts";
+import type { NodeView } from "./process/node-view.ts";
 
 const ONE = { maxMessages: 1, waitMs: 20_000 };
-const ignore = (): undefined => undefined;
 
 function context(changes: Partial<CallContext> = {}): CallContext {
   return { principal: "anonymous", signal: new CallAborter(), ...changes };
@@ -56,13 +40,10 @@ class Fixture {
   readonly access: NodeAccess;
   readonly edge: Broker;
   readonly view: NodeView;
-  /** What the edge reports as the secret of its callers. */
-  secret: string | undefined;
-  readonly nodeEnd: Duplex = this.#pipeTo(() => this.edgeEnd);
-  readonly edgeEnd: Duplex = this.#pipeTo(() => this.nodeEnd);
+  readonly process: MemoryEdge;
 
   static async open(options?: MemoryClusterOptions, partitions = 1): Promise<Fixture> {
-    const fixture = new Fixture(new PartitionBench({ nodes: 1, ...options }));
+    const fixture = new Fixture(new PartitionBench({ nodes: 1, clientUrl: String, ...options }));
     await fixture.bench.create("q", partitions === 1 ? {} : { partitions });
     return fixture;
   }
@@ -70,26 +51,20 @@ class Fixture {
   constructor(bench: PartitionBench) {
     const { cluster } = bench;
     [this.bench, this.cluster] = [bench, cluster];
-    const { engine, settings } = cluster.node;
-    const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
-    const logger = createLogger({ level: "silent", format: "json", fields: {}, write: ignore });
-    const conditions = new Conditions(logger, () => 0);
-    this.access = new NodeAccess(config, { engine, settings, conditions, logger });
-    const { access } = this.access;
-    const services: NodeServices = {
-      ...{ engine, settings, access, logger, callLog: undefined, nodeRoutes: [] },
-      broker: guardBroker(cluster.broker, access),
-      calls: new CallMetrics(() => 0),
-      adminRoute: () => Promise.reject(new Error("not served")),
-      backup: { guard: ignore, handle: ignore },
-      clientUrl: () => "",
-      directory: () => ({ identity: "", memberUrls: [] }),
+    this.access = cluster.node.hosted.access;
+    this.process = new MemoryEdge(cluster.node.hosted, { host: cluster.host });
+    this.edge = this.process.backend.api.broker;
+    this.view = this.process.backend.view;
+  }
+
+  /** Authenticates at the edge. */
+  async callerOf({ id, secret }: NewKey): Promise<CallContext> {
+    const credentials = {
+      authorization: `Basic ${btoa(`${id}:${secret}`)}`,
+      from: undefined,
+      operation: "test",
     };
-    const state = new StatePublisher({ services, urlOfNode: String, publish: ignore });
-    const monotonicMs = (): ReturnType<typeof monotonic> => monotonic(cluster.time.nowMs);
-    const deps = { services, monotonicMs, publishChanges: () => state.publishChanges() };
-    openEdgeLink(this.nodeEnd, deps, { socketReceived: ignore, socketClosed: ignore });
-    [this.edge, this.view] = this.#startEdge(state.publish());
+    return context(await this.process.backend.api.identify(credentials));
   }
 
   /** Starts a long poll at the edge, and lets the node grant it a message while the edge does not read. */
@@ -98,9 +73,9 @@ class Fixture {
   ): Promise<{ readonly poll: ReturnType<Broker["receive"]> }> {
     const poll = this.edge.receive(caller, "q", ONE);
     await this.nextReceiveAdmitted();
-    this.edgeEnd.pause();
+    this.process.pipe.pause();
     await this.cluster.broker.send(context(), "q", [message()]);
-    await until(() => this.edgeEnd.readableLength > 0);
+    await until(() => this.process.pipe.unread > 0);
     return { poll };
   }
 
@@ -133,46 +108,6 @@ class Fixture {
     });
     return [...new Set(names)];
   }
-
-  #startEdge(state: EdgeCalls["update"][0]): [Broker, NodeView] {
-    const channel = new Channel(this.edgeEnd, {
-      schedule: setImmediate,
-      onMessage: (kind, payload) =>
-        kind === MESSAGE.control ? rpc.onMessage(payload) : void engine.onMessage(kind, payload),
-      onClose: ignore,
-    });
-    const unused = (): never => {
-      throw new KQueueyError("UNSUPPORTED", "not served");
-    };
-    const rpc: Rpc<EdgeCalls, NodeCalls> = new Rpc<EdgeCalls, NodeCalls>(channel, {
-      ...{ start: unused, update: unused, renew: unused, closeConnection: unused, goAway: unused },
-      ...{ writeHead: unused, write: unused, report: unused, close: unused },
-      sourceQueues: (entries) => view.addSourceQueues(entries),
-      refuse: ({ serial, error }) => engine.onRefused(serial, fromPlainError(error)),
-    });
-    const monotonicMs = nodeClock.monotonicMs.bind(nodeClock);
-    const view = new NodeView(state, (name) => rpc.call("lookUp", name));
-    const engine: RemoteEngine = new RemoteEngine({
-      channel,
-      catalogue: view.catalogue,
-      monotonicMs,
-    });
-    const broker = createEdgeBroker({
-      ...{ engine, view, rpc, monotonicMs, crc32: nodeCrc32, wallMs: () => nodeClock.nowMs() },
-      authenticator: { secretOf: () => this.secret, forget: ignore },
-    });
-    return [broker, view];
-  }
-
-  #pipeTo(other: () => Duplex): Duplex {
-    return new Duplex({
-      read: ignore,
-      write(chunk: Buffer, _encoding, done) {
-        setImmediate((copy) => other().push(copy), Buffer.from(chunk));
-        done();
-      },
-    });
-  }
 }
 
 test.each([1, 3])(
@@ -183,7 +118,7 @@ test.each([1, 3])(
     const { poll } = await node.grantUnread(context({ signal }));
     signal.abort();
     await expect(poll).rejects.toMatchObject({ code: "CANCELLED" });
-    node.edgeEnd.resume();
+    node.process.pipe.resume();
     expect(await node.nextReceiveCount()).toBe(1);
   },
 );
@@ -228,7 +163,7 @@ test("a large response counts against the node's budget until it is written or i
   expect(released).not.toHaveBeenCalled();
   first.written();
   await until(() => released.mock.calls.length === 1);
-  node.nodeEnd.destroy();
+  node.process.kill();
   await until(() => released.mock.calls.length === 2);
 });
 
@@ -244,8 +179,8 @@ test("a request that an edge did not authenticate is refused once the cluster is
 
 test("no part of a call with an expired secret runs, whether it makes several engine requests or none", async () => {
   const node = await Fixture.open();
-  node.secret = (await node.access.keys.secure("admin", "test")).secret;
-  const admin = context({ principal: "admin", requestId: "a" });
+  const key = await node.access.keys.secure("admin", "test");
+  const admin = { requestId: "a", ...(await node.callerOf(key)) };
   await node.edge.tombstone(admin, "q", []);
   await node.access.keys.rotate("admin", 0);
   const keyed = [{ ...message(), deduplicationId: "key" }, message()];
@@ -260,10 +195,8 @@ test.each([1, 3])(
   async (partitions) => {
     const node = await Fixture.open({}, partitions);
     await node.access.keys.secure("admin", "test");
-    node.secret = (await node.access.keys.create("worker", ["all"], "test")).secret;
-    const poll = node.edge
-      .receive(context({ principal: "worker" }), "q", ONE)
-      .catch(KQueueyError.from);
+    const worker = await node.callerOf(await node.access.keys.create("worker", ["all"], "test"));
+    const poll = node.edge.receive(worker, "q", ONE).catch(KQueueyError.from);
     await node.nextReceiveAdmitted();
     await node.access.keys.revoke("worker");
     await node.cluster.broker.send(context(), "q", [message()]);

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { parseSealingKeys } from "../config/sealing-key-syntax.ts";
 import { readSealingKeys } from "../config/sealing-keys.ts";
+import { nodeHost } from "./node-host.ts";
 import { SealingKey } from "./sealing-key.ts";
 
 const TEXT = "a-sealing-key-of-thirty-two-chars";
@@ -10,16 +11,16 @@ describe("sealing keys", () => {
   const key = new SealingKey(TEXT);
 
   test("a secret decrypts only with the same sealing key and for the same access key", () => {
-    const sealed = key.encrypt("hush", "shop");
+    const sealed = key.encrypt("hush", "shop", nodeHost);
     expect(sealed).not.toContain("hush");
     expect(new SealingKey(TEXT).decrypt(sealed, "shop")).toBe("hush");
     expect(key.decrypt(sealed, "worker")).toBeUndefined();
     expect(new SealingKey(`${TEXT}!`).decrypt(sealed, "shop")).toBeUndefined();
-    expect(key.encrypt("hush", "shop")).not.toBe(sealed);
+    expect(key.encrypt("hush", "shop", nodeHost)).not.toBe(sealed);
   });
 
   test("a modified or truncated ciphertext does not decrypt", () => {
-    const sealed = key.encrypt("hush", "shop");
+    const sealed = key.encrypt("hush", "shop", nodeHost);
     const [name, encoded = ""] = sealed.split(".");
     const bytes = Buffer.from(encoded, "base64");
     bytes[15] = (bytes[15] ?? 0) ^ 1;

@@ -4,7 +4,8 @@
  * the operator's `sealingKeyFile` on each node. Without that file, the cluster generates a sealing key and stores it
  * next to the secrets that it encrypts.
  */
-import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
+import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
+import type { Host } from "./host-port.ts";
 
 const IV_BYTES = 12;
 const TAG_BYTES = 16;
@@ -21,8 +22,8 @@ export class SealingKey {
   }
 
   /** Encrypts a secret. `keyId` is authenticated with it, so the result decrypts only for that access key. */
-  encrypt(secret: string, keyId: string): string {
-    const iv = randomBytes(IV_BYTES);
+  encrypt(secret: string, keyId: string, host: Host): string {
+    const iv = host.randomBytes(IV_BYTES);
     const cipher = createCipheriv("aes-256-gcm", this.#key, iv).setAAD(Buffer.from(keyId));
     const sealed = [iv, cipher.update(secret, "utf8"), cipher.final(), cipher.getAuthTag()];
     return `${this.fingerprint}.${Buffer.concat(sealed).toString("base64")}`;

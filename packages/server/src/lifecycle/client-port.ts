@@ -1,11 +1,4 @@
-/**
- * The node's client port, which serves the SQS API, the native API (including its WebSocket stream), the admin and
- * health endpoints and the web console. Its connection limit depends on the configuration and on the process's file
- * descriptor limit. If the node has edges, they serve the connections and pass on what needs the engine.
- */
-import type { MonotonicMs } from "@kqueuey/base";
 import { NODE_HEADER, STREAM_PATH } from "@kqueuey/contract";
-import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { ACCESS_PATH_PREFIX, createAccessHandler } from "../api/admin/access-handler.ts";
 import {
@@ -30,43 +23,29 @@ import {
 import { createMetricsHandler } from "../api/admin/metrics.ts";
 import type { PeerRelay } from "../api/admin/peer-relay.ts";
 import { ClientApis, consoleRoute, GO_AWAY_REASON } from "../api/client-apis.ts";
-import { openPartitionsOf } from "../api/rpc/leader-hint.ts";
 import type { StreamEndpoint } from "../api/rpc/stream/stream-endpoint.ts";
-import { AuditQueue } from "../auth/audit/audit-queue.ts";
 import { auditAdmissions, auditMutations } from "../auth/audit/http-audit.ts";
 import { auditJoins, auditMembership } from "../auth/audit/membership-audit.ts";
-import { createCopyPermission } from "../auth/copy-permission.ts";
-import { guardBroker } from "../auth/guarded-broker.ts";
-import type { NodeAccess } from "../auth/node-access.ts";
 import { type GuardedPath, PATH_PERMISSIONS } from "../auth/required-permissions.ts";
 import type { Broker, CallContext } from "../broker/broker.ts";
-import { createEngineBroker } from "../broker/engine-broker.ts";
-import { clusterIdentity } from "../broker/settings/cluster-identity.ts";
-import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { clusterHealth, knowledgeOf } from "../broker/status/group-health.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { type EdgeOptions, EdgePool } from "../edge/node/edge-pool.ts";
 import type { ProxiedHandlers } from "../edge/node/node-services.ts";
 import { builtFiles } from "../host/built-files.ts";
 import { nodeClock } from "../host/clock.ts";
-import { nodeCrc32 } from "../host/crc32.ts";
 import { connectionsFor, descriptorsMax } from "../host/descriptors.ts";
-import { nodeDigests } from "../host/digests.ts";
 import type { PlainHandler, RequestHead } from "../http/exchange.ts";
 import { credentialsOf, type Guard, guardPlain, guardRaw, guardUpgrade } from "../http/guard.ts";
 import type { Certificate, Listener } from "../http/listener.ts";
 import type { NodeHandler, NodeRequest } from "../http/node-types.ts";
 import { Origins } from "../http/origin.ts";
 import { exactPath, type PlainRoute, type RawRoute, type Routes } from "../http/router.ts";
-import { type ClusterDirectory, DirectoryTracker } from "../members/cluster-directory.ts";
-import { servedLevel } from "../members/feature-level.ts";
 import type { Members } from "../members/members.ts";
-import type { CallLog } from "../observe/call-log.ts";
 import { type Conditions, DESCRIPTOR_LIMIT_ADVICE } from "../observe/conditions.ts";
-import type { Logger } from "../observe/log.ts";
-import { CallMetrics } from "../observe/metrics/call-metrics.ts";
 import { EDGE_BYTES, memoryBudgetOf } from "../observe/metrics/memory-budget.ts";
 import { type MetricSources, renderNodeMetrics } from "../observe/metrics/node-metrics.ts";
+import { NodeBackend, type NodeBackendDeps } from "./node-backend.ts";
 
 type HealthSources = Parameters<typeof createHealthHandlers>[0];
 
@@ -77,16 +56,11 @@ const MEMBERSHIP_AUDITS: Partial<Record<GuardedPath, typeof auditMutations>> = {
 };
 
 /** Dependencies of `ClientPort`. */
-export interface ClientPortDeps {
-  readonly engine: NodeEngine;
-  readonly settings: ClusterSettings;
+export interface ClientPortDeps extends NodeBackendDeps {
   readonly members: Members;
   readonly relay: PeerRelay;
   readonly conditions: Conditions;
-  readonly access: Pick<NodeAccess, "access" | "keys">;
   readonly certificate: Certificate | undefined;
-  readonly logger: Logger;
-  readonly callLog?: CallLog;
   /** Without it, this process serves all connections. */
   readonly edges?: EdgeOptions | undefined;
   readonly health: Omit<HealthSources, "nodeId">;
@@ -95,25 +69,17 @@ export interface ClientPortDeps {
     MetricSources,
     "version" | "syncTimes" | "commitTimes" | "isPeerUp" | "freeBytes"
   >;
-  /** The client URL of this node. `leaderUrl` returns that of the leader of a queue's group or of group 0. */
-  clientUrl(): string;
-  leaderUrl(queue?: string, key?: string | number): string | undefined;
   /** Called when accepting a connection fails. */
   onAcceptError(error: Error): void;
 }
 
-/** Wires the broker, authentication and API handlers to one HTTP listener. */
+/** Wires the node's backend and its administration handlers to one HTTP listener. */
 export class ClientPort {
   readonly #config: ServerConfig;
   readonly #deps: ClientPortDeps;
-  readonly #calls: CallMetrics;
-  readonly #stopping = new AbortController();
-  /** The broker without authorization checks, for the node's own calls. */
-  readonly #internalBroker: Broker;
-  readonly #guardedBroker: Broker;
+  readonly #backend: NodeBackend;
   readonly #apis: ClientApis;
   readonly #origins: Origins;
-  readonly #directory: DirectoryTracker;
   readonly #stream: StreamEndpoint;
   readonly #listener: Listener;
   readonly #edges: EdgePool | undefined;
@@ -122,25 +88,10 @@ export class ClientPort {
   constructor(config: ServerConfig, deps: ClientPortDeps) {
     this.#config = config;
     this.#deps = deps;
-    this.#calls = new CallMetrics(() => nodeClock.monotonicMs(), deps.callLog);
-    this.#internalBroker = this.#makeBroker();
-    const { access } = deps.access;
-    this.#guardedBroker = guardBroker(this.#internalBroker, access);
-    this.#apis = new ClientApis(config, {
-      broker: this.#calls.measure(this.#guardedBroker),
-      access,
-      digests: nodeDigests,
-      onFault: (event, fields) => deps.logger.error(event, fields),
-    });
-    const { auditQueue } = config;
-    if (auditQueue !== undefined) {
-      access.audit.sink = new AuditQueue(auditQueue, this.#internalBroker, deps.logger).enqueue;
-    }
+    this.#backend = new NodeBackend(config, deps);
+    this.#apis = new ClientApis(this.#backend.api);
     this.#origins = new Origins(config.trustedProxies);
-    const { engine, settings } = deps;
-    const monotonicMs = (): MonotonicMs => nodeClock.monotonicMs();
-    this.#directory = new DirectoryTracker({ engine, settings, monotonicMs });
-    this.#stream = this.#makeStream();
+    this.#stream = this.#apis.stream();
     const { listener, edges } = this.#makeListener();
     this.#listener = listener;
     this.#edges = edges;
@@ -148,7 +99,7 @@ export class ClientPort {
 
   /** The broker without authorization checks, for the node's own calls. */
   get internalBroker(): Broker {
-    return this.#internalBroker;
+    return this.#backend.internalBroker;
   }
 
   /** Uses this certificate for new connections. */
@@ -164,13 +115,13 @@ export class ClientPort {
   /** Starts listening and returns the port number. */
   async open(): Promise<number> {
     const { port } = await this.#listener.listen();
-    this.#directory.start();
+    this.#backend.directory.start();
     return port;
   }
 
   /** Tells stream clients to reconnect to another node. */
   goAway(): void {
-    this.#stopping.abort();
+    this.#backend.beginShutdown();
     this.#stream.goAway(GO_AWAY_REASON);
     this.#edges?.goAway();
   }
@@ -180,23 +131,9 @@ export class ClientPort {
    * period.
    */
   async close(graceMs: number): Promise<void> {
-    this.#directory.stop();
+    this.#backend.directory.stop();
     this.#streamStopped ??= this.#stream.stop(graceMs);
     await Promise.all([this.#listener.stop(graceMs), this.#streamStopped]);
-  }
-
-  #makeBroker(): Broker {
-    const { clusterId, sqsRegion: region, sqsAccount: account, sqsUrl } = this.#config;
-    return createEngineBroker(this.#deps.engine, {
-      snsIdentity: () => ({ region, account, baseUrl: sqsUrl ?? this.#deps.clientUrl() }),
-      clusterId,
-      crc32: nodeCrc32,
-      acceptsCopies: createCopyPermission(this.#config),
-      monotonicMs: () => nodeClock.monotonicMs(),
-      wallMs: () => nodeClock.nowMs(),
-      isStopping: () => this.#stopping.signal.aborted,
-      settings: this.#deps.settings,
-    });
   }
 
   async #exposeMetrics(queuesMax: number, names: readonly string[]): Promise<Buffer> {
@@ -206,7 +143,7 @@ export class ClientPort {
       ...facts,
       edges: await this.#edges?.collectMetrics(),
       engine,
-      calls: this.#calls,
+      calls: this.#backend.services.calls,
       peers: engine.members.map(({ id }) => id).filter((id) => id !== nodeId),
       monotonicMs: () => nodeClock.monotonicMs(),
       conditions: () => health.conditions?.() ?? [],
@@ -216,14 +153,6 @@ export class ClientPort {
       memoryBudgetBytes: memoryBudgetOf(this.#config) + (this.#deps.edges?.count ?? 0) * EDGE_BYTES,
     };
     return renderNodeMetrics(all, queuesMax, names);
-  }
-
-  #makeStream(): StreamEndpoint {
-    const { clientUrl, engine, leaderUrl } = this.#deps;
-    const featureLevel = (): number => servedLevel(engine);
-    const directory = (): ClusterDirectory => this.#directory.current;
-    const partitionsOf = (queue: string): number => openPartitionsOf(engine, queue);
-    return this.#apis.stream({ clientUrl, leaderUrl, partitionsOf, featureLevel, directory });
   }
 
   /** Creates the listener, which passes its connections to the edges if there are any. */
@@ -236,17 +165,10 @@ export class ClientPort {
     const accepting = { connectionsMax, onConnectionRefused, onAcceptError };
     const listener = this.#apis.listener(routes, { certificate, ...accepting });
     if (options === undefined) return { listener };
-    const { engine, settings, logger, callLog, clientUrl } = this.#deps;
     const edges = new EdgePool(
       { config: this.#config, version: this.#deps.facts.version, certificate, ...options },
       { listener, ...accepting },
-      {
-        ...{ engine, settings, logger, callLog, clientUrl, ...services },
-        access: this.#deps.access.access,
-        broker: this.#guardedBroker,
-        calls: this.#calls,
-        directory: () => this.#directory.current,
-      },
+      { ...this.#backend.services, ...services },
     );
     return { listener: edges, edges };
   }
@@ -271,15 +193,17 @@ export class ClientPort {
     const stream = guardUpgrade(STREAM_PATH, identify, (caller, ...upgrade) =>
       this.#stream.upgrade(...upgrade, caller),
     );
-    const identity = (): string | undefined => clusterIdentity(settings);
-    const probes = createHealthHandlers({ nodeId, identity, ...health }, this.#internalBroker);
+    const { identity } = this.#backend.api;
+    const probes = createHealthHandlers(
+      { nodeId, identity, ...health },
+      this.#backend.internalBroker,
+    );
     const handlers = new Map<GuardedPath, PlainHandler | NodeHandler>([...probes, ...admin]);
     const nodeRoutes = [
       ...[...handlers].map(([path, handler]) => this.#guarded(path, handler)),
       consoleRoute(createConsoleHandler(builtFiles(CONSOLE_FOLDERS))),
     ];
-    const stopping = this.#stopping.signal;
-    const requests = this.#apis.routes({ identity, identify, adminRoute, stopping }, nodeRoutes);
+    const requests = this.#apis.routes({ identify, adminRoute }, nodeRoutes);
     const guard = auditAdmissions(access.guardFor(PATH_PERMISSIONS["/backup"]), access);
     return {
       routes: { requests, upgrades: [stream] },

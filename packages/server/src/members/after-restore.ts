@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { DRAINED, LEAVING, REMOVED } from "@kqueuey/replica";
 import { clusterIdentity, renewIdentity } from "../broker/settings/cluster-identity.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
+import { nodeHost } from "../host/node-host.ts";
 import { readSmallFile, removeSmallFile, writeSmallFile } from "../host/small-files.ts";
 import type { Logger } from "../observe/log.ts";
 import { INVITATIONS } from "./invitations.ts";
@@ -42,7 +43,7 @@ export async function clearRestoredMemberRecords(deps: {
   while (readSmallFile(path) !== undefined && !deps.isStopping()) {
     try {
       // The source cluster may still be running, and clients must be able to tell the two apart.
-      if (oldIdentity !== undefined) await renewIdentity(settings, oldIdentity);
+      if (oldIdentity !== undefined) await renewIdentity(nodeHost, settings, oldIdentity);
       for (const { name } of old) await settings.delete(name);
       removeSmallFile(path);
       if (old.length > 0) logger.info("restore.members_cleared", { settings: old.length });

@@ -1,7 +1,6 @@
-/** Tests when the directory of a cluster is created and refreshed. */
-import { monotonic } from "@kqueuey/base";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { clusterIdentity, renewIdentity } from "../broker/settings/cluster-identity.ts";
+import { nodeHost } from "../host/node-host.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { DirectoryTracker } from "./cluster-directory.ts";
 
@@ -13,7 +12,7 @@ test("the tracker stops polling once the identity exists, and still notices a ne
   const tracker = new DirectoryTracker({
     engine,
     settings,
-    monotonicMs: () => monotonic(cluster.time.nowMs),
+    host: { ...nodeHost, monotonicMs: cluster.host.monotonicMs },
   });
   tracker.start();
   expect(vi.getTimerCount()).toBe(1);
@@ -27,7 +26,7 @@ test("the tracker stops polling once the identity exists, and still notices a ne
   cluster.advance(100);
   expect(tracker.current).toBe(first);
 
-  await renewIdentity(settings, first.identity);
+  await renewIdentity(nodeHost, settings, first.identity);
   cluster.advance(100);
   expect(tracker.current.identity).not.toBe(first.identity);
 });

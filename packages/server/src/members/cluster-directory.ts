@@ -7,6 +7,7 @@ import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { clusterIdentity, renewIdentity } from "../broker/settings/cluster-identity.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
+import { type Host, repeat } from "../host/host-port.ts";
 
 const REFRESH_INTERVAL_MS = 100;
 
@@ -22,14 +23,14 @@ export interface ClusterDirectory {
 export interface DirectoryTrackerDeps {
   readonly engine: Pick<NodeEngine, "replica" | "reports">;
   readonly settings: ClusterSettings;
-  monotonicMs(): MonotonicMs;
+  readonly host: Host;
 }
 
 /** Caches the directory, so that thousands of connections can check it for changes cheaply. */
 export class DirectoryTracker {
   readonly #deps: DirectoryTrackerDeps;
   #current: ClusterDirectory = { identity: "", memberUrls: [] };
-  #timer: NodeJS.Timeout | undefined;
+  #stopPolling: (() => void) | undefined;
   #expiresMs = Number.NEGATIVE_INFINITY;
   #isCreatingIdentity = false;
 
@@ -39,21 +40,21 @@ export class DirectoryTracker {
 
   /** The same object is returned until something in it changes. */
   get current(): ClusterDirectory {
-    const nowMs = this.#deps.monotonicMs();
+    const nowMs = this.#deps.host.monotonicMs();
     if (nowMs >= this.#expiresMs) this.#refresh(nowMs);
     return this.#current;
   }
 
   /** Polls until the cluster has an identity, and creates it if this node is the leader. */
   start(): void {
-    this.#timer = setInterval(() => {
+    this.#stopPolling = repeat(this.#deps.host, REFRESH_INTERVAL_MS, () => {
       if (clusterIdentity(this.#deps.settings) === undefined) this.#createIdentity();
       else this.stop();
-    }, REFRESH_INTERVAL_MS).unref();
+    });
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#stopPolling?.();
   }
 
   #refresh(nowMs: MonotonicMs): void {
@@ -74,6 +75,6 @@ export class DirectoryTracker {
     const done = (): void => {
       this.#isCreatingIdentity = false;
     };
-    renewIdentity(this.#deps.settings, undefined).then(done, done);
+    renewIdentity(this.#deps.host, this.#deps.settings, undefined).then(done, done);
   }
 }

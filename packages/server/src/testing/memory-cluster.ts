@@ -20,7 +20,8 @@ import {
 import type { NodeConfig, NodeEngine, Replica, ServedCall } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { Broker } from "../broker/broker.ts";
-import { nodeCrc32 } from "../host/crc32.ts";
+import type { Host } from "../host/host-port.ts";
+import { nodeHost } from "../host/node-host.ts";
 import { MemoryNode, testEngineConfig } from "./memory-node.ts";
 import { MemoryTime } from "./memory-time.ts";
 
@@ -72,6 +73,13 @@ const ITERATIONS_MAX = 100_000;
 /** Runs the nodes, their network and their clock. */
 export class MemoryCluster {
   readonly time: MemoryTime = new MemoryTime();
+  /** The nodes' host. Its random bytes have no seed, so a cluster on another's disks repeats no request id. */
+  readonly host: Host = {
+    ...nodeHost,
+    monotonicMs: () => this.#monotonicMs(),
+    wallMs: () => this.#wallMs(),
+    after: (delayMs, run) => this.time.after(delayMs, run),
+  };
   /**
    * Takes over the delivery of peer frames. Without it, the cluster finishes all background work before a caller
    * resumes, so the next call never races with that work. For a latency of 1 ms, assign
@@ -375,14 +383,8 @@ export class MemoryCluster {
         roleChanged: () => undefined,
         served: (call) => options.served?.(number, call),
       },
-      broker: {
-        clusterId: "memory",
-        crc32: nodeCrc32,
-        monotonicMs: () => this.#monotonicMs(),
-        wallMs: () => this.#wallMs(),
-        after: (delayMs, run) => this.time.after(delayMs, run),
-        hasSimulatedTime: true,
-      },
+      host: this.host,
+      urlOfNode: clientUrl,
       wake: () => this.#wake(),
       send: (to, channel, chunks) => {
         const receiver = this.#engine(to);

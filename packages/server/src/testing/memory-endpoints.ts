@@ -4,13 +4,14 @@
  */
 import { randomUUID } from "node:crypto";
 import { storedTopicName } from "@kqueuey/queue";
+import { type ApiBackend, nativeOptionsOf } from "../api/api-backend.ts";
 import { createAwsApi } from "../api/aws-api.ts";
-import { leaderOfQueue, openPartitionsOf } from "../api/rpc/leader-hint.ts";
+import { leaderOfQueue } from "../api/rpc/leader-hint.ts";
+import { createStreamContext } from "../api/rpc/stream/stream-context.ts";
 import type { SqsSettings } from "../api/sqs/call.ts";
 import type { Broker } from "../broker/broker.ts";
 import { nodeDigests } from "../host/digests.ts";
 import type { PlainRequest, PlainResponse } from "../http/exchange.ts";
-import { servedLevel } from "../members/feature-level.ts";
 import type { MemoryCluster } from "./memory-cluster.ts";
 import { type FaultRates, MemoryFaults } from "./memory-faults.ts";
 import type { MemoryNode } from "./memory-node.ts";
@@ -126,29 +127,21 @@ export class MemoryEndpoints {
   }
 
   #open(node: MemoryNode): void {
-    const { clientUrl, onFault, newRequestId = randomUUID } = this.#options;
+    const { onFault, newRequestId = randomUUID } = this.#options;
     const calls: CallCounter = { count: 0 };
     const broker = this.#instrument(node.broker, calls);
-    const deps = { broker, digests: nodeDigests, newRequestId, onFault };
-    const streams = new MemoryStreams({
-      wire: this.#wire,
+    const { api } = node.hosted.backend;
+    // The clients of an in-process cluster have no access keys, and know all its nodes from the start.
+    const backend: ApiBackend = {
+      ...api,
       broker,
-      node: {
-        clusterId: "memory",
-        nodeId: node.id,
-        clientUrl: () => clientUrl(node.id),
-        leaderUrl: (queue, key) => {
-          const leader = node.isUp ? leaderOfQueue(node.engine, queue, key) : 0;
-          return leader === 0 ? undefined : clientUrl(leader);
-        },
-        partitionsOf: (queue) => openPartitionsOf(node.engine, queue),
-        featureLevel: () => servedLevel(node.engine),
-      },
-      monotonicMs: () => this.#cluster.time.nowMs,
-      onFault,
-    });
+      access: { auth: "off", authenticate: undefined },
+      node: { ...api.node, directory: undefined },
+      onFault: (_event, fields) => onFault(fields["error"]),
+    };
+    const deps = { broker, digests: nodeDigests, newRequestId, onFault };
     this.#endpoints.set(node.id, {
-      streams,
+      streams: new MemoryStreams(this.#wire, createStreamContext(broker, nativeOptionsOf(backend))),
       sqs: new MemorySqs(createAwsApi(deps, this.#options.sqs), this.#wire),
       calls,
     });

@@ -12,13 +12,11 @@ import {
 } from "@kqueuey/replica";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { Broker } from "../broker/broker.ts";
-import { createEngineBroker, type EngineBrokerDeps } from "../broker/engine-broker.ts";
-import { filterMessage } from "../broker/publish/message-filter.ts";
-import { runInSlices } from "../broker/publish/time-slices.ts";
-import { ReplicatedSettings } from "../broker/queues/replicated-settings.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
-import { nodeCalendar } from "../host/calendar.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
+import type { Host } from "../host/host-port.ts";
+import { brokerPorts } from "../lifecycle/engine-ports.ts";
+import { type HostedNode, hostNode, serverConfig } from "./hosted-node.ts";
 
 const MIB = 1_048_576;
 
@@ -65,7 +63,8 @@ export interface MemoryNodeDeps {
   readonly disk?: MemoryDisk | undefined;
   readonly random: Prng;
   readonly events: NodeEvents;
-  readonly broker: Omit<EngineBrokerDeps, "settings">;
+  readonly host: Host;
+  readonly urlOfNode: (id: number) => string;
   wake(): void;
   /** Sends a frame from this node. */
   send: EnginePorts["net"]["send"];
@@ -74,7 +73,7 @@ export interface MemoryNodeDeps {
 interface NodeProcess {
   readonly engine: NodeEngine;
   readonly broker: Broker;
-  readonly settings: ReplicatedSettings;
+  readonly hosted: HostedNode;
 }
 
 /** A node that can crash and restart, and whose broker calls a test can replace or make fail. */
@@ -108,7 +107,16 @@ export class MemoryNode {
   }
 
   get settings(): ClusterSettings {
-    return must(this.#process, "the node is running").settings;
+    return this.hosted.settings;
+  }
+
+  /** The parts of the running process above its engine. */
+  get hosted(): HostedNode {
+    return must(this.#process, "the node is running").hosted;
+  }
+
+  get host(): Host {
+    return this.#deps.host;
   }
 
   get leads(): boolean {
@@ -139,19 +147,17 @@ export class MemoryNode {
 
   /** Starts a new process on the existing disk. The caller must then open its engine. */
   start(changes: Partial<NodeConfig> = {}): void {
-    const { random, events } = this.#deps;
+    const { host, random, events, urlOfNode } = this.#deps;
     const config = { ...this.#deps.config, ...changes };
+    const server = serverConfig({ clusterId: "memory", nodeId: config.id });
     const engine: NodeEngine = new NodeEngine(
       config,
       {
         disk: this.disk,
         crc32: nodeCrc32,
-        filterMessage,
-        runInSlices: (steps, done) =>
-          runInSlices(() => this.#deps.broker.monotonicMs(), steps, done),
+        ...brokerPorts(host, server),
         digest: sha256,
         random,
-        calendar: nodeCalendar,
         randomBytes: (bytes) => Uint8Array.from({ length: bytes }, () => random.nextU32() & 0xff),
         net: {
           // A crashed process must not send, even if something still refers to its engine.
@@ -159,11 +165,14 @@ export class MemoryNode {
         },
         wake: () => this.#deps.wake(),
       },
-      { ...events, applied: (_group, _entry, machine) => settings.applied(machine) },
+      { ...events, applied: (_group, _entry, machine) => hosted.settings.applied(machine) },
     );
-    const settings = new ReplicatedSettings(engine);
-    const broker = this.#failable(createEngineBroker(engine, { ...this.#deps.broker, settings }));
-    this.#process = { engine, broker, settings };
+    const hosted = hostNode({
+      ...{ host, engine, urlOfNode, config: server },
+      brokerOptions: { hasSimulatedTime: true, snsIdentity: undefined },
+      onFault: (error) => events.fatal(String(error)),
+    });
+    this.#process = { engine, hosted, broker: this.#failable(hosted.backend.internalBroker) };
   }
 
   /** Crashes the process. What it had written remains on the disk. */

@@ -57,7 +57,7 @@ export class MemorySqs {
 }
 
 /** Runs a response's delivery hooks as the listener does before writing. */
-function runDeliveryHooks(response: PlainResponse): PlainResponse {
+export function runDeliveryHooks(response: PlainResponse): PlainResponse {
   const { deliveryHooks } = response;
   if (deliveryHooks === undefined) return response;
   if (deliveryHooks.stillFresh()) {

@@ -1,14 +1,5 @@
-/**
- * Serves the native API's WebSocket stream protocol in memory, without a socket. Frames go to the same
- * `StreamConnection` that serves WebSockets in production. As on a network, each frame is copied and is delivered
- * asynchronously.
- */
-import { WireWriter } from "@kqueuey/contract";
-import { createStreamCalls } from "../api/rpc/stream/stream-calls.ts";
 import { type FrameSocket, StreamConnection } from "../api/rpc/stream/stream-connection.ts";
-import type { StreamContext, StreamNode } from "../api/rpc/stream/stream-context.ts";
-import { STREAM_LIMITS } from "../api/rpc/stream/stream-context.ts";
-import type { Broker } from "../broker/broker.ts";
+import type { StreamContext } from "../api/rpc/stream/stream-context.ts";
 import type { MemoryWire } from "./memory-wire.ts";
 
 /** The events of a connection's client side, in the shape of the client's transport interface. */
@@ -27,29 +18,15 @@ export interface StreamEnd {
   bufferedBytes(): number;
 }
 
-/** The dependencies of `MemoryStreams`. */
-export interface MemoryStreamsDeps {
-  readonly wire: MemoryWire;
-  readonly broker: Broker;
-  readonly node: StreamNode;
-  readonly monotonicMs: () => number;
-  readonly onFault: StreamContext["onFault"];
-}
-
 /** The stream connections to one process of a node. */
 export class MemoryStreams {
   readonly #wire: MemoryWire;
   readonly #context: StreamContext;
   readonly #links = new Set<Link>();
 
-  constructor({ wire, broker, ...rest }: MemoryStreamsDeps) {
+  constructor(wire: MemoryWire, context: StreamContext) {
     this.#wire = wire;
-    this.#context = {
-      ...rest,
-      limits: STREAM_LIMITS,
-      calls: createStreamCalls(broker),
-      writer: new WireWriter(),
-    };
+    this.#context = context;
   }
 
   connect(events: StreamEvents): StreamEnd {

@@ -13,6 +13,7 @@ import { loadConfig } from "../../src/config/load.ts";
 import type { ServerConfig } from "../../src/config/spec.ts";
 import type { EdgeOptions } from "../../src/edge/node/edge-pool.ts";
 import { nodeClock } from "../../src/host/clock.ts";
+import { nodeHost } from "../../src/host/node-host.ts";
 import { ClientPort } from "../../src/lifecycle/client-port.ts";
 import { Members } from "../../src/members/members.ts";
 import { Conditions } from "../../src/observe/conditions.ts";
@@ -58,7 +59,7 @@ export async function startGuardedNode(
   const write = (line: string): number => lines.push(line);
   const logger = createLogger({ level: "info", format: "json", fields: {}, write });
   const conditions = new Conditions(logger, () => 0);
-  const access = new NodeAccess(config, { engine, settings, conditions, logger });
+  const access = new NodeAccess(config, { host: nodeHost, engine, settings, conditions, logger });
   const members = new Members({
     clusterId: config.clusterId,
     engine,
@@ -68,6 +69,7 @@ export async function startGuardedNode(
   });
   const edges = topology === "a node with edges" ? edgesOf(cluster) : undefined;
   const port = new ClientPort(config, {
+    host: nodeHost,
     edges,
     engine,
     settings,

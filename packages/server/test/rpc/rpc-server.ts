@@ -1,9 +1,12 @@
 /** A test server that serves the native API for a broker on a free loopback port. */
+
+import { monotonic } from "@kqueuey/base";
 import { STREAM_PATH } from "@kqueuey/contract";
 import { createConnectHandler, RPC_PATH_PREFIX } from "../../src/api/rpc/connect-handler.ts";
 import type { StreamLimits, StreamNode } from "../../src/api/rpc/stream/stream-context.ts";
 import { StreamEndpoint } from "../../src/api/rpc/stream/stream-endpoint.ts";
 import type { Broker } from "../../src/broker/broker.ts";
+import { nodeHost } from "../../src/host/node-host.ts";
 import { createListener } from "../../src/http/listener.ts";
 import { pathPrefix } from "../../src/http/router.ts";
 
@@ -46,8 +49,15 @@ export async function startRpcServer(
     partitionsOf: options.partitionsOf ?? (() => 0),
     featureLevel: () => server.featureLevel,
   };
-  const stream = new StreamEndpoint(broker, { ...options, node, onFault });
+  const { monotonicMs = nodeHost.monotonicMs } = options;
+  const stream = new StreamEndpoint(broker, {
+    ...options,
+    host: { ...nodeHost, monotonicMs: () => monotonic(monotonicMs()) },
+    node,
+    onFault,
+  });
   const rpc = createConnectHandler(broker, {
+    host: nodeHost,
     bodyBytesMax: 8 * 1_048_576,
     bodyBytesInFlightMax: options.bodyBytesInFlightMax ?? 64 * 1_048_576,
     onFault,

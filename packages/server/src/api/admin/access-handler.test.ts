@@ -1,15 +1,23 @@
 /** Tests the HTTP endpoints that create, rotate and revoke access keys. */
+
+import { wallTime } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { ClusterKeys } from "../../auth/keys/cluster-keys.ts";
 import { KeyAdmin } from "../../auth/keys/key-admin.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
 import { memorySettings } from "../../broker/settings/cluster-settings.ts";
+import { nodeHost } from "../../host/node-host.ts";
 import { createAccessHandler } from "./access-handler.ts";
 
 function setUp() {
   const settings = memorySettings();
   const keys = new ClusterKeys({ settings, sealingKeys: [], onUndecryptable: () => undefined });
-  const admin = new KeyAdmin({ settings, keys, fileKeys: new Map(), wallMs: () => 1_000 });
+  const admin = new KeyAdmin({
+    settings,
+    keys,
+    fileKeys: new Map(),
+    host: { ...nodeHost, wallMs: () => wallTime(1_000) },
+  });
   const handler = createAccessHandler(admin, { auth: "all", identify: () => "ops" });
   const call = (method: string, path: string, body: object = {}) =>
     handler.handle({

@@ -112,7 +112,7 @@ async function handleRecordRequest(
   parameters: URLSearchParams,
 ): Promise<PlainResponse> {
   try {
-    await recordBackup(settings, parameters);
+    await recordBackup(settings, parameters, Date.now());
     return { status: 204, headers: {}, body: "" };
   } catch (error) {
     const { code, message } = KQueueyError.from(error);

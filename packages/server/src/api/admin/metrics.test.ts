@@ -135,8 +135,9 @@ test("the exported metrics are exactly those in the metric catalogue", async () 
   const deadLetter = { queue: "q", maximumReceives: 1 };
   await broker.createQueue(call, "source", { ...NO_SETTINGS, attributes: { deadLetter } });
   await recordBackup(
-    new ReplicatedSettings(leader.engine),
+    new ReplicatedSettings(leader.engine, leader.host),
     new URLSearchParams({ place: "here", madeAtMs: "5000" }),
+    5_000,
   );
   await broker.describeQueue(call, "none").catch(() => undefined);
   await broker.pauseQueue(call, "q", true);

@@ -19,6 +19,8 @@ import {
 import { ERRORS, errorMessage, KQueueyError } from "@kqueuey/contract";
 import type { Broker, Delivery } from "../../broker/broker.ts";
 import { CALL_ID_HEADER, callIdOf } from "../../broker/call-id.ts";
+import { createUuidSource } from "../../broker/uuids.ts";
+import type { Host } from "../../host/host-port.ts";
 import { BodyBudget, Upload } from "../../http/body-budget.ts";
 import { decodeBody } from "../../http/body-text.ts";
 import { CHALLENGE } from "../../http/guard.ts";
@@ -44,6 +46,7 @@ type Identity = Omit<Caller, "signal">;
 
 /** Options for `createConnectHandler`. */
 export interface ConnectOptions {
+  readonly host: Host;
   /** The maximum size of one request body. */
   readonly bodyBytesMax: number;
   /** The maximum total size of the request bodies in flight. Calls beyond it are throttled. */
@@ -61,26 +64,38 @@ export interface ConnectOptions {
 
 /** Creates the handler for all paths under `RPC_PATH_PREFIX`. */
 export function createConnectHandler(broker: Broker, options: ConnectOptions): NodeHandler {
+  const handlerOf = createMethodTable(broker, options);
+  const newCallId = createUuidSource(options.host);
+  const budget = new BodyBudget(options.bodyBytesInFlightMax, options.host.monotonicMs);
+  return (request, response) => {
+    const path = request.url?.split("?", 1)[0] ?? "";
+    const handler = handlerOf(path);
+    const { bodyBytesMax, identify, writeTimeoutMs = HTTP_LIMITS.writeTimeoutMs } = options;
+    const limits = { bodyBytesMax, writeTimeoutMs };
+    serve({ request, response, handler, budget, limits, identify, newCallId }).catch(
+      (error: unknown) => {
+        // The client disconnected or the connection broke, so no error response can be sent.
+        if (!response.writableEnded) response.destroy(error instanceof Error ? error : undefined);
+      },
+    );
+  };
+}
+
+/** Returns a function that finds the handler of a path. The handlers use no socket. */
+export function createMethodTable(
+  broker: Broker,
+  options: Omit<ConnectOptions, "bodyBytesInFlightMax" | "identify">,
+): (path: string) => UniversalHandler | UniversalHandlerFn {
   const router = createConnectRouter({
     acceptCompression: [compressionGzip],
     readMaxBytes: options.bodyBytesMax,
     jsonOptions: JSON_OPTIONS,
   });
-  const { onFault, registerMore, stopping = new AbortController().signal } = options;
-  registerServices(router, broker, { onFault, stopping, registerMore });
+  const { host, onFault, registerMore, stopping = new AbortController().signal } = options;
+  registerServices(router, broker, { host, onFault, stopping, registerMore });
   const handlers = new Map<string, UniversalHandler>();
   for (const handler of router.handlers) handlers.set(handler.requestPath, handler);
-  const budget = new BodyBudget(options.bodyBytesInFlightMax);
-  return (request, response) => {
-    const path = request.url?.split("?", 1)[0] ?? "";
-    const handler = handlers.get(path) ?? unknownMethod(path);
-    const { bodyBytesMax, identify, writeTimeoutMs = HTTP_LIMITS.writeTimeoutMs } = options;
-    const limits = { bodyBytesMax, writeTimeoutMs };
-    serve({ request, response, handler, budget, limits, identify }).catch((error: unknown) => {
-      // The client disconnected or the connection broke, so no error response can be sent.
-      if (!response.writableEnded) response.destroy(error instanceof Error ? error : undefined);
-    });
-  };
+  return (path) => handlers.get(path) ?? unknownMethod(path);
 }
 
 const utf8 = new TextDecoder();
@@ -99,12 +114,13 @@ interface Exchange {
   readonly budget: BodyBudget;
   readonly limits: { readonly bodyBytesMax: number; readonly writeTimeoutMs: number };
   readonly identify: ConnectOptions["identify"];
+  readonly newCallId: () => string;
 }
 
 async function serve(exchange: Exchange): Promise<void> {
   const { request, response, handler, identify, limits } = exchange;
   const given = request.headers[CALL_ID_HEADER];
-  const callId = callIdOf(typeof given === "string" ? given : undefined, () => crypto.randomUUID());
+  const callId = callIdOf(typeof given === "string" ? given : undefined, exchange.newCallId);
   response.setHeader(CALL_ID_HEADER, callId);
   const values = createContextValues()
     .set(DELIVERY_TRACKER, (delivery) => trackDelivery(response, delivery))
@@ -118,9 +134,7 @@ async function serve(exchange: Exchange): Promise<void> {
     const body = "method" in handler ? bodyOf(exchange, handler, universal.header) : universal.body;
     reply = await withErrorDetail(await handler({ ...universal, body }));
   } catch (error) {
-    reply = KQueueyError.is(error)
-      ? errorResponse(ERRORS[error.code].http, error)
-      : errorResponse(400, malformedHead(error));
+    reply = rejectionResponse(error);
   }
   // nginx buffers responses by default, which would hold back the messages of a stream.
   if ("method" in handler && handler.method.methodKind !== "unary") {
@@ -141,6 +155,13 @@ function bodyOf(
   if (isGone(response)) upload.release();
   else response.once("close", () => upload.release());
   return checkedBody({ request, method, upload, bodyBytesMax: limits.bodyBytesMax }, header);
+}
+
+/** Returns the response to a request that failed before it reached its method. */
+export function rejectionResponse(error: unknown): UniversalServerResponse {
+  return KQueueyError.is(error)
+    ? errorResponse(ERRORS[error.code].http, error)
+    : errorResponse(400, malformedHead(error));
 }
 
 function malformedHead(error: unknown): KQueueyError {
@@ -194,7 +215,7 @@ function wasWritten(response: NodeResponse): boolean {
 /**
  * Adds what the library omits from error responses: an `ErrorDetail` for its own errors, and a body for 405 and 415.
  */
-async function withErrorDetail(
+export async function withErrorDetail(
   response: UniversalServerResponse,
 ): Promise<UniversalServerResponse> {
   if (response.status < 400) return response;

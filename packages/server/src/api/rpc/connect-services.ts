@@ -12,6 +12,7 @@ import { createContextKey } from "@connectrpc/connect";
 import { ClusterService, InspectService, LookService, RPC, summarizeSend } from "@kqueuey/contract";
 import type { Broker, Delivery } from "../../broker/broker.ts";
 import { IdentifiedSignal } from "../../broker/call-signal.ts";
+import type { Host } from "../../host/host-port.ts";
 import type { Caller } from "./caller.ts";
 import { toConnectError } from "./connect-errors.ts";
 import { bindHandlers, HANDLERS } from "./handlers.ts";
@@ -54,6 +55,7 @@ export type OnFault = (error: unknown, method: string, requestId: string) => voi
 
 /** Options for `registerServices`. */
 export interface ServiceOptions {
+  readonly host: Host;
   readonly onFault: OnFault;
   /** Ends streaming responses when aborted. */
   readonly stopping: AbortSignal;
@@ -67,7 +69,7 @@ export type RegisterService = (router: ConnectRouter, run: Run) => void;
 export function registerServices(
   router: ConnectRouter,
   broker: Broker,
-  { onFault, stopping, registerMore }: ServiceOptions,
+  { host, onFault, stopping, registerMore }: ServiceOptions,
 ): void {
   const run: Run = async (context, call) => {
     const callId = context.values.get(CALL_ID);
@@ -97,6 +99,7 @@ export function registerServices(
   ): void => {
     router.rpc(method, (request, context) =>
       watchResults({
+        host,
         schema: method.output,
         poll: () => run(context, (caller) => handle(broker, caller, request)),
         disconnected: context.signal,

@@ -3,6 +3,7 @@
 import { connect } from "node:net";
 import { expect, test } from "vitest";
 import { until } from "../../../test/until.ts";
+import { nodeHost } from "../../host/node-host.ts";
 import { createListener } from "../../http/listener.ts";
 import { pathPrefix } from "../../http/router.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
@@ -18,6 +19,7 @@ test("a client that does not read its response is disconnected, and its messages
   const message = { body: new Uint8Array(1_000_000).fill(1), attributes: [] };
   for (let sent = 0; sent < MESSAGES; sent++) await broker.send(CONTEXT, "q", [message]);
   const handler = createConnectHandler(broker, {
+    host: nodeHost,
     bodyBytesMax: 1_048_576,
     bodyBytesInFlightMax: 1_048_576,
     writeTimeoutMs: 100,

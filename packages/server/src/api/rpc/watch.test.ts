@@ -1,12 +1,14 @@
 /** Tests the polling loop behind the streaming watch methods, such as WatchStatus. */
 import { StatusResponseSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
+import { nodeHost } from "../../host/node-host.ts";
 import { watchResults } from "./watch.ts";
 
 function start() {
   const [gone, stopping] = [new AbortController(), new AbortController()];
   const cluster = { leader: 1, polls: 0 };
   const results = watchResults({
+    host: nodeHost,
     schema: StatusResponseSchema,
     poll: () => {
       cluster.polls += 1;

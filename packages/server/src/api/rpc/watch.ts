@@ -1,5 +1,4 @@
 /** Implements server-streaming watch methods by polling a call and sending its result whenever it changes. */
-import { setTimeout as pause } from "node:timers/promises";
 import {
   create,
   type DescMessage,
@@ -8,6 +7,7 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import { equalBytes } from "@kqueuey/base";
+import type { Host } from "../../host/host-port.ts";
 
 const POLL_INTERVAL_MS = 2_000;
 /** An unchanged result is repeated at this interval, so that the client can tell an idle node from a dead one. */
@@ -15,6 +15,7 @@ const HEARTBEAT_INTERVAL_MS = 10_000;
 
 /** Options for `watchResults`. */
 export interface WatchOptions<Schema extends DescMessage> {
+  readonly host: Host;
   readonly schema: Schema;
   readonly poll: () => Promise<MessageInitShape<Schema>>;
   /** Aborted when the client disconnects. */
@@ -26,6 +27,7 @@ export interface WatchOptions<Schema extends DescMessage> {
 
 /** Yields the result of `poll` immediately, then on every change and at least every `HEARTBEAT_INTERVAL_MS`. */
 export async function* watchResults<Schema extends DescMessage>({
+  host,
   schema,
   poll,
   disconnected,
@@ -38,7 +40,7 @@ export async function* watchResults<Schema extends DescMessage>({
   do {
     const value = create(schema, await poll());
     const bytes = toBinary(schema, value);
-    const nowMs = performance.now();
+    const nowMs = host.monotonicMs();
     if (
       lastSent === undefined ||
       nowMs - lastSentMs >= HEARTBEAT_INTERVAL_MS ||
@@ -48,7 +50,19 @@ export async function* watchResults<Schema extends DescMessage>({
       lastSent = bytes;
       lastSentMs = nowMs;
     }
-    // The timer rejects when the signal is aborted.
-    await pause(intervalMs, undefined, { signal }).catch(() => undefined);
+    if (!signal.aborted) await pause(host, intervalMs, signal);
   } while (!signal.aborted);
+}
+
+/** Resolves after `delayMs`, or as soon as `signal` is aborted. */
+function pause(host: Host, delayMs: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      cancel();
+      signal.removeEventListener("abort", end);
+      resolve();
+    };
+    const cancel = host.after(delayMs, end);
+    signal.addEventListener("abort", end);
+  });
 }

@@ -4,6 +4,7 @@ import { expect, test, vi } from "vitest";
 import { connect, sqsJson } from "../../../test/auth/api-calls.ts";
 import { startGuardedNode, TOPOLOGIES } from "../../../test/auth/guarded-node.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
+import { nodeHost } from "../../host/node-host.ts";
 import { createLogger } from "../../observe/log.ts";
 import { AuditLog, type AuditRecord } from "./audit-log.ts";
 import { AuditQueue } from "./audit-queue.ts";
@@ -151,7 +152,7 @@ test("an audit record that is enqueued just as the previous batch completes is s
       return [];
     };
     const createQueue = async () => ({ created: true });
-    const queue = new AuditQueue("audit", { send, createQueue }, logger);
+    const queue = new AuditQueue("audit", { send, createQueue }, logger, nodeHost);
     queue.enqueue(record);
     for (let microtask = 0; microtask < microtasks; microtask++) await Promise.resolve();
     queue.enqueue(record);

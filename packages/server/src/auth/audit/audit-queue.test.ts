@@ -3,6 +3,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
 import type { Broker } from "../../broker/broker.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
+import { nodeHost } from "../../host/node-host.ts";
 import { createLogger } from "../../observe/log.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { AuditQueue } from "./audit-queue.ts";
@@ -26,7 +27,7 @@ async function setUp(after: () => void = () => undefined) {
   const stored = async (): Promise<number> =>
     (await broker.describeQueue(CALLER, "audit")).available;
   return {
-    queue: new AuditQueue("audit", { send, createQueue }, logger),
+    queue: new AuditQueue("audit", { send, createQueue }, logger, nodeHost),
     stored,
     complaints: loggedErrors,
   };

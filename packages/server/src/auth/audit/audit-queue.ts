@@ -1,9 +1,9 @@
-/** Forwards audit records to a queue, so that other systems can consume, archive and search them. */
-import { randomUUID } from "node:crypto";
 import { encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext, NewMessage } from "../../broker/broker.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
+import { randomUuid } from "../../broker/uuids.ts";
+import { type Host, sleep } from "../../host/host-port.ts";
 import type { Logger } from "../../observe/log.ts";
 import type { AuditRecord } from "./audit-log.ts";
 
@@ -20,11 +20,18 @@ export class AuditQueue {
   readonly #queue: string;
   readonly #broker: Pick<Broker, "send" | "createQueue">;
   readonly #logger: Logger;
+  readonly #host: Host;
   #waiting: NewMessage[] = [];
   #lost = 0;
   #isSending = false;
 
-  constructor(queue: string, broker: Pick<Broker, "send" | "createQueue">, logger: Logger) {
+  constructor(
+    queue: string,
+    broker: Pick<Broker, "send" | "createQueue">,
+    logger: Logger,
+    host: Host,
+  ) {
+    this.#host = host;
     this.#queue = queue;
     this.#broker = broker;
     this.#logger = logger;
@@ -68,7 +75,11 @@ export class AuditQueue {
   /** Sends a batch, retrying while the error is retryable. Returns one error for each record that was not stored. */
   async #store(messages: readonly NewMessage[]): Promise<readonly KQueueyError[]> {
     // All attempts share one request id, because an attempt whose response was lost may have stored the records.
-    const context = { principal: "cluster", signal: new CallAborter(), requestId: randomUUID() };
+    const context = {
+      principal: "cluster",
+      signal: new CallAborter(),
+      requestId: randomUuid(this.#host),
+    };
     for (;;) {
       try {
         const results = await this.#send(context, messages);
@@ -77,10 +88,7 @@ export class AuditQueue {
         const failure = KQueueyError.from(error);
         if (!failure.retryable) return messages.map(() => failure);
       }
-      await new Promise<void>((resolve) => {
-        // The timer must not keep a stopping node alive.
-        setTimeout(resolve, RETRY_DELAY_MS).unref();
-      });
+      await sleep(this.#host, RETRY_DELAY_MS);
     }
   }
 

@@ -5,6 +5,7 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
+import type { Host } from "../../host/host-port.ts";
 import { SealingKey } from "../../host/sealing-key.ts";
 import { Rights } from "../key-rights.ts";
 import { KEY_PREFIX, type KeyRecord, readKeyRecord } from "./key-record.ts";
@@ -134,10 +135,10 @@ export class ClusterKeys implements KeySource {
   }
 
   /** The sealing key that encrypts new secrets. Generates the cluster's own key if necessary. */
-  async encryptionKey(): Promise<SealingKey> {
+  async encryptionKey(host: Host): Promise<SealingKey> {
     const [first] = this.#sealingKeys;
     if (first !== undefined) return first;
-    const fresh = Buffer.from(crypto.getRandomValues(new Uint8Array(32))).toString("base64");
+    const fresh = Buffer.from(host.randomBytes(32)).toString("base64");
     await this.#settings.put(GENERATED_SEALING_KEY, fresh, { from: undefined });
     const text = this.#settings.get(GENERATED_SEALING_KEY);
     if (text !== undefined) return new SealingKey(text);

@@ -1,6 +1,9 @@
 /** Tests the lifecycle of the cluster's access keys and the encryption of their secrets. */
+
+import { wallTime } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { type ClusterSettings, memorySettings } from "../../broker/settings/cluster-settings.ts";
+import { nodeHost } from "../../host/node-host.ts";
 import { SealingKey } from "../../host/sealing-key.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { ClusterKeys } from "./cluster-keys.ts";
@@ -22,7 +25,12 @@ function setUp(
     onUndecryptable: (id) => undecryptable.push(id),
   });
   const fileKeys = new Map([["ops", loadKey("ops", "s")]]);
-  const admin = new KeyAdmin({ settings, keys, fileKeys, wallMs: () => time.nowMs });
+  const admin = new KeyAdmin({
+    settings,
+    keys,
+    fileKeys,
+    host: { ...nodeHost, wallMs: () => wallTime(time.nowMs) },
+  });
   const accepts = (id: string, secret: string): boolean =>
     hasSecret(validSecrets(keys.get(id), time.nowMs), secret);
   const stored = (): string => JSON.stringify(settings.list(""));

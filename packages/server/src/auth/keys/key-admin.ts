@@ -1,11 +1,7 @@
-/**
- * Creates, changes, rotates and revokes the access keys that the cluster stores. A secret is returned only once, by the
- * call that generates it.
- */
-import { randomBytes } from "node:crypto";
 import { isAccessKeyId, KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
 import { ALL, checkRights } from "../../config/rights-syntax.ts";
+import type { Host } from "../../host/host-port.ts";
 import { removeCreationLock } from "../limits/creation-lock.ts";
 import { checkLimits, type KeyLimits } from "../limits/rate-limiter.ts";
 import type { ClusterKeys } from "./cluster-keys.ts";
@@ -58,8 +54,7 @@ export interface KeyAdminDeps {
   readonly keys: ClusterKeys;
   /** The keys in this node's key file. A cluster key may not reuse one of their ids. */
   readonly fileKeys: KeySource;
-  /** The wall clock. */
-  readonly wallMs: () => number;
+  readonly host: Host;
 }
 
 /** The administrative operations on the cluster's access keys. */
@@ -92,7 +87,11 @@ export class KeyAdmin {
   }
 
   create(id: string, allow: readonly string[], by: string, limits?: KeyLimits): Promise<NewKey> {
-    return this.#create(id, { allow, createdBy: by, ...(limits && { limits }) }, newSecret());
+    return this.#create(
+      id,
+      { allow, createdBy: by, ...(limits && { limits }) },
+      newSecret(this.#deps.host),
+    );
   }
 
   async #create(
@@ -100,7 +99,7 @@ export class KeyAdmin {
     fields: Pick<KeyRecord, "allow" | "createdBy" | "limits">,
     secret: string,
   ): Promise<NewKey> {
-    const { settings, fileKeys, wallMs } = this.#deps;
+    const { settings, fileKeys, host } = this.#deps;
     if (!isAccessKeyId(id) || id === "anonymous") {
       const form = "3 to 128 letters, digits and underscores, such as shop_eu";
       throw new KQueueyError(
@@ -113,7 +112,7 @@ export class KeyAdmin {
     if (fileKeys.get(id) !== undefined)
       throw alreadyExistsError(id, "in the node's accessKeysFile");
     const { sealed, text } = await this.#seal(id, secret);
-    const record: KeyRecord = { ...fields, secret: text, createdAtMs: wallMs() };
+    const record: KeyRecord = { ...fields, secret: text, createdAtMs: host.wallMs() };
     const isNew = await settings.put(KEY_PREFIX + id, JSON.stringify(record), { from: undefined });
     if (!isNew) throw alreadyExistsError(id, "in the cluster");
     return { ...this.#infoOf(id, record), secret, sealed };
@@ -142,10 +141,10 @@ export class KeyAdmin {
         "the grace period of the old secret must be 0 to 90 days",
       );
     }
-    const secret = newSecret();
+    const secret = newSecret(this.#deps.host);
     const { sealed, text } = await this.#seal(id, secret);
     const record = await this.#update(id, ({ before: former, ...old }) => {
-      const nowMs = this.#deps.wallMs();
+      const nowMs = this.#deps.host.wallMs();
       const isRetry =
         Math.abs(nowMs - (old.rotatedAtMs ?? Number.NEGATIVE_INFINITY)) < RETRY_WINDOW_MS;
       // If the last rotation's response was lost, clients still use the secret from before it.
@@ -192,10 +191,10 @@ export class KeyAdmin {
   /** Re-encrypts every secret with the current first sealing key, and returns the number of access keys. */
   async reseal(): Promise<number> {
     const { settings, keys } = this.#deps;
-    const encryptionKey = await keys.encryptionKey();
+    const encryptionKey = await keys.encryptionKey(this.#deps.host);
     const resealed = (id: string, sealed: string): string => {
       const secret = keys.decrypt(id, sealed);
-      if (secret !== undefined) return encryptionKey.encrypt(secret, id);
+      if (secret !== undefined) return encryptionKey.encrypt(secret, id, this.#deps.host);
       const text = `no sealing key of this node can decrypt the secret of ${id}: add the key that encrypted it to sealingKeyFile`;
       throw new KQueueyError("CONFIG_INVALID", text);
     };
@@ -220,7 +219,7 @@ export class KeyAdmin {
    * secret is not locked out if the response is lost, and can repeat the call with the same result.
    */
   async secure(id: string, by: string, suppliedSecret?: string): Promise<NewKey> {
-    const { settings, wallMs } = this.#deps;
+    const { settings, host } = this.#deps;
     if (suppliedSecret !== undefined && !SUPPLIED_SECRET_PATTERN.test(suppliedSecret)) {
       const form = "40 to 128 random letters, digits, hyphens and underscores";
       throw new KQueueyError("INVALID_ARGUMENT", `the secret must be ${form}`);
@@ -234,10 +233,11 @@ export class KeyAdmin {
       );
     }
     const fields = { allow: [ALL], createdBy: by };
-    const key = former ?? (await this.#create(id, fields, suppliedSecret ?? newSecret()));
+    const key =
+      former ?? (await this.#create(id, fields, suppliedSecret ?? newSecret(this.#deps.host)));
     // Write the setting only if it is absent. A concurrent call may already have written it, and overwriting it would
     // lose the revocations recorded in it since.
-    await settings.put(SECURED_SETTING, JSON.stringify({ sinceMs: wallMs(), by }), {
+    await settings.put(SECURED_SETTING, JSON.stringify({ sinceMs: host.wallMs(), by }), {
       from: undefined,
     });
     return key;
@@ -245,10 +245,10 @@ export class KeyAdmin {
 
   /** The administrator key that an earlier attempt created with this secret, if any. */
   #administratorWith(id: string, secret: string): NewKey | undefined {
-    const { settings, keys, wallMs } = this.#deps;
+    const { settings, keys, host } = this.#deps;
     const record = readKeyRecord(settings.get(KEY_PREFIX + id));
     if (record === undefined || !mayAdminister(record.allow)) return undefined;
-    if (!hasSecret(validSecrets(keys.get(id), wallMs()), secret)) return undefined;
+    if (!hasSecret(validSecrets(keys.get(id), host.wallMs()), secret)) return undefined;
     return { ...this.#infoOf(id, record), secret, sealed: keys.isSealedByOperator };
   }
 
@@ -257,8 +257,11 @@ export class KeyAdmin {
     secret: string,
   ): Promise<{ readonly sealed: boolean; readonly text: string }> {
     const { keys } = this.#deps;
-    const encryptionKey = await keys.encryptionKey();
-    return { sealed: keys.isSealedByOperator, text: encryptionKey.encrypt(secret, id) };
+    const encryptionKey = await keys.encryptionKey(this.#deps.host);
+    return {
+      sealed: keys.isSealedByOperator,
+      text: encryptionKey.encrypt(secret, id, this.#deps.host),
+    };
   }
 
   async #update(
@@ -296,7 +299,7 @@ export class KeyAdmin {
 
   #infoOf(id: string, record: KeyRecord): KeyInfo {
     const { allow, limits, createdAtMs, createdBy, rotatedAtMs, before } = record;
-    const isInGracePeriod = before !== undefined && before.untilMs > this.#deps.wallMs();
+    const isInGracePeriod = before !== undefined && before.untilMs > this.#deps.host.wallMs();
     return {
       id,
       allow,
@@ -309,8 +312,8 @@ export class KeyAdmin {
   }
 }
 
-function newSecret(): string {
-  return randomBytes(30).toString("base64url");
+function newSecret(host: Host): string {
+  return Buffer.from(host.randomBytes(30)).toString("base64url");
 }
 
 /** Parses the `SECURED_SETTING`. `going` lists the administrator keys whose revocation or demotion has started. */

@@ -3,6 +3,7 @@
  * that presents the key until it closes. A proxy's connection counts for every key whose calls it carries.
  */
 import { KQueueyError } from "@kqueuey/contract";
+import type { Host } from "../../host/host-port.ts";
 import type { Connection } from "../../http/exchange.ts";
 
 /** How long a connection over the limit stays open, so that the rejection can reach the client. */
@@ -14,6 +15,11 @@ export class ConnectionLimiter {
   readonly #keyIds = new WeakMap<Connection, Set<string>>();
   /** The connections on which any caller has been admitted, with or without a limit. */
   readonly #inUse = new WeakSet<Connection>();
+  readonly #host: Host;
+
+  constructor(host: Host) {
+    this.#host = host;
+  }
 
   /** Records a caller without a connection limit, so that another key's rejection does not close its connection. */
   keep(connection: Connection): void {
@@ -53,8 +59,8 @@ export class ConnectionLimiter {
 
   /** Closes the connection after a delay, unless a call has been admitted on it by then. */
   #closeAfterLinger(connection: Connection): void {
-    setTimeout(() => {
+    this.#host.after(LINGER_MS, () => {
       if (!this.#inUse.has(connection)) connection.destroy();
-    }, LINGER_MS).unref();
+    });
   }
 }

@@ -1,6 +1,7 @@
 /** Tests the lock that makes a key's queue quota hold across nodes. */
 import { expect, test, vi } from "vitest";
 import { memorySettings } from "../../broker/settings/cluster-settings.ts";
+import { nodeHost } from "../../host/node-host.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { removeCreationLock, withCreationLock } from "./creation-lock.ts";
 
@@ -13,7 +14,9 @@ test("concurrent holders of a key's lock run one at a time, and a failure releas
     events.push("end");
     throw new Error("rejected");
   };
-  await Promise.allSettled([1, 2, 3].map(() => withCreationLock(settings, "shop", create)));
+  await Promise.allSettled(
+    [1, 2, 3].map(() => withCreationLock(nodeHost, settings, "shop", create)),
+  );
   expect(events.join(" ")).toBe("start end start end start end");
   await expect.poll(() => settings.list("locks/")).toMatchObject([{ value: "free" }]);
   await removeCreationLock(settings, "shop");
@@ -24,8 +27,8 @@ test("the lock of a holder that never finishes is taken over", async () => {
   vi.useFakeTimers();
   try {
     const settings = memorySettings();
-    void withCreationLock(settings, "shop", () => new Promise(() => undefined));
-    const second = withCreationLock(settings, "shop", () => Promise.resolve("created"));
+    void withCreationLock(nodeHost, settings, "shop", () => new Promise(() => undefined));
+    const second = withCreationLock(nodeHost, settings, "shop", () => Promise.resolve("created"));
     await vi.advanceTimersByTimeAsync(60_000);
     expect(await second).toBe("created");
   } finally {

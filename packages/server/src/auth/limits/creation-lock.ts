@@ -1,13 +1,7 @@
-/**
- * Lets one node at a time create a queue for an access key that has a queue quota. Nodes that counted the key's queues
- * at the same time would each find room. The lock is a replicated setting with the holder's token.
- *
- * A holder may crash, so a waiting node takes over a lock that does not change for some time. A holder that was merely
- * slow can then exceed the quota by one queue. Nothing but the quota depends on the lock.
- */
-import { randomUUID } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
+import { randomUuid } from "../../broker/uuids.ts";
+import { type Host, sleep } from "../../host/host-port.ts";
 
 const SETTING_PREFIX = "locks/create-queue/";
 /** The value of a released lock. A deletion would take several commands, and a waiter could fail between them. */
@@ -20,13 +14,14 @@ const POLLS_MAX = 500;
 
 /** Runs `create` while this node holds the lock of the access key `id`. */
 export async function withCreationLock<T>(
+  host: Host,
   settings: ClusterSettings,
   id: string,
   create: () => Promise<T>,
 ): Promise<T> {
   const name = SETTING_PREFIX + id;
-  const token = randomUUID();
-  if (!(await acquire(settings, name, token))) {
+  const token = randomUuid(host);
+  if (!(await acquire(host, settings, name, token))) {
     const text = `timed out behind CreateQueue calls of access key ${id} on other nodes: retry later`;
     throw new KQueueyError("UNAVAILABLE", text);
   }
@@ -44,7 +39,12 @@ export async function removeCreationLock(settings: ClusterSettings, id: string):
   if (settings.get(name) !== undefined) await settings.delete(name).catch(() => false);
 }
 
-async function acquire(settings: ClusterSettings, name: string, token: string): Promise<boolean> {
+async function acquire(
+  host: Host,
+  settings: ClusterSettings,
+  name: string,
+  token: string,
+): Promise<boolean> {
   let holder: string | undefined;
   let heldSince = 0;
   for (let poll = 0; poll < POLLS_MAX; poll++) {
@@ -53,7 +53,7 @@ async function acquire(settings: ClusterSettings, name: string, token: string): 
     holder = current;
     const isFree = holder === undefined || holder === FREE || poll - heldSince >= ABANDONED_POLLS;
     if (isFree && (await settings.put(name, token, { from: holder }))) return true;
-    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
+    await sleep(host, POLL_INTERVAL_MS);
   }
   return false;
 }

@@ -6,6 +6,7 @@ import { expect, test, vi } from "vitest";
 import { connect, openStream, sqsJson, type TestKey } from "../../../test/auth/api-calls.ts";
 import { type GuardedNode, startGuardedNode, TOPOLOGIES } from "../../../test/auth/guarded-node.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
+import { nodeHost } from "../../host/node-host.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { guardBroker } from "../guarded-broker.ts";
 import { ConnectionLimiter } from "./connection-limiter.ts";
@@ -28,7 +29,7 @@ class FakeConnection extends EventEmitter {
 }
 
 test("a connection counts for every key that was presented on it, until it closes", () => {
-  const connections = new ConnectionLimiter();
+  const connections = new ConnectionLimiter(nodeHost);
   const [one, two, three] = [new FakeConnection(), new FakeConnection(), new FakeConnection()];
   const enter = (id: string, connection: FakeConnection): string | undefined =>
     connections.admit(id, 2, connection)?.code;
@@ -46,7 +47,7 @@ test("a connection counts for every key that was presented on it, until it close
 });
 
 test("a connection that closed before authentication finished does not count against the limit", () => {
-  const connections = new ConnectionLimiter();
+  const connections = new ConnectionLimiter(nodeHost);
   const closed = new FakeConnection();
   closed.destroy();
   const codes = [closed, new FakeConnection(), new FakeConnection()].map(
@@ -138,6 +139,7 @@ test("concurrent CreateQueue calls cannot exceed a key's quota", async () => {
     return names;
   });
   const guarded = guardBroker(broker, {
+    host: nodeHost,
     pending: undefined,
     authorize: () => undefined,
     findDenial: () => undefined,

@@ -5,6 +5,7 @@
  */
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import type { Host } from "../../host/host-port.ts";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
 import { awaitLocalApply } from "../settings/local-apply.ts";
 
@@ -26,15 +27,16 @@ export function localPolicy(
  * and undefined means that the change leaves the policy alone. A result of false means that nothing was changed.
  */
 export async function withLocalPolicy<T>(
-  { engine, settings }: { readonly engine: NodeEngine; readonly settings: ClusterSettings },
+  deps: { readonly host: Host; readonly engine: NodeEngine; readonly settings: ClusterSettings },
   { queue, policy }: { readonly queue: string; readonly policy: string | undefined },
   change: () => Promise<T>,
 ): Promise<T> {
   if (policy === undefined) return change();
+  const { engine, settings } = deps;
   const current = (): string => localPolicy(engine, queue) ?? "";
   const before = current();
   const result = await change();
   if (result !== false)
-    await awaitLocalApply(settings, () => current() === policy || current() !== before);
+    await awaitLocalApply(deps, settings, () => current() === policy || current() !== before);
   return result;
 }

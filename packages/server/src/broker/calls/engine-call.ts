@@ -3,9 +3,11 @@
  * `KQueueyError`s.
  */
 import type { GroupId } from "@kqueuey/base";
+import { must } from "@kqueuey/base";
 import { errorFromText, KQueueyError } from "@kqueuey/contract";
 import type { RejectionReason } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest, NodeEngine } from "@kqueuey/replica";
+import type { Host } from "../../host/host-port.ts";
 import type { CallSignal } from "../call-signal.ts";
 import { withRandomRequestId } from "./request-ids.ts";
 
@@ -15,11 +17,13 @@ export type SuccessReply = Exclude<EngineReply, { kind: "failed" } | { kind: "no
 /**
  * Sends a request to the group's leader. Rejects with the engine's failure, or with CANCELLED if the caller's signal
  * aborts. A first attempt whose request id the leader already knows is sent again with a random id.
+ * A request with `isFirstTry` needs `host`, which supplies a new request id if the leader reports a collision.
  */
 export function callEngine(
   engine: Pick<NodeEngine, "call" | "cancel">,
   group: GroupId,
   request: EngineRequest & { readonly caller: CallSignal | undefined },
+  host?: Host,
 ): Promise<SuccessReply> {
   const { caller: signal } = request;
   return new Promise((resolve, reject) => {
@@ -43,7 +47,7 @@ export function callEngine(
         reply.kind === "known" &&
         (request.kind === "command" || request.kind === "receive")
       ) {
-        const command = withRandomRequestId(request.command);
+        const command = withRandomRequestId(must(host, "a first try has a host"), request.command);
         resolve(callEngine(engine, group, { ...request, command, isFirstTry: false }));
       } else resolve(reply);
     });

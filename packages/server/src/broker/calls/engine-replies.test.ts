@@ -1,7 +1,7 @@
 /**
  * Tests how the broker handles engine replies: unexpected reply kinds, deleted queues, waiting receives and statistics.
  */
-import { encodeUtf8, monotonic, must, wallTime } from "@kqueuey/base";
+import { encodeUtf8, must } from "@kqueuey/base";
 import type { EngineReply } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { nodeCrc32 } from "../../host/crc32.ts";
@@ -28,9 +28,7 @@ function brokerOn(cluster: MemoryCluster, isStopping = (): boolean => false): Br
   return createEngineBroker(cluster.node.engine, {
     clusterId: "memory",
     crc32: nodeCrc32,
-    monotonicMs: () => monotonic(cluster.time.nowMs),
-    wallMs: () => wallTime(cluster.nowMs()),
-    after: (delayMs, run) => cluster.time.after(delayMs, run),
+    host: cluster.host,
     isStopping,
     settings: memorySettings(),
   });

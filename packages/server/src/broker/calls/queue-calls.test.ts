@@ -1,5 +1,5 @@
 /** Tests when the broker uses the local replica, when it asks the leader, and how it recovers from stale data. */
-import { encodeUtf8, groupId, must, wallTime } from "@kqueuey/base";
+import { encodeUtf8, groupId, must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { queueId } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
@@ -29,7 +29,7 @@ async function setUp(): Promise<{ cluster: MemoryCluster; calls: QueueCalls }> {
   await broker.createQueue(call, "q", PLAIN);
   await broker.deleteQueue(call, "q");
   await broker.createQueue(call, "q", PLAIN);
-  return { cluster, calls: new QueueCalls(node.engine) };
+  return { cluster, calls: new QueueCalls(node.engine, node.host) };
 }
 
 async function handleOf(delivery: Promise<Delivery>): Promise<string> {
@@ -80,10 +80,10 @@ test("calls reach a recreated queue even if the local replica still lists the de
   const { broker, node } = cluster;
   const { engine } = node;
   calls.directory.findLocal = () => OLD;
-  const ports = { crc32: nodeCrc32, wallMs: () => wallTime(cluster.nowMs()) };
+  const ports = { crc32: nodeCrc32 };
   const sender = new Sender(calls, ports);
   const actions = new ReceiptActions(calls);
-  const pauses = new QueuePauses({ engine, calls }, { ...ports, settings: memorySettings() });
+  const pauses = new QueuePauses({ engine, calls }, memorySettings());
   const admin = new QueueAdmin(calls, { pauses, groupsForNewQueue: () => Promise.resolve([]) });
   const sent = await sender.send(call, "q", [MESSAGE, MESSAGE, MESSAGE]);
   expect(sent).toMatchObject([{ ok: true }, { ok: true }, { ok: true }]);
@@ -151,7 +151,7 @@ test("a follower resolves queue names at the leader, not from its own replica", 
   await leader.broker.createQueue(call, "dead", PLAIN);
   const deadLetter = { queue: "dead", maximumReceives: 3 };
   await leader.broker.createQueue(call, "q", { ...PLAIN, attributes: { deadLetter } });
-  const calls = new QueueCalls(follower.engine);
+  const calls = new QueueCalls(follower.engine, follower.host);
   calls.directory.nameOf = () => "a stale name";
   const location = { queueId: queueId(1), group: groupId(0) };
   expect(await calls.directory.nameAtLeader(location, undefined)).toBe("dead");

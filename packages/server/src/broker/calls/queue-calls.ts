@@ -22,6 +22,7 @@ import {
 } from "@kqueuey/queue";
 import type { EngineRequest, NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import type { Host } from "../../host/host-port.ts";
 import type { CallContext } from "../broker.ts";
 import type { CallSignal } from "../call-signal.ts";
 import type { CallEngine } from "./call-engine.ts";
@@ -77,15 +78,18 @@ export type MessageCalls = QueueCalls<CallEngine>;
 /** Routes calls to a queue's Raft group, and holds the collaborators that those calls share. */
 export class QueueCalls<Engine extends CallEngine = NodeEngine> {
   readonly engine: Engine;
+  readonly host: Host;
   readonly directory: QueueDirectory;
   readonly secret: ClusterSecret;
   readonly ids: RequestIds;
 
-  constructor(engine: Engine) {
+  constructor(engine: Engine, host: Host) {
+    this.host = host;
     this.engine = engine;
     this.directory = new QueueDirectory(engine);
     this.secret = new ClusterSecret(engine);
     this.ids = new RequestIds(
+      host,
       (id) => engine.replica(METADATA_GROUP)?.machine.isKnownRequestHash(id) === true,
     );
   }
@@ -221,7 +225,7 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     request: MessageRequest,
   ): Promise<SuccessReply> {
     if (group === PARTITIONED) return this.#callPartitions(context, request);
-    return callEngine(this.engine, group, request).then((reply) => {
+    return callEngine(this.engine, group, request, this.host).then((reply) => {
       if (!wasTurnedAway(reply)) return reply;
       const isPartial = reply.kind === "outcome" && reply.outcome.kind === "sent";
       if (!isPartial) return this.#callPartitions(context, request);
@@ -234,7 +238,7 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     const route = routeOf(context);
     const isFirst = context.isFirstTry === true || context.isFirstReceive === true;
     const mayBeRetry = route !== undefined && !isFirst;
-    return callEngine(this.engine, PARTITIONED, { route, mayBeRetry, ...request });
+    return callEngine(this.engine, PARTITIONED, { route, mayBeRetry, ...request }, this.host);
   }
 
   /** Proposes a command, and throws if the state machine rejects it. */
@@ -296,7 +300,7 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     const isFirstTry = isFirstTryAt(group, context) && command[0] !== COMMAND.startMove;
     const { signal: caller, isRetry } = context;
     const request = { kind: "command", command, isFirstTry, isRetry, caller } as const;
-    const reply = await callEngine(this.engine, group, request);
+    const reply = await callEngine(this.engine, group, request, this.host);
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
     return reply.outcome;
   }

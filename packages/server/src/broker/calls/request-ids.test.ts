@@ -2,6 +2,7 @@
 import { crc32 } from "node:zlib";
 import type { Crc32 } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
+import { nodeHost } from "../../host/node-host.ts";
 import type { CallContext, NewMessage } from "../broker.ts";
 import { unpackBodies } from "../broker.ts";
 import {
@@ -18,7 +19,7 @@ const CALL: CallContext = { principal: "a", requestId: "one", signal };
 /** Returns an id generator for a node that has already applied the ids in `known`. */
 function idsAt(known: readonly string[] = []): (context: CallContext, content: number) => string {
   const isKnown = (id: Uint8Array): boolean => known.includes(Buffer.from(id).toString("hex"));
-  const ids = new RequestIds(isKnown);
+  const ids = new RequestIds(nodeHost, isKnown);
   return (context, content) => {
     const id = ids.make(context, "send", "q", () => content);
     return id.kind === "hash" ? Buffer.from(id.hash).toString("hex") : id.kind;
@@ -118,7 +119,7 @@ test("every call without a request id gets a unique 16-byte id", () => {
 });
 
 test("random bytes for ids are generated in batches for hundreds of calls", () => {
-  const ids = new RequestIds(() => false);
+  const ids = new RequestIds(nodeHost, () => false);
   const hashes = Array.from({ length: 600 }, () =>
     ids.make({ principal: "a", signal }, "send", "q"),
   );
@@ -127,7 +128,7 @@ test("random bytes for ids are generated in batches for hundreds of calls", () =
 });
 
 test("default content and checksums are stable across versions", () => {
-  const ids = new RequestIds(() => false);
+  const ids = new RequestIds(nodeHost, () => false);
   expect(ids.make(CALL, "delete", "q")).toEqual(ids.make(CALL, "delete", "q", () => 0));
   expect(contentOfValues([1], crc32)).toBe(crc32("[1]"));
   const one = { maxMessages: 1 };

@@ -1,9 +1,3 @@
-/**
- * Derives the 16-byte id by which the cluster recognises a retried call. It covers the principal, action, queue, the
- * caller's request id **and** the content. The caller's id alone is not enough: some SDKs use only 48 random bits, and
- * cloned processes repeat their ids.
- */
-import { randomFillSync } from "node:crypto";
 import type { Crc32, GroupId } from "@kqueuey/base";
 import {
   asKeyHash,
@@ -14,6 +8,7 @@ import {
 } from "@kqueuey/queue";
 import { isCollision, METADATA_GROUP } from "@kqueuey/replica";
 import { nodeCrc32 } from "../../host/crc32.ts";
+import type { Host } from "../../host/host-port.ts";
 import type { CallContext, NewMessage, PackedBodies, ReceiveOptions } from "../broker.ts";
 import { digestOf } from "../messages/digests.ts";
 import { hasJobOptions, storedOptionsOf } from "../messages/job-options.ts";
@@ -27,12 +22,14 @@ type Content = (crc: Crc32) => number;
 
 /** Creates the request ids of commands. */
 export class RequestIds {
+  readonly #host: Host;
   readonly #isKnown: (id: Uint8Array) => boolean;
-  #pool = new Uint8Array(0);
+  #pool: Uint8Array = new Uint8Array(0);
   #at = 0;
 
   /** `isKnown` returns whether the local replica has applied a call with the given id. */
-  constructor(isKnown: (id: Uint8Array) => boolean) {
+  constructor(host: Host, isKnown: (id: Uint8Array) => boolean) {
+    this.#host = host;
     this.#isKnown = isKnown;
   }
 
@@ -66,7 +63,7 @@ export class RequestIds {
 
   #draw(): Uint8Array {
     if (this.#at + ID_BYTES > this.#pool.length) {
-      this.#pool = randomFillSync(new Uint8Array(POOL_BYTES));
+      this.#pool = this.#host.randomBytes(POOL_BYTES);
       this.#at = 0;
     }
     this.#at += ID_BYTES;
@@ -83,10 +80,10 @@ export function isFirstTryAt(group: GroupId, context: CallContext): boolean {
 }
 
 /** Returns a copy of a command with a random request id, after the leader found its id to be a collision. */
-export function withRandomRequestId(command: Uint8Array): Uint8Array {
+export function withRandomRequestId(host: Host, command: Uint8Array): Uint8Array {
   const copy = new Uint8Array(command);
   const hash = requestIdBytes(copy)?.subarray(1);
-  if (hash !== undefined) randomFillSync(hash);
+  hash?.set(host.randomBytes(hash.length));
   return copy;
 }
 

@@ -117,7 +117,7 @@ export class Completions {
     }));
     const targets = new Map<string, Promise<Target>>();
     const topics = new Map<string, Promise<Target>>();
-    const sentAtMs = this.#deps.wallMs();
+    const sentAtMs = this.#calls.host.wallMs();
     return Promise.all(
       messages.map(async ({ queue, isTopic, message }) => {
         if (isTopic === true) {

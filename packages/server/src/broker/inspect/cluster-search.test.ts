@@ -1,5 +1,5 @@
 /** Tests the search across queues on an in-memory cluster whose nodes take turns serving the calls. */
-import { monotonic, must } from "@kqueuey/base";
+import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import {
   bodiesOf,
@@ -215,10 +215,7 @@ test("the searches of a node share one rate, and a ninth is throttled", async ()
   const bench = new SearchBench({ nodes: 1 });
   await bench.fill("q", 1);
   const { time, node } = bench.cluster;
-  const search = new ClusterSearch(new QueueCalls(node.engine), () => node.broker, {
-    monotonicMs: () => monotonic(time.nowMs),
-    after: (delayMs, run) => time.after(delayMs, run),
-  });
+  const search = new ClusterSearch(new QueueCalls(node.engine, node.host), () => node.broker, {});
   const find = () => search.findMessages(context(), { text: "x", queues: [] });
   const startMs = time.nowMs;
   const running = Promise.all(Array.from({ length: 8 }, find));

@@ -1,13 +1,5 @@
-/**
- * Searches all queues that a caller may read. A search consists of ordinary peeks, so it needs no index that a send
- * would have to maintain, and writes nothing to a Raft log.
- *
- * - The queues take turns, one page at a time, so a large backlog does not hide the other queues.
- * - A call stops at a bound on its work and its duration, and returns a cursor.
- * - All searches of a node share one rate of work, which leaves the leaders free for sends and receives.
- */
-import type { MonotonicMs } from "@kqueuey/base";
 import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
+import { sleep } from "../../host/host-port.ts";
 import { forEachInBatches } from "../batches.ts";
 import type { Broker, CallContext } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
@@ -34,9 +26,6 @@ const NOTHING: ScanStep = { next: [], work: 0 };
 
 /** The clock and the timers of searches. */
 export interface ClusterSearchDeps {
-  monotonicMs(): MonotonicMs;
-  /** Calls `run` once after `delayMs`. Defaults to `setTimeout`. */
-  readonly after?: ((delayMs: number, run: () => void) => void) | undefined;
   /** True if time passes only when a test advances it. A search then must not pause. */
   readonly hasSimulatedTime?: boolean;
 }
@@ -85,7 +74,7 @@ export class ClusterSearch implements FindApi {
       broker: this.#broker(),
       results,
     });
-    const startMs = this.#deps.monotonicMs();
+    const startMs = this.#calls.host.monotonicMs();
     let hasFailed = false;
     for (let work = 0, started = 0; ; ) {
       for (const name of names.splice(0, SEARCH_QUEUES_MAX - scans.length)) {
@@ -136,7 +125,7 @@ export class ClusterSearch implements FindApi {
         after,
         limit: NAMES_MAX,
       });
-      await forEachInBatches(page, (name) => {
+      await forEachInBatches(this.#calls.host, page, (name) => {
         if (mayRead(name)) names.push(name);
       });
       after = page[NAMES_MAX - 1];
@@ -152,7 +141,7 @@ export class ClusterSearch implements FindApi {
   ): Promise<ScanStep | undefined> {
     if (context.signal.aborted) throw cancelled();
     const signal = new CallAborter();
-    this.#after(STEP_MS_MAX, () => signal.abort());
+    this.#calls.host.after(STEP_MS_MAX, () => signal.abort());
     try {
       return await scanner.step({ ...context, signal }, scan);
     } catch (error) {
@@ -163,22 +152,17 @@ export class ClusterSearch implements FindApi {
 
   /** Waits until the rate allows a step. Returns false if the call's time ends first. */
   async #awaitTurn(endMs: number): Promise<boolean> {
-    const nowMs = this.#deps.monotonicMs();
+    const nowMs = this.#calls.host.monotonicMs();
     const turnMs = nowMs + (this.#deps.hasSimulatedTime === true ? 0 : this.#rate.waitMs(nowMs));
     const waitMs = Math.min(turnMs, endMs) - nowMs;
-    if (waitMs > 0) await new Promise<void>((resolve) => this.#after(waitMs, resolve));
+    if (waitMs > 0) await sleep(this.#calls.host, waitMs);
     return turnMs <= endMs;
   }
 
   #charge(work: number): void {
     let entries = 0;
     for (const { machine } of this.#calls.engine.replicas()) entries += machine.appliedIndex;
-    this.#rate.charge(work, this.#deps.monotonicMs(), entries);
-  }
-
-  #after(delayMs: number, run: () => void): void {
-    if (this.#deps.after === undefined) setTimeout(run, delayMs).unref();
-    else this.#deps.after(delayMs, run);
+    this.#rate.charge(work, this.#calls.host.monotonicMs(), entries);
   }
 
   #hasLeaders(queue: string): boolean {

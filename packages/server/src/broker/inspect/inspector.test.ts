@@ -1,7 +1,7 @@
 /**
  * Tests peek, explain, queue statistics and pausing, mostly through a follower. Inspection must never lease a message.
  */
-import { clusterTime, encodeUtf8, monotonic, must, wallTime } from "@kqueuey/base";
+import { clusterTime, encodeUtf8, monotonic, must } from "@kqueuey/base";
 import { queueId, sequence } from "@kqueuey/queue";
 import type { InspectResult } from "@kqueuey/replica";
 import { expect, test, vi } from "vitest";
@@ -239,10 +239,9 @@ test("peek flags a message with a lost body, and shows no remaining time for an 
     return { kind: "peeked", messages, nextAfter: undefined };
   });
   const { engine, settings } = cluster.node;
-  const calls = new QueueCalls(engine);
-  const ports = { monotonicMs: () => monotonic(cluster.time.nowMs), wallMs: () => wallTime(0) };
-  const pausing = new QueuePauses({ engine, calls }, { settings, ...ports });
-  const { messages } = await new Inspector(calls, pausing, ports).peekMessages(call, "q", ALL);
+  const calls = new QueueCalls(engine, cluster.host);
+  const pausing = new QueuePauses({ engine, calls }, settings);
+  const { messages } = await new Inspector(calls, pausing).peekMessages(call, "q", ALL);
   const lost = { isLost: true, body: new Uint8Array(0), bodyLength: 7, sentAtMs: 0, sender: "" };
   expect(messages).toMatchObject([{ ...lost, remainingMs: 0, receiveCount: 1 }]);
 });

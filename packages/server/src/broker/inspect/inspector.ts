@@ -3,7 +3,7 @@
  * Raft group, and converts internal ids and cluster times into names and durations.
  */
 
-import type { GroupId, MonotonicMs } from "@kqueuey/base";
+import type { GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { JobView, PeekOrder, QueueId } from "@kqueuey/queue";
 import { queueId as asQueueId, messageId, readBodyRecord, sequence } from "@kqueuey/queue";
@@ -56,24 +56,16 @@ const UNMATCHABLE_LENGTH = 128;
 /** The names of the queues that the dead letters of one page come from. Each lookup is a request to a leader. */
 type SourceNames = Map<QueueId, Promise<string | undefined>>;
 
-/** The clocks that `Inspector` reads. */
-export interface InspectorDeps {
-  monotonicMs(): MonotonicMs;
-  wallMs(): number;
-}
-
 /** Serves peek, explain and queue statistics. */
 export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
   readonly #calls: QueueCalls;
   readonly #pauses: QueuePauses;
-  readonly #deps: InspectorDeps;
   readonly #finished: FinishedMessages;
 
-  constructor(calls: QueueCalls, pauses: QueuePauses, deps: InspectorDeps) {
+  constructor(calls: QueueCalls, pauses: QueuePauses) {
     this.#calls = calls;
     this.#pauses = pauses;
-    this.#deps = deps;
-    this.#finished = new FinishedMessages(calls, () => deps.wallMs());
+    this.#finished = new FinishedMessages(calls, calls.host.wallMs);
   }
 
   peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
@@ -154,7 +146,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
           : message && { ...message, lastFailure: undefined, groupId: undefined, job: undefined },
         sentAgoMs:
           isReadable && message?.isLost === false
-            ? this.#deps.wallMs() - message.sentAtMs
+            ? this.#calls.host.wallMs() - message.sentAtMs
             : undefined,
         isSubscribed: this.#isSubscribed(queue),
         waitsForSlot: seen?.view.job?.waitsForSlot,
@@ -164,7 +156,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
         },
         blocker: blocker && this.#summarize(where.group, blocker),
         deadLetterQueue,
-        pausedForMs: pausedAtMs && this.#deps.wallMs() - pausedAtMs,
+        pausedForMs: pausedAtMs && this.#calls.host.wallMs() - pausedAtMs,
         waiting,
         lastReceiveAgoMs,
       });
@@ -191,7 +183,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       const past = await this.#finished.find(call, id);
       if (past === undefined) return explanation;
       const traced = { ...explanation, job: job && withStack(job, past.traces) };
-      return withHistory(traced, past, this.#deps.wallMs());
+      return withHistory(traced, past, this.#calls.host.wallMs());
     }
     if (job === undefined || job.attempts.length === 0) return explanation;
     const own = await this.#finished.findTrace(call, [where], id);
@@ -297,7 +289,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
   }
 
   #clusterNow(group: GroupId): number | undefined {
-    return this.#calls.engine.clusterNow(group, this.#deps.monotonicMs());
+    return this.#calls.engine.clusterNow(group, this.#calls.host.monotonicMs());
   }
 }
 

@@ -1,5 +1,3 @@
-/** Lists the backlog of a queue's message groups by name, summed over its partitions. */
-import type { MonotonicMs } from "@kqueuey/base";
 import { type GroupBacklog, LISTED_GROUPS_MAX } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import { holdersOf } from "../calls/holders.ts";
@@ -7,11 +5,6 @@ import { inspect, type QueueCall, unexpectedResponse } from "../calls/message-fi
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { MessageGroup, MessageGroupList } from "../inspect-api.ts";
 import { keyOf } from "../messages/fifo-messages.ts";
-
-/** The clock that `MessageGroups` reads. */
-export interface MessageGroupsDeps {
-  monotonicMs(): MonotonicMs;
-}
 
 const LIMITS: Readonly<Record<string, MessageGroup["limitedBy"]>> = {
   "group-rate": "rate",
@@ -22,11 +15,9 @@ const LIMITS: Readonly<Record<string, MessageGroup["limitedBy"]>> = {
 /** Serves the broker's call for message groups. */
 export class MessageGroups {
   readonly #calls: QueueCalls;
-  readonly #deps: MessageGroupsDeps;
 
-  constructor(calls: QueueCalls, deps: MessageGroupsDeps) {
+  constructor(calls: QueueCalls) {
     this.#calls = calls;
-    this.#deps = deps;
   }
 
   async listMessageGroups(
@@ -87,7 +78,7 @@ export class MessageGroups {
           { kind: "groupBacklogs", queueId, keys },
         );
         if (response.kind !== "groupBacklogs") throw unexpectedResponse(response, queue);
-        const nowMs = this.#calls.engine.clusterNow(group, this.#deps.monotonicMs());
+        const nowMs = this.#calls.engine.clusterNow(group, this.#calls.host.monotonicMs());
         return response.groups.map((backlog) => ({ nowMs, ...backlog }));
       }),
     );

@@ -2,7 +2,7 @@
  * Combines the samples that the replicas keep into those of a queue or of the cluster. This node's own replica of a
  * group is used if it has one, and otherwise the group's leader is asked.
  */
-import type { GroupId, MonotonicMs } from "@kqueuey/base";
+import type { GroupId } from "@kqueuey/base";
 import type { QueueId } from "@kqueuey/queue";
 import {
   type GroupSamples,
@@ -11,18 +11,13 @@ import {
   SAMPLE_INTERVAL_MS,
   type StatsSample,
 } from "@kqueuey/replica";
+import type { Host } from "../../host/host-port.ts";
 import type { CallContext } from "../call-context.ts";
 import { hasReached } from "../calls/call-engine.ts";
 import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
 import { holdersOf } from "../calls/holders.ts";
 import { type DirectoryEngine, QueueDirectory } from "../calls/queue-directory.ts";
 import type { QueueSample } from "../inspect-api.ts";
-
-/** The clocks that `getQueueHistory` reads. */
-export interface SampleClocks {
-  monotonicMs(): MonotonicMs;
-  wallMs(): number;
-}
 
 /** A queue or partition, all queues of a group (0), or those of them that are not managed. */
 interface Source {
@@ -36,7 +31,7 @@ interface Source {
  */
 export async function getQueueHistory(
   engine: DirectoryEngine,
-  clocks: SampleClocks,
+  host: Host,
   { signal }: CallContext,
   ...[queue, omitManaged]: [queue: string, omitManaged?: boolean]
 ): Promise<readonly QueueSample[]> {
@@ -47,11 +42,11 @@ export async function getQueueHistory(
       ? [METADATA_GROUP, ...dataGroups].map((group) => ({ group, queueId: total }))
       : holdersOf(await new QueueDirectory(engine).findAtLeader(queue, signal));
   const histories = await Promise.all(
-    sources.map((each) => readSamples(engine, clocks, each, signal)),
+    sources.map((each) => readSamples(engine, host, each, signal)),
   );
   if (histories.length === 0) return [];
   // Nodes sample at different moments, so the samples that are added up may be up to one interval apart.
-  const newestAtMs = clocks.wallMs() - Math.min(...histories.map(({ ageMs }) => ageMs));
+  const newestAtMs = host.wallMs() - Math.min(...histories.map(({ ageMs }) => ageMs));
   const length = Math.min(...histories.map(({ samples }) => samples.length));
   return Array.from({ length }, (_, at) => {
     const parts = histories.flatMap(({ samples }) => samples.at(at - length) ?? []);
@@ -61,11 +56,11 @@ export async function getQueueHistory(
 
 async function readSamples(
   engine: DirectoryEngine,
-  clocks: SampleClocks,
+  host: Host,
   { group, queueId }: Source,
   signal: CallContext["signal"],
 ): Promise<GroupSamples> {
-  const local = engine.replica(group)?.history.read(queueId, clocks.monotonicMs());
+  const local = engine.replica(group)?.history.read(queueId, host.monotonicMs());
   if (local !== undefined) return local;
   const query: InspectQuery =
     queueId === "owners" ? { kind: "ownerHistory" } : { kind: "history", queueId };

@@ -7,6 +7,7 @@ import { decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
 import { requestIdBytes } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { EngineSpy } from "../../../test/engine-spy.ts";
+import { nodeHost } from "../../host/node-host.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { Broker, ReceiptResult } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
@@ -33,7 +34,7 @@ async function setUp(count: number): Promise<Fixture> {
     "q",
     bodies.map((body) => ({ body, attributes: [] })),
   );
-  const actions = new ReceiptActions(new QueueCalls(cluster.node.engine));
+  const actions = new ReceiptActions(new QueueCalls(cluster.node.engine, cluster.host));
   return { cluster, broker: cluster.broker, actions };
 }
 
@@ -157,7 +158,9 @@ test("the request id of a packed tombstone covers the receipt bytes and is stabl
     .take()
     .map((request) => "command" in request && requestIdBytes(request.command)?.subarray(1));
   const bytes = Buffer.concat(runs.map(({ parts }) => parts));
-  const id = new RequestIds(() => false).make(named, "tombstone", "q", () => crc32(bytes));
+  const id = new RequestIds(nodeHost, () => false).make(named, "tombstone", "q", () =>
+    crc32(bytes),
+  );
   expect(ids.map((hash) => ({ kind: "hash", hash }))).toEqual([id]);
 });
 

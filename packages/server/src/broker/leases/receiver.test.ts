@@ -1,7 +1,7 @@
 /** Tests the wait time and size limit of receives, and that the leases of an undelivered response are undone. */
-import { ByteWriter, encodeUtf8, monotonic } from "@kqueuey/base";
+import { ByteWriter, encodeUtf8 } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES, encodeReceive, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
-import { afterEach, expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { EngineSpy } from "../../../test/engine-spy.ts";
 import { nodeCrc32 } from "../../host/crc32.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
@@ -28,9 +28,8 @@ async function setUp(receiveWaitMs = 0): Promise<Fixture> {
   const messages = ["a", "b"].map((text) => ({ body: encodeUtf8(text), attributes: [] }));
   await broker.send(call, "q", messages);
   const spy = new EngineSpy(node.engine);
-  const calls = new QueueCalls(node.engine);
-  const monotonicMs = () => monotonic(cluster.time.nowMs);
-  const receiver = new Receiver(calls, { crc32: nodeCrc32, monotonicMs });
+  const calls = new QueueCalls(node.engine, node.host);
+  const receiver = new Receiver(calls, { crc32: nodeCrc32 });
   const receive = (options: Partial<ReceiveOptions> = {}): Promise<unknown> =>
     receiver.receive(call, "q", { maxMessages: 1, ...options }).then(
       ({ count }) => count,
@@ -42,10 +41,6 @@ async function setUp(receiveWaitMs = 0): Promise<Fixture> {
 function nextIteration(): Promise<"still waiting"> {
   return new Promise((resolve) => setImmediate(() => resolve("still waiting")));
 }
-
-afterEach(() => {
-  vi.useRealTimers();
-});
 
 test("a receive without maxBytes is limited to 4 MiB of bodies", async () => {
   const { calls, spy, receive } = await setUp();
@@ -88,8 +83,7 @@ test("a rejected receive is not retried, even with wait time left", async () => 
   expect(spy.takeKinds()).toBe("receive");
 });
 
-test("at the in-flight limit, a receive retries every second using the default timer", async () => {
-  vi.useFakeTimers({ toFake: ["setTimeout"] });
+test("at the in-flight limit, a receive retries every second", async () => {
   const { cluster, spy, receive } = await setUp();
   expect(await receive()).toBe(1);
   expect(await receive({ inFlightMax: 1 })).not.toHaveProperty("details.waitMs");
@@ -98,7 +92,7 @@ test("at the in-flight limit, a receive retries every second using the default t
   await nextIteration();
   expect(spy.takeKinds()).toBe("receive");
   const requestsAfter = async (ms: number): Promise<string> => {
-    vi.advanceTimersByTime(ms);
+    cluster.advance(ms);
     await nextIteration();
     return spy.takeKinds();
   };

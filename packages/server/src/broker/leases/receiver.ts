@@ -6,6 +6,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { GrantedOutcome } from "@kqueuey/queue";
 import { encodeReceive, WORKER_BYTES_MAX } from "@kqueuey/queue";
 import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/replica";
+import { sleep } from "../../host/host-port.ts";
 import type { CallContext, Delivery, ReceiveOptions } from "../broker.ts";
 import { hasReached } from "../calls/call-engine.ts";
 import { queueNotFound, rejectionError, unexpectedReply } from "../calls/engine-call.ts";
@@ -19,9 +20,6 @@ import { truncateText } from "./receipt-commands.ts";
 /** The checksum, clock and timer that `Receiver` uses. */
 export interface ReceiverDeps {
   readonly crc32: Crc32;
-  monotonicMs(): MonotonicMs;
-  /** Calls `run` once after `delayMs`. Defaults to `setTimeout`. */
-  after?(delayMs: number, run: () => void): void;
   /** Returns true while the node is shutting down, so that polls stop waiting. Defaults to false. */
   isStopping?(): boolean;
 }
@@ -69,7 +67,7 @@ export class Receiver {
 
   async receive(caller: CallContext, queue: string, options: ReceiveOptions): Promise<Delivery> {
     const { bytes: secret, receipts } = this.#calls.secret.get();
-    const startedMs = this.#deps.monotonicMs();
+    const startedMs = this.#calls.host.monotonicMs();
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
       const writer = new ByteWriter(64);
       encodeReceive(writer, {
@@ -97,7 +95,7 @@ export class Receiver {
         usesSqsHandles:
           options.usesSqsHandles === true && hasReached(this.#calls.engine, "readsSqsHandles"),
         crc32: this.#deps.crc32,
-        clusterNow: () => this.#calls.engine.clusterNow(group, this.#deps.monotonicMs()),
+        clusterNow: () => this.#calls.engine.clusterNow(group, this.#calls.host.monotonicMs()),
         nameOf: (id) => this.#calls.directory.nameOf(id),
         released: (records) => this.#calls.engine.released(records),
         undo: (grant) => this.#undo(group, grant),
@@ -126,7 +124,7 @@ export class Receiver {
     let isLast = false;
     for (;;) {
       const endMs = isLast ? 0 : startedMs + waitMs;
-      const leftMs = Math.max(0, Math.round(endMs - this.#deps.monotonicMs()));
+      const leftMs = Math.max(0, Math.round(endMs - this.#calls.host.monotonicMs()));
       const request = {
         kind: "receive",
         command,
@@ -164,8 +162,7 @@ export class Receiver {
   }
 
   #pause(ms: number): Promise<void> {
-    const { after = hostTimer } = this.#deps;
-    return new Promise((resolve) => after(ms, resolve));
+    return sleep(this.#calls.host, ms);
   }
 
   /** Undoes the leases of an undelivered response. If this node cannot reach the leader, the leases simply expire. */
@@ -189,9 +186,4 @@ function workerOf(
 ): { readonly text: string; readonly isName: boolean } {
   const text = worker || (from === undefined ? principal : `${principal}@${from}`);
   return { text: truncateText(text, WORKER_BYTES_MAX), isName: worker !== "" };
-}
-
-/** The timer is unreferenced, so that it does not keep a stopped server alive. */
-function hostTimer(delayMs: number, run: () => void): void {
-  setTimeout(run, delayMs).unref();
 }

@@ -28,7 +28,7 @@ async function setUp(): Promise<MemoryCluster> {
 test("a move task without a destination returns dead letters to their source queue", async () => {
   const cluster = await setUp();
   const { broker } = cluster;
-  const moves = new MoveTasks(new QueueCalls(cluster.node.engine));
+  const moves = new MoveTasks(new QueueCalls(cluster.node.engine, cluster.host));
   const named = { ...call, requestId: "r" };
   const { taskId } = await moves.startMoveTask(named, "dead", {});
   expect(taskId).toMatch(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
@@ -54,7 +54,7 @@ test("a move task without a destination returns dead letters to their source que
 test("only one task runs per queue, and a cancelled task still names its deleted destination", async () => {
   const cluster = await setUp();
   const { broker } = cluster;
-  const moves = new MoveTasks(new QueueCalls(cluster.node.engine));
+  const moves = new MoveTasks(new QueueCalls(cluster.node.engine, cluster.host));
   const options = { destination: "other", messagesPerSecond: 1 };
   const { taskId } = await moves.startMoveTask(call, "dead", options);
   await expect(moves.startMoveTask(call, "dead", {})).rejects.toMatchObject({
@@ -81,7 +81,7 @@ test("only one task runs per queue, and a cancelled task still names its deleted
 test("a destination's name is stored only once for repeated tasks", async () => {
   const cluster = await setUp();
   const spy = new EngineSpy(cluster.node.engine);
-  const moves = new MoveTasks(new QueueCalls(cluster.node.engine));
+  const moves = new MoveTasks(new QueueCalls(cluster.node.engine, cluster.host));
   const startAndCancel = async (): Promise<string> => {
     const { taskId } = await moves.startMoveTask(call, "dead", {
       destination: "other",
@@ -100,7 +100,7 @@ test("a destination's name is stored only once for repeated tasks", async () => 
 test("a move task fails if the source queue is gone", async () => {
   const cluster = await setUp();
   const spy = new EngineSpy(cluster.node.engine);
-  const calls = new QueueCalls(cluster.node.engine);
+  const calls = new QueueCalls(cluster.node.engine, cluster.host);
   const moves = new MoveTasks(calls);
   const start = (): Promise<unknown> => moves.startMoveTask(call, "dead", { destination: "other" });
   spy.stub = ({ kind }) =>

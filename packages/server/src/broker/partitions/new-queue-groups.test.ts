@@ -1,6 +1,7 @@
 /** Tests where a cluster's first queues go while its data groups are being founded slowly. */
 import { must } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
+import { nodeHost } from "../../host/node-host.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { groupsForNewQueue } from "./new-queue-groups.ts";
 
@@ -13,9 +14,13 @@ function candidatesAfter(cluster: MemoryCluster, foundingMs: number): Promise<re
   vi.spyOn(engine, "layout", "get").mockImplementation(() =>
     waitedMs < foundingMs ? { ...layout, groups } : layout,
   );
-  return groupsForNewQueue(engine, (delayMs, run) => {
-    waitedMs += delayMs;
-    run();
+  return groupsForNewQueue(engine, {
+    ...nodeHost,
+    after: (delayMs, run) => {
+      waitedMs += delayMs;
+      run();
+      return () => undefined;
+    },
   });
 }
 

@@ -10,6 +10,7 @@ import {
   isFirstGroupImminent,
   type NodeEngine,
 } from "@kqueuey/replica";
+import { type Host, sleep } from "../../host/host-port.ts";
 
 const POLL_MS = 20;
 /** After this time with a layout, the queue goes to the active groups, or to group 0 if none is active or imminent. */
@@ -17,10 +18,10 @@ const ALL_GROUPS_WAIT_MS_MAX = 3_000;
 /** After this time the creation fails if it is still waiting. It is below the timeout of a request. */
 const FIRST_GROUP_WAIT_MS_MAX = 8_000;
 
-/** Resolves with the candidates of a `reserveQueue`. `after` runs a function after a delay. */
+/** Resolves with the candidates of a `reserveQueue`. */
 export async function groupsForNewQueue(
   engine: NodeEngine,
-  after: (delayMs: number, run: () => void) => void = (ms, run) => setTimeout(run, ms).unref(),
+  host: Host,
 ): Promise<readonly GroupId[]> {
   let foundingMs = 0;
   for (let ms = 0; areGroupsPending(engine); ms += POLL_MS) {
@@ -31,7 +32,7 @@ export async function groupsForNewQueue(
       const text = "the cluster is still founding its first data groups: try again shortly";
       throw new KQueueyError("UNAVAILABLE", text);
     }
-    await new Promise<void>((resolve) => after(POLL_MS, resolve));
+    await sleep(host, POLL_MS);
   }
   return candidateGroups(engine);
 }

@@ -2,7 +2,7 @@
  * Publishes a batch that has deduplication keys to a standard topic. As in a send to a standard queue, each keyed
  * message becomes its own command, whose request id is derived from the key alone and is archived for 24 hours.
  */
-import { type MonotonicMs, must } from "@kqueuey/base";
+import { must } from "@kqueuey/base";
 import { PARTITIONED, PUBLISH_COPIES_MAX, storedTopicName } from "@kqueuey/queue";
 import { METADATA_GROUP, type SentMessage } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
@@ -20,7 +20,6 @@ import type { TopicSource } from "./topic-source.ts";
 interface KeyedPublisherDeps {
   readonly calls: MessageCalls;
   readonly topics: TopicSource;
-  monotonicMs(): MonotonicMs;
   publishAll(context: CallContext, topic: string, batch: Batch): Promise<readonly SentMessage[]>;
   publishOne(context: CallContext, topic: string, batch: Batch): Promise<PartReply>;
 }
@@ -98,7 +97,7 @@ export class KeyedPublisher {
   async #run(tasks: readonly (() => Promise<void>)[], concurrency: number): Promise<void> {
     const errors: unknown[] = [];
     const started: Promise<unknown>[] = [];
-    const slice = new TimeSlice(() => this.#deps.monotonicMs());
+    const slice = new TimeSlice(this.#deps.calls.host);
     for (const task of tasks) {
       if (errors.length > 0) break;
       started.push(task().catch((error: unknown) => errors.push(error)));

@@ -8,7 +8,7 @@
  * batch key does, so a FIFO batch with such a key is never divided.
  */
 
-import { ByteWriter, type MonotonicMs, must } from "@kqueuey/base";
+import { ByteWriter, must } from "@kqueuey/base";
 import {
   encodePublish,
   PUBLISH_COPIES_MAX,
@@ -16,6 +16,7 @@ import {
   type Subscription,
   withCopyOptions,
 } from "@kqueuey/queue";
+import type { Host } from "../../host/host-port.ts";
 import type { CallSignal } from "../call-signal.ts";
 import { cancelled } from "../calls/engine-call.ts";
 import { deduplicationRequestId } from "../calls/request-ids.ts";
@@ -52,7 +53,7 @@ export interface Batch {
 
 /** The checksum and the clocks that a part needs. */
 export interface PartDeps extends SenderDeps {
-  monotonicMs(): MonotonicMs;
+  readonly host: Host;
 }
 
 type Matches = readonly Subscription[];
@@ -67,7 +68,7 @@ export async function encodePart(
   from: number,
 ): Promise<Uint8Array | undefined> {
   const matched = await matchPart(deps, batch.messages.slice(from), subscriptions, batch.signal);
-  const sentAtMs = deps.wallMs();
+  const sentAtMs = deps.host.wallMs();
   const isFifo = fifo !== undefined;
   if (isFifo && batch.batchKey !== undefined && matched.length < batch.messages.length)
     return undefined;
@@ -112,7 +113,7 @@ async function matchPart(
   const hasFilters = subscriptions.some(({ filter }) => filter !== "");
   const matched: Matches[] = [];
   let copies = 0;
-  const slice = new TimeSlice(() => deps.monotonicMs());
+  const slice = new TimeSlice(deps.host);
   for (const message of messages) {
     let matches = subscriptions;
     // The first message may have to compile the filters.

@@ -15,7 +15,9 @@ import type { TopicRoute } from "./topic-source.ts";
 /** The settings from which a native publish gets the ARN and the URLs of its envelope. */
 export interface AddressDeps {
   /** An in-process cluster has none, and uses the defaults of a server. */
-  snsIdentity?(): { readonly region: string; readonly account: string; readonly baseUrl: string };
+  readonly snsIdentity?:
+    | (() => { readonly region: string; readonly account: string; readonly baseUrl: string })
+    | undefined;
 }
 
 const DEFAULT_IDENTITY = {

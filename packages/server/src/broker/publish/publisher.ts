@@ -68,7 +68,6 @@ export class Publisher implements PublishApi {
     this.#keyed = new KeyedPublisher({
       calls,
       topics,
-      monotonicMs: () => deps.monotonicMs(),
       publishAll: (context, topic, batch) => this.#publishAll(context, topic, batch),
       publishOne: (context, topic, batch) => this.#publishPart(context, topic, batch, 0),
     });
@@ -108,7 +107,7 @@ export class Publisher implements PublishApi {
         : this.#publishAll(context, topic, batch);
     const published = await (batchKey === undefined
       ? store()
-      : withBatchKey(context, this.#deps.wallMs(), store));
+      : withBatchKey(context, this.#calls.host.wallMs(), store));
     let next = 0;
     const results = errors.map((error): SendResult => {
       if (error !== undefined) return { ok: false, error };

@@ -1,8 +1,9 @@
 /** Tests that slow filters let other work run. */
-import { must } from "@kqueuey/base";
+import { monotonic, must } from "@kqueuey/base";
 import { afterEach, expect, test, vi } from "vitest";
 import { bodiesOf, context, message, numbered } from "../../../test/partition-bench.ts";
 import { A, B, ONLY_A, PublishBench } from "../../../test/publish-bench.ts";
+import { nodeHost } from "../../host/node-host.ts";
 import { CallAborter } from "../call-signal.ts";
 import { LARGE_MESSAGE_BYTES } from "./message-filter.ts";
 import { runInSlices, TimeSlice } from "./time-slices.ts";
@@ -27,7 +28,8 @@ test("steps continue in a later turn of the event loop after 10 ms", async () =>
   function* steps(): Generator<void> {
     for (nowMs = 4; nowMs < 40; nowMs += 4) yield;
   }
-  const ended = new Promise((resolve) => runInSlices(() => nowMs, steps(), resolve));
+  const host = { ...nodeHost, monotonicMs: () => monotonic(nowMs) };
+  const ended = new Promise((resolve) => runInSlices(host, steps(), resolve));
   expect(nowMs).toBe(12);
   expect([await ended, nowMs]).toEqual([true, 40]);
 });

@@ -3,6 +3,7 @@ import { validateCommand } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { EngineSpy } from "../../../test/engine-spy.ts";
+import { nodeHost } from "../../host/node-host.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { QueueAttributeChanges } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
@@ -12,7 +13,7 @@ import { QueueAdmin } from "./queue-admin.ts";
 const call = { principal: "tester", signal: new CallAborter() };
 
 function adminOf(cluster: MemoryCluster): QueueAdmin {
-  return new QueueAdmin(new QueueCalls(cluster.node.engine));
+  return new QueueAdmin(new QueueCalls(cluster.node.engine, cluster.host));
 }
 
 function create(
@@ -78,7 +79,7 @@ test("of two concurrent creates with different attributes, the second fails with
 
 test("a create that reserved the name but was overtaken by a conflicting create fails with QUEUE_EXISTS", async () => {
   const { engine } = new MemoryCluster().node;
-  const admin = new QueueAdmin(new QueueCalls(engine));
+  const admin = new QueueAdmin(new QueueCalls(engine, nodeHost));
   const realCall = engine.call.bind(engine);
   const resume = await new Promise<() => Promise<{ readonly created: boolean }>>((resolve) => {
     engine.call = (group, request, done) => {

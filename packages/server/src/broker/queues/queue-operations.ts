@@ -2,6 +2,7 @@
 import { SETTING_PREFIX } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import type { Host } from "../../host/host-port.ts";
 import { checkAccessPolicy, checkIsNotManaged } from "../attributes/attempts.ts";
 import { POLICY_ATTRIBUTE, withLocalPolicy } from "../attributes/local-policy.ts";
 import type { Broker, CallContext } from "../broker.ts";
@@ -14,6 +15,7 @@ import type { QueuePauses } from "./queue-pauses.ts";
 /** Dependencies of `QueueOperations`. */
 export interface QueueOperationsDeps {
   readonly engine: NodeEngine;
+  readonly host: Host;
   readonly settings: ClusterSettings;
   readonly admin: QueueAdmin;
   readonly pauses: QueuePauses;

@@ -21,17 +21,15 @@ export class QueuePauses {
   readonly #engine: NodeEngine;
   readonly #settings: ClusterSettings;
   readonly #calls: QueueCalls;
-  readonly #wallMs: () => number;
   #paused: ReadonlyMap<QueueId, number> = new Map();
 
   constructor(
     { engine, calls }: { readonly engine: NodeEngine; readonly calls: QueueCalls },
-    { settings, wallMs }: { readonly settings: ClusterSettings; wallMs(): number },
+    settings: ClusterSettings,
   ) {
     this.#engine = engine;
     this.#calls = calls;
     this.#settings = settings;
-    this.#wallMs = wallMs;
     settings.onChange(() => this.#read());
     this.#read();
   }
@@ -57,7 +55,7 @@ export class QueuePauses {
       await this.#calls.confirmLocation(context, queue, location);
       const name = `${PAUSE_SETTING_PREFIX}${location.queueId}`;
       const isChanged = isPaused
-        ? await this.#settings.put(name, String(this.#wallMs()), { from: undefined })
+        ? await this.#settings.put(name, String(this.#calls.host.wallMs()), { from: undefined })
         : await this.#settings.delete(name);
       // Refresh now, so that the next call on this node sees the change even before the change listener runs.
       this.#read();
@@ -92,7 +90,11 @@ export class QueuePauses {
     }
     // The next call on this node must see the change. A replayed outcome may have been superseded long ago.
     if (outcome?.kind !== "done" || !outcome.replayed)
-      await awaitLocalApply(this.#settings, () => (this.pausedAtMs(id) !== undefined) === isPaused);
+      await awaitLocalApply(
+        this.#calls,
+        this.#settings,
+        () => (this.pausedAtMs(id) !== undefined) === isPaused,
+      );
     return outcome !== undefined;
   }
 

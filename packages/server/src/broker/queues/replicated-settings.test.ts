@@ -2,6 +2,7 @@
 import { encodeUtf8 } from "@kqueuey/base";
 import { afterEach, expect, test, vi } from "vitest";
 import { EngineSpy } from "../../../test/engine-spy.ts";
+import { nodeHost } from "../../host/node-host.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { CallAborter } from "../call-signal.ts";
 import { memorySettings } from "../settings/cluster-settings.ts";
@@ -72,7 +73,7 @@ test.each([
 );
 
 test("invalid setting names and empty or oversized values are rejected", async () => {
-  const settings = new ReplicatedSettings(new MemoryCluster().node.engine);
+  const settings = new ReplicatedSettings(new MemoryCluster().node.engine, nodeHost);
   const fits = (name: string, value: string): Promise<boolean> => settings.put(name, value);
   expect(await fits("n".repeat(200), "x".repeat(16_384))).toBe(true);
   await expect(fits("n".repeat(201), "x")).rejects.toThrow("is not a valid setting name");
@@ -103,6 +104,8 @@ function ifImmediate<T>(pending: Promise<T>): Promise<T | "later"> {
 test("a write on a follower resolves once it is applied locally, or after 5 s at most", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   const cluster = new MemoryCluster({ nodes: 3 });
+  // The timeout must pass while the cluster stands still.
+  vi.spyOn(cluster.host, "after").mockImplementation(nodeHost.after);
   const { leader, follower } = cluster;
   const { settings } = follower;
   await leader.settings.put("a", "1");
@@ -152,6 +155,13 @@ test("a write on the leader resolves immediately, even if it changes nothing", a
   ]).toEqual([true, true, false, false, true]);
 });
 
+test("a change on the leader does not wait for a value that a concurrent change has replaced", async () => {
+  const { settings } = new MemoryCluster().node;
+  await settings.put("a", "1");
+  const puts = Promise.all([settings.put("a", "2"), settings.put("a", "3")]);
+  expect(await ifImmediate(puts)).toEqual([true, true]);
+});
+
 test("listeners are notified once per batch of changes, and not for other commands", async () => {
   const { broker, settings } = new MemoryCluster().node;
   const call = { principal: "tester", signal: new CallAborter() };
@@ -192,7 +202,7 @@ test("in-memory settings notify listeners of each change, and only of changes", 
 
 test("writes fail without a leader, and a delete with an invalid name is rejected", async () => {
   const { engine } = new MemoryCluster().node;
-  const settings = new ReplicatedSettings(engine);
+  const settings = new ReplicatedSettings(engine, nodeHost);
   await expect(settings.delete("no name")).rejects.toThrow('"no name" is not a valid setting name');
   await settings.put("a", "1");
   const spy = new EngineSpy(engine);

@@ -7,6 +7,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import { type QueueMachine, SETTING_PREFIX, SETTING_TEXT, type SettingPage } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import type { Host } from "../../host/host-port.ts";
 import type { CallContext } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
 import { QueueCalls } from "../calls/queue-calls.ts";
@@ -23,15 +24,15 @@ const NAME = /^[A-Za-z0-9/._-]+$/;
 
 /** Reads settings from the local replica and writes them through the leader. */
 export class ReplicatedSettings implements ClusterSettings {
-  readonly #engine: NodeEngine;
+  readonly #calls: QueueCalls;
   readonly #admin: QueueAdmin;
   readonly #listeners = new Set<() => void>();
   #seen: { readonly machine: QueueMachine; readonly changes: number } | undefined;
   #hasNotified = true;
 
-  constructor(engine: NodeEngine) {
-    this.#engine = engine;
-    this.#admin = new QueueAdmin(new QueueCalls(engine));
+  constructor(engine: NodeEngine, host: Host) {
+    this.#calls = new QueueCalls(engine, host);
+    this.#admin = new QueueAdmin(this.#calls);
   }
 
   get(name: string): string | undefined {
@@ -50,7 +51,7 @@ export class ReplicatedSettings implements ClusterSettings {
     validate(name, value);
     const isSet =
       only === undefined ? await this.#set(name, value) : await this.#replace(name, value, only);
-    if (isSet) await awaitLocalApply(this, () => this.get(name) === value);
+    if (isSet) await awaitLocalApply(this.#calls, this, () => this.get(name) === value);
     return isSet;
   }
 
@@ -62,7 +63,7 @@ export class ReplicatedSettings implements ClusterSettings {
       if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return false;
       throw error;
     }
-    await awaitLocalApply(this, () => this.get(name) === undefined);
+    await awaitLocalApply(this.#calls, this, () => this.get(name) === undefined);
     return true;
   }
 
@@ -79,14 +80,14 @@ export class ReplicatedSettings implements ClusterSettings {
     this.#seen = { machine, changes };
     if (!this.#hasNotified) return;
     this.#hasNotified = false;
-    setImmediate(() => {
+    this.#calls.host.yield(() => {
       this.#hasNotified = true;
       for (const listener of this.#listeners) listener();
     });
   }
 
   get #machine(): QueueMachine | undefined {
-    return this.#engine.replica(METADATA_GROUP)?.machine;
+    return this.#calls.engine.replica(METADATA_GROUP)?.machine;
   }
 
   async #set(name: string, value: string): Promise<boolean> {

@@ -1,6 +1,5 @@
 /** Reads stored schedules from the leader of group 0, and converts them for the broker's callers. */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { JOB_LIMITS } from "@kqueuey/contract";
 import {
   type JobCounts,
@@ -11,6 +10,7 @@ import {
 } from "@kqueuey/queue";
 import { isRetryTime, METADATA_GROUP, stepOf } from "@kqueuey/replica";
 import { nodeCalendar } from "../../host/calendar.ts";
+import { type Host, yieldToEventLoop } from "../../host/host-port.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "../calls/engine-call.ts";
 import type { QueueCall } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
@@ -65,13 +65,14 @@ export async function readSchedules(
 /** Converts stored schedules, and computes their next runs. */
 export async function toSchedules(
   views: readonly ScheduleView[],
-  nowMs: number,
+  host: Host,
 ): Promise<readonly Schedule[]> {
+  const nowMs = host.wallMs();
   const schedules: Schedule[] = [];
   let crons = 0;
   for (const view of views) {
     const { cron, everyMs, timeZone, missed, overlap, message } = view.definition;
-    if (cron !== "" && ++crons % CRONS_PER_TURN === 0) await nextTurn();
+    if (cron !== "" && ++crons % CRONS_PER_TURN === 0) await yieldToEventLoop(host);
     const timing = cron === "" ? { everyMs } : { cron };
     schedules.push({
       name: view.name,

@@ -67,7 +67,7 @@ export class Schedules {
     put: SchedulePut,
   ): Promise<SchedulePutResult> {
     const { name, onlyIfMissing = false } = put;
-    const definition = checkScheduleInput(name, put.definition, this.#deps.wallMs());
+    const definition = checkScheduleInput(name, put.definition, this.#calls.host.wallMs());
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
       const call = { context, queue, location };
       const attributes = await this.#calls.directory.attributesAtLeader(
@@ -81,7 +81,7 @@ export class Schedules {
         ? await this.#store(call, checked)
         : "unchanged";
       const { schedules } = await readSchedules(this.#calls, call, { name });
-      const [schedule] = await toSchedules(schedules, this.#deps.wallMs());
+      const [schedule] = await toSchedules(schedules, this.#calls.host);
       return { outcome, schedule };
     });
   }
@@ -97,7 +97,7 @@ export class Schedules {
   ): Promise<boolean> {
     const findProblem = (storedZone?: string): string | undefined =>
       "cron" in timing
-        ? nodeCalendar.findProblem(timing.cron, timeZone, this.#deps.wallMs(), storedZone)
+        ? nodeCalendar.findProblem(timing.cron, timeZone, this.#calls.host.wallMs(), storedZone)
         : undefined;
     if (error === undefined && findProblem() === undefined) return true;
     const [stored] = (await readSchedules(this.#calls, call, { name })).schedules;
@@ -122,7 +122,7 @@ export class Schedules {
       everyMs: 0,
       ...timing,
       ...rules,
-      message: toJobMessage(message, this.#deps.wallMs(), context.principal),
+      message: toJobMessage(message, this.#calls.host.wallMs(), context.principal),
     };
     const writer = new ByteWriter();
     encodePutSchedule(
@@ -160,7 +160,7 @@ export class Schedules {
       readSchedules(this.#calls, { context, queue, location }, { name, after, limit }),
     );
     const nextAfter = hasMore ? schedules.at(-1)?.name : undefined;
-    return { schedules: await toSchedules(schedules, this.#deps.wallMs()), nextAfter };
+    return { schedules: await toSchedules(schedules, this.#calls.host), nextAfter };
   }
 
   async deleteSchedule(context: CallContext, queue: string, name: string): Promise<void> {
@@ -252,7 +252,7 @@ export class Schedules {
     }: { readonly holder: Holder; readonly requestId: RequestId; readonly name: string },
     view: ScheduleView | undefined,
   ): Uint8Array {
-    const nowMs = this.#deps.wallMs();
+    const nowMs = this.#calls.host.wallMs();
     const message =
       view?.definition.message ??
       toJobMessage({ body: new Uint8Array(0), attributes: [] }, nowMs, "");

@@ -1,5 +1,5 @@
 /** Tests sends: validation, packed bodies, retries after attribute changes, FIFO batches and stale replicas. */
-import { encodeUtf8, must, wallTime } from "@kqueuey/base";
+import { encodeUtf8, must } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
   messageIdBytes,
@@ -24,8 +24,8 @@ interface Fixture {
 }
 
 function fixtureOf(cluster: MemoryCluster, { broker, engine } = cluster.node): Fixture {
-  const ports = { crc32: nodeCrc32, wallMs: () => wallTime(cluster.nowMs()) };
-  const calls = new QueueCalls(engine);
+  const ports = { crc32: nodeCrc32 };
+  const calls = new QueueCalls(engine, cluster.host);
   return { broker, calls, sender: new Sender(calls, ports) };
 }
 

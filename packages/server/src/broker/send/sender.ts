@@ -4,7 +4,7 @@
  * so that the leader can detect that the attributes have changed.
  */
 
-import type { Crc32, WallTimeMs } from "@kqueuey/base";
+import type { Crc32 } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
 import { failWholeBatch, isBatchKey, KQueueyError } from "@kqueuey/contract";
 import type { QueueAttributes, SentOutcome, StoredMessage } from "@kqueuey/queue";
@@ -45,7 +45,6 @@ import { packedBytes, packedEncoderFor } from "./packed-send.ts";
 /** The checksum and clock that `Sender` uses. */
 export interface SenderDeps {
   readonly crc32: Crc32;
-  wallMs(): WallTimeMs;
 }
 
 /** Maximum number of validations per call. Each repeat means that the queue's attributes changed concurrently. */
@@ -125,7 +124,7 @@ export class Sender {
         bodies: bodies.bytes,
         lengths,
         metadata,
-        sentAtMs: this.#deps.wallMs(),
+        sentAtMs: this.#calls.host.wallMs(),
         sender: context.principal,
       };
       const writer = this.#writers.take(64 + packedBytes(bodies) + lengths.length * 64);
@@ -153,7 +152,7 @@ export class Sender {
     call: (location: SendCall["location"], context: CallContext) => Promise<T>,
   ): Promise<T> {
     if (!isBatchKey(caller.requestId)) return this.#calls.onCurrentQueue(caller, queue, call);
-    return withBatchKey(caller, this.#deps.wallMs(), () =>
+    return withBatchKey(caller, this.#calls.host.wallMs(), () =>
       this.#calls.onCurrentQueue(caller, queue, call),
     );
   }
@@ -333,7 +332,7 @@ export class Sender {
       requestId,
       queueId,
       isFifo,
-      sentAtMs: this.#deps.wallMs(),
+      sentAtMs: this.#calls.host.wallMs(),
       sender: context.principal,
       owner: resultOwnerOf(context),
     };

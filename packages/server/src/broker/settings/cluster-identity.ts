@@ -1,8 +1,5 @@
-/**
- * The cluster's identity: a random value that distinguishes it from other clusters with the same cluster id, such as a
- * staging copy. Clients compare it before they use an address that a node advertises. It is not a secret.
- */
-import { randomUUID } from "node:crypto";
+import type { Host } from "../../host/host-port.ts";
+import { randomUuid } from "../uuids.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 
 const SETTING = "cluster/identity";
@@ -14,8 +11,9 @@ export function clusterIdentity(settings: Pick<ClusterSettings, "get">): string 
 
 /** Gives the cluster a new identity if its current identity is still `from`. */
 export async function renewIdentity(
+  host: Host,
   settings: Pick<ClusterSettings, "put">,
   from: string | undefined,
 ): Promise<void> {
-  await settings.put(SETTING, randomUUID(), { from });
+  await settings.put(SETTING, randomUuid(host), { from });
 }

@@ -3,7 +3,6 @@
  * reports it on completion with `POST /backup?place=WHERE&madeAtMs=WHEN`.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import { nodeClock } from "../../host/clock.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 
 /** Where and when the most recent backup was made. */
@@ -30,6 +29,7 @@ export function lastBackup(settings: Pick<ClusterSettings, "get">): LastBackup |
 export async function recordBackup(
   settings: ClusterSettings,
   query: URLSearchParams,
+  wallMs: number,
 ): Promise<void> {
   const place = query.get("place") ?? "";
   const madeAtMs = Number(query.get("madeAtMs") || Number.NaN);
@@ -42,6 +42,6 @@ export async function recordBackup(
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   const last = lastBackup(settings);
-  if (last !== undefined && last.madeAtMs >= madeAtMs && last.madeAtMs <= nodeClock.nowMs()) return;
+  if (last !== undefined && last.madeAtMs >= madeAtMs && last.madeAtMs <= wallMs) return;
   await settings.put(SETTING, `${madeAtMs} ${place}`);
 }

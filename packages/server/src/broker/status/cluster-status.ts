@@ -1,7 +1,6 @@
-/** Implements `clusterStatus` from what this node knows, so that it also works while the cluster has no leader. */
-import type { MonotonicMs } from "@kqueuey/base";
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import type { Host } from "../../host/host-port.ts";
 import { parseNodeInfo } from "../../host/node-info.ts";
 import type { ClusterStatus } from "../broker.ts";
 import { clusterIdentity } from "../settings/cluster-identity.ts";
@@ -14,7 +13,7 @@ import { clusterHealth, knowledgeOf } from "./group-health.ts";
 export interface ClusterStatusDeps {
   readonly clusterId: string;
   readonly settings: ClusterSettings;
-  monotonicMs(): MonotonicMs;
+  readonly host: Host;
 }
 
 /** Returns the cluster's state as this node sees it. */
@@ -24,7 +23,7 @@ export function readClusterStatus(
   pausedQueues: readonly string[],
 ): ClusterStatus {
   const role = engine.replica(METADATA_GROUP)?.role;
-  const reports = engine.reports(deps.monotonicMs());
+  const reports = engine.reports(deps.host.monotonicMs());
   const addresses = new Map(engine.members.map(({ id, address }) => [id, address]));
   return {
     clusterId: deps.clusterId,

@@ -182,7 +182,8 @@ test("a subscription is described as forbidden if its queue accepts no copies", 
   await bench.subscribe("t", "untrusted", {
     rights: { maySendTo: () => false, checkChange: () => undefined },
   });
-  const api = createTopicOperations(new QueueCalls(bench.cluster.node.engine), {
+  const api = createTopicOperations(new QueueCalls(bench.cluster.node.engine, bench.cluster.host), {
+    host: bench.cluster.host,
     acceptsCopies: ({ isTrusted }) => isTrusted,
   });
   const { subscriptions } = await bench.finish(

@@ -12,7 +12,7 @@ import { type TopicDeps, TopicReader } from "./topic-reader.ts";
 /** Creates the management operations. They do not check permissions, apart from the rights in their arguments. */
 export function createTopicOperations(calls: QueueCalls, deps: TopicDeps): TopicApi {
   const catalogue = new TopicCatalogue(calls);
-  const topics = new TopicAdmin(catalogue, () => groupsForNewQueue(calls.engine, deps.after));
+  const topics = new TopicAdmin(catalogue, () => groupsForNewQueue(calls.engine, calls.host));
   const subscriptions = new SubscriptionAdmin(catalogue);
   const reader = new TopicReader(catalogue, deps);
   return {

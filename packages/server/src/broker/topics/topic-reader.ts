@@ -1,9 +1,9 @@
 /** Describes and lists topics and subscriptions. Only statistics need the data groups. */
-import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { PartialSort } from "@kqueuey/base";
 import type { QueueMachine, Subscription, TopicEntry } from "@kqueuey/queue";
 import type { CopyPermission, TopicRow } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import { type Host, yieldToEventLoop } from "../../host/host-port.ts";
 import { forEachInBatches, ITEMS_PER_BATCH } from "../batches.ts";
 import type { CallContext } from "../call-context.ts";
 import { holdersOf } from "../calls/holders.ts";
@@ -31,8 +31,7 @@ const QUEUE_WAIT_MS = 1_000;
 
 /** The collaborators of the operations on topics. */
 export interface TopicDeps {
-  /** Runs a function after a delay. It defaults to a real timer. */
-  readonly after?: ((delayMs: number, run: () => void) => void) | undefined;
+  readonly host: Host;
   /** The engine's port of this name. Without it, every queue accepts copies. */
   readonly acceptsCopies?: CopyPermission | undefined;
 }
@@ -71,7 +70,7 @@ export class TopicReader {
   ): Promise<readonly TopicSummary[]> {
     const machine = await this.#catalogue.current(context);
     const page: WantedRows[] = [];
-    await scanTopics(machine, { prefix, from: after }, (topic) => {
+    await scanTopics(this.#deps.host, machine, { prefix, from: after }, (topic) => {
       if (page.length < limit && topic.name !== after && isVisible?.(topic.name) !== false)
         page.push({ topic, subscriptions: [] });
       return page.length < limit;
@@ -108,7 +107,7 @@ export class TopicReader {
     const from = after?.topic ?? "";
     if (queue === undefined) {
       const page: SubscriptionDescription[] = [];
-      await scanTopics(machine, { prefix: "", from }, (topic) => {
+      await scanTopics(this.#deps.host, machine, { prefix: "", from }, (topic) => {
         page.push(...pageOf([topic], { ...options, limit: limit - page.length }));
         return page.length < limit;
       });
@@ -118,11 +117,15 @@ export class TopicReader {
     const first = new PartialSort<Pick<TopicEntry, "name" | "subscriptions">>(limit + 1, (a, b) =>
       compare(a.name, b.name),
     );
-    await forEachInBatches(machine.subscriptions.ofQueue(queue), (subscription) => {
-      const name = machine.subscriptions.topicById(subscription.topicId)?.name;
-      if (name === undefined || name < from || subscription.isDraining) return;
-      if (isVisible?.(name) !== false) first.add({ name, subscriptions: [subscription] });
-    });
+    await forEachInBatches(
+      this.#deps.host,
+      machine.subscriptions.ofQueue(queue),
+      (subscription) => {
+        const name = machine.subscriptions.topicById(subscription.topicId)?.name;
+        if (name === undefined || name < from || subscription.isDraining) return;
+        if (isVisible?.(name) !== false) first.add({ name, subscriptions: [subscription] });
+      },
+    );
     return pageOf(first.sorted(), options);
   }
 
@@ -132,16 +135,16 @@ export class TopicReader {
    */
   async subscribedTopics(queue: string): Promise<SubscribedTopics | undefined> {
     const machine = this.#catalogue.engine.replica(METADATA_GROUP)?.machine;
-    const all = machine === undefined ? [] : await topicsOfQueue(machine, queue);
+    const all = machine === undefined ? [] : await topicsOfQueue(this.#deps.host, machine, queue);
     const wanted: WantedRows[] = [];
     let live = 0;
-    await forEachInBatches(all, (each) => {
+    await forEachInBatches(this.#deps.host, all, (each) => {
       live += each.subscriptions.filter(({ isDraining }) => !isDraining).length;
       if (this.#hasLeaders(each.topic.entry)) wanted.push(each);
     });
     const rows = await this.#read(wanted, QUEUE_WAIT_MS);
     const waiting = { count: 0, oldestAgeMs: 0 };
-    await forEachInBatches(wanted.entries(), ([at, { subscriptions }]) => {
+    await forEachInBatches(this.#deps.host, wanted.entries(), ([at, { subscriptions }]) => {
       for (const { id } of subscriptions) {
         const row = rows[at]?.get(id) ?? EMPTY_ROW;
         waiting.count += row.waiting;
@@ -152,8 +155,7 @@ export class TopicReader {
   }
 
   #read(wanted: readonly WantedRows[], waitMs = TOPIC_WAIT_MS): Promise<readonly TopicRows[]> {
-    const { after = (ms, run) => void setTimeout(run, ms).unref() } = this.#deps;
-    return readTopicRows(this.#catalogue.engine, wanted, (end) => after(waitMs, end));
+    return readTopicRows(this.#deps.host, this.#catalogue.engine, wanted, waitMs);
   }
 
   #statsOf(topic: string, subscription: Subscription, row: TopicRow): SubscriptionStats {
@@ -180,11 +182,12 @@ export class TopicReader {
 
 /** Groups a queue's subscriptions, including the draining ones, by their topics. */
 async function topicsOfQueue(
+  host: Host,
   { subscriptions: view }: QueueMachine,
   queue: string,
 ): Promise<Iterable<WantedRows>> {
   const byTopic = new Map<number, WantedRows>();
-  await forEachInBatches(view.ofQueue(queue), (subscription) => {
+  await forEachInBatches(host, view.ofQueue(queue), (subscription) => {
     const { topicId } = subscription;
     const topic = view.topicById(topicId);
     const subscriptions = byTopic.get(topicId)?.subscriptions.concat(subscription) ?? [
@@ -197,6 +200,7 @@ async function topicsOfQueue(
 
 /** Visits topics in the order of their names until `visit` returns false. A caller may see few of very many topics. */
 async function scanTopics(
+  host: Host,
   machine: QueueMachine,
   { prefix, from }: { readonly prefix: string; readonly from: string },
   visit: (topic: TopicEntry) => boolean,
@@ -205,8 +209,8 @@ async function scanTopics(
   for (const topic of machine.subscriptions.topics(prefix, from)) {
     if (count === ITEMS_PER_BATCH) {
       // The catalogue may change meanwhile, so the scan continues by name.
-      await yieldToEventLoop();
-      return scanTopics(machine, { prefix, from: topic.name }, visit);
+      await yieldToEventLoop(host);
+      return scanTopics(host, machine, { prefix, from: topic.name }, visit);
     }
     if (!visit(topic)) return;
     count += 1;

@@ -6,6 +6,7 @@ import type { GroupId } from "@kqueuey/base";
 import { addCounterRows, type Subscription, TOPIC_ROW, type TopicEntry } from "@kqueuey/queue";
 import type { NodeEngine, TopicReport, TopicRow, TopicSelection } from "@kqueuey/replica";
 import { TOPIC_SELECTIONS_MAX } from "@kqueuey/replica";
+import type { Host } from "../../host/host-port.ts";
 import { forEachInBatches } from "../batches.ts";
 import { type Holder, holdersOf } from "../calls/holders.ts";
 import type { CopyStats, TopicStats } from "../topic-api.ts";
@@ -46,11 +47,12 @@ interface Query {
   rows: number;
 }
 
-/** Returns the rows of each of these distinct topics. `onTimeout` registers the function that ends a query. */
+/** Returns the rows of each of these distinct topics. Each query is cancelled after `waitMs`. */
 export async function readTopicRows(
+  host: Host,
   engine: Pick<NodeEngine, "call" | "cancel">,
   wanted: readonly WantedRows[],
-  onTimeout: (end: () => void) => void,
+  waitMs: number,
 ): Promise<readonly TopicRows[]> {
   const reports = new Map<number, TopicReport>();
   const ask = ({ group, selections }: Query): Promise<boolean> =>
@@ -61,7 +63,7 @@ export async function readTopicRows(
           for (const report of reply.result.reports) reports.set(report.queueId, report);
         resolve(reply.kind === "inspected");
       });
-      onTimeout(() => {
+      host.after(waitMs, () => {
         engine.cancel(handle);
         resolve(false);
       });
@@ -70,16 +72,19 @@ export async function readTopicRows(
   const askInTurn = async (queries: readonly Query[]): Promise<void> => {
     for (const query of queries) if (!(await ask(query))) return;
   };
-  await Promise.all(Array.from(await planQueries(wanted), askInTurn));
+  await Promise.all(Array.from(await planQueries(host, wanted), askInTurn));
   const rows: TopicRows[] = [];
-  await forEachInBatches(wanted, ({ topic }) => rows.push(mergeReports(topic, reports)));
+  await forEachInBatches(host, wanted, ({ topic }) => rows.push(mergeReports(topic, reports)));
   return rows;
 }
 
 /** Returns the queries for each group. */
-async function planQueries(wanted: readonly WantedRows[]): Promise<Iterable<readonly Query[]>> {
+async function planQueries(
+  host: Host,
+  wanted: readonly WantedRows[],
+): Promise<Iterable<readonly Query[]>> {
   const byGroup = new Map<GroupId, Query[]>();
-  await forEachInBatches(wanted, ({ topic, subscriptions: selected }) => {
+  await forEachInBatches(host, wanted, ({ topic, subscriptions: selected }) => {
     const subscriptions = selected.map(({ id }) => id);
     for (const { group, queueId } of countedHolders(topic)) {
       const queries = byGroup.get(group) ?? [];

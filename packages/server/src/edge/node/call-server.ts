@@ -22,6 +22,7 @@ import { CallAborter } from "../../broker/call-signal.ts";
 import { withRandomRequestId } from "../../broker/calls/request-ids.ts";
 import {
   type CallFrame,
+  type MachineClocks,
   readCall,
   type Ticket,
   undoGrant,
@@ -35,7 +36,8 @@ import type { NodeServices } from "./node-services.ts";
 import { checkVerified, currentPrincipal } from "./remote-caller.ts";
 
 /** Dependencies of `CallServer`. */
-export interface CallServerDeps extends Pick<NodeServices, "engine" | "access"> {
+export interface CallServerDeps extends Pick<NodeServices, "host" | "engine" | "access"> {
+  readonly machine: MachineClocks;
   readonly channel: Channel;
   readonly rpc: Pick<Rpc<NodeCalls, EdgeCalls>, "notify">;
   monotonicMs(): MonotonicMs;
@@ -132,7 +134,7 @@ export class CallServer {
     // A long poll keeps its command, which must not keep the whole batch in memory.
     let command = request.kind === "receive" ? request.command.slice() : request.command;
     if (group === METADATA_GROUP && ticket.isFirstTry && this.#collides(command)) {
-      command = withRandomRequestId(command);
+      command = withRandomRequestId(this.#deps.host, command);
     }
     return { caller: ticket, ...request, command };
   }
@@ -186,7 +188,7 @@ export class CallServer {
     const groups: GroupId[] = [METADATA_GROUP];
     for (const { id } of engine.layout?.groups ?? []) groups.push(id);
     let nowMs: MonotonicMs | undefined;
-    writeClocks(channel.begin(MESSAGE.clocks), groups, (group) => {
+    writeClocks(channel.begin(MESSAGE.clocks), this.#deps.machine, groups, (group) => {
       nowMs ??= monotonicMs();
       return engine.clusterNow(group, nowMs);
     });

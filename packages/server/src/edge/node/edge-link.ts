@@ -1,7 +1,6 @@
-/** The node's end of the pipe to one edge. It passes the edge's messages to the servers that handle them. */
-import type { Duplex } from "node:stream";
 import type { MonotonicMs } from "@kqueuey/base";
-import { Channel, MESSAGE } from "../channel.ts";
+import type { MachineClocks } from "../call-frames.ts";
+import { Channel, MESSAGE, type Pipe } from "../channel.ts";
 import type { EdgeCalls, NodeCalls } from "../protocol.ts";
 import { type Handlers, Rpc } from "../rpc.ts";
 import { CallServer } from "./call-server.ts";
@@ -15,6 +14,9 @@ export interface EdgeLinkDeps {
   readonly monotonicMs: () => MonotonicMs;
   /** Sends the node's state to all edges if it has changed, and returns its revision. */
   readonly publishChanges: () => number;
+  readonly machine: MachineClocks;
+  /** Runs `flush` when the current callback has returned. */
+  readonly schedule: (flush: () => void) => void;
 }
 
 /**
@@ -22,13 +24,13 @@ export interface EdgeLinkDeps {
  * the edge held is released. A malformed message closes it.
  */
 export function openEdgeLink(
-  pipe: Duplex,
-  { services, monotonicMs, publishChanges }: EdgeLinkDeps,
+  pipe: Pipe,
+  { services, monotonicMs, publishChanges, machine, schedule }: EdgeLinkDeps,
   sockets: Pick<Handlers<NodeCalls>, "socketReceived" | "socketClosed">,
 ): Rpc<NodeCalls, EdgeCalls> {
   const channel = new Channel(pipe, {
     // The engine produces its replies in one callback, so they are complete when that callback returns.
-    schedule: (flush) => process.nextTick(flush),
+    schedule,
     onMessage: (kind, payload) => {
       if (kind === MESSAGE.control) rpc.onMessage(payload);
       else if (!calls.onMessage(kind, payload)) channel.close();
@@ -44,7 +46,7 @@ export function openEdgeLink(
   });
   const handlers = { ...proxy.handlers(), ...sockets };
   const rpc = new Rpc<NodeCalls, EdgeCalls>(channel, handlers, publishChanges);
-  const { engine, access } = services;
-  const calls = new CallServer({ engine, access, channel, rpc, monotonicMs });
+  const { host, engine, access } = services;
+  const calls = new CallServer({ host, machine, engine, access, channel, rpc, monotonicMs });
   return rpc;
 }

@@ -15,6 +15,7 @@ import {
   listenError,
 } from "../../http/listener.ts";
 import type { EdgeUsage } from "../../observe/metrics/node-metrics.ts";
+import { machineClocks } from "../call-frames.ts";
 import type { EdgePlan } from "./edge-plan.ts";
 import { EdgeProcess } from "./edge-process.ts";
 import type { NodeServices } from "./node-services.ts";
@@ -210,6 +211,8 @@ export class EdgePool implements Listener {
         program,
         services: this.#services,
         monotonicMs,
+        machine: machineClocks,
+        schedule: (flush) => process.nextTick(flush),
         publishChanges: () => this.#state.publishChanges(),
         onReport: (report) => {
           calls.add(report.calls);

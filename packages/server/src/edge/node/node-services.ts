@@ -5,6 +5,7 @@ import type { BackupHandler } from "../../api/admin/backup-handler.ts";
 import type { AccessControl } from "../../auth/access-control.ts";
 import type { Broker } from "../../broker/broker.ts";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
+import type { Host } from "../../host/host-port.ts";
 import type { Guard } from "../../http/guard.ts";
 import type { Routes } from "../../http/router.ts";
 import type { ClusterDirectory } from "../../members/cluster-directory.ts";
@@ -22,6 +23,7 @@ export interface ProxiedHandlers {
 
 /** What the edges use of their node. */
 export interface NodeServices extends ProxiedHandlers {
+  readonly host: Host;
   readonly engine: NodeEngine;
   readonly settings: ClusterSettings;
   readonly access: AccessControl;

@@ -72,7 +72,8 @@ export class ProxyServer {
   /** The handlers for the edge's `Rpc`. */
   handlers(): Omit<Handlers<NodeCalls>, "socketReceived" | "socketClosed"> {
     const { adminRoute, backup, broker, callLog, logger, nodeRoutes } = this.#deps.services;
-    const topics = nodeTopicSource(new TopicCatalogue(new QueueCalls(this.#deps.services.engine)));
+    const { engine, host } = this.#deps.services;
+    const topics = nodeTopicSource(new TopicCatalogue(new QueueCalls(engine, host)));
     return {
       probe: () => undefined,
       lookUp: (name) => this.#lookUp(name),

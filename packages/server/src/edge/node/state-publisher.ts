@@ -3,6 +3,7 @@
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { createChangeCounter } from "../../auth/setting-changes.ts";
 import { clusterIdentity } from "../../broker/settings/cluster-identity.ts";
+import { repeat } from "../../host/host-port.ts";
 import { servedLevel } from "../../members/feature-level.ts";
 import type { NodeState } from "../protocol.ts";
 import type { NodeServices } from "./node-services.ts";
@@ -32,10 +33,12 @@ export class StatePublisher {
   }
 
   start(): void {
-    const timer = setInterval(() => this.publish(), COMPARE_INTERVAL_MS).unref();
+    const stopComparing = repeat(this.#deps.services.host, COMPARE_INTERVAL_MS, () =>
+      this.publish(),
+    );
     const unsubscribe = this.#deps.services.settings.onChange(() => this.publishChanges());
     this.#stop = () => {
-      clearInterval(timer);
+      stopComparing();
       unsubscribe();
     };
   }

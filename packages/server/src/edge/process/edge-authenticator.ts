@@ -8,9 +8,11 @@ import { RecentMap } from "@kqueuey/base";
 import { ANONYMOUS, parseAuthorization } from "../../auth/access-control.ts";
 import { hasSecret, type LoadedSecret, loadSecret } from "../../auth/keys/loaded-key.ts";
 import type { Authenticate, Signer } from "../../auth/sigv4/authenticator.ts";
+import { type LoadAuthenticator, loadAuthenticator } from "../../auth/sigv4/load-authenticator.ts";
 import { SignatureError } from "../../auth/sigv4/signature-error.ts";
 import type { CallContext } from "../../broker/broker.ts";
 import type { AuthMode } from "../../config/spec.ts";
+import type { Host } from "../../host/host-port.ts";
 import type { Connection } from "../../http/exchange.ts";
 import type { RequestCredentials } from "../../http/guard.ts";
 import type { EdgeCalls, NodeCalls, NodeState, VerifiedKey } from "../protocol.ts";
@@ -21,6 +23,8 @@ import type { RequestProxy } from "./request-proxy.ts";
 export interface EdgeAuthenticatorDeps {
   readonly rpc: Pick<Rpc<EdgeCalls, NodeCalls>, "call">;
   readonly proxy: Pick<RequestProxy, "requestOf" | "credentialsOf" | "keep">;
+  readonly host: Host;
+  readonly loadAuthenticator?: LoadAuthenticator | undefined;
   state(): NodeState;
 }
 
@@ -100,10 +104,9 @@ export class EdgeAuthenticator {
     if ("rejection" in result) throw new SignatureError(result.rejection, result.message);
     if (result.key === undefined) return undefined;
     const signer = this.#add(result.key, connection);
-    const { createAuthenticator } = await import("../../auth/sigv4/authenticator.ts");
-    this.#verifyLocally ??= createAuthenticator({
+    this.#verifyLocally ??= await (this.#deps.loadAuthenticator ?? loadAuthenticator)({
       secretsOf: (id) => this.#cached(id).map(({ text }) => text),
-      wallMs: () => Date.now(),
+      wallMs: this.#deps.host.wallMs,
     });
     return signer;
   };

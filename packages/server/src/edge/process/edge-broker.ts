@@ -58,7 +58,7 @@ export function createEdgeBroker(deps: EdgeBrokerDeps): Broker {
 }
 
 function messageCalls(deps: EdgeBrokerDeps, node: NodeBroker): Pick<Broker, MessageOperation> {
-  const calls = new QueueCalls(deps.engine);
+  const calls = new QueueCalls(deps.engine, deps.host);
   const sender = new Sender(calls, deps);
   const receiver = new Receiver(calls, deps);
   const receipts = new ReceiptActions(calls);

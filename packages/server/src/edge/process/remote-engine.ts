@@ -9,7 +9,14 @@ import type { EngineReply, Granted, RequestHandle, TracedRequest } from "@kqueue
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallSignal } from "../../broker/call-signal.ts";
 import type { CallEngine, LocalReplica } from "../../broker/calls/call-engine.ts";
-import { readClocks, readReplyFrame, type Ticket, undoGrant, writeCall } from "../call-frames.ts";
+import {
+  type MachineClocks,
+  readClocks,
+  readReplyFrame,
+  type Ticket,
+  undoGrant,
+  writeCall,
+} from "../call-frames.ts";
 import { type Channel, MESSAGE } from "../channel.ts";
 
 /** The signal of a message call. Every engine request carries its call's signal, which is how it gets the ticket. */
@@ -66,6 +73,7 @@ interface PendingRequest {
 export interface RemoteEngineDeps {
   readonly channel: Pick<Channel, "begin" | "end">;
   readonly catalogue: LocalReplica;
+  readonly machine: MachineClocks;
   monotonicMs(): MonotonicMs;
 }
 
@@ -123,7 +131,10 @@ export class RemoteEngine implements CallEngine {
   onMessage(kind: number, payload: ByteReader): boolean {
     if (kind === MESSAGE.clocks) {
       // The local clock is read first, so a pause between the two readings makes a grant look older, not younger.
-      this.#clocks = { atMs: this.#deps.monotonicMs(), times: readClocks(payload) };
+      this.#clocks = {
+        atMs: this.#deps.monotonicMs(),
+        times: readClocks(payload, this.#deps.machine),
+      };
       return payload.ok;
     }
     const frame = kind === MESSAGE.reply ? readReplyFrame(payload) : undefined;

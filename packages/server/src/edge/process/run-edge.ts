@@ -4,7 +4,8 @@ import { must } from "@kqueuey/base";
 import { configInvalid } from "../../config/startup-errors.ts";
 import { Channel, MESSAGE } from "../channel.ts";
 import { type EdgeCalls, type NodeCalls, PIPE_FD } from "../protocol.ts";
-import { fromPlainError, Rpc } from "../rpc.ts";
+import { Rpc } from "../rpc.ts";
+import { backendHandlers } from "./edge-backend.ts";
 import { EdgeServer } from "./edge-server.ts";
 
 /**
@@ -24,13 +25,13 @@ export function runEdge(version: string = "unknown"): void {
   const channel = new Channel(new Socket({ fd: PIPE_FD, readable: true, writable: true }), {
     schedule: setImmediate,
     onMessage: (kind, payload) => {
-      started?.watchdog.onMessage();
-      if (kind === MESSAGE.control) rpc.onMessage(payload);
-      else if (!server().engine.onMessage(kind, payload)) channel.close();
+      if (started === undefined && kind === MESSAGE.control) rpc.onMessage(payload);
+      else server().backend.onMessage(kind, payload);
     },
     onClose: () => process.exit(),
   });
   const rpc: Rpc<EdgeCalls, NodeCalls> = new Rpc<EdgeCalls, NodeCalls>(channel, {
+    ...backendHandlers(() => server().backend),
     start: (setup) => {
       if (setup.version !== version) {
         throw configInvalid(
@@ -39,13 +40,7 @@ export function runEdge(version: string = "unknown"): void {
       }
       started = new EdgeServer(setup, channel, rpc);
     },
-    update: (state) => server().view.update(state),
     renew: (certificate) => server().listener.renew(certificate),
-    refuse: ({ serial, error }) => server().engine.onRefused(serial, fromPlainError(error)),
-    sourceQueues: (entries) => server().view.addSourceQueues(entries),
-    closeConnection: (number) => server().proxy.closeConnection(number),
-    writeHead: (head) => server().proxy.writeHead(head),
-    write: (part) => server().proxy.write(part),
     report: () => server().report(),
     goAway: () => server().goAway(),
     close: async (graceMs) => {

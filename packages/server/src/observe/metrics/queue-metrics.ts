@@ -9,6 +9,7 @@ import { isManagedQueue, type QueueId, type QueueMachine, type QueueStats } from
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { forEachInBatches } from "../../broker/batches.ts";
+import { nodeHost } from "../../host/node-host.ts";
 import { findMessagesInTransit } from "../messages-in-transit.ts";
 import type { MetricName } from "./catalogue.ts";
 import { type Exposition, escapeLabelValue } from "./exposition.ts";
@@ -95,7 +96,7 @@ export async function addLedQueueMetrics(
     const { machine } = replica;
     const found = replica === catalogue ? own : await readLoads(machine);
     const group = { machine, nowMs: replica.clusterNow(sources.monotonicMs()) };
-    await forEachInBatches(found, (load) => {
+    await forEachInBatches(nodeHost, found, (load) => {
       // A data group may still hold a deleted queue whose name is in use again, which would give duplicate series.
       if (replica !== catalogue && !isCurrent(load)) return;
       loads.push(load);

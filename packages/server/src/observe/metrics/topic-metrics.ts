@@ -8,6 +8,7 @@ import { partitionName } from "@kqueuey/contract";
 import { type CopyCounts, type TopicEntry, topicNameOf } from "@kqueuey/queue";
 import { METADATA_GROUP, type Replica } from "@kqueuey/replica";
 import { forEachInBatches, ITEMS_PER_BATCH } from "../../broker/batches.ts";
+import { nodeHost } from "../../host/node-host.ts";
 import { UNDELIVERABLE_REASONS } from "../undeliverable-log.ts";
 import type { Exposition } from "./exposition.ts";
 import type { QueueMetricSources, QueueSelection } from "./queue-metrics.ts";
@@ -126,7 +127,7 @@ function forEachSeries<T extends { readonly labels: Labels }>(
   visit: (series: T) => void,
 ): Promise<void> {
   const seen = new Set<string>();
-  return forEachInBatches(all, (series) => {
+  return forEachInBatches(nodeHost, all, (series) => {
     const key = JSON.stringify(series.labels);
     if (!seen.has(key)) visit(series);
     seen.add(key);
@@ -160,8 +161,8 @@ async function addLastDrops(
     for (const [name, atMs] of machine.topics.undeliverable.lastDrops)
       recordDrop(lastDrops, topicNameOf(name), atMs);
   const recent = new PartialSort<[string, number]>(topicsMax, (a, b) => b[1] - a[1]);
-  await forEachInBatches(lastDrops, (drop) => recent.add(drop));
-  await forEachInBatches(recent.sorted(), ([topic, atMs]) =>
+  await forEachInBatches(nodeHost, lastDrops, (drop) => recent.add(drop));
+  await forEachInBatches(nodeHost, recent.sorted(), ([topic, atMs]) =>
     exposition.add("kqueuey_topic_last_drop_timestamp_seconds", atMs / 1_000, { topic }),
   );
 }
@@ -202,7 +203,7 @@ async function addBacklogs(
     (a, b) => b.oldestAgeMs - a.oldestAgeMs,
   );
   const named: Backlog[] = [];
-  await forEachInBatches(backlogs, (backlog) => {
+  await forEachInBatches(nodeHost, backlogs, (backlog) => {
     oldest.add(backlog);
     if (names.has(backlog.labels.queue)) named.push(backlog);
   });

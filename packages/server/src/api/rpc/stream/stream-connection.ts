@@ -71,7 +71,7 @@ export class StreamConnection {
   readonly #caller: Omit<Caller, "signal">;
   readonly #calls = new TransientMap<number, Call>();
   /** The prefix of the request ids of this connection's calls. */
-  readonly #idPrefix = crypto.randomUUID().slice(0, 8);
+  readonly #idPrefix: string;
   /** Aborted when the client disconnects. */
   readonly #hangUp = new CallAborter();
   #state: "handshake" | "open" | "closed" = "handshake";
@@ -93,7 +93,8 @@ export class StreamConnection {
     this.#context = context;
     this.#socket = socket;
     this.#caller = caller;
-    this.#lastActivityMs = context.monotonicMs();
+    this.#idPrefix = Buffer.from(context.host.randomBytes(4)).toString("hex");
+    this.#lastActivityMs = context.host.monotonicMs();
     socket.onDrain(() => this.#applyBackpressure());
   }
 
@@ -122,12 +123,12 @@ export class StreamConnection {
 
   /** Records activity from the client, which resets the idle timer. */
   onActivity(): void {
-    this.#lastActivityMs = this.#context.monotonicMs();
+    this.#lastActivityMs = this.#context.host.monotonicMs();
   }
 
   /** Records that a part of a frame has arrived. The client's pings are queued behind that frame. */
   onPartialFrame(): void {
-    const nowMs = this.#context.monotonicMs();
+    const nowMs = this.#context.host.monotonicMs();
     const quietMs = nowMs - Math.max(this.#lastActivityMs, this.#lastHeartbeatMs);
     if (this.#state === "open" && quietMs >= UPLOAD_HEARTBEAT_MS) this.#sendHeartbeat(nowMs);
   }
@@ -153,7 +154,7 @@ export class StreamConnection {
   /** Enforces timeouts, sends pings and announces changes of the cluster. Called about once a second. */
   sweep(): void {
     const { limits } = this.#context;
-    const nowMs = this.#context.monotonicMs();
+    const nowMs = this.#context.host.monotonicMs();
     const idleMs = nowMs - this.#lastActivityMs;
     if (this.#state === "closed") return;
     if (this.#handshake?.isOutdated === true) this.#sendWelcome(this.#handshake);
@@ -394,7 +395,7 @@ export class StreamConnection {
     const { limits } = this.#context;
     const full = this.#socket.bufferedBytes > limits.sendBufferBytesMax;
     if (!full) this.#fullSinceMs = undefined;
-    else this.#fullSinceMs ??= this.#context.monotonicMs();
+    else this.#fullSinceMs ??= this.#context.host.monotonicMs();
     const shouldPause = full || this.#requestBytes > limits.requestBytesInFlightMax;
     if (shouldPause === this.#paused) return;
     this.#paused = shouldPause;

@@ -4,11 +4,13 @@ import {
   HANDSHAKE_TIMEOUT_MS,
   type METHOD,
   REQUESTS_IN_FLIGHT_MAX,
-  type WireWriter,
+  WireWriter,
 } from "@kqueuey/contract";
+import type { Broker } from "../../../broker/broker.ts";
+import type { Host } from "../../../host/host-port.ts";
 import type { ClusterDirectory } from "../../../members/cluster-directory.ts";
 import type { OnFault } from "../connect-services.ts";
-import type { StreamCall } from "./stream-calls.ts";
+import { createStreamCalls, type StreamCall } from "./stream-calls.ts";
 
 /** The limits of the stream. They apply to each connection unless stated otherwise. */
 export interface StreamLimits {
@@ -30,6 +32,9 @@ export interface StreamLimits {
   /** A client that is idle for this long is pinged. A client that is idle for twice as long is disconnected. */
   readonly pingIntervalMs: number;
 }
+
+/** The interval at which the owner of a connection calls its `sweep`. */
+export const SWEEP_INTERVAL_MS = 1_000;
 
 /** The default limits, sized for a small machine. */
 export const STREAM_LIMITS: StreamLimits = {
@@ -58,7 +63,7 @@ export interface StreamNode {
   /** The cluster's feature level, as far as this node knows. */
   readonly featureLevel: () => number;
   /** The cluster's identity and members. It returns the same object for as long as they do not change. */
-  readonly directory?: () => ClusterDirectory;
+  readonly directory?: (() => ClusterDirectory) | undefined;
   /** Calls `run` once the engine is known to respond. Only an edge has this, because its engine is another process. */
   readonly whenResponsive?: (run: () => void) => void;
 }
@@ -70,6 +75,25 @@ export interface StreamContext {
   readonly calls: Readonly<Record<keyof typeof METHOD, StreamCall>>;
   /** Frames are encoded synchronously, so all connections can share one writer. */
   readonly writer: WireWriter;
-  readonly monotonicMs: () => number;
+  readonly host: Host;
   readonly onFault: OnFault;
+}
+
+/** What a `StreamContext` is made from, besides the broker. */
+export interface StreamOptions extends Pick<StreamContext, "host" | "node" | "onFault"> {
+  readonly limits?: Partial<StreamLimits>;
+}
+
+/** Creates the context for the connections of one process. */
+export function createStreamContext(broker: Broker, options: StreamOptions): StreamContext {
+  const { host, node, onFault } = options;
+  const limits = { ...STREAM_LIMITS, ...options.limits };
+  return {
+    host,
+    node,
+    onFault,
+    limits,
+    calls: createStreamCalls(broker),
+    writer: new WireWriter(),
+  };
 }

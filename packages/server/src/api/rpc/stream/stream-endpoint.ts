@@ -2,33 +2,20 @@
  * The WebSocket endpoint of the native API's stream. It takes over upgrade requests from the listener and manages the
  * resulting connections.
  */
-import { FRAME_BYTES_MAX, WireWriter } from "@kqueuey/contract";
+import { FRAME_BYTES_MAX } from "@kqueuey/contract";
 import { type WebSocket, WebSocketServer } from "ws";
 import type { Broker } from "../../../broker/broker.ts";
 import { BodyBudget } from "../../../http/body-budget.ts";
 import { WebSocketReads } from "../../../http/websocket-reads.ts";
 import type { Caller } from "../caller.ts";
-import type { OnFault } from "../connect-services.ts";
 import { PartialMessage } from "./partial-message.ts";
-import { createStreamCalls } from "./stream-calls.ts";
 import { StreamConnection } from "./stream-connection.ts";
-import type { StreamContext, StreamLimits, StreamNode } from "./stream-context.ts";
-import { STREAM_LIMITS } from "./stream-context.ts";
+import type { StreamContext } from "./stream-context.ts";
+import { createStreamContext, type StreamOptions, SWEEP_INTERVAL_MS } from "./stream-context.ts";
 import type { UpgradedSocket } from "./stream-socket.ts";
 import { StreamSocket } from "./stream-socket.ts";
 
 type UpgradeArguments = Parameters<WebSocketServer["handleUpgrade"]>;
-
-/** Options for `StreamEndpoint`. */
-export interface StreamEndpointOptions {
-  readonly node: StreamNode;
-  readonly limits?: Partial<StreamLimits>;
-  /** A monotonic clock. Defaults to `performance.now`. */
-  readonly monotonicMs?: () => number;
-  readonly onFault: OnFault;
-}
-
-const SWEEP_INTERVAL_MS = 1_000;
 
 /** Accepts stream connections, enforces their timeouts and drains them on shutdown. */
 export class StreamEndpoint {
@@ -37,12 +24,12 @@ export class StreamEndpoint {
   readonly #server: WebSocketServer;
   readonly #partialMessages: BodyBudget;
   readonly #reads = new WebSocketReads();
-  /** Runs only while there are connections, so that it does not wake an idle node. */
-  #timer: ReturnType<typeof setInterval> | undefined;
+  /** The sweep runs only while there are connections, so that it does not wake an idle node. */
+  #cancelSweep: (() => void) | undefined;
   /** Set during shutdown, and called when the last connection has closed. */
   #onEmpty: (() => void) | undefined;
 
-  constructor(broker: Broker, options: StreamEndpointOptions) {
+  constructor(broker: Broker, options: StreamOptions) {
     this.#server = new WebSocketServer({
       noServer: true,
       clientTracking: false,
@@ -52,16 +39,9 @@ export class StreamEndpoint {
       allowSynchronousEvents: true,
       autoPong: options.node.whenResponsive === undefined,
     });
-    this.#context = {
-      node: options.node,
-      limits: { ...STREAM_LIMITS, ...options.limits },
-      calls: createStreamCalls(broker),
-      writer: new WireWriter(),
-      monotonicMs: options.monotonicMs ?? (() => performance.now()),
-      onFault: options.onFault,
-    };
-    const { limits, monotonicMs } = this.#context;
-    this.#partialMessages = new BodyBudget(limits.partialMessageBytesMax, monotonicMs);
+    this.#context = createStreamContext(broker, options);
+    const { limits, host } = this.#context;
+    this.#partialMessages = new BodyBudget(limits.partialMessageBytesMax, host.monotonicMs);
   }
 
   /** The number of open connections. */
@@ -96,19 +76,26 @@ export class StreamEndpoint {
 
   /** Closes each connection once its calls have finished, and terminates those that remain after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
-    clearInterval(this.#timer);
+    this.#cancelSweep?.();
     const emptied = new Promise<void>((resolve) => {
       this.#onEmpty = resolve;
     });
     for (const connection of this.#connections.keys()) connection.drain();
     if (this.#connections.size > 0) {
-      const graceTimer = setTimeout(() => {
+      const cancelGrace = this.#context.host.after(graceMs, () => {
         for (const socket of this.#connections.values()) socket.terminate();
-      }, graceMs);
+      });
       await emptied;
-      clearTimeout(graceTimer);
+      cancelGrace();
     }
     this.#server.close();
+  }
+
+  #scheduleSweep(): void {
+    this.#cancelSweep = this.#context.host.after(SWEEP_INTERVAL_MS, () => {
+      this.#scheduleSweep();
+      this.sweep();
+    });
   }
 
   #onConnection(
@@ -118,8 +105,7 @@ export class StreamEndpoint {
   ): void {
     const streamSocket = new StreamSocket(webSocket, socket);
     const connection = new StreamConnection(this.#context, streamSocket, caller);
-    if (this.#connections.size === 0)
-      this.#timer = setInterval(() => this.sweep(), SWEEP_INTERVAL_MS).unref();
+    if (this.#connections.size === 0) this.#scheduleSweep();
     this.#connections.set(connection, streamSocket);
     const partial = new PartialMessage(this.#partialMessages, () => streamSocket.terminate());
     this.#reads.attach(socket, (bytes) => {
@@ -146,7 +132,7 @@ export class StreamEndpoint {
       partial.release();
       connection.onClose();
       if (this.#connections.size > 0) return;
-      clearInterval(this.#timer);
+      this.#cancelSweep?.();
       this.#onEmpty?.();
     });
   }
