@@ -7,6 +7,8 @@ const PURE = "^packages/(base|contract|raft|queue|storage|replica)/src/";
 const TEST = "\\.test\\.ts$|/test/|/testing/";
 /** The client's testing entry point runs the real engine. Programs that do not import it load no server code. */
 const CLIENT_TESTING = "^packages/client/src/testing/";
+const STACK_SEAMS =
+  "^packages/stack/(src/cluster/app-process|test/partial-failures/partial-failures\\.test)\\.ts$";
 const NODE_CORE = { dependencyTypes: ["core"] };
 
 /** A rule that lets a package, or one folder of it, import only the named packages. */
@@ -118,7 +120,7 @@ export default {
       name: "packages-do-not-import-scripts",
       comment: "The scripts build the packages. Pass what a package's build needs as an argument.",
       severity: "error",
-      from: { path: "^packages/", pathNot: "^packages/(sim|stack)/(src|planted)/main\\.ts$" },
+      from: { path: "^packages/", pathNot: "^packages/sim/planted/command\\.ts$" },
       to: { path: "^scripts/" },
     },
     {
@@ -157,7 +159,8 @@ export default {
       name: "packages-import-each-other-by-name",
       comment: "Import another package by its name. Whatever its index does not export is private.",
       severity: "error",
-      from: { path: "^packages/([^/]+)/" },
+      // The stack simulator uses the client's internal seams, which must not become part of its public API.
+      from: { path: "^packages/([^/]+)/", pathNot: STACK_SEAMS },
       to: {
         path: "^packages/[^/]+/(src|dist)/",
         pathNot: "^packages/($1/|[^/]+/(src|dist)/(index|(testing|campaign)/index|cluster/admin-client)\\.)",
