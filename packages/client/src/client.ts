@@ -66,6 +66,7 @@ import type { CallOptions } from "./api/types.ts";
 import { contained } from "./async/warning.ts";
 import { checkEndpoints, streamUrls } from "./connections/endpoint.ts";
 import { Pool } from "./connections/pool.ts";
+import { simulatedProcessOf } from "./connections/simulated-process.ts";
 import { transportTrusting, webSocketTransport } from "./connections/websocket-transport.ts";
 import { RenewalThread } from "./leases/renewal-thread.ts";
 import { Producer } from "./producer/producer.ts";
@@ -240,6 +241,7 @@ class PooledClient implements ClusterClient {
     this.#queueDeps = {
       batch: senderConfig(options.batch ?? {}),
       renewalThread: this.#renewalThread,
+      simulatedProcess: simulatedProcessOf(transport),
       random: () => transport.random(),
       tracing: tracingOf(options.openTelemetry),
       admin: this.#admin,

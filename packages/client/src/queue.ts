@@ -102,6 +102,8 @@ export interface QueueDeps {
    * another thread may not be able to reach.
    */
   readonly renewalThread: RenewalThread | undefined;
+  /** The name of the process in the stack simulator, whose clock always advances. */
+  readonly simulatedProcess: string | undefined;
   /** Returns a number in [0, 1). */
   random(): number;
   /** Undefined if tracing is off. */
@@ -151,7 +153,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
     // Do not defer acknowledgements on a FIFO queue, where the group's next message must wait for them. Do not defer
     // them with a custom transport either, because a test's virtual clock may never advance.
     const isFifo = isFifoQueueName(name);
-    const mayDefer = renewalThread !== undefined && !isFifo;
+    const mayDefer = (renewalThread ?? others.simulatedProcess) !== undefined && !isFifo;
     this.#receipts = new Receipts(name, rpc, ids, mayDefer ? TOMBSTONE_DEFER_MS : 0);
     const { timers } = rpc;
     const context = {
@@ -160,7 +162,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
       timers,
       featureLevel: others.featureLevel,
     };
-    this.#receiver = new Receiver(context, rpc, ids);
+    this.#receiver = new Receiver(context, rpc, ids, others.simulatedProcess);
     this.#deps = {
       queue: name,
       timers,

@@ -4,8 +4,13 @@
  * apply to real clusters, and the parts on which `@kqueuey/stack` runs servers and clients.
  */
 export { checkHistory } from "./checkers/check-history.ts";
-export type { Violation } from "./checkers/checker.ts";
-export { SimCluster } from "./cluster/cluster.ts";
+export type { Checker, Violation } from "./checkers/checker.ts";
+export { TRUE_CLOCK, WALL_EPOCH_MS } from "./cluster/clocks.ts";
+export { type ProcessServer, SimCluster } from "./cluster/cluster.ts";
+export { HEALTHY_NETWORK } from "./cluster/network.ts";
+export { groupConfigOf } from "./cluster/node-config.ts";
+export type { Observer } from "./cluster/observer.ts";
+export { whyUnsettled } from "./cluster/settled-layout.ts";
 export type { Fault } from "./faults/fault.ts";
 export type {
   AttributeValues,
@@ -16,5 +21,10 @@ export type {
 } from "./history/event.ts";
 export { History } from "./history/history.ts";
 export { Nemesis } from "./nemesis/nemesis.ts";
+export { type GroupsPlan, type Plan, planOf } from "./plan.ts";
+export { withDataGroups } from "./plans/group-plan.ts";
+export { raftCheckers } from "./raft-audit.ts";
 export { stream } from "./random-streams.ts";
+export { describeFault, FAULT_PREFIX, FRAME_PREFIX, VIOLATION_PREFIX } from "./report/timeline.ts";
 export { minimise } from "./shrink/ddmin.ts";
+export type { World } from "./world.ts";

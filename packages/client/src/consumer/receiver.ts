@@ -36,6 +36,7 @@ export class Receiver {
   readonly #context: DeliveryContext;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
+  readonly #worker: string;
   /** Shared polls by visibility timeout. The key undefined stands for the queue's default. */
   readonly #shared = new Map<number | undefined, SharedPolls>();
 
@@ -44,10 +45,11 @@ export class Receiver {
   #whenDrained: (() => void)[] = [];
   #pacing: Pacing = "free";
 
-  constructor(context: DeliveryContext, rpc: RpcClient, ids: RequestIds) {
+  constructor(context: DeliveryContext, rpc: RpcClient, ids: RequestIds, worker: string = WORKER) {
     this.#context = context;
     this.#rpc = rpc;
     this.#ids = ids;
+    this.#worker = worker;
   }
 
   /** `isUnshared` forces a separate call, for a worker that wants several concurrent polls. */
@@ -115,7 +117,7 @@ export class Receiver {
       packed: true,
       packedMetadata: true,
       firstAttempt: true,
-      worker: WORKER,
+      worker: this.#worker,
       requestId: "",
       waitMs,
     };

@@ -12,7 +12,7 @@ import { noop } from "../async/noop.ts";
 
 /** Builds the SDK configuration. `onActivity` is called at the start and end of each request, for the virtual clock. */
 export function sqsConfig(
-  endpoints: MemoryEndpoints,
+  endpoints: Pick<MemoryEndpoints, "request">,
   endpoint: string,
   onActivity: () => void,
 ): SqsClientConfig {
@@ -60,6 +60,7 @@ function plainRequest(request: SdkRequest, signal: AbortSignal): PlainRequest {
     path,
     query: parameters.toString(),
     header: (name) => headers.get(name),
+    headers: Object.fromEntries(headers),
     body: bytesOf(request.body),
     origin: `${protocol}//${hostname}${port === undefined ? "" : `:${port}`}`,
     signal,

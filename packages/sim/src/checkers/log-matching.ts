@@ -8,22 +8,29 @@
 import { equalBytes, type NodeId } from "@kqueuey/base";
 import { BODY_RECORD_PREFIX_BYTES, bodyRecordLength, bodyRecordsOf } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
-import type { Auditor } from "../auditor/auditor.ts";
 import type { NodeView } from "../cluster/observer.ts";
 import type { Checker, Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
+
+/** The entries that have been applied so far, as an auditor records them. */
+export interface KnownLog {
+  readonly index: number;
+  readonly decodeErrors: string[];
+  at(index: number): { readonly term: number; readonly entry: Entry } | undefined;
+  audit(entry: Entry): void;
+}
 
 /** Compares every applied entry with the first one applied at its index. */
 export class LogMatching implements Checker {
   readonly name = "log-matching";
   readonly promise = "all replicas apply the same log, and every leader has all committed entries";
   readonly #violations = new ViolationList(this.name, this.promise);
-  readonly #auditor: Auditor;
+  readonly #auditor: KnownLog;
   /** The last index that each node's current process applied. */
   readonly #applied = new Map<NodeId, number>();
   readonly #led = new Map<NodeId, number>();
 
-  constructor(auditor: Auditor) {
+  constructor(auditor: KnownLog) {
     this.#auditor = auditor;
   }
 

@@ -49,10 +49,10 @@ export class StatusSampler implements Checker {
   readonly name: string;
   readonly promise: string;
   readonly #check: StatusCheck;
-  readonly #auditor: Auditor;
+  readonly #auditor: Pick<Auditor, "index">;
   readonly #watched = new Map<NodeId, Watched>();
 
-  constructor(check: StatusCheck, auditor: Auditor) {
+  constructor(check: StatusCheck, auditor: Pick<Auditor, "index">) {
     this.name = check.name;
     this.promise = check.promise;
     this.#check = check;

@@ -6,7 +6,7 @@ import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert, groupId, must, nodeId, Prng } from "@kqueuey/base";
 import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
 import type { Entry, Membership } from "@kqueuey/raft";
-import type { Layout, NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";
+import type { EnginePorts, Layout, NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";
 import { type CrashKind, type DiskImage, SimulatedDisk } from "../disk/disk.ts";
 import type { DiskFaults } from "../disk/disk-faults.ts";
 import { World } from "../world.ts";
@@ -52,6 +52,17 @@ export interface ClusterOptions {
   readonly observers?: readonly Observer[];
   /** If absent, the planner is disabled, so the cluster has no data groups. */
   readonly groups?: DataGroupOptions;
+  /** Creates the server for a process that is about to start. By default, a process has only an engine. */
+  readonly serverOf?: (id: NodeId) => ProcessServer;
+}
+
+/** The code that runs above the engine in one process of a node. */
+export interface ProcessServer {
+  readonly ports: Partial<EnginePorts>;
+  /** Called before the engine opens its data directory. */
+  start(process: NodeProcess): void;
+  applied(machine: QueueMachine): void;
+  ended(kind: CrashKind): void;
 }
 
 /** The configuration of a cluster with data groups. */
@@ -73,6 +84,7 @@ interface SimNode {
   readonly disk: SimulatedDisk;
   readonly clocks: NodeClocks;
   process: NodeProcess | undefined;
+  server?: ProcessServer | undefined;
   /** The number of processes started on the node so far. */
   processes: number;
   view: NodeView | undefined;
@@ -199,7 +211,9 @@ export class SimCluster {
     if (this.pinnedLevel === undefined) this.#withOlderRelease.delete(id);
     else if (this.#initialMembers.includes(id)) this.#withOlderRelease.add(id);
     const { disk, clocks } = node;
+    node.server = this.#options.serverOf?.(id);
     const process: NodeProcess = new NodeProcess({
+      ports: node.server?.ports,
       pool: this.#options.pooling && new OverwritingPool(),
       world: this.world,
       network: this.network,
@@ -220,6 +234,7 @@ export class SimCluster {
     node.injectedBefore = disk.injected;
     for (const observer of this.#observers) observer.started?.(id);
     this.network.attach(id, process.receiver);
+    node.server?.start(process);
     process.open();
   }
 
@@ -430,6 +445,7 @@ export class SimCluster {
   }
 
   #notifyApplied(node: SimNode, group: GroupId, entry: Entry, machine: QueueMachine): void {
+    node.server?.applied(machine);
     for (const listener of this.commitListeners) {
       if (this.leader(group) === node.id) listener(group, entry);
     }
@@ -490,6 +506,7 @@ export class SimCluster {
     node.view = undefined;
     this.network.detach(node.id, kind === "power");
     node.disk.crash(kind);
+    node.server?.ended(kind);
   }
 }
 

@@ -94,6 +94,8 @@ export class SimNetwork {
   lastArrivalMs = 0;
   /** The requests and replies that were dropped while their connection stayed up, so that the caller was not told. */
   readonly lostCalls: { readonly caller: NodeId; readonly atMs: number }[] = [];
+  /** If set, it is given each frame that arrives, and may hold the frame back before it calls `deliver`. */
+  relay: ((from: NodeId, to: NodeId, deliver: () => void) => void) | undefined;
   readonly #world: World;
   readonly #seed: number;
   readonly #receivers = new Map<NodeId, Receiver>();
@@ -275,7 +277,9 @@ export class SimNetwork {
       if (this.#receivers.get(link.to) !== packet.target) return;
       this.delivered += 1;
       this.deliveredBytes += packet.bytes.length;
-      packet.target.onFrame(link.from, channel, packet.bytes);
+      const { target, bytes } = packet;
+      if (this.relay === undefined) target.onFrame(link.from, channel, bytes);
+      else this.relay(link.from, link.to, () => target.onFrame(link.from, channel, bytes));
     });
   }
 

@@ -7,6 +7,7 @@ import type { ClusterTimeMs, GroupId, MonotonicMs, NodeId, Prng, WallTimeMs } fr
 import { assert } from "@kqueuey/base";
 import type {
   Channel,
+  EnginePorts,
   EngineReply,
   EngineRequest,
   NodeConfig,
@@ -36,6 +37,8 @@ export interface ProcessHost {
   readonly config: NodeConfig;
   readonly events: NodeEvents;
   readonly pool?: OverwritingPool | undefined;
+  /** These ports replace the simple substitutes for the code of the server. */
+  readonly ports?: Partial<EnginePorts> | undefined;
   /** If true, the engine runs only when it is woken or has slept for as long as it asked, as in a server. */
   readonly sleeps: boolean;
   /** Called after each step of the engine. */
@@ -118,6 +121,7 @@ export class NodeProcess {
         fragmentBytesMin: host.network.faults.bandwidth?.fragmentBytesMin,
         wake: () => this.#wake(),
         ...TOPIC_PORTS,
+        ...host.ports,
       },
       this.#guarded(host.events),
     );
@@ -126,6 +130,10 @@ export class NodeProcess {
 
   get isPaused(): boolean {
     return this.#state.kind === "paused";
+  }
+
+  get hasEnded(): boolean {
+    return this.#state.kind === "ended";
   }
 
   /** Opens the data directory and starts the periodic tick. */

@@ -46,8 +46,8 @@ import { crashAfterStep } from "./step-crashes.ts";
 
 /** Schedules and dispatches faults, and heals the cluster at the end of the fault phase. */
 export class Nemesis {
-  /** The number of faults injected so far. */
-  injected = 0;
+  /** The kind of each fault that has been injected so far. */
+  readonly injectedKinds: Fault["kind"][] = [];
   readonly upgrade: LevelUpgrade;
   readonly #context: NemesisContext;
   readonly #recoveries: RecoveryTracker;
@@ -72,6 +72,11 @@ export class Nemesis {
     cluster.onFatalExit = (exit) => this.#recoveries.explain(exit);
   }
 
+  /** The number of faults injected so far. */
+  get injected(): number {
+    return this.injectedKinds.length;
+  }
+
   /** The violations that the nemesis itself detected. */
   get violations(): readonly Violation[] {
     return [...this.#recoveries.violations, ...this.upgrade.violations];
@@ -89,7 +94,7 @@ export class Nemesis {
       this.#context.later(fault.atMs, () => {
         if (this.#context.isFinished) return;
         this.#context.log(undefined, `${FAULT_PREFIX}${describeFault(fault)}`);
-        if (this.#apply(fault)) this.injected += 1;
+        if (this.#apply(fault)) this.injectedKinds.push(fault.kind);
         else this.#context.log(undefined, `skipped ${fault.kind}`);
       });
     }

@@ -2,7 +2,7 @@
  * Summarises the event trace of a failed run: the faults and their effects, up to the first violation. Identical events
  * on several nodes at about the same time are merged into one line, and skipped faults are omitted.
  */
-import { FAULT_PREFIX, VIOLATION_PREFIX } from "./timeline.ts";
+import { FAULT_PREFIX, FRAME_PREFIX, VIOLATION_PREFIX } from "./timeline.ts";
 
 const LINE = /^(\d+(?:\.\d+)?) (\S+) (.*)$/s;
 /** Identical events within this many ms are merged. */
@@ -12,6 +12,7 @@ const WIDTH_MAX = 160;
 /** Trace lines that add nothing to the other lines. */
 const NOISE: readonly RegExp[] = [
   new RegExp(`^${FAULT_PREFIX}`),
+  new RegExp(`^${FRAME_PREFIX}`),
   /^skipped /,
   /^pre-candidate of /,
   /^follower of term \d+, leader 0$/,

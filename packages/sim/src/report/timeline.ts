@@ -8,6 +8,8 @@ import type { BasePlan } from "../plan.ts";
 export const VIOLATION_PREFIX: string = "violated: ";
 /** The prefix of a fault in a trace. */
 export const FAULT_PREFIX: string = "fault ";
+/** The prefix of a frame or request between a client and a node. */
+export const FRAME_PREFIX: string = "frame ";
 
 const LINE = /^(\d+(?:\.\d+)?) (\S+) (.*)$/s;
 const WIDTH_MAX = 200;

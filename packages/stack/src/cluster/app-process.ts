@@ -1,0 +1,229 @@
+/** A simulated application process. It uses the real client or the AWS APIs, and can be frozen and killed. */
+import { nodeId, type Prng } from "@kqueuey/base";
+import {
+  type ClientOptions,
+  type ClusterClient,
+  createClient,
+  type Transport,
+} from "@kqueuey/client";
+import type { AccessKey } from "@kqueuey/contract";
+import type { PlainRequest, PlainResponse } from "@kqueuey/server/testing";
+import { SIMULATED_PROCESS } from "../../../client/src/connections/simulated-process.ts";
+import { sqsConfig } from "../../../client/src/testing/sqs-config.ts";
+import { signHeader } from "../../../server/test/sqs/request-signer.ts";
+import type { ClientNetwork, CloseEvents, Connection, Dialer } from "./client-network.ts";
+import { EventLoop } from "./event-loop.ts";
+import { requestIdentity, sendRequest } from "./http-exchange.ts";
+import { nodeOf, urlOf } from "./node-server.ts";
+import { SimulatedSocket } from "./stream-socket.ts";
+
+/** The environment of an application process. */
+export interface AppProcessDeps {
+  readonly network: ClientNetwork;
+  readonly random: Prng;
+  wallMs(): number;
+  /** Returns the default access key, if the cluster is secured. */
+  accessKey(): AccessKey | undefined;
+}
+
+/** The target and the credentials of an AWS request. The defaults are a random node and the administrator's key. */
+export interface AwsOptions {
+  readonly node?: number | undefined;
+  readonly key?: AccessKey | undefined;
+}
+
+/** An HTTP request. The names of its headers are in lower case. */
+export interface HttpRequest {
+  readonly method: string;
+  readonly path: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string | Uint8Array;
+  readonly signal?: AbortSignal;
+}
+
+/** An HTTP response with its body as text. */
+export type TextResponse = PlainResponse & { readonly body: string };
+
+/** An open cluster accepts any key. */
+const ANY_KEY: AccessKey = { id: "test", secret: "test" };
+
+/** With these settings the AWS SDK neither reads files nor sleeps. Virtual time would not wait for either. */
+const SDK_SETTINGS = {
+  maxAttempts: 1,
+  retryMode: "standard",
+  defaultsMode: "standard",
+  useDualstackEndpoint: false,
+  useFipsEndpoint: false,
+  userAgentAppId: "stack",
+  defaultUserAgentProvider: () => Promise.resolve([]),
+  authSchemePreference: () => Promise.resolve([]),
+} as const;
+
+/** Owns the timers and connections of one application. */
+export class AppProcess {
+  readonly name: string;
+  readonly transport: Transport & { readonly [SIMULATED_PROCESS]: string };
+  /** Called when a node writes a native frame to this process, whether or not the frame arrives. */
+  onFrame: Dialer["onFrame"] | undefined;
+  readonly #deps: AppProcessDeps;
+  readonly #dialer: Dialer;
+  #frozenUntilMs = 0;
+  #isDead = false;
+
+  constructor(name: string, deps: AppProcessDeps) {
+    const { world } = deps.network.sim;
+    const loop = new EventLoop(world, () => {
+      if (this.#isDead) return "ended";
+      return world.nowMs < this.#frozenUntilMs ? "paused" : "running";
+    });
+    this.name = name;
+    this.#deps = deps;
+    this.#dialer = {
+      name,
+      loop,
+      random: deps.random.fork(),
+      onFrame: (bytes, method) => this.onFrame?.(bytes, method),
+    };
+    this.transport = {
+      [SIMULATED_PROCESS]: name,
+      timers: {
+        nowMs: () => world.nowMs,
+        wallMs: () => deps.wallMs(),
+        schedule: (ms, run) => loop.after(ms, run),
+      },
+      random: () => deps.random.nextU32() / 2 ** 32,
+      connect: (url, events, authorization) =>
+        new SimulatedSocket(this.#dial(url), events, authorization),
+      identify: (url, signal) => requestIdentity(this.#dial(url), signal),
+    };
+  }
+
+  get isDead(): boolean {
+    return this.#isDead;
+  }
+
+  /** Creates a client. By default it knows all nodes and has the administrator's key. */
+  client(options: Partial<ClientOptions> = {}): ClusterClient {
+    const { name, transport } = this;
+    const endpoints = this.#deps.network.sim.ids.map(urlOf);
+    const accessKey = this.#deps.accessKey();
+    return createClient({
+      endpoints,
+      name,
+      transport,
+      ...(accessKey && { accessKey }),
+      ...options,
+    });
+  }
+
+  /** Starts a timer of this process. Returns the function that cancels it. */
+  after(delayMs: number, run: () => void): () => void {
+    return this.#dialer.loop.after(delayMs, run);
+  }
+
+  sleep(durationMs: number): Promise<void> {
+    return new Promise((resolve) => this.after(durationMs, resolve));
+  }
+
+  /** Holds back the timers and the input of the process, as SIGSTOP does. */
+  freeze(durationMs: number): void {
+    const { sim } = this.#deps.network;
+    sim.log(undefined, `${this.name} is frozen for ${durationMs} ms`);
+    this.#frozenUntilMs = Math.max(this.#frozenUntilMs, sim.world.nowMs + durationMs);
+  }
+
+  /** Ends the process. What it has already sent still arrives, but its calls and timers never complete. */
+  kill(): void {
+    const { network } = this.#deps;
+    network.sim.log(undefined, `${this.name} is killed`);
+    this.#isDead = true;
+    network.reset(({ dialer }) => dialer === this.#dialer);
+  }
+
+  /** Makes one HTTP request. Rejects if no response arrives. */
+  request(node: number, request: HttpRequest): Promise<PlainResponse> {
+    return this.#send({
+      query: "",
+      signal: new AbortController().signal,
+      ...request,
+      header: (name) => request.headers[name],
+      body: Buffer.from(request.body),
+      origin: urlOf(node),
+    });
+  }
+
+  /** Makes one signed SQS request in the JSON protocol. */
+  sqs(action: string, input: object, options: AwsOptions = {}): Promise<TextResponse> {
+    const headers = {
+      "content-type": "application/x-amz-json-1.0",
+      "x-amz-target": `AmazonSQS.${action}`,
+    };
+    return this.#signAndSend("sqs", headers, JSON.stringify(input), options);
+  }
+
+  /** Makes one signed SNS request in the query protocol. */
+  sns(
+    action: string,
+    parameters: Readonly<Record<string, string>>,
+    options: AwsOptions = {},
+  ): Promise<TextResponse> {
+    const body = `Action=${action}&Version=2010-03-31&${new URLSearchParams(parameters)}`;
+    return this.#signAndSend(
+      "sns",
+      { "content-type": "application/x-www-form-urlencoded" },
+      body,
+      options,
+    );
+  }
+
+  /** Returns the configuration for an SQS or SNS client of the AWS SDK, whose requests never reach a socket. */
+  awsConfig(node = 1) {
+    const { id, secret } = this.#deps.accessKey() ?? ANY_KEY;
+    return {
+      ...sqsConfig({ request: (request) => this.#send(request) }, urlOf(node), () => undefined),
+      ...SDK_SETTINGS,
+      credentials: { accessKeyId: id, secretAccessKey: secret },
+      // The SDK signs with the real clock.
+      systemClockOffset: this.#deps.network.sim.wallMs(nodeId(node)) - Date.now(),
+    };
+  }
+
+  async #signAndSend(
+    service: string,
+    own: HttpRequest["headers"],
+    body: string,
+    options: AwsOptions,
+  ): Promise<TextResponse> {
+    const { sim } = this.#deps.network;
+    const { node = this.#deps.random.pick(sim.ids), key = this.#deps.accessKey() ?? ANY_KEY } =
+      options;
+    // Like an SDK that has corrected its clock skew, the process signs with the node's time.
+    const date = new Date(sim.wallMs(nodeId(node))).toISOString().replaceAll(/[-:]|\.\d+/g, "");
+    const headers = { ...own, host: new URL(urlOf(node)).host, "x-amz-date": date };
+    const request = { method: "POST", path: "/", body };
+    const authorization = signHeader(
+      { ...request, headers, query: [] },
+      {
+        accessKeyId: key.id,
+        secret: key.secret,
+        date,
+        service,
+        region: "us-east-1",
+        signedHeaders: Object.keys(headers),
+      },
+    );
+    const response = await this.request(node, {
+      ...request,
+      headers: { ...headers, authorization },
+    });
+    return { ...response, body: Buffer.from(response.body).toString() };
+  }
+
+  #send(request: PlainRequest): Promise<PlainResponse> {
+    return sendRequest(this.#dial(request.origin), request);
+  }
+
+  #dial(url: string): (closed: CloseEvents) => Connection {
+    return (closed) => this.#deps.network.connect(this.#dialer, nodeOf(url), closed);
+  }
+}

@@ -1,0 +1,4 @@
+/** The stack simulator: the real servers, clients and workers on the simulated cluster of `@kqueuey/sim`. */
+export type { AppProcess } from "./cluster/app-process.ts";
+export { StackCluster } from "./cluster/stack-cluster.ts";
+export type { StackFault } from "./cluster/stack-fault.ts";
