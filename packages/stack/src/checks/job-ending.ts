@@ -28,6 +28,9 @@ export function* checkEnding(job: Job, rules: JobRules): Generator<Problem> {
     yield ["ends-once", "was cancelled without a request or a newer job in its slot"];
   if (deaths > 0 && countSuccesses(job) > 0 && !rules.hasRedrives)
     yield ["ends-once", "both succeeded and was dead-lettered"];
+  const acknowledged = job.runs.find(isAcknowledged)?.token ?? Number.POSITIVE_INFINITY;
+  if (job.runs.some(({ token = 0 }) => token > acknowledged))
+    yield ["exclusive-leases", "was leased again after its acknowledgement"];
   if (job.unlessRedriven && !(rules.hasRedrives && (deaths > 0 || !hasFullHistory)))
     yield [job.unlessRedriven.check, job.unlessRedriven.what];
   if (Number(job.copyId !== undefined) !== (wasStored ? job.copiesDue : 0))

@@ -21,6 +21,8 @@ export interface Run {
   /** Whether a worker of the client made the call. Only such a run has a follow-up and a result. */
   readonly isManaged: boolean;
   end?: RunEnd;
+  /** Says whether the lease is valid. It is removed when the run ends, unless the run leaves its lease to expire. */
+  hasLease?: (() => boolean) | undefined;
   /** Whether the cluster has reported that the acknowledgement took effect, if the run knows. */
   isEffective?: boolean | undefined;
 }

@@ -9,8 +9,7 @@ import { describeJob, isAcknowledged, type JobRules, type Run } from "./job.ts";
 export class RunningHandlers {
   readonly #rules: JobRules;
   readonly #findings: Findings;
-  /** Each running handler, with a function that says whether its lease is valid now. */
-  readonly #running = new Map<Run, () => boolean>();
+  readonly #running = new Set<Run>();
   /** For each FIFO group, the highest job that a call has started with. All earlier jobs must have left the queue. */
   readonly #heads = new Map<string | undefined, number>();
   /** A token bucket for the starts of handlers. */
@@ -26,11 +25,18 @@ export class RunningHandlers {
     const { attempts, isFifo, inFlight, groupInFlight } = this.#rules;
     if (attempts > 0 && run.attempt > attempts)
       this.#report("attempts", run, "has no attempt left");
+    // An abandoned lease is known exactly, so a later delivery during it is early even if its own response was late.
+    if (
+      run.job.runs.some(
+        (each) => each.end === "abandoned" && each.attempt < run.attempt && each.hasLease?.(),
+      )
+    )
+      this.#report("exclusive-leases", run, "was redelivered before its lease had expired");
     if (!hasLease()) return;
     this.#checkEarlierRuns(run);
     this.#checkRate(run, nowMs);
     if (isFifo || (inFlight ?? groupInFlight ?? run.job.slot) !== undefined) {
-      const others = [...this.#running].flatMap(([other, isValid]) => (isValid() ? [other] : []));
+      const others = [...this.#running].filter((other) => other.hasLease?.());
       const ofGroup = others.filter(({ job }) => job.group === run.job.group);
       if (isFifo) this.#checkOrder(run, ofGroup);
       if (run.job.slot !== undefined && others.some(({ job }) => job.slot === run.job.slot))
@@ -38,16 +44,18 @@ export class RunningHandlers {
       this.#checkLimit(run, others.length, inFlight, "inFlightLimit");
       this.#checkLimit(run, ofGroup.length, groupInFlight, "groupLimit");
     }
-    this.#running.set(run, hasLease);
+    run.hasLease = hasLease;
+    this.#running.add(run);
   }
 
   end(run: Run): void {
     this.#running.delete(run);
+    if (run.end !== "abandoned") run.hasLease = undefined;
   }
 
   /** Forgets the handlers of a process that was killed. */
   endAllOf(worker: string): void {
-    for (const run of this.#running.keys()) if (run.worker === worker) this.end(run);
+    for (const run of this.#running) if (run.worker === worker) this.end(run);
   }
 
   #checkEarlierRuns(run: Run): void {
@@ -56,7 +64,7 @@ export class RunningHandlers {
       this.#report("exclusive-leases", run, "ran after its cancellation");
     for (const earlier of job.runs) {
       if (earlier === run) continue;
-      if (this.#running.get(earlier)?.() === true)
+      if (earlier.hasLease?.() === true)
         this.#report("exclusive-leases", run, "has two valid leases");
       if (isAcknowledged(earlier))
         this.#report("exclusive-leases", run, "ran after its acknowledgement");
@@ -66,8 +74,8 @@ export class RunningHandlers {
       if (token !== undefined && token < tokenMin)
         this.#report("exclusive-leases", run, "has a fencing token that did not increase");
       // A FIFO batch returns a failed job as unprocessed if an earlier job of its group could not be acknowledged.
-      const isCounted = earlier.end === "failed" && !(this.#rules.isFifo && earlier.isManaged);
-      if (attempt < earlier.attempt + Number(isCounted || earlier.end === "abandoned"))
+      const isCounted = !earlier.isManaged || (earlier.end === "failed" && !this.#rules.isFifo);
+      if (attempt < earlier.attempt + Number(isCounted))
         job.unlessRedriven ??= { check: "attempts", what: "failed without using an attempt" };
     }
   }

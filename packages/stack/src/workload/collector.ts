@@ -103,7 +103,7 @@ export class Collector {
     const { ledger, findings } = this.#context;
     const job = ledger.find(text);
     if (job === undefined) return;
-    findings.add("followUps");
+    if (job.followUp === undefined) findings.add("followUps");
     job.followUp ??= { messageId: id, call };
     if (job.followUp.messageId !== id)
       findings.report("follow-ups", `call ${call} sent a second follow-up: ${describeJob(job)}`);
@@ -127,7 +127,7 @@ export class Collector {
       if (job === undefined) return;
       if (message.deadLetterSource !== names.queue)
         findings.report("intact-messages", `the dead letter of job ${job.number} lacks its source`);
-      findings.add("deadLetters");
+      if (job.deadLetters === undefined) findings.add("deadLetters");
       ledger.identify(job, message.id);
       ledger.markEnded(job, ports.nowMs());
       job.deadLetters ??= 0;

@@ -18,7 +18,10 @@ export async function createQueues(context: WorkloadContext, client: ClusterClie
   const attributes = {
     ...shared,
     visibilityTimeoutMs: plan.leaseMs,
-    ...(plan.attempts > 0 && { attempts: plan.attempts }),
+    ...(plan.attempts > 0 && plan.names?.dead === undefined && { attempts: plan.attempts }),
+    ...(plan.names?.dead !== undefined && {
+      deadLetter: { queue: names.dead, maximumReceives: plan.attempts },
+    }),
     ...(hasHistory && { historyMs: plan.keepMs }),
     ...(context.has("retryPolicy") && { retry: RETRY }),
     ...((inFlight ?? rate) !== undefined && { limit: { inFlight, rate } }),

@@ -65,6 +65,7 @@ export class Sender {
     if (jobs[0]?.send === "confirmed") ports.confirmed?.(ports.nowMs() - calledAtMs);
     for (const job of jobs.filter((each) => each.send === "pending")) {
       job.send = "unknown";
+      this.#context.findings.add("unconfirmed");
       this.#uncertainSlots.add(job.slot);
     }
     const keyed = jobs.filter((job) => this.#keyOf(job) !== undefined);

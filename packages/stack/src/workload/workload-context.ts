@@ -38,6 +38,7 @@ export class WorkloadContext {
       dead: named(".dead"),
       outputs: named("-outputs"),
       topic: named("-events"),
+      ...plan.names,
     };
   }
 
@@ -81,5 +82,7 @@ function codeOf(error: unknown): string {
   if (KQueueyError.is(error)) return error.code;
   if (!(error instanceof Error)) return "no error";
   // The AWS SDK names an error after its code, and passes on the errors of connections.
-  return /^(Timeout|Abort|Aggregate)?Error$/.test(error.name) ? "UNAVAILABLE" : error.name;
+  return /^(Timeout|Abort|Aggregate)?Error$/.test(error.name)
+    ? "UNAVAILABLE"
+    : error.name.replace(/Exception$/, "");
 }

@@ -41,6 +41,8 @@ export interface WorkloadPlan {
   readonly seed: number;
   /** The name of the job queue without `.fifo`, and the prefix of the other names. */
   readonly name: string;
+  /** Existing queues for the dead letters and the outputs, in place of the default ones. */
+  readonly names?: { readonly dead?: string; readonly outputs?: string };
   readonly features: readonly Feature[];
   readonly senders: readonly ("client" | "aws")[];
   readonly workers: readonly WorkerKind[];

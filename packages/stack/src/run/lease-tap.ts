@@ -1,0 +1,104 @@
+/** Records the leases that nodes send to workers, and the periods in which a worker could not call the cluster. */
+import {
+  decodeFrame,
+  decodeReceiveResponse,
+  FRAME_KIND,
+  METHOD,
+  uuidText,
+} from "@kqueuey/contract";
+import type { LeaseObserver, SentLease } from "../checks/attempts.ts";
+import type { StackCluster } from "../cluster/stack-cluster.ts";
+
+interface Period {
+  readonly fromMs: number;
+  untilMs: number;
+  /** Absent if the period applies to all workers. */
+  readonly worker?: string | undefined;
+}
+
+/** The guarantees require a worker to reach its queue this long before the lease ends. */
+const RECONNECT_MS = 1_000;
+/** After a fault of the nodes, a call may still be in its longest backoff. */
+const BACKOFF_MS = 2_000;
+const SAMPLE_EVERY_MS = 20;
+const MESSAGE_ID_BYTES = 16;
+
+/** The observer of one run. */
+export class LeaseTap implements LeaseObserver {
+  readonly #stack: StackCluster;
+  readonly #leases = new Map<string, SentLease[]>();
+  readonly #cutOffs: Period[] = [];
+  /** The periods in which a lease may have been granted without a frame to a worker. */
+  readonly #blindPeriods: Period[] = [];
+
+  constructor(stack: StackCluster) {
+    this.#stack = stack;
+  }
+
+  leasesOf(messageId: string): readonly SentLease[] {
+    return this.#leases.get(messageId) ?? [];
+  }
+
+  wasCutOff(fromMs: number, untilMs: number, worker?: string): boolean {
+    return this.#cutOffs.some(
+      (each) =>
+        overlaps(each, fromMs - RECONNECT_MS, untilMs) &&
+        (!worker || !each.worker || each.worker === worker),
+    );
+  }
+
+  mayHaveMissed(fromMs: number, untilMs: number): boolean {
+    return this.#blindPeriods.some((each) => overlaps(each, fromMs, untilMs));
+  }
+
+  /** Records a frame that a node has written to a worker. */
+  readFrame(worker: string, bytes: Uint8Array): void {
+    const { kind, method, payloadStart } = decodeFrame(bytes);
+    if (kind !== FRAME_KIND.response || method !== METHOD.receive) return;
+    const { messages, packed } = decodeReceiveResponse(bytes, payloadStart);
+    const sentMs = this.#stack.nowMs;
+    const add = (id: string, token: number, attempt: number, leaseMs: number): void => {
+      const leases = this.leasesOf(id);
+      if (leases.some((each) => each.token === token)) return;
+      this.#leases.set(id, [
+        ...leases,
+        { worker, token, attempt, sentMs, endsMs: sentMs + leaseMs },
+      ]);
+    };
+    for (const each of messages)
+      add(each.messageId, each.fencingToken, each.receiveCount, each.leaseRemainingMs);
+    packed?.receiveCounts.forEach((attempt, at) => {
+      const id = uuidText(packed.messageIds, at * MESSAGE_ID_BYTES);
+      add(id, packed.fencingToken + at, attempt, packed.leaseRemainingMs);
+    });
+  }
+
+  /** Records that a worker cannot call the cluster from now on, for the given time. */
+  cutOff(worker: string, durationMs: number): void {
+    const { nowMs } = this.#stack;
+    this.#cutOffs.push({ worker, fromMs: nowMs, untilMs: nowMs + durationMs });
+  }
+
+  /** Records that leases since `fromMs` may have reached no native connection. */
+  missed(fromMs: number): void {
+    this.#blindPeriods.push({ fromMs, untilMs: this.#stack.nowMs });
+  }
+
+  /** Records the periods in which the nodes have faults, until the run ends. */
+  async watchNodes(): Promise<void> {
+    const stack = this.#stack;
+    for (let period: Period | undefined; ; await stack.sleep(SAMPLE_EVERY_MS)) {
+      if (stack.isCalm) continue;
+      if (period === undefined || period.untilMs < stack.nowMs) {
+        period = { fromMs: stack.nowMs - SAMPLE_EVERY_MS, untilMs: 0 };
+        this.#cutOffs.push(period);
+        this.#blindPeriods.push(period);
+      }
+      period.untilMs = stack.nowMs + BACKOFF_MS;
+    }
+  }
+}
+
+function overlaps(period: Period, fromMs: number, untilMs: number): boolean {
+  return period.fromMs <= untilMs && fromMs <= period.untilMs;
+}

@@ -1,0 +1,47 @@
+/** Describes stack runs to the campaign runner, which draws, runs and shrinks their plans. */
+import { isDeepStrictEqual } from "node:util";
+import type { Simulator } from "@kqueuey/sim/campaign";
+import { PLAIN_CLUSTER, simplerClusters } from "../cluster/cluster-plan.ts";
+import { FEATURES, PLAIN_WORKLOAD, type WorkloadPlan } from "../workload/workload-plan.ts";
+import { planOfSeed, type StackPlan } from "./stack-plan.ts";
+import { runStack } from "./stack-run.ts";
+
+/** The simulator of the whole stack. */
+export const STACK_SIMULATOR: Simulator<StackPlan> = {
+  parts: { cluster: "three nodes and the nemesis", edges: "edge processes on every node" },
+  planOfSeed,
+  sample: { ...PLAIN_CLUSTER, workload: PLAIN_WORKLOAD, faultyMs: 0 },
+  execute: runStack,
+  simplifications: [shorterRuns, simplerClusters, simplerWorkloads],
+  describeSize: ({ nodes, faults, workload: { workers, features } }) =>
+    `${nodes} nodes, ${faults.length} faults, ${workers.length} workers, ${features.length} features`,
+  features: [
+    ...FEATURES,
+    ...["singleHandlers", "batchHandlers", "sqsConsumers", "sqsSenders", "snsSenders"],
+    ...["cluster", "edges", "secured", "key-change", "partitions", "repartition", "deadLetters"],
+    ...["kill-worker", "freeze-worker", "pause-worker", "stop-worker", "kill-edge"],
+    ...["lost-response", "late-frame", "unreachable", "diskShortage", "memoryShortage"],
+  ],
+};
+
+/** A fault that waits for a frame needs the senders to continue for a while. */
+const AFTER_LAST_FAULT_MS = 500;
+
+function shorterRuns(plan: StackPlan): StackPlan[] {
+  const faultyMs = (plan.faults.at(-1)?.atMs ?? 0) + AFTER_LAST_FAULT_MS;
+  return faultyMs < plan.faultyMs ? [{ ...plan, faultyMs }] : [];
+}
+
+function simplerWorkloads(plan: StackPlan): StackPlan[] {
+  const { features, workers, senders } = plan.workload;
+  const changes: Partial<WorkloadPlan>[] = [
+    { features: [] },
+    { senders: senders.slice(0, 1) },
+    ...workers.map((kind) => ({ workers: [kind] })),
+    { partitions: 1 },
+    ...features.map((feature) => ({ features: features.filter((each) => each !== feature) })),
+  ];
+  return changes
+    .map((change) => ({ ...plan, workload: { ...plan.workload, ...change } }))
+    .filter((simpler) => !isDeepStrictEqual(simpler, plan));
+}

@@ -1,0 +1,127 @@
+/** The plan of a stack run, and how a seed draws it. Everything that disturbs the run is in `faults`, so it shrinks. */
+import type { Prng } from "@kqueuey/base";
+import { type Fault, stream } from "@kqueuey/sim";
+import type { Choices } from "@kqueuey/sim/campaign";
+import { type ClusterPlan, drawCluster } from "../cluster/cluster-plan.ts";
+import type { KillEdge, LateFrame, LostResponse, Unreachable } from "../cluster/stack-fault.ts";
+import type { WorkerAction } from "../workload/job-workload.ts";
+import { allowsPartitions, drawWorkload, type WorkloadPlan } from "../workload/workload-plan.ts";
+import type { KeyChange } from "./access-keys.ts";
+
+/** A fault of the connections of a worker or, without `worker`, of any process. */
+export type ConnectionFault = (LostResponse | LateFrame | Omit<Unreachable, "process">) & {
+  readonly worker?: number;
+  /** What happens to the worker right after the fault has hit it, which independent times would rarely achieve. */
+  readonly reaction?: Omit<WorkerAction, "worker">;
+};
+
+/** A fault, or an action of an operator. */
+export type PlannedFault = { readonly atMs: number } & (
+  | Fault
+  | KillEdge
+  | ConnectionFault
+  | KeyChange
+  | { readonly kind: "worker-action"; readonly action: WorkerAction }
+  | { readonly kind: "repartition"; readonly partitions: number }
+);
+
+/** Everything that determines a run. */
+export interface StackPlan extends ClusterPlan {
+  readonly workload: WorkloadPlan;
+  /** How long the senders and the faults run. */
+  readonly faultyMs: number;
+  readonly faults: readonly PlannedFault[];
+}
+
+const FAULTY_MS = 4_000;
+/** Applications keep retrying during an outage, so one of hours would take too long. */
+const OUTAGE_MS_MAX = 20_000;
+const KIB = 1_024;
+const ACTIONS = ["kill", "freeze", "pause", "stop"] as const;
+const METHODS = [
+  "any",
+  "any",
+  "messages",
+  "send",
+  "publish",
+  "tombstone",
+  "complete",
+  "release",
+  "extend",
+];
+
+/** Returns the plan of a seed. Every third seed has a cluster and the nemesis, and every tenth is short of memory. */
+export function planOfSeed(seed: number, choices: Choices = {}, faultyMs = FAULTY_MS): StackPlan {
+  const random = stream(seed, "stack plan");
+  const nodes = (choices["cluster"] ?? seed % 3 === 0) ? 3 : 1;
+  const cluster = drawCluster(seed, { nodes, faultyMs });
+  const [hasEdges, secured] = [random.chance(1, 3), random.chance(1, 3)];
+  const mayEvict = seed % 10 === 0;
+  const plan: StackPlan = {
+    ...cluster,
+    edges: (choices["edges"] ?? hasEdges) ? 2 : 0,
+    secured,
+    ...(mayEvict && { memoryBytes: random.between(100, 200) * KIB }),
+    // A jump of the wall clock by a day must not expire the history.
+    workload: { ...drawWorkload(seed), mayEvict, keepMs: 86_400_000 },
+    faultyMs,
+  };
+  const ofNodes = cluster.faults.filter(
+    (each) => each.atMs < faultyMs && !(each.kind === "outage" && each.durationMs > OUTAGE_MS_MAX),
+  );
+  const faults = [...ofNodes, ...drawFaults(random, plan)];
+  return { ...plan, faults: faults.sort((a, b) => a.atMs - b.atMs) };
+}
+
+/** Each seed turns on a random subset of the kinds of faults. */
+function drawFaults(random: Prng, plan: StackPlan): PlannedFault[] {
+  const { leaseMs, features } = plan.workload;
+  const faults: PlannedFault[] = [];
+  const add = (percent: number, countMax: number, draw: (atMs: number) => PlannedFault): void => {
+    const count = random.chance(percent, 100) ? random.between(1, countMax) : 0;
+    for (let i = 0; i < count; i++) faults.push(draw(random.between(1, plan.faultyMs - 1)));
+  };
+  const worker = () => random.between(0, 5);
+  const node = () => random.between(1, plan.nodes);
+  const duration = () => random.between(1, random.pick([300, leaseMs, leaseMs, 1.5 * leaseMs]));
+  const target = () =>
+    random.chance(1, 2)
+      ? { match: random.pick(METHODS) }
+      : {
+          match: "messages",
+          worker: worker(),
+          ...(random.chance(1, 2) && { reaction: { kind: random.pick(ACTIONS), ms: duration() } }),
+        };
+  for (const kind of ACTIONS)
+    add(25, 3, (atMs) => ({
+      kind: "worker-action",
+      atMs,
+      action: { kind, worker: worker(), ms: duration() },
+    }));
+  add(60, 8, (atMs) => ({ kind: "lost-response", atMs, ...target(), refuseMs: 0 }));
+  add(40, 2, (atMs) => ({
+    kind: "lost-response",
+    atMs,
+    match: "messages",
+    worker: worker(),
+    refuseMs: duration(),
+  }));
+  add(35, 4, (atMs) => {
+    const direction = random.pick(["request", "response"] as const);
+    return { kind: "late-frame", atMs, ...target(), direction, delayMs: duration() };
+  });
+  add(20, 2, (atMs) => ({ kind: "unreachable", atMs, worker: worker(), durationMs: duration() }));
+  add(10, 1, (atMs) => ({
+    kind: "full-disks",
+    atMs,
+    freeBytes: 0,
+    durationMs: random.between(500, 3_000),
+  }));
+  if (allowsPartitions(features))
+    add(40, 3, (atMs) => ({ kind: "repartition", atMs, partitions: random.between(1, 4) }));
+  if (plan.edges > 0)
+    add(60, 3, (atMs) => ({ kind: "kill-edge", atMs, node: node(), edge: worker() }));
+  for (const change of plan.secured ? (["rotate", "replace", "restrict", "revoke"] as const) : [])
+    add(50, 1, (atMs) => ({ kind: "key-change", atMs, change, node: node() }));
+  return faults;
+}

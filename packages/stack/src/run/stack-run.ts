@@ -1,0 +1,162 @@
+/** Runs the job workload on a simulated cluster under the faults of a plan, and then heals and drains the cluster. */
+import { type AccessKey, KQueueyError } from "@kqueuey/client";
+import type { RunReport } from "@kqueuey/sim/campaign";
+import { PROMISES } from "../checks/findings.ts";
+import { StackCluster } from "../cluster/stack-cluster.ts";
+import { JobWorkload } from "../workload/job-workload.ts";
+import type { Application } from "../workload/ports.ts";
+import { changeKey, setUpKeys } from "./access-keys.ts";
+import { awsPortsOf } from "./aws-ports.ts";
+import { LeaseTap } from "./lease-tap.ts";
+import type { ConnectionFault, PlannedFault, StackPlan } from "./stack-plan.ts";
+
+const DRAIN_MS = 180_000;
+/** A run that lasts longer than this after its faults has a call or a shutdown that never ends. */
+const HANG_MS = 2 * DRAIN_MS;
+
+/** Runs a plan. */
+export function runStack(plan: StackPlan): Promise<RunReport> {
+  return new StackRun(plan).execute();
+}
+
+class StackRun {
+  readonly #plan: StackPlan;
+  readonly #stack: StackCluster;
+  readonly #tap: LeaseTap;
+  readonly #features = new Set<string>();
+  #key: AccessKey | undefined;
+  #load: JobWorkload | undefined;
+  #refusedUntilMs = 0;
+
+  constructor(plan: StackPlan) {
+    this.#plan = plan;
+    this.#stack = new StackCluster(plan);
+    this.#tap = new LeaseTap(this.#stack);
+  }
+
+  async execute(): Promise<RunReport> {
+    const stack = this.#stack;
+    const { faultyMs, edges, secured, nodes, workload } = this.#plan;
+    const hang = async (): Promise<void> => {
+      await stack.sleep(faultyMs + HANG_MS);
+      stack.report({
+        checker: "drains",
+        promise: PROMISES.drains,
+        what: "a call or a shutdown hangs",
+      });
+    };
+    await stack.run(() => Promise.race([this.#run(), hang()]));
+    const result = stack.result();
+    const counts = this.#load?.findings.counts ?? new Map<string, number>();
+    const parts = {
+      edges: edges > 0,
+      secured,
+      cluster: nodes > 1,
+      partitions: workload.partitions > 1,
+    };
+    for (const [name, isOn] of Object.entries(parts))
+      if (isOn && counts.has("ended")) this.#features.add(name);
+    return {
+      ...result,
+      features: [...result.features, ...counts.keys(), ...this.#features],
+      acknowledged: counts.get("confirmed") ?? 0,
+      tombstones: counts.get("ended") ?? 0,
+    };
+  }
+
+  async #run(): Promise<void> {
+    const stack = this.#stack;
+    const { workload, secured, faults, faultyMs } = this.#plan;
+    if (secured) this.#key = await setUpKeys(stack, workload.name);
+    const load = new JobWorkload(workload, {
+      nowMs: () => stack.nowMs,
+      sleep: (ms) => stack.sleep(ms),
+      start: (name) => this.#startApplication(name),
+      log: (text) => stack.log(text),
+      onViolation: (violation) => stack.report(violation),
+      onError: (error) => this.#countShortage(error),
+      leases: this.#tap,
+    });
+    this.#load = load;
+    await load.start();
+    void this.#tap.watchNodes();
+    for (const fault of faults) if (fault.atMs < faultyMs) void this.#inject(load, fault);
+    await stack.sleep(faultyMs);
+    void load.stopSending();
+    // Healing would cut short the outages of workers, whose lengths are drawn relative to their leases.
+    await stack.until(() => stack.nowMs >= this.#refusedUntilMs);
+    await stack.heal();
+    await load.drain(DRAIN_MS);
+  }
+
+  #startApplication(name: string): Application {
+    const stack = this.#stack;
+    const tap = this.#tap;
+    const app = stack.spawn(name);
+    const accessKey = name === "operator" ? undefined : this.#key;
+    if (name.startsWith("worker")) app.onFrame = (bytes) => tap.readFrame(name, bytes);
+    const watchReceive =
+      (fromMs = stack.nowMs) =>
+      () => {
+        // An SQS consumer does not repeat a receive, so it never learns of the leases in a lost response.
+        tap.missed(fromMs);
+        tap.cutOff(name, this.#plan.workload.leaseMs);
+      };
+    return {
+      client: app.client({
+        ...(accessKey && { accessKey }),
+        onWaiting: (why) => this.#countShortage(why),
+      }),
+      aws: awsPortsOf(app, accessKey, watchReceive),
+      sleep: (ms) => app.sleep(ms),
+      freeze: (ms) => {
+        tap.cutOff(name, ms);
+        app.freeze(ms);
+      },
+      kill: () => {
+        tap.cutOff(name, Number.POSITIVE_INFINITY);
+        if (this.#plan.workload.workers.includes("sqs")) tap.missed(stack.nowMs);
+        app.kill();
+      },
+      exit: () => app.kill(),
+    };
+  }
+
+  #countShortage(error: unknown): void {
+    if (!KQueueyError.is(error)) return;
+    if (error.code === "STORAGE_FULL") this.#features.add("diskShortage");
+    if (error.message.includes("memory")) this.#features.add("memoryShortage");
+  }
+
+  async #inject(load: JobWorkload, fault: PlannedFault): Promise<void> {
+    const stack = this.#stack;
+    await stack.sleep(fault.atMs);
+    if (fault.kind === "kill-edge") this.#tap.missed(stack.nowMs);
+    if (fault.kind === "worker-action") load.act(fault.action);
+    else if (fault.kind === "repartition") load.repartition(fault.partitions);
+    else if (fault.kind === "key-change") await changeKey(stack, fault, load.findings);
+    else if (
+      fault.kind === "lost-response" ||
+      fault.kind === "late-frame" ||
+      fault.kind === "unreachable"
+    )
+      this.#disturbConnection(load, fault);
+    else stack.inject({ ...fault, atMs: 0 });
+  }
+
+  #disturbConnection(load: JobWorkload, { worker, reaction, ...fault }: ConnectionFault): void {
+    const stack = this.#stack;
+    const process = load.workerName(worker ?? 0) ?? "";
+    const aimed =
+      worker === undefined && fault.kind !== "unreachable" ? fault : { ...fault, process };
+    stack.inject({ ...aimed, atMs: 0 }, ({ name }) => {
+      if (fault.kind === "late-frame") this.#tap.cutOff(name, fault.delayMs);
+      else {
+        const ms = fault.kind === "unreachable" ? fault.durationMs : fault.refuseMs;
+        this.#tap.cutOff(name, ms);
+        this.#refusedUntilMs = Math.max(this.#refusedUntilMs, stack.nowMs + ms);
+      }
+      if (worker !== undefined && reaction) load.act({ ...reaction, worker });
+    });
+  }
+}
