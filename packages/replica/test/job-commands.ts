@@ -2,8 +2,11 @@
 import { crc32 } from "node:zlib";
 import { decodeUtf8, encodeUtf8, must, wallTime } from "@kqueuey/base";
 import {
+  DEFAULT_ATTRIBUTES,
   encodeComplete,
+  encodeConfirmQueue,
   encodePutSchedule,
+  encodeReserveQueue,
   encodeSendJobs,
   encodeSetQueue,
   fencingToken,
@@ -19,8 +22,9 @@ import {
   type ScheduleDefinition,
   sequence,
 } from "@kqueuey/queue";
-import type { EngineReply, ResultRequest } from "../src/api/engine-request.ts";
+import type { EngineReply, EngineRequest, ResultRequest } from "../src/api/engine-request.ts";
 import { encoded } from "../src/testing/manual-log.ts";
+import { createOf, GROUP, QUEUE } from "./engine-inputs.ts";
 
 type FollowUps = Parameters<typeof encodeComplete>[1]["messages"];
 
@@ -98,4 +102,16 @@ export function textsOf(reply: EngineReply | undefined, attribute?: string): str
     const text = attribute ? attributes.find(({ name }) => name === attribute)?.value : body;
     return must(text && decodeUtf8(text), "a text");
   });
+}
+
+/** Creates the first queue of the catalogue, and its schedule `report`. */
+export function scheduledQueue(everyMs: number): readonly (EngineRequest | Uint8Array)[] {
+  const name = "reports";
+  const settings = { attributes: DEFAULT_ATTRIBUTES, extra: new Map(), tags: new Map() };
+  return [
+    encoded(encodeReserveQueue, { requestId, name, group: GROUP, ...settings }),
+    createOf(QUEUE, name),
+    encoded(encodeConfirmQueue, { requestId, queueId: QUEUE }),
+    putScheduleOf(QUEUE, "report", { everyMs }),
+  ];
 }

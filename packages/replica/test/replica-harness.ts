@@ -33,7 +33,7 @@ import { BODY_FRAMING } from "../src/startup/body-framing.ts";
 import { loadMachine, type OpenReplicaResult, openReplica } from "../src/startup/open-replica.ts";
 import type { RaftPacket } from "../src/wire/frame.ts";
 import type { SnapshotMessage } from "../src/wire/snapshot-message.ts";
-import { CLUSTER, EVERY_MINUTE, GROUP, storagePortsOf } from "./engine-cluster.ts";
+import { CLUSTER, EVERY_MINUTE, GROUP, storagePortsOf } from "./engine-inputs.ts";
 
 /** The initial wall-clock time, in November 2023. */
 const WALL_START_MS = 1_700_000_000_000;

@@ -3,7 +3,7 @@ import { crc32 } from "node:zlib";
 import { logIndex, nodeId, term } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
-import { createOf, receiveOf, sendOf } from "../../test/engine-cluster.ts";
+import { createOf, receiveOf, sendOf } from "../../test/engine-inputs.ts";
 import { ReplicaHarness } from "../../test/replica-harness.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { sendOf as textOf } from "../testing/manual-log.ts";

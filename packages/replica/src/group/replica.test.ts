@@ -13,7 +13,7 @@ import {
 import { encodeDeleteQueue, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
 import type { RaftMessage } from "@kqueuey/raft";
 import { describe, expect, test, vi } from "vitest";
-import { createOf, GROUP, receiveOf, sendOf } from "../../test/engine-cluster.ts";
+import { createOf, GROUP, receiveOf, sendOf } from "../../test/engine-inputs.ts";
 import { ReplicaHarness } from "../../test/replica-harness.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { encoded, entryOf } from "../testing/manual-log.ts";

@@ -8,7 +8,7 @@ import {
   type ScheduleDefinition,
 } from "@kqueuey/queue";
 import { describe, expect, test, vi } from "vitest";
-import { EVERY_MINUTE } from "../../test/engine-cluster.ts";
+import { EVERY_MINUTE } from "../../test/engine-inputs.ts";
 import { jobOf, putScheduleOf } from "../../test/job-commands.ts";
 import type { Calendar } from "../api/ports.ts";
 import type { ReconcilerDeps } from "../metadata/reconciler.ts";

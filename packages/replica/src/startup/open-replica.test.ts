@@ -5,7 +5,7 @@ import { bootstrapMembership, type Entry, type HardState, raftConfig } from "@kq
 import { type NodeStorage, openNodeStorage } from "@kqueuey/storage";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import { expect, test } from "vitest";
-import { CLUSTER, GROUP, storagePortsOf } from "../../test/engine-cluster.ts";
+import { CLUSTER, GROUP, storagePortsOf } from "../../test/engine-inputs.ts";
 import { creationOf, entryOf } from "../testing/manual-log.ts";
 import { encodeGroupMeta } from "../wire/group-meta.ts";
 import { BODY_FRAMING } from "./body-framing.ts";

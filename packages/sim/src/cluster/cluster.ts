@@ -7,6 +7,7 @@ import { assert, groupId, must, nodeId, Prng } from "@kqueuey/base";
 import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
 import type { Entry, Membership } from "@kqueuey/raft";
 import type { EnginePorts, Layout, NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";
+import { NodeEngine } from "@kqueuey/replica";
 import { type CrashKind, type DiskImage, SimulatedDisk } from "../disk/disk.ts";
 import type { DiskFaults } from "../disk/disk-faults.ts";
 import { World } from "../world.ts";
@@ -14,7 +15,7 @@ import type { Backup } from "./backup.ts";
 import { type ClockPlan, NodeClocks, TRUE_CLOCK } from "./clocks.ts";
 import { DataGroupObservers } from "./data-group-observers.ts";
 import { type NetworkFaults, SimNetwork } from "./network.ts";
-import { type EngineEndpoint, NodeProcess } from "./node-process.ts";
+import { type EngineEndpoint, NodeProcess, type ProcessHost } from "./node-process.ts";
 import type { NodeView, Observer } from "./observer.ts";
 import { OverwritingPool } from "./overwriting-pool.ts";
 
@@ -123,6 +124,8 @@ export class SimCluster {
   onFatalExit: ((exit: FatalExit) => boolean) | undefined;
   /** Called within the step in which a leader has applied an entry. */
   readonly commitListeners: Set<(group: GroupId, entry: Entry) => void> = new Set();
+  /** Creates the engine of each process. A scripted test replaces it to change the engine's settings or ports. */
+  createEngine: ProcessHost["createEngine"] = (...args) => new NodeEngine(...args);
   /** One line per event, for reading and for comparing runs. */
   readonly trace: string[] = [];
   readonly #options: ClusterOptions;
@@ -222,6 +225,7 @@ export class SimCluster {
       random: this.random.fork(),
       config: this.#configOf(id),
       events: this.#eventsOf(node),
+      createEngine: this.createEngine,
       sleeps: this.#options.sleeps === true,
       stepped: () => this.#notifyStepped(node),
       reachedCrashPoint: (kind) => {

@@ -95,7 +95,14 @@ export class SimNetwork {
   /** The requests and replies that were dropped while their connection stayed up, so that the caller was not told. */
   readonly lostCalls: { readonly caller: NodeId; readonly atMs: number }[] = [];
   /** If set, it is given each frame that arrives, and may hold the frame back before it calls `deliver`. */
-  relay: ((from: NodeId, to: NodeId, deliver: () => void) => void) | undefined;
+  relay:
+    | ((
+        from: NodeId,
+        to: NodeId,
+        deliver: () => void,
+        frame: { readonly channel: Channel; readonly bytes: Uint8Array },
+      ) => void)
+    | undefined;
   readonly #world: World;
   readonly #seed: number;
   readonly #receivers = new Map<NodeId, Receiver>();
@@ -279,7 +286,7 @@ export class SimNetwork {
       this.deliveredBytes += packet.bytes.length;
       const { target, bytes } = packet;
       if (this.relay === undefined) target.onFrame(link.from, channel, bytes);
-      else this.relay(link.from, link.to, () => target.onFrame(link.from, channel, bytes));
+      else this.relay(link.from, link.to, () => target.onFrame(link.from, channel, bytes), packet);
     });
   }
 

@@ -11,10 +11,10 @@ import type {
   EngineReply,
   EngineRequest,
   NodeConfig,
+  NodeEngine,
   NodeEvents,
   Replica,
 } from "@kqueuey/replica";
-import { NodeEngine } from "@kqueuey/replica";
 import { crc32, digest16 } from "../digests.ts";
 import type { CrashKind, SimulatedDisk } from "../disk/disk.ts";
 import type { World } from "../world.ts";
@@ -41,6 +41,7 @@ export interface ProcessHost {
   readonly ports?: Partial<EnginePorts> | undefined;
   /** If true, the engine runs only when it is woken or has slept for as long as it asked, as in a server. */
   readonly sleeps: boolean;
+  readonly createEngine: (...args: ConstructorParameters<typeof NodeEngine>) => NodeEngine;
   /** Called after each step of the engine. */
   stepped(): void;
   /** Called when the process reaches its scheduled crash point. The host must then crash it immediately. */
@@ -101,7 +102,7 @@ export class NodeProcess {
     const { config, random } = host;
     this.#host = host;
     this.id = config.id;
-    this.engine = new NodeEngine(
+    this.engine = host.createEngine(
       config,
       {
         disk: host.disk.start({

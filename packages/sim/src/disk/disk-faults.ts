@@ -20,6 +20,8 @@ export interface DiskFaults {
   slowSync: Chance;
   slowSyncMs: number;
   readError: Chance;
+  /** Every read of a file whose path matches this pattern fails. */
+  unreadable?: RegExp;
   /** A failed write may leave any subset of its sectors written. */
   writeError: Chance;
   /** After a failed fsync its pages are marked clean, and a power loss discards them. */

@@ -86,6 +86,10 @@ export class DiskProcess implements Disk {
     this.#gate = parts.gate;
   }
 
+  get openFiles(): number {
+    return this.#open.size;
+  }
+
   get pending(): number {
     return this.#requests.size;
   }
@@ -205,11 +209,11 @@ export class DiskProcess implements Disk {
   }
 
   read(handle: FileHandle, position: number, length: number, done: DiskDone<Uint8Array>): void {
-    const { file } = this.#openFile(handle);
+    const { file, path } = this.#openFile(handle);
     assert(position >= 0 && length >= 0, "the position and length of a read must not be negative");
     this.#request(done, {
       latencyMs: this.#readLatency(),
-      error: { chance: this.#faults.readError },
+      error: { chance: this.#faults.unreadable?.test(path) ? ALWAYS : this.#faults.readError },
       perform: () => ({ ok: true, value: file.read(position, length) }),
     });
   }
@@ -401,6 +405,8 @@ const USERS_MAX = 2;
 
 /** Misdirected writes land on multiples of this. */
 const BLOCK_BYTES = 4096;
+
+const ALWAYS: Chance = { of: 1, outOf: 1 };
 
 const DONE: DiskResult<undefined> = { ok: true, value: undefined };
 

@@ -44,9 +44,13 @@ export class SimulatedDisk {
   readonly #ports: SimulatedDiskPorts;
   readonly #names = new DirectoryTree();
   #process: DiskProcess | undefined;
+  /** The requests that have become due during the current stall. */
+  #stalled: (() => void)[] | undefined;
 
   constructor(ports: SimulatedDiskPorts, faults: Partial<DiskFaults> = {}) {
-    this.#ports = ports;
+    const schedule = (delayMs: number, task: () => void): void =>
+      ports.schedule(delayMs, () => (this.#stalled ? this.#stalled.push(task) : task()));
+    this.#ports = { schedule, random: ports.random };
     this.faults = { ...noDiskFaults(), ...faults };
   }
 
@@ -64,6 +68,26 @@ export class SimulatedDisk {
     this.#process?.die(this.#ports.random);
     this.#process = undefined;
     if (kind === "power") this.#names.losePower(this.#ports.random);
+  }
+
+  /** Lets no request take effect or complete until `endStall`. */
+  stall(): void {
+    this.#stalled ??= [];
+  }
+
+  endStall(): void {
+    for (const task of this.#stalled ?? []) this.#ports.schedule(0, task);
+    this.#stalled = undefined;
+  }
+
+  /** Sets the capacity so that this many bytes are free. */
+  leaveFree(freeBytes: number): void {
+    this.faults.capacityBytes = this.files().reduce((sum, { bytes }) => sum + bytes, freeBytes);
+  }
+
+  /** The number of files that the process has open. */
+  get openFiles(): number {
+    return this.#process?.openFiles ?? 0;
   }
 
   /** The number of requests in flight. */
@@ -90,9 +114,14 @@ export class SimulatedDisk {
   /** Erases the whole disk, or the contents of one directory. The process must have crashed. */
   wipe(folder = ""): void {
     assert(this.#process === undefined, "cannot wipe a disk while its process is running");
-    const names = [...(this.#names.folder(folder)?.current.keys() ?? [])];
+    const names = this.list(folder);
     for (const name of names) this.#names.unlink(folder === "" ? name : `${folder}/${name}`);
     this.#names.replace(this.#names.root);
+  }
+
+  /** Returns the sorted names of the files and directories in a directory. */
+  list(folder: string): string[] {
+    return [...(this.#names.folder(folder)?.current.keys() ?? [])].sort();
   }
 
   /** Every file with its length, sorted by path. */
@@ -133,9 +162,9 @@ export class SimulatedDisk {
     this.#file(path).corrupt((all) => all.slice(0, bytes));
   }
 
-  /** Deletes the file, directly on the medium. */
+  /** Deletes a file or a directory, directly on the medium. */
   loseFile(path: string): void {
-    this.#file(path);
+    assert(this.#names.find(path) !== undefined, "no such file");
     this.#names.unlink(path);
     this.#names.replace(this.#names.root);
   }

@@ -43,11 +43,7 @@ export class UnevenDisks {
 
   /** Leaves these nodes with less free space than one WAL segment. */
   fill(ids: readonly NodeId[]): void {
-    for (const id of ids) {
-      const disk = this.fixture.cluster.disk(id);
-      const used = disk.files().reduce((sum, { bytes }) => sum + bytes, 0);
-      disk.faults.capacityBytes = used + SEGMENT_BYTES / 2;
-    }
+    for (const id of ids) this.fixture.cluster.disk(id).leaveFree(SEGMENT_BYTES / 2);
   }
 
   /** Sends a large backlog. Throws if the sends keep being rejected. */

@@ -5,16 +5,15 @@
  * Raft is not Byzantine fault tolerant: a forged entry from the leader cannot be detected without
  * signatures. Frames that Raft must trust are therefore excluded.
  */
-import { assert, groupId, must, nodeId } from "@kqueuey/base";
+import { assert, groupId, nodeId } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { encodeCommand, type TestCommand } from "../../../../packages/queue/test/commands.ts";
 import { decodeFrame } from "../../../../packages/replica/src/wire/frame.ts";
 import { decodeRaftMessage } from "../../../../packages/replica/src/wire/raft-message.ts";
 import {
-  EngineCluster,
-  type EngineNode,
   type Frame,
-} from "../../../../packages/replica/test/engine-cluster.ts";
+  ScriptedCluster,
+} from "../../../../packages/sim/test/harness/scripted-cluster.ts";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
 import { concatBytes } from "../samples.ts";
@@ -41,12 +40,12 @@ function run(input: Uint8Array): void {
     const bytes = decisions.take(decisions.byte() + decisions.byte() * 0x100);
     const from = 1 + (route % 3);
     const to = 1 + ((route + 1 + (Math.floor(route / 3) % 2)) % 3);
-    if (!isTrusted(bytes)) nodeOf(cluster, to).engine.onFrame(nodeId(from), "main", bytes);
+    if (!isTrusted(bytes)) cluster.nodeOf(to).engine.onFrame(nodeId(from), "main", bytes);
     cluster.pass(20 + (route % 8) * 40);
   }
   ensureNoNodeStopped(cluster);
   ensure(electsLeader(cluster), "the cluster no longer elects a leader");
-  const reply = cluster.call(nodeOf(cluster, 1), { kind: "describe", queueId: queueId(1) });
+  const reply = cluster.call(cluster.nodeOf(1), { kind: "describe", queueId: queueId(1) });
   ensure(
     reply?.kind === "described",
     `describing the queue failed: ${reply?.kind ?? "no response"}`,
@@ -71,32 +70,28 @@ function isTrusted(bytes: Uint8Array): boolean {
   });
 }
 
-function nodeOf(cluster: EngineCluster, id: number): EngineNode {
-  return must(cluster.nodes[id - 1], "the node id is 1, 2 or 3");
-}
-
-function ensureNoNodeStopped(cluster: EngineCluster): void {
+function ensureNoNodeStopped(cluster: ScriptedCluster): void {
   for (const { id, log } of cluster.nodes) {
     const event = log.find((line) => line.startsWith("fatal ") || line.startsWith("refused "));
     ensure(event === undefined, `a node stopped: node ${id}: ${event}`);
   }
 }
 
-function electsLeader(cluster: EngineCluster): boolean {
-  return cluster.pass(ELECTION_MS_MAX, () => cluster.leader !== undefined);
+function electsLeader(cluster: ScriptedCluster): boolean {
+  return cluster.pass(ELECTION_MS_MAX, () => cluster.leaderNode !== undefined);
 }
 
 /**
  * Builds the same cluster on every call, with one queue that holds messages. The frames of the main channel are added
  * to `recorded`.
  */
-function bootstrapCluster(recorded?: Frame[]): EngineCluster {
-  const cluster = new EngineCluster(3, { placement: {} });
+function bootstrapCluster(recorded?: Frame[]): ScriptedCluster {
+  const cluster = ScriptedCluster.stopped(3, { placement: {} });
   cluster.delivers = (frame) => {
     if (frame.channel === "main") recorded?.push(frame);
     return true;
   };
-  for (const node of cluster.nodes) cluster.start(node);
+  for (const node of cluster.nodes) node.start();
   assert(electsLeader(cluster), "a leader is elected in time");
   const setup: readonly TestCommand[] = [
     { op: "create", queue: 1, attributes: {} },
@@ -104,7 +99,7 @@ function bootstrapCluster(recorded?: Frame[]): EngineCluster {
   ];
   for (const command of setup) {
     const request = { kind: "command", command: encodeCommand(command) } as const;
-    const reply = cluster.call(nodeOf(cluster, 2), request);
+    const reply = cluster.call(cluster.nodeOf(2), request);
     assert(reply?.kind === "outcome", `the setup command succeeds: ${JSON.stringify(reply)}`);
   }
   return cluster;

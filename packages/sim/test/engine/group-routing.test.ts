@@ -1,50 +1,46 @@
 /** Tests calls to data groups on real engines: through nodes without a replica, and with pauses and partitions. */
 import { groupId, must } from "@kqueuey/base";
+import { type EngineReply, type Granted, isFreshGrant, undoGrantCommand } from "@kqueuey/replica";
+import { decodeFrame, METADATA_LAG_MS_MAX } from "@kqueuey/replica/testing";
 import { describe, expect, test } from "vitest";
 import {
   createOf,
-  EngineCluster,
-  type EngineNode,
-  type Frame,
   GROUP,
   QUEUE,
   receiveOf,
   sendOf,
   WITH_GROUPS,
-} from "../../test/engine-cluster.ts";
-import type { EngineReply, Granted } from "../api/engine-request.ts";
-import { isFreshGrant } from "../receives/fresh-grant.ts";
-import { undoGrantCommand } from "../receives/undo-grant.ts";
-import { decodeFrame } from "../wire/frame.ts";
-import { METADATA_LAG_MS_MAX } from "./metadata-lag.ts";
+} from "../../../replica/test/engine-inputs.ts";
+import { type Frame, ScriptedCluster } from "../harness/scripted-cluster.ts";
+import type { ScriptedNode } from "../harness/scripted-node.ts";
 
 const SENT = { kind: "outcome", outcome: { kind: "sent" } };
 const BEHIND = { code: "UNAVAILABLE", message: expect.stringContaining("metadata") };
 
 /** Starts four nodes, and creates a queue in a group of which `outsider`, a follower in group 0, has no replica. */
 function start() {
-  const cluster = new EngineCluster(4, WITH_GROUPS);
+  const cluster = ScriptedCluster.stopped(4, WITH_GROUPS);
   const { nodes } = cluster;
-  for (const node of nodes) cluster.start(node);
-  const isReady = ({ engine }: EngineNode): boolean =>
+  for (const node of nodes) node.start();
+  const isReady = ({ engine }: ScriptedNode): boolean =>
     engine.layout?.groups.filter(({ state }) => state === "active").length === 4 &&
     engine.unreadyReason() === undefined;
   expect(cluster.pass(60_000, () => nodes.every(isReady))).toBe(true);
   const outsider = must(
-    nodes.findLast((node) => node !== cluster.leader),
+    nodes.findLast((node) => node !== cluster.leaderNode),
     "a follower",
   );
   const { id: group } = must(
     outsider.engine.layout?.groups.find((each) => !each.nodes.includes(outsider.id)),
     "a group without a replica on the node",
   );
-  const leaderOf = (): EngineNode => must(nodes[outsider.engine.leaderOf(group) - 1], "a leader");
+  const leaderOf = (): ScriptedNode => must(nodes[outsider.engine.leaderOf(group) - 1], "a leader");
   const call = (request: Parameters<typeof cluster.call>[1]): EngineReply | undefined =>
     cluster.call(outsider, request, group);
   expect(call(createOf(QUEUE, "orders"))).toMatchObject({ outcome: { kind: "done" } });
   /** Commits an entry in group 0, as the revocation of a key does. */
   const changeMetadata = (): void => {
-    const reply = cluster.call(must(cluster.leader, "a leader"), createOf(QUEUE, "other"));
+    const reply = cluster.call(must(cluster.leaderNode, "a leader"), createOf(QUEUE, "other"));
     expect(reply?.kind).toBe("outcome");
   };
   return { cluster, outsider, group, leaderOf, call, changeMetadata };
@@ -77,7 +73,7 @@ describe("calls to a data group", () => {
   test("a call that was forwarded to a paused leader is completed by its successor", () => {
     const { leaderOf, call } = start();
     const paused = leaderOf();
-    paused.isPaused = true;
+    paused.pause();
     expect(call(sendOf(QUEUE))).toMatchObject(SENT);
     expect(leaderOf()).not.toBe(paused);
   });
@@ -91,7 +87,7 @@ describe("calls to a data group", () => {
     const grant = granted(call(receiveOf(QUEUE)));
     expect([...grant.receiveCounts]).toEqual([1]);
     expect(isFresh(grant)).toBe(true);
-    outsider.isPaused = true;
+    outsider.pause();
     cluster.pass(grant.leaseMs / 2 + 100);
     expect(isFresh(grant)).toBe(false);
   });
@@ -99,12 +95,12 @@ describe("calls to a data group", () => {
   test("a new leader's report that was delayed by a pause does not set the clock back", () => {
     const { cluster, outsider, group, leaderOf } = start();
     const old = leaderOf();
-    outsider.isPaused = true;
+    outsider.pause();
     old.engine.schedule(() => old.engine.replica(group)?.raft.stepDownFor("shutdown"));
     cluster.pass(1_000);
     cluster.delivers = ({ to }) => to !== outsider;
     cluster.pass(5_000);
-    outsider.isPaused = false;
+    outsider.resume();
     cluster.pass(10);
     expect(leaderOf()).not.toBe(old);
     const [own = 0, leaders = 0] = [outsider, leaderOf()].map(({ engine }) =>
@@ -116,7 +112,7 @@ describe("calls to a data group", () => {
   test("calls succeed and nodes stay ready while group 0 has no leader", () => {
     const { cluster, call } = start();
     cluster.delivers = (frame) => !isMetadataTraffic(frame);
-    expect(cluster.pass(10_000, () => cluster.leader === undefined)).toBe(true);
+    expect(cluster.pass(10_000, () => cluster.leaderNode === undefined)).toBe(true);
     cluster.pass(2 * METADATA_LAG_MS_MAX);
     expect(call(sendOf(QUEUE))).toMatchObject(SENT);
     expect(cluster.nodes.flatMap(({ engine }) => engine.unreadyReason() ?? [])).toEqual([]);
@@ -139,12 +135,12 @@ describe("the metadata lag check", () => {
 
   test("a resumed node refuses calls although it has received only reports from before the change", () => {
     const { cluster, outsider, call, changeMetadata } = start();
-    outsider.isPaused = true;
+    outsider.pause();
     cluster.pass(600);
     cluster.delivers = ({ to }) => to !== outsider;
     changeMetadata();
     cluster.pass(METADATA_LAG_MS_MAX);
-    outsider.isPaused = false;
+    outsider.resume();
     expect(call(sendOf(QUEUE))).toMatchObject(BEHIND);
     cluster.delivers = (frame) => frame.to !== outsider || !isMetadataTraffic(frame);
     cluster.pass(600);
@@ -155,10 +151,10 @@ describe("the metadata lag check", () => {
 
   test("a restarted node refuses calls at once if it has missed a change", () => {
     const { cluster, outsider, group, call, changeMetadata } = start();
-    cluster.kill(outsider);
+    outsider.kill();
     changeMetadata();
     cluster.delivers = (frame) => frame.to !== outsider || !isMetadataTraffic(frame);
-    cluster.start(outsider);
+    outsider.start();
     expect(cluster.pass(1_000, () => outsider.engine.leaderOf(group) !== 0)).toBe(true);
     cluster.pass(100);
     expect(call(sendOf(QUEUE))).toMatchObject(BEHIND);
@@ -168,12 +164,12 @@ describe("the metadata lag check", () => {
     const { cluster, call } = start();
     const { nodes } = cluster;
     const areReady = (): boolean => nodes.every(({ engine }) => !engine.unreadyReason());
-    for (const node of nodes) node.isPaused = true;
+    for (const node of nodes) node.pause();
     cluster.pass(2 * METADATA_LAG_MS_MAX);
-    for (const node of nodes) node.isPaused = false;
+    for (const node of nodes) node.resume();
     expect(cluster.pass(10_000, areReady)).toBe(true);
-    for (const node of nodes) cluster.kill(node);
-    for (const node of nodes) cluster.start(node);
+    for (const node of nodes) node.kill();
+    for (const node of nodes) node.start();
     expect(cluster.pass(10_000, areReady)).toBe(true);
     expect(call(sendOf(QUEUE))).toMatchObject(SENT);
   });

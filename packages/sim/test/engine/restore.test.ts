@@ -1,5 +1,13 @@
 /** Tests restoring a cluster from a backup, or from the salvaged data directory of one node. */
-import { type GroupId, monotonic, must, nodeId, type WallTimeMs, wallTime } from "@kqueuey/base";
+import {
+  type GroupId,
+  monotonic,
+  must,
+  nodeId,
+  Prng,
+  type WallTimeMs,
+  wallTime,
+} from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
   encodeConfirmQueue,
@@ -8,20 +16,19 @@ import {
   NO_REQUEST_ID,
   queueId,
 } from "@kqueuey/queue";
-import type { SnapshotSender, StoreFailure } from "@kqueuey/storage";
-import { MemoryDisk, openFilesOf } from "@kqueuey/storage/testing";
+import { DirectoryRestorer, DirectoryVerifier, type VerifyResult } from "@kqueuey/replica";
+import { encoded } from "@kqueuey/replica/testing";
+import type { Disk, SnapshotSender, StoreFailure } from "@kqueuey/storage";
+import { MemoryDisk } from "@kqueuey/storage/testing";
 import { beforeEach, expect, test } from "vitest";
 import {
   CLUSTER,
   createOf,
-  EngineCluster,
-  type EngineNode,
   GROUP,
   receiveOf,
   sendOf,
-  storagePortsOf,
   WITH_GROUPS,
-} from "../../test/engine-cluster.ts";
+} from "../../../replica/test/engine-inputs.ts";
 import {
   completeOf,
   grantOf,
@@ -30,10 +37,10 @@ import {
   resultOf,
   sendJobsOf,
   textsOf,
-} from "../../test/job-commands.ts";
-import { encoded } from "../testing/manual-log.ts";
-import { DirectoryRestorer } from "./restore.ts";
-import { DirectoryVerifier, type VerifyResult } from "./verify.ts";
+} from "../../../replica/test/job-commands.ts";
+import { crc32, digest16 } from "../../src/digests.ts";
+import { ScriptedCluster } from "../harness/scripted-cluster.ts";
+import type { ScriptedNode } from "../harness/scripted-node.ts";
 
 const QUEUE = queueId(1);
 const HOUR_MS = 3_600_000;
@@ -44,10 +51,13 @@ interface Backup {
   readonly dataGroups?: ReadonlyMap<GroupId, Backup>;
 }
 
-/** Calls `tick` and runs the disk until `found` returns a value. */
-function waitFor<T>(disk: MemoryDisk, tick: (ms: number) => void, found: () => T | undefined): T {
+function storagePortsOf(disk: Disk) {
+  return { disk, crc32, digest: digest16, random: new Prng(1) };
+}
+
+/** Calls `tick` until `found` returns a value. */
+function waitFor<T>(tick: (ms: number) => void, found: () => T | undefined): T {
   for (let ms = 0; ms < 60_000; ms += 10) {
-    disk.run();
     tick(ms);
     const value = found();
     if (value !== undefined) return value;
@@ -55,13 +65,13 @@ function waitFor<T>(disk: MemoryDisk, tick: (ms: number) => void, found: () => T
   throw new Error("no result within a minute");
 }
 
-function readBackup(disk: MemoryDisk, sender: SnapshotSender, tick: (ms: number) => void): Backup {
+function readBackup(sender: SnapshotSender, tick: (ms: number) => void): Backup {
   const chunks = Array.from({ length: sender.chunkCount }, (_, number) => {
     let chunk: Uint8Array | undefined;
     sender.readChunk(number, (read) => {
       if (read.ok) chunk = read.value.slice();
     });
-    return waitFor(disk, tick, () => chunk);
+    return waitFor(tick, () => chunk);
   });
   sender.release();
   return { manifest: sender.manifest, chunks };
@@ -72,16 +82,17 @@ class RestoreRun {
   readonly restorer: DirectoryRestorer;
   /** The number of completions of `begin` and `finish`. */
   completions = 0;
-  readonly #disk: MemoryDisk;
+  readonly #runDisk: () => void;
   #failure: StoreFailure | "none" | undefined;
 
   constructor(
-    disk: MemoryDisk,
+    target: MemoryDisk | { readonly disk: Disk; run(): void },
     node: number,
     { manifest, dataGroups: groups }: Omit<Backup, "chunks">,
     madeAtMs: WallTimeMs,
   ) {
-    this.#disk = disk;
+    this.#runDisk = () => target.run();
+    const disk = target instanceof MemoryDisk ? target : target.disk;
     const members = [1, 2, 3].map(nodeId);
     const options = { clusterId: CLUSTER, nodeId: nodeId(node), members, manifest, madeAtMs };
     const manifests = new Map([...(groups ?? [])].map(([id, each]) => [id, each.manifest]));
@@ -113,15 +124,23 @@ class RestoreRun {
   }
 
   #wait<T>(found: () => T | undefined): T {
-    return waitFor(this.#disk, (ms) => this.restorer.tick(monotonic(ms)), found);
+    return waitFor((ms) => {
+      this.#runDisk();
+      this.restorer.tick(monotonic(ms));
+    }, found);
   }
 }
 
 /** Starts a three-node cluster that was restored from a backup taken `agoMs` ago. */
-function clusterFrom(backup: Backup, agoMs: number, cluster = new EngineCluster(3)): EngineCluster {
+function clusterFrom(
+  backup: Backup,
+  agoMs: number,
+  cluster = ScriptedCluster.stopped(3),
+): ScriptedCluster {
   const madeAtMs = wallTime(cluster.wall - agoMs);
   for (const node of cluster.nodes) {
-    const restore = new RestoreRun(node.disk, node.id, backup, madeAtMs);
+    const target = { disk: node.disk.start(), run: () => cluster.pass(0) };
+    const restore = new RestoreRun(target, node.id, backup, madeAtMs);
     expect(restore.do("begin")).toBeUndefined();
     for (const [number, chunk] of backup.chunks.entries()) {
       expect(restore.accept(number, chunk.with(0, (chunk[0] ?? 0) ^ 1))).toBe(false);
@@ -132,7 +151,8 @@ function clusterFrom(backup: Backup, agoMs: number, cluster = new EngineCluster(
         expect(restore.accept(number, chunk, group)).toBe(true);
     }
     expect(restore.do("finish")).toBeUndefined();
-    cluster.start(node);
+    node.disk.crash("process");
+    node.start();
   }
   const isReady = (): boolean =>
     cluster.nodes.every(({ engine }) => engine.unreadyReason() === undefined);
@@ -140,15 +160,15 @@ function clusterFrom(backup: Backup, agoMs: number, cluster = new EngineCluster(
   return cluster;
 }
 
-let before = new EngineCluster(1);
-let [node] = before.nodes as [EngineNode];
+let before = ScriptedCluster.stopped(1);
+let [node] = before.nodes as [ScriptedNode];
 /** The last fencing token granted before the backup. */
 let lastToken = 0;
 
 beforeEach(() => {
-  before = new EngineCluster(1);
-  [node] = before.nodes as [EngineNode];
-  before.start(node);
+  before = ScriptedCluster.stopped(1);
+  [node] = before.nodes as [ScriptedNode];
+  node.start();
   before.pass(3_000);
   before.call(node, createOf(QUEUE, "orders"));
   for (let i = 0; i < 3; i++) before.call(node, sendOf(QUEUE, 1_000));
@@ -157,11 +177,11 @@ beforeEach(() => {
   before.call(node, sendOf(QUEUE, 1_000));
 });
 
-function expectAllOf(cluster: EngineCluster): void {
+function expectAllOf(cluster: ScriptedCluster): void {
   for (const { log } of cluster.nodes) {
     expect(log.filter((line) => /cluster.founded|probation|^fatal/.test(line))).toEqual([]);
   }
-  const granted = cluster.call(cluster.nodes[1] as EngineNode, receiveOf(QUEUE));
+  const granted = cluster.call(cluster.nodes[1] as ScriptedNode, receiveOf(QUEUE));
   if (granted?.kind !== "granted") throw new Error("expected a grant");
   expect(granted.grant.count).toBe(4);
   expect(granted.records.map(({ length }) => length > 1_000)).toEqual([true, true, true, true]);
@@ -170,7 +190,7 @@ function expectAllOf(cluster: EngineCluster): void {
 }
 
 /** Takes a snapshot of a running node. */
-function senderOf({ engine }: EngineNode, group = GROUP): SnapshotSender {
+function senderOf({ engine }: ScriptedNode, group = GROUP): SnapshotSender {
   let sender: SnapshotSender | undefined;
   engine.schedule(() =>
     engine.replica(group)?.snapshot((made) => {
@@ -185,18 +205,18 @@ function senderOf({ engine }: EngineNode, group = GROUP): SnapshotSender {
 test("a restored cluster has the backup's messages, and its time includes the age of the backup", () => {
   const sender = senderOf(node);
   const then = node.engine.clusterNow(GROUP, before.now) ?? 0;
-  const backup = readBackup(node.disk, sender, () => before.pass(10));
+  const backup = readBackup(sender, () => before.pass(10));
   const after = clusterFrom(backup, HOUR_MS);
   expectAllOf(after);
-  const passed = (after.leader?.engine.clusterNow(GROUP, after.now) ?? 0) - then;
+  const passed = (after.leaderNode?.engine.clusterNow(GROUP, after.now) ?? 0) - then;
   expect(passed).toBeGreaterThan(HOUR_MS - 1_000);
   expect(passed).toBeLessThan(HOUR_MS + 60_000);
 });
 
 test("a restored cluster with job control has the results and replaced bodies, and continues its schedules", () => {
-  before = new EngineCluster(1, WITH_GROUPS);
+  before = ScriptedCluster.stopped(1, WITH_GROUPS);
   node = must(before.nodes[0], "a node");
-  before.start(node);
+  node.start();
   before.pass(3_000);
   const execute = (command: Uint8Array): unknown => before.call(node, { kind: "command", command });
   // Only a queue that is active in the catalogue can have schedules.
@@ -211,12 +231,11 @@ test("a restored cluster with job control has the results and replaced bodies, a
     execute(sendJobsOf(QUEUE, message));
   const stored = execute(putScheduleOf(QUEUE, "tick", { everyMs: 30_000 }));
   expect(stored).toMatchObject({ outcome: { result: "created" } });
-  const read = (group: GroupId): Backup =>
-    readBackup(node.disk, senderOf(node, group), () => before.pass(10));
+  const read = (group: GroupId): Backup => readBackup(senderOf(node, group), () => before.pass(10));
   const dataGroups = new Map(node.engine.layout?.groups.map(({ id }) => [id, read(id)]));
   const backup = { dataGroups, ...read(GROUP) };
-  const after = clusterFrom(backup, HOUR_MS, new EngineCluster(3, WITH_GROUPS));
-  const leader = must(after.leader, "a leader");
+  const after = clusterFrom(backup, HOUR_MS, ScriptedCluster.stopped(3, WITH_GROUPS));
+  const leader = must(after.leaderNode, "a leader");
   const { machine } = must(leader.engine.replica(GROUP), "a replica");
   expect(machine.level).toBe(LEVEL_MAX);
   expect(after.pass(40_000, () => machine.available(QUEUE) === 3)).toBe(true);
@@ -226,11 +245,10 @@ test("a restored cluster with job control has the results and replaced bodies, a
 });
 
 test("a cluster restored from a salvaged directory has the entries after its last checkpoint", () => {
-  before.kill(node);
-  node.disk.crash();
+  node.kill();
   let found: VerifyResult | undefined;
   const verifier = new DirectoryVerifier(
-    storagePortsOf(node.disk),
+    storagePortsOf(node.disk.start()),
     () => undefined,
     (read) => {
       found = read;
@@ -238,8 +256,10 @@ test("a cluster restored from a salvaged directory has the entries after its las
   );
   verifier.begin();
   const read = waitFor(
-    node.disk,
-    (ms) => verifier.tick(monotonic(ms)),
+    (ms) => {
+      before.pass(0);
+      verifier.tick(monotonic(ms));
+    },
     () => found,
   );
   if (read.kind !== "read") throw new Error(`${read.kind}`);
@@ -254,10 +274,12 @@ test("a cluster restored from a salvaged directory has the entries after its las
   salvage.createSnapshot((made) => {
     if (made.ok) sender = made.value;
   });
-  const tick = (ms: number): void => salvage.tick(monotonic(ms));
+  const tick = (ms: number): void => {
+    before.pass(0);
+    salvage.tick(monotonic(ms));
+  };
   const backup = readBackup(
-    node.disk,
-    waitFor(node.disk, tick, () => sender),
+    waitFor(tick, () => sender),
     tick,
   );
   expect(Math.abs((at ?? 0) - before.wall)).toBeLessThan(5_000);
@@ -267,7 +289,7 @@ test("a cluster restored from a salvaged directory has the entries after its las
 test.each(["write", "sync", "rename"] as const)(
   "a restore fails if the disk fails to %s",
   (failing) => {
-    const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
+    const backup = readBackup(senderOf(node), () => before.pass(10));
     const disk = new MemoryDisk();
     const restore = new RestoreRun(disk, 1, backup, before.wall);
     expect(restore.do("begin")).toBeUndefined();
@@ -278,7 +300,7 @@ test.each(["write", "sync", "rename"] as const)(
 );
 
 test("a restore reports exactly one failure, whichever disk request of `finish` fails", () => {
-  const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
+  const backup = readBackup(senderOf(node), () => before.pass(10));
   /** Runs a restore whose disk fails after `taken` requests. Returns the failure and whether any request failed. */
   const finished = (taken: number): readonly [StoreFailure | undefined, boolean] => {
     const disk = new MemoryDisk();
@@ -300,7 +322,7 @@ test("a restore reports exactly one failure, whichever disk request of `finish` 
 });
 
 test("a restore fails if the disk has no space for the checkpoint", () => {
-  const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
+  const backup = readBackup(senderOf(node), () => before.pass(10));
   const disk = new MemoryDisk();
   const restore = new RestoreRun(disk, 1, backup, before.wall);
   restore.do("begin");
@@ -313,7 +335,7 @@ test("a restore fails if the disk has no space for the checkpoint", () => {
 });
 
 test("a restore fails if the clock anchor cannot be written", () => {
-  const backup = readBackup(node.disk, senderOf(node), () => before.pass(10));
+  const backup = readBackup(senderOf(node), () => before.pass(10));
   const disk = new MemoryDisk();
   const restore = new RestoreRun(disk, 1, backup, before.wall);
   expect(restore.do("begin")).toBeUndefined();
@@ -336,14 +358,14 @@ test.each([
   ["the same node's data", 1],
   ["another node's data", 2],
 ])("a restore leaves a directory that contains %s unchanged", (_, id) => {
-  before.kill(node);
-  node.disk.crash();
-  const openFiles = openFilesOf(node.disk);
-  const restore = new RestoreRun(node.disk, id, { manifest: new Uint8Array(0) }, before.wall);
+  node.kill();
+  const target = { disk: node.disk.start(), run: () => before.pass(0) };
+  const restore = new RestoreRun(target, id, { manifest: new Uint8Array(0) }, before.wall);
   expect(restore.do("begin")?.message).toContain("not empty");
-  node.disk.run();
-  expect(openFiles()).toEqual([]);
-  before.start(node);
+  target.run();
+  expect(node.disk.openFiles).toBe(0);
+  node.disk.crash("process");
+  node.start();
   before.pass(3_000);
   expect(node.engine.replica(GROUP)?.machine.describe(QUEUE)?.name).toBe("orders");
 });

@@ -8,32 +8,29 @@ import {
   NO_REQUEST_ID,
   type QueueId,
 } from "@kqueuey/queue";
-import { expect, test, vi } from "vitest";
 import {
-  EngineCluster,
-  type EngineNode,
-  GROUP,
-  receiveOf,
-  sendOf,
-  WITH_GROUPS,
-} from "../../test/engine-cluster.ts";
-import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
-import { IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
-import type { Replica } from "../group/replica.ts";
-import { candidateGroups } from "../metadata/queue-routing.ts";
-import { encoded } from "../testing/manual-log.ts";
+  candidateGroups,
+  type EngineReply,
+  type EngineRequest,
+  type Replica,
+} from "@kqueuey/replica";
+import { encoded, IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "@kqueuey/replica/testing";
+import { expect, test, vi } from "vitest";
+import { GROUP, receiveOf, sendOf, WITH_GROUPS } from "../../../replica/test/engine-inputs.ts";
+import { ScriptedCluster } from "../harness/scripted-cluster.ts";
+import type { ScriptedNode } from "../harness/scripted-node.ts";
 
 const [BUSY, IDLE] = [groupId(1), groupId(2)];
 
 /** Three nodes, whose group {@link BUSY} gets a send on every tick. */
 class LoadedCluster {
-  readonly cluster = new EngineCluster(3, WITH_GROUPS);
+  readonly cluster = ScriptedCluster.stopped(3, WITH_GROUPS);
   readonly idleQueue: QueueId;
   readonly #busyQueue: QueueId;
 
   constructor() {
     const { nodes } = this.cluster;
-    for (const node of nodes) this.cluster.start(node);
+    for (const node of nodes) node.start();
     this.cluster.pass(30_000, () =>
       nodes.every(({ engine }) => candidateGroups(engine).length === 3),
     );
@@ -43,7 +40,7 @@ class LoadedCluster {
     this.pass(2 * IDLE_AFTER_MS);
   }
 
-  leaderOf(group: GroupId): EngineNode {
+  leaderOf(group: GroupId): ScriptedNode {
     return must(
       this.cluster.nodes.find((node) => replicaOf(node, group).isServing),
       "a leader",
@@ -82,7 +79,7 @@ class LoadedCluster {
   }
 }
 
-function replicaOf(node: EngineNode, group: GroupId): Replica {
+function replicaOf(node: ScriptedNode, group: GroupId): Replica {
   return must(node.engine.replica(group), "a replica");
 }
 

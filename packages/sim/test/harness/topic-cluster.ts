@@ -16,17 +16,20 @@ import {
   storedTopicName,
   type TopicEntry,
 } from "@kqueuey/queue";
-import { encodeCommand, keyOf, requestIdOf } from "../../queue/test/commands.ts";
-import { putSubscription, removeSubscription } from "../../queue/test/subscriptions.ts";
-import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
-import type { NodeConfig } from "../src/api/node-config.ts";
-import { candidateGroups } from "../src/metadata/queue-routing.ts";
-import { isDelivery } from "../src/routing/router-replies.ts";
-import { encoded } from "../src/testing/manual-log.ts";
-import { decodeFrame } from "../src/wire/frame.ts";
-import { decodeRequest } from "../src/wire/request.ts";
-import { EngineCluster, type EngineNode, GROUP, receiveOf, WITH_GROUPS } from "./engine-cluster.ts";
-import { grantOf, jobOf, textsOf } from "./job-commands.ts";
+import {
+  candidateGroups,
+  decodeRequest,
+  type EngineReply,
+  type EngineRequest,
+  type NodeConfig,
+} from "@kqueuey/replica";
+import { decodeFrame, encoded, isDelivery } from "@kqueuey/replica/testing";
+import { encodeCommand, keyOf, requestIdOf } from "../../../queue/test/commands.ts";
+import { putSubscription, removeSubscription } from "../../../queue/test/subscriptions.ts";
+import { GROUP, receiveOf, WITH_GROUPS } from "../../../replica/test/engine-inputs.ts";
+import { grantOf, jobOf, textsOf } from "../../../replica/test/job-commands.ts";
+import { NO_LATENCY, ScriptedCluster } from "./scripted-cluster.ts";
+import type { ScriptedNode } from "./scripted-node.ts";
 
 export const FIFO = {
   fifo: { deduplicationScope: "messageGroup", contentBasedDeduplication: false },
@@ -52,7 +55,7 @@ interface PublishOptions {
   readonly id?: string;
 }
 
-export class TopicCluster extends EngineCluster {
+export class TopicCluster extends ScriptedCluster {
   /** The topic's group, whose first leader does not lead group 0. */
   readonly home: GroupId;
   readonly others: readonly [GroupId, GroupId];
@@ -60,18 +63,12 @@ export class TopicCluster extends EngineCluster {
   #requests = 0;
 
   constructor(topic: QueueOptions = {}, config: Partial<NodeConfig> = {}) {
-    super(3, {
-      ...WITH_GROUPS,
-      limits: LIMITS,
-      callsMax: 10_000,
-      store: { reserveBytes: 0 },
-      ...config,
-    });
-    for (const node of this.nodes) this.start(node);
+    const defaults = { ...WITH_GROUPS, limits: LIMITS, store: { reserveBytes: 0 } };
+    super({ ...NO_LATENCY, config: () => ({ ...defaults, ...config }) });
     this.until(() => this.nodes.every(({ engine }) => candidateGroups(engine).length === 3));
     const groups = candidateGroups(this.node.engine);
     this.home = must(
-      groups.find((group) => this.leaderOf(group) !== this.leader),
+      groups.find((group) => this.leaderOf(group) !== this.leaderNode),
       "a group",
     );
     const [one, two] = groups.filter((group) => group !== this.home);
@@ -80,8 +77,8 @@ export class TopicCluster extends EngineCluster {
   }
 
   /** The node that takes the calls. */
-  get node(): EngineNode {
-    return must(this.leader, "a leader of group 0");
+  get node(): ScriptedNode {
+    return must(this.leaderNode, "a leader of group 0");
   }
 
   get topic(): TopicEntry {
@@ -92,7 +89,7 @@ export class TopicCluster extends EngineCluster {
     return must(this.machine(this.home).topics.counts(this.topicId, 0), "the counts");
   }
 
-  leaderOf(group: GroupId): EngineNode {
+  leaderOf(group: GroupId): ScriptedNode {
     const node = this.nodes.find(({ isUp, engine }) => isUp && engine.replica(group)?.isLeader);
     return must(node, "a leader");
   }
@@ -113,7 +110,7 @@ export class TopicCluster extends EngineCluster {
   }
 
   /** Drops the Raft messages of a group, or only those to one node. */
-  cut(group: GroupId, node?: EngineNode): void {
+  cut(group: GroupId, node?: ScriptedNode): void {
     this.delivers = ({ to, bytes }) => {
       const frame = decodeFrame(bytes);
       if (frame?.kind !== "raft" || to !== (node ?? to)) return true;
@@ -122,7 +119,7 @@ export class TopicCluster extends EngineCluster {
   }
 
   /** Drops the shipments that other nodes send to a node. */
-  blockDeliveries(node: EngineNode): void {
+  blockDeliveries(node: ScriptedNode): void {
     this.delivers = ({ to, bytes }) => {
       const frame = to === node ? decodeFrame(bytes) : undefined;
       const request =

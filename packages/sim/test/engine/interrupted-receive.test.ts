@@ -1,7 +1,8 @@
 /** Tests that callers do not notice when a receive needs several log entries. */
 import { expect, test } from "vitest";
-import { GROUP, QUEUE, receiveOf, runningCluster, WITH_GROUPS } from "../../test/engine-cluster.ts";
-import { jobOf, sendJobsOf, setJobsOf, textsOf } from "../../test/job-commands.ts";
+import { GROUP, QUEUE, receiveOf, WITH_GROUPS } from "../../../replica/test/engine-inputs.ts";
+import { jobOf, sendJobsOf, setJobsOf, textsOf } from "../../../replica/test/job-commands.ts";
+import { runningCluster } from "../harness/scripted-cluster.ts";
 
 const GROUPS = 600;
 

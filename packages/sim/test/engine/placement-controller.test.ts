@@ -2,18 +2,19 @@
 import { ByteWriter, must } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES, encodeReserveQueue, LEVEL_MIN, NO_REQUEST_ID } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import { EngineCluster, GROUP } from "../../test/engine-cluster.ts";
+import { GROUP } from "../../../replica/test/engine-inputs.ts";
+import { ScriptedCluster } from "../harness/scripted-cluster.ts";
 
 test.each([
   ["with a queue keeps its four copies", true, 4],
   ["without queues gets the replication factor of a new cluster", false, 3],
 ])("an upgraded cluster of four nodes %s", (_, hasQueue, replicas) => {
   const config = { pinnedLevel: 2, placement: { isDisabled: true } };
-  const cluster = new EngineCluster(4, config);
+  const cluster = ScriptedCluster.stopped(4, config);
   const node = must(cluster.nodes[0], "the first node");
   const startAll = (): void => {
-    for (const each of cluster.nodes) cluster.kill(each);
-    for (const each of cluster.nodes) cluster.start(each);
+    for (const each of cluster.nodes) each.kill();
+    for (const each of cluster.nodes) each.start();
     const isReady = (): boolean =>
       cluster.nodes.every(({ engine }) => engine.unreadyReason() === undefined);
     expect(cluster.pass(10_000, isReady)).toBe(true);
@@ -44,5 +45,5 @@ test.each([
       .map(({ nodes }) => nodes.length);
   cluster.pass(10_000, () => active().length === 4);
   expect(active()).toEqual(new Array(4).fill(replicas));
-  expect(cluster.leader?.take('info placement.changed {"step":"found"')).toHaveLength(4);
+  expect(cluster.leaderNode?.take('info placement.changed {"step":"found"')).toHaveLength(4);
 });

@@ -2,29 +2,20 @@
 import { ByteWriter, groupId, logIndex, must } from "@kqueuey/base";
 import { encodeDeleteQueue, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
 import type { RaftMessage } from "@kqueuey/raft";
-import { MemoryDisk } from "@kqueuey/storage/testing";
-import { describe, expect, test } from "vitest";
 import {
-  createOf,
-  type EngineNode,
-  type Frame,
-  GROUP,
-  QUEUE,
-  sendOf,
-} from "../../test/engine-cluster.ts";
-import { groupOf, HostedGroup } from "../../test/hosted-group.ts";
-import { controlFrame, decodeFrame, raftFrame } from "../wire/frame.ts";
-import { decodeRaftMessage, encodeRaftMessage } from "../wire/raft-message.ts";
-import { decodeRepairMessage, encodeRepairMessage } from "../wire/repair-message.ts";
-
-function namesIn({ disk }: EngineNode, folder: string): string[] {
-  let names: string[] = [];
-  disk.list(folder, (listed) => {
-    if (listed.ok) names = listed.value.map(({ name }) => name);
-  });
-  disk.run();
-  return names;
-}
+  controlFrame,
+  decodeFrame,
+  decodeRaftMessage,
+  decodeRepairMessage,
+  encodeRaftMessage,
+  encodeRepairMessage,
+  raftFrame,
+} from "@kqueuey/replica/testing";
+import { describe, expect, test } from "vitest";
+import { createOf, GROUP, QUEUE, sendOf } from "../../../replica/test/engine-inputs.ts";
+import { groupOf, HostedGroup } from "../harness/hosted-group.ts";
+import type { Frame } from "../harness/scripted-cluster.ts";
+import type { ScriptedNode } from "../harness/scripted-node.ts";
 
 function raftMessageOf({ bytes }: Frame): RaftMessage | undefined {
   const frame = decodeFrame(bytes);
@@ -33,7 +24,7 @@ function raftMessageOf({ bytes }: Frame): RaftMessage | undefined {
 }
 
 /** Lets a node receive the log of group 0 only up to `upTo`. */
-function limitMetadata({ cluster }: HostedGroup, node: EngineNode, upTo: number): void {
+function limitMetadata({ cluster }: HostedGroup, node: ScriptedNode, upTo: number): void {
   cluster.delivers = (frame) => {
     if (frame.to !== node || groupOf(frame) !== GROUP) return true;
     const append = raftMessageOf(frame);
@@ -48,15 +39,12 @@ function limitMetadata({ cluster }: HostedGroup, node: EngineNode, upTo: number)
 }
 
 /** Restarts a node with a corrupt replica of group 0, which it then rebuilds only up to `upTo`. */
-function rewindMetadata(group: HostedGroup, node: EngineNode, upTo: number): void {
-  group.cluster.kill(node);
-  node.disk.contents("groups/00000/current").fill(0);
+function rewindMetadata(group: HostedGroup, node: ScriptedNode, upTo: number): void {
+  node.kill();
+  const path = "groups/00000/current";
+  node.disk.overwrite(path, 0, new Uint8Array(node.disk.contents(path).length));
   limitMetadata(group, node, upTo);
-  group.cluster.start(node);
-}
-
-function walFiles(node: EngineNode): string[] {
-  return namesIn(node, "wal").map((name) => `wal/${name}`);
+  node.start();
 }
 
 describe("founding a group", () => {
@@ -72,9 +60,9 @@ describe("founding a group", () => {
     group.until("node 1 has opened the group", () => group.status(1, abandoned) !== undefined);
     expect(group.status(1, abandoned)).toMatchObject({ probation: true, lastIndex: 0 });
 
-    cluster.kill(group.node(3));
-    group.node(3).disk = new MemoryDisk();
-    cluster.start(group.node(3));
+    group.node(3).kill();
+    group.node(3).disk.wipe();
+    group.node(3).start();
     group.until("node 3 has opened the group", () => group.status(3, abandoned) !== undefined);
     expect(group.status(3, abandoned)).toMatchObject({ probation: true, lastIndex: 0 });
 
@@ -89,12 +77,12 @@ describe("founding a group", () => {
     const { cluster } = group;
     const [two, three] = [group.node(2), group.node(3)];
     const founding = group.foundedAfter + 1;
-    cluster.kill(two);
-    group.until("group 0 has a leader", () => cluster.leader !== undefined);
+    two.kill();
+    group.until("group 0 has a leader", () => cluster.leaderNode !== undefined);
     group.move([1, 4, 5]);
-    cluster.kill(three);
-    three.disk = new MemoryDisk();
-    cluster.start(three);
+    three.kill();
+    three.disk.wipe();
+    three.start();
     limitMetadata(group, three, founding);
     // Node 2 still has the first membership, and reaches only node 3.
     const { delivers } = cluster;
@@ -104,7 +92,7 @@ describe("founding a group", () => {
         ? ends.includes(three) && groupOf(frame) !== GROUP
         : delivers(frame);
     };
-    cluster.start(two);
+    two.start();
     group.until("node 3 has opened the group", () => group.status(3) !== undefined);
     const isLeading = (id: number): boolean => group.status(id)?.role === "leader";
     expect(cluster.pass(3_000, () => isLeading(2) || isLeading(3))).toBe(false);
@@ -130,7 +118,12 @@ describe("dropping a replica", () => {
     for (let count = 0; count < 40; count++) group.call(sendOf(QUEUE, 20_000));
     group.move([2, 3]);
     group.until("node 1 has dropped its replica", () => group.status(1) === undefined);
-    expect(namesIn(group.node(1), "groups").filter((name) => name.startsWith(folder))).toEqual([]);
+    expect(
+      group
+        .node(1)
+        .disk.list("groups")
+        .filter((name) => name.startsWith(folder)),
+    ).toEqual([]);
     group.move([1, 2]);
     group.untilReady();
     group.restart(1);
@@ -186,12 +179,12 @@ describe("several groups on one node", () => {
   test("quiet groups do not keep the WAL segments that they share with a busy group", () => {
     const group = new HostedGroup(1, [1]);
     const node = group.node(1);
-    const [first] = walFiles(node);
+    const [first] = node.disk.list("wal");
     for (let count = 0; count < 5; count++) group.call(sendOf(QUEUE, 100_000));
     const writer = new ByteWriter();
     encodeDeleteQueue(writer, { requestId: NO_REQUEST_ID, queueId: QUEUE });
     group.call({ kind: "command", command: writer.take() });
-    group.until("the first segment is reclaimed", () => walFiles(node)[0] !== first);
+    group.until("the first segment is reclaimed", () => node.disk.list("wal")[0] !== first);
   });
 
   test("a corrupt entry that no member can supply is declared lost without waiting for other nodes", () => {
@@ -201,12 +194,8 @@ describe("several groups on one node", () => {
     const name = "a-queue-whose-creation-is-corrupt";
     group.call(createOf(queueId(9), name));
     cluster.pass(200);
-    cluster.kill(two);
-    for (const path of walFiles(two)) {
-      const bytes = two.disk.contents(path);
-      const at = Buffer.from(bytes).indexOf(name);
-      if (at >= 0) bytes.fill(0, at, at + name.length);
-    }
+    two.kill();
+    two.corruptLog(name);
     const asked = new Set<number>();
     cluster.delivers = (frame) => {
       const decoded = decodeFrame(frame.bytes);
@@ -222,7 +211,7 @@ describe("several groups on one node", () => {
       if (frame.to.id === 1) two.engine.onFrame(frame.to.id, "bulk", Buffer.concat(reply));
       return false;
     };
-    cluster.start(two);
+    two.start();
     group.until("node 2 is running", () => two.engine.phase === "running");
     expect(asked).toContain(1);
     expect([group.status(2, GROUP)?.probation, group.status(2)?.probation]).toEqual([false, true]);
@@ -288,9 +277,9 @@ describe("readiness with data groups", () => {
   test("a node of a new cluster is ready only when its groups are active", () => {
     const group = new HostedGroup(1, [1]);
     const node = group.node(1);
-    group.cluster.kill(node);
-    node.disk = new MemoryDisk();
-    group.cluster.start(node);
+    node.kill();
+    node.disk.wipe();
+    node.start();
     group.untilReady();
     expect(node.engine.layout?.groups.map(({ state }) => state)).toEqual(["active"]);
   });

@@ -2,8 +2,8 @@
 import type { GrantedOutcome, QueueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { encodeCommand, keyOf } from "../../../queue/test/commands.ts";
-import { GROUP } from "../../test/engine-cluster.ts";
-import { completeOf, putScheduleOf } from "../../test/job-commands.ts";
+import { GROUP } from "../../../replica/test/engine-inputs.ts";
+import { completeOf, putScheduleOf } from "../../../replica/test/job-commands.ts";
 import {
   BODY,
   codeOf,
@@ -11,7 +11,7 @@ import {
   forwardTo,
   SmallDiskCluster,
   workerOf,
-} from "../../test/small-disk-cluster.ts";
+} from "../harness/small-disk-cluster.ts";
 
 function fail({ queueId, sequences, tokens }: GrantedOutcome): Uint8Array {
   const leases = [[sequences[0] ?? 0, tokens[0] ?? 0, 0]] as const;
@@ -35,12 +35,12 @@ describe("draining full disks", () => {
     const jobs = cluster.create("jobs");
     const next = cluster.create("next", { group: cluster.others[row.at] });
     const count = cluster.fillUp(jobs);
-    expect(cluster.send(next, "x")).toBe("STORAGE_FULL");
+    expect(cluster.sendTo(next, "x")).toBe("STORAGE_FULL");
     const worker = workerOf(jobs, forwardTo(next, row.text, "options" in row ? keyed : undefined));
     cluster.work([worker], () => depthOf(cluster, next) === count);
     expect(worker.runs).toBe(count);
     expect(cluster.drain(next)).toHaveLength(count);
-    cluster.until(() => cluster.send(jobs) === "stored");
+    cluster.until(() => cluster.sendTo(jobs) === "stored");
   });
 
   test("a pipeline whose messages grow at every stage drains", () => {
@@ -64,8 +64,8 @@ describe("draining full disks", () => {
     const idle = cluster.create("idle", { group: cluster.home });
     const count = cluster.fillUp(jobs, idle, idle);
     cluster.work([workerOf(jobs, forwardTo(next))], () => depthOf(cluster, next) === count);
-    for (const node of cluster.nodes) cluster.kill(node);
-    for (const node of cluster.nodes) cluster.start(node);
+    for (const node of cluster.nodes) node.kill();
+    for (const node of cluster.nodes) node.start();
     cluster.until(() => cluster.nodes.every(({ engine }) => engine.unreadyReason() === undefined));
     expect(cluster.drain(idle)).toEqual(Array.from({ length: 2 * count }, () => BODY));
   });
@@ -105,7 +105,7 @@ describe("draining full disks", () => {
     const worker = workerOf(jobs, (grant) => completeOf(grant, "r".repeat(1_000)));
     cluster.work([worker], () => depthOf(cluster, jobs) === 0);
     expect(worker.runs).toBe(count);
-    cluster.until(() => cluster.send(jobs) === "stored");
+    cluster.until(() => cluster.sendTo(jobs) === "stored");
   });
 });
 
@@ -114,7 +114,7 @@ describe("the share of the disks", () => {
   function expectOthersToWork(cluster: SmallDiskCluster): void {
     const small = cluster.create("small");
     for (let round = 0; round < 25; round++) {
-      expect(cluster.send(small)).toBe("stored");
+      expect(cluster.sendTo(small)).toBe("stored");
       expect(cluster.drain(small)).toHaveLength(1);
       cluster.pass(50);
     }
@@ -126,18 +126,18 @@ describe("the share of the disks", () => {
     cluster.leaveFree(6);
     const count = countUntilRefused(() => {
       cluster.pass(10);
-      return cluster.send(large);
+      return cluster.sendTo(large);
     });
     expect(count).toBeGreaterThan(40);
     expectOthersToWork(cluster);
     expect(cluster.drain(large)).toHaveLength(count);
-    cluster.until(() => cluster.send(large) === "stored");
+    cluster.until(() => cluster.sendTo(large) === "stored");
   });
 
   test("the schedule of the largest queue waits, while that of another queue continues", () => {
     const cluster = new SmallDiskCluster();
     const [large, small] = [cluster.create("large"), cluster.create("small")];
-    for (let sent = 0; sent < 40; sent++) cluster.send(large);
+    for (let sent = 0; sent < 40; sent++) cluster.sendTo(large);
     cluster.pass(200);
     cluster.leaveFree(1);
     for (const queue of [large, small])
@@ -173,7 +173,7 @@ describe("the share of the disks", () => {
       countUntilRefused(() => {
         cluster.work([worker], () => depthOf(cluster, jobs) === 0);
         cluster.pass(50);
-        return cluster.send(jobs);
+        return cluster.sendTo(jobs);
       });
       expectOthersToWork(cluster);
     },
@@ -191,7 +191,7 @@ describe("the share of the disks", () => {
     cluster.leaveFree(5, [cluster.leaderOf(cluster.others[0])]);
     for (let sent = 0; sent < 40; sent++) {
       cluster.pass(10);
-      expect(cluster.send(large)).toBe("stored");
+      expect(cluster.sendTo(large)).toBe("stored");
     }
   });
 });

@@ -1,20 +1,12 @@
 /** Tests the node engine through its host interface: startup, requests, failover and shutdown. */
 import { monotonic, nodeId } from "@kqueuey/base";
 import { encodeReceive, NO_REQUEST_ID } from "@kqueuey/queue";
-import { beforeEach, describe, expect, test } from "vitest";
-import {
-  createOf,
-  EngineCluster,
-  type EngineNode,
-  GROUP,
-  QUEUE,
-  receiveOf,
-  runningCluster,
-  sendOf,
-} from "../../test/engine-cluster.ts";
-import type { EngineReply } from "../api/engine-request.ts";
-import type { NodeConfig } from "../api/node-config.ts";
-import { encoded, sendOf as textsOf } from "../testing/manual-log.ts";
+import type { EngineReply, NodeConfig } from "@kqueuey/replica";
+import { encoded, sendOf as textsOf } from "@kqueuey/replica/testing";
+import { beforeEach, describe, expect, test, vi } from "vitest";
+import { createOf, GROUP, QUEUE, receiveOf, sendOf } from "../../../replica/test/engine-inputs.ts";
+import { runningCluster, ScriptedCluster } from "../harness/scripted-cluster.ts";
+import type { ScriptedNode } from "../harness/scripted-node.ts";
 
 const MIB = 1_048_576;
 const PAIR = [nodeId(1), nodeId(2)];
@@ -25,16 +17,16 @@ function countOf(reply: EngineReply | undefined): number | undefined {
 
 describe("nodes with empty data directories", () => {
   test("empty nodes bootstrap a cluster once all of them are running", () => {
-    const cluster = new EngineCluster(3);
-    const [one, two, three] = cluster.nodes as [EngineNode, EngineNode, EngineNode];
+    const cluster = ScriptedCluster.stopped(3);
+    const [one, two, three] = cluster.nodes as [ScriptedNode, ScriptedNode, ScriptedNode];
+    one.start();
     expect([one.engine.phase, one.engine.unreadyReason()]).toEqual(["opening", "starting"]);
-    cluster.start(one);
-    cluster.start(two);
+    two.start();
     cluster.pass(5_600);
     expect([one.engine.phase, one.engine.incarnation]).toEqual(["greeting", 0]);
     expect(one.engine.unreadyReason()).toMatch(/empty data directory.* no response yet from 3$/);
     expect(one.take("warn")).toHaveLength(1);
-    cluster.start(three);
+    three.start();
     cluster.pass(4_000);
     for (const node of cluster.nodes) {
       const { engine } = node;
@@ -53,14 +45,14 @@ describe("nodes with empty data directories", () => {
   });
 
   test("with the bootstrap flag, empty nodes bootstrap without a silent minority", () => {
-    const cluster = new EngineCluster(3, { bootstrap: true });
-    const [one, two] = cluster.nodes as [EngineNode, EngineNode];
-    cluster.start(one);
-    cluster.start(two);
+    const cluster = ScriptedCluster.stopped(3, { bootstrap: true });
+    const [one, two] = cluster.nodes as [ScriptedNode, ScriptedNode];
+    one.start();
+    two.start();
     cluster.pass(2_900);
     expect(one.engine.phase).toBe("greeting");
     cluster.pass(3_000);
-    expect([one.engine.phase, cluster.leader !== undefined]).toEqual(["running", true]);
+    expect([one.engine.phase, cluster.leaderNode !== undefined]).toEqual(["running", true]);
   });
 });
 
@@ -74,7 +66,7 @@ describe("a cluster", () => {
     cluster.pass(1_000);
     const { engine } = followers[0];
     const roles = engine.reports(cluster.now).map(({ id, role, healthy, clientUrl }) => {
-      expect([healthy, clientUrl]).toEqual([true, `client://${id}`]);
+      expect([healthy, clientUrl]).toEqual([true, `sim://${id}`]);
       return role;
     });
     expect([...roles].sort()).toEqual(["follower", "follower", "leader"]);
@@ -91,11 +83,11 @@ describe("a cluster", () => {
   test("a cluster fails over when its leader stops, and the old leader rejoins with its data", () => {
     const { cluster, leader, followers } = runningCluster();
     cluster.call(followers[0], sendOf(QUEUE));
-    cluster.kill(leader);
+    leader.kill();
     expect(cluster.call(followers[1], sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
-    expect(followers.some((node) => node === cluster.leader)).toBe(true);
+    expect(followers.some((node) => node === cluster.leaderNode)).toBe(true);
     leader.log.length = 0;
-    cluster.start(leader);
+    leader.start();
     cluster.pass(5_000);
     expect([leader.engine.phase, leader.engine.unreadyReason()]).toEqual(["running", undefined]);
     expect(leader.log.some((line) => line.startsWith("info cluster.founded"))).toBe(false);
@@ -105,14 +97,11 @@ describe("a cluster", () => {
   test("a wiped node is readmitted with a new incarnation", () => {
     const { cluster, followers } = runningCluster();
     const [lost] = followers;
-    cluster.kill(lost);
+    lost.kill();
     cluster.pass(1_000);
-    lost.disk.list("", (listed) => {
-      if (listed.ok) for (const { name } of listed.value) lost.disk.remove(name, () => undefined);
-    });
-    lost.disk.run();
+    lost.disk.wipe();
     lost.log.length = 0;
-    cluster.start(lost);
+    lost.start();
     const isBack = (): boolean => lost.engine.unreadyReason() === undefined;
     expect(cluster.pass(20_000, isBack)).toBe(true);
     expect(lost.log.some((line) => line.startsWith("warn node.probation"))).toBe(true);
@@ -123,7 +112,7 @@ describe("a cluster", () => {
   test("a node that is behind the compacted log catches up from a snapshot", () => {
     const { cluster, leader, followers } = runningCluster();
     const [away, other] = followers;
-    cluster.kill(away);
+    away.kill();
     for (let i = 0; i < 30; i++) cluster.call(other, sendOf(QUEUE, 20_000));
     cluster.pass(2_000);
     expect(leader.take("checkpointing").slice(0, 2)).toEqual([
@@ -133,7 +122,7 @@ describe("a cluster", () => {
     const [stats] = [leader.engine.replica(GROUP)?.storeStats];
     expect(stats?.firstIndex).toBeGreaterThan(10);
     away.log.length = 0;
-    cluster.start(away);
+    away.start();
     const isBack = (): boolean => away.engine.unreadyReason() === undefined;
     expect(cluster.pass(30_000, isBack)).toBe(true);
     expect(away.engine.replica(GROUP)?.machine.describe(QUEUE)?.available).toBe(30);
@@ -155,17 +144,17 @@ test("a call made right after a process pause gets its full timeout", () => {
 });
 
 describe("a cluster's leader", () => {
-  const available = ({ engine }: EngineNode): number | undefined =>
+  const available = ({ engine }: ScriptedNode): number | undefined =>
     engine.replica(GROUP)?.machine.describe(QUEUE)?.available;
 
   test("a leader whose disk stalls transfers leadership", () => {
     const { cluster, leader, followers } = runningCluster();
-    leader.isDiskStuck = true;
+    leader.disk.stall();
     expect(cluster.call(followers[0], sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
     cluster.pass(1_500);
     expect(leader.take("warn disk.slow")).toHaveLength(1);
-    expect(followers.some((node) => node === cluster.leader)).toBe(true);
-    leader.isDiskStuck = false;
+    expect(followers.some((node) => node === cluster.leaderNode)).toBe(true);
+    leader.disk.endStall();
     cluster.pass(1_000);
     expect(cluster.nodes.map(available)).toEqual([1, 1, 1]);
   });
@@ -174,7 +163,7 @@ describe("a cluster's leader", () => {
     const { cluster, leader, followers } = runningCluster();
     const polls = (): number | undefined => leader.engine.replica(GROUP)?.waitingPolls;
     const replies: EngineReply[] = [];
-    const poll = ({ engine }: EngineNode): number =>
+    const poll = ({ engine }: ScriptedNode): number =>
       engine.call(GROUP, receiveOf(QUEUE, 5_000), (reply) => replies.push(reply));
     const handles = [leader, followers[0]].map((node) => [node, poll(node)] as const);
     cluster.pass(30);
@@ -197,10 +186,10 @@ describe("a cluster's leader", () => {
     cluster.call(leader, sendOf(QUEUE));
     expect(countOf(cluster.call(leader, receiveOf(QUEUE)))).toBe(1);
     cluster.pass(1_000);
-    for (const node of cluster.nodes) cluster.kill(node);
+    for (const node of cluster.nodes) node.kill();
     cluster.pass(40_000);
-    for (const node of cluster.nodes) cluster.start(node);
-    expect(cluster.pass(10_000, () => cluster.leader !== undefined)).toBe(true);
+    for (const node of cluster.nodes) node.start();
+    expect(cluster.pass(10_000, () => cluster.leaderNode !== undefined)).toBe(true);
     expect(countOf(cluster.call(leader, receiveOf(QUEUE, 1_000)))).toBe(1);
   });
 });
@@ -233,7 +222,7 @@ describe("a node that stops", () => {
     leader.engine.beginStop();
     cluster.pass(500);
     expect(replies.map(countOf)).toEqual([0, 0]);
-    expect(followers.some((node) => node === cluster.leader)).toBe(true);
+    expect(followers.some((node) => node === cluster.leaderNode)).toBe(true);
     expect(leader.take("role follower").length).toBeGreaterThan(0);
   });
 
@@ -242,7 +231,7 @@ describe("a node that stops", () => {
     leader.engine.stop(() => {
       isClosed = true;
     });
-    leader.disk.run();
+    cluster.pass(0);
     expect([isClosed, leader.engine.phase]).toEqual([true, "stopped"]);
     const replies: EngineReply[] = [];
     leader.engine.call(GROUP, receiveOf(QUEUE), (reply) => replies.push(reply));
@@ -255,7 +244,7 @@ describe("a node that stops", () => {
   test("long polls, calls and leadership can each be ended separately", () => {
     const [follower] = followers;
     const replies: EngineReply[] = [];
-    const poll = (node: EngineNode): void => {
+    const poll = (node: ScriptedNode): void => {
       const reply = (response: EngineReply): void => void replies.push(response);
       node.engine.call(GROUP, receiveOf(QUEUE, 20_000), reply);
     };
@@ -275,22 +264,22 @@ describe("a node that stops", () => {
     expect(replies[2]).toMatchObject({ kind: "failed", code: "UNAVAILABLE" });
     follower.engine.stepDown("loop-delay");
     cluster.pass(500);
-    expect(cluster.leader).toBe(leader);
+    expect(cluster.leaderNode).toBe(leader);
     leader.engine.stepDown("loop-delay");
     cluster.pass(500);
-    expect(cluster.leader === leader || cluster.leader === undefined).toBe(false);
+    expect(cluster.leaderNode === leader || cluster.leaderNode === undefined).toBe(false);
   });
 });
 
 describe("a single node", () => {
   function alone(config: Partial<NodeConfig> = {}): {
-    readonly cluster: EngineCluster;
-    readonly node: EngineNode;
+    readonly cluster: ScriptedCluster;
+    readonly node: ScriptedNode;
   } {
-    const cluster = new EngineCluster(1, config);
+    const cluster = ScriptedCluster.stopped(1, config);
     const [node] = cluster.nodes;
     if (node === undefined) throw new Error("expected a node");
-    cluster.start(node);
+    node.start();
     cluster.pass(3_000);
     cluster.call(node, createOf(QUEUE, "orders"));
     node.log.length = 0;
@@ -305,7 +294,7 @@ describe("a single node", () => {
       const send = { kind: "command", command: textsOf(QUEUE, texts) } as const;
       node.engine.call(GROUP, send, (reply) => replies.push(reply));
     }
-    cluster.pass(10);
+    cluster.pass(0);
     expect(replies).toHaveLength(5);
   });
 
@@ -333,15 +322,15 @@ describe("a single node", () => {
     cluster.call(node, sendOf(QUEUE));
     const response = cluster.call(node, receiveOf(QUEUE));
     if (response?.kind !== "granted") throw new Error("expected a grant");
-    node.isWoken = false;
+    const run = vi.spyOn(node.engine, "run");
     node.engine.released(response.records);
-    expect([response.grant.count, node.isWoken]).toEqual([1, false]);
+    cluster.pass(0);
+    expect([response.grant.count, run.mock.calls]).toEqual([1, []]);
   });
 
   test("a failed write stops the node and is reported once", () => {
     const { cluster, node } = alone();
-    node.disk.fault = (request) =>
-      request === "write" ? { code: "io", message: "broken" } : undefined;
+    node.disk.faults.writeError = { of: 1, outOf: 1 };
     node.engine.call(GROUP, sendOf(QUEUE), () => undefined);
     cluster.pass(1_000);
     expect(node.take("fatal")).toHaveLength(1);
@@ -354,7 +343,7 @@ describe("a single node", () => {
   test("a node rejects sends while its disk is full and accepts them again when space is freed", () => {
     const { cluster, node } = alone();
     expect(node.engine.isStorageFull).toBe(false);
-    node.disk.spaceBytes = 0;
+    node.disk.leaveFree(0);
     let rejection: EngineReply | undefined;
     for (let i = 0; i < 60 && rejection?.kind !== "failed"; i++) {
       rejection = cluster.call(node, sendOf(QUEUE, 20_000));
@@ -365,7 +354,7 @@ describe("a single node", () => {
     const lines = node.log.splice(0);
     expect(lines).toContainEqual(expect.stringMatching(/^warn storage.full/));
     expect(lines.filter((line) => line.startsWith("fatal"))).toEqual([]);
-    node.disk.spaceBytes = 10_000_000;
+    node.disk.leaveFree(10_000_000);
     cluster.pass(2_000);
     expect(cluster.call(node, sendOf(QUEUE))).toMatchObject({ outcome: { kind: "sent" } });
   });
@@ -387,8 +376,8 @@ describe("a single node", () => {
     cluster.pass(2_000);
     cluster.call(node, sendOf(QUEUE));
     expect(node.engine.replica(GROUP)?.storeStats.checkpointIndex).toBeGreaterThan(5);
-    cluster.kill(node);
-    cluster.start(node);
+    node.kill();
+    node.start();
     cluster.pass(3_000);
     expect(node.engine.unreadyReason()).toBeUndefined();
     const granted = cluster.call(node, receiveOf(QUEUE));
@@ -406,12 +395,12 @@ describe("a single node", () => {
     const { cluster, node } = alone();
     for (let at = 0; at < 8; at++) cluster.call(node, sendOf(QUEUE, 20_000));
     cluster.pass(2_000);
-    node.disk.crash();
-    const other = new EngineCluster(1, config);
+    node.kill();
+    const other = ScriptedCluster.stopped(1, config);
     const [stranger] = other.nodes;
     if (stranger === undefined) throw new Error("expected a node");
-    stranger.disk = node.disk;
-    other.start(stranger);
+    stranger.disk.restore(node.disk.image());
+    stranger.start();
     other.pass(100);
     expect(stranger.log.filter((line) => !line.startsWith("members"))).toEqual([`refused ${kind}`]);
     stranger.log.length = 0;

@@ -1,21 +1,19 @@
 /** Tests the repair of corrupt bodies for messages whose body was replaced in their slot. */
 import { must } from "@kqueuey/base";
 import { encodePurgeQueue, LEVEL_MAX, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
+import { encoded, type LostMessage } from "@kqueuey/replica/testing";
 import { describe, expect, test } from "vitest";
 import {
   createOf,
-  type EngineCluster,
-  type EngineNode,
   GROUP,
   QUEUE,
   receiveOf,
-  runningCluster,
   sendOf,
   WITH_GROUPS,
-} from "../../test/engine-cluster.ts";
-import { grantOf, jobOf, sendJobsOf, textsOf } from "../../test/job-commands.ts";
-import { encoded } from "../testing/manual-log.ts";
-import type { LostMessage } from "./lost-bodies.ts";
+} from "../../../replica/test/engine-inputs.ts";
+import { grantOf, jobOf, sendJobsOf, textsOf } from "../../../replica/test/job-commands.ts";
+import { runningCluster, type ScriptedCluster } from "../harness/scripted-cluster.ts";
+import type { ScriptedNode } from "../harness/scripted-node.ts";
 
 const [OLD, NEW] = ["the body that was replaced", "the body that replaced it"];
 const IN_SLOT = { slot: "a", keepResultMs: 60_000 };
@@ -32,44 +30,30 @@ function clusterWithReplacement(): ReturnType<typeof runningCluster> {
   return running;
 }
 
-/** Overwrites a text wherever it is in the node's WAL. */
-function corrupt({ disk }: EngineNode, text: string): void {
-  let found = 0;
-  disk.list("wal", (listed) => {
-    for (const { name } of listed.ok ? listed.value : []) {
-      const bytes = disk.contents(`wal/${name}`);
-      const at = Buffer.from(bytes).indexOf(text);
-      if (at >= 0) found += bytes.fill(0, at, at + text.length).length;
-    }
-  });
-  disk.run();
-  expect(found).toBeGreaterThan(0);
-}
-
-function lostAt({ engine }: EngineNode): readonly LostMessage[] {
+function lostAt({ engine }: ScriptedNode): readonly LostMessage[] {
   return must(engine.replica(GROUP), "a replica").lost.list(10);
 }
 
-function receive(cluster: EngineCluster, node: EngineNode): string[] {
+function receive(cluster: ScriptedCluster, node: ScriptedNode): string[] {
   return textsOf(cluster.call(node, receiveOf(QUEUE)));
 }
 
 describe("a message that was replaced in its slot", () => {
   test("its corrupt body is repaired from a peer", () => {
     const { cluster, leader } = clusterWithReplacement();
-    corrupt(leader, NEW);
+    leader.corruptLog(NEW);
     expect(receive(cluster, leader)).toEqual([NEW, "plain"]);
   });
 
   test("the loss of its earlier body on all replicas has no effect", () => {
     const { cluster, leader } = clusterWithReplacement();
-    for (const node of cluster.nodes) corrupt(node, OLD);
+    for (const node of cluster.nodes) node.corruptLog(OLD);
     expect([receive(cluster, leader), lostAt(leader)]).toEqual([[NEW, "plain"], []]);
   });
 
   test("if its body is lost on all replicas, it is listed and withheld from the grant", () => {
     const { cluster, leader } = clusterWithReplacement();
-    for (const node of cluster.nodes) corrupt(node, NEW);
+    for (const node of cluster.nodes) node.corruptLog(NEW);
     const reply = cluster.call(leader, receiveOf(QUEUE));
     expect([textsOf(reply), grantOf(reply).keepsResult]).toEqual([["plain"], Uint8Array.of(0)]);
     expect(lostAt(leader)).toMatchObject([{ queue: "orders" }]);
@@ -88,9 +72,9 @@ describe("a message that was replaced in its slot", () => {
       cluster.pass(300);
     }
     expect(leader.log).toContain("checkpointing true");
-    for (const node of cluster.nodes) cluster.kill(node);
-    for (const node of cluster.nodes) cluster.start(node);
-    cluster.pass(10_000, () => cluster.leader !== undefined);
+    for (const node of cluster.nodes) node.kill();
+    for (const node of cluster.nodes) node.start();
+    cluster.pass(10_000, () => cluster.leaderNode !== undefined);
     expect(receive(cluster, leader)).toEqual([NEW, "plain"]);
   });
 });

@@ -1,10 +1,11 @@
 /** A cluster of three engines and three data groups whose disks can run low or fill up. */
 import { must } from "@kqueuey/base";
 import type { GrantedOutcome, JobMessage, QueueId } from "@kqueuey/queue";
-import { encodeCommand } from "../../queue/test/commands.ts";
-import type { EngineReply } from "../src/api/engine-request.ts";
-import { type EngineNode, GROUP } from "./engine-cluster.ts";
-import { completeOf, grantOf, jobOf, sendJobsOf } from "./job-commands.ts";
+import type { EngineReply } from "@kqueuey/replica";
+import { encodeCommand } from "../../../queue/test/commands.ts";
+import { GROUP } from "../../../replica/test/engine-inputs.ts";
+import { completeOf, grantOf, jobOf, sendJobsOf } from "../../../replica/test/job-commands.ts";
+import type { ScriptedNode } from "./scripted-node.ts";
 import { TopicCluster } from "./topic-cluster.ts";
 
 export const SEGMENT_BYTES: number = 256 * 1_024;
@@ -34,31 +35,29 @@ export class SmallDiskCluster extends TopicCluster {
   }
 
   /** Leaves this many segments free, and waits until the nodes have noticed. */
-  leaveFree(segments: number, nodes: readonly EngineNode[] = this.nodes): void {
-    for (const { disk } of nodes) disk.spaceBytes = segments * SEGMENT_BYTES;
-    this.letsNodesSleep = true;
+  leaveFree(segments: number, nodes: readonly ScriptedNode[] = this.nodes): void {
+    for (const { disk } of nodes) disk.leaveFree(segments * SEGMENT_BYTES);
     this.pass(7_500);
-    this.letsNodesSleep = false;
   }
 
   /** Stores a backlog in each queue, in turns. Another program then fills the disks. Returns the size of each. */
   fillUp(...queues: readonly QueueId[]): number {
     const count = 80;
-    for (let round = 0; round < count; round++) for (const queue of queues) this.send(queue);
+    for (let round = 0; round < count; round++) for (const queue of queues) this.sendTo(queue);
     // The calls take no time, so the WAL has not caught up with its preallocation yet.
     this.pass(200);
-    for (const { disk } of this.nodes) disk.spaceBytes = 0;
+    for (const { disk } of this.nodes) disk.leaveFree(0);
     for (let at = 0; !this.nodes.every(({ engine }) => engine.isStorageFull); at++) {
       if (at === 100) throw new Error("the disks did not fill up");
       const filler = this.create(`filler-${at}`);
-      this.send(filler, BODY.repeat(2));
+      this.sendTo(filler, BODY.repeat(2));
       this.pass(20);
     }
     return count;
   }
 
   /** Sends one message, and returns "stored" or the error code. */
-  send(queue: QueueId, text: string = BODY): string {
+  sendTo(queue: QueueId, text: string = BODY): string {
     const request = {
       kind: "command",
       command: sendJobsOf(queue, jobOf(text, this.sendOptions)),

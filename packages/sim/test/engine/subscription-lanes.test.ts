@@ -1,9 +1,9 @@
 /** Tests the delivery of a topic's copies, and the replies that wait for it, on a cluster of engines. */
 import { freezeCommand } from "@kqueuey/queue";
+import { STALLED_AFTER_MS } from "@kqueuey/replica/testing";
 import { describe, expect, test } from "vitest";
-import { GROUP, receiveOf } from "../../test/engine-cluster.ts";
-import { FIFO, numbered, TopicCluster } from "../../test/topic-cluster.ts";
-import { STALLED_AFTER_MS } from "./reply-waits.ts";
+import { GROUP, receiveOf } from "../../../replica/test/engine-inputs.ts";
+import { FIFO, numbered, TopicCluster } from "../harness/topic-cluster.ts";
 
 describe("a publish", () => {
   test("is confirmed once its copies are in local, remote and dead-letter queues", () => {
@@ -79,7 +79,7 @@ describe("a publish", () => {
       const victim = cluster.leaderOf(failsAtTarget ? group : cluster.home);
       let left = frames;
       cluster.delivers = ({ from }) => {
-        if (from === victim && left-- === 0) cluster.kill(victim);
+        if (from === victim && left-- === 0) victim.kill();
         return from.isUp;
       };
       cluster.publish(numbered(3));

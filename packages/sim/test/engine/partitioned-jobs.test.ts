@@ -15,14 +15,10 @@ import {
   type QueueId,
   type QueueMachine,
 } from "@kqueuey/queue";
+import { candidateGroups, type EngineReply, type EngineRequest } from "@kqueuey/replica";
+import { encoded } from "@kqueuey/replica/testing";
 import { describe, expect, test } from "vitest";
-import {
-  EngineCluster,
-  type EngineNode,
-  GROUP,
-  receiveOf,
-  WITH_GROUPS,
-} from "../../test/engine-cluster.ts";
+import { GROUP, receiveOf, WITH_GROUPS } from "../../../replica/test/engine-inputs.ts";
 import {
   completeOf,
   fifoJobOf,
@@ -31,21 +27,20 @@ import {
   resultOf,
   sendJobsOf,
   textsOf,
-} from "../../test/job-commands.ts";
-import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
-import { candidateGroups } from "../metadata/queue-routing.ts";
-import { encoded } from "../testing/manual-log.ts";
+} from "../../../replica/test/job-commands.ts";
+import { ScriptedCluster } from "../harness/scripted-cluster.ts";
+import type { ScriptedNode } from "../harness/scripted-node.ts";
 
 const requestId = NO_REQUEST_ID;
 const FIFO = { deduplicationScope: "messageGroup", contentBasedDeduplication: false } as const;
 
 /** Three nodes with three data groups. */
 class Bench {
-  readonly cluster = new EngineCluster(3, WITH_GROUPS);
-  readonly node: EngineNode = must(this.cluster.nodes[0], "a node");
+  readonly cluster = ScriptedCluster.stopped(3, WITH_GROUPS);
+  readonly node: ScriptedNode = must(this.cluster.nodes[0], "a node");
 
   constructor() {
-    for (const node of this.cluster.nodes) this.cluster.start(node);
+    for (const node of this.cluster.nodes) node.start();
     this.until(() =>
       this.cluster.nodes.every(({ engine }) => candidateGroups(engine).length === 3),
     );

@@ -1,72 +1,70 @@
 /** Tests node startup: bootstrapping, joining, recovery from corruption, and the readiness and log output meanwhile. */
 import { incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import { LEVEL_MIN } from "@kqueuey/queue";
-import { openFilesOf } from "@kqueuey/storage/testing";
+import type { EngineReply } from "@kqueuey/replica";
+import {
+  controlFrame,
+  decodeFrame,
+  decodeRepairMessage,
+  encodeRepairMessage,
+  FEATURES,
+} from "@kqueuey/replica/testing";
 import { describe, expect, test, vi } from "vitest";
 import {
   createOf,
-  EngineCluster,
-  type EngineNode,
   GROUP,
   QUEUE,
   receiveOf,
-  runningCluster,
   sendOf,
   WITH_GROUPS,
-} from "../../test/engine-cluster.ts";
-import type { EngineReply } from "../api/engine-request.ts";
-import { FEATURES } from "../wire/features.ts";
-import { controlFrame, decodeFrame } from "../wire/frame.ts";
-import { decodeRepairMessage, encodeRepairMessage } from "../wire/repair-message.ts";
+} from "../../../replica/test/engine-inputs.ts";
+import { runningCluster, ScriptedCluster } from "../harness/scripted-cluster.ts";
+import type { ScriptedNode } from "../harness/scripted-node.ts";
 
-/** Deletes everything on the node's disk. */
-function wipe({ disk }: EngineNode): void {
-  disk.crash();
-  disk.list("", (listed) => {
-    if (listed.ok) for (const { name } of listed.value) disk.remove(name, () => undefined);
-  });
-  disk.run();
+/** Runs the simulation up to the very event that makes a condition true. */
+function stepUntil({ cluster }: ScriptedCluster, condition: () => boolean): void {
+  expect(cluster.world.runUntil(condition, 10_000)).toBe(true);
 }
 
-function phasesOf({ nodes }: EngineCluster): string[] {
-  return nodes.map(({ engine }) => engine.phase);
+function phasesOf({ nodes }: ScriptedCluster): string[] {
+  return nodes.map((node) => (node.isUp ? node.engine.phase : "down"));
 }
 
 /**
  * Starts a node with a stalled disk, so that it misses the greetings (the peers' reports of their directory state) that
  * arrive while it is opening.
  */
-function startLate(cluster: EngineCluster, node: EngineNode): void {
-  node.isDiskStuck = true;
-  cluster.start(node);
+function startLate(cluster: ScriptedCluster, node: ScriptedNode): void {
+  node.disk.stall();
+  node.start();
   cluster.pass(50);
   expect(node.engine.phase).toBe("opening");
-  node.isDiskStuck = false;
+  node.disk.endStall();
 }
 
 describe("nodes with empty data directories", () => {
   test("empty nodes bootstrap as soon as the last one starts", () => {
-    const cluster = new EngineCluster(3);
-    const [one, two, three] = cluster.nodes as [EngineNode, EngineNode, EngineNode];
-    cluster.start(one);
-    cluster.start(two);
+    const cluster = ScriptedCluster.stopped(3);
+    const [one, two, three] = cluster.nodes as [ScriptedNode, ScriptedNode, ScriptedNode];
+    one.start();
+    two.start();
     cluster.pass(1_230);
-    expect(phasesOf(cluster)).toEqual(["greeting", "greeting", "opening"]);
-    cluster.start(three);
+    expect(phasesOf(cluster)).toEqual(["greeting", "greeting", "down"]);
+    three.start();
     cluster.pass(50);
     expect(phasesOf(cluster)).toEqual(["running", "running", "running"]);
     expect(three.engine.understands(one.id, "level-6")).toBe(true);
-    const alone = new EngineCluster(1);
-    for (const node of alone.nodes) alone.start(node);
+    const alone = ScriptedCluster.stopped(1);
+    for (const node of alone.nodes) node.start();
     alone.pass(50);
     expect(phasesOf(alone)).toEqual(["running"]);
   });
 
   test("a node that finishes opening just after the others bootstrapped is not put in probation", () => {
-    const cluster = new EngineCluster(3);
-    const [one, two, last] = cluster.nodes as [EngineNode, EngineNode, EngineNode];
-    cluster.start(one);
-    cluster.start(two);
+    const cluster = ScriptedCluster.stopped(3);
+    const [one, two, last] = cluster.nodes as [ScriptedNode, ScriptedNode, ScriptedNode];
+    one.start();
+    two.start();
     startLate(cluster, last);
     cluster.pass(50);
     expect(phasesOf(cluster)).toEqual(["running", "running", "running"]);
@@ -76,8 +74,8 @@ describe("nodes with empty data directories", () => {
   test("a wiped node enters probation promptly even if it missed the first greetings", () => {
     const { cluster, followers } = runningCluster();
     const [node] = followers;
-    cluster.kill(node);
-    wipe(node);
+    node.kill();
+    node.disk.wipe();
     startLate(cluster, node);
     cluster.pass(50);
     expect(node.take("warn node.probation")).toHaveLength(1);
@@ -85,32 +83,29 @@ describe("nodes with empty data directories", () => {
 
   test("wiped nodes do not bootstrap while a peer with data is still loading", () => {
     const { cluster, leader: full, followers: others } = runningCluster();
-    for (const node of cluster.nodes) cluster.kill(node);
-    for (const node of others) wipe(node);
-    cluster.start(full);
-    full.isDiskStuck = true;
-    while (full.engine.phase === "opening") {
-      full.disk.step();
-      full.engine.run(cluster.now, cluster.wall);
-    }
+    for (const node of cluster.nodes) node.kill();
+    for (const node of others) node.disk.wipe();
+    full.start();
+    stepUntil(cluster, () => full.engine.phase !== "opening");
+    full.disk.stall();
     expect(full.engine.phase).toBe("loading");
-    for (const node of others) cluster.start(node);
+    for (const node of others) node.start();
     cluster.pass(3_000);
     expect(full.engine.phase).toBe("loading");
     expect(others.map(({ engine }) => engine.phase)).toEqual(["greeting", "greeting"]);
-    full.isDiskStuck = false;
+    full.disk.endStall();
     cluster.pass(100);
     expect(others.map((node) => node.take("warn node.probation").length)).toEqual([1, 1]);
   });
 
   test("a joining node waits in probation until it is admitted", () => {
-    const cluster = new EngineCluster(1, { joins: true });
-    const [node] = cluster.nodes as [EngineNode];
+    const cluster = ScriptedCluster.stopped(1, { joins: true });
+    const [node] = cluster.nodes as [ScriptedNode];
+    node.start();
     expect([node.engine.log, node.engine.isStorageFull]).toEqual([
       { syncs: 0, appliedIndex: 0 },
       false,
     ]);
-    cluster.start(node);
     cluster.pass(3_000);
     expect([node.engine.phase, node.engine.incarnation]).toEqual(["running", 0]);
     expect(node.engine.unreadyReason()).toMatch(/^in probation/);
@@ -121,11 +116,11 @@ describe("nodes with empty data directories", () => {
 test("a node whose data directory is marked as corrupt logs that once and is readmitted with its peers' data", () => {
   const { cluster, followers } = runningCluster();
   const [corrupt] = followers;
-  cluster.kill(corrupt);
-  corrupt.disk.crash();
-  corrupt.disk.open("groups/00000/damaged", { mode: "create" }, () => undefined);
-  corrupt.disk.run();
-  cluster.start(corrupt);
+  corrupt.kill();
+  corrupt.disk.start().open("groups/00000/damaged", { mode: "create" }, () => undefined);
+  cluster.pass(0);
+  corrupt.disk.crash("process");
+  corrupt.start();
   const isBack = (): boolean => corrupt.engine.unreadyReason() === undefined;
   expect(cluster.pass(20_000, isBack)).toBe(true);
   expect(corrupt.engine.incarnation).toBeGreaterThan(1);
@@ -137,28 +132,27 @@ test("a node whose WAL is missing logs it once and stays in probation", () => {
   const { cluster, followers } = runningCluster();
   const [node] = followers;
   cluster.pass(100);
-  for (const each of cluster.nodes) cluster.kill(each);
-  node.disk.crash();
-  node.disk.remove("wal", () => undefined);
-  node.disk.run();
-  cluster.start(node);
+  for (const each of cluster.nodes) each.kill();
+  node.disk.loseFile("wal");
+  node.start();
   cluster.pass(1_000);
   expect(node.engine.unreadyReason()).toMatch(/^in probation/);
   expect(node.take("error storage.damaged")).toEqual([expect.stringContaining("log is missing")]);
 });
 
 test("stop completes after all files are closed, and immediately if none are open", () => {
-  const cluster = new EngineCluster(1);
-  const [node] = cluster.nodes as [EngineNode];
-  const openFiles = openFilesOf(node.disk);
+  const cluster = ScriptedCluster.stopped(1);
+  const [node] = cluster.nodes as [ScriptedNode];
   const openAtEnd: number[] = [];
-  const stop = (): void => node.engine.stop(() => openAtEnd.push(openFiles().length));
+  const stop = (): void => node.engine.stop(() => openAtEnd.push(node.disk.openFiles));
+  node.start();
   stop();
   expect(openAtEnd).toEqual([0]);
-  cluster.start(node);
+  node.kill();
+  node.start();
   cluster.pass(3_000);
   stop();
-  node.disk.run();
+  cluster.pass(0);
   expect(openAtEnd).toEqual([0, 0]);
 });
 
@@ -167,25 +161,21 @@ test("a node that cannot read its checkpoint exits with the I/O error", () => {
   const [node] = followers;
   for (let sent = 0; sent < 4; sent++) cluster.call(leader, sendOf(QUEUE, 30_000));
   cluster.pass(2_000);
-  cluster.kill(node);
-  cluster.start(node);
-  node.disk.fault = (request, path) =>
-    request === "read" && path.includes("pages") && node.engine.phase === "loading"
-      ? { code: "io", message: "sick" }
-      : undefined;
+  node.kill();
+  node.start();
+  stepUntil(cluster, () => node.engine.phase === "loading");
+  node.disk.faults.unreadable = /pages/;
   cluster.pass(1_000);
-  expect(node.take("fatal")).toEqual([expect.stringContaining("sick")]);
+  expect(node.take("fatal")).toEqual([expect.stringContaining("simulated failure")]);
 });
 
 test("a node with a corrupt log entry that it needs repairs it from its peers", () => {
   const { cluster, followers } = runningCluster(WITH_GROUPS);
   const [node] = followers;
   cluster.pass(1_000);
-  cluster.kill(node);
-  node.disk.crash();
-  const log = node.disk.contents("wal/0000000001.seg");
-  log[Buffer.from(log.buffer, log.byteOffset, log.length).indexOf("orders")] = 0;
-  cluster.start(node);
+  node.kill();
+  node.corruptLog("orders");
+  node.start();
   expect(cluster.pass(20_000, () => node.engine.unreadyReason() === undefined)).toBe(true);
   const { incarnation } = node.engine;
   const repaired = node.take("info storage.repaired").length;
@@ -196,20 +186,18 @@ test("a node with a corrupt log entry waits for its peers across their restarts"
   const { cluster, leader, followers } = runningCluster();
   const [node, ...others] = [...followers, leader];
   cluster.pass(1_000);
-  for (const each of cluster.nodes) cluster.kill(each);
-  node.disk.crash();
-  const log = node.disk.contents("wal/0000000001.seg");
-  log[Buffer.from(log.buffer, log.byteOffset, log.length).indexOf("orders")] = 0;
-  for (const each of others) each.isDiskStuck = true;
-  for (const each of cluster.nodes) cluster.start(each);
+  for (const each of cluster.nodes) each.kill();
+  node.corruptLog("orders");
+  for (const each of others) each.disk.stall();
+  for (const each of cluster.nodes) each.start();
   const isWaiting = (): boolean => node.take("warn storage.waiting").length > 0;
   expect(cluster.pass(5_000, isWaiting)).toBe(true);
   cluster.pass(5_900);
-  for (const each of others) cluster.kill(each);
+  for (const each of others) each.kill();
   expect(cluster.pass(200, isWaiting)).toBe(true);
   for (const each of others) {
-    each.isDiskStuck = false;
-    cluster.start(each);
+    each.disk.endStall();
+    each.start();
   }
   expect(cluster.pass(60_000, () => node.engine.unreadyReason() === undefined)).toBe(true);
   expect([node.engine.incarnation, node.take("info storage.repaired").length]).toEqual([1, 1]);
@@ -218,11 +206,11 @@ test("a node with a corrupt log entry waits for its peers across their restarts"
 test("a node that the leader does not yet count as a voter stays unready when its connection to the leader closes", () => {
   const { cluster, leader, followers } = runningCluster();
   const [node, other] = followers;
-  for (const each of followers) cluster.kill(each);
-  cluster.start(node);
+  for (const each of followers) each.kill();
+  node.start();
   expect(cluster.pass(1_000, () => node.engine.phase === "running")).toBe(true);
   // Nothing commits without this node, so no applied entry records its boot.
-  node.isDiskStuck = true;
+  node.disk.stall();
   const isUncounted = (): boolean => /does not count/.test(node.engine.unreadyReason() ?? "");
   expect(cluster.pass(2_000, isUncounted)).toBe(true);
   node.engine.onPeerDown(leader.id, "main");
@@ -231,24 +219,21 @@ test("a node that the leader does not yet count as a voter stays unready when it
 });
 
 test("a node that finds corruption exits only after marking its data directory as corrupt for the next start", () => {
-  const cluster = new EngineCluster(1);
-  const [node] = cluster.nodes as [EngineNode];
-  cluster.start(node);
+  const cluster = ScriptedCluster.stopped(1);
+  const [node] = cluster.nodes as [ScriptedNode];
+  node.start();
   cluster.pass(3_000);
   cluster.call(node, createOf(QUEUE, "orders"));
   for (let i = 0; i < 8; i++) cluster.call(node, sendOf(QUEUE, 20_000));
   cluster.pass(2_000);
-  cluster.kill(node);
-  node.disk.crash();
-  node.disk.contents("groups/00000/gen-00000001/pages-00000001").fill(0, 16, 40);
+  node.kill();
+  node.disk.overwrite("groups/00000/gen-00000001/pages-00000001", 16, new Uint8Array(24));
   node.log.length = 0;
-  node.isDiskStuck = true;
-  cluster.start(node);
+  node.start();
   const hasEnded = (): boolean => node.log.some((line) => line.startsWith("fatal storage: "));
-  while (!hasEnded() && node.disk.step()) node.engine.run(cluster.now, cluster.wall);
-  expect(hasEnded()).toBe(true);
-  node.isDiskStuck = false;
-  cluster.start(node);
+  stepUntil(cluster, hasEnded);
+  node.kill();
+  node.start();
   cluster.pass(1_000);
   // A single node would wait forever, so the message gives the recovery steps.
   const advice = expect.stringMatching(/no other node can repair it.*kqueuey restore/);
@@ -265,7 +250,7 @@ describe("running nodes", () => {
       engine.call(GROUP, sendOf(QUEUE), () => {
         count += 1;
       });
-      cluster.pass(10);
+      cluster.pass(0);
       expect(count).toBe(1);
     }
   });
@@ -276,9 +261,12 @@ describe("running nodes", () => {
     const replies: EngineReply[] = [];
     requester.engine.call(GROUP, receiveOf(QUEUE, 3_000), (reply) => replies.push(reply));
     cluster.pass(20);
-    requester.isUp = false;
+    const { network } = cluster.cluster;
+    const send = network.send.bind(network);
+    network.send = (from, to, ...frame) =>
+      ![from, to].includes(requester.id) && send(from, to, ...frame);
     cluster.call(leader, sendOf(QUEUE));
-    requester.isUp = true;
+    network.send = send;
     leader.engine.onPeerUp(requester.id, "main");
     cluster.pass(100);
     expect(replies).toMatchObject([{ kind: "granted", grant: { count: 1 } }]);
@@ -313,10 +301,10 @@ describe("running nodes", () => {
 
   test("a new leader is elected soon after the old one stops, and all nodes report it", () => {
     const { cluster, leader, followers } = runningCluster();
-    cluster.kill(leader);
-    expect(cluster.pass(200, () => cluster.leader !== undefined)).toBe(true);
+    leader.kill();
+    expect(cluster.pass(200, () => cluster.leaderNode !== undefined)).toBe(true);
     cluster.pass(10);
-    const led = cluster.leader?.id;
+    const led = cluster.leaderNode?.id;
     for (const { engine } of followers) {
       const roles = engine.reports(cluster.now).map(({ id, role }) => [id, role]);
       expect(roles).toContainEqual([led, "leader"]);
@@ -337,9 +325,9 @@ describe("running nodes", () => {
       raft?.changeMembership([{ kind: "remove", id: gone.id }]);
     });
     cluster.pass(1_000);
-    const left = cluster.leader?.engine.members.map(({ id }) => id);
+    const left = cluster.leaderNode?.engine.members.map(({ id }) => id);
     expect(left).toEqual([1, 2, 3, 4].filter((id) => id !== gone.id));
-    expect(cluster.leader?.engine.addressBook.checkPeer(nodeId(9), incarnation(1))).toBe(
+    expect(cluster.leaderNode?.engine.addressBook.checkPeer(nodeId(9), incarnation(1))).toBe(
       "unknown-node",
     );
   });
@@ -353,13 +341,13 @@ test("a leader logs an error if a peer has applied more than its log contains, w
   };
   const features = controlFrame({ kind: "features", names: FEATURES, members: [], nodeInfo: "" });
   for (const isEarly of [true, false]) {
-    const cluster = new EngineCluster(1);
-    const [node] = cluster.nodes as [EngineNode];
-    cluster.start(node);
-    if (!isEarly) expect(cluster.pass(5_000, () => cluster.leader === node)).toBe(true);
+    const cluster = ScriptedCluster.stopped(1);
+    const [node] = cluster.nodes as [ScriptedNode];
+    node.start();
+    if (!isEarly) expect(cluster.pass(5_000, () => cluster.leaderNode === node)).toBe(true);
     node.engine.onFrame(nodeId(2), "main", new Uint8Array(Buffer.concat(features)));
     node.engine.onFrame(nodeId(2), "main", status(1_000));
-    expect(cluster.pass(5_000, () => cluster.leader === node)).toBe(true);
+    expect(cluster.pass(5_000, () => cluster.leaderNode === node)).toBe(true);
     expect(node.take("error raft.entries_lost")).toHaveLength(1);
   }
 });
@@ -367,14 +355,14 @@ test("a leader logs an error if a peer has applied more than its log contains, w
 test("a node that cannot load an installed snapshot exits with a storage error", () => {
   const { cluster, followers } = runningCluster();
   const [away, other] = followers;
-  cluster.kill(away);
+  away.kill();
   for (let i = 0; i < 30; i++) cluster.call(other, sendOf(QUEUE, 20_000));
   cluster.pass(2_000);
-  cluster.start(away);
+  away.start();
   const isInstalled = (): boolean =>
     (away.engine.replica(GROUP)?.storeStats.checkpointIndex ?? 0) > 10;
-  away.disk.fault = (request) =>
-    request === "read" && isInstalled() ? { code: "io", message: "broken" } : undefined;
+  stepUntil(cluster, isInstalled);
+  away.disk.faults.readError = { of: 1, outOf: 1 };
   cluster.pass(10_000, () => away.log.some((line) => line.startsWith("fatal")));
   expect(isInstalled()).toBe(true);
   expect(away.take("fatal storage: ")).toHaveLength(1);
@@ -383,38 +371,31 @@ test("a node that cannot load an installed snapshot exits with a storage error",
 test("the directory's format version rises when the cluster's feature level does", () => {
   const config = { pinnedLevel: 1 };
   const { cluster } = runningCluster(config);
-  const formatOf = ({ disk }: EngineNode): number => {
+  const formatOf = ({ disk }: ScriptedNode): number => {
     const { buffer, byteOffset } = disk.contents("node.meta");
     return new DataView(buffer, byteOffset).getUint16(4, true);
   };
   cluster.pass(100);
   expect(cluster.nodes.map(formatOf)).toEqual([1, 1, 1]);
   config.pinnedLevel = LEVEL_MIN;
-  for (const node of cluster.nodes) cluster.kill(node);
-  for (const node of cluster.nodes) cluster.start(node);
+  for (const node of cluster.nodes) node.kill();
+  for (const node of cluster.nodes) node.start();
   cluster.pass(10_000, () => cluster.nodes.every(({ engine }) => engine.isMigrated));
   cluster.pass(100);
   expect(cluster.nodes.map(formatOf)).toEqual([LEVEL_MIN, LEVEL_MIN, LEVEL_MIN]);
 });
 
 test("a directory without a members file gets one once the node is ready", () => {
-  const before = new EngineCluster(1);
-  const after = new EngineCluster(1, { addresses: [{ id: nodeId(1), address: "a:1" }] });
-  const [old, node] = [...before.nodes, ...after.nodes] as [EngineNode, EngineNode];
-  before.start(old);
+  const before = ScriptedCluster.stopped(1);
+  const after = ScriptedCluster.stopped(1, { addresses: [{ id: nodeId(1), address: "a:1" }] });
+  const [old, node] = [...before.nodes, ...after.nodes] as [ScriptedNode, ScriptedNode];
+  old.start();
   before.pass(3_000);
-  const isMembershipPersisted = (): boolean => {
-    let found = false;
-    old.disk.list("", (listed) => {
-      found = listed.ok && listed.value.some(({ name }) => name === "members");
-    });
-    old.disk.run();
-    return found;
-  };
-  old.disk.crash();
+  old.kill();
+  node.disk.restore(old.disk.image());
+  const isMembershipPersisted = (): boolean => node.disk.list("").includes("members");
   expect(isMembershipPersisted()).toBe(false);
-  node.disk = old.disk;
-  after.start(node);
+  node.start();
   after.pass(3_000);
   expect([node.engine.unreadyReason(), isMembershipPersisted()]).toEqual([undefined, true]);
 });
@@ -436,9 +417,9 @@ test("a wiped node responds 'lost' to repair requests until it has caught up", (
   };
   const response = { kind: "response", serial: 7 };
   expect(requestRepair()).toEqual({ ...response, data: undefined });
-  cluster.kill(node);
-  wipe(node);
-  cluster.start(node);
+  node.kill();
+  node.disk.wipe();
+  node.start();
   cluster.pass(50);
   expect(requestRepair()).toEqual({ ...response, data: "lost" });
   expect(cluster.pass(20_000, () => node.engine.unreadyReason() === undefined)).toBe(true);
@@ -449,9 +430,9 @@ test("a wiped node restarts with the initial members configured after the cluste
   const addresses = [1, 2, 3].map((id) => ({ id: nodeId(id), address: `${id}` }));
   const { cluster, followers } = runningCluster({ addresses });
   const [node] = followers;
-  cluster.kill(node);
-  wipe(node);
-  cluster.start(node);
+  node.kill();
+  node.disk.wipe();
+  node.start();
   cluster.pass(20);
   const four = { id: nodeId(4), address: "4" };
   const features = { kind: "features", names: FEATURES, members: [four], nodeInfo: "" } as const;
@@ -459,9 +440,9 @@ test("a wiped node restarts with the initial members configured after the cluste
   // The node is still catching up, so its log does not contain the fourth member yet.
   cluster.pass(200);
   expect(node.engine.members).toContainEqual(four);
-  cluster.kill(node);
+  node.kill();
   node.log.length = 0;
-  cluster.start(node);
+  node.start();
   expect(cluster.pass(20_000, () => node.engine.unreadyReason() === undefined)).toBe(true);
   expect(node.take("refused")).toEqual([]);
 });

@@ -5,34 +5,30 @@
 import { ByteWriter, type GroupId, groupId, incarnation, must, nodeId } from "@kqueuey/base";
 import { encodeSetLayout } from "@kqueuey/queue";
 import type { RaftStatus } from "@kqueuey/raft";
-import type { EngineReply, EngineRequest } from "../src/api/engine-request.ts";
-import { encodeLayout, type GroupPlacement, type Layout } from "../src/layout/layout.ts";
-import { decodeFrame } from "../src/wire/frame.ts";
-import {
-  createOf,
-  EngineCluster,
-  type EngineNode,
-  type Frame,
-  GROUP,
-  QUEUE,
-  WITH_GROUPS,
-} from "./engine-cluster.ts";
+import type { EngineReply, EngineRequest, GroupPlacement, Layout } from "@kqueuey/replica";
+import { decodeFrame, encodeLayout } from "@kqueuey/replica/testing";
+import { createOf, GROUP, QUEUE, WITH_GROUPS } from "../../../replica/test/engine-inputs.ts";
+import { type Frame, ScriptedCluster } from "./scripted-cluster.ts";
+import type { ScriptedNode } from "./scripted-node.ts";
 
 const WAIT_MS = 60_000;
 
 export class HostedGroup {
-  readonly cluster: EngineCluster;
+  readonly cluster: ScriptedCluster;
   readonly id: GroupId;
   /** The index of group 0 after which the placement was added. */
   readonly foundedAfter: number;
 
   /** Starts `size` nodes and founds a group with one queue on `nodes`, the first of which is the founder. */
   constructor(size: number, nodes: readonly number[]) {
-    this.cluster = new EngineCluster(size, WITH_GROUPS);
-    for (const node of this.cluster.nodes) this.cluster.start(node);
+    this.cluster = ScriptedCluster.stopped(size, WITH_GROUPS);
+    for (const node of this.cluster.nodes) node.start();
     this.untilReady();
     this.id = groupId(this.layout.nextGroup);
-    this.foundedAfter = must(this.cluster.leader?.engine.replica(GROUP), "a leader").raft.lastIndex;
+    this.foundedAfter = must(
+      this.cluster.leaderNode?.engine.replica(GROUP),
+      "a leader",
+    ).raft.lastIndex;
     this.addPlacement(nodes);
     this.until("the group is active", () => this.placement.state === "active");
     this.untilReady();
@@ -41,7 +37,7 @@ export class HostedGroup {
 
   /** The layout at the leader of group 0. */
   get layout(): Layout {
-    return must(this.cluster.leader?.engine.layout, "the layout");
+    return must(this.cluster.leaderNode?.engine.layout, "the layout");
   }
 
   get placement(): GroupPlacement {
@@ -51,8 +47,8 @@ export class HostedGroup {
     );
   }
 
-  node(id: number): EngineNode {
-    return must(this.cluster.nodes[id - 1], "a node");
+  node(id: number): ScriptedNode {
+    return this.cluster.nodeOf(id);
   }
 
   /** Returns the Raft status of a node's replica, or undefined if it has none. */
@@ -62,7 +58,7 @@ export class HostedGroup {
 
   /** Sends a request to the group through the leader of group 0. */
   call(request: EngineRequest): EngineReply | undefined {
-    return this.cluster.call(must(this.cluster.leader, "a leader"), request, this.id);
+    return this.cluster.call(must(this.cluster.leaderNode, "a leader"), request, this.id);
   }
 
   /** Adds a placement in state `founding` with the next id. */
@@ -102,14 +98,14 @@ export class HostedGroup {
     const writer = new ByteWriter();
     encodeSetLayout(writer, encodeLayout({ ...this.layout, ...changes, version, isStopped: true }));
     const request = { kind: "command", command: writer.take() } as const;
-    const reply = this.cluster.call(must(this.cluster.leader, "a leader"), request);
+    const reply = this.cluster.call(must(this.cluster.leaderNode, "a leader"), request);
     if (reply?.kind !== "outcome" || reply.outcome.kind !== "done")
       throw new Error(`the layout was not changed: ${JSON.stringify(reply)}`);
   }
 
   restart(id: number): void {
-    this.cluster.kill(this.node(id));
-    this.cluster.start(this.node(id));
+    this.node(id).kill();
+    this.node(id).start();
   }
 
   /** Advances time until `condition` holds, and throws if it never does or a node fails. */

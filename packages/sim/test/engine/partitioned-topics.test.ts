@@ -1,11 +1,11 @@
 /** Tests partitioned topics and partitioned subscribers, also while their partitions change. */
 import { between, duration, must, Prng } from "@kqueuey/base";
+import { Destinations } from "@kqueuey/replica/testing";
 import { describe, expect, test, vi } from "vitest";
 import { encodeCommand } from "../../../queue/test/commands.ts";
-import { GROUP, receiveOf } from "../../test/engine-cluster.ts";
-import { grantOf } from "../../test/job-commands.ts";
-import { FIFO, numbered, TopicCluster } from "../../test/topic-cluster.ts";
-import { Destinations } from "../courier/destinations.ts";
+import { GROUP, receiveOf } from "../../../replica/test/engine-inputs.ts";
+import { grantOf } from "../../../replica/test/job-commands.ts";
+import { FIFO, numbered, TopicCluster } from "../harness/topic-cluster.ts";
 
 const GROUPS = "abcdef";
 

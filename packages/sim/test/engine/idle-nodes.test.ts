@@ -1,0 +1,84 @@
+/** Tests real engines that run only when they are woken or have slept for as long as they asked. */
+import { must } from "@kqueuey/base";
+import { encodeReceive, NO_REQUEST_ID } from "@kqueuey/queue";
+import { encoded, HEAD_START_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "@kqueuey/replica/testing";
+import { expect, test, vi } from "vitest";
+import { GROUP, QUEUE, receiveOf, sendOf } from "../../../replica/test/engine-inputs.ts";
+import { runningCluster, ScriptedCluster } from "../harness/scripted-cluster.ts";
+
+function idleCluster(): ReturnType<typeof runningCluster> {
+  const running = runningCluster({}, { sleeps: true });
+  const { nodes } = running.cluster;
+  const isQuiescent = (): boolean => nodes.every(({ engine }) => engine.isQuiescent);
+  expect(running.cluster.pass(20_000, isQuiescent)).toBe(true);
+  return running;
+}
+
+test("idle nodes run a fraction as often as busy ones, and keep their leader", () => {
+  const { cluster, leader } = idleCluster();
+  const { term } = must(leader.engine.replica(GROUP), "a replica").role;
+  const spies = cluster.nodes.map(({ engine }) => vi.spyOn(engine, "run"));
+  cluster.pass(10_000);
+  for (const { mock } of spies) {
+    const times = new Set(mock.calls.map(([nowMs]) => nowMs));
+    expect(times.size).toBeLessThan(10_000 / TICK_EVERY_MS / 3);
+  }
+  expect(leader.engine.replica(GROUP)?.role).toMatchObject({ role: "leader", term });
+});
+
+test.each([
+  { electionTimeoutMinMs: 600, intervalMs: 200 },
+  { electionTimeoutMinMs: 300, intervalMs: 100 },
+  { electionTimeoutMinMs: 120, intervalMs: 40 },
+])(
+  "with an election timeout of $electionTimeoutMinMs ms, a quiescent leader stretches a heartbeat of 40 ms to $intervalMs ms",
+  ({ electionTimeoutMinMs, intervalMs }) => {
+    const cluster = ScriptedCluster.stopped(
+      3,
+      { raft: { heartbeatMs: 40, electionTimeoutMinMs } },
+      { sleeps: true },
+    );
+    for (const node of cluster.nodes) node.start();
+    cluster.pass(5_000);
+    const sleeps = vi.spyOn(must(cluster.leaderNode, "a leader").engine, "sleepMs");
+    cluster.pass(2_000);
+    const longestMs = Math.max(...sleeps.mock.results.map(({ value }) => Number(value)));
+    expect(longestMs).toBe(Math.max(40, intervalMs - HEAD_START_MS));
+  },
+);
+
+test("a send makes every node tick again", () => {
+  const { cluster, followers } = idleCluster();
+  cluster.call(followers[0], sendOf(QUEUE));
+  expect(cluster.nodes.map(({ engine }) => engine.sleepMs())).toEqual([10, 10, 10]);
+});
+
+test.each([2_030, 4_070, 4_330])(
+  "an idle leader redelivers a lease of %i ms on time",
+  (leaseMs) => {
+    const { cluster, leader } = idleCluster();
+    cluster.call(leader, sendOf(QUEUE));
+    const receive = { requestId: NO_REQUEST_ID, queueId: QUEUE, limit: 1, maxBytes: 1_000 };
+    const command = encoded(encodeReceive, { visibilityTimeoutMs: leaseMs, ...receive });
+    cluster.call(leader, { kind: "receive", command, waitMs: 0 });
+    const leasedMs = cluster.now;
+    expect(cluster.call(leader, receiveOf(QUEUE, 5_000))).toMatchObject({ grant: { count: 1 } });
+    expect(cluster.now - leasedMs - leaseMs).toBeLessThanOrEqual(TICK_EVERY_MS);
+  },
+);
+
+test.each([3_050, 3_300])("a quiescent leader ends a long poll of %i ms on time", (waitMs) => {
+  const { cluster, leader } = idleCluster();
+  const untilMs = cluster.now + waitMs;
+  expect(cluster.call(leader, receiveOf(QUEUE, waitMs))).toMatchObject({ grant: { count: 0 } });
+  expect(leader.engine.isQuiescent).toBe(true);
+  expect(cluster.now - untilMs).toBeLessThanOrEqual(SLEEP_MS_MAX);
+});
+
+test("idle followers replace a leader that has stalled", () => {
+  const { cluster, leader, followers } = idleCluster();
+  leader.pause();
+  const isReplaced = (): boolean =>
+    followers.some(({ engine }) => engine.replica(GROUP)?.isServing === true);
+  expect(cluster.pass(5_000, isReplaced)).toBe(true);
+});
