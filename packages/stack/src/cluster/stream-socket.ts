@@ -6,6 +6,7 @@ import {
   decodeReceiveResponse,
   FRAME_KIND,
   KQueueyError,
+  MESSAGE_ID_BYTES,
   methodName,
 } from "@kqueuey/contract";
 import type { FrameSocket, MemoryConnection } from "@kqueuey/server/testing";
@@ -120,7 +121,7 @@ function packetOf(direction: Packet["direction"], bytes: Uint8Array): Packet {
   if (kind === FRAME_KIND.error) text += `, ${decodeErrorPayload(bytes, payloadStart).code}`;
   if (kind === FRAME_KIND.response && method === "receive") {
     const { messages, packed } = decodeReceiveResponse(bytes, payloadStart);
-    count = messages.length + (packed?.count ?? 0);
+    count = messages.length + (packed?.messageIds.length ?? 0) / MESSAGE_ID_BYTES;
     text += `, ${count} messages`;
   }
   return { direction, method, hasMessages: count > 0, text, bytes };
