@@ -2,9 +2,10 @@
  * The traffic of the partial-failure test: a producer, a worker whose jobs send follow-up messages, a job that runs
  * for longer than its lease, and a caller that waits for that job's result. The workload records what they observe.
  */
+
+import type { ClientOptions, ClusterClient, Transport } from "@kqueuey/client";
 import { errorMessage } from "@kqueuey/contract";
-import { type ClientOptions, type ClusterClient, createClient } from "../../src/index.ts";
-import type { FaultyCluster } from "../../src/testing/faulty-cluster.ts";
+import type { StackCluster } from "../../src/cluster/stack-cluster.ts";
 
 const SEND_EVERY_MS = 100;
 /** The long job outlasts its lease, so it depends on renewals during the fault. */
@@ -20,9 +21,11 @@ export type Stage = (typeof STAGES)[number];
 
 /** Runs the traffic, and describes each violation of safety or progress. */
 export class Workload {
+  /** The number of connections that the clients have closed. */
+  disconnects = 0;
   readonly producer: ClusterClient;
   readonly #consumer: ClusterClient;
-  readonly #cluster: FaultyCluster;
+  readonly #cluster: StackCluster;
   readonly #events: { stage: Stage; text: string; atMs: number }[] = [];
   readonly #problems: string[] = [];
   #sent = 0;
@@ -30,20 +33,19 @@ export class Workload {
   #hasResult = false;
   #isSending = true;
 
-  constructor(cluster: FaultyCluster, options: Pick<ClientOptions, "endpoints" | "discover">) {
+  constructor(cluster: StackCluster, options: Pick<ClientOptions, "endpoints" | "discover">) {
     this.#cluster = cluster;
-    this.producer = createClient({ transport: cluster.transport, ...options });
-    this.#consumer = createClient({ transport: cluster.transport, ...options });
+    this.producer = this.#createClient("producer", options);
+    this.#consumer = this.#createClient("consumer", options);
   }
 
   /** Starts the traffic on the queues `jobs` and `done`, and gives the clients time to find their leaders. */
   async start(): Promise<void> {
-    const { time } = this.#cluster;
     const options = { concurrency: 10, visibilityTimeoutMs: LEASE_MS, onError: this.#onError };
     this.#consumer.queue("jobs").work(async (message, context) => {
       if (message.text === LONG_JOB) {
         this.#longRuns += 1;
-        await new Promise<void>((resolve) => time.schedule(LONG_JOB_MS, resolve));
+        await this.#cluster.sleep(LONG_JOB_MS);
       } else {
         this.#record("worker", message.text);
         context.send("done", message.text);
@@ -51,14 +53,14 @@ export class Workload {
     }, options);
     this.#consumer.queue("done").work(({ text }) => this.#record("follow-ups", text), options);
     this.#send();
-    await this.#cluster.advance(500);
+    await this.#cluster.sleep(500);
     this.producer
       .queue("jobs")
       .call(LONG_JOB)
       .then(() => {
         this.#hasResult = true;
       }, this.#onError);
-    await this.#cluster.advance(500);
+    await this.#cluster.sleep(500);
   }
 
   /** Checks the pauses since `fromMs`, and that the long job's result has arrived. */
@@ -67,7 +69,7 @@ export class Workload {
       const times = this.#events
         .filter((event) => event.stage === stage && event.atMs > fromMs)
         .map(({ atMs }) => atMs);
-      const ends = [...times, this.#cluster.time.nowMs()];
+      const ends = [...times, this.#cluster.nowMs];
       const pauseMs = Math.max(...ends.map((endMs, at) => endMs - (times[at - 1] ?? fromMs)));
       if (pauseMs > pauseMsMax(stage)) this.#problems.push(`the ${stage} paused for ${pauseMs} ms`);
     }
@@ -78,13 +80,13 @@ export class Workload {
   async finish(): Promise<readonly string[]> {
     const cluster = this.#cluster;
     this.#isSending = false;
-    await cluster.time.until(() => this.#events.length >= this.#sent * STAGES.length, 2 * LEASE_MS);
-    await cluster.advance(200);
+    await cluster.until(() => this.#events.length >= this.#sent * STAGES.length, 2 * LEASE_MS);
+    await cluster.sleep(200);
     for (const queue of ["jobs", "done"]) {
-      const { available, inFlight } = await cluster.finish(this.producer.describeQueue(queue));
+      const { available, inFlight } = await this.producer.describeQueue(queue);
       if (available + inFlight > 0) this.#problems.push(`the queue ${queue} is not empty`);
     }
-    await cluster.finish(Promise.all([this.producer.close(), this.#consumer.close()]));
+    await Promise.all([this.producer.close(), this.#consumer.close()]);
     for (const stage of STAGES) {
       const texts = this.#events.filter((event) => event.stage === stage).map(({ text }) => text);
       const { size } = new Set(texts);
@@ -92,7 +94,21 @@ export class Workload {
       if (size < texts.length) this.#problems.push(`the ${stage} saw a message twice`);
     }
     if (this.#longRuns !== 1) this.#problems.push(`the long job ran ${this.#longRuns} times`);
-    return [...this.#problems, ...cluster.faults.map(errorMessage)];
+    return this.#problems;
+  }
+
+  #createClient(name: string, options: Partial<ClientOptions>): ClusterClient {
+    const app = this.#cluster.spawn(name);
+    const connect: Transport["connect"] = (...target) => {
+      const socket = app.transport.connect(...target);
+      const terminate = socket.terminate.bind(socket);
+      socket.terminate = () => {
+        this.disconnects += 1;
+        terminate();
+      };
+      return socket;
+    };
+    return app.client({ ...options, transport: { ...app.transport, connect } });
   }
 
   #send(): void {
@@ -103,11 +119,11 @@ export class Workload {
       .queue("jobs")
       .send(text)
       .then(() => this.#record("producer", text), this.#onError);
-    this.#cluster.time.schedule(SEND_EVERY_MS, () => this.#send());
+    this.#cluster.sim.world.schedule(SEND_EVERY_MS, () => this.#send());
   }
 
   #record(stage: Stage, text: string): void {
-    this.#events.push({ stage, text, atMs: this.#cluster.time.nowMs() });
+    this.#events.push({ stage, text, atMs: this.#cluster.nowMs });
   }
 
   readonly #onError = (error: unknown): void => {
