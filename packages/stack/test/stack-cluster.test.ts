@@ -1,8 +1,9 @@
 /** Tests the simulator itself: its determinism, its processes, its faults and its reports of errors. */
-import { SendMessageCommand, SQSClient } from "@aws-sdk/client-sqs";
+import { SendMessageCommand } from "@aws-sdk/client-sqs";
 import { must, nodeId } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
 import { type StackCluster, simulate } from "../src/cluster/stack-cluster.ts";
+import { sqsClient } from "./sqs-sdk.ts";
 
 const QueueUrl = "http://node-1.test:9324/000000000000/jobs";
 
@@ -44,7 +45,7 @@ test.each([0, 1])("a secured node with %i edges accepts only valid keys", (edges
       code: "UNAUTHENTICATED",
     });
     const fromMs = stack.nowMs;
-    await new SQSClient(app.awsConfig(1)).send(new SendMessageCommand(input));
+    await sqsClient(app).send(new SendMessageCommand(input));
     expect(stack.nowMs - fromMs).toBeLessThan(50);
   }),
 );
