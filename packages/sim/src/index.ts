@@ -5,7 +5,7 @@
  */
 export { checkHistory } from "./checkers/check-history.ts";
 export type { Checker, Violation } from "./checkers/checker.ts";
-export { TRUE_CLOCK, WALL_EPOCH_MS } from "./cluster/clocks.ts";
+export { WALL_EPOCH_MS } from "./cluster/clocks.ts";
 export { type ProcessServer, SimCluster } from "./cluster/cluster.ts";
 export { HEALTHY_NETWORK } from "./cluster/network.ts";
 export { groupConfigOf } from "./cluster/node-config.ts";
@@ -27,4 +27,4 @@ export { raftCheckers } from "./raft-audit.ts";
 export { stream } from "./random-streams.ts";
 export { describeFault, FAULT_PREFIX, FRAME_PREFIX, VIOLATION_PREFIX } from "./report/timeline.ts";
 export { minimise } from "./shrink/ddmin.ts";
-export type { World } from "./world.ts";
+export { World } from "./world.ts";

@@ -54,7 +54,7 @@ const SDK_SETTINGS = {
   defaultsMode: "standard",
   useDualstackEndpoint: false,
   useFipsEndpoint: false,
-  disableClockSkewCorrection: true,
+  disableClockSkewCorrection: false,
   userAgentAppId: "stack",
   defaultUserAgentProvider: () => Promise.resolve([]),
   authSchemePreference: () => Promise.resolve([]),
