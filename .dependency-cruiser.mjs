@@ -169,9 +169,9 @@ export default {
     {
       name: "system-tests-use-public-interfaces",
       comment:
-        "System tests, benchmarks, the soak test and examples use the published client and the CLI, as a user would. Microbenchmarks, the simulator's history checkers and the job workload are exempt.",
+        "System tests, benchmarks and examples use the published client and the CLI, as a user would. Microbenchmarks, the simulator's history checkers and the job workload are exempt.",
       severity: "error",
-      from: { path: "^(test/system|bench|test/soak|examples)/", pathNot: "^bench/micro/" },
+      from: { path: "^(test/system|bench|examples)/", pathNot: "^bench/micro/" },
       to: {
         path: "^packages/",
         pathNot: "^packages/(client|contract|sim|stack)/(src|dist)/(testing/|workload/)?index\\.",

@@ -2,17 +2,16 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 import { createClient } from "@kqueuey/client";
 import { dataGroupsOf, describeGroup } from "@kqueuey/contract";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { Program } from "../harness/node-process.ts";
 import { freePortBase } from "../harness/ports.ts";
 import { until } from "../harness/until.ts";
-import { Workload } from "../harness/workload.ts";
+import { expectCleanDrain, startLoad } from "../load/fixture.ts";
 
 const QUEUES = 30;
-const ROUND_PAUSE_MS = 500;
+const SEND_PAUSE_MS = 1_000;
 const WAIT_MS = 180_000;
 const NODE_OFFSETS = [0, 10, 20, 30, 40, 50, 60];
 
@@ -54,21 +53,14 @@ test("dev --nodes 6 evens out its replicas and leaders after a node is killed an
 }, async () => {
   const { endpoints, run, start, stop } = await prepareDev();
   expect(await start()).toContain("Each queue is stored on 5 of the 6 nodes");
-  const workloads = Array.from(
-    { length: QUEUES },
-    (_, at) => new Workload({ endpoints, queue: `work-${at}` }),
-  );
-  await Promise.all(workloads.map((workload) => workload.createQueue()));
-  const sending = new AbortController();
-  onTestFinished(() => sending.abort());
-  const load = (async () => {
-    while (!sending.signal.aborted) {
-      await Promise.all(workloads.map((workload) => workload.send(2)));
-      await pause(ROUND_PAUSE_MS);
-    }
-  })();
-  // A failure of the load is reported where it is awaited.
-  load.catch(() => undefined);
+  const queues = Array.from({ length: QUEUES }, (_, at) => ({
+    name: `work-${at}`,
+    batchMax: 3,
+    sendPauseMs: SEND_PAUSE_MS,
+    leaseMs: 10_000,
+  }));
+  const load = await startLoad({ endpoints }, queues, { senders: false, workers: false });
+  for (const workload of load.workloads) workload.startSenders();
 
   await run("dev", "--kill-node", "3");
   expect(await run("dev", "--add-node")).toBe(`added node 7 at ${endpoints[6]}\n`);
@@ -93,12 +85,9 @@ test("dev --nodes 6 evens out its replicas and leaders after a node is killed an
     leaders: [1, 2, 4, 5, 6, 7],
     held: [5, 5, 0, 5, 5, 5, 5],
   });
-  sending.abort();
-  await load;
+  await Promise.all(load.workloads.map((workload) => workload.stopSending()));
 
   await stop();
   expect(await start()).toContain('cluster "dev", 7 nodes');
-  for (const workload of workloads) workload.startWorkers(1);
-  await Promise.all(workloads.map((workload) => workload.drain(WAIT_MS)));
-  expect(workloads.flatMap(({ history }) => history.violations())).toEqual([]);
+  await expectCleanDrain(load);
 });

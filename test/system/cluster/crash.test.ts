@@ -1,43 +1,22 @@
-/** Kills nodes with SIGKILL under load, and checks the history for lost or resurrected messages. */
-import { describe, expect, test } from "vitest";
-import type { Cluster } from "../harness/cluster.ts";
-import { shareCluster } from "../harness/fixture.ts";
-import { until } from "../harness/until.ts";
-import { Workload } from "../harness/workload.ts";
+/** Kills the leader of a queue with SIGKILL under load, and checks for lost or resurrected messages. */
+import { test } from "vitest";
+import { startCluster } from "../harness/fixture.ts";
+import { expectCleanDrain, startLoad } from "../load/fixture.ts";
+import { MIXED_CALLERS } from "../load/load.ts";
 
-/** The number of sends that must be acknowledged before and after each fault. */
+/** The number of jobs that must be confirmed before and after each fault. */
 const SENDS_PER_PHASE = 300;
 
-const shared = shareCluster();
-
-async function startLoad(queue: string): Promise<{ cluster: Cluster; workload: Workload }> {
-  const cluster = await shared();
-  const workload = new Workload({ endpoints: cluster.endpoints, queue });
-  await workload.createQueue({ visibilityTimeoutMs: 3_000 });
-  workload.startSenders(2);
-  workload.startWorkers(2);
-  await waitForMoreSends(workload);
-  return { cluster, workload };
-}
-
-async function waitForMoreSends(workload: Workload): Promise<void> {
-  const goal = workload.history.acknowledgedCount + SENDS_PER_PHASE;
-  await until(() => workload.history.acknowledgedCount >= goal, {
-    what: `${SENDS_PER_PHASE} more acknowledged sends`,
-  });
-}
-
-describe("SIGKILL under load", () => {
-  test("after the leader is killed, the cluster fails over and no message is lost or resurrected", async () => {
-    const { cluster, workload } = await startLoad("leader");
-    const oldLeader = await cluster.leader({ queue: "leader" });
-    await cluster.kill(oldLeader);
-    await cluster.leader({ queue: "leader", except: oldLeader });
-    await waitForMoreSends(workload);
-    cluster.start(oldLeader);
-    await cluster.leader();
-    await waitForMoreSends(workload);
-    await workload.drain();
-    expect(workload.history.violations()).toEqual([]);
-  });
+test("after the leader is killed, the cluster fails over and no message is lost or resurrected", async () => {
+  const cluster = await startCluster();
+  const load = await startLoad({ endpoints: cluster.endpoints }, [MIXED_CALLERS]);
+  await load.waitForSends(SENDS_PER_PHASE);
+  const oldLeader = await cluster.leader({ queue: "work" });
+  await cluster.kill(oldLeader);
+  await cluster.leader({ queue: "work", except: oldLeader });
+  await load.waitForSends(SENDS_PER_PHASE);
+  cluster.start(oldLeader);
+  await cluster.leader();
+  await load.waitForSends(SENDS_PER_PHASE);
+  await expectCleanDrain(load);
 });

@@ -1,10 +1,9 @@
 /** Sends random bytes to the ports of a real cluster, which must stay up and keep its data. */
 import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
-import type { Cluster } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { HttpQueue } from "../harness/http-queue.ts";
-import { Workload } from "../harness/workload.ts";
+import { expectCleanDrain, startLoad } from "../load/fixture.ts";
 
 const SEED = 1;
 const ROUNDS = 60;
@@ -16,9 +15,9 @@ describe("random bytes", () => {
     "random bytes on the %s port crash no node",
     async (port) => {
       const cluster = await shared();
-      const workload = new Workload({ endpoints: cluster.endpoints, queue: port });
-      await workload.createQueue();
-      workload.startSenders(1);
+      const load = await startLoad({ endpoints: cluster.endpoints }, [{ name: port }], {
+        workers: false,
+      });
       const next = generator(SEED);
       for (let round = 0; round < ROUNDS; round += 1) {
         const layout = cluster.nodes[round % cluster.nodes.length];
@@ -29,7 +28,8 @@ describe("random bytes", () => {
         );
       }
       expect(cluster.running).toEqual([1, 2, 3]);
-      await expectHealthy(cluster, workload);
+      await cluster.leader();
+      await expectCleanDrain(load);
     },
   );
 
@@ -55,13 +55,6 @@ describe("random bytes", () => {
     expect(await queue.depth()).toEqual({ available: 5, inFlight: 0, delayed: 0 });
   });
 });
-
-async function expectHealthy(cluster: Cluster, workload: Workload): Promise<void> {
-  workload.startWorkers(1);
-  await cluster.leader();
-  await workload.drain();
-  expect(workload.history.violations()).toEqual([]);
-}
 
 /** Writes bytes to a local port and waits until the node closes the connection or it has been idle for 100 ms. */
 function sendRawBytes(port: number, bytes: Buffer): Promise<void> {

@@ -8,7 +8,8 @@ import { untilReady } from "../harness/pacing.ts";
 import { freePorts } from "../harness/ports.ts";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
-import { Workload } from "../harness/workload.ts";
+import { expectCleanDrain, startLoad } from "../load/fixture.ts";
+import { MIXED_CALLERS } from "../load/load.ts";
 
 async function kqueuey(cluster: Cluster, ...words: readonly string[]): Promise<unknown> {
   const endpoint = cluster.running.map((id) => cluster.url(id)).join(",");
@@ -41,15 +42,10 @@ function serve(flags: readonly string[]): Program {
 
 test("replacing a dead node and removing the leader under load loses no message", async () => {
   const cluster = await startCluster({ flags: ["--zone", "rack-a"] });
-  const workload = new Workload({ endpoints: cluster.endpoints, queue: "work", sendPauseMs: 150 });
-  await workload.createQueue({ visibilityTimeoutMs: 3_000 });
-  workload.startSenders(2);
-  workload.startWorkers(2);
-  const waitForMoreSends = async (): Promise<void> => {
-    const goal = workload.history.acknowledgedCount + 200;
-    await until(() => workload.history.acknowledgedCount >= goal, { what: "200 more sends" });
-  };
-  await waitForMoreSends();
+  const load = await startLoad({ endpoints: cluster.endpoints }, [
+    { ...MIXED_CALLERS, sendPauseMs: 150 },
+  ]);
+  await load.waitForSends(200);
 
   const leader = await cluster.leader();
   // The queue's leader is either the node that dies or the one that is removed.
@@ -79,7 +75,7 @@ test("replacing a dead node and removing the leader under load loses no message"
   // An operator may stop another node now, so the new one must have its replicas.
   const { groups } = await cluster.status(await cluster.leader());
   expect(groups.filter(({ replicas }) => replicas.includes(4))).toEqual(groups);
-  await waitForMoreSends();
+  await load.waitForSends(200);
   const risk =
     "2 of 3 voters are in zone rack-a: if it fails, the cluster loses its quorum until the zone recovers";
   await until(async () => textAt(await kqueuey(cluster, "cluster", "nodes"), "risk") === risk, {
@@ -90,7 +86,7 @@ test("replacing a dead node and removing the leader under load loses no message"
   await kqueuey(cluster, "cluster", "remove", String(leader));
   expect((await cluster.program(leader).ended()).code).not.toBe(0);
   expect(cluster.program(leader).output).toContain("it was removed from the cluster");
-  await waitForMoreSends();
+  await load.waitForSends(200);
   // A removed node must refuse to start again.
   expect((await cluster.start(leader).ended()).code).not.toBe(0);
   expect(cluster.program(leader).output).toContain("it was removed from the cluster");
@@ -98,7 +94,7 @@ test("replacing a dead node and removing the leader under load loses no message"
   // The data directory stores the node's identity, so a restart does not need the join flags.
   await first.kill();
   serve(nodeFlags);
-  await waitForMoreSends();
+  await load.waitForSends(200);
   const tokenReuser = serve([
     ...joinFlags.slice(0, 4),
     ...["--client-listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"],
@@ -108,6 +104,5 @@ test("replacing a dead node and removing the leader under load loses no message"
   await tokenReuser.ended();
   expect(tokenReuser.output).toContain("the invitation was already used");
 
-  await workload.drain();
-  expect(workload.history.violations()).toEqual([]);
+  await expectCleanDrain(load);
 });

@@ -8,7 +8,8 @@ import { untilReady } from "../harness/pacing.ts";
 import { readinessOf } from "../harness/readiness.ts";
 import { call, listAt, numberAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
-import { Workload } from "../harness/workload.ts";
+import { expectCleanDrain, startLoad } from "../load/fixture.ts";
+import type { Load } from "../load/load.ts";
 
 /** Nine processes may share two cores, and a leader steps down if it is delayed for half the election timeout. */
 const FLAGS = ["--wal-segment-bytes", "16MiB", "--election-timeout-ms", "8000"];
@@ -71,33 +72,17 @@ test("growing from 3 to 9 nodes, losing a zone and shrinking to 5 loses no messa
 }, async () => {
   const { urls, programs, start } = await prepareNodes();
   const admin = createAdminClient({ endpoints: urls.slice(0, 3), timeoutMs: WAIT_MS });
-  const workloads: Workload[] = [];
+  const loads: Load[] = [];
   const addQueues = async (count: number): Promise<void> => {
-    for (let added = 0; added < count; added++) {
-      const first = workloads.length % urls.length;
-      const endpoints = [...urls.slice(first), ...urls.slice(0, first)];
-      const workload = new Workload({
-        endpoints,
-        queue: `work-${workloads.length}`,
-        batch: 5,
-        sendPauseMs: 150,
-      });
-      workloads.push(workload);
-      await workload.createQueue({ visibilityTimeoutMs: 5_000 });
-      workload.startSenders(1);
-      workload.startWorkers(1);
-    }
-  };
-  const waitForMoreSends = async (): Promise<void> => {
-    await Promise.all(
-      workloads.map(({ history }) => {
-        const goal = history.acknowledgedCount + 25;
-        return until(() => history.acknowledgedCount >= goal, {
-          what: "more sends on every queue",
-        });
-      }),
+    const names = Array.from({ length: count }, (_, at) => `work-${loads.length}-${at}`);
+    const queues = names.map((name) => ({ name, batchMax: 9, sendPauseMs: 150, leaseMs: 5_000 }));
+    const first = count * loads.length;
+    loads.push(
+      await startLoad({ endpoints: [...urls.slice(first), ...urls.slice(0, first)] }, queues),
     );
   };
+  const waitForMoreSends = () =>
+    Promise.all(loads.map((load) => load.waitForEach("confirmed", 25)));
 
   for (const id of [1, 2, 3]) start(id);
   await waitUntilSettled(urls.slice(0, 3), 3);
@@ -141,11 +126,5 @@ test("growing from 3 to 9 nodes, losing a zone and shrinking to 5 loses no messa
   }
   await waitUntilSettled(urls.slice(0, 5), 9);
   await waitForMoreSends();
-  // On a busy machine, one worker falls behind its sender.
-  await Promise.all(workloads.map((workload) => workload.stopSenders()));
-  for (const workload of workloads) {
-    workload.startWorkers(4);
-    await workload.drain(WAIT_MS);
-    expect(workload.history.violations()).toEqual([]);
-  }
+  await expectCleanDrain(...loads);
 });

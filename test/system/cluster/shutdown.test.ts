@@ -5,7 +5,7 @@ import { HttpQueue } from "../harness/http-queue.ts";
 import { readinessOf } from "../harness/readiness.ts";
 import { call, listAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
-import { Workload } from "../harness/workload.ts";
+import { expectCleanDrain, startLoad } from "../load/fixture.ts";
 
 test("on SIGTERM a node transfers every group that it leads before an election timeout, and no call fails", async () => {
   const cluster = await startCluster({ flags: ["--election-timeout-ms", "5000"] });
@@ -14,19 +14,12 @@ test("on SIGTERM a node transfers every group that it leads before an election t
   const others = cluster.running.filter((id) => id !== oldLeader);
   const endpoints = others.map((id) => cluster.url(id));
   const queues = ["a", "b", "c"];
-  const workloads = queues.map((queue) => new Workload({ endpoints, queue, batch: 5 }));
-  for (const workload of workloads) {
-    await workload.createQueue();
-    workload.startSenders(1);
-    workload.startWorkers(1);
-  }
-  const waitForMoreSends = async (): Promise<void> => {
-    for (const { history } of workloads) {
-      const goal = history.acknowledgedCount + 25;
-      await until(() => history.acknowledgedCount >= goal, { what: "more sends on every queue" });
-    }
-  };
-  await waitForMoreSends();
+  const retriedErrors: Error[] = [];
+  const load = await startLoad(
+    { endpoints, onRetry: (error) => retriedErrors.push(error) },
+    queues.map((name) => ({ name, batchMax: 9 })),
+  );
+  await load.waitForEach("confirmed", 25);
   const leaders = await Promise.all(queues.map((queue) => cluster.leader({ queue })));
   expect(leaders).toContain(oldLeader);
 
@@ -44,12 +37,9 @@ test("on SIGTERM a node transfers every group that it leads before an election t
 
   // Without a leadership transfer, an election would start after five seconds at the earliest.
   expect(tookMs).toBeLessThan(4_000);
-  await waitForMoreSends();
-  await Promise.all(workloads.map((workload) => workload.drain()));
-  for (const { history, retriedErrors } of workloads) {
-    expect(history.violations()).toEqual([]);
-    expect(retriedErrors).toEqual([]);
-  }
+  await load.waitForEach("confirmed", 25);
+  await expectCleanDrain(load);
+  expect(retriedErrors).toEqual([]);
 });
 
 test("a node that shuts down ends its long polls instead of leaving them hanging", async () => {

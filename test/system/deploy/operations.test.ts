@@ -14,13 +14,14 @@ import { freePorts } from "../harness/ports.ts";
 import { listAt, numberAt, textAt } from "../harness/rpc.ts";
 import { CLUSTER_FOLDER, SecureSite } from "../harness/secure-site.ts";
 import { until } from "../harness/until.ts";
+import { CLIENT_TIMEOUT_MS, expectCleanDrain, startLoad } from "../load/fixture.ts";
 import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
 import { buildRelease } from "../versions/earlier-program.ts";
 import { LOWEST_LEVEL_RELEASE } from "../versions/releases.ts";
-import { Applications } from "./applications.ts";
 import { startNginx } from "./nginx.ts";
 
+const BACKLOG_MESSAGES = 500;
 const FIRST_NODES = [1, 2, 3];
 const NODES_AFTER_REPLACEMENT = [1, 2, 4];
 
@@ -63,19 +64,25 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
 
   await admin("queue create invoices --visibility-timeout 10s");
   const key = await admin("key create apps --allow send,receive");
-  const applications = new Applications({
-    endpoint,
+  const access = {
+    endpoints: [endpoint],
     ca: readFileSync(join(site.folder, "proxy", "ca.crt")),
     accessKey: { id: "apps", secret: textAt(key, "secret") },
-    queues: { http: "orders", library: "invoices" },
-  });
-  applications.start();
-  await applications.waitForProgress();
+    operatorKey: { id: "admin", secret: adminKey.slice("admin:".length) },
+  };
+  const http = await startLoad(access, [{ name: "orders", leaseMs: 10_000 }]);
+  // This application keeps the same clients and the same worker from start to finish.
+  const library = await startLoad({ ...access, timeoutMs: CLIENT_TIMEOUT_MS }, [
+    { name: "invoices", transport: "client", workers: ["single"], batchMax: 1, leaseMs: 10_000 },
+  ]);
+  const waitForProgress = () =>
+    Promise.all([http.waitForEach("ended", 200), library.waitForEach("ended", 20)]);
+  await waitForProgress();
 
   await admin("backup backups/");
   await upgrade(site, numberAt(await admin("cluster status"), "leader"));
   await admin("cluster upgrade");
-  await applications.waitForProgress();
+  await waitForProgress();
   // The documented configuration must not give up on all nodes when they restart in quick succession.
   const proxyLog = readFileSync(join(site.folder, "error.log"), "utf8");
   expect(/^.*no live upstreams.*$/m.exec(proxyLog)?.[0]).toBeUndefined();
@@ -83,24 +90,30 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
   await replaceDeadLeader(site, admin);
   await proxy.stop();
   await startProxy(NODES_AFTER_REPLACEMENT);
-  await applications.waitForProgress();
+  await waitForProgress();
 
   await renewCertificates(site);
-  await applications.waitForProgress();
+  await waitForProgress();
 
   // This backup reuses the repository of release 0.6.0.
   await admin("backup backups/ --retain 48");
   await admin("verify backups/");
 
   // A restore loses whatever was sent after the backup, so the applications pause, as for a move to other machines.
-  await applications.pauseWithBacklog();
+  for (const load of [http, library]) await load.workload().stopSending();
+  await http.workload().stopWorkers();
+  await http.workload().send(BACKLOG_MESSAGES);
+  await expect
+    .poll(() => admin("queue show invoices"))
+    .toMatchObject({ available: 0, inFlight: 0 });
   await admin("backup backups/ --retain 48");
   await restore(site);
-  applications.start();
-  await applications.waitForProgress();
+  http.workload().startWorkers();
+  for (const load of [http, library]) load.workload().startSenders();
+  await waitForProgress();
   await admin("key list");
 
-  expect(await applications.finish()).toEqual([]);
+  await expectCleanDrain(http, library);
 });
 
 /** Starts the nodes, and returns an administrator's access key that the cluster stores. */

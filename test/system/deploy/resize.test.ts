@@ -9,7 +9,7 @@ import { expect, onTestFailed, onTestFinished, type TestContext, test } from "vi
 import { Program } from "../harness/node-process.ts";
 import { untilReady } from "../harness/pacing.ts";
 import { until } from "../harness/until.ts";
-import { Workload } from "../harness/workload.ts";
+import { expectCleanDrain, startLoad } from "../load/fixture.ts";
 import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
 import { ControlPlane } from "./control-plane.ts";
@@ -34,8 +34,8 @@ test("a secured release grows from 3 to 5 nodes, shrinks to 3, grows to 4 and ro
   await waitForNodes(3);
   const firstPods = await release.podIds();
   const live = await release.fillQueue("live");
-  live.startSenders(1);
-  live.startWorkers(1);
+  live.workload().startSenders();
+  live.workload().startWorkers();
   const backlogs = [await release.fillQueue("early-1"), await release.fillQueue("early-2")];
 
   await resize(5);
@@ -68,11 +68,7 @@ test("a secured release grows from 3 to 5 nodes, shrinks to 3, grows to 4 and ro
   await waitForNodes(3);
 
   expect(await release.podIds(), "a resize restarts no pod").toEqual(firstPods);
-  for (const backlog of backlogs) backlog.startWorkers(1);
-  for (const workload of [live, ...backlogs]) {
-    await workload.drain();
-    expect(workload.history.violations()).toEqual([]);
-  }
+  await expectCleanDrain(live, ...backlogs);
 });
 
 /** Starts a control plane and a kubelet, and returns the commands that operate on the release `orders`. */
@@ -122,14 +118,12 @@ async function openRelease(skip: TestContext["skip"]) {
         },
         { what: `${count} healthy nodes`, timeoutMs: WAIT_MS },
       ),
-    fillQueue: async (queue: string) => {
-      const workload = new Workload({ ...access, ca, queue, batch: 5, sendPauseMs: 150 });
-      onTestFinished(async () => {
-        await Promise.allSettled([workload.stopSenders(), workload.stopWorkers()]);
-      });
-      await workload.createQueue();
-      await workload.send(BACKLOG_MESSAGES);
-      return workload;
+    fillQueue: async (name: string) => {
+      const queue = { name, batchMax: 9, sendPauseMs: 150, leaseMs: 10_000 };
+      const idle = { senders: false, workers: false };
+      const load = await startLoad({ ...access, ca, discover: false }, [queue], idle);
+      await load.workload().send(BACKLOG_MESSAGES);
+      return load;
     },
   };
 }

@@ -46,11 +46,12 @@ describe("data loss on one node while another is down", () => {
     for (const file of ["manifest", "pages"] as const) {
       expect(corruptFile(directory, { group, file, method: "flip", position: 0.5 })).toBeDefined();
     }
-    const sqs = load.histories.sqs.acknowledgedCount;
+    const sqs = load.workload(1);
+    const confirmed = sqs.count("confirmed");
     testbed.start(corrupted);
     // The node's other replicas are intact, so the other queue's group has a quorum again.
-    expect(await testbed.cluster.groupOf(load.sqsQueue)).not.toBe(group);
-    await until(() => load.histories.sqs.acknowledgedCount > sqs + 20, {
+    expect(await testbed.cluster.groupOf(sqs.queue)).not.toBe(group);
+    await until(() => sqs.count("confirmed") > confirmed + 20, {
       what: "sends to the queue of an intact group",
     });
     await expectNothingAcknowledged(setup, healthy);
@@ -71,9 +72,9 @@ describe("data loss on one node while another is down", () => {
     // The wiped node reaches only one member. That is not enough to readmit it, and it must not bootstrap a new
     // cluster.
     await waitForProbation(setup, wiped);
-    const acknowledged = load.acknowledgedCount;
+    const acknowledged = load.count("confirmed");
     await expectNothingAcknowledged(setup, healthy);
-    expect(load.acknowledgedCount).toBe(acknowledged);
+    expect(load.count("confirmed")).toBe(acknowledged);
     testbed.start(down);
     await load.waitForSends(50);
     await testbed.kill([down]);
@@ -92,16 +93,16 @@ async function expectNothingAcknowledged(
   { testbed, load }: FaultTest,
   healthy: number,
 ): Promise<void> {
-  const acknowledged = load.histories.native.acknowledgedCount;
+  const acknowledged = load.workload().count("confirmed");
   const url = testbed.cluster.url(healthy);
   const describing = call(
     url,
     "QueueService/DescribeQueue",
-    { queue: load.nativeQueue },
+    { queue: load.workload().queue },
     { timeoutMs: 30_000 },
   );
   await expect(describing).rejects.toMatchObject({ code: "UNAVAILABLE" });
-  expect(load.histories.native.acknowledgedCount).toBe(acknowledged);
+  expect(load.workload().count("confirmed")).toBe(acknowledged);
 }
 
 /** Waits until the node reports that it is in probation, where it neither votes nor counts towards a quorum. */

@@ -23,7 +23,7 @@ test("a leader that returns with a restored backup takes part in no group until 
     what: "the restored node to report its lineage",
   });
 
-  const request = { queue: load.nativeQueue, messages: [{ text: "must not be stored" }] };
+  const request = { queue: load.workload().queue, messages: [{ text: "must not be stored" }] };
   const sending = call(cluster.url(restored), "QueueService/Send", request, { timeoutMs: 60_000 });
   await expect(sending).rejects.toMatchObject({ code: "UNAVAILABLE" });
   await load.waitForSends(50);

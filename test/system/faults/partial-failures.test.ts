@@ -23,7 +23,8 @@ import { watchElections } from "../harness/log-events.ts";
 import { until } from "../harness/until.ts";
 import { cutLinks, type Links } from "../lab/links.ts";
 import { RelayNetwork } from "../lab/relay-network.ts";
-import { JobPipeline } from "./job-pipeline.ts";
+import { CLIENT_TIMEOUT_MS, expectCleanDrain, startLoad } from "../load/fixture.ts";
+import type { Load } from "../load/load.ts";
 
 const NODES = [1, 2, 3];
 const ACCESS_KEY = { id: "test", secret: "a-secret-for-the-partial-failure-test" };
@@ -122,15 +123,15 @@ async function expectServiceDuring(
   inject: (leaders: Leaders, signal: AbortSignal) => Promise<void> | void,
 ): Promise<void> {
   const admin = connect();
-  const { source, target, idle, slow } = await createQueues(admin);
-  const pipeline = new JobPipeline(connect, { source, target });
+  const { source, target, dead, idle, slow } = await createQueues(admin);
+  const load = await startJobs(source, { outputs: target, dead });
   const leaders = await distinctLeaders(source, target);
   // A client with several endpoints would start at a random node, and might never use the one that fails.
   const atLeader = (name: string): QueueHandle =>
     connect([cluster.url(leaders.source)]).queue(name);
   const expectLeaseKept = await startLongJob(atLeader(slow));
   const expectWakeUp = await startLongPoll(atLeader(idle), admin);
-  await pipeline.expectProgress();
+  await expectProgress(load);
   // When this message is due in cluster time, every lease that was not renewed during the fault has expired.
   await admin.queue(slow).send({ body: "timer", delayMs: LEASE_MS + 500 });
 
@@ -138,12 +139,12 @@ async function expectServiceDuring(
   const fault = inject(leaders, ending.signal);
   try {
     await Promise.all([
-      pipeline.expectProgress(),
+      expectProgress(load),
       expectWakeUp(),
       expectLeaseKept(),
       expectAdministration(admin),
     ]);
-    await pipeline.expectProgress();
+    await expectProgress(load);
   } finally {
     ending.abort();
     await fault;
@@ -151,7 +152,41 @@ async function expectServiceDuring(
     await links.heal();
   }
   await cluster.leader({ ids: NODES });
-  await pipeline.finish();
+  await expectCleanDrain(load);
+}
+
+/** Starts jobs that each end as either a follow-up message or a dead letter. */
+function startJobs(name: string, names: Record<"outputs" | "dead", string>): Promise<Load> {
+  const ca = readFileSync(join(folder, "certs", "ca.crt"));
+  const access = { endpoints: cluster.endpoints, accessKey: ACCESS_KEY, ca };
+  return startLoad({ ...access, timeoutMs: CLIENT_TIMEOUT_MS }, [
+    {
+      name,
+      names,
+      transport: "client",
+      workers: ["single"],
+      features: ["followUps", "failures"],
+      attempts: 3,
+      unusualEvery: 2,
+      leaseMs: 5_000,
+      batchMax: 1,
+      sendPauseMs: 100,
+    },
+  ]);
+}
+
+/** Waits until further jobs of both kinds, and all earlier jobs, have reached the queues of the target's group. */
+async function expectProgress(load: Load): Promise<void> {
+  await Promise.all([
+    load.waitForSends(4),
+    load.waitForEach("followUps", 2),
+    load.waitForEach("deadLetters", 2),
+  ]);
+  await load.workload().stopSending();
+  await expect
+    .poll(() => load.count("followUps") + load.count("deadLetters"))
+    .toBe(load.count("confirmed"));
+  load.workload().startSenders();
 }
 
 /** Returns a default client. It discovers the nodes that `endpoints` omits. */
@@ -162,10 +197,10 @@ function connect(endpoints: readonly string[] = cluster.endpoints): ClusterClien
   return client;
 }
 
-/** Creates the queues of one test. The target is in one Raft group, and all others are together in another. */
+/** Creates the queues of one test. The target and the dead-letter queue share a Raft group, and the rest another. */
 async function createQueues(
   admin: ClusterClient,
-): Promise<Record<"source" | "target" | "idle" | "slow", string>> {
+): Promise<Record<"source" | "target" | "dead" | "idle" | "slow", string>> {
   const createIn = (group: number): Promise<string> =>
     until(
       async () => {
@@ -175,8 +210,8 @@ async function createQueues(
       { what: `a new queue in group ${group}` },
     );
   const [source, target] = [await createIn(1), await createIn(2)];
-  await admin.setQueueAttributes(source, { deadLetter: { queue: target, maximumReceives: 1_000 } });
-  return { source, target, idle: await createIn(1), slow: await createIn(1) };
+  const [idle, dead] = [await createIn(1), await createIn(2)];
+  return { source, target, dead, idle, slow: await createIn(1) };
 }
 
 async function createQueue(admin: ClusterClient): Promise<string> {

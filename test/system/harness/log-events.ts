@@ -1,5 +1,6 @@
 /** Reads events from the nodes' log output, which is available even while a node is paused or cut off. */
 import type { Cluster } from "./cluster.ts";
+import type { Program } from "./node-process.ts";
 
 /** The elections of all Raft groups together. */
 export interface ElectionCounts {
@@ -13,6 +14,11 @@ export interface ElectionCounts {
 export function startedEdges(cluster: Cluster, id: number): number[] {
   const logged = cluster.program(id).stdout.matchAll(/edge\.started .*pid=(\d+)/g);
   return [...logged].map(([, pid]) => Number(pid));
+}
+
+/** Returns the process ids of the edges that have exited although their node did not stop them. */
+export function failedEdges(node: Program): number[] {
+  return [...node.stdout.matchAll(/edge\.failed .*pid=(\d+)/g)].map(([, pid]) => Number(pid));
 }
 
 /** Returns a function that counts the elections from now on. No node may be restarted in the meantime. */

@@ -33,7 +33,19 @@ export type PartitionShape = (typeof PARTITION_SHAPES)[number];
 export type CorruptionKind = "flip" | "truncate" | "remove";
 
 /** One fault. It is aimed at the group of the queue under test, or at group 0 if `metadata` is true. */
-export type Fault = FaultParameters & { readonly metadata?: boolean };
+export type Fault = FaultParameters & {
+  readonly metadata?: boolean;
+  /** When a soak injects the fault. It skips the fault if the cluster is then still recovering from another. */
+  readonly atS?: number;
+};
+
+/** A record of one injected fault. Times are seconds since the load started. */
+export interface FaultRecord {
+  readonly kind: Fault["kind"];
+  readonly atS: number;
+  /** When all nodes were voters again, agreed on a leader and had caught up. */
+  readonly healedAtS: number;
+}
 
 type FaultParameters =
   /** SIGKILL, and a restart after the duration. "two" kills two nodes, which is a majority of three. */
@@ -42,6 +54,8 @@ type FaultParameters =
       readonly target: FaultTarget | "two" | "all";
       readonly durationMs: number;
     }
+  /** SIGKILL for one edge of a node, which the node must replace. */
+  | { readonly kind: "kill-edge"; readonly target: FaultTarget }
   /** SIGTERM, and an immediate restart. */
   | { readonly kind: "restart"; readonly target: FaultTarget }
   | { readonly kind: "pause"; readonly target: FaultTarget; readonly durationMs: number }

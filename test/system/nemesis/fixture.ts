@@ -2,30 +2,30 @@
  * Vitest fixtures for fault tests. They clean up afterwards and print the journal and node output when a test fails.
  */
 import { afterAll, onTestFailed, onTestFinished, test } from "vitest";
-import { Load, type LoadOptions } from "./load.ts";
+import { startLoad } from "../load/fixture.ts";
+import type { Load } from "../load/load.ts";
+import { probeAttributes } from "./attribute-probe.ts";
 import { Nemesis } from "./nemesis.ts";
+import { plainQueues } from "./plan.ts";
 import { Testbed, type TestbedOptions } from "./testbed.ts";
 
 /** A cluster under load, and the nemesis that injects faults into it. */
 export interface FaultTest {
   readonly testbed: Testbed;
+  /** Its first workload uses the native API and the target group, and its second the AWS SDK. */
   readonly load: Load;
   readonly nemesis: Nemesis;
   /** Drains the load, and returns all violations and unexpected process exits. */
   finish(): Promise<string[]>;
 }
 
-type LoadSettings = Omit<LoadOptions, "endpoints">;
-
 /** Starts a testbed and a load for the current test. */
-export async function startFaultTest(
-  options: TestbedOptions & LoadSettings = {},
-): Promise<FaultTest> {
+export async function startFaultTest(options: TestbedOptions = {}): Promise<FaultTest> {
   const testbed = await Testbed.create(options);
   onTestFinished(() => testbed.close());
   onTestFailed(() => console.log(testbed.cluster.logs()));
   await testbed.startAll();
-  return await startLoad(testbed, options);
+  return await putUnderLoad(testbed);
 }
 
 /**
@@ -43,24 +43,30 @@ export function shareTestbed(options: TestbedOptions = {}): () => Promise<FaultT
     onTestFailed(() => console.log(cluster.logs()));
     await (isNew ? testbed.startAll() : testbed.waitUntilHealthy());
     loads += 1;
-    return await startLoad(testbed, { suffix: `-${loads}` });
+    return await putUnderLoad(testbed, `-${loads}`);
   };
 }
 
-async function startLoad(testbed: Testbed, options: LoadSettings): Promise<FaultTest> {
+async function putUnderLoad(testbed: Testbed, suffix = ""): Promise<FaultTest> {
   const journal: string[] = [];
-  const load = new Load({ ...options, endpoints: testbed.cluster.endpoints });
-  onTestFinished(() => load.stop());
-  onTestFailed(() => {
-    console.log(journal.join("\n"));
-    console.log(load.summary());
-  });
-  await load.start();
-  await testbed.targetQueue(load.nativeQueue);
+  onTestFailed(() => console.log(journal.join("\n")));
+  const { endpoints } = testbed.cluster;
+  const load = await startLoad(
+    { endpoints, timeoutMs: 15_000 },
+    plainQueues({ bodyBytes: 200 }, suffix),
+  );
+  const ending = new AbortController();
+  onTestFinished(() => ending.abort());
+  const probes = load.workloads.map(({ queue }) =>
+    probeAttributes(endpoints, queue, ending.signal),
+  );
+  await testbed.targetQueue(load.workload().queue);
   await load.waitForSends(100);
   const finish = async (): Promise<string[]> => {
+    ending.abort();
     await load.drain();
-    return [...load.violations(), ...testbed.unexpectedExits()];
+    const staleReads = (await Promise.all(probes)).flat();
+    return [...load.violations(), ...staleReads, ...testbed.unexpectedExits()];
   };
   return { testbed, load, nemesis: new Nemesis(testbed, (line) => journal.push(line)), finish };
 }

@@ -64,6 +64,8 @@ export class Nemesis {
     switch (fault.kind) {
       case "kill":
         return await this.#kill(fault);
+      case "kill-edge":
+        return await this.#testbed.killEdge(await this.#resolve(fault.target));
       case "restart":
         return await this.#restart(fault);
       case "pause":

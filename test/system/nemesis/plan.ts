@@ -1,16 +1,21 @@
 /** Generates the plan of a nemesis run. The plan depends only on the seed and the number of faults. */
-
+import { stream } from "@kqueuey/sim";
+import { drawWorkload } from "@kqueuey/stack/workload";
+import { MIXED_CALLERS, type QueueLoad } from "../load/load.ts";
 import { type Fault, type FaultTarget, FILE_KINDS, PARTITION_SHAPES } from "./fault.ts";
-import { Random } from "./random.ts";
 
-/** The cluster size, body size and faults of one run. */
+/** The cluster, load and faults of one run. */
 export interface Plan {
   readonly seed: number;
   /** The number of nodes, 3 or 5. */
   readonly nodes: number;
-  /** The approximate size of a message body. */
-  readonly bodyBytes: number;
+  /** The number of edges of each node. */
+  readonly edges: number;
+  /** The faults are aimed at the Raft group of the first queue. */
+  readonly queues: readonly QueueLoad[];
   readonly faults: readonly Fault[];
+  /** Makes the run a soak, which lasts this many seconds and checks the growth of resources. */
+  readonly soakS?: number;
 }
 
 /** Two thirds of the clusters have three nodes, the most common size in practice. */
@@ -18,22 +23,43 @@ const SIZES = [3, 3, 5] as const;
 /** Large bodies fill the log fast enough to cause checkpoints, segment reclamation and snapshots. */
 const BODY_BYTES = [200, 200, 2_000, 20_000] as const;
 
-/** Generates a plan with the given number of faults. */
-export function planOf(seed: number, faults: number): Plan {
-  const random = new Random(seed);
-  return {
-    seed,
-    nodes: random.pick(SIZES),
-    bodyBytes: random.pick(BODY_BYTES),
-    faults: Array.from({ length: faults }, () => drawFault(random)),
+/** Generates a plan with the given number of faults. The nodes have edges if the seed is odd. */
+export function planOf(seed: number, count: number): Plan {
+  const random = stream(seed, "real nemesis");
+  const nodes = random.pick(SIZES);
+  const edges = seed % 2 === 1 ? random.between(1, 2) : 0;
+  const plain = plainQueues({ seed, bodyBytes: random.pick(BODY_BYTES) });
+  const faults = Array.from({ length: count }, () => drawFault(random, edges));
+  const jobs: QueueLoad = {
+    ...drawWorkload(seed),
+    transport: "client",
+    // A real run is much longer than a simulated one, so even the slowest workers must keep up with the senders.
+    sendPauseMs: 1_500,
+    unusualEvery: 40,
+    leaseMs: 10_000,
+    mayEvict: faults.some(({ kind }) => kind === "wall-clock"),
   };
+  return { seed, nodes, edges, queues: [...plain, jobs], faults };
 }
 
+/** Returns a queue for the native API and one for the AWS SDK. Their workers abandon some jobs and release others. */
+export function plainQueues(settings: QueueLoad, suffix = ""): QueueLoad[] {
+  const shared: QueueLoad = { features: ["abandons", "failures"], unusualEvery: 40, ...settings };
+  return [
+    { ...shared, ...MIXED_CALLERS, name: `native${suffix}` },
+    { ...shared, name: `sqs${suffix}`, senders: ["aws"], workers: ["sqs", "sqs"] },
+  ];
+}
+
+type Random = ReturnType<typeof stream>;
 type Draw = (random: Random) => Fault;
 
-/** Draws a random fault. All kinds are equally likely, and a third of the faults are aimed at group 0. */
-export function drawFault(random: Random): Fault {
-  return { ...random.pick(DRAWS)(random), metadata: random.pick([false, false, true]) };
+/** Draws a fault for nodes with `edges` edges each. A third of the faults are aimed at group 0. */
+export function drawFault(random: Random, edges: number): Fault {
+  const metadata = random.chance(1, 3);
+  if (edges > 0 && random.chance(1, 5))
+    return { kind: "kill-edge", target: drawTarget(random), metadata };
+  return { ...random.pick(DRAWS)(random), metadata };
 }
 
 const DRAWS: readonly Draw[] = [

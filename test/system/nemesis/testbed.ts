@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type ClusterClient, createClient } from "@kqueuey/client";
 import { type Cluster, createCluster } from "../harness/cluster.ts";
+import { failedEdges, startedEdges } from "../harness/log-events.ts";
 import type { Program } from "../harness/node-process.ts";
 import { untilReady } from "../harness/pacing.ts";
 import { until } from "../harness/until.ts";
@@ -54,7 +55,8 @@ export class Testbed {
   readonly unsupported: readonly string[];
   /** The processes that are expected to exit, because the test stops them or corrupts their disk. */
   readonly #expectedExits = new Set<Program>();
-  readonly #started = new Map<number, Program[]>();
+  readonly #started: { readonly id: number; readonly program: Program }[] = [];
+  readonly #killedEdges = new Set<number>();
   #closed = false;
   #group = 0;
 
@@ -129,7 +131,7 @@ export class Testbed {
     // A fault that is still running after its test timed out must not start another process.
     if (this.#closed) throw new Error("the testbed is closed");
     const program = this.cluster.start(id, { SYSTEM_TEST_CLOCK_FILE: this.#clockFile(id) });
-    this.#started.set(id, [...(this.#started.get(id) ?? []), program]);
+    this.#started.push({ id, program });
     return program;
   }
 
@@ -141,6 +143,20 @@ export class Testbed {
   async kill(ids: readonly number[]): Promise<void> {
     for (const id of ids) this.expectExit(id);
     await Promise.all(ids.map((id) => this.cluster.kill(id)));
+  }
+
+  /** Kills the oldest edge of node `id`, and waits until the node has started another. */
+  async killEdge(id: number): Promise<void> {
+    const started = (): number[] => startedEdges(this.cluster, id);
+    const isRunning = (edge: number): boolean =>
+      !failedEdges(this.cluster.program(id)).includes(edge);
+    const pid = await until(() => started().find(isRunning), { what: `an edge of node ${id}` });
+    const count = started().length;
+    this.#killedEdges.add(pid);
+    process.kill(pid, "SIGKILL");
+    await until(() => !isRunning(pid) && started().length > count, {
+      what: `node ${id} to replace its edge`,
+    });
   }
 
   /** Cuts the power of the nodes `ids`, which discards unsynced data, and restarts them. */
@@ -291,11 +307,18 @@ export class Testbed {
 
   /** Describes each process that exited although the test did not stop it. */
   unexpectedExits(): string[] {
-    return [...this.#started].flatMap(([id, programs]) =>
-      programs
-        .filter((program) => !program.running && !this.#expectedExits.has(program))
-        .map((program) => `node ${id} exited unexpectedly: ${program.output.slice(-2_000)}`),
-    );
+    return this.#started.flatMap(({ id, program }) => {
+      const exits = failedEdges(program)
+        .filter((pid) => !this.#killedEdges.has(pid))
+        .map((pid) => `edge ${pid} of node ${id}`);
+      if (!program.running && !this.#expectedExits.has(program)) exits.push(`node ${id}`);
+      return exits.map((what) => `${what} exited unexpectedly: ${program.output.slice(-2_000)}`);
+    });
+  }
+
+  /** Returns the last output of every process, including those that have exited. */
+  logs(): string {
+    return this.#started.map(({ id, program }) => `--- node ${id}\n${program.output}`).join("\n");
   }
 
   /** Stops all processes and removes the network and disks. */

@@ -5,7 +5,7 @@ import type { Cluster } from "../harness/cluster.ts";
 import { prepareCluster, startCluster } from "../harness/fixture.ts";
 import { HttpQueue } from "../harness/http-queue.ts";
 import { until } from "../harness/until.ts";
-import { startLoad } from "./background-load.ts";
+import { expectCleanDrain, startLoad } from "../load/fixture.ts";
 import { expectLowestLevel, expectRefusal, waitForGroups } from "./cluster-checks.ts";
 import { buildRelease } from "./earlier-program.ts";
 import {
@@ -33,15 +33,18 @@ test("the feature level rises under load once every node is upgraded, and releas
   await using client = createClient(options);
   const kept = await storeMessages(client);
   await storeSchedule(client);
-  const load = await startLoad(cluster);
-  await rollTo(cluster, undefined, load.waitForProgress);
+  const load = await startLoad({ endpoints: cluster.endpoints }, [
+    { batchMin: 20, sendPauseMs: 150 },
+  ]);
+  await load.waitForSends(100);
+  await rollTo(cluster, undefined, () => load.waitForSends(100));
   await expectLowestLevel(cluster);
 
   const admin = createAdminClient(options);
   await until(() => admin.upgradeCluster(), { what: "the upgrade of the cluster" });
   await expect.poll(async () => (await cluster.status(1)).level).toBe(CURRENT_LEVEL);
-  await load.waitForProgress();
-  await load.finish();
+  await load.waitForSends(100);
+  await expectCleanDrain(load);
   await expectScheduleKept(client);
   await expectMessagesKept(cluster.url(1), kept);
 

@@ -16,7 +16,7 @@ import { readinessOf } from "../harness/readiness.ts";
 import { CallFailure, call, textAt } from "../harness/rpc.ts";
 import { CLUSTER_FOLDER, SecureSite } from "../harness/secure-site.ts";
 import { until } from "../harness/until.ts";
-import { startLoad } from "./background-load.ts";
+import { expectCleanDrain, startLoad } from "../load/fixture.ts";
 import {
   BOTH_WAYS_FORWARD,
   expectLowestLevel,
@@ -62,7 +62,10 @@ test.for(MIGRATED_RELEASES)(
     startWith(cluster, follower, program);
     await cluster.leader();
 
-    const load = await startLoad(cluster);
+    const load = await startLoad({ endpoints: cluster.endpoints }, [
+      { batchMin: 20, sendPauseMs: 150 },
+    ]);
+    await load.waitForSends(100);
     await Promise.all(NODES.map((id) => cluster.kill(id)));
     for (const id of NODES) startWith(cluster, id, undefined);
     // This call needs the current level. It is made before any node is ready, so it must wait for the migration.
@@ -72,13 +75,13 @@ test.for(MIGRATED_RELEASES)(
       `migration\\.finished .*from=${level} to=${LOWEST_LEVEL} .*the right send`,
     );
     for (const id of NODES) await cluster.program(id).waitForOutput(finished);
-    await load.waitForProgress();
+    await load.waitForSends(100);
     await waitForGroups(client, 3);
     const { raftGroup = 0 } = await client.describeQueue("work");
     expect(raftGroup > 0).toBe(level >= GROUPS_LEVEL);
     await expectPartitioning(client, "work", 3);
-    await load.waitForProgress();
-    await load.finish();
+    await load.waitForSends(100);
+    await expectCleanDrain(load);
 
     await checkContents(client, notes, ["work", ...queues]);
     if (level >= JOBS_LEVEL) await expectScheduleKept(client);

@@ -5,7 +5,7 @@ import { expect } from "vitest";
 import { edgesOf } from "../edges/edge-processes.ts";
 import type { Cluster } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
-import { startLoad } from "./background-load.ts";
+import { expectCleanDrain, startLoad } from "../load/fixture.ts";
 import type { BuiltRelease } from "./earlier-program.ts";
 import {
   expectCurrentFeatures,
@@ -30,10 +30,13 @@ export async function expectUpgradeAndRollback(
   await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
   const kept = await storeMessages(client);
   await storeSchedule(client);
-  const load = await startLoad(cluster);
+  const load = await startLoad({ endpoints: cluster.endpoints }, [
+    { batchMin: 20, sendPauseMs: 150 },
+  ]);
+  await load.waitForSends(100);
   const afterRestart = async (id: number): Promise<void> => {
     await edgesOf(cluster, id, edges);
-    await load.waitForProgress();
+    await load.waitForSends(100);
   };
 
   await rollTo(cluster, undefined, afterRestart);
@@ -46,7 +49,7 @@ export async function expectUpgradeAndRollback(
   await expectFanOut(client, ["old", "new"]);
 
   await rollTo(cluster, earlier.program, afterRestart);
-  await load.finish();
+  await expectCleanDrain(load);
   await expectScheduleKept(client);
   await expectFanOut(client, ["old", "new"]);
   await expectMessagesKept(cluster.url(1), kept);

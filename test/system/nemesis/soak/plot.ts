@@ -1,5 +1,5 @@
 /** Plots a soak run as one SVG, with a panel per measurement over time and a vertical line for each fault. */
-import type { FaultKind, FaultRecord } from "./fault-schedule.ts";
+import type { FaultRecord } from "../fault.ts";
 import type { Sample } from "./sample.ts";
 
 interface Series {
@@ -28,8 +28,9 @@ const FAULT_COLOURS = {
   "stored data": "#6a1b9a",
   clock: "#546e7a",
 } as const;
-const FAULT_CATEGORIES: Readonly<Record<FaultKind, keyof typeof FAULT_COLOURS>> = {
+const FAULT_CATEGORIES: Readonly<Record<FaultRecord["kind"], keyof typeof FAULT_COLOURS>> = {
   kill: "process",
+  "kill-edge": "process",
   restart: "process",
   "power-loss": "process",
   pause: "pause",

@@ -1,7 +1,10 @@
 /** Takes the periodic measurements of a soak run, of each node and of the load. */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { Cluster } from "../../system/harness/cluster.ts";
+import { setTimeout as pause } from "node:timers/promises";
+import type { Cluster } from "../../harness/cluster.ts";
+import type { Load } from "../../load/load.ts";
+import type { Testbed } from "../testbed.ts";
 
 /** The resource usage of one node at one time. */
 export interface NodeSample {
@@ -22,13 +25,13 @@ export interface Sample {
   readonly atS: number;
   /** The nodes that were running and could be measured. */
   readonly nodes: readonly NodeSample[];
-  /** Acknowledged sends per second and tombstones per second since the previous sample. */
+  /** Confirmed and ended jobs per second since the previous sample. */
   readonly sentPerS: number;
   readonly donePerS: number;
-  /** Send latency, measured from each send's scheduled time. Undefined if no send completed. */
+  /** Send latency, including the senders' lag behind their schedule. Undefined if no send completed. */
   readonly p50Ms: number | undefined;
   readonly p99Ms: number | undefined;
-  /** The number of messages in the queues, according to the ledgers. */
+  /** The number of messages in the queues, according to the workloads. */
   readonly backlog: number;
   /** The highest reported term of the target group, or 0 if none responded. Each election increases it. */
   readonly term: number;
@@ -36,8 +39,62 @@ export interface Sample {
   readonly leader: number;
 }
 
+interface SamplerDeps {
+  readonly testbed: Testbed;
+  readonly load: Load;
+  readonly nowS: () => number;
+  readonly log: (line: string) => void;
+}
+
+const SAMPLE_EVERY_MS = 5_000;
+const SAMPLES_PER_LINE = 12;
+
+/** Collects the samples of one run. */
+export class Sampler {
+  readonly samples: Sample[] = [];
+  readonly #latenciesMs: number[] = [];
+
+  recordLatency(ms: number): void {
+    this.#latenciesMs.push(ms);
+  }
+
+  /** Takes samples until `signal` aborts. */
+  async run({ testbed, load, nowS, log }: SamplerDeps, signal: AbortSignal): Promise<void> {
+    const totals = () => ({
+      atS: nowS(),
+      sent: load.count("confirmed"),
+      done: load.count("ended"),
+    });
+    while (!signal.aborted) {
+      const before = totals();
+      await pause(SAMPLE_EVERY_MS);
+      const leads = await leadership(testbed.cluster, testbed.group);
+      const { atS, sent, done } = totals();
+      const latencies = this.#latenciesMs.splice(0).sort((a, b) => a - b);
+      const sample = {
+        atS,
+        nodes: sampleNodes(testbed.cluster),
+        sentPerS: (sent - before.sent) / (atS - before.atS),
+        donePerS: (done - before.done) / (atS - before.atS),
+        p50Ms: latencies[Math.floor(0.5 * latencies.length)],
+        p99Ms: latencies[Math.floor(0.99 * latencies.length)],
+        backlog: sent - done,
+        ...leads,
+      };
+      this.samples.push(sample);
+      if (this.samples.length % SAMPLES_PER_LINE === 0) log(describeSample(sample));
+    }
+  }
+}
+
+function describeSample({ sentPerS, p50Ms, p99Ms, nodes, backlog }: Sample): string {
+  const memory = nodes.map(({ rssBytes }) => Math.round(rssBytes / 1_048_576)).join("/");
+  const latency = `${p50Ms?.toFixed(0) ?? "–"}/${p99Ms?.toFixed(0) ?? "–"} ms`;
+  return `${sentPerS.toFixed(0)}/s, ${latency}, backlog ${backlog}, ${memory} MiB`;
+}
+
 /** Measures every running node. */
-export function sampleNodes(cluster: Cluster): readonly NodeSample[] {
+function sampleNodes(cluster: Cluster): readonly NodeSample[] {
   return cluster.running.flatMap((id) => {
     const { pid } = cluster.program(id);
     const { directory } = cluster.node(id);
@@ -62,7 +119,7 @@ export function sampleNodes(cluster: Cluster): readonly NodeSample[] {
 }
 
 /** Returns the highest term of `group` among the nodes that respond, and its leader. */
-export async function leadership(
+async function leadership(
   cluster: Cluster,
   group: number,
 ): Promise<Pick<Sample, "term" | "leader">> {

@@ -15,6 +15,8 @@ export interface GrowthCheck {
 const MIB = 1_048_576;
 /** A node that becomes leader for the first time fills its caches within this many seconds. */
 const CACHE_FILL_S = 90;
+/** A shorter half is not evaluated, because caches fill and code is compiled in the first minutes. */
+const HALF_S_MIN = 300;
 
 /**
  * The bounds, in MiB, milliseconds or descriptors. The fraction allows for fluctuation, the constant for small levels.
@@ -29,8 +31,16 @@ const BOUNDS = {
   loop: { ofLevel: 0.5, plus: 20 },
 } as const satisfies Readonly<Record<string, Bound>>;
 
+/** Describes each measurement that grew beyond its bound in a run of `soakS` seconds. */
+export function describeGrowth(samples: readonly Sample[], soakS: number): string[] {
+  return checkGrowth(samples, soakS / 2)
+    .filter(({ holds }) => !holds)
+    .map(({ what, unit, trend }) => `${what} keeps growing: by ${trend.growth.toFixed(1)} ${unit}`);
+}
+
 /** Checks the samples from `halfS` on, which are the second half of the run. */
 export function checkGrowth(samples: readonly Sample[], halfS: number): readonly GrowthCheck[] {
+  if (halfS < HALF_S_MIN) return [];
   const half = samples.filter(({ atS }) => atS >= halfS);
   const ids = [...new Set(half.flatMap(({ nodes }) => nodes.map(({ id }) => id)))].sort();
   return [

@@ -1,6 +1,5 @@
 /** Tests the growth estimator on synthetic time series. */
 import { describe, expect, test } from "vitest";
-import { Random } from "../../system/nemesis/random.ts";
 import { isBounded, type Point, trendOf } from "./trend.ts";
 
 const BOUND = { ofLevel: 0.1, plus: 1 };
@@ -14,19 +13,22 @@ function grows(series: readonly Point[]): boolean {
   return trend !== undefined && !isBounded(trend, BOUND);
 }
 
+/** Returns an irregular value from -1 to 1. Unlike a random sample, the sequence has no trend by chance. */
+function noise(i: number): number {
+  return 2 * ((i * Math.SQRT2) % 1) - 1;
+}
+
 describe("trendOf", () => {
   test("a leak is detected despite noise and outliers", () => {
-    const random = new Random(1);
-    expect(grows(points((i) => 100 + i / 4 + random.between(-20, 20)))).toBe(true);
+    expect(grows(points((i) => 100 + i / 4 + 20 * noise(i)))).toBe(true);
     const withOutliers = points((i) => (i % 5 === 0 ? 900 : 100 + i / 4));
     expect(grows(withOutliers)).toBe(true);
     expect(trendOf(withOutliers)?.growth).toBeCloseTo(50, 0);
   });
 
   test("a sawtooth, noise, a late jump or a decline is not reported as growth", () => {
-    const random = new Random(2);
     expect(grows(points((i) => 100 + (i % 23) * 5))).toBe(false);
-    expect(grows(points(() => 100 + random.between(-50, 50)))).toBe(false);
+    expect(grows(points((i) => 100 + 50 * noise(i)))).toBe(false);
     expect(grows(points((i) => (i > 180 ? 500 : 100)))).toBe(false);
     expect(grows(points((i) => 200 - i / 2))).toBe(false);
   });

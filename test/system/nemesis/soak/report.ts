@@ -1,68 +1,26 @@
 /** Formats the result of a soak run, for the terminal and as a Markdown page. */
-import type { FaultKind, FaultRecord } from "./fault-schedule.ts";
+import type { RunReport } from "../run.ts";
 import type { GrowthCheck } from "./growth-check.ts";
-import type { Counts } from "./ledger.ts";
 import type { Sample } from "./sample.ts";
+import type { SoakOptions } from "./soak-plan.ts";
 import { median } from "./trend.ts";
 
 /** The settings, counts and samples of one soak run. */
-export interface Result {
-  readonly seed: number;
-  readonly minutes: number;
+export interface Result extends SoakOptions, RunReport {
   readonly machine: string;
   readonly commit: string;
   readonly at: string;
-  readonly clients: number;
-  readonly rate: number;
-  readonly backlog: number;
-  readonly bodyBytes: number;
-  /** The totals of each queue that has a ledger, by its name. */
-  readonly queues: Readonly<Record<string, Counts>>;
-  /** The number of messages whose send failed or had an unknown outcome, plus other calls that failed after retries. */
-  readonly failures: number;
-  /** The number of messages that were still in those queues at the end. */
-  readonly left: number;
-  readonly elections: number;
-  readonly faults: readonly FaultRecord[];
-  readonly samples: readonly Sample[];
   /** Empty if the run was too short to evaluate growth. */
   readonly growthChecks: readonly GrowthCheck[];
-}
-
-/** The counts that must be 0, with their labels. */
-const VIOLATIONS: readonly (readonly [keyof Counts, string])[] = [
-  ["lost", "confirmed but lost"],
-  ["resurrected", "delivered after the tombstone"],
-  ["phantoms", "delivered but never sent"],
-  ["duplicated", "stored twice"],
-  ["altered", "delivered with other contents"],
-];
-
-/** Describes each failed check. The list is empty if the run passed. */
-export function listProblems(result: Result): readonly string[] {
-  const counts: readonly (readonly [number, string])[] = [
-    ...Object.entries(result.queues).flatMap(([queue, totals]) =>
-      VIOLATIONS.map(
-        ([name, label]) => [totals[name], `messages of ${queue} were ${label}`] as const,
-      ),
-    ),
-    [result.left, "messages could not be drained"],
-  ];
-  return [
-    ...counts.flatMap(([count, what]) => (count === 0 ? [] : [`${count} ${what}`])),
-    ...result.growthChecks
-      .filter(({ holds }) => !holds)
-      .map(
-        ({ what, unit, trend }) =>
-          `${what} grew by ${inUnit(trend.growth, unit)} in the second half`,
-      ),
-  ];
 }
 
 /** Formats the result as Markdown tables, which are also readable in a terminal. */
 export function describeResult(result: Result): string {
   return [
-    table(["Queue", "Sends confirmed", "Deliveries", "Messages tombstoned"], queueRows(result)),
+    table(
+      ["Queue", "Jobs confirmed", "Deliveries", "Jobs ended", "Failed calls"],
+      queueRows(result),
+    ),
     "",
     table(["Measurement", "Value"], countRows(result)),
     "",
@@ -99,30 +57,28 @@ function describeLoad({ clients, rate, bodyBytes, backlog }: Result): string {
 }
 
 function describeVerdict(result: Result): string {
-  const problems = listProblems(result);
-  if (problems.length > 0) return problems.join("; ");
+  if (result.violations.length > 0) return result.violations.join("; ");
   const grew = result.growthChecks.length === 0 ? "" : " All growth was within its bound.";
   return `No message was lost, stored twice, altered or delivered after its tombstone.${grew}`;
 }
 
 function queueRows({ queues }: Result): string[][] {
-  return Object.entries(queues).map(([queue, { acknowledged, deliveries, tombstoned }]) => [
+  return Object.entries(queues).map(([queue, counts]) => [
     queue,
-    ...[acknowledged, deliveries, tombstoned].map(formatCount),
+    ...["confirmed", "deliveries", "ended", "failedCalls"].map((name) =>
+      formatCount(counts[name] ?? 0),
+    ),
   ]);
 }
 
 function countRows(result: Result): string[][] {
-  const total = (name: keyof Counts): string =>
-    formatCount(Object.values(result.queues).reduce((sum, counts) => sum + counts[name], 0));
+  const terms = result.samples.map(({ term }) => term).filter((term) => term > 0);
   const latencies = (read: (sample: Sample) => number | undefined): string => {
     const values = result.samples.flatMap((sample) => read(sample) ?? []);
     return values.length === 0 ? "–" : `${median(values).toFixed(1)} ms`;
   };
   return [
-    ["failed sends and calls", formatCount(result.failures)],
-    ...VIOLATIONS.map(([name, label]) => [label, total(name)]),
-    ["elections", formatCount(result.elections)],
+    ["elections", formatCount(terms.length === 0 ? 0 : Math.max(...terms) - Math.min(...terms))],
     ["send latency, median of the medians", latencies(({ p50Ms }) => p50Ms)],
     ["send latency, median of the 99th percentiles", latencies(({ p99Ms }) => p99Ms)],
   ];
@@ -130,7 +86,7 @@ function countRows(result: Result): string[][] {
 
 function faultRows({ faults }: Result): string[][] {
   const kinds = [...new Set(faults.map(({ kind }) => kind))];
-  return kinds.map((kind: FaultKind) => {
+  return kinds.map((kind) => {
     const healed = faults
       .filter((fault) => fault.kind === kind)
       .map(({ atS, healedAtS }) => healedAtS - atS);
