@@ -13,14 +13,11 @@ import {
   ReceiveMessageCommand,
   SendMessageBatchCommand,
   SetQueueAttributesCommand,
-  SQSClient,
+  type SQSClient,
 } from "@aws-sdk/client-sqs";
-import { createAdminClient, createClient } from "@kqueuey/client";
-import { expect, onTestFinished, test } from "vitest";
-import { FIRST_DATA_GROUP } from "../harness/cluster.ts";
-import { startCluster } from "../harness/fixture.ts";
-import { until } from "../harness/until.ts";
-import { CREDENTIALS } from "../sdk/scenario.ts";
+import { groupId } from "@kqueuey/base";
+import { expect, test } from "vitest";
+import { runScenario, type Scenario } from "./scenario.ts";
 
 const QUEUE = "orders.fifo";
 const SENDERS = 4;
@@ -65,12 +62,12 @@ class Load {
     this.#url = url;
   }
 
-  async send(groups: readonly Group[]): Promise<void> {
+  async send(scenario: Scenario, groups: readonly Group[]): Promise<void> {
     const isDrained = ({ held, acknowledged, sent }: Group): boolean =>
       held !== undefined || acknowledged === sent.length;
     while (this.isSending) {
       for (let batch = 0; batch < BATCHES_PER_BURST; batch++) await this.#sendBatch(groups);
-      await until(() => !this.isSending || groups.every(isDrained), { what: "a burst to drain" });
+      await scenario.until("a burst to drain", () => !this.isSending || groups.every(isDrained));
     }
   }
 
@@ -149,92 +146,94 @@ class Load {
   }
 }
 
-/** Starts a cluster, and creates the queue through the node that will survive, which does not lead the queue. */
-async function start() {
-  const cluster = await startCluster();
-  const survivor = cluster.otherThan(await cluster.leader({ group: FIRST_DATA_GROUP }));
-  const endpoint = cluster.url(survivor);
-  const options = { endpoint, region: "eu-west-1", credentials: CREDENTIALS, maxAttempts: 20 };
-  const sqs = new SQSClient(options);
-  onTestFinished(() => sqs.destroy());
-  const client = createClient({ endpoints: [endpoint] });
-  onTestFinished(() => client.close());
+/** Creates the queue through the node that will survive, which does not lead the first data group. */
+async function start(scenario: Scenario) {
+  const survivor = scenario.otherThan(scenario.sim.leader(groupId(1)));
+  const sqs = scenario.sdk(survivor);
+  const client = scenario.app.client({ endpoints: [scenario.stack.urlOf(survivor)] });
   const Attributes = { FifoQueue: "true", VisibilityTimeout: "5" };
   const { QueueUrl = "" } = await sqs.send(
     new CreateQueueCommand({ QueueName: QUEUE, Attributes }),
   );
-  return { cluster, survivor, sqs, client, QueueUrl };
+  return { survivor, sqs, client, QueueUrl };
 }
 
-test("a FIFO queue under load goes from 1 to 8 to 2 partitions while a leader is killed, in order and without loss", async () => {
-  const { cluster, survivor, sqs, client, QueueUrl } = await start();
-  const admin = createAdminClient({ endpoints: cluster.endpoints });
-  const set = (Attributes: Record<string, string>) =>
-    sqs.send(new SetQueueAttributesCommand({ QueueUrl, Attributes }));
-  const load = new Load(sqs, QueueUrl);
-  const senders = Promise.all(load.groups.map((groups) => load.send(groups)));
-  const all = Promise.all([senders, ...Array.from({ length: RECEIVERS }, () => load.receive())]);
-  const whileLoaded = (condition: () => boolean | Promise<boolean>, what: string) =>
-    Promise.race([all, until(condition, { what })]);
-  // Among this many batches is a whole burst that starts after the groups have drained.
-  const progress = (): Promise<unknown> => {
-    const goals = load.groups
-      .flat()
-      .filter(({ held }) => held === undefined)
-      .map(({ sent }) => ({ sent, goal: sent.length + 2 * BATCHES_PER_BURST }));
-    return whileLoaded(() => goals.every(({ sent, goal }) => sent.length >= goal), "more sends");
-  };
-  const occupied = async (generation: number) => {
-    const { partitions = [] } = await client.describeQueue(QUEUE);
-    return partitions.filter(
-      (each) => each.generation === generation && each.available + each.inFlight > 0,
-    );
-  };
-  try {
-    load.hold(1);
-    await progress();
-    await set({ Partitions: "8", DeduplicationScope: "messageGroup" });
-    await progress();
-    load.hold(4);
-    await progress();
-    // The victim leads one of the eight partitions that has messages, and group 0, which coordinates the next change.
-    const victim = await until(
-      async () => {
-        const [used, { groups }] = await Promise.all([occupied(1), cluster.status(survivor)]);
-        const leaders = groups.filter(({ id }) => used.some(({ raftGroup }) => raftGroup === id));
-        const leader = leaders.find(
-          (each) => each.leader !== 0 && each.leader !== survivor,
-        )?.leader;
-        if (leader !== undefined) await admin.transferLeadership(leader);
-        return leader;
-      },
-      { what: "another node to lead a partition with messages and group 0" },
-    );
-    await Promise.race([all, Promise.all([set({ Partitions: "2" }), cluster.kill(victim)])]);
-    await progress();
-    load.hold(6);
-    await progress();
-    // The held groups hash to at least four of the eight partitions, and to both of the two.
-    expect(await occupied(0)).toHaveLength(1);
-    expect((await occupied(1)).length).toBeGreaterThanOrEqual(4);
-    expect(await occupied(2)).toHaveLength(2);
-    await load.release();
-    await progress();
-    load.isSending = false;
-    await senders;
-    await whileLoaded(async () => {
-      const { available, inFlight } = await client.describeQueue(QUEUE);
-      return available + inFlight === 0;
-    }, "the queue to be empty");
-  } finally {
-    load.isSending = false;
-    load.isReceiving = false;
-    await all;
-  }
+test("a FIFO queue under load goes from 1 to 8 to 2 partitions while a leader is killed, in order and without loss", () =>
+  runScenario(async (scenario) => {
+    const { survivor, sqs, client, QueueUrl } = await start(scenario);
+    const { sim } = scenario;
+    const set = (Attributes: Record<string, string>) =>
+      sqs.send(new SetQueueAttributesCommand({ QueueUrl, Attributes }));
+    const load = new Load(sqs, QueueUrl);
+    const senders = Promise.all(load.groups.map((groups) => load.send(scenario, groups)));
+    const all = Promise.all([senders, ...Array.from({ length: RECEIVERS }, () => load.receive())]);
+    const whileLoaded = (condition: () => boolean | Promise<boolean>, what: string) =>
+      Promise.race([all, scenario.until(what, condition)]);
+    // Among this many batches is a whole burst that starts after the groups have drained.
+    const progress = (): Promise<unknown> => {
+      const goals = load.groups
+        .flat()
+        .filter(({ held }) => held === undefined)
+        .map(({ sent }) => ({ sent, goal: sent.length + 2 * BATCHES_PER_BURST }));
+      return whileLoaded(() => goals.every(({ sent, goal }) => sent.length >= goal), "more sends");
+    };
+    const occupied = async (generation: number) => {
+      const { partitions = [] } = await client.describeQueue(QUEUE);
+      return partitions.filter(
+        (each) => each.generation === generation && each.available + each.inFlight > 0,
+      );
+    };
+    try {
+      load.hold(1);
+      await progress();
+      await set({ Partitions: "8", DeduplicationScope: "messageGroup" });
+      await progress();
+      load.hold(4);
+      await progress();
+      // The victim leads one of the eight partitions that has messages, and group 0, which coordinates the next change.
+      const victim = await scenario.until(
+        "another node to lead a partition with messages and group 0",
+        async () => {
+          const leaders = (await occupied(1)).map(({ raftGroup }) =>
+            sim.leader(groupId(raftGroup)),
+          );
+          const leader = leaders.find((each) => each !== undefined && each !== survivor);
+          if (leader === undefined || leader === sim.leader()) return leader;
+          sim.leadingReplica()?.raft.transferLeadership(leader);
+          return undefined;
+        },
+      );
+      const metadata = sim.replica(victim)?.raft;
+      const lastIndex = metadata?.lastIndex;
+      const change = set({ Partitions: "2" });
+      // The victim dies after it has proposed the change, and before it can respond.
+      while (metadata?.lastIndex === lastIndex) await scenario.stack.sleep(1);
+      sim.crash(victim, "process");
+      await Promise.race([all, change]);
+      await progress();
+      load.hold(6);
+      await progress();
+      // The held groups hash to at least four of the eight partitions, and to both of the two.
+      expect(await occupied(0)).toHaveLength(1);
+      expect((await occupied(1)).length).toBeGreaterThanOrEqual(4);
+      expect(await occupied(2)).toHaveLength(2);
+      await load.release();
+      await progress();
+      load.isSending = false;
+      await senders;
+      await whileLoaded(async () => {
+        const { available, inFlight } = await client.describeQueue(QUEUE);
+        return available + inFlight === 0;
+      }, "the queue to be empty");
+    } finally {
+      load.isSending = false;
+      load.isReceiving = false;
+      await all;
+    }
 
-  const { Attributes } = await sqs.send(
-    new GetQueueAttributesCommand({ QueueUrl, AttributeNames: ["All"] }),
-  );
-  expect(Attributes).toMatchObject({ Partitions: "2", DeduplicationScope: "messageGroup" });
-  for (const { id, sent, delivered } of load.groups.flat()) expect(delivered, id).toEqual(sent);
-});
+    const { Attributes } = await sqs.send(
+      new GetQueueAttributesCommand({ QueueUrl, AttributeNames: ["All"] }),
+    );
+    expect(Attributes).toMatchObject({ Partitions: "2", DeduplicationScope: "messageGroup" });
+    for (const { id, sent, delivered } of load.groups.flat()) expect(delivered, id).toEqual(sent);
+  }));

@@ -1,23 +1,13 @@
-/** Tests the client library against a real cluster: discovery, failover, lease renewal and retries. */
-import { batchHandler, type ClusterClient, createClient, KQueueyError } from "@kqueuey/client";
-import { describe, expect, onTestFinished, test } from "vitest";
-import type { Cluster } from "../harness/cluster.ts";
-import { shareCluster } from "../harness/fixture.ts";
-import { pauseAfterCall } from "../harness/pacing.ts";
-import { until } from "../harness/until.ts";
+/** Tests the client library on three nodes: discovery, failover, lease renewal and retries. */
+import { batchHandler, KQueueyError } from "@kqueuey/client";
+import { expect, test } from "vitest";
+import { runScenario } from "./scenario.ts";
 
-function connect(cluster: Cluster, endpoints = cluster.endpoints): ClusterClient {
-  const client = createClient({ endpoints, timeoutMs: 60_000 });
-  onTestFinished(() => client.close());
-  return client;
-}
+const OPTIONS = { timeoutMs: 60_000 };
 
-const shared = shareCluster();
-
-describe("the client", () => {
-  test("the client discovers the cluster from one endpoint, then sends, processes and acknowledges messages", async () => {
-    const cluster = await shared();
-    const client = connect(cluster, [cluster.url(2)]);
+test("the client discovers the cluster from one endpoint, then sends, processes and acknowledges messages", () =>
+  runScenario(async (scenario) => {
+    const client = scenario.app.client({ ...OPTIONS, endpoints: [scenario.stack.urlOf(2)] });
     expect(await client.createQueue("jobs")).toEqual({ created: true });
     expect(await client.createQueue("jobs")).toEqual({ created: false });
     const queue = client.queue("jobs");
@@ -27,14 +17,15 @@ describe("the client", () => {
     const worker = queue.work((message) => {
       seen.add(message.text);
     });
-    await until(() => worker.stats().completed === 100, { what: "all jobs to complete" });
+    await scenario.until("all jobs to complete", () => worker.stats().completed === 100);
     await worker.stop();
     expect(seen.size).toBe(100);
     expect(await client.describeQueue("jobs")).toMatchObject({ available: 0, inFlight: 0 });
-  });
+  }));
 
-  test("a batch handler that throws for 10 of 1,000 messages with one attempt dead-letters only those", async () => {
-    await using client = createClient({ endpoints: (await shared()).endpoints, timeoutMs: 60_000 });
+test("a batch handler that throws for 10 of 1,000 messages with one attempt dead-letters only those", () =>
+  runScenario(async (scenario) => {
+    const client = scenario.app.client(OPTIONS);
     await client.createQueue("rows", { attributes: { attempts: 1 } });
     const queue = client.queue<number>("rows");
     await queue.sendBatch(Array.from({ length: 1_000 }, (_, data) => ({ data })));
@@ -49,15 +40,16 @@ describe("the client", () => {
       const { messages } = await client.peekMessages("rows", { state: "dead_letters", limit: 100 });
       return messages.map(({ lastError }) => lastError).sort();
     };
-    await until(async () => worker.stats().completed === 990 && (await reasons()).length >= 10, {
-      what: "all jobs to end",
-    });
+    await scenario.until(
+      "all jobs to end",
+      async () => worker.stats().completed === 990 && (await reasons()).length >= 10,
+    );
     expect(await reasons()).toEqual(bad.map((row) => `Error: row ${row}`).sort());
-  });
+  }));
 
-  test("a sender and a worker continue without loss or duplicates across two consecutive leader failures", async () => {
-    const cluster = await shared();
-    const client = connect(cluster);
+test("a sender and a worker continue without loss or duplicates across two consecutive leader failures", () =>
+  runScenario(async (scenario) => {
+    const client = scenario.app.client(OPTIONS);
     await client.createQueue("more", { attributes: { visibilityTimeoutMs: 5_000 } });
     const queue = client.queue("more");
     const done = new Map<string, number>();
@@ -72,40 +64,36 @@ describe("the client", () => {
     const sending = (async () => {
       for (let n = 0; !stop.signal.aborted; n += 1) {
         const text = `job ${n}`;
-        const calledAtMs = performance.now();
         ids.set(text, (await queue.send(text)).messageId);
-        await pauseAfterCall(calledAtMs, 1);
+        await scenario.app.sleep(5);
       }
     })();
     for (let round = 0; round < 2; round += 1) {
       const goal = ids.size + 200;
-      await until(() => ids.size >= goal, { what: "200 more sends" });
-      const leader = await cluster.leader({ queue: "more" });
-      await cluster.kill(leader);
-      await cluster.leader({ queue: "more", except: leader });
-      cluster.start(leader);
-      await cluster.leader();
+      await scenario.until("200 more sends", () => ids.size >= goal);
+      const leader = await scenario.leaderOf("more");
+      scenario.sim.crash(leader, "process");
+      await scenario.leaderOf("more", leader);
+      scenario.sim.start(leader);
+      await scenario.untilHealthy();
     }
     const goal = ids.size + 200;
-    await until(() => ids.size >= goal, { what: "200 more sends" });
+    await scenario.until("200 more sends", () => ids.size >= goal);
     stop.abort();
     await sending;
-    await until(() => done.size === ids.size, { what: "every job to complete" });
+    await scenario.until("every job to complete", () => done.size === ids.size);
     await worker.stop();
     // Every job has its own message id.
     expect(new Set(ids.values()).size).toBe(ids.size);
-    await until(
-      async () => {
-        const { available, inFlight } = await client.describeQueue("more");
-        return available + inFlight === 0;
-      },
-      { what: "the queue to be empty" },
-    );
-  });
+    await scenario.until("the queue to be empty", async () => {
+      const { available, inFlight } = await client.describeQueue("more");
+      return available + inFlight === 0;
+    });
+  }));
 
-  test("a worker renews the lease of a handler that runs longer than the visibility timeout", async () => {
-    const cluster = await shared();
-    const client = connect(cluster);
+test("a worker renews the lease of a handler that runs longer than the visibility timeout", () =>
+  runScenario(async (scenario) => {
+    const client = scenario.app.client(OPTIONS);
     await client.createQueue("slow", { attributes: { visibilityTimeoutMs: 5_000 } });
     const queue = client.queue("slow");
     await queue.send("one");
@@ -120,19 +108,19 @@ describe("the client", () => {
       },
       { visibilityTimeoutMs: 5_000 },
     );
-    await until(() => deliveries === 1, { what: "the delivery" });
+    await scenario.until("the delivery", () => deliveries === 1);
     // A second consumer waits for longer than the lease, and must receive nothing.
     expect(await queue.receive({ waitMs: 11_000 })).toEqual([]);
     release();
-    await until(() => worker.stats().completed === 1, { what: "the handler to complete" });
+    await scenario.until("the handler to complete", () => worker.stats().completed === 1);
     await worker.stop();
     expect(deliveries).toBe(1);
     expect(await client.describeQueue("slow")).toMatchObject({ available: 0, inFlight: 0 });
-  });
+  }));
 
-  test("a message is retried when its handler throws, and a send to a missing queue fails with QUEUE_NOT_FOUND", async () => {
-    const cluster = await shared();
-    const client = connect(cluster);
+test("a message is retried when its handler throws, and a send to a missing queue fails with QUEUE_NOT_FOUND", () =>
+  runScenario(async (scenario) => {
+    const client = scenario.app.client(OPTIONS);
     await client.createQueue("retry");
     const queue = client.queue("retry");
     await queue.send("flaky");
@@ -144,7 +132,7 @@ describe("the client", () => {
       },
       { retryDelayMs: () => 0, onError: () => undefined },
     );
-    await until(() => worker.stats().completed === 1, { what: "the third attempt" });
+    await scenario.until("the third attempt", () => worker.stats().completed === 1);
     await worker.stop();
     expect(counts).toEqual([1, 2, 3]);
     const rejection = await client
@@ -152,5 +140,4 @@ describe("the client", () => {
       .send("a")
       .catch((error: unknown) => error);
     expect(KQueueyError.is(rejection) && rejection.code).toBe("QUEUE_NOT_FOUND");
-  });
-});
+  }));

@@ -8,29 +8,15 @@ import {
   type ListMessageMoveTasksResultEntry,
   ReceiveMessageCommand,
   SendMessageBatchCommand,
-  SQSClient,
+  type SQSClient,
   StartMessageMoveTaskCommand,
 } from "@aws-sdk/client-sqs";
-import { describe, expect, onTestFinished, test } from "vitest";
-import { shareCluster } from "../harness/fixture.ts";
-import { until } from "../harness/until.ts";
-
-const shared = shareCluster();
+import { expect, test } from "vitest";
+import { runScenario, type Scenario } from "./scenario.ts";
 
 const ARN = "arn:aws:sqs:us-east-1:000000000000";
 const BATCH = 10;
 const BATCHES_AT_ONCE = 8;
-
-function sdk(endpoint: string): SQSClient {
-  const client = new SQSClient({
-    endpoint,
-    region: "us-east-1",
-    credentials: { accessKeyId: "test", secretAccessKey: "test" },
-    maxAttempts: 10,
-  });
-  onTestFinished(() => client.destroy());
-  return client;
-}
 
 /** Runs `call` for each index below `count`, with limited concurrency. */
 async function forEachConcurrently(
@@ -52,22 +38,23 @@ async function createQueues(client: SQSClient): Promise<void> {
 }
 
 /** Sends `count` messages and receives them until all have moved to the dead-letter queue. */
-async function fillDeadLetterQueue(client: SQSClient, count: number): Promise<void> {
+async function fillDeadLetterQueue(
+  scenario: Scenario,
+  client: SQSClient,
+  count: number,
+): Promise<void> {
   await forEachConcurrently(count / BATCH, async (batch) => {
     const entries = Array.from({ length: BATCH }, (_, i) => {
       return { Id: `${i}`, MessageBody: `body ${batch * BATCH + i}` };
     });
     await client.send(new SendMessageBatchCommand({ QueueUrl: "q", Entries: entries }));
   });
-  await until(
-    async () => {
-      await forEachConcurrently(BATCHES_AT_ONCE, async () => {
-        await client.send(new ReceiveMessageCommand({ QueueUrl: "q", MaxNumberOfMessages: BATCH }));
-      });
-      return (await available(client, "dead")) === count;
-    },
-    { what: "all messages to be dead-lettered", timeoutMs: 120_000 },
-  );
+  await scenario.until("all messages to be dead-lettered", async () => {
+    await forEachConcurrently(BATCHES_AT_ONCE, async () => {
+      await client.send(new ReceiveMessageCommand({ QueueUrl: "q", MaxNumberOfMessages: BATCH }));
+    });
+    return (await available(client, "dead")) === count;
+  });
 }
 
 async function available(client: SQSClient, queue: string): Promise<number> {
@@ -83,38 +70,39 @@ async function newestTask(client: SQSClient): Promise<ListMessageMoveTasksResult
 }
 
 /** Receives and deletes all messages of a queue, and returns their bodies. */
-async function drain(client: SQSClient, queue: string, count: number): Promise<string[]> {
+async function drain(
+  scenario: Scenario,
+  client: SQSClient,
+  queue: string,
+  count: number,
+): Promise<string[]> {
   const bodies: string[] = [];
-  await until(
-    async () => {
-      const input = { QueueUrl: queue, MaxNumberOfMessages: BATCH, VisibilityTimeout: 600 };
-      const before = bodies.length;
-      await forEachConcurrently(BATCHES_AT_ONCE, async () => {
-        const { Messages: messages = [] } = await client.send(new ReceiveMessageCommand(input));
-        if (messages.length === 0) return;
-        bodies.push(...messages.map(({ Body: body }) => body ?? ""));
-        const entries = messages.map(({ ReceiptHandle: handle }, i) => {
-          return { Id: `${i}`, ReceiptHandle: handle };
-        });
-        await client.send(new DeleteMessageBatchCommand({ QueueUrl: queue, Entries: entries }));
+  await scenario.until("the queue to be empty", async () => {
+    const input = { QueueUrl: queue, MaxNumberOfMessages: BATCH, VisibilityTimeout: 600 };
+    const before = bodies.length;
+    await forEachConcurrently(BATCHES_AT_ONCE, async () => {
+      const { Messages: messages = [] } = await client.send(new ReceiveMessageCommand(input));
+      if (messages.length === 0) return;
+      bodies.push(...messages.map(({ Body: body }) => body ?? ""));
+      const entries = messages.map(({ ReceiptHandle: handle }, i) => {
+        return { Id: `${i}`, ReceiptHandle: handle };
       });
-      return bodies.length === before && before >= count;
-    },
-    { what: () => `${bodies.length} of ${count} messages`, timeoutMs: 120_000 },
-  );
+      await client.send(new DeleteMessageBatchCommand({ QueueUrl: queue, Entries: entries }));
+    });
+    return bodies.length === before && before >= count;
+  });
   return bodies;
 }
 
-describe("message move tasks", () => {
-  test("a move task redrives 2,000 dead letters exactly once although the leader is killed midway", async () => {
-    const cluster = await shared();
+test("a move task redrives 2,000 dead letters exactly once although the leader is killed midway", () =>
+  runScenario(async (scenario) => {
     const count = 2_000;
-    const filler = sdk(cluster.url(1));
+    const filler = scenario.sdk(1);
     await createQueues(filler);
-    await fillDeadLetterQueue(filler, count);
+    await fillDeadLetterQueue(scenario, filler, count);
     // The leader of the source queue's group runs the task.
-    const leader = await cluster.leader({ queue: "dead" });
-    const client = sdk(cluster.url(cluster.otherThan(leader)));
+    const leader = await scenario.leaderOf("dead");
+    const client = scenario.sdk(scenario.otherThan(leader));
 
     await client.send(
       new StartMessageMoveTaskCommand({
@@ -122,23 +110,17 @@ describe("message move tasks", () => {
         MaxNumberOfMessagesPerSecond: 200,
       }),
     );
-    const running = await until(
-      async () => {
-        const task = await newestTask(client);
-        return (task.ApproximateNumberOfMessagesMoved ?? 0) >= 200 && task;
-      },
-      { what: "a tenth of the messages to be moved" },
-    );
+    const running = await scenario.until("a tenth of the messages to be moved", async () => {
+      const task = await newestTask(client);
+      return (task.ApproximateNumberOfMessagesMoved ?? 0) >= 200 && task;
+    });
     expect(running).toMatchObject({ Status: "RUNNING", ApproximateNumberOfMessagesToMove: count });
-    await cluster.kill(leader);
+    scenario.sim.crash(leader, "process");
 
-    const ended = await until(
-      async () => {
-        const task = await newestTask(client);
-        return task.Status !== "RUNNING" && task;
-      },
-      { what: "the task to finish" },
-    );
+    const ended = await scenario.until("the task to finish", async () => {
+      const task = await newestTask(client);
+      return task.Status !== "RUNNING" && task;
+    });
     expect(ended).toMatchObject({
       Status: "COMPLETED",
       ApproximateNumberOfMessagesMoved: count,
@@ -146,38 +128,34 @@ describe("message move tasks", () => {
     });
     expect(ended.TaskHandle).toBeUndefined();
     expect(await available(client, "dead")).toBe(0);
-    const bodies = await drain(client, "q", count);
+    const bodies = await drain(scenario, client, "q", count);
     expect(bodies).toHaveLength(count);
     expect(new Set(bodies).size).toBe(count);
     expect(await available(client, "dead")).toBe(0);
-  });
+  }));
 
-  test("a move task survives a restart of all nodes and can be cancelled through any node", async () => {
-    const cluster = await shared();
-    const client = sdk(cluster.url(1));
+test("a move task survives a restart of all nodes and can be cancelled through any node", () =>
+  runScenario(async (scenario) => {
+    const client = scenario.sdk(1);
     const count = 200;
     await createQueues(client);
-    await fillDeadLetterQueue(client, count);
+    await fillDeadLetterQueue(scenario, client, count);
     const { TaskHandle: handle } = await client.send(
       new StartMessageMoveTaskCommand({
         SourceArn: `${ARN}:dead`,
         MaxNumberOfMessagesPerSecond: 1,
       }),
     );
-    for (const id of [...cluster.running]) await cluster.kill(id);
-    cluster.startAll();
-    await cluster.leader();
+    for (const id of scenario.sim.ids) scenario.sim.crash(id, "process");
+    scenario.sim.startAll();
+    await scenario.untilHealthy();
 
-    const other = sdk(cluster.url(2));
-    const moved = await until(
-      async () => {
-        const response = await other.send(new CancelMessageMoveTaskCommand({ TaskHandle: handle }));
-        return response.ApproximateNumberOfMessagesMoved;
-      },
-      { what: "the task to be cancelled" },
-    );
+    const other = scenario.sdk(2);
+    const moved = await scenario.until("the task to be cancelled", async () => {
+      const response = await other.send(new CancelMessageMoveTaskCommand({ TaskHandle: handle }));
+      return response.ApproximateNumberOfMessagesMoved;
+    });
     const task = await newestTask(client);
     expect(task).toMatchObject({ Status: "CANCELLED", ApproximateNumberOfMessagesMoved: moved });
     expect(await available(client, "dead")).toBe(count - moved);
-  });
-});
+  }));
