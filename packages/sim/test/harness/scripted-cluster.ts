@@ -120,7 +120,7 @@ export class ScriptedCluster {
     cluster.awaitLeader(30_000);
   }
 
-  /** Creates a cluster with low limits and no latency. The test starts its nodes, and checks their logs for failures. */
+  /** Creates a cluster with low limits and no latency. The test starts its nodes and checks their logs. */
   static stopped(
     nodes: number,
     changes: Partial<NodeConfig> = {},
@@ -167,7 +167,7 @@ export class ScriptedCluster {
     for (const { id } of this.nodes) this.cluster.jumpClock(id, byMs);
   }
 
-  /** Advances time tick by tick, and returns true as soon as `until` holds. Throws if a process has exited by itself. */
+  /** Advances time tick by tick, and returns true as soon as `until` holds. Throws after a fatal exit. */
   pass(ms: number, until: () => boolean = () => false): boolean {
     const { world, fatalExits } = this.cluster;
     world.runFor(0);
