@@ -38,3 +38,12 @@ export interface Authorizer {
   /** The caller's queue quota, or undefined if it has none. */
   queueQuotaOf(context: CallContext): QueueQuota | undefined;
 }
+
+/**
+ * Returns the context with which to authorize a call that has waited. Its secret may have expired meanwhile, or a
+ * starting node may have learned only now that it was replaced.
+ */
+export function withCurrentPrincipal(context: CallContext): CallContext {
+  const principal = context.currentPrincipal?.() ?? context.principal;
+  return principal === context.principal ? context : { ...context, principal };
+}

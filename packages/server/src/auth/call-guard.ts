@@ -2,7 +2,7 @@
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
 import { OPERATIONS, type Permission } from "../broker/operations.ts";
-import type { Authorizer } from "./authorizer.ts";
+import { type Authorizer, withCurrentPrincipal } from "./authorizer.ts";
 import { authorizeTarget } from "./move-authorization.ts";
 import { mayActAsSender } from "./own-messages.ts";
 
@@ -114,7 +114,7 @@ export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests
     return (context, queue, ...rest) => {
       const { pending } = authorizer;
       if (pending === undefined) return checked(context, queue, ...rest);
-      return pending.then(() => checked(context, queue, ...rest));
+      return pending.then(() => checked(withCurrentPrincipal(context), queue, ...rest));
     };
   };
 }
@@ -129,8 +129,7 @@ export function authorizeAgain(
   name: QueueCall,
   queue: string,
 ): KQueueyError | undefined {
-  const principal = context.currentPrincipal?.() ?? context.principal;
-  const current = principal === context.principal ? context : { ...context, principal };
+  const current = withCurrentPrincipal(context);
   const rejection = authorizer.authorize(current, name, queue);
   if (rejection !== undefined) authorizer.recordAudit(current, name, queue, rejection);
   return rejection;

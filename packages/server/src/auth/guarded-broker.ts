@@ -7,7 +7,7 @@
  */
 import type { Broker, CallContext } from "../broker/broker.ts";
 import { callOperation, mapControlOperations } from "../broker/operation-mapping.ts";
-import type { Authorizer } from "./authorizer.ts";
+import { type Authorizer, withCurrentPrincipal } from "./authorizer.ts";
 import {
   authorizeAgain,
   type ChargedRequests,
@@ -128,7 +128,7 @@ function guardClusterCalls(
     getQueueHistory: async (context, queue, omitManaged) => {
       if (queue !== "") {
         await authorizer.pending;
-        authorizeOrThrow(authorizer, context, "getQueueHistory", queue);
+        authorizeOrThrow(authorizer, withCurrentPrincipal(context), "getQueueHistory", queue);
         return broker.getQueueHistory(context, queue);
       }
       // The recorded totals cover every queue, so a caller from which any queue is hidden gets no samples.
@@ -168,8 +168,7 @@ function findInReadableQueues(
       throw rejection;
     }
     return broker.findMessages(context, query, (queue) => {
-      const principal = context.currentPrincipal?.() ?? context.principal;
-      return authorizer.authorize({ ...context, principal }, "peekMessages", queue) === undefined;
+      return authorizer.authorize(withCurrentPrincipal(context), "peekMessages", queue) === undefined;
     });
   };
 }
@@ -203,7 +202,7 @@ async function admitList(
   name: Exclude<keyof Broker, QueueCall>,
 ): Promise<void> {
   await authorizer.pending;
-  authorizeOrThrow(authorizer, context, name);
+  authorizeOrThrow(authorizer, withCurrentPrincipal(context), name);
   const throttled = charged.has(context) ? undefined : authorizer.consumeRateLimit(context, 0);
   if (throttled !== undefined) throw throttled;
   charged.add(context);

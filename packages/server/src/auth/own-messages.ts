@@ -2,7 +2,7 @@
 import { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
 import type { SenderCheck } from "../broker/job-api.ts";
-import type { Authorizer } from "./authorizer.ts";
+import { type Authorizer, withCurrentPrincipal } from "./authorizer.ts";
 
 /** Whether the caller may send to the queue, and the queue's policy does not deny it the call. */
 export function mayActAsSender(
@@ -29,7 +29,7 @@ export function senderCheckFor(
   const rejection = authorizer.authorize(context, call, queue);
   if (rejection === undefined) return undefined;
   return (sender) => {
-    const current = { ...context, principal: context.currentPrincipal?.() ?? context.principal };
+    const current = withCurrentPrincipal(context);
     if (sender === current.principal && mayActAsSender(authorizer, current, call, queue)) return;
     authorizer.recordAudit(current, call, queue, rejection);
     const text = `${rejection.message} The right send covers only the messages that the key has sent.`;
