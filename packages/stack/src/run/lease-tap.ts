@@ -88,7 +88,7 @@ export class LeaseTap implements LeaseObserver {
   async watchNodes(): Promise<void> {
     const stack = this.#stack;
     for (let period: Period | undefined; ; await stack.sleep(SAMPLE_EVERY_MS)) {
-      if (stack.isCalm) continue;
+      if (areNodesHealthy(stack)) continue;
       if (period === undefined || period.untilMs < stack.nowMs) {
         period = { fromMs: stack.nowMs - SAMPLE_EVERY_MS, untilMs: 0 };
         this.#cutOffs.push(period);
@@ -97,6 +97,15 @@ export class LeaseTap implements LeaseObserver {
       period.untilMs = stack.nowMs + BACKOFF_MS;
     }
   }
+}
+
+function areNodesHealthy({ nemesis, sim }: StackCluster): boolean {
+return nemesis.isFaultFree && sim.ids.every((id) => {
+const engine = sim.process(id)?.engine;
+// Without a fault, only a node that has left the cluster is down.
+if (engine === undefined) return true;
+return engine.unreadyReason() === undefined && sim.activeGroups.every((group) => engine.leaderOf(group) === sim.leader(group));
+});
 }
 
 function overlaps(period: Period, fromMs: number, untilMs: number): boolean {

@@ -36,7 +36,10 @@ export interface StackPlan extends ClusterPlan {
 const FAULTY_MS = 4_000;
 /** Applications keep retrying during an outage, so one of hours would take too long. */
 const OUTAGE_MS_MAX = 20_000;
+const CLOCK_ERROR_MS_MAX = 30_000;
 const KIB = 1_024;
+/** With small segments and large bodies, a short run uses up the space that the WAL has preallocated. */
+const SEGMENT_BYTES = 256 * KIB;
 const ACTIONS = ["kill", "freeze", "pause", "stop"] as const;
 const METHODS = [
   "any",
@@ -50,27 +53,40 @@ const METHODS = [
   "extend",
 ];
 
-/** Returns the plan of a seed. Every third seed has a cluster and the nemesis, and every tenth is short of memory. */
+/** Returns the plan of a seed. Every third seed has a cluster and the nemesis, and every fifth a shortage. */
 export function planOfSeed(seed: number, choices: Choices = {}, faultyMs = FAULTY_MS): StackPlan {
   const random = stream(seed, "stack plan");
   const nodes = (choices["cluster"] ?? seed % 3 === 0) ? 3 : 1;
   const cluster = drawCluster(seed, { nodes, faultyMs });
   const [hasEdges, secured] = [random.chance(1, 3), random.chance(1, 3)];
   const mayEvict = seed % 10 === 0;
-  const plan: StackPlan = {
+  const fillsDisks = seed % 10 === 5;
+const plan: StackPlan = {
     ...cluster,
+...(fillsDisks && { sizes: { ...cluster.sizes, walSegmentBytes: SEGMENT_BYTES, reserveBytes: SEGMENT_BYTES } }),
     edges: (choices["edges"] ?? hasEdges) ? 2 : 0,
     secured,
-    ...(mayEvict && { memoryBytes: random.between(100, 200) * KIB }),
+    ...(mayEvict && { memoryBytes: random.between(64, 128) * KIB }),
     // A jump of the wall clock by a day must not expire the history.
-    workload: { ...drawWorkload(seed), mayEvict, keepMs: 86_400_000 },
+    workload: { ...drawWorkload(seed), mayEvict, keepMs: 86_400_000, ...(fillsDisks && { bodyBytes: 8 * KIB }) },
     faultyMs,
   };
   const ofNodes = cluster.faults.filter(
     (each) => each.atMs < faultyMs && !(each.kind === "outage" && each.durationMs > OUTAGE_MS_MAX),
   );
   const faults = [...ofNodes, ...drawFaults(random, plan)];
-  return { ...plan, faults: faults.sort((a, b) => a.atMs - b.atMs) };
+  if (fillsDisks) faults.push({ kind: "full-disks", atMs: random.between(1, 500), freeBytes: 0, durationMs: faultyMs });
+const drawn = { ...plan, faults: faults.sort((a, b) => a.atMs - b.atMs) };
+return plan.workload.features.includes("schedule") ? withCloseClocks(drawn) : drawn;
+}
+
+/** The runs of a schedule may repeat if the leader's wall clock goes back by more than 15 minutes. */
+function withCloseClocks(plan: StackPlan): StackPlan {
+const limit = (ms: number) => Math.max(-CLOCK_ERROR_MS_MAX, Math.min(CLOCK_ERROR_MS_MAX, ms));
+return { ...plan,
+clocks: plan.clocks.map((each) => ({ ...each, wallOffsetMs: limit(each.wallOffsetMs) })),
+faults: plan.faults.map((each) => each.kind === "clock-jump" ? { ...each, byMs: limit(each.byMs) } : each),
+};
 }
 
 /** Each seed turns on a random subset of the kinds of faults. */
@@ -111,12 +127,7 @@ function drawFaults(random: Prng, plan: StackPlan): PlannedFault[] {
     return { kind: "late-frame", atMs, ...target(), direction, delayMs: duration() };
   });
   add(20, 2, (atMs) => ({ kind: "unreachable", atMs, worker: worker(), durationMs: duration() }));
-  add(10, 1, (atMs) => ({
-    kind: "full-disks",
-    atMs,
-    freeBytes: 0,
-    durationMs: random.between(500, 3_000),
-  }));
+  
   if (allowsPartitions(features))
     add(40, 3, (atMs) => ({ kind: "repartition", atMs, partitions: random.between(1, 4) }));
   if (plan.edges > 0)

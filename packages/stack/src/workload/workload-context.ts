@@ -64,7 +64,8 @@ export class WorkloadContext {
     if (allowed.includes(code)) return;
     this.findings.add("failedCalls");
     this.ports.onError?.(error);
-    if (!TRANSIENT.test(code)) this.findings.report("valid-calls", text);
+    const isShortage = this.plan.mayEvict && /a node('s| has no) memory/.test(text);
+if (!TRANSIENT.test(code) && !isShortage) this.findings.report("valid-calls", text);
   }
 
   /** Handles the failed entries of an SQS batch like failed calls. */

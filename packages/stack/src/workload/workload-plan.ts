@@ -121,6 +121,12 @@ const PERCENT: Partial<Record<Feature, number>> = {
   failures: 70,
   splitBatches: 70,
   followUps: 50,
+redrives: 45,
+slots: 45,
+oldHandles: 60,
+lateExtensions: 50,
+abandons: 60,
+retryPolicy: 50,
   rateLimit: 15,
   inFlightLimit: 20,
   groupLimit: 20,
@@ -130,8 +136,7 @@ const PERCENT: Partial<Record<Feature, number>> = {
 export function drawWorkload(seed: number): WorkloadPlan {
   const random = stream(seed, "job workload");
   const features = new Set(FEATURES.filter((each) => random.chance(PERCENT[each] ?? 33, 100)));
-  for (const [kept, other] of [...INCOMPATIBLE, ...KNOWN_BUGS])
-    if (features.has(kept)) features.delete(other);
+  
   const kinds = random.pick<WorkerKind[]>([
     ["single"],
     ["batch"],
@@ -139,12 +144,15 @@ export function drawWorkload(seed: number): WorkloadPlan {
     ["single", "batch", "receive", "sqs"],
     ["single", "sqs", "sqs"],
   ]);
-  return {
+  const workers = Array.from({ length: random.between(1, 3) }, () => random.pick(kinds));
+if (!workers.includes("sqs") && !workers.includes("receive")) features.delete("lateExtensions");
+for (const [kept, other] of [...INCOMPATIBLE, ...KNOWN_BUGS]) if (features.has(kept)) features.delete(other);
+return {
     ...PLAIN_WORKLOAD,
     seed,
     features: [...features],
     senders: ["client", random.pick(["client", "aws"] as const)],
-    workers: Array.from({ length: random.between(1, 3) }, () => random.pick(kinds)),
+    workers,
     attempts: random.pick([0, 1, 1, 2, 3, 5]),
     partitions: allowsPartitions([...features]) ? random.pick([1, 1, 3]) : 1,
     leaseMs: random.pick([2_000, 4_000, 10_000]),
