@@ -60,8 +60,10 @@ import type { InvalidMessage } from "./validation/data-schema.ts";
 import { batchDefinitionOf } from "./worker/batches/batch-handler.ts";
 import { DeadLetters } from "./worker/dead-letters.ts";
 import { type Iteration, iterateMessages } from "./worker/message-iterator.ts";
-import { LAST_POLL_MS } from "./worker/shutdown.ts";
 import { QueueWorker, type WorkerDeps } from "./worker/worker.ts";
+
+/** How long closing the client waits for a node to confirm the cancellation of a poll. */
+const LAST_POLL_MS = 1_000;
 
 /** How long a worker's acknowledgements (tombstones) may be deferred so that they can share a batch. */
 const TOMBSTONE_DEFER_MS = 10;

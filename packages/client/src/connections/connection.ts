@@ -52,8 +52,8 @@ export interface ResponseSink {
   failed(error: KQueueyError, mayHaveHappened: boolean): void;
 }
 
-/** Receives the response to a cancelled call, or undefined once it is certain that none will arrive. */
-export type LateResponseCallback = (bytes: Uint8Array | undefined, start: number) => void;
+/** Receives the response to a cancelled call, or the error with which the call has ended instead. */
+export type LateResponseCallback = (end: Frame | KQueueyError) => void;
 
 /** The events that a connection reports to its pool. */
 export interface ConnectionEvents {
@@ -234,12 +234,15 @@ export class Connection {
 
   /** Cancels a call. `late` is called once, with the response if one still arrives. */
   cancel(id: number, late: LateResponseCallback | undefined): void {
-    if (!this.#calls.delete(id) || this.#state === "closed") return;
+    if (!this.#calls.delete(id) || this.#state === "closed") {
+      late?.(unconfirmedCancellation());
+      return;
+    }
     this.#abandoned.set(id, late);
     if (this.#abandoned.size > ABANDONED_MAX) {
       for (const [oldest, callback] of this.#abandoned) {
         this.#abandoned.delete(oldest);
-        callback?.(undefined, 0);
+        callback?.(unconfirmedCancellation());
         break;
       }
     }
@@ -299,7 +302,7 @@ export class Connection {
           this.#close(`the node rejected the handshake: ${error.message}`);
           return;
         }
-        this.#abandoned.get(requestId)?.(undefined, 0);
+        this.#abandoned.get(requestId)?.(error);
         const sink = this.#take(requestId);
         // Only these two errors leave open whether the call took effect.
         const unknown = error.code === "OUTCOME_UNKNOWN" || error.code === "DEADLINE_EXCEEDED";
@@ -324,8 +327,7 @@ export class Connection {
   }
 
   #response(frame: Frame): void {
-    const late = this.#abandoned.get(frame.requestId);
-    if (late !== undefined) late(frame.bytes, frame.payloadStart);
+    this.#abandoned.get(frame.requestId)?.(frame);
     this.#take(frame.requestId)?.response(frame);
   }
 
@@ -448,11 +450,15 @@ export class Connection {
     this.#calls.clear();
     const abandoned = [...this.#abandoned.values()];
     this.#abandoned.clear();
-    for (const late of abandoned) late?.(undefined, 0);
+    for (const late of abandoned) late?.(unconfirmedCancellation());
     this.#events.closed(this, reason, wasReady);
     for (const sink of calls) {
       const message = `the connection to ${this.url} closed before the response arrived: ${reason}`;
       sink.failed(new KQueueyError("OUTCOME_UNKNOWN", message), true);
     }
   }
+}
+
+function unconfirmedCancellation(): KQueueyError {
+  return new KQueueyError("OUTCOME_UNKNOWN", "the node did not confirm that it cancelled the call");
 }

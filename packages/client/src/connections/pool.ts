@@ -23,6 +23,11 @@ import { PartitionLeaders } from "./partition-leaders.ts";
 /** The bounds of the backoff between connection attempts. */
 const RECONNECT_FIRST_MS = 100;
 const RECONNECT_MAX_MS = 5_000;
+/**
+ * A client that has lost its last connection may hold leases, which it must renew or release before they end. For the
+ * length of the default visibility timeout, its backoff therefore stays short.
+ */
+const URGENT_RECONNECT = { periodMs: 30_000, backoffMaxMs: 500 };
 /** The maximum number of queues whose leader is cached. A full cache is cleared. */
 const LEADERS_MAX = 10_000;
 
@@ -49,6 +54,8 @@ export class Pool {
   #leader: string | undefined;
   /** The highest feature level reported on connections that have since closed. */
   #featureLevel = 0;
+  /** When a working connection was last lost. */
+  #lostAtMs = Number.NEGATIVE_INFINITY;
   #started = false;
   #closed = false;
 
@@ -312,8 +319,13 @@ export class Pool {
       other.sameAs = undefined;
       this.#connect(other);
     }
+    const nowMs = this.#transport.timers.nowMs();
+    if (wasReady && !node.isForeign) this.#lostAtMs = nowMs;
+    const isUrgent =
+      !node.isForeign && !this.isConnected && nowMs - this.#lostAtMs < URGENT_RECONNECT.periodMs;
+    const backoffMaxMs = isUrgent ? URGENT_RECONNECT.backoffMaxMs : RECONNECT_MAX_MS;
     // Reconnect quickly to a node that was just connected. The backoff doubles with each consecutive failure.
-    const backoffMs = Math.min(RECONNECT_MAX_MS, RECONNECT_FIRST_MS * 2 ** node.failures);
+    const backoffMs = Math.min(backoffMaxMs, RECONNECT_FIRST_MS * 2 ** node.failures);
     node.failures = wasReady && !node.isForeign ? 0 : node.failures + 1;
     const delayMs = backoffMs * (0.5 + this.#transport.random() / 2);
     node.cancelRetry = this.#transport.timers.schedule(delayMs, () => this.#connect(node));

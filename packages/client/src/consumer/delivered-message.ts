@@ -56,7 +56,7 @@ export class DeliveredMessage implements Message, Leased {
   /** The earliest monotonic time at which the lease may expire. */
   deadlineMs: number;
   /** The length of the lease when it was granted. */
-  readonly leaseMs: number;
+  leaseMs: number;
   #parsed: ParsedData | undefined;
   #isLastAttempt: boolean | undefined;
   /** Whether an acknowledgement or release has been requested, so that the worker need not request either. */

@@ -1,11 +1,11 @@
 /**
- * Receives messages from one queue. Compatible long polls share one call. Messages that arrive after their caller has
- * cancelled are released without counting the receive.
+ * Receives messages from one queue. Compatible long polls share one call.
  */
 import { hostname } from "node:os";
 import {
   decodeReceiveResponse,
   encodeReceiveRequest,
+  type HotReceiveRequest,
   isFifoQueueName,
   METHOD,
   RELAXED_LIMITS,
@@ -14,6 +14,7 @@ import type { ReceiveOptions } from "../api/types.ts";
 import type { Call } from "../rpc/call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
+import { AbandonedReceives, mayHaveLeased } from "./abandoned-receives.ts";
 import { DeliveredMessage, type DeliveryContext } from "./delivered-message.ts";
 import { unpackMessages } from "./packed-message.ts";
 import { SharedPolls } from "./shared-polls.ts";
@@ -39,10 +40,9 @@ export class Receiver {
   readonly #worker: string;
   /** Shared polls by visibility timeout. The key undefined stands for the queue's default. */
   readonly #shared = new Map<number | undefined, SharedPolls>();
-
-  /** The number of cancelled calls that may still get a response, plus the messages that are being released. */
-  #pendingCleanups = 0;
-  #whenDrained: (() => void)[] = [];
+  readonly #abandoned: AbandonedReceives;
+  /** The length of the latest lease that was granted with the queue's visibility timeout. */
+  #defaultLeaseMs: number | undefined;
   #pacing: Pacing = "free";
 
   constructor(context: DeliveryContext, rpc: RpcClient, ids: RequestIds, worker: string = WORKER) {
@@ -50,6 +50,7 @@ export class Receiver {
     this.#rpc = rpc;
     this.#ids = ids;
     this.#worker = worker;
+    this.#abandoned = new AbandonedReceives(context.receipts, rpc);
   }
 
   /** `isUnshared` forces a separate call, for a worker that wants several concurrent polls. */
@@ -75,13 +76,12 @@ export class Receiver {
   }
 
   get isDrained(): boolean {
-    return this.#pendingCleanups === 0;
+    return this.#abandoned.isDrained;
   }
 
   /** Resolves when all cancelled calls have ended and any messages that they received have been released. */
   drained(): Promise<void> {
-    if (this.#pendingCleanups === 0) return Promise.resolve();
-    return new Promise((resolve) => this.#whenDrained.push(resolve));
+    return this.#abandoned.drained();
   }
 
   #sharedWith(visibilityTimeoutMs: number | undefined): SharedPolls {
@@ -92,7 +92,7 @@ export class Receiver {
       shared = new SharedPolls({
         timers: this.#context.timers,
         receive: (request, signal) => this.#receive({ visibilityTimeoutMs, signal, ...request }),
-        releaseUnprocessed: (messages) => this.#releaseUnprocessed(messages),
+        releaseUnprocessed: (messages) => this.#abandoned.release(messages),
       });
       this.#shared.set(visibilityTimeoutMs, shared);
     }
@@ -123,6 +123,7 @@ export class Receiver {
     };
     // The queue's default wait time is unknown here, so assume the maximum.
     const longestMs = (waitMs ?? RELAXED_LIMITS.receiveWaitMs.max) + TRANSIT_MS;
+    let lostAtMs: number | undefined;
     const call: Call<DeliveredMessage[]> = {
       method: METHOD.receive,
       queue,
@@ -133,6 +134,7 @@ export class Receiver {
       begin: () => {
         request.requestId = this.#ids.next();
         request.firstAttempt = true;
+        lostAtMs = undefined;
         call.partitionKey = request.requestId;
       },
       // Whether the long poll may be cancelled and sent again later, to let another poll run. It may not if it has an
@@ -145,48 +147,38 @@ export class Receiver {
         request.firstAttempt = false;
       },
       read: (bytes, start, { roundTripMs }) => {
-        const { messages, packed, pacing, lastAttempts } = decodeReceiveResponse(bytes, start);
-        const all = packed === undefined ? messages : unpackMessages(packed);
-        if (pacing === "limited" || pacing === "prioritized") this.#pacing = pacing;
-        else if (all.length > 0) this.#pacing = "free";
-        const respondedMs = this.#context.timers.nowMs() - roundTripMs;
-        const delivered = all.map((hot) => new DeliveredMessage(hot, this.#context, respondedMs));
-        if (lastAttempts !== undefined) markLastAttempts(delivered, lastAttempts);
-        return delivered;
+        const messages = this.#decode(bytes, start, timers.nowMs() - roundTripMs);
+        if (lostAtMs !== undefined) this.#restoreLeaseLength(messages, request);
+        else if (visibilityTimeoutMs === undefined)
+          this.#defaultLeaseMs = messages[0]?.leaseMs ?? this.#defaultLeaseMs;
+        return messages;
+      },
+      attemptFailed: (error) => {
+        if (mayHaveLeased(error)) lostAtMs = timers.nowMs();
       },
       abandoned: () => {
-        this.#pendingCleanups += 1;
-      },
-      late: (messages = []) => {
-        this.#releaseUnprocessed(messages);
-        this.#onCleanupDone();
+        const leaseMs = visibilityTimeoutMs ?? this.#defaultLeaseMs;
+        return this.#abandoned.add({ request: { ...request }, read: call.read, lostAtMs, leaseMs });
       },
     };
     const timeoutMs = options.timeoutMs ?? (isLongPoll ? undefined : longestMs);
     return this.#rpc.call(call, { signal, timeoutMs });
   }
 
-  /**
-   * Returns messages to the queue without counting the receive. If the release fails, the messages are redelivered when
-   * their leases expire.
-   */
-  #releaseUnprocessed(messages: readonly DeliveredMessage[]): void {
-    this.#pendingCleanups += messages.length;
-    for (const { receipt } of messages) {
-      this.#context.receipts.add("releaseUnprocessed", {
-        receipt,
-        ms: 0,
-        settle: () => this.#onCleanupDone(),
-      });
-    }
+  #decode(bytes: Uint8Array, start: number, respondedMs: number): DeliveredMessage[] {
+    const { messages, packed, pacing, lastAttempts } = decodeReceiveResponse(bytes, start);
+    const all = packed === undefined ? messages : unpackMessages(packed);
+    if (pacing === "limited" || pacing === "prioritized") this.#pacing = pacing;
+    else if (all.length > 0) this.#pacing = "free";
+    const delivered = all.map((hot) => new DeliveredMessage(hot, this.#context, respondedMs));
+    if (lastAttempts !== undefined) markLastAttempts(delivered, lastAttempts);
+    return delivered;
   }
 
-  #onCleanupDone(): void {
-    this.#pendingCleanups -= 1;
-    if (this.#pendingCleanups > 0) return;
-    const waiting = this.#whenDrained;
-    this.#whenDrained = [];
-    for (const resolve of waiting) resolve();
+  /** The response to a retry may state only the rest of an earlier lease, but renewals should request a whole one. */
+  #restoreLeaseLength(messages: readonly DeliveredMessage[], request: HotReceiveRequest): void {
+    const leaseMs = request.visibilityTimeoutMs ?? this.#defaultLeaseMs ?? 0;
+    for (const message of messages) message.leaseMs = Math.max(message.leaseMs, leaseMs);
   }
 }
 

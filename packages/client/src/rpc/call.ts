@@ -30,10 +30,11 @@ export interface Call<A> {
   read(bytes: Uint8Array, start: number, timing: ResponseTiming): A;
   /** Called when an attempt has failed with an error that may be retried. */
   attemptFailed?(error: KQueueyError): void;
-  /** Called when the call is cancelled after its request was sent. A call to `late` follows. */
-  abandoned?(): void;
-  /** Receives the response to a cancelled request, or undefined if none will arrive. */
-  late?(response: A | undefined): void;
+  /**
+   * Called when the call gives up its request without a response. The returned function is called once, with the
+   * response or error of the attempt that was in flight, or with undefined if none was.
+   */
+  abandoned?(): (late: A | KQueueyError | undefined) => void;
 }
 
 /** Timing information about a response. */

@@ -308,19 +308,27 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     if (signal !== undefined) this.fail(cancelled(signal));
   };
 
-  /** Cancels the request on the node. A response that is already on its way is passed to `late`. */
+  /** Cancels the request on the node, and tells the call how its last attempt ends. */
   #abandon(): void {
-    const connection = this.#connection;
-    if (this.#id === undefined || connection === undefined) return;
     const call = this.#call;
-    const late =
-      call.late === undefined
-        ? undefined
-        : (bytes: Uint8Array | undefined, start: number) =>
-            call.late?.(bytes && call.read(bytes, start, this.#timing(connection)));
-    call.abandoned?.();
-    connection.cancel(this.#id, late);
+    const connection = this.#connection;
+    const id = this.#id;
+    const late = call.abandoned?.();
     this.#id = undefined;
+    if (id === undefined || connection === undefined) {
+      late?.(undefined);
+      return;
+    }
+    connection.cancel(
+      id,
+      late &&
+        ((end) =>
+          late(
+            end instanceof KQueueyError
+              ? end
+              : call.read(end.bytes, end.payloadStart, this.#timing(connection)),
+          )),
+    );
   }
 
   /** Releases the call's resources and returns the functions that settle its promise. */

@@ -156,7 +156,7 @@ class Fetcher implements Iteration {
     for (;;) {
       const message = this.#prefetched.take(nowMs);
       if (message === undefined || this.#leases.isSafe(message, nowMs)) return message;
-      this.#leases.drop(message);
+      this.#release(message);
     }
   }
 

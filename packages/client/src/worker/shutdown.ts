@@ -5,8 +5,11 @@
 import { KQueueyError } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 
-/** How long `stop` waits for a node to confirm the cancellation of the last poll. */
-export const LAST_POLL_MS = 1_000;
+/**
+ * How long to wait for the messages that the cancelled polls may have leased. If their node has failed, the client must
+ * first reach another. The length is that of a worker's default lease.
+ */
+const LAST_POLL_MS = 10_000;
 /** Handlers are aborted this long before the stop timeout, or a tenth of the timeout before it if that is less. */
 const ABORT_GRACE_MS = 1_000;
 /** The end of the grace period is reserved for releases, because the process may exit as soon as `stop` resolves. */

@@ -4,7 +4,7 @@
  * messages that no handler has started, and waits for the running handlers.
  *
  *     received -> waiting -> running -> tombstoned (handler returned) or released (handler threw)
- *                     \-> released (waited too long, worker stopped), dropped (lease lost)
+ *                     \-> released (waited too long, worker stopped, lease almost over)
  *
  * With a batch handler, a message joins a batch instead of starting a handler, and each batch occupies one slot.
  */
@@ -15,7 +15,7 @@ import { whenAborted } from "../async/abort-listeners.ts";
 import { CallerContext } from "../async/caller-context.ts";
 import { noop } from "../async/noop.ts";
 import { offers } from "../compatibility/feature-levels.ts";
-import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
 import type { Receipts } from "../consumer/receipts.ts";
 import type { Pacing, Receiver } from "../consumer/receiver.ts";
@@ -345,6 +345,9 @@ export class QueueWorker implements WorkerHandle {
       this.#report(error, running.message);
       return;
     }
+    // A lease counts as lost shortly before it expires, so a release may still save the attempt.
+    if (message instanceof DeliveredMessage && !message.isStarted && !message.settled)
+      this.#releaser.releaseUnprocessed(message);
     if (this.#isPruneScheduled) return;
     this.#isPruneScheduled = true;
     // Leases of one batch are usually lost together, so filter the waiting messages once for all of them.
@@ -389,8 +392,8 @@ export class QueueWorker implements WorkerHandle {
       if (message === undefined) break;
       if (this.#leases.isSafe(message, nowMs)) this.#startHandler(message, nowMs);
       else {
-        this.#releaser.removeFromGroup(message);
         if (this.#leases.drop(message)) this.#lost += 1;
+        if (!message.settled) this.#releaser.releaseUnprocessed(message);
       }
     }
     this.#starting = false;

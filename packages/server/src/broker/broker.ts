@@ -287,9 +287,11 @@ export interface Delivery {
    */
   packed(withMetadata?: boolean): PackedMessages | undefined;
   /**
-   * False once less than half of the lease is left. The API must then call `undelivered` and send an empty response.
+   * False once less than half of the lease is left. The API must then call `undelivered` and withhold the messages. If
+   * its response states the remaining time, the leases of an earlier attempt stay fresh almost until they end. They
+   * cannot be undone, so only the caller can still use or release them.
    */
-  stillFresh(): boolean;
+  stillFresh(statesRemainingTime?: boolean): boolean;
   /** Reports that the response was written to the socket. The memory of the bodies may then be reused. */
   written(): void;
   /**

@@ -153,7 +153,7 @@ function registerMessageMethods(router: ConnectRouter, broker: Broker, run: Run)
     run(context, async (caller) => {
       const bytesMax = context.protocolName === "connect" ? undefined : GRPC_RESPONSE_BYTES_MAX;
       const delivery = await receive(broker, caller, fromReceiveRequest(request), bytesMax);
-      if (caller.signal.aborted || !delivery.stillFresh()) {
+      if (caller.signal.aborted || !delivery.stillFresh(true)) {
         delivery.undelivered();
         return { messages: [] };
       }

@@ -8,6 +8,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { BodyRecord, GrantedOutcome, QueueId, Sequence } from "@kqueuey/queue";
 import {
   BatchRecord,
+  earliestDeadline,
   isFifoTopic,
   isIntactBodyRecord,
   MESSAGE_ID_BYTES,
@@ -23,6 +24,9 @@ import { type Granted, isFreshGrant } from "@kqueuey/replica";
 import type { Delivery, PackedMessages, ReceivedMessage } from "../broker.ts";
 import type { Receipts } from "../calls/receipts.ts";
 import { RecordColumns } from "./record-columns.ts";
+
+/** A worker takes a shorter lease for an unusable visibility timeout, and requests short leases from then on. */
+const REPLAYED_LEASE_MS_MIN = 500;
 
 /** What a delivery needs from the broker. */
 export interface DeliveryContext {
@@ -93,8 +97,12 @@ class GrantDelivery implements Delivery {
     }
   }
 
-  stillFresh(): boolean {
-    return isFreshGrant(this.#granted.grant, this.#context.clusterNow());
+  stillFresh(statesRemainingTime = false): boolean {
+    const { grant } = this.#granted;
+    const now = this.#context.clusterNow();
+    if (isFreshGrant(grant, now)) return true;
+    if (!statesRemainingTime || !grant.replayed || now === undefined) return false;
+    return earliestDeadline(grant) - now >= REPLAYED_LEASE_MS_MIN;
   }
 
   written(): void {

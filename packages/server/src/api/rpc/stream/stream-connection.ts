@@ -308,7 +308,7 @@ export class StreamConnection {
         this.#fail(requestId, new KQueueyError("THROTTLED", text, { details }), method);
         return;
       }
-      if (!delivery.stillFresh()) {
+      if (!delivery.stillFresh(true)) {
         delivery.undelivered();
         this.#respond(
           { requestId, kind: FRAME_KIND.response, method },
