@@ -41,21 +41,22 @@ async function expectNothingStale(scenario: Scenario, old: NodeId): Promise<numb
   return [first.status, second.status];
 }
 
-test("a leader that was paused during a failover serves no stale read and grants nothing twice", () =>
-  runScenario(async (scenario) => {
-    const { sim, stack } = scenario;
-    const old = await sendTenMessages(scenario);
-    sim.pause(old);
-    // The node must read the waiting requests before any message from a peer.
-    const reconnect = sim.network.isolate(old, sim.ids);
-    const calls = expectNothingStale(scenario, old);
-    await finishElsewhere(scenario, old);
-    sim.resume(old);
-    await stack.sleep(50);
-    reconnect();
-    await calls;
-    await scenario.untilHealthy();
-  }, OPTIONS));
+test.each(["before", "after"])(
+  "a leader that was paused during a failover, and hears its peers %s its clients, serves no stale read and grants nothing twice",
+  (order) =>
+    runScenario(async (scenario) => {
+      const { sim } = scenario;
+      const old = await sendTenMessages(scenario);
+      sim.pause(old);
+      if (order === "after") sim.network.isolate(old, sim.ids);
+      const calls = expectNothingStale(scenario, old);
+      await finishElsewhere(scenario, old);
+      sim.resume(old);
+      await calls;
+      sim.network.heal();
+      await scenario.untilHealthy();
+    }, OPTIONS),
+);
 
 test("a leader that is partitioned from its peers but reachable by clients serves no stale read", () =>
   runScenario(async (scenario) => {
