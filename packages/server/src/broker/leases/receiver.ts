@@ -4,12 +4,17 @@ import type { Crc32, GroupId, MonotonicMs } from "@kqueuey/base";
 import { ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { GrantedOutcome } from "@kqueuey/queue";
-import { encodeReceive, WORKER_BYTES_MAX } from "@kqueuey/queue";
+import { commandForPartition, encodeReceive, WORKER_BYTES_MAX } from "@kqueuey/queue";
 import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/replica";
 import { sleep } from "../../host/host-port.ts";
 import type { CallContext, Delivery, ReceiveOptions } from "../broker.ts";
 import { hasReached } from "../calls/call-engine.ts";
-import { queueNotFound, rejectionError, unexpectedReply } from "../calls/engine-call.ts";
+import {
+  callEngine,
+  queueNotFound,
+  rejectionError,
+  unexpectedReply,
+} from "../calls/engine-call.ts";
 import type { MessageCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
 import { isFirstTryAt, ReceiveContents } from "../calls/request-ids.ts";
@@ -85,7 +90,14 @@ export class Receiver {
       const command = writer.view();
       const isFirstTry = isFirstTryAt(location.group, context);
       const poll = { context, queue, location, command, isFirstTry, startedMs };
-      const granted = await this.#poll(poll, await this.#waitTime(poll, options.waitMs));
+      let granted: Granted;
+      try {
+        granted = await this.#poll(poll, await this.#waitTime(poll, options.waitMs));
+      } catch (error) {
+        if (context.isFirstReceive === true && context.signal.aborted)
+          await this.#confirmCancellation(poll);
+        throw error;
+      }
       const { group = location.group } = granted;
       return makeDelivery(granted, {
         group,
@@ -101,6 +113,27 @@ export class Receiver {
         undo: (grant) => this.#undo(group, grant),
       });
     });
+  }
+
+  /**
+   * Throws OUTCOME_UNKNOWN if a cancelled receive has leased messages. This node undoes such leases when it hears of
+   * them, but it never does if their leader has failed. The client then repeats the request id and releases them.
+   */
+  async #confirmCancellation({ location, command }: Poll): Promise<void> {
+    const questions = (location.partitions ?? [location]).map(async ({ group, queueId }) => {
+      const reply = await callEngine(this.#calls.engine, group, {
+        kind: "knowsReceive",
+        command: commandForPartition(command, queueId),
+        caller: undefined,
+      });
+      if (reply.kind === "known" && reply.isKnown) {
+        throw new KQueueyError(
+          "OUTCOME_UNKNOWN",
+          "the receive leased messages before it was cancelled: repeat its request id to get those that remain leased",
+        );
+      }
+    });
+    await Promise.all(questions);
   }
 
   async #waitTime(
