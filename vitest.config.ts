@@ -28,9 +28,9 @@ const LOADED_BY_VITE = [
 const LONGEST = [
   "packages/sim/test/disks/uneven-disks.test.ts",
   "packages/server/src/api/sqs/cluster-conformance.test.ts",
-  "packages/sim/planted/gate.property.test.ts",
   "packages/sim/src/run.property.test.ts",
   "test/system/versions/upgrade.test.ts",
+  "test/system/versions/lowest-level.test.ts",
   "test/system/versions/migration.test.ts",
   "test/system/sdk/terraform.test.ts",
   "test/system/install/install.test.ts",

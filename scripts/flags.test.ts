@@ -10,11 +10,12 @@ const PROGRAMS = [
   "bench/src/compare-versions.ts",
   "test/fuzz/src/main.ts",
   "test/fuzz/src/equivalence/main.ts",
-  "test/mutation/src/main.ts",
+  "packages/stack/src/main.ts",
+  "scripts/explore/main.ts",
   "packages/sim/planted/main.ts",
   "packages/sim/src/main.ts",
   "packages/sim/src/traffic/main.ts",
-  "test/soak/src/main.ts",
+  "test/system/nemesis/soak/main.ts",
   "test/system/nemesis/main.ts",
 ];
 

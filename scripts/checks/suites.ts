@@ -15,7 +15,7 @@ const bin = {
 } as const;
 
 const TSX = ["--conditions=dev", "--import", "tsx"] as const;
-const SIM = [...TSX, "packages/sim/src/main.ts"] as const;
+const SIMULATORS = { engine: "packages/sim/src/main.ts", stack: "packages/stack/src/main.ts" };
 
 const BUILD = check("build", [bin.tsc, "-b"], ["scripts/bundle.mjs"]);
 
@@ -52,6 +52,8 @@ const EQUIVALENCE = check("equivalence, seeds 101 to 104", [
   "test/fuzz/src/equivalence/main.ts",
   ...["--first", "101", "--seeds", "4"],
 ]);
+
+const PLANTED_BUGS = check("planted bugs", [...TSX, "packages/sim/planted/main.ts"]);
 
 const TOOLS = live(check("external tools", [...TSX, "test/system/tools/prepare.ts"]));
 
@@ -100,15 +102,22 @@ export function suites(
   const cached = { NODE_COMPILE_CACHE: join(folder, "compile-cache") };
   const withAllReleases = (tests: Check): Check =>
     live({ ...tests, env: { ...cached, ALL_RELEASES: "1" } });
-  const core = [inProcess, system, simulation(1, 4, "--twice")];
-  const deterministic = [campaigns, simulation(5, 40), ...STATIC, FUZZ_SMOKE];
+  const core = [inProcess, system, simulation("stack", 1, 2, "--twice")];
+  const deterministic = [
+    campaigns,
+    simulation("stack", 1, 60),
+    simulation("engine", 1, 40),
+    ...STATIC,
+    FUZZ_SMOKE,
+  ];
   // Tests with real processes are subject to timing, so nothing runs beside them.
   const full =
     paths.length > 0
       ? [[TOOLS, DOCS_SITE], [withAllReleases(vitest("selected tests"))]]
       : [
           core,
-          [TOOLS, ...deterministic, DOCS_SITE, EQUIVALENCE, simulation(41, 200, "--twice")],
+          [TOOLS, ...deterministic, DOCS_SITE, EQUIVALENCE],
+          [simulation("engine", 41, 200), PLANTED_BUGS, simulation("stack", 61, 260)],
           [withAllReleases(boundaries)],
           [withAllReleases(extended)],
         ];
@@ -121,10 +130,16 @@ export function suites(
 }
 
 /** Runs the seeds from `first` to `last` on one thread, because each thread must compile the simulator again. */
-function simulation(first: number, last: number, ...flags: readonly string[]): Check {
+function simulation(
+  simulator: keyof typeof SIMULATORS,
+  first: number,
+  last: number,
+  ...flags: readonly string[]
+): Check {
   const seeds = ["--first", String(first), "--seeds", String(last - first + 1)];
-  return check(`simulation, seeds ${first} to ${last}`, [
-    ...SIM,
+  return check(`${simulator} simulation, seeds ${first} to ${last}`, [
+    ...TSX,
+    SIMULATORS[simulator],
     ...seeds,
     "--workers",
     "1",

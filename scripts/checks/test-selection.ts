@@ -8,7 +8,7 @@
 export const CORE_SYSTEM_TESTS: readonly string[] = [
   "test/system/cluster/crash.test.ts",
   "test/system/client/ensure-queue.test.ts",
-  "test/system/harness/",
+  "test/system/nemesis/",
   "test/system/sqs/aws-sdk.test.ts",
 ];
 
@@ -35,7 +35,6 @@ export const BOUNDARY_TESTS: readonly string[] = Object.values({
 export const EXTENDED_TESTS: readonly string[] = [
   "packages/client/test/effects-once.test.ts",
   "packages/server/test/edges/",
-  "packages/sim/planted/gate.property.test.ts",
   "test/system/",
 ];
 
@@ -49,7 +48,6 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/client/test/",
   "packages/queue/test/",
   "packages/raft/test/",
-  "packages/replica/src/budgets/",
   "packages/replica/src/node/",
   "packages/server/src/api/rpc/",
   "packages/server/src/api/sqs/",
@@ -58,6 +56,7 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/server/src/members/",
   "packages/server/test/",
   "packages/sim/test/",
+  "packages/stack/test/",
   "test/fuzz/src/equivalence/",
   // These files each take about three seconds or more.
   "examples/webhooks/src/webhooks.test.ts",
@@ -68,7 +67,6 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/cli/src/main.test.ts",
   "packages/cli/src/render/groups.test.ts",
   "packages/client/src/admin/history.test.ts",
-  "packages/client/src/chaos.property.test.ts",
   "packages/client/src/leases/lease-manager.test.ts",
   "packages/client/src/resource-leaks.test.ts",
   "packages/client/src/rpc/faults.test.ts",
@@ -83,11 +81,8 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/queue/src/views/messages/peek-view.test.ts",
   "packages/raft/src/log.test.ts",
   "packages/replica/src/courier/courier.property.test.ts",
-  "packages/replica/src/courier/subscription-lanes.test.ts",
   "packages/replica/src/group/replica.test.ts",
   "packages/replica/src/leader/leader-jobs.test.ts",
-  "packages/replica/src/offline/restore.test.ts",
-  "packages/replica/src/partitions/partitioned-topics.test.ts",
   "packages/replica/src/placement/planner.property.test.ts",
   "packages/replica/src/receives/waiters.test.ts",
   "packages/server/src/api/admin/metrics.test.ts",

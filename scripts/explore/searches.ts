@@ -17,6 +17,7 @@ const PROPERTY_FILES_PER_RUN = 6;
 
 /** Every search, starting with those that a short exploration must not miss. */
 export const SEARCHES: readonly Search[] = [
+  { name: "stack", weight: 9, program: campaign("packages/stack/src/main.ts", "--workers", "1") },
   { name: "engine", weight: 5, program: campaign("packages/sim/src/main.ts", "--workers", "1") },
   { name: "equivalence", weight: 3, program: campaign("test/fuzz/src/equivalence/main.ts") },
   { name: "properties", weight: 1, program: propertyTests },

@@ -1,4 +1,4 @@
-/** Tests that a job uses no attempt if its leader fails during a receive, and the worker stops before the election ends. */
+/** Tests that a job uses no attempt if its leader fails during a receive, and the worker stops during the election. */
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { simulate } from "../src/cluster/stack-cluster.ts";

@@ -2,9 +2,9 @@
  * Returns the messages of receives that were cancelled or timed out, so that a lease which reached no handler uses no
  * attempt.
  *
- * A node undoes the leases of a response that it knows to be undelivered. If a response may have been lost instead, only
- * the client knows that nobody has the messages. It therefore repeats the request id without waiting, and releases what
- * the cluster returns.
+ * A node undoes the leases of a response that it knows to be undelivered. If a response may have been lost instead,
+ * only the client knows that nobody has the messages. It therefore repeats the request id without waiting, and releases
+ * what the cluster returns.
  */
 import {
   encodeReceiveRequest,
