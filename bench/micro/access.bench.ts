@@ -6,6 +6,7 @@
  */
 import { guardBroker } from "../../packages/server/dist/auth/guarded-broker.js";
 import { NodeAccess } from "../../packages/server/dist/auth/node-access.js";
+import { loadAuthenticator } from "../../packages/server/dist/auth/sigv4/load-authenticator.js";
 import type { Broker, CallContext } from "../../packages/server/dist/broker/broker.js";
 import { CallAborter } from "../../packages/server/dist/broker/call-signal.js";
 import { loadConfig } from "../../packages/server/dist/config/load.js";
@@ -26,7 +27,10 @@ async function measure(count: number): Promise<number> {
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
   const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
   const deps = { engine, settings, conditions: new Conditions(logger, () => 0), logger };
-  const { access, keys } = new NodeAccess({ ...config, auth: "all" }, { host: nodeHost, ...deps });
+  const { access, keys } = new NodeAccess(
+    { ...config, auth: "all" },
+    { host: nodeHost, loadAuthenticator, ...deps },
+  );
   const signal = new CallAborter();
   const callers = Array.from({ length: count }, (_, at) => {
     return { context: { principal: `key_${at}`, signal }, queue: `orders-${at}` };

@@ -15,6 +15,7 @@ import { PeerRelay } from "./api/admin/peer-relay.ts";
 import { leaderOfQueue } from "./api/rpc/leader-hint.ts";
 import { peerExposureWarning } from "./auth/exposure-warning.ts";
 import { NodeAccess } from "./auth/node-access.ts";
+import { loadAuthenticator } from "./auth/sigv4/load-authenticator.ts";
 import { ReplicatedSettings } from "./broker/queues/replicated-settings.ts";
 import { UNREADY } from "./broker/status/group-health.ts";
 import { clientSchemeOf } from "./config/load.ts";
@@ -170,6 +171,7 @@ class ServerNode implements RunningServer {
     this.#engine = this.#makeEngine();
     this.#settings = new ReplicatedSettings(this.#engine, nodeHost);
     this.#access = new NodeAccess(config, {
+      loadAuthenticator,
       host: nodeHost,
       engine: this.#engine,
       settings: this.#settings,

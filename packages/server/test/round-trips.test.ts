@@ -6,6 +6,7 @@ import { must } from "@kqueuey/base";
 import { beforeAll, expect, test } from "vitest";
 import { guardBroker } from "../src/auth/guarded-broker.ts";
 import { NodeAccess } from "../src/auth/node-access.ts";
+import { loadAuthenticator } from "../src/auth/sigv4/load-authenticator.ts";
 import type { Broker, NewMessage } from "../src/broker/broker.ts";
 import { loadConfig } from "../src/config/load.ts";
 import { nodeHost } from "../src/host/node-host.ts";
@@ -140,6 +141,6 @@ function accessOf({ engine, settings }: MemoryNode): NodeAccess {
   const conditions = new Conditions(logger, () => 0);
   return new NodeAccess(
     { ...config, auth: "all" },
-    { host: nodeHost, engine, settings, conditions, logger },
+    { host: nodeHost, loadAuthenticator, engine, settings, conditions, logger },
   );
 }

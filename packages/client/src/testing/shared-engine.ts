@@ -18,7 +18,6 @@ export class SharedEngine {
   readonly #timers: Timers;
   readonly #cluster = new MemoryCluster({ startMs: Date.now() });
   readonly #endpoints = new MemoryEndpoints(this.#cluster, {
-    clientUrl: () => "",
     faults: { lostAnswers: 0, lateFrames: 0, deadLeaders: 0 },
     seed: 0,
     onEvent: noop,

@@ -150,7 +150,6 @@ class RunningCluster implements InProcessCluster {
       hasCalls: () => this.#memoryEndpoints.callsInFlight > 0,
     });
     this.#memoryEndpoints = new MemoryEndpoints(this.#cluster, {
-      clientUrl,
       faults: rates,
       seed,
       onEvent: (what) => {

@@ -1,3 +1,8 @@
+/**
+ * Assembles the listener and the APIs of the client port from the configuration. The node's own process and its edge
+ * processes both use it, so a request takes the same route wherever it is served.
+ */
+
 import { isLoopback } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { CrossOriginPolicy } from "../http/cross-origin.ts";

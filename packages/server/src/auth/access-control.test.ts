@@ -10,6 +10,7 @@ import { AccessControl } from "./access-control.ts";
 import { AuditLog } from "./audit/audit-log.ts";
 import { CatchUpGate } from "./catch-up-gate.ts";
 import { loadKey } from "./keys/loaded-key.ts";
+import { loadAuthenticator } from "./sigv4/load-authenticator.ts";
 
 const wallMs = (): number => 0;
 const logger = createLogger({ level: "silent", format: "json", fields: {} });
@@ -28,6 +29,7 @@ test("before a node has caught up with its cluster, monitoring requests are allo
     audit: new AuditLog({ node: 1, logger, wallMs }),
     catchUp: new CatchUpGate(nodeHost, () => isCaughtUp, 0),
     host: nodeHost,
+    loadAuthenticator,
   });
   const credentials = { authorization: undefined, from: undefined, operation: "GET /" };
   expect(() => access.guardFor("watch")(credentials)).not.toThrow();
@@ -51,6 +53,7 @@ test("an access key is accepted by HTTP Basic authentication or as a bearer toke
     audit: new AuditLog({ node: 1, logger, wallMs }),
     catchUp: new CatchUpGate(nodeHost, () => true, 0),
     host: nodeHost,
+    loadAuthenticator,
   });
   const encoded = btoa("shop:s3cret:/+x");
   const identify = (authorization: string): string =>

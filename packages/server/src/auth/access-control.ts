@@ -37,7 +37,7 @@ import { RateLimiter } from "./limits/rate-limiter.ts";
 import type { PolicyEvaluator } from "./policy/policy-evaluator.ts";
 import { GRANTABLE, TOPIC_GRANTABLE } from "./required-permissions.ts";
 import type { Authenticate } from "./sigv4/authenticator.ts";
-import { type LoadAuthenticator, loadAuthenticator } from "./sigv4/load-authenticator.ts";
+import type { LoadAuthenticator } from "./sigv4/load-authenticator.ts";
 import { SignatureError } from "./sigv4/signature-error.ts";
 
 /** The dependencies of `AccessControl`. */
@@ -63,7 +63,7 @@ export interface AccessControlDeps {
   readonly audit: AuditLog;
   readonly catchUp: CatchUpGate;
   readonly host: Host;
-  readonly loadAuthenticator?: LoadAuthenticator | undefined;
+  readonly loadAuthenticator: LoadAuthenticator;
 }
 
 interface KeyLookup {
@@ -370,7 +370,7 @@ export class AccessControl implements Authorizer {
     const { keys, host } = this.#deps;
     const secretsOf = (id: string): readonly string[] =>
       validSecrets(keys.get(id), host.wallMs()).map(({ text }) => text);
-    return (this.#deps.loadAuthenticator ?? loadAuthenticator)({ secretsOf, wallMs: host.wallMs });
+    return this.#deps.loadAuthenticator({ secretsOf, wallMs: host.wallMs });
   }
 }
 

@@ -14,6 +14,7 @@ import { createCopyPermission } from "./copy-permission.ts";
 import { guardBroker } from "./guarded-broker.ts";
 import type { KeyLimits } from "./limits/rate-limiter.ts";
 import { NodeAccess } from "./node-access.ts";
+import { loadAuthenticator } from "./sigv4/load-authenticator.ts";
 
 const logger = createLogger({ level: "silent", format: "json", fields: {} });
 const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
@@ -33,7 +34,7 @@ async function start() {
   const conditions = new Conditions(logger, () => 0);
   const { access, keys } = new NodeAccess(
     { ...config, auth: "all" },
-    { host: nodeHost, engine, settings, logger, conditions },
+    { host: nodeHost, loadAuthenticator, engine, settings, logger, conditions },
   );
   const broker = guardBroker(unguarded, access);
   const key = async (rights: string, limits?: KeyLimits): Promise<CallContext> => {

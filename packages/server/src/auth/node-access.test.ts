@@ -9,6 +9,7 @@ import { createLogger } from "../observe/log.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { KEY_PREFIX } from "./keys/key-record.ts";
 import { NodeAccess } from "./node-access.ts";
+import { loadAuthenticator } from "./sigv4/load-authenticator.ts";
 
 test.each([true, false])(
   "a node is not ready until it has caught up with its cluster (data groups: %s)",
@@ -17,7 +18,14 @@ test.each([true, false])(
     const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
     const logger = createLogger({ level: "silent", format: "json", fields: {} });
     const conditions = new Conditions(logger, () => 0);
-    const access = new NodeAccess(config, { host: nodeHost, engine, settings, conditions, logger });
+    const access = new NodeAccess(config, {
+      host: nodeHost,
+      loadAuthenticator,
+      engine,
+      settings,
+      conditions,
+      logger,
+    });
     const stillOpening = [
       vi.spyOn(engine, "replica").mockReturnValue(undefined),
       vi.spyOn(engine, "isMetadataCurrent", "get").mockReturnValue(false),
@@ -34,7 +42,14 @@ test("a node that lacks a sealing key is not ready, unless it verifies some keys
   const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
   const conditions = new Conditions(logger, () => 0);
-  const access = new NodeAccess(config, { host: nodeHost, engine, settings, conditions, logger });
+  const access = new NodeAccess(config, {
+    host: nodeHost,
+    loadAuthenticator,
+    engine,
+    settings,
+    conditions,
+    logger,
+  });
   const reasonWith = (...names: readonly string[]): string | undefined =>
     access.unreadyReason(() =>
       engine

@@ -8,6 +8,7 @@ import { beforeAll, expect, test } from "vitest";
 import { ACTION_NAMES } from "../api/sqs/actions/registry.ts";
 import { guardBroker } from "../auth/guarded-broker.ts";
 import { NodeAccess } from "../auth/node-access.ts";
+import { loadAuthenticator } from "../auth/sigv4/load-authenticator.ts";
 import { loadConfig } from "../config/load.ts";
 import type { BrokerArguments } from "../edge/protocol.ts";
 import { nodeHost } from "../host/node-host.ts";
@@ -179,7 +180,14 @@ const logger = createLogger({ level: "silent", format: "json", fields: {} });
 const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
 const { access, keys } = new NodeAccess(
   { ...config, auth: "all" },
-  { host: nodeHost, engine, settings, logger, conditions: new Conditions(logger, () => 0) },
+  {
+    host: nodeHost,
+    loadAuthenticator,
+    engine,
+    settings,
+    logger,
+    conditions: new Conditions(logger, () => 0),
+  },
 );
 const metrics = new CallMetrics(() => 0);
 const broker = metrics.measure(guardBroker(unguarded, access));

@@ -1,3 +1,11 @@
+/**
+ * The pipe between a node and one of its edges. Messages are collected into batches, and each batch is one write:
+ *
+ *     batch: u32 length · messages          message: u32 length · u8 kind · payload
+ *
+ * Messages arrive in the order in which they were written. Both ends run the same build, so the format has no version.
+ */
+
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { FrameReader } from "../transport/frame-reader.ts";
 

@@ -1,3 +1,9 @@
+/**
+ * The node's client port, which serves the SQS API, the native API (including its WebSocket stream), the admin and
+ * health endpoints and the web console. Its connection limit depends on the configuration and on the process's file
+ * descriptor limit. If the node has edges, they serve the connections and pass on what needs the engine.
+ */
+
 import { NODE_HEADER, STREAM_PATH } from "@kqueuey/contract";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { ACCESS_PATH_PREFIX, createAccessHandler } from "../api/admin/access-handler.ts";

@@ -1,3 +1,5 @@
+/** Tests when the directory of a cluster is created and refreshed. */
+
 import { expect, onTestFinished, test, vi } from "vitest";
 import { clusterIdentity, renewIdentity } from "../broker/settings/cluster-identity.ts";
 import { nodeHost } from "../host/node-host.ts";

@@ -17,4 +17,5 @@ export type { MemoryEndpointsOptions } from "./memory-endpoints.ts";
 export { MemoryEndpoints } from "./memory-endpoints.ts";
 export type { MemoryConnection, MemoryPort } from "./memory-port.ts";
 export { runDeliveryHooks } from "./memory-sqs.ts";
-export { type ServedNode, serveNode } from "./served-node.ts";
+export type { CallObserver } from "./observe-calls.ts";
+export type { ServedNode } from "./served-node.ts";

@@ -12,6 +12,7 @@ import type { Host } from "../host/host-port.ts";
 import type { HostedNode } from "./hosted-node.ts";
 import { MemoryPipe } from "./memory-pipe.ts";
 import { MemoryPort } from "./memory-port.ts";
+import type { CallObserver } from "./observe-calls.ts";
 
 /** Dependencies of `MemoryEdge`. */
 export interface MemoryEdgeDeps {
@@ -19,6 +20,7 @@ export interface MemoryEdgeDeps {
   readonly host: Host;
   /** Returns how long the next batch of messages takes to cross the pipe. By default, it takes no time. */
   readonly delayMs?: () => number;
+  readonly onCall?: CallObserver | undefined;
 }
 
 /** One edge of a node. Until `start` is called, it learns of no change of the node's state, so its cache goes stale. */
@@ -30,7 +32,7 @@ export class MemoryEdge {
   readonly #state: StatePublisher;
   #stopWatching: (() => void) | undefined;
 
-  constructor(node: HostedNode, { host, delayMs = () => 0 }: MemoryEdgeDeps) {
+  constructor(node: HostedNode, { host, onCall, delayMs = () => 0 }: MemoryEdgeDeps) {
     const services = {
       ...node.backend.services,
       ...{
@@ -77,7 +79,7 @@ export class MemoryEdge {
       { config: node.backend.api.config, state: this.#state.publish() },
       { host, machine, channel, rpc, loadAuthenticator: async (keys) => createAuthenticator(keys) },
     );
-    this.port = new MemoryPort(this.backend.api);
+    this.port = new MemoryPort(this.backend.api, onCall);
   }
 
   /** Starts the periodic work: the node publishes its state, and the edge checks that the node responds. */

@@ -2,15 +2,12 @@
  * The client endpoints of an in-memory cluster, without sockets: each node's WebSocket stream protocol and SQS API,
  * with optional fault injection.
  */
-import { randomUUID } from "node:crypto";
+
 import { storedTopicName } from "@kqueuey/queue";
-import { type ApiBackend, nativeOptionsOf } from "../api/api-backend.ts";
-import { createAwsApi } from "../api/aws-api.ts";
+import { type ApiBackend, awsApiOf, nativeOptionsOf } from "../api/api-backend.ts";
 import { leaderOfQueue } from "../api/rpc/leader-hint.ts";
 import { createStreamContext } from "../api/rpc/stream/stream-context.ts";
-import type { SqsSettings } from "../api/sqs/call.ts";
 import type { Broker } from "../broker/broker.ts";
-import { nodeDigests } from "../host/digests.ts";
 import type { PlainRequest, PlainResponse } from "../http/exchange.ts";
 import type { MemoryCluster } from "./memory-cluster.ts";
 import { type FaultRates, MemoryFaults } from "./memory-faults.ts";
@@ -18,19 +15,14 @@ import type { MemoryNode } from "./memory-node.ts";
 import { MemorySqs, networkError } from "./memory-sqs.ts";
 import { MemoryStreams, type StreamEnd, type StreamEvents } from "./memory-stream.ts";
 import { MemoryWire } from "./memory-wire.ts";
+import { observeCalls } from "./observe-calls.ts";
 
 /** Options for `MemoryEndpoints`. */
 export interface MemoryEndpointsOptions {
   readonly faults: FaultRates;
   readonly seed: number;
-  /** The client URL of the node with this number. */
-  clientUrl(node: number): string;
   /** Called with a description of each injected fault and each recovery. */
   onEvent(description: string): void;
-  /** The settings of the SQS API that differ from the defaults. */
-  readonly sqs?: Partial<SqsSettings>;
-  /** Returns the id of an SQS request, which also selects its partition. Defaults to a random UUID. */
-  readonly newRequestId?: () => string;
   /** Called with the name of the operation when a broker call starts. */
   onCall(operation: string): void;
   /** Called when a handler fails with an internal error. */
@@ -127,7 +119,7 @@ export class MemoryEndpoints {
   }
 
   #open(node: MemoryNode): void {
-    const { onFault, newRequestId = randomUUID } = this.#options;
+    const { onFault } = this.#options;
     const calls: CallCounter = { count: 0 };
     const broker = this.#instrument(node.broker, calls);
     const { api } = node.hosted.backend;
@@ -139,33 +131,22 @@ export class MemoryEndpoints {
       node: { ...api.node, directory: undefined },
       onFault: (_event, fields) => onFault(fields["error"]),
     };
-    const deps = { broker, digests: nodeDigests, newRequestId, onFault };
     this.#endpoints.set(node.id, {
       streams: new MemoryStreams(this.#wire, createStreamContext(broker, nativeOptionsOf(backend))),
-      sqs: new MemorySqs(createAwsApi(deps, this.#options.sqs), this.#wire),
+      sqs: new MemorySqs(awsApiOf(backend), this.#wire),
       calls,
     });
   }
 
   /** Wraps a broker to count its calls, and to crash the leader that executes some of them. */
   #instrument(broker: Broker, calls: CallCounter): Broker {
-    return new Proxy(broker, {
-      get: (target, name): unknown => {
-        const member: unknown = Reflect.get(target, name);
-        if (typeof member !== "function") return member;
-        return async (...args: unknown[]): Promise<unknown> => {
-          calls.count += 1;
-          this.#options.onCall(String(name));
-          const [, subject] = args;
-          if (typeof subject !== "string") this.#maybeCrashLeader(undefined);
-          else this.#maybeCrashLeader(name === "publish" ? storedTopicName(subject) : subject);
-          try {
-            return await Reflect.apply(member, target, args);
-          } finally {
-            calls.count -= 1;
-          }
-        };
-      },
+    return observeCalls(broker, (name, subject) => {
+      calls.count += 1;
+      this.#options.onCall(name);
+      this.#maybeCrashLeader(name === "publish" ? storedTopicName(subject ?? "") : subject);
+      return () => {
+        calls.count -= 1;
+      };
     });
   }
 

@@ -169,6 +169,8 @@ export class MemoryNode {
     );
     const hosted = hostNode({
       ...{ host, engine, urlOfNode, config: server },
+      // This keeps the signing library out of the published client.
+      loadAuthenticator: () => Promise.reject(new Error("an in-process node checks no signatures")),
       brokerOptions: { hasSimulatedTime: true, snsIdentity: undefined },
       onFault: (error) => events.fatal(String(error)),
     });

@@ -26,6 +26,7 @@ import { repeat } from "../host/host-port.ts";
 import type { PlainHandler, PlainRequest, PlainResponse } from "../http/exchange.ts";
 import { plainCredentialsOf } from "../http/guard.ts";
 import { networkError } from "./memory-sqs.ts";
+import { type CallObserver, observeCalls } from "./observe-calls.ts";
 
 /** The events of the server's side of a stream connection. */
 export interface MemoryConnection {
@@ -46,7 +47,8 @@ export class MemoryPort {
   /** Created on first use, because most simulated processes get no native call over HTTP. */
   #handlerOf: ReturnType<typeof createMethodTable> | undefined;
 
-  constructor(backend: ApiBackend) {
+  constructor(api: ApiBackend, onCall?: CallObserver) {
+    const backend = { ...api, broker: observeCalls(api.broker, onCall) };
     this.#backend = backend;
     this.#context = createStreamContext(backend.broker, nativeOptionsOf(backend));
     this.#aws = awsApiOf(backend);

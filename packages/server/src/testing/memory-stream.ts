@@ -1,3 +1,9 @@
+/**
+ * Serves the native API's WebSocket stream protocol in memory, without a socket. Frames go to the same
+ * `StreamConnection` that serves WebSockets in production. As on a network, each frame is copied and is delivered
+ * asynchronously.
+ */
+
 import { type FrameSocket, StreamConnection } from "../api/rpc/stream/stream-connection.ts";
 import type { StreamContext } from "../api/rpc/stream/stream-context.ts";
 import type { MemoryWire } from "./memory-wire.ts";

@@ -1,4 +1,7 @@
-/** Serves the client APIs of a simulated node in memory, with the periodic work of a real node. */
+/**
+ * Serves the client APIs of a simulated node in memory, with the periodic work of a real node. It is an entry point of
+ * its own, because the published client bundles the testing entry point and does not need these libraries.
+ */
 import type { QueueMachine } from "@kqueuey/queue";
 import type { KeyAdmin } from "../auth/keys/key-admin.ts";
 import { createAuthenticator } from "../auth/sigv4/authenticator.ts";
@@ -24,19 +27,21 @@ export interface ServedNode {
 const ACCESS_TICK_MS = 1_000;
 
 /** Starts to serve. All further work runs in the host's callbacks and in promise callbacks. */
-export function serveNode(deps: HostedNodeDeps): ServedNode {
+export function serveNode(
+  deps: Omit<HostedNodeDeps, "loadAuthenticator"> & Pick<MemoryEdgeDeps, "onCall">,
+): ServedNode {
   const node = hostNode({ loadAuthenticator: async (keys) => createAuthenticator(keys), ...deps });
   const { access, backend, settings } = node;
   backend.directory.start();
   repeat(deps.host, ACCESS_TICK_MS, () => access.tick());
   return {
-    port: new MemoryPort(backend.api),
+    port: new MemoryPort(backend.api, deps.onCall),
     keys: access.keys,
     broker: backend.internalBroker,
     applied: (machine) => settings.applied(machine),
     identity: backend.api.identity,
     startEdge(edgeDeps) {
-      const edge = new MemoryEdge(node, edgeDeps);
+      const edge = new MemoryEdge(node, { onCall: deps.onCall, ...edgeDeps });
       edge.start();
       return edge;
     },

@@ -8,6 +8,7 @@ import { monotonic } from "@kqueuey/base";
 import { PeerRelay } from "../../src/api/admin/peer-relay.ts";
 import type { KeyAdmin } from "../../src/auth/keys/key-admin.ts";
 import { NodeAccess } from "../../src/auth/node-access.ts";
+import { loadAuthenticator } from "../../src/auth/sigv4/load-authenticator.ts";
 import type { Broker } from "../../src/broker/broker.ts";
 import { loadConfig } from "../../src/config/load.ts";
 import type { ServerConfig } from "../../src/config/spec.ts";
@@ -59,7 +60,14 @@ export async function startGuardedNode(
   const write = (line: string): number => lines.push(line);
   const logger = createLogger({ level: "info", format: "json", fields: {}, write });
   const conditions = new Conditions(logger, () => 0);
-  const access = new NodeAccess(config, { host: nodeHost, engine, settings, conditions, logger });
+  const access = new NodeAccess(config, {
+    host: nodeHost,
+    loadAuthenticator,
+    engine,
+    settings,
+    conditions,
+    logger,
+  });
   const members = new Members({
     clusterId: config.clusterId,
     engine,

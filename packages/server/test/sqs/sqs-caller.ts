@@ -27,7 +27,7 @@ interface CallerOptions extends Pick<AwsDeps, "authenticate"> {
   /** The nodes to which calls go, in round-robin order. Defaults to all. */
   readonly through?: readonly MemoryNode[];
   /** Replaces each node's broker. */
-  readonly wrap?: (broker: Broker) => Broker;
+  readonly wrap?: (broker: Broker, node: MemoryNode) => Broker;
 }
 
 export class SqsCaller {
@@ -40,10 +40,10 @@ export class SqsCaller {
   constructor(options: CallerOptions = {}, settings: Partial<SqsSettings> = {}) {
     const { cluster = new MemoryCluster(), through = cluster.nodes, wrap, ...deps } = options;
     this.clock = cluster;
-    this.#apis = through.map(({ broker }) =>
+    this.#apis = through.map((node) =>
       createAwsApi(
         {
-          broker: wrap?.(broker) ?? broker,
+          broker: wrap?.(node.broker, node) ?? node.broker,
           digests: nodeDigests,
           newRequestId: () => "00000000-0000-4000-8000-0000000000aa",
           onFault: (error) => this.faults.push(error),

@@ -43,6 +43,7 @@ export class ClientNetwork {
   readonly servers = new Map<number, NodeServer>();
   /** The connections that have not been reset. */
   readonly connections = new Set<Connection>();
+  latencyMs = { from: 1, to: 2 };
   readonly #digest = createHash("sha256");
   /** The faults that wait for a packet. */
   readonly #armed = new Set<{
@@ -207,7 +208,7 @@ export class Connection {
     const enter = (): void => listener?.loop.enter(() => arrive(listener));
     this.#up.carry(
       () => this.#network.links.carry(CLIENTS, node, enter),
-      delayMs + dialer.random.between(1, 2),
+      delayMs + dialer.random.between(this.#network.latencyMs.from, this.#network.latencyMs.to),
     );
   }
 
@@ -219,7 +220,7 @@ export class Connection {
       });
     this.#down.carry(
       () => this.#network.links.carry(node, CLIENTS, enter),
-      delayMs + dialer.random.between(1, 2),
+      delayMs + dialer.random.between(this.#network.latencyMs.from, this.#network.latencyMs.to),
     );
   }
 }

@@ -9,6 +9,7 @@ export class Link {
   latencyMs = 0;
   readonly #world: World;
   readonly #held: (() => void)[] = [];
+  readonly #inFlight: (() => void)[] = [];
   #isCut = false;
   #lastArrivalMs = -1;
 
@@ -24,17 +25,19 @@ export class Link {
     }
     const { nowMs } = this.#world;
     this.#lastArrivalMs = Math.max(this.#lastArrivalMs, nowMs + this.latencyMs + delayMs);
-    this.#world.schedule(this.#lastArrivalMs - nowMs, deliver);
+    // Each event delivers the oldest frame, so the rounding of fractional times cannot swap two frames.
+    this.#inFlight.push(deliver);
+    this.#world.schedule(this.#lastArrivalMs - nowMs, () => this.#inFlight.shift()?.());
   }
 
   cut(): void {
     this.#isCut = true;
   }
 
-  /** Ends all faults. The held frames arrive now, long after their senders have retried elsewhere. */
-  heal(): void {
+  /** Ends all faults. The held frames arrive after `latencyMs`, long after their senders have retried elsewhere. */
+  heal(latencyMs = 0): void {
     this.#isCut = false;
-    this.latencyMs = 0;
+    this.latencyMs = latencyMs;
     for (const deliver of this.#held.splice(0)) this.carry(deliver);
   }
 }

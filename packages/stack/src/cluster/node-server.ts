@@ -1,12 +1,13 @@
 /** The real server code in one process of a simulated node, and the edges of that process. */
 import { must, type NodeId, type Prng, wallTime } from "@kqueuey/base";
+import { serveNode } from "@kqueuey/server/served-node";
 import {
   brokerPorts,
+  type CallObserver,
   type Host,
   type MemoryPort,
   type ServedNode,
   type ServerConfig,
-  serveNode,
   serverConfig,
 } from "@kqueuey/server/testing";
 import type { ProcessServer, SimCluster } from "@kqueuey/sim";
@@ -25,6 +26,8 @@ export interface NodeServerDeps {
   readonly random: Prng;
   readonly config: Partial<ServerConfig>;
   readonly edges: number;
+  readonly onCall: CallObserver | undefined;
+  readonly pipeDelayMsMax: number;
   onError(error: unknown): void;
   /** Resets the connections of the node's processes that have ended. */
   resetConnections(): void;
@@ -80,6 +83,7 @@ export class NodeServer implements ProcessServer {
       engine: process.engine,
       config: { ...this.#deps.config, nodeId: this.#id },
       urlOfNode: urlOf,
+      onCall: this.#deps.onCall,
       onFault: (error) => {
         if (!process.hasEnded) this.#deps.onError(error);
       },
@@ -127,7 +131,7 @@ export class NodeServer implements ProcessServer {
     );
     const edge = served.startEdge({
       host: this.#hostOf(loop),
-      delayMs: () => random.between(0, 2),
+      delayMs: () => random.between(0, this.#deps.pipeDelayMsMax),
     });
     const kill = (): void => {
       isKilled = true;

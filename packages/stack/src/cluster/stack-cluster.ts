@@ -24,7 +24,7 @@ import { ClientNetwork } from "./client-network.ts";
 import { type ClusterPlan, PLAIN_CLUSTER } from "./cluster-plan.ts";
 import { FaultInjector } from "./fault-injector.ts";
 import type { Links } from "./links.ts";
-import { NodeServer, urlOf } from "./node-server.ts";
+import { NodeServer, type NodeServerDeps, urlOf } from "./node-server.ts";
 import { runInVirtualTime } from "./scheduler.ts";
 import type { StackFault } from "./stack-fault.ts";
 
@@ -36,6 +36,9 @@ export interface StackOptions {
   readonly observersOf?: (group: GroupId) => readonly Observer[];
   /** The true wall-clock time at the start. */
   readonly wallMs?: number;
+  readonly onCall?: NodeServerDeps["onCall"];
+  /** Whether the connections of clients and the pipes of edges take no virtual time. */
+  readonly hasInstantClients?: boolean;
 }
 
 /** The default of a production node. */
@@ -102,6 +105,7 @@ export class StackCluster {
       serverOf: (id) => this.#createServer(id),
     });
     this.#network = new ClientNetwork(this.sim);
+    if (options.hasInstantClients === true) this.#network.latencyMs = { from: 0, to: 0 };
     this.links = this.#network.links;
     this.#faults = new FaultInjector(this.#network, plan);
   }
@@ -275,6 +279,8 @@ export class StackCluster {
       random: this.#randomOf(`server ${id}`),
       config: this.#options.config ?? {},
       edges: this.#plan.edges,
+      onCall: this.#options.onCall,
+      pipeDelayMsMax: this.#network.latencyMs.to,
       onError: (error) => this.#reportError(error),
       resetConnections: () =>
         this.#network.reset(

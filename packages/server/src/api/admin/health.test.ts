@@ -64,6 +64,7 @@ describe("health endpoints", () => {
     const { get, setReason } = setUp();
     expect((await get("/readyz")).status).toBe(200);
     setReason("no leader is known");
+    expect((await get("/healthz")).status).toBe(200);
     const response = await get("/readyz");
     expect(response.status).toBe(503);
     expect(bodyOf(response)).toEqual({

@@ -7,6 +7,7 @@ import { withPartitions } from "../../../test/sqs/partitioning-broker.ts";
 import { SqsCaller } from "../../../test/sqs/sqs-caller.ts";
 import { addNodeWithoutReplicas } from "../../../test/without-replicas.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
+import { MemoryEdge } from "../../testing/memory-edge.ts";
 
 const IN_GROUP_0 = "three nodes with their queues in group 0";
 const PARTITIONED = "three nodes with four partitions per queue";
@@ -41,6 +42,11 @@ const CALLERS: Readonly<Record<string, () => SqsCaller | Promise<SqsCaller>>> = 
     new SqsCaller({
       cluster: new MemoryCluster({ nodes: 3 }),
       wrap: (broker) => withPartitions(broker, 4),
+    }),
+  "three nodes with edges whose caches go stale": () =>
+    new SqsCaller({
+      cluster: new MemoryCluster({ nodes: 3 }),
+      wrap: (_broker, { hosted, host }) => new MemoryEdge(hosted, { host }).backend.api.broker,
     }),
   "two nodes without replicas": async () => {
     const cluster = new MemoryCluster({ nodes: 3 });

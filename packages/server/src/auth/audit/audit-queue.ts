@@ -1,3 +1,5 @@
+/** Forwards audit records to a queue, so that other systems can consume, archive and search them. */
+
 import { encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext, NewMessage } from "../../broker/broker.ts";

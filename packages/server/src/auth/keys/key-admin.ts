@@ -1,3 +1,8 @@
+/**
+ * Creates, changes, rotates and revokes the access keys that the cluster stores. A secret is returned only once, by the
+ * call that generates it.
+ */
+
 import { isAccessKeyId, KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
 import { ALL, checkRights } from "../../config/rights-syntax.ts";

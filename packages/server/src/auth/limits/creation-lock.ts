@@ -1,3 +1,11 @@
+/**
+ * Lets one node at a time create a queue for an access key that has a queue quota. Nodes that counted the key's queues
+ * at the same time would each find room. The lock is a replicated setting with the holder's token.
+ *
+ * A holder may crash, so a waiting node takes over a lock that does not change for some time. A holder that was merely
+ * slow can then exceed the quota by one queue. Nothing but the quota depends on the lock.
+ */
+
 import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
 import { randomUuid } from "../../broker/uuids.ts";

@@ -1,3 +1,9 @@
+/**
+ * Derives the 16-byte id by which the cluster recognises a retried call. It covers the principal, action, queue, the
+ * caller's request id **and** the content. The caller's id alone is not enough: some SDKs use only 48 random bits, and
+ * cloned processes repeat their ids.
+ */
+
 import type { Crc32, GroupId } from "@kqueuey/base";
 import {
   asKeyHash,

@@ -1,3 +1,12 @@
+/**
+ * Searches all queues that a caller may read. A search consists of ordinary peeks, so it needs no index that a send
+ * would have to maintain, and writes nothing to a Raft log.
+ *
+ * - The queues take turns, one page at a time, so a large backlog does not hide the other queues.
+ * - A call stops at a bound on its work and its duration, and returns a cursor.
+ * - All searches of a node share one rate of work, which leaves the leaders free for sends and receives.
+ */
+
 import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
 import { sleep } from "../../host/host-port.ts";
 import { forEachInBatches } from "../batches.ts";

@@ -1,3 +1,5 @@
+/** Lists the backlog of a queue's message groups by name, summed over its partitions. */
+
 import { type GroupBacklog, LISTED_GROUPS_MAX } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import { holdersOf } from "../calls/holders.ts";

@@ -1,3 +1,5 @@
+/** Runs the filters of a topic in slices of time, because they can take seconds on the thread of the engine. */
+
 import { type Host, yieldToEventLoop } from "../../host/host-port.ts";
 
 const SLICE_MS = 10;

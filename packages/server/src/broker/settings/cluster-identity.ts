@@ -1,3 +1,8 @@
+/**
+ * The cluster's identity: a random value that distinguishes it from other clusters with the same cluster id, such as a
+ * staging copy. Clients compare it before they use an address that a node advertises. It is not a secret.
+ */
+
 import type { Host } from "../../host/host-port.ts";
 import { randomUuid } from "../uuids.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";

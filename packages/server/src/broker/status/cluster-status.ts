@@ -1,3 +1,5 @@
+/** Implements `clusterStatus` from what this node knows, so that it also works while the cluster has no leader. */
+
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { Host } from "../../host/host-port.ts";

@@ -1,3 +1,5 @@
+/** The node's end of the pipe to one edge. It passes the edge's messages to the servers that handle them. */
+
 import type { MonotonicMs } from "@kqueuey/base";
 import type { MachineClocks } from "../call-frames.ts";
 import { Channel, MESSAGE, type Pipe } from "../channel.ts";

@@ -8,7 +8,7 @@ import { RecentMap } from "@kqueuey/base";
 import { ANONYMOUS, parseAuthorization } from "../../auth/access-control.ts";
 import { hasSecret, type LoadedSecret, loadSecret } from "../../auth/keys/loaded-key.ts";
 import type { Authenticate, Signer } from "../../auth/sigv4/authenticator.ts";
-import { type LoadAuthenticator, loadAuthenticator } from "../../auth/sigv4/load-authenticator.ts";
+import type { LoadAuthenticator } from "../../auth/sigv4/load-authenticator.ts";
 import { SignatureError } from "../../auth/sigv4/signature-error.ts";
 import type { CallContext } from "../../broker/broker.ts";
 import type { AuthMode } from "../../config/spec.ts";
@@ -24,7 +24,7 @@ export interface EdgeAuthenticatorDeps {
   readonly rpc: Pick<Rpc<EdgeCalls, NodeCalls>, "call">;
   readonly proxy: Pick<RequestProxy, "requestOf" | "credentialsOf" | "keep">;
   readonly host: Host;
-  readonly loadAuthenticator?: LoadAuthenticator | undefined;
+  readonly loadAuthenticator: LoadAuthenticator;
   state(): NodeState;
 }
 
@@ -104,7 +104,7 @@ export class EdgeAuthenticator {
     if ("rejection" in result) throw new SignatureError(result.rejection, result.message);
     if (result.key === undefined) return undefined;
     const signer = this.#add(result.key, connection);
-    this.#verifyLocally ??= await (this.#deps.loadAuthenticator ?? loadAuthenticator)({
+    this.#verifyLocally ??= await this.#deps.loadAuthenticator({
       secretsOf: (id) => this.#cached(id).map(({ text }) => text),
       wallMs: this.#deps.host.wallMs,
     });

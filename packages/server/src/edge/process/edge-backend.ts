@@ -1,3 +1,8 @@
+/**
+ * The part of an edge that needs no socket: its broker, catalogue cache and authentication, on top of the channel to
+ * the node. An edge process and the in-memory edge of the tests both assemble it here.
+ */
+
 import type { ByteReader } from "@kqueuey/base";
 import { isErrorCode } from "@kqueuey/contract";
 import type { ApiBackend } from "../../api/api-backend.ts";
@@ -32,7 +37,7 @@ export interface EdgeBackendDeps {
   readonly machine: MachineClocks;
   readonly channel: Channel;
   readonly rpc: Rpc<EdgeCalls, NodeCalls>;
-  readonly loadAuthenticator?: LoadAuthenticator | undefined;
+  readonly loadAuthenticator: LoadAuthenticator;
 }
 
 /** Wires the channel to what an edge's APIs call. */

@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 import { STREAM_PATH } from "@kqueuey/contract";
 import { ClientApis, GO_AWAY_REASON } from "../../api/client-apis.ts";
 import type { StreamEndpoint } from "../../api/rpc/stream/stream-endpoint.ts";
+import { loadAuthenticator } from "../../auth/sigv4/load-authenticator.ts";
 import { nodeHost } from "../../host/node-host.ts";
 import { credentialsOf, errorResponse } from "../../http/guard.ts";
 import type { AdoptingListener } from "../../http/listener.ts";
@@ -30,7 +31,13 @@ export class EdgeServer {
     const { config, certificate, count } = setup;
     const origins = new Origins(config.trustedProxies);
     this.#rpc = rpc;
-    this.backend = new EdgeBackend(setup, { host: nodeHost, machine: machineClocks, channel, rpc });
+    this.backend = new EdgeBackend(setup, {
+      host: nodeHost,
+      machine: machineClocks,
+      loadAuthenticator,
+      channel,
+      rpc,
+    });
     this.backend.watchNode(() => {
       for (const socket of this.#sockets) socket.destroy();
     });

@@ -225,7 +225,8 @@ const RECEIVING: readonly Behaviour[] = [
       await sqs.createQueue("q");
       // In a cluster of three, this puts one poll on each node.
       const polls = [1, 2, 3].map(() => sqs.call("ReceiveMessage", input));
-      // This replicated write gives the polls time to reach the leader.
+      // These short polls, which take the same paths, and this write give the long polls time to reach the leader.
+      await Promise.all(polls.map(() => receive(sqs, "q")));
       await sqs.createQueue("other");
       // Over real connections the write can overtake a poll. There, time advances only once every poll is waiting.
       sqs.clock.advance(0);
