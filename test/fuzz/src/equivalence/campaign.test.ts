@@ -11,6 +11,7 @@ const SEEDS_MAX = 200;
 
 test.each(PROGRAM_KINDS)(
   "clusters agree with one node on programs in which every operation on $name has an effect",
+  { timeout: 900_000 },
   async (kind) => {
     const seeds = SEEDS[kind.name] ?? 0;
     let missing = kind.required;

@@ -1,76 +1,87 @@
-/** A deployment on which a program runs: an in-memory cluster with its real clients, driven in virtual time. */
-import { setImmediate as nextIteration } from "node:timers/promises";
-import { assert, encodeUtf8, must, Prng } from "@kqueuey/base";
-import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
-import { type ClusterClient, createClient } from "../../../../packages/client/src/index.ts";
-import { failedSocket } from "../../../../packages/client/src/testing/memory-transport.ts";
-import { SQS_LIMITS } from "../../../../packages/server/src/api/sqs/limits.ts";
+/** A deployment on which a program runs: a simulated cluster with its real clients. */
+
+import { type AppProcess, StackCluster } from "@kqueuey/stack";
+import type { ClusterClient } from "../../../../packages/client/src/index.ts";
 import type { Broker } from "../../../../packages/server/src/broker/broker.ts";
 import { FailureCounts } from "./failures/failure-counts.ts";
-import { FailureInjector } from "./failures/failure-injector.ts";
+import { FailureTrigger } from "./failures/failure-trigger.ts";
 import type { Layout } from "./layouts.ts";
-import { StepwiseNetwork } from "./stepwise-network.ts";
-import { DRIFT_MS_MAX, ROUND_MS, SLEEP_STEP_MS, START_MS } from "./timing.ts";
+import { HOP_MS, ROUND_MS, START_MS } from "./timing.ts";
 
 /** The scheme and host of SQS requests. */
 export const SQS_ORIGIN = "http://sqs.test";
+/** The name under which the clients receive. */
+export const CLIENT_NAME = "program";
 
 /** The interval of the engine's timers. */
 export const TICK_MS = 10;
-/** The step of the clock while a program sleeps and the cluster recovers from a failure. */
-const RECOVERY_STEP_MS = 50;
 /** The number of attempts that the AWS SDKs make by default. */
 const AWS_ATTEMPTS = 3;
 const AWS_RETRY_DELAY_MS = 50;
-/** Far more hops than any step needs without the clock advancing. */
-const HOPS_MAX = 100_000;
+/** The number of hops by which the frames for the slow node are late. */
+const SLOW_HOPS = 40;
+/** The virtual time at which a program starts. The cluster has founded its groups by then. */
+const STARTUP_MS = 8_000;
+const INSTANT = { from: 0, to: 0 };
 
-/** Runs the cluster, its network and its clock for as long as a program waits. */
+/** Runs the cluster for as long as a program waits. */
 export class Deployment {
   readonly layout: Layout;
-  readonly network: StepwiseNetwork = new StepwiseNetwork();
-  /** The broker operations and SQS actions that have been called since the set was last cleared. */
+  /** The broker operations and SQS actions that have been called since the start of the line. */
   readonly called: Set<string> = new Set();
-  readonly failures: FailureInjector;
-  readonly #cluster: MemoryCluster;
-  readonly #endpoints: MemoryEndpoints;
+  readonly failures: FailureTrigger;
+  readonly #stack: StackCluster;
+  readonly #app: AppProcess;
+  readonly #counts: FailureCounts;
   readonly #clients = new Map<number, ClusterClient>();
   /** The clients that moved to another node while theirs was down. They may still have calls in flight. */
   readonly #movedClients: ClusterClient[] = [];
-  readonly #random: Prng;
-  readonly #faults: unknown[] = [];
-  /** The length of the current sleep, or undefined while the program waits for calls. */
-  #sleepMs: number | undefined;
+  #awsRequests = 0;
+  #callsInFlight = 0;
+  /** The time from which the program has waited for calls, or undefined while it sleeps. */
+  #waitsSinceMs: number | undefined;
   /** The time for which the program has waited for calls in the current round. */
   #roundDelayMs = 0;
   #delayMsMax = 0;
 
   constructor(layout: Layout, seed: number, counts: FailureCounts = new FailureCounts()) {
     this.layout = layout;
-    this.#random = new Prng(seed);
-    this.#cluster = new MemoryCluster({
-      nodes: layout.nodes,
-      seed,
-      clientUrl,
-      startMs: START_MS,
-      requestTimeoutMs: 10_000,
-    });
-    this.#cluster.peerNetwork = (deliver, from, to) => this.network.carry(deliver, from, to);
-    this.#endpoints = new MemoryEndpoints(this.#cluster, {
-      seed,
-      clientUrl,
-      faults: { lostAnswers: 0, lateFrames: 0, deadLeaders: 0 },
-      sqs: { limits: SQS_LIMITS.relaxed },
-      newRequestId: () => this.#newUuid(),
-      onEvent: () => undefined,
-      onCall: (operation) => this.called.add(operation),
-      onFault: (error) => this.#faults.push(error),
-    });
-    this.failures = new FailureInjector({
-      cluster: this.#cluster,
-      endpoints: this.#endpoints,
-      network: this.network,
+    this.#counts = counts;
+    this.#stack = new StackCluster(
+      {
+        seed,
+        nodes: layout.nodes,
+        edges: layout.edges,
+        network: { delayMs: INSTANT, lossPer10k: 0, duplicatePer10k: 0, reorder: false },
+        disk: { readLatencyMs: INSTANT, writeLatencyMs: INSTANT, syncLatencyMs: INSTANT },
+      },
+      {
+        config: { limits: "relaxed", sqsUrl: SQS_ORIGIN },
+        wallMs: START_MS - STARTUP_MS,
+        hasInstantClients: true,
+        onCall: (operation) => {
+          this.called.add(operation);
+          this.#callsInFlight += 1;
+          return () => {
+            this.#callsInFlight = Math.max(0, this.#callsInFlight - 1);
+          };
+        },
+      },
+    );
+    const { links, sim } = this.#stack;
+    // No frame can arrive after its connection has closed. It would make the followers wait for their dead leader.
+    sim.network.relay = (from, to, deliver) => {
+      const sender = sim.process(from);
+      links.carry(from, to, () => {
+        if (sender?.hasEnded === false) deliver();
+      });
+    };
+    this.#app = this.#stack.spawn(CLIENT_NAME);
+    this.failures = new FailureTrigger({
+      stack: this.#stack,
       counts,
+      knowsLeaders: () => this.#knowsLeaders(),
+      hasCallsInFlight: () => this.#callsInFlight > 0,
       onRestart: (node) => {
         const client = this.#clients.get(node);
         if (client !== undefined) this.#movedClients.push(client);
@@ -81,21 +92,18 @@ export class Deployment {
 
   /** The virtual time since the start of the program. */
   get elapsedMs(): number {
-    return this.#cluster.nowMs() - START_MS;
+    return Math.max(0, this.#stack.wallMs - START_MS);
   }
 
   /** The longest time for which the program has waited for the calls of one round. */
   get delayMsMax(): number {
-    return this.#delayMsMax;
+    return Math.max(this.#delayMsMax, this.#delayMs);
   }
 
   /** Returns a text that changes whenever a replica gains or loses leadership, or is elected again. */
   describeLeaders(): string {
-    const running = this.#cluster.nodes.filter(({ isUp }) => isUp);
-    const termsByNode = running.map(({ engine }) =>
-      [...engine.replicas()].map(({ isLeader, raft }) => (isLeader ? raft.status().term : 0)),
-    );
-    return JSON.stringify(termsByNode);
+    const { sim } = this.#stack;
+    return sim.activeGroups.map((group) => sim.leadingReplica(group)?.role.term).join();
   }
 
   /** Returns the client that calls only `node`. The client of node 0 knows all nodes and calls the leaders. */
@@ -109,7 +117,7 @@ export class Deployment {
   /** Returns an operation of a node's broker, for the reads that the console makes and the client does not offer. */
   operation<Name extends keyof Broker>(node: number, name: Name): Broker[Name] {
     this.called.add(name);
-    return this.#runningNode(node + 1).broker[name];
+    return this.#stack.broker(this.#runningNode(node + 1))[name];
   }
 
   /** Calls an SQS action at the next node in turn. Returns the JSON of the response, and throws that of an error. */
@@ -142,7 +150,10 @@ export class Deployment {
 
   /** Retries after a reset connection or status 503, with the headers by which the AWS SDKs identify a retry. */
   async #requestWithRetries(headers: Map<string, string>, input: string) {
-    headers.set("amz-sdk-invocation-id", this.#newUuid());
+    headers.set(
+      "amz-sdk-invocation-id",
+      `00000000-0000-4000-8000-${String(this.#awsRequests).padStart(12, "0")}`,
+    );
     for (let attempt = 1; ; attempt++) {
       headers.set("amz-sdk-request", `attempt=${attempt}; max=${AWS_ATTEMPTS}`);
       const request = this.#request(headers, input);
@@ -154,22 +165,23 @@ export class Deployment {
   }
 
   #request(headers: ReadonlyMap<string, string>, input: string) {
-    return this.#endpoints.request({
+    this.#awsRequests += 1;
+    const request = {
       method: "POST",
       path: "/",
-      query: "",
-      origin: SQS_ORIGIN,
-      header: (name) => headers.get(name),
-      body: encodeUtf8(input),
-      signal: new AbortController().signal,
-    });
+      headers: Object.fromEntries(headers),
+      body: input,
+    };
+    return this.#app.request(this.#runningNode(this.#awsRequests), request);
   }
 
-  /** Resolves after `ms` of virtual time. The cluster finishes its background work first. */
+  /** Resolves after `ms` of virtual time. */
   async sleep(ms: number): Promise<void> {
-    this.#sleepMs = ms;
+    this.#delayMsMax = this.delayMsMax;
+    this.#roundDelayMs = (this.elapsedMs % ROUND_MS) + ms >= ROUND_MS ? 0 : this.#delayMs;
+    this.#waitsSinceMs = undefined;
     await this.#wait(ms);
-    this.#sleepMs = undefined;
+    this.#waitsSinceMs = this.elapsedMs;
   }
 
   /** Cancels the failure of the current line and waits for the end of a failover, for a step that cannot be delayed. */
@@ -181,101 +193,82 @@ export class Deployment {
   /** Cancels the failure of the current line, and waits until every running node knows the leader of every group. */
   async awaitLeaders(): Promise<void> {
     this.failures.disarm();
-    while (!this.#cluster.isServing) await this.#wait(TICK_MS);
+    while (!this.#knowsLeaders()) await this.#wait(TICK_MS);
   }
 
-  /** Advances the clock by 1 ms without delivering a frame, so that the timers of two steps never have equal times. */
-  tick(): void {
-    this.#cluster.step(this.#cluster.time.nowMs + 1);
-  }
-
-  /** Runs the cluster until `work` has settled, and no further. The clock advances only if no frame is in flight. */
-  async drive<T>(work: Promise<T>): Promise<T> {
-    const state = { isSettled: false };
-    void Promise.allSettled([work]).then(() => {
-      state.isSettled = true;
+  /** Runs the cluster until a line has settled, and no further. Throws if a node has had an internal error. */
+  async runLine<T>(slowNode: number, line: () => Promise<T>): Promise<T> {
+    const stack = this.#stack;
+    const { ids } = stack.sim;
+    const result = await stack.run(async () => {
+      if (stack.nowMs < STARTUP_MS) await stack.sleep(STARTUP_MS - stack.nowMs);
+      // The timers of two lines must not have equal times, but the line must still race with the frames in flight.
+      stack.links.separate(ids, ids);
+      await this.sleep(1);
+      for (const from of ids)
+        for (const to of ids)
+          stack.links.between(from, to).heal(HOP_MS * (to === slowNode ? SLOW_HOPS : 1));
+      this.called.clear();
+      // The calls at a killed node never end.
+      this.#callsInFlight = 0;
+      return line();
     });
-    await nextIteration();
-    for (let hops = 0; !state.isSettled; hops++) {
-      assert(hops < HOPS_MAX, "the step ends");
-      if (!this.failures.beforeHop(this.#isBetweenRounds) && !this.network.hop())
-        this.#advanceClock();
-      await nextIteration();
-    }
-    if (this.#faults.length > 0) throw this.#faults.pop();
-    return work;
+    const [violation] = stack.result().violations;
+    if (violation !== undefined) throw new Error(`${violation.promise}: ${violation.what}`);
+    return result;
   }
 
   /** Closes the clients that have been replaced after a restart. None of their calls may be in flight. */
   async closeMovedClients(): Promise<void> {
-    for (const client of this.#movedClients.splice(0)) await this.drive(client.close());
+    for (const client of this.#movedClients.splice(0)) await client.close();
   }
 
-  /** Closes the clients and the endpoints. */
-  async stop(): Promise<void> {
-    await this.closeMovedClients();
-    await this.drive(Promise.all([...this.#clients.values()].map((client) => client.close())));
-    this.#endpoints.stop();
+  /** Counts the failures that the nemesis has carried out. A simulated cluster holds nothing that must be closed. */
+  stop(): void {
+    for (const kind of this.#stack.nemesis.injectedKinds)
+      this.#counts[kind === "crash" ? "kills" : "pauses"] += 1;
   }
 
   get #recoveryMs(): number {
     return this.failures.recoveredAtMs - this.elapsedMs;
   }
 
-  get #isBetweenRounds(): boolean {
-    return (this.#sleepMs ?? 0) > DRIFT_MS_MAX;
-  }
-
-  /** Every timer runs all engines, so the periodic checks of idle clients are postponed to a step of the clock. */
-  #clientDelayMs(ms: number): number {
-    if (!this.#isBetweenRounds || ms < SLEEP_STEP_MS) return ms;
-    return Math.ceil((this.elapsedMs + ms) / SLEEP_STEP_MS) * SLEEP_STEP_MS - this.elapsedMs;
-  }
-
-  #advanceClock(): void {
-    const beforeMs = this.elapsedMs;
-    if (this.#sleepMs === undefined) {
-      this.#cluster.step(Number.MAX_SAFE_INTEGER, TICK_MS);
-      this.#roundDelayMs += this.elapsedMs - beforeMs;
-      this.#delayMsMax = Math.max(this.#delayMsMax, this.#roundDelayMs);
-    } else {
-      const stepMs = this.#recoveryMs > 0 ? RECOVERY_STEP_MS : SLEEP_STEP_MS;
-      this.#cluster.step(Number.MAX_SAFE_INTEGER, stepMs - (beforeMs % stepMs));
-      if (this.elapsedMs % ROUND_MS < beforeMs % ROUND_MS) this.#roundDelayMs = 0;
-    }
+  get #delayMs(): number {
+    return this.#roundDelayMs + this.elapsedMs - (this.#waitsSinceMs ?? this.elapsedMs);
   }
 
   #wait(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#cluster.time.after(ms, resolve));
+    return this.#stack.sleep(ms);
   }
 
-  #newUuid(): string {
-    return `00000000-0000-4000-8000-${this.#random.nextU32().toString(16).padStart(12, "0")}`;
+  #knowsLeaders(): boolean {
+    const { sim } = this.#stack;
+    const engines = sim.ids.flatMap((id) => sim.process(id)?.engine ?? []);
+    return sim.activeGroups.every(
+      (group) =>
+        sim.leadingReplica(group)?.isServing === true &&
+        engines.every(
+          (engine) => engine.isMetadataCurrent && engine.leaderOf(group) === sim.leader(group),
+        ),
+    );
   }
 
   /** Returns the node with this id, or the next one while it is down, as a load balancer would. */
-  #runningNode(id: number): MemoryCluster["node"] {
-    const { nodes } = this.#cluster;
-    const node = must(nodes[(id - 1) % nodes.length], "a node");
-    return node.isUp ? node : this.#runningNode(id + 1);
+  #runningNode(id: number): number {
+    const node = ((id - 1) % this.layout.nodes) + 1;
+    return this.#stack.served(node) === undefined ? this.#runningNode(id + 1) : node;
   }
 
   #createClient(node: number): ClusterClient {
-    const { time, nodes } = this.#cluster;
-    const random = this.#random.fork();
-    return createClient({
-      endpoints: (node === 0 ? nodes.map(({ id }) => id) : [node]).map(clientUrl),
-      discover: node === 0,
+    if (node === 0) return this.#app.client();
+    const { transport } = this.#app;
+    const { urlOf } = this.#stack;
+    return this.#app.client({
+      endpoints: [urlOf(node)],
+      discover: false,
       transport: {
-        timers: {
-          nowMs: () => time.nowMs,
-          schedule: (ms, run) => time.after(this.#clientDelayMs(ms), run),
-        },
-        random: () => random.nextU32() / 2 ** 32,
-        connect: (url, events) => {
-          const id = node === 0 ? Number(new URL(url).port) : this.#runningNode(node).id;
-          return this.#endpoints.connect(id, events) ?? failedSocket(events, "connection refused");
-        },
+        ...transport,
+        connect: (_url, events) => transport.connect(urlOf(this.#runningNode(node)), events),
       },
     });
   }
@@ -287,9 +280,4 @@ export class SqsFailure extends Error {}
 function ignoreConnectionReset(error: unknown): undefined {
   if (error instanceof Error && "code" in error && error.code === "ECONNRESET") return undefined;
   throw error;
-}
-
-/** No socket is opened. The port only identifies the node. */
-function clientUrl(node: number): string {
-  return `http://kqueuey.test:${node}`;
 }

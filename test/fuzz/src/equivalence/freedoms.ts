@@ -5,7 +5,7 @@
  */
 import type { Fields, Tolerance } from "./difference.ts";
 import type { Layout } from "./layouts.ts";
-import { RECOVERY_MS, SLEEP_STEP_MS } from "./timing.ts";
+import { RECOVERY_MS, TIMER_DELAY_MS_MAX } from "./timing.ts";
 
 /** The facts about a run that decide how far its latest result may differ. */
 export interface RunConditions {
@@ -41,7 +41,7 @@ const SLACK_MS = 50;
 
 /** Returns the function that says whether a field may have different values on the reference and in a run. */
 export function toleranceOf({ layout, delayMs, mayHaveRetried }: RunConditions): Tolerance {
-  const driftMs = delayMs + SLEEP_STEP_MS + SLACK_MS + (layout.hasFailures ? RECOVERY_MS : 0);
+  const driftMs = delayMs + TIMER_DELAY_MS_MAX + SLACK_MS + (layout.hasFailures ? RECOVERY_MS : 0);
   return (field, expected, actual, owner) => {
     if (layout.hasPartitions && PARTITIONING.test(field)) return true;
     if (IDENTIFIERS.test(field) || field === "raftGroup") return typeof expected === typeof actual;

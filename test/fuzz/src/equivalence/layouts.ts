@@ -4,6 +4,8 @@
 export interface Layout {
   readonly name: string;
   readonly nodes: number;
+  /** The number of edges of each node. */
+  readonly edges: number;
   readonly hasPartitions: boolean;
   readonly hasFailures: boolean;
 }
@@ -14,6 +16,7 @@ export const NODES = 5;
 export const REFERENCE: Layout = {
   name: "one node",
   nodes: 1,
+  edges: 0,
   hasPartitions: false,
   hasFailures: false,
 };
@@ -25,6 +28,8 @@ export const PARTITIONED: Layout = {
   name: "five nodes with partitions",
   hasPartitions: true,
 };
+/** The layout whose partitions change and whose clients are served by edges. */
+export const WITH_EDGES: Layout = { ...PARTITIONED, name: "five nodes with edges", edges: 2 };
 /** The layout whose partitions change and whose nodes fail. */
 export const FAILING: Layout = {
   ...PARTITIONED,
@@ -32,4 +37,4 @@ export const FAILING: Layout = {
   hasFailures: true,
 };
 /** The layouts that must agree with the reference, from the simplest to the one that exercises the most code. */
-export const CLUSTERS: readonly Layout[] = [PLAIN, PARTITIONED, FAILING];
+export const CLUSTERS: readonly Layout[] = [PLAIN, PARTITIONED, WITH_EDGES, FAILING];

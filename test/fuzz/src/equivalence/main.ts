@@ -9,15 +9,15 @@ import {
 } from "../../../../scripts/flags.ts";
 import { FailureCounts } from "./failures/failure-counts.ts";
 import { FEATURES, KNOWN_DIFFERENCES } from "./generators/choices.ts";
-import { FAILING, PARTITIONED, PLAIN } from "./layouts.ts";
+import { FAILING, PARTITIONED, PLAIN, WITH_EDGES } from "./layouts.ts";
 import { checkOnClusters, generateProgram, PROGRAM_KINDS } from "./program.ts";
 import { formatFinding, shrink } from "./shrink.ts";
 
-const LAYOUTS = { plain: PLAIN, partitions: PARTITIONED, failures: FAILING };
+const LAYOUTS = { plain: PLAIN, partitions: PARTITIONED, edges: WITH_EDGES, failures: FAILING };
 
 const HELP = `npm run equivalence -- [flags]
 
-Runs random programs on one node and on five nodes, also with changing partitions and with node failures. It stops at
+Runs random programs on one node and on five nodes, also with changing partitions, edges and node failures. It stops at
 the first program whose results differ, shrinks it and prints it.
 
   --first SEED      the first seed (default random)

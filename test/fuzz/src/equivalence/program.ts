@@ -103,7 +103,7 @@ export async function generateProgram(
     await append(generate(choices), name);
   }
   await append(kind.closingSteps(choices));
-  await caller.deployment.stop();
+  caller.deployment.stop();
   return { seed, without, lines, results, effective };
 }
 
@@ -115,7 +115,7 @@ export async function recordProgram(
   const caller = new Caller(new Deployment(REFERENCE, seed));
   const results: unknown[] = [];
   for (const line of lines) results.push((await runLine(caller, line)).result);
-  await caller.deployment.stop();
+  caller.deployment.stop();
   return { seed, without, lines, results };
 }
 
@@ -154,7 +154,7 @@ export async function checkProgram(
     }
     return undefined;
   } finally {
-    await deployment.stop();
+    deployment.stop();
   }
 }
 
@@ -177,25 +177,26 @@ function defaultKind(seed: number, [focus]: readonly string[]): ProgramKind {
   return usesTopics ? TOPIC_PROGRAMS : QUEUE_PROGRAMS;
 }
 
-async function runLine(caller: Caller, { step, node, slowNode, failure }: Line): Promise<Outcome> {
+function runLine(caller: Caller, line: Line): Promise<Outcome> {
+  return caller.deployment.runLine(line.slowNode, () => runStep(caller, line));
+}
+
+async function runStep(caller: Caller, { step, node, failure }: Line): Promise<Outcome> {
   const { deployment } = caller;
   caller.node = node;
-  deployment.network.slowNode = slowNode;
-  deployment.called.clear();
-  deployment.tick();
   // The retry of a call that waits in the background would race with the later steps of the round.
   if (deployment.layout.hasFailures && caller.waiting.length === 0) {
     await deployment.closeMovedClients();
     if (failure !== undefined) deployment.failures.arm(failure, node);
   }
-  const { result, hasEffect } = await deployment.drive(
-    step.run(caller).catch((error) => ({ result: describeFailure(error), hasEffect: false })),
-  );
+  const { result, hasEffect } = await step
+    .run(caller)
+    .catch((error) => ({ result: describeFailure(error), hasEffect: false }));
   deployment.failures.endLine();
   // A purge ends the waits for results at the leader's next tick, which must not race with a deletion of the queue.
   if (caller.waiting.length > 0 && deployment.called.has("purgeQueue")) {
-    await deployment.drive(deployment.sleep(TICK_MS));
-    await deployment.drive(deployment.sleep(1));
+    await deployment.sleep(TICK_MS);
+    await deployment.sleep(1);
   }
   // A call that stalls is a difference too.
   const isLate =

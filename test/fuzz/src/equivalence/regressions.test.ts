@@ -1,4 +1,4 @@
-/** Shrunk programs that once had different results on a cluster, and that need its stepwise network to show it. */
+/** Shrunk programs that once had different results on a cluster, and that need a slow node or a failure to show it. */
 import { EventEmitter, once } from "node:events";
 import { expect, test } from "vitest";
 import { lateRenewal, redriveOneSource, retryIntoSlot } from "./generators/dead-letters.ts";

@@ -15,8 +15,13 @@ export const DRIFT_MS_MAX = 900;
 export const FAILOVER_DELAY_MS_MAX = 750;
 /** No failover explains a delay of this length, so it is a difference. */
 export const STALL_MS = 4_000;
-/** The step of the clock while a program sleeps, and thus the time by which a timer may fire late. */
-export const SLEEP_STEP_MS = 250;
+/** The time by which a timer may fire late. */
+export const TIMER_DELAY_MS_MAX = 250;
+/**
+ * The time that a peer frame takes. A caller resumes between two hops, so its next call races with the cluster's
+ * background work, although the clock has hardly moved. A power of two keeps the sums exact.
+ */
+export const HOP_MS: number = 2 ** -10;
 /** The time that elections, reconnections and retries take after a node has failed or returned. */
 export const RECOVERY_MS = 300;
 /** The time within a round at which schedules tick. A cron schedule also ticks half a round later. */

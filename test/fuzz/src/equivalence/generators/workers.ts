@@ -3,15 +3,13 @@
  * of two layouts may differ. The step therefore receives first, and asserts that the list shows that receive.
  */
 import { ok, strictEqual } from "node:assert";
-import { hostname } from "node:os";
 import type { Caller } from "../caller.ts";
+import { CLIENT_NAME } from "../deployment.ts";
 import { callText, step } from "../step.ts";
 import { DRIFT_MS_MAX } from "../timing.ts";
 import type { Generator } from "./choices.ts";
 import { drain, isNotEmpty } from "./messages.ts";
 
-/** The name under which the client receives. */
-const WORKER = `${hostname()}:${process.pid}`;
 /** No node fails during the step, so only a few transfers of leadership can interrupt it. */
 const ATTEMPTS_MAX = 10;
 
@@ -39,7 +37,7 @@ async function receiveAndList(caller: Caller, queue: string): Promise<readonly u
     strictEqual(byName.size, workers.length, "no worker is listed twice");
     // A new leader does not know the workers of its predecessor.
     if (deployment.describeLeaders() !== before) continue;
-    const own = byName.get(WORKER);
+    const own = byName.get(CLIENT_NAME);
     ok(own !== undefined, "a worker that has just received is listed");
     ok(own.lastSeenAgoMs <= DRIFT_MS_MAX, "the worker was last seen in this round");
     ok(own.isBusy || messages.length === 0, "a worker that holds a message is busy");
