@@ -1,3 +1,5 @@
+/** Tests which work keeps a node from becoming idle. */
+
 import { expect, test } from "vitest";
 import { SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
 import { IdleDetector } from "./idle-detector.ts";
