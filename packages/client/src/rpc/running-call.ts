@@ -53,7 +53,7 @@ interface RunningOptions<A> {
 }
 
 /** Replaces the call once it has ended, so that its payload can be garbage-collected. */
-const NO_CALL: Call<never> = {
+const NO_CALL: Omit<Call<never>, "abandoned"> = {
   method: METHOD.send,
   queue: "",
   mutates: false,
