@@ -6,6 +6,7 @@ import { readFile } from "node:fs/promises";
 import { describe, expect, test } from "vitest";
 import { ENGINE_SUITE } from "./engine-suite.ts";
 import { applyPatches, StalePatch } from "./patch.ts";
+import { readPins } from "./pins.ts";
 import { catalogueErrors } from "./suite.ts";
 
 const GUARANTEES_PAGE = new URL("../../../docs/internals/guarantee-tests.md", import.meta.url);
@@ -24,17 +25,15 @@ describe("planted bug catalogue", () => {
     expect(await catalogueErrors(ENGINE_SUITE)).toEqual([]);
   });
 
-  const expectedCheckers = new Set(ENGINE_SUITE.bugs.flatMap(({ caughtBy }) => caughtBy));
-
   test("every checker that a planted bug expects is listed under a guarantee", async () => {
+    const expectedCheckers = new Set(ENGINE_SUITE.bugs.flatMap(({ caughtBy }) => caughtBy));
     const known = new Set([...BUILT_IN_CHECKS, ...(await checkersOfGuarantees())]);
     expect([...expectedCheckers].filter((name) => !known.has(name))).toEqual([]);
   });
 
-  test("every checker of a guarantee has a planted bug", async () => {
-    const listed = [...(await checkersOfGuarantees())];
-    const withoutBug = listed.filter((name) => !expectedCheckers.has(name));
-    expect(withoutBug).toEqual([]);
+  test("every checker of a guarantee catches a planted bug in a pinned run", async () => {
+    const pinned = new Set([...readPins(ENGINE_SUITE.pinFile).values()].map((pin) => pin.checker));
+    expect([...(await checkersOfGuarantees())].filter((name) => !pinned.has(name))).toEqual([]);
   });
 });
 

@@ -1,5 +1,6 @@
 /** The protocol of the worker thread that tests planted bugs. It receives trials (single runs) and posts verdicts. */
 import { parentPort } from "node:worker_threads";
+import { AssertionError } from "@kqueuey/base";
 import type { Violation } from "../src/checkers/checker.ts";
 
 /** A plan to run, with or without a bug. */
@@ -47,10 +48,10 @@ async function runTrial<Plan>(run: Runner<Plan>, trial: Trial<Plan>): Promise<Ve
     });
     for (const violation of violations) record(violation);
   } catch (error) {
-    // Any other error is a failed assertion in the product, which would stop a real process.
+    // Other errors than assertions must not count as catches, because an outdated patch may have thrown them.
+    const checker = error instanceof AssertionError ? "assertion" : "exception";
     const what = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    const promise = "no assertion in the code fails";
-    if (error !== abort) record({ checker: "assertion", promise, what });
+    if (error !== abort) record({ checker, promise: "the code throws no error", what });
   }
   return { violations: [...byChecker.values()] };
 }

@@ -61,7 +61,7 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     caughtBy: ["scenario"],
     plan: (plan) => faultFree(plan),
     scenario: "late-repair-response",
-    seedsMax: 1,
+    seedsMax: 10,
   },
   {
     name: "scrub-skips-covered-bodies",

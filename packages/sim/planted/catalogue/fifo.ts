@@ -130,6 +130,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
       withFifoQueues(
         withLoad(withDeadLetterQueue(withRates(faultFree(plan), { abandon: 4_000 })), {
           movers: 2,
+          receiveMax: 1,
           otherPauseMs: 200,
         }),
       ),

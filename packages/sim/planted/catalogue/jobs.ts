@@ -196,8 +196,10 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/sends/store-message.ts",
-        find: "return replaceInPlace(core, waiting, message, job);",
-        replace: "return waiting.page.firstSequence + waiting.slot;",
+        find: `  core.releasedBodies.add(page.entry(slot), 1);
+  core.addedBodies.add(core.appliedIndex, 1);
+  page.replaceBody(slot, core.appliedIndex, message.offset, sizeClassOf(message.length));`,
+        replace: "",
       },
     ],
     caughtBy: ["slots"],
@@ -422,7 +424,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
       {
         file: "queue/src/apply/follow-ups/complete.ts",
         find: '    finishJob(core, call, "gone");',
-        replace: `    for (const message of completion.messages) storeLocally(core, message);
+        replace: `    for (const message of route(core, queue, completion.messages)) storeLocally(core, message);
     finishJob(core, call, "gone");`,
       },
     ],

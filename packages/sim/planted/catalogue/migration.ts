@@ -42,7 +42,7 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["run"],
     plan: (plan) => migrating(plan, 4, 3),
-    seedsMax: 3,
+    seedsMax: 10,
   },
   {
     name: "raise-feature-level-with-an-older-member",

@@ -87,9 +87,10 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["partitioned-sends"],
+    // A sealed partition must be empty, and then be retired, long before its keys expire.
     plan: (plan) =>
-      partitioned(withDataGroups(plan), { keyed: 5_000, drainWindows: SHORT_WINDOWS }),
-    seedsMax: 3,
+      partitioned(withRates(withDataGroups(plan), { late: 0, release: 0 }), { keyed: 5_000, drainWindows: { retryMs: 400, keyMs: 6_000 } }),
+    seedsMax: 6,
   },
   {
     name: "retire-a-partition-with-leases",

@@ -1,4 +1,5 @@
 /** Planted bugs in the queue state machine: grants, leases, counters, dead letters and their snapshots. */
+import { plainQueue } from "../../src/workload/plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import {
   faultFree,
@@ -196,10 +197,10 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
         file: "queue/src/apply/dead-letters/dead-letter.ts",
         find: "  removeMessage(core, page, slot);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
         replace:
-          "  putReady(core, page, slot);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
+          "  putReady(core, page, slot);\n  core.addedBodies.add(body.entry, 1);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
       },
     ],
-    caughtBy: ["dead-letter-once", "audited-dead-letters", "counters"],
+    caughtBy: ["dead-letter-once"],
     plan: (plan) => withDeadLetterQueue(withRates(faultFree(plan), { abandon: 4_000 })),
     seedsMax: 10,
   },
@@ -213,7 +214,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
         replace: "page.receivesHere(slot) > policy.maximumReceives;",
       },
     ],
-    caughtBy: ["dead-letter-once", "audited-dead-letters", "counters"],
+    caughtBy: ["audited-dead-letters"],
     plan: (plan) => withDeadLetterQueue(withRates(faultFree(plan), { abandon: 4_000 })),
     seedsMax: 10,
   },
@@ -342,5 +343,23 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       return { ...withLoad(withRates(faultFree(plan), { abandon: 10_000 }), load), faultyMs: 20_000 };
     },
     seedsMax: 5,
+  },
+  {
+    name: "default-delay-ignored",
+promise: "a message is not delivered before its queue's delay expires",
+patches: [{
+file: "queue/src/apply/sends/send.ts", find: "? queue.attributes.delayMs : durationMs(delayWord)", replace: "? 0 : durationMs(delayWord)" }],
+caughtBy: ["audited-delays"],
+plan: (plan) => withLoad(faultFree(plan), { queues: [{ ...plainQueue("delayed", 600), delayMs: 400 }] }),
+seedsMax: 5,
+  },
+  {
+    name: "decoded-body-lacks-its-first-byte",
+promise: "only messages that were sent are delivered",
+patches: [{
+file: "queue/src/format/messages/body-record.ts", find: "const body = reader.raw(reader.remaining);", replace: "const body = reader.raw(reader.remaining).subarray(1);" }],
+caughtBy: ["no-phantom-messages"],
+plan: (plan) => faultFree(plan),
+seedsMax: 5,
   },
 ];

@@ -24,7 +24,7 @@ export const SHORTAGE_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["run"],
     plan: only("full disks"),
-    seedsMax: 6,
+    seedsMax: 15,
   },
   {
     name: "one-queue-fills-the-disks",

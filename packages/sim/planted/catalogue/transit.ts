@@ -52,7 +52,7 @@ export const TRANSIT_BUGS: readonly PlantedBug[] = [
         file: "queue/src/apply/queues/queues.ts",
         find: "  removeAllMessages(core, queue);\n  queue.jobs?.drop();",
         replace:
-          "  for (const lane of queue.lanes?.values() ?? []) lane.retain(() => false);\n  removeAllMessages(core, queue);\n  queue.jobs?.drop();",
+          "  for (const lane of queue.lanes?.values() ?? []) lane.removeFirst(lane.length);\n  removeAllMessages(core, queue);\n  queue.jobs?.drop();",
       },
     ],
     caughtBy: ["message-fate"],

@@ -4,6 +4,7 @@
  */
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
+import type { SimCluster } from "../../src/cluster/cluster.ts";
 import { CorruptibleCluster, SMALL_FILES } from "../../test/harness/corruptible-cluster.ts";
 import { followersOf, NO_VIOLATIONS, violationOf } from "./operations.ts";
 
@@ -56,8 +57,9 @@ const LEASE_MS = 500;
  * A node asks a peer for an intact copy of one message body and restarts before the response arrives. It then asks for
  * the body of a second message, and must not mistake the late response for that body.
  */
-export function lateRepairResponse(): readonly Violation[] {
+export function lateRepairResponse(on: SimCluster): readonly Violation[] {
   const fixture = new CorruptibleCluster({
+    seed: on.random.nextU32(),
     cacheBytesMax: 0,
     checkpointEveryBytes: 16 * 1024,
     walSegmentBytes: 64 * 1024,
