@@ -44,6 +44,7 @@ export class MemoryPort {
   readonly #aws: PlainHandler;
   /** The functions that reset the open connections and the requests in flight. */
   readonly #resets = new Set<() => void>();
+  readonly #connections = new Set<StreamConnection>();
   /** Created on first use, because most simulated processes get no native call over HTTP. */
   #handlerOf: ReturnType<typeof createMethodTable> | undefined;
 
@@ -66,6 +67,7 @@ export class MemoryPort {
     const stopSweeps = repeat(host, SWEEP_INTERVAL_MS, () => connection.sweep());
     const reset = (): void => socket.terminate();
     this.#resets.add(reset);
+    this.#connections.add(connection);
     return {
       onMessage: (bytes) => connection.onMessage(bytes, true),
       onPing: (pong) => {
@@ -76,6 +78,7 @@ export class MemoryPort {
       onPong: () => connection.onActivity(),
       onClose: () => {
         this.#resets.delete(reset);
+        this.#connections.delete(connection);
         stopSweeps();
         connection.onClose();
       },
@@ -104,6 +107,11 @@ export class MemoryPort {
         else response.deliveryHooks?.undelivered();
       }, reject);
     });
+  }
+
+  /** Tells stream clients to reconnect to another node. */
+  goAway(): void {
+    for (const connection of this.#connections) connection.goAway("this node is stopping");
   }
 
   /** Resets all connections and requests. */
