@@ -209,7 +209,12 @@ export type EngineReply =
   /** The number of messages or FIFO message groups that no receive has claimed. It is 0 if the watch expired. */
   | { readonly kind: "watched"; readonly receivable: number }
   /** The applied index of the replica that answers a `catchUp`. */
-  | { readonly kind: "applied"; readonly index: number }
+  | {
+      readonly kind: "applied";
+      readonly index: number;
+      /** Set by this node's router if its replica has reached the index of a leader on another node. */
+      readonly isCurrent?: boolean;
+    }
   /** A partition reports `accepting` instead of `sealed` while it keeps a slot or a group. */
   | { readonly kind: "drained"; readonly stage: "accepting" | "sealed" | "quiet" | "finished" }
   /** The queue's most recent move tasks, newest first, or undefined if the queue does not exist. */

@@ -24,14 +24,15 @@ export interface MetadataBarrierDeps {
 /** A call that waits at the barrier. Exactly one of its callbacks is called. */
 export interface BarrierCall {
   readonly waitMsMax: number;
-  proceed(): void;
+  /** `isCurrent` is true if the replica has applied the index that the leader reported. */
+  proceed(isCurrent: boolean): void;
   cancelled?(): void;
 }
 
 interface Wait {
   readonly call: BarrierCall;
   request: RequestHandle;
-  /** The index to apply. It is infinite until the leader has replied. */
+  /** The index to apply. It is infinite until the leader has replied, and 0 if the request has failed. */
   index: number;
   /** The next run sets it, because the time of the previous run may be long past. */
   untilMs: number | undefined;
@@ -67,7 +68,7 @@ export class MetadataBarrier {
   wait(handle: RequestHandle, call: BarrierCall): void {
     const deps = this.#deps;
     if (!deps.isFollower()) {
-      call.proceed();
+      call.proceed(false);
       return;
     }
     const wait: Wait = { call, request: 0, index: Number.POSITIVE_INFINITY, untilMs: undefined };
@@ -82,7 +83,9 @@ export class MetadataBarrier {
     if (this.#waits.size === 0) return;
     for (const [handle, wait] of this.#waits) {
       wait.untilMs ??= nowMs + wait.call.waitMsMax;
-      if (wait.index <= this.appliedIndex || wait.untilMs <= nowMs) this.#remove(handle)?.proceed();
+      const isReached = wait.index <= this.appliedIndex;
+      if (isReached || wait.untilMs <= nowMs)
+        this.#remove(handle)?.proceed(isReached && wait.index > 0);
     }
   }
 
@@ -93,7 +96,7 @@ export class MetadataBarrier {
 
   /** Releases all calls, for a shutdown. */
   releaseAll(): void {
-    for (const handle of [...this.#waits.keys()]) this.#remove(handle)?.proceed();
+    for (const handle of [...this.#waits.keys()]) this.#remove(handle)?.proceed(false);
   }
 
   #remove(handle: RequestHandle): BarrierCall | undefined {

@@ -153,7 +153,8 @@ export class Router {
     if (request.kind !== "catchUp") return this.#start(group, request, done);
     this.#serial += 1;
     const serial = this.#serial;
-    const proceed = (): void => done({ kind: "applied", index: this.#barrier.appliedIndex });
+    const proceed = (isCurrent: boolean): void =>
+      done({ kind: "applied", index: this.#barrier.appliedIndex, isCurrent });
     this.#barrier.wait(serial, { waitMsMax: CATCH_UP_MS_MAX, proceed });
     return serial;
   }
