@@ -35,6 +35,8 @@ export const BOUNDARY_TESTS: readonly string[] = Object.values({
 export const EXTENDED_TESTS: readonly string[] = [
   "packages/client/test/effects-once.test.ts",
   "packages/server/test/edges/",
+  "packages/server/src/api/sqs/cluster-conformance.test.ts",
+  "packages/sim/test/disks/uneven-disks.test.ts",
   "test/system/",
 ];
 
