@@ -163,7 +163,8 @@ export default {
       from: { path: "^packages/([^/]+)/", pathNot: STACK_SEAMS },
       to: {
         path: "^packages/[^/]+/(src|dist)/",
-        pathNot: "^packages/($1/|[^/]+/(src|dist)/(index|(testing|campaign)/index|cluster/admin-client)\\.)",
+        pathNot:
+          "^packages/($1/|[^/]+/(src|dist)/(index|(testing|campaign)/index|testing/served-node|cluster/admin-client)\\.)",
       },
     },
     {
