@@ -12,13 +12,6 @@ export { groupConfigOf } from "./cluster/node-config.ts";
 export type { Observer } from "./cluster/observer.ts";
 export { whyUnsettled } from "./cluster/settled-layout.ts";
 export type { Fault } from "./faults/fault.ts";
-export type {
-  AttributeValues,
-  ClientResponse,
-  Counters,
-  HistoryEvent,
-  Operation,
-} from "./history/event.ts";
 export { History } from "./history/history.ts";
 export { Nemesis } from "./nemesis/nemesis.ts";
 export { type GroupsPlan, type Plan, planOf } from "./plan.ts";

@@ -19,7 +19,7 @@ function zoneOf(id: number): string {
   return `zone-${id % 3}`;
 }
 
-/** Waits until the nodes at `urls` are ready and there are `count` data groups, each with a leader and all its replicas. */
+/** Waits until the nodes at `urls` are ready, with `count` data groups that each have a leader and all replicas. */
 async function waitUntilSettled(urls: readonly string[], count: number): Promise<void> {
   let last: unknown;
   await until(

@@ -30,14 +30,18 @@ export function planOf(seed: number, count: number): Plan {
   const edges = seed % 2 === 1 ? random.between(1, 2) : 0;
   const plain = plainQueues({ seed, bodyBytes: random.pick(BODY_BYTES) });
   const faults = Array.from({ length: count }, () => drawFault(random, edges));
+  const drawn = drawWorkload(seed);
+  const hasClockJumps = faults.some(({ kind }) => kind === "wall-clock");
   const jobs: QueueLoad = {
-    ...drawWorkload(seed),
+    ...drawn,
+    // A schedule may repeat its runs after a large jump of the wall clock.
+    features: drawn.features.filter((feature) => feature !== "schedule" || !hasClockJumps),
     transport: "client",
     // A real run is much longer than a simulated one, so even the slowest workers must keep up with the senders.
     sendPauseMs: 1_500,
     unusualEvery: 40,
     leaseMs: 10_000,
-    mayEvict: faults.some(({ kind }) => kind === "wall-clock"),
+    mayEvict: hasClockJumps,
   };
   return { seed, nodes, edges, queues: [...plain, jobs], faults };
 }

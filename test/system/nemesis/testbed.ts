@@ -107,10 +107,6 @@ export class Testbed {
     return this.cluster.nodes.map((node) => node.id);
   }
 
-  get majority(): number {
-    return Math.floor(this.ids.length / 2) + 1;
-  }
-
   /** The target group. It is group 0 until `targetQueue` is called. */
   get group(): number {
     return this.#group;

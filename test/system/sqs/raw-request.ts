@@ -3,7 +3,6 @@
 /** A response with its parsed body. */
 export interface RawResponse {
   readonly status: number;
-  readonly headers: Headers;
   readonly output: Readonly<Record<string, unknown>>;
 }
 
@@ -12,15 +11,12 @@ export async function callSqs(
   nodeUrl: string,
   action: string,
   input: Readonly<Record<string, unknown>>,
-  headers: Readonly<Record<string, string>> = {},
 ): Promise<RawResponse> {
   const response = await fetch(`${nodeUrl}/`, {
     method: "POST",
     headers: {
       "Content-Type": "application/x-amz-json-1.0",
       "X-Amz-Target": `AmazonSQS.${action}`,
-      "x-amzn-query-mode": "true",
-      ...headers,
     },
     body: JSON.stringify(input),
     signal: AbortSignal.timeout(120_000),
@@ -29,5 +25,5 @@ export async function callSqs(
   const value: unknown = text === "" ? {} : JSON.parse(text);
   const output =
     typeof value === "object" && value !== null ? Object.fromEntries(Object.entries(value)) : {};
-  return { status: response.status, headers: response.headers, output };
+  return { status: response.status, output };
 }
