@@ -19,7 +19,9 @@ export interface Regression<P> {
 }
 
 /** Reads a simulator's `seeds/regressions.json`. Throws `PlanError`. */
-export function readRegressions<P extends BasePlan>(program: Program<P>): Regression<P>[] {
+export function readRegressions<P extends BasePlan>(
+  program: Pick<Program<P>, "regressions" | "sample">,
+): Regression<P>[] {
   const list: unknown = JSON.parse(readFileSync(program.regressions, "utf8"));
   if (!Array.isArray(list)) throw new PlanError("regressions.json must contain a list");
   return list.map((value, at) => decode<P>(value, at, program.sample));

@@ -24,7 +24,12 @@ export interface LeaseObserver {
   wasCutOff(fromMs: number, untilMs: number, worker?: string): boolean;
   /** Whether the cluster may have granted a lease in this period that the observer has not seen. */
   mayHaveMissed(fromMs: number, untilMs: number): boolean;
+  /** Whether the retry of a receive may have passed over an unavailable partition in this period. */
+  mayHaveSkippedPartition(fromMs: number, untilMs: number): boolean;
 }
+
+/** A lease can end this much earlier than its node stated, because the clocks drift. */
+const DRIFT_MS = 100;
 
 /** Yields each attempt of a finished job that neither its handler nor a fault explains. */
 export function* checkAttempts(
@@ -41,13 +46,15 @@ export function* checkAttempts(
     const fromMs = lease?.sentMs ?? job.createdMs;
     const endsMs = lease?.endsMs ?? fromMs + rules.leaseMs;
     const untilMs = next?.sentMs ?? job.endedMs ?? endsMs;
+    // The guarantees let the leases of a lost response expire if their partition is unavailable for the retry.
     const isUnseenExcused =
-      observer.mayHaveMissed(fromMs, untilMs) && observer.wasCutOff(endsMs, untilMs);
+      observer.mayHaveSkippedPartition(fromMs, untilMs) ||
+      (observer.mayHaveMissed(fromMs, untilMs) && observer.wasCutOff(endsMs, untilMs));
     for (let attempt = lease?.attempt ?? 1; attempt < firstUnused; attempt++) {
       const own = attempt === lease?.attempt ? lease : undefined;
       const run = job.runs.findLast(({ token }) => own !== undefined && token === own.token);
       if (run?.end === "failed" && job.behaviour === "fatal") break;
-      if (run?.end === "failed" || isUnseenExcused) continue;
+      if (run?.end === "failed" || (isUnseenExcused && untilMs >= endsMs - DRIFT_MS)) continue;
       if (job.runs.some((each) => !each.isManaged && each.attempt === attempt)) continue;
       // A worker renews the lease of a job that has started, so that lease may have ended at any later time.
       if (own && observer.wasCutOff(endsMs, run ? untilMs : endsMs, own.worker)) continue;

@@ -6,7 +6,7 @@ import type { StackCluster } from "../cluster/stack-cluster.ts";
 import { queueUrl } from "./aws-ports.ts";
 
 /**
- * `rotate` gives the application's key a new secret and keeps the old one valid, which must disturb no call. The other
+ * `rotate` gives the workers' key a new secret and keeps the old one valid, which must disturb no call. The other
  * changes take the access of a guest away: they replace its secret at once, restrict its rights or revoke its key.
  */
 export interface KeyChange {
@@ -16,17 +16,23 @@ export interface KeyChange {
   readonly node: number;
 }
 
-const APPLICATION_KEY = "application";
+const WORKER_KEY = "worker";
+/** The senders exceed this limit at times, so that they retry throttled calls. */
+const SENDER_LIMITS = { callsPerSecond: 5 };
 const GUEST_QUEUE = "guests";
 const GRACE_MS = 30 * 86_400_000;
 /** The time that a node gets to pass a change on to its edges. */
 const PROPAGATION_MS = 100;
 
-/** Creates the guests' queue, and the key with which senders and workers may use only the workload's names. */
-export async function setUpKeys(stack: StackCluster, prefix: string): Promise<AccessKey> {
-  const allow = ["send", "receive", "publish"].map((right) => `${right}:${prefix}*`);
+/** Creates the guests' queue, and returns keys with only the rights that senders and workers need. */
+export async function setUpKeys(
+  stack: StackCluster,
+  prefix: string,
+): Promise<Record<"sender" | "worker", AccessKey>> {
+  const allow = (...rights: string[]) => rights.map((right) => `${right}:${prefix}*`);
   const { keys } = must(stack.served(1), "node 1");
-  const { id, secret } = await keys.create(APPLICATION_KEY, allow, "simulator");
+  const sender = await keys.create("sender", allow("send", "publish"), "simulator", SENDER_LIMITS);
+  const { id, secret } = await keys.create(WORKER_KEY, allow("send", "receive"), "simulator");
   const client = stack.spawn("administrator").client();
   await client.createQueue(GUEST_QUEUE);
   await client.close();
@@ -38,7 +44,7 @@ export async function setUpKeys(stack: StackCluster, prefix: string): Promise<Ac
         .some((key) => key.id === id),
     ),
   );
-  return { id, secret };
+  return { sender: { id: sender.id, secret: sender.secret }, worker: { id, secret } };
 }
 
 /** Makes a change and checks its effect. It gives up if a fault interferes, and never ends if the node crashes. */
@@ -49,7 +55,7 @@ export async function changeKey(
 ): Promise<void> {
   try {
     if (change.change === "rotate")
-      await stack.served(change.node)?.keys.rotate(APPLICATION_KEY, GRACE_MS);
+      await stack.served(change.node)?.keys.rotate(WORKER_KEY, GRACE_MS);
     else await lockGuestOut(stack, change, findings);
   } catch (error) {
     if (!KQueueyError.is(error) || error.code === "INTERNAL") throw error;

@@ -20,18 +20,22 @@ interface Period {
 const RECONNECT_MS = 1_000;
 /** After a fault of the nodes, a call may still be in its longest backoff. */
 const BACKOFF_MS = 2_000;
+/** How long the retry of a receive waits for a partition that does not respond. */
+const PARTITION_WAIT_MS = 2_000;
 const SAMPLE_EVERY_MS = 20;
 const MESSAGE_ID_BYTES = 16;
 
 /** The observer of one run. */
 export class LeaseTap implements LeaseObserver {
   readonly #stack: StackCluster;
+  readonly #hasPartitions: boolean;
   readonly #leases = new Map<string, SentLease[]>();
   readonly #cutOffs: Period[] = [];
   /** The periods in which a lease may have been granted without a frame to a worker. */
   readonly #blindPeriods: Period[] = [];
 
-  constructor(stack: StackCluster) {
+  constructor(stack: StackCluster, hasPartitions: boolean) {
+    this.#hasPartitions = hasPartitions;
     this.#stack = stack;
   }
 
@@ -49,6 +53,15 @@ export class LeaseTap implements LeaseObserver {
 
   mayHaveMissed(fromMs: number, untilMs: number): boolean {
     return this.#blindPeriods.some((each) => overlaps(each, fromMs, untilMs));
+  }
+
+  mayHaveSkippedPartition(fromMs: number, untilMs: number): boolean {
+    const isLongNodeFault = (each: Period) =>
+      each.worker === undefined && each.untilMs - BACKOFF_MS - each.fromMs >= PARTITION_WAIT_MS;
+    return (
+      this.#hasPartitions &&
+      this.#cutOffs.some((each) => isLongNodeFault(each) && overlaps(each, fromMs, untilMs))
+    );
   }
 
   /** Records a frame that a node has written to a worker. */
@@ -100,12 +113,18 @@ export class LeaseTap implements LeaseObserver {
 }
 
 function areNodesHealthy({ nemesis, sim }: StackCluster): boolean {
-return nemesis.isFaultFree && sim.ids.every((id) => {
-const engine = sim.process(id)?.engine;
-// Without a fault, only a node that has left the cluster is down.
-if (engine === undefined) return true;
-return engine.unreadyReason() === undefined && sim.activeGroups.every((group) => engine.leaderOf(group) === sim.leader(group));
-});
+  return (
+    nemesis.isFaultFree &&
+    sim.ids.every((id) => {
+      const engine = sim.process(id)?.engine;
+      // Without a fault, only a node that has left the cluster is down.
+      if (engine === undefined) return true;
+      return (
+        engine.unreadyReason() === undefined &&
+        sim.activeGroups.every((group) => engine.leaderOf(group) === sim.leader(group))
+      );
+    })
+  );
 }
 
 function overlaps(period: Period, fromMs: number, untilMs: number): boolean {

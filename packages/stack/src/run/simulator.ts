@@ -20,7 +20,14 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     ...["singleHandlers", "batchHandlers", "sqsConsumers", "sqsSenders", "snsSenders"],
     ...["cluster", "edges", "secured", "key-change", "partitions", "repartition", "deadLetters"],
     ...["kill-worker", "freeze-worker", "pause-worker", "stop-worker", "kill-edge"],
-    ...["lost-response", "late-frame", "unreachable", "diskShortage", "memoryShortage"],
+    ...[
+      "lost-response",
+      "late-frame",
+      "unreachable",
+      "throttled",
+      "diskShortage",
+      "memoryShortage",
+    ],
   ],
 };
 

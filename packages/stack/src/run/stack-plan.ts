@@ -61,32 +61,48 @@ export function planOfSeed(seed: number, choices: Choices = {}, faultyMs = FAULT
   const [hasEdges, secured] = [random.chance(1, 3), random.chance(1, 3)];
   const mayEvict = seed % 10 === 0;
   const fillsDisks = seed % 10 === 5;
-const plan: StackPlan = {
+  const plan: StackPlan = {
     ...cluster,
-...(fillsDisks && { sizes: { ...cluster.sizes, walSegmentBytes: SEGMENT_BYTES, reserveBytes: SEGMENT_BYTES } }),
+    ...(fillsDisks && {
+      sizes: { ...cluster.sizes, walSegmentBytes: SEGMENT_BYTES, reserveBytes: SEGMENT_BYTES },
+    }),
     edges: (choices["edges"] ?? hasEdges) ? 2 : 0,
     secured,
     ...(mayEvict && { memoryBytes: random.between(64, 128) * KIB }),
     // A jump of the wall clock by a day must not expire the history.
-    workload: { ...drawWorkload(seed), mayEvict, keepMs: 86_400_000, ...(fillsDisks && { bodyBytes: 8 * KIB }) },
+    workload: {
+      ...drawWorkload(seed),
+      mayEvict,
+      keepMs: 86_400_000,
+      ...(fillsDisks && { bodyBytes: 8 * KIB }),
+    },
     faultyMs,
   };
   const ofNodes = cluster.faults.filter(
     (each) => each.atMs < faultyMs && !(each.kind === "outage" && each.durationMs > OUTAGE_MS_MAX),
   );
   const faults = [...ofNodes, ...drawFaults(random, plan)];
-  if (fillsDisks) faults.push({ kind: "full-disks", atMs: random.between(1, 500), freeBytes: 0, durationMs: faultyMs });
-const drawn = { ...plan, faults: faults.sort((a, b) => a.atMs - b.atMs) };
-return plan.workload.features.includes("schedule") ? withCloseClocks(drawn) : drawn;
+  if (fillsDisks)
+    faults.push({
+      kind: "full-disks",
+      atMs: random.between(1, 500),
+      freeBytes: 0,
+      durationMs: faultyMs,
+    });
+  const drawn = { ...plan, faults: faults.sort((a, b) => a.atMs - b.atMs) };
+  return plan.workload.features.includes("schedule") ? withCloseClocks(drawn) : drawn;
 }
 
 /** The runs of a schedule may repeat if the leader's wall clock goes back by more than 15 minutes. */
 function withCloseClocks(plan: StackPlan): StackPlan {
-const limit = (ms: number) => Math.max(-CLOCK_ERROR_MS_MAX, Math.min(CLOCK_ERROR_MS_MAX, ms));
-return { ...plan,
-clocks: plan.clocks.map((each) => ({ ...each, wallOffsetMs: limit(each.wallOffsetMs) })),
-faults: plan.faults.map((each) => each.kind === "clock-jump" ? { ...each, byMs: limit(each.byMs) } : each),
-};
+  const limit = (ms: number) => Math.max(-CLOCK_ERROR_MS_MAX, Math.min(CLOCK_ERROR_MS_MAX, ms));
+  return {
+    ...plan,
+    clocks: plan.clocks.map((each) => ({ ...each, wallOffsetMs: limit(each.wallOffsetMs) })),
+    faults: plan.faults.map((each) =>
+      each.kind === "clock-jump" ? { ...each, byMs: limit(each.byMs) } : each,
+    ),
+  };
 }
 
 /** Each seed turns on a random subset of the kinds of faults. */
@@ -127,7 +143,7 @@ function drawFaults(random: Prng, plan: StackPlan): PlannedFault[] {
     return { kind: "late-frame", atMs, ...target(), direction, delayMs: duration() };
   });
   add(20, 2, (atMs) => ({ kind: "unreachable", atMs, worker: worker(), durationMs: duration() }));
-  
+
   if (allowsPartitions(features))
     add(40, 3, (atMs) => ({ kind: "repartition", atMs, partitions: random.between(1, 4) }));
   if (plan.edges > 0)

@@ -1,5 +1,11 @@
 /** Runs the job workload on a simulated cluster under the faults of a plan, and then heals and drains the cluster. */
-import { type AccessKey, KQueueyError } from "@kqueuey/client";
+import {
+  type AccessKey,
+  decodeErrorPayload,
+  decodeFrame,
+  FRAME_KIND,
+  type KQueueyError,
+} from "@kqueuey/contract";
 import type { RunReport } from "@kqueuey/sim/campaign";
 import { PROMISES } from "../checks/findings.ts";
 import { StackCluster } from "../cluster/stack-cluster.ts";
@@ -24,14 +30,15 @@ class StackRun {
   readonly #stack: StackCluster;
   readonly #tap: LeaseTap;
   readonly #features = new Set<string>();
-  #key: AccessKey | undefined;
+  #keys: Readonly<Record<string, AccessKey>> = {};
   #load: JobWorkload | undefined;
   #refusedUntilMs = 0;
 
   constructor(plan: StackPlan) {
     this.#plan = plan;
     this.#stack = new StackCluster(plan);
-    this.#tap = new LeaseTap(this.#stack);
+    const repartitions = plan.faults.some(({ kind }) => kind === "repartition");
+    this.#tap = new LeaseTap(this.#stack, repartitions || plan.workload.partitions > 1);
   }
 
   async execute(): Promise<RunReport> {
@@ -67,14 +74,14 @@ class StackRun {
   async #run(): Promise<void> {
     const stack = this.#stack;
     const { workload, secured, faults, faultyMs } = this.#plan;
-    if (secured) this.#key = await setUpKeys(stack, workload.name);
+    if (secured) this.#keys = await setUpKeys(stack, workload.name);
     const load = new JobWorkload(workload, {
       nowMs: () => stack.nowMs,
       sleep: (ms) => stack.sleep(ms),
       start: (name) => this.#startApplication(name),
       log: (text) => stack.log(text),
       onViolation: (violation) => stack.report(violation),
-      onError: (error) => this.#countShortage(error),
+
       leases: this.#tap,
     });
     this.#load = load;
@@ -93,8 +100,12 @@ class StackRun {
     const stack = this.#stack;
     const tap = this.#tap;
     const app = stack.spawn(name);
-    const accessKey = name === "operator" ? undefined : this.#key;
-    if (name.startsWith("worker")) app.onFrame = (bytes) => tap.readFrame(name, bytes);
+    const accessKey = this.#keys[name.replace(/-\d+$/, "")];
+    app.onFrame = (bytes) => {
+      const { kind, payloadStart } = decodeFrame(bytes);
+      if (kind === FRAME_KIND.error) this.#countRefusal(decodeErrorPayload(bytes, payloadStart));
+      else if (name.startsWith("worker")) tap.readFrame(name, bytes);
+    };
     const watchReceive =
       (fromMs = stack.nowMs) =>
       () => {
@@ -103,10 +114,7 @@ class StackRun {
         tap.cutOff(name, this.#plan.workload.leaseMs);
       };
     return {
-      client: app.client({
-        ...(accessKey && { accessKey }),
-        onWaiting: (why) => this.#countShortage(why),
-      }),
+      client: app.client(accessKey && { accessKey }),
       aws: awsPortsOf(app, accessKey, watchReceive),
       sleep: (ms) => app.sleep(ms),
       freeze: (ms) => {
@@ -122,8 +130,8 @@ class StackRun {
     };
   }
 
-  #countShortage(error: unknown): void {
-    if (!KQueueyError.is(error)) return;
+  #countRefusal(error: KQueueyError): void {
+    if (error.code === "THROTTLED") this.#features.add("throttled");
     if (error.code === "STORAGE_FULL") this.#features.add("diskShortage");
     if (error.message.includes("memory")) this.#features.add("memoryShortage");
   }

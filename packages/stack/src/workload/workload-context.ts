@@ -65,7 +65,7 @@ export class WorkloadContext {
     this.findings.add("failedCalls");
     this.ports.onError?.(error);
     const isShortage = this.plan.mayEvict && /a node('s| has no) memory/.test(text);
-if (!TRANSIENT.test(code) && !isShortage) this.findings.report("valid-calls", text);
+    if (!TRANSIENT.test(code) && !isShortage) this.findings.report("valid-calls", text);
   }
 
   /** Handles the failed entries of an SQS batch like failed calls. */

@@ -121,12 +121,12 @@ const PERCENT: Partial<Record<Feature, number>> = {
   failures: 70,
   splitBatches: 70,
   followUps: 50,
-redrives: 45,
-slots: 45,
-oldHandles: 60,
-lateExtensions: 50,
-abandons: 60,
-retryPolicy: 50,
+  redrives: 45,
+  slots: 45,
+  oldHandles: 60,
+  lateExtensions: 50,
+  abandons: 60,
+  retryPolicy: 50,
   rateLimit: 15,
   inFlightLimit: 20,
   groupLimit: 20,
@@ -136,7 +136,7 @@ retryPolicy: 50,
 export function drawWorkload(seed: number): WorkloadPlan {
   const random = stream(seed, "job workload");
   const features = new Set(FEATURES.filter((each) => random.chance(PERCENT[each] ?? 33, 100)));
-  
+
   const kinds = random.pick<WorkerKind[]>([
     ["single"],
     ["batch"],
@@ -145,9 +145,10 @@ export function drawWorkload(seed: number): WorkloadPlan {
     ["single", "sqs", "sqs"],
   ]);
   const workers = Array.from({ length: random.between(1, 3) }, () => random.pick(kinds));
-if (!workers.includes("sqs") && !workers.includes("receive")) features.delete("lateExtensions");
-for (const [kept, other] of [...INCOMPATIBLE, ...KNOWN_BUGS]) if (features.has(kept)) features.delete(other);
-return {
+  if (!workers.includes("sqs") && !workers.includes("receive")) features.delete("lateExtensions");
+  for (const [kept, other] of [...INCOMPATIBLE, ...KNOWN_BUGS])
+    if (features.has(kept)) features.delete(other);
+  return {
     ...PLAIN_WORKLOAD,
     seed,
     features: [...features],

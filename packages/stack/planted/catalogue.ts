@@ -1,0 +1,157 @@
+/** The bugs that are planted to test the checks of stack runs. Every check has at least one. */
+import type { Bug, Patch } from "../../sim/planted/bug.ts";
+import { type Check, PROMISES } from "../src/checks/findings.ts";
+import type { StackPlan } from "../src/run/stack-plan.ts";
+import type { WorkloadPlan } from "../src/workload/workload-plan.ts";
+
+/** A bug with the run that exposes it. */
+export interface StackBug extends Bug {
+  /** The changes to a small run on one node. Without them, the ordinary seeds must find the bug. */
+  readonly tuning: Partial<WorkloadPlan & Pick<StackPlan, "faults" | "secured">> | undefined;
+}
+
+/** All bugs. */
+export const STACK_BUGS: readonly StackBug[] = [
+  bug("retried-receive-withholds-its-leases", "attempts", {
+    file: "server/src/broker/leases/delivery.ts",
+    find: "return earliestDeadline(grant) - now >= REPLAYED_LEASE_MS_MIN;",
+    replace: "return false;",
+  }),
+  bug("cancelled-receive-is-forgotten", "attempts", {
+    file: "client/src/consumer/abandoned-receives.ts",
+    find: "if (timeoutMs <= 0) return [];",
+    replace: "return [];",
+  }),
+  bug("skipped-job-uses-an-attempt", "attempts", {
+    file: "client/src/worker/handler-runner.ts",
+    find: "releaser.releaseUnprocessed(running.message);",
+    replace: "releaser.release(running.message, { ms: 0 });",
+    tuning: { features: ["history", "fifo", "failures"], workers: ["batch"] },
+  }),
+  bug("retried-send-has-a-new-request-id", "ends-once", {
+    file: "client/src/producer/sender.ts",
+    find: "writeSendRequest(writer, head,",
+    replace: "writeSendRequest(writer, { ...head, requestId: this.#ids.next() },",
+    tuning: { faults: [{ kind: "lost-response", atMs: 300, match: "send", refuseMs: 0 }] },
+  }),
+  bug("fatal-job-is-acknowledged", "ends-once", {
+    file: "client/src/worker/handler-runner.ts",
+    find: 'if (method === "final") {',
+    replace: "if (false) {",
+    tuning: { features: ["history", "failures"] },
+  }),
+  bug("trace-header-is-dropped", "intact-messages", {
+    file: "client/src/consumer/delivered-message.ts",
+    find: "return this.#hot.traceHeader;",
+    replace: "return undefined;",
+    tuning: { features: ["history", "metadata"] },
+  }),
+  bug("follow-up-needs-a-result", "follow-ups", {
+    file: "client/src/worker/handler-outputs.ts",
+    find: "followUps.size > 0) ||",
+    replace: "followUps.size > 1) ||",
+    tuning: { features: ["history", "followUps", "results"] },
+  }),
+  bug("batch-keeps-only-its-last-result", "results", {
+    file: "client/src/worker/batches/batch-marks.ts",
+    find: "this.results.set(message, result);",
+    replace: "this.results.clear(); this.results.set(message, result);",
+    tuning: { features: ["history", "results"], workers: ["batch"] },
+  }),
+  bug("renewal-is-shorter-than-the-worker-assumes", "exclusive-leases", {
+    file: "client/src/leases/lease-manager.ts",
+    find: "        ms: leaseMs,",
+    replace: "        ms: 100,",
+    tuning: { features: ["history", "slowJobs"] },
+  }),
+  bug("worker-starts-a-whole-fifo-group", "fifo-order", {
+    file: "client/src/worker/group-sequencer.ts",
+    find: "return at === group.head;",
+    replace: "return true;",
+    tuning: { features: ["history", "fifo"] },
+  }),
+  bug("split-batch-runs-its-second-half-first", "fifo-order", {
+    file: "client/src/worker/batches/running-batch.ts",
+    find: "[members.slice(0, middle), members.slice(middle)]",
+    replace: "[members.slice(middle), members.slice(0, middle)]",
+    tuning: { features: ["history", "fifo", "failures", "splitBatches"], workers: ["batch"] },
+  }),
+  bug("slot-runs-two-jobs", "slots", {
+    file: "queue/src/apply/sends/store-message.ts",
+    find: "if (job !== undefined && isSuccessor(page, slot)) {",
+    replace: "if (false) {",
+    tuning: { features: ["history", "slots", "slowJobs"] },
+  }),
+  bug("concurrency-limit-off-by-one", "in-flight-limits", {
+    file: "client/src/admin/job-attributes.ts",
+    find: "if (rate === undefined) return { inFlight };",
+    replace: "if (rate === undefined) return { inFlight: inFlight + 1 };",
+    tuning: { features: ["history", "inFlightLimit"] },
+  }),
+  bug("receive-takes-too-few-tokens", "rate-limit", {
+    file: "queue/src/apply/limits/delivery-limits.ts",
+    find: "takeTokens(jobsOf(core, queue).bucket, rate, core.now, leases);",
+    replace: "takeTokens(jobsOf(core, queue).bucket, rate, core.now, leases >> 1);",
+    tuning: { features: ["history", "rateLimit"] },
+  }),
+  bug("filter-ignores-the-attributes", "topic-copies", {
+    file: "server/src/broker/publish/message-filter.ts",
+    find: "attributes.map(({ name,",
+    replace: "[].map(({ name,",
+    tuning: { features: ["history", "topic"] },
+  }),
+  bug("scheduled-run-is-decided-twice", "schedules", {
+    file: "queue/src/apply/schedules/store-runs.ts",
+    find: "runDecisions.add(decision);",
+    replace: "runDecisions.add(decision); decide(core, queue, offer);",
+    tuning: { features: ["history", "schedule"] },
+  }),
+  bug("starting-node-trusts-a-replaced-secret", "access-keys", {
+    file: "server/src/auth/call-guard.ts",
+    find: "checked(withCurrentPrincipal(context), queue",
+    replace: "checked(context, queue",
+    tuning: {
+      secured: true,
+      faults: [
+        { kind: "key-change", atMs: 500, change: "replace", node: 1 },
+        { kind: "power-cut", atMs: 676, durationMs: 400 },
+      ],
+    },
+  }),
+  bug("repeated-sqs-delete-fails", "valid-calls", {
+    file: "server/src/api/sqs/actions/delete-message.ts",
+    find: "if (isStale || result.ok) return undefined;",
+    replace: "if (result.ok && result.effective) return undefined;",
+    tuning: { features: ["history", "oldHandles", "slowJobs"], workers: ["sqs"] },
+  }),
+  bug("replayed-grant-throws", "internal-error", {
+    file: "server/src/broker/leases/delivery.ts",
+    find: "const stored = must(records[i],",
+    replace: "const stored = must(records[i + Number(grant.replayed)],",
+    tuning: { faults: [{ kind: "lost-response", atMs: 300, match: "messages", refuseMs: 0 }] },
+  }),
+  bug("resumed-worker-does-not-poll", "drains", {
+    file: "client/src/worker/worker.ts",
+    find: "    this.#isPaused = false;\n    this.#poller.fill();",
+    replace: "    this.#isPaused = false;",
+    tuning: {
+      faults: [{ kind: "worker-action", atMs: 300, action: { kind: "pause", worker: 0, ms: 500 } }],
+    },
+  }),
+];
+
+function bug(
+  name: string,
+  check: Check | "internal-error",
+  { tuning, ...patch }: Patch & Partial<Pick<StackBug, "tuning">>,
+): StackBug {
+  const promise = PROMISES[check === "internal-error" ? "valid-calls" : check];
+  return {
+    name,
+    promise,
+    patches: [patch],
+    caughtBy: [check],
+    seedsMax: tuning ? 10 : 100,
+    tuning,
+  };
+}

@@ -1,0 +1,34 @@
+/** The suite of the bugs that only the checks of stack runs must catch. */
+import type { Suite } from "../../sim/planted/suite.ts";
+import { shrink } from "../../sim/src/shrink/shrink.ts";
+import { PLAIN_CLUSTER } from "../src/cluster/cluster-plan.ts";
+import { STACK_SIMULATOR } from "../src/run/simulator.ts";
+import { planOfSeed, type StackPlan } from "../src/run/stack-plan.ts";
+import { PLAIN_WORKLOAD, type WorkloadPlan } from "../src/workload/workload-plan.ts";
+import { STACK_BUGS, type StackBug } from "./catalogue.ts";
+
+const SMALL_WORKLOAD: WorkloadPlan = {
+  ...PLAIN_WORKLOAD,
+  features: ["history"],
+  workers: ["single"],
+  attempts: 3,
+  leaseMs: 2_000,
+  batchMax: 8,
+  sendPauseMs: 100,
+  unusualEvery: 5,
+};
+
+/** The stack's planted bugs. */
+export const STACK_SUITE: Suite<StackBug, StackPlan> = {
+  script: "stack:planted",
+  bugs: STACK_BUGS,
+  pinFile: new URL("pins.jsonl", import.meta.url),
+  workerFile: new URL("trial-worker.ts", import.meta.url),
+  planOf({ tuning }, seed) {
+    if (tuning === undefined) return planOfSeed(seed, { cluster: false });
+    const { faults = [], secured = false, ...changes } = tuning;
+    const workload = { ...SMALL_WORKLOAD, seed, ...changes };
+    return { ...PLAIN_CLUSTER, seed, secured, workload, faults, faultyMs: 2_000 };
+  },
+  shrink: (plan, firstFailing) => shrink(plan, firstFailing, STACK_SIMULATOR.simplifications),
+};
