@@ -121,7 +121,7 @@ export const STACK_BUGS: readonly StackBug[] = [
   bug("repeated-sqs-delete-fails", "valid-calls", {
     file: "server/src/api/sqs/actions/delete-message.ts",
     find: "if (isStale || result.ok) return undefined;",
-    replace: "if (result.ok && result.effective) return undefined;",
+    replace: "if (result.ok) return result.effective ? undefined : receiptHandleIsInvalid(handle);",
     tuning: { features: ["history", "oldHandles", "slowJobs"], workers: ["sqs"] },
   }),
   bug("replayed-grant-throws", "internal-error", {

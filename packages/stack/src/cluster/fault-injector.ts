@@ -2,7 +2,7 @@
 import { describeFault, FAULT_PREFIX, Nemesis } from "@kqueuey/sim";
 import type { ClientNetwork } from "./client-network.ts";
 import type { ClusterPlan } from "./cluster-plan.ts";
-import type { StackFault } from "./stack-fault.ts";
+import type { GoAway, StackFault } from "./stack-fault.ts";
 
 /** Schedules faults until `heal` is called. */
 export class FaultInjector {
@@ -39,7 +39,8 @@ export class FaultInjector {
         if (network.servers.get(fault.node)?.killEdge(fault.edge) === true)
           this.#injected.push(fault.kind);
       });
-    } else this.nemesis.begin([fault]);
+    } else if (fault.kind === "go-away") this.#schedule(fault, () => this.#goAway(fault));
+    else this.nemesis.begin([fault]);
   }
 
   /** Ends the faults in progress, and cancels those that have not begun. */
@@ -47,6 +48,17 @@ export class FaultInjector {
     this.#isHealed = true;
     this.#network.heal();
     this.nemesis.healMajority([]);
+  }
+
+  #goAway({ kind, node, graceMs }: GoAway): void {
+    const network = this.#network;
+    const leaving = [...network.connections]
+      .map(({ ends }) => ends)
+      .filter((ends) => ends.node === node);
+    for (const listener of new Set(leaving.map((ends) => ends.listener)))
+      listener?.loop.enter(() => listener.port.goAway());
+    network.sim.world.schedule(graceMs, () => network.reset((ends) => leaving.includes(ends)));
+    if (leaving.length > 0) this.#injected.push(kind);
   }
 
   #schedule(fault: StackFault, apply: () => void): void {

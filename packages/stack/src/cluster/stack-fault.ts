@@ -41,5 +41,13 @@ export interface KillEdge {
   readonly edge: number;
 }
 
+/** Asks the clients of a node to leave, as a graceful shutdown does, and resets their connections after `graceMs`. */
+export interface GoAway {
+  readonly kind: "go-away";
+  readonly atMs: number;
+  readonly node: number;
+  readonly graceMs: number;
+}
+
 /** A fault of the nemesis, of a client connection or of an edge. */
-export type StackFault = Fault | LostResponse | LateFrame | Unreachable | KillEdge;
+export type StackFault = Fault | LostResponse | LateFrame | Unreachable | KillEdge | GoAway;

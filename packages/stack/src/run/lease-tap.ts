@@ -86,8 +86,8 @@ export class LeaseTap implements LeaseObserver {
     });
   }
 
-  /** Records that a worker cannot call the cluster from now on, for the given time. */
-  cutOff(worker: string, durationMs: number): void {
+  /** Records that a worker, or every worker, cannot call the cluster from now on, for the given time. */
+  cutOff(worker: string | undefined, durationMs: number): void {
     const { nowMs } = this.#stack;
     this.#cutOffs.push({ worker, fromMs: nowMs, untilMs: nowMs + durationMs });
   }

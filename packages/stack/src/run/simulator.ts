@@ -24,6 +24,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
       "lost-response",
       "late-frame",
       "unreachable",
+      "go-away",
       "throttled",
       "diskShortage",
       "memoryShortage",

@@ -3,7 +3,13 @@ import type { Prng } from "@kqueuey/base";
 import { type Fault, stream } from "@kqueuey/sim";
 import type { Choices } from "@kqueuey/sim/campaign";
 import { type ClusterPlan, drawCluster } from "../cluster/cluster-plan.ts";
-import type { KillEdge, LateFrame, LostResponse, Unreachable } from "../cluster/stack-fault.ts";
+import type {
+  GoAway,
+  KillEdge,
+  LateFrame,
+  LostResponse,
+  Unreachable,
+} from "../cluster/stack-fault.ts";
 import type { WorkerAction } from "../workload/job-workload.ts";
 import { allowsPartitions, drawWorkload, type WorkloadPlan } from "../workload/workload-plan.ts";
 import type { KeyChange } from "./access-keys.ts";
@@ -19,6 +25,7 @@ export type ConnectionFault = (LostResponse | LateFrame | Omit<Unreachable, "pro
 export type PlannedFault = { readonly atMs: number } & (
   | Fault
   | KillEdge
+  | GoAway
   | ConnectionFault
   | KeyChange
   | { readonly kind: "worker-action"; readonly action: WorkerAction }
@@ -61,6 +68,9 @@ export function planOfSeed(seed: number, choices: Choices = {}, faultyMs = FAULT
   const [hasEdges, secured] = [random.chance(1, 3), random.chance(1, 3)];
   const mayEvict = seed % 10 === 0;
   const fillsDisks = seed % 10 === 5;
+  const workload = drawWorkload(seed);
+  // The definitions of the queues and their partitions must still fit.
+  const memoryBytes = (random.between(48, 96) + 24 * workload.partitions) * KIB;
   const plan: StackPlan = {
     ...cluster,
     ...(fillsDisks && {
@@ -68,10 +78,10 @@ export function planOfSeed(seed: number, choices: Choices = {}, faultyMs = FAULT
     }),
     edges: (choices["edges"] ?? hasEdges) ? 2 : 0,
     secured,
-    ...(mayEvict && { memoryBytes: random.between(64, 128) * KIB }),
+    ...(mayEvict && { memoryBytes }),
     // A jump of the wall clock by a day must not expire the history.
     workload: {
-      ...drawWorkload(seed),
+      ...workload,
       mayEvict,
       keepMs: 86_400_000,
       ...(fillsDisks && { bodyBytes: 8 * KIB }),
@@ -150,5 +160,6 @@ function drawFaults(random: Prng, plan: StackPlan): PlannedFault[] {
     add(60, 3, (atMs) => ({ kind: "kill-edge", atMs, node: node(), edge: worker() }));
   for (const change of plan.secured ? (["rotate", "replace", "restrict", "revoke"] as const) : [])
     add(50, 1, (atMs) => ({ kind: "key-change", atMs, change, node: node() }));
+  add(25, 2, (atMs) => ({ kind: "go-away", atMs, node: node(), graceMs: random.between(1, 300) }));
   return faults;
 }

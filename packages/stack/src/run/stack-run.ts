@@ -140,6 +140,7 @@ class StackRun {
     const stack = this.#stack;
     await stack.sleep(fault.atMs);
     if (fault.kind === "kill-edge") this.#tap.missed(stack.nowMs);
+    if (fault.kind === "go-away") this.#tap.cutOff(undefined, fault.graceMs);
     if (fault.kind === "worker-action") load.act(fault.action);
     else if (fault.kind === "repartition") load.repartition(fault.partitions);
     else if (fault.kind === "key-change") await changeKey(stack, fault, load.findings);
