@@ -34,7 +34,11 @@ export async function patchedSources(patches: readonly Patch[]): Promise<Sources
 }
 
 /** Writes a bundle in which `sources` replace their files. Throws `StalePatch` if the program does not import one. */
-export async function bundleSources(sources: Sources, outfile: string, entry: string): Promise<void> {
+export async function bundleSources(
+  sources: Sources,
+  outfile: string,
+  entry: string,
+): Promise<void> {
   const applied = new Set<string>();
   await build({
     entryPoints: [entry],

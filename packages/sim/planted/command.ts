@@ -55,7 +55,9 @@ export async function runSuite<Entry extends Bug, Plan extends object>(
     const failed = await checkAll({ ...suite, bugs }, folder, values.pin ? search : undefined);
     console.log(`${bugs.length - failed.length} of ${bugs.length} caught`);
     if (failed.length > 0 && !values.pin) {
-      console.log(`To search for new pins: npm run ${suite.script} -- --pin --only ${failed.join()}`);
+      console.log(
+        `To search for new pins: npm run ${suite.script} -- --pin --only ${failed.join()}`,
+      );
     }
     process.exitCode = failed.length > 0 || bugs.length === 0 ? 3 : 0;
   } finally {
@@ -82,7 +84,8 @@ async function checkAll<Entry extends Bug, Plan extends object>(
     const beganMs = performance.now();
     if (!schemata.bugs.has(bug.name)) await bundle(bug.patches, separate.bundlePath, entry);
     let outcome = await checker.replay(bug);
-    if (outcome.kind === "missed" && search !== undefined) outcome = await checker.search(bug, search);
+    if (outcome.kind === "missed" && search !== undefined)
+      outcome = await checker.search(bug, search);
     await separate.stop();
     const hasFailed = outcome.kind === "missed" || outcome.kind === "unsound";
     if (hasFailed) failed.push(bug.name);

@@ -29,7 +29,11 @@ function setUp(failingCheckers: (trial: Trial<{ size: number }>) => string[]) {
       (await firstFailing([{ size: 1 }, { size: 15 }])) === 1 ? { size: 15 } : plan,
   };
   const checker = new PinChecker(suite, (trial) => {
-    const violations = failingCheckers(trial).map((name) => ({ checker: name, promise: "", what: "" }));
+    const violations = failingCheckers(trial).map((name) => ({
+      checker: name,
+      promise: "",
+      what: "",
+    }));
     return Promise.resolve({ violations });
   });
   return { suite, checker, pinFile };

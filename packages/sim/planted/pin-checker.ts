@@ -91,7 +91,8 @@ export class PinChecker<Entry extends Bug, Plan extends object> {
     const key = JSON.stringify(plan);
     const { violations } = this.#controls.get(key) ?? (await this.#run({ plan }));
     this.#controls.set(key, { violations });
-    if (violations.length === 0) return { kind: "caught", detail: `${pin.checker}, seed ${pin.seed}` };
+    if (violations.length === 0)
+      return { kind: "caught", detail: `${pin.checker}, seed ${pin.seed}` };
     const detail = `without the bug, the plan fails ${describe(violations)}\nThe plan is ${key}`;
     return { kind: "unsound", detail };
   }

@@ -4,7 +4,7 @@ import type { ScriptedPlan } from "./engine-suite.ts";
 import { SCENARIOS } from "./scenarios.ts";
 import { serveTrials } from "./trial-messages.ts";
 
-/** Patches are not type-checked. One that uses a renamed identifier crashes the nodes, which is not the intended bug. */
+/** Patches are not type-checked. One that uses a renamed identifier crashes the nodes, which proves nothing. */
 const OUTDATED_PATCH = /ReferenceError|is not a function/;
 
 serveTrials<ScriptedPlan>(({ scenario, ...plan }, onViolation) => {

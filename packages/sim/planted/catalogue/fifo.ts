@@ -4,6 +4,7 @@ import type { PlantedBug } from "../bug.ts";
 import {
   faultFree,
   PACE,
+  shortLeases,
   withDeadLetterQueue,
   withFaults,
   withFifoQueues,
@@ -124,16 +125,22 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
         replace:
           "  return fifo === undefined || page.group(slot) > 0 || referenceTo(page, slot) > 0;",
       },
+      // With as few groups as the workload has, a task would list their heads and skip the faulty scan.
+      {
+        file: "queue/src/apply/moves/move.ts",
+        find: "fifo !== undefined && !mayHaveParked",
+        replace: "false",
+      },
     ],
     caughtBy: ["audited-moves", "counters"],
-    plan: (plan) =>
-      withFifoQueues(
-        withLoad(withDeadLetterQueue(withRates(faultFree(plan), { abandon: 4_000 })), {
-          movers: 2,
-          receiveMax: 1,
-          otherPauseMs: 200,
-        }),
-      ),
+    // Dead letters must pile up between the tasks, so that a receive leases only the first few of a group.
+    plan: (plan) => {
+      const failing = shortLeases(
+        withDeadLetterQueue(withRates(faultFree(plan), { abandon: 9_000 })),
+      );
+      const load = { movers: 1, otherPauseMs: 1_000, receiveMax: 3, waitMsMax: 0, pauseMs: 400 };
+      return { ...withFifoQueues(withLoad(failing, load)), faultyMs: 6_000 };
+    },
     seedsMax: 5,
   },
   {

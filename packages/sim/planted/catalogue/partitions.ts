@@ -89,7 +89,10 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     caughtBy: ["partitioned-sends"],
     // A sealed partition must be empty, and then be retired, long before its keys expire.
     plan: (plan) =>
-      partitioned(withRates(withDataGroups(plan), { late: 0, release: 0 }), { keyed: 5_000, drainWindows: { retryMs: 400, keyMs: 6_000 } }),
+      partitioned(withRates(withDataGroups(plan), { late: 0, release: 0 }), {
+        keyed: 5_000,
+        drainWindows: { retryMs: 400, keyMs: 6_000 },
+      }),
     seedsMax: 6,
   },
   {

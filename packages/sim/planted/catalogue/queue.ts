@@ -196,12 +196,17 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       {
         file: "queue/src/apply/dead-letters/dead-letter.ts",
         find: "  removeMessage(core, page, slot);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
-        replace:
-          "  putReady(core, page, slot);\n  core.addedBodies.add(body.entry, 1);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
+        replace: `  page.setLease(slot, { token: 0, leaseMs: 0, firstReceived: 0, count: 0 });
+  putReady(core, page, slot);
+  appendMovedMessage(core, target, body, { job, ...arrival });`,
       },
     ],
     caughtBy: ["dead-letter-once"],
-    plan: (plan) => withDeadLetterQueue(withRates(faultFree(plan), { abandon: 4_000 })),
+    plan: (plan) =>
+      withLoad(withDeadLetterQueue(withRates(faultFree(plan), { abandon: 4_000 })), {
+        waitMsMax: 0,
+        pauseMs: 200,
+      }),
     seedsMax: 10,
   },
   {
@@ -319,7 +324,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       {
         file: "queue/src/apply/leases/settle.ts",
         find: "  deleteMessage(core, page, slot);",
-        replace: "  if (page.receiveCount(slot) === 2) requeue(core, page, slot);\n  else deleteMessage(core, page, slot);",
+        replace:
+          "  if (page.receiveCount(slot) === 2) requeue(core, page, slot);\n  else deleteMessage(core, page, slot);",
       },
     ],
     caughtBy: ["tombstone-final"],
@@ -340,26 +346,40 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     // Any entry expires the leases that are due, so the clients must be silent for a long time.
     plan: (plan) => {
       const load = { senders: 1, workers: 1, pauseMs: 30_000, waitMsMax: 20_000 };
-      return { ...withLoad(withRates(faultFree(plan), { abandon: 10_000 }), load), faultyMs: 20_000 };
+      return {
+        ...withLoad(withRates(faultFree(plan), { abandon: 10_000 }), load),
+        faultyMs: 20_000,
+      };
     },
     seedsMax: 5,
   },
   {
     name: "default-delay-ignored",
-promise: "a message is not delivered before its queue's delay expires",
-patches: [{
-file: "queue/src/apply/sends/send.ts", find: "? queue.attributes.delayMs : durationMs(delayWord)", replace: "? 0 : durationMs(delayWord)" }],
-caughtBy: ["audited-delays"],
-plan: (plan) => withLoad(faultFree(plan), { queues: [{ ...plainQueue("delayed", 600), delayMs: 400 }] }),
-seedsMax: 5,
+    promise: "a message is not delivered before its queue's delay expires",
+    patches: [
+      {
+        file: "queue/src/apply/sends/send.ts",
+        find: "? queue.attributes.delayMs : durationMs(delayWord)",
+        replace: "? 0 : durationMs(delayWord)",
+      },
+    ],
+    caughtBy: ["audited-delays"],
+    plan: (plan) =>
+      withLoad(faultFree(plan), { queues: [{ ...plainQueue("delayed", 600), delayMs: 400 }] }),
+    seedsMax: 5,
   },
   {
     name: "decoded-body-lacks-its-first-byte",
-promise: "only messages that were sent are delivered",
-patches: [{
-file: "queue/src/format/messages/body-record.ts", find: "const body = reader.raw(reader.remaining);", replace: "const body = reader.raw(reader.remaining).subarray(1);" }],
-caughtBy: ["no-phantom-messages"],
-plan: (plan) => faultFree(plan),
-seedsMax: 5,
+    promise: "only messages that were sent are delivered",
+    patches: [
+      {
+        file: "queue/src/format/messages/body-record.ts",
+        find: "const body = reader.raw(reader.remaining);",
+        replace: "const body = reader.raw(reader.remaining).subarray(1);",
+      },
+    ],
+    caughtBy: ["no-phantom-messages"],
+    plan: (plan) => faultFree(plan),
+    seedsMax: 5,
   },
 ];

@@ -203,8 +203,8 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/apply/consistency-checker.ts",
-        find: "if (role !== \"voter\") continue;",
-        replace: "if (role === \"voter\") continue;",
+        find: 'if (role !== "voter") continue;',
+        replace: 'if (role === "voter") continue;',
       },
     ],
     caughtBy: ["scenario"],

@@ -19,7 +19,10 @@ function withRedrives(plan: Plan): Plan {
 /** Keeps deleting temporary queues whose messages become dead letters. */
 function withDeletedSources(plan: Plan): Plan {
   const failing = withRates(withDeadLetterQueue(withDataGroups(plan)), { release: 8_000 });
-  return withLoad(withRare(failing, { otherKinds: 1 }), { administrators: 2, otherPauseMs: 40 });
+  const load = { administrators: 1, otherPauseMs: 40, senders: 6, workers: 16, waitMsMax: 0 };
+  // Slow fsyncs keep dead letters in transit for longer, but must let a worker use the shortest lease, of 100 ms.
+  const disk = { ...failing.disk, syncLatencyMs: { from: 15, to: 25 } };
+  return { ...withLoad(withRare(failing, { otherKinds: 1 }), load), disk, faultyMs: 4_000 };
 }
 
 /** The planted bugs that concern messages in transit. */
