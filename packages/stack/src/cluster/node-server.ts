@@ -27,7 +27,7 @@ export interface NodeServerDeps {
   readonly config: Partial<ServerConfig>;
   readonly edges: number;
   readonly onCall: CallObserver | undefined;
-  readonly pipeDelayMsMax: number;
+  readonly hasInstantCalls: boolean;
   onError(error: unknown): void;
   /** Resets the connections of the node's processes that have ended. */
   resetConnections(): void;
@@ -83,6 +83,7 @@ export class NodeServer implements ProcessServer {
       engine: process.engine,
       config: { ...this.#deps.config, nodeId: this.#id },
       urlOfNode: urlOf,
+      brokerOptions: { hasSimulatedTime: this.#deps.hasInstantCalls },
       onCall: this.#deps.onCall,
       onFault: (error) => {
         if (!process.hasEnded) this.#deps.onError(error);
@@ -131,7 +132,7 @@ export class NodeServer implements ProcessServer {
     );
     const edge = served.startEdge({
       host: this.#hostOf(loop),
-      delayMs: () => random.between(0, this.#deps.pipeDelayMsMax),
+      delayMs: () => random.between(0, this.#deps.hasInstantCalls ? 0 : 2),
     });
     const kill = (): void => {
       isKilled = true;

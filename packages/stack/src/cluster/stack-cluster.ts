@@ -37,8 +37,8 @@ export interface StackOptions {
   /** The true wall-clock time at the start. */
   readonly wallMs?: number;
   readonly onCall?: NodeServerDeps["onCall"];
-  /** Whether the connections of clients and the pipes of edges take no virtual time. */
-  readonly hasInstantClients?: boolean;
+  /** Whether the connections of clients, the pipes of edges and searches take no virtual time. */
+  readonly hasInstantCalls?: boolean;
 }
 
 /** The default of a production node. */
@@ -105,7 +105,7 @@ export class StackCluster {
       serverOf: (id) => this.#createServer(id),
     });
     this.#network = new ClientNetwork(this.sim);
-    if (options.hasInstantClients === true) this.#network.latencyMs = { from: 0, to: 0 };
+    if (options.hasInstantCalls === true) this.#network.latencyMs = { from: 0, to: 0 };
     this.links = this.#network.links;
     this.#faults = new FaultInjector(this.#network, plan);
   }
@@ -280,7 +280,7 @@ export class StackCluster {
       config: this.#options.config ?? {},
       edges: this.#plan.edges,
       onCall: this.#options.onCall,
-      pipeDelayMsMax: this.#network.latencyMs.to,
+      hasInstantCalls: this.#options.hasInstantCalls === true,
       onError: (error) => this.#reportError(error),
       resetConnections: () =>
         this.#network.reset(

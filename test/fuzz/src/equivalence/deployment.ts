@@ -58,7 +58,7 @@ export class Deployment {
       {
         config: { limits: "relaxed", sqsUrl: SQS_ORIGIN },
         wallMs: START_MS - STARTUP_MS,
-        hasInstantClients: true,
+        hasInstantCalls: true,
         onCall: (operation) => {
           this.called.add(operation);
           this.#callsInFlight += 1;
