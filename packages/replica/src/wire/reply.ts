@@ -54,7 +54,8 @@ const ERROR_CODE = mapped<string, ErrorCode>(
 );
 
 type RegularReply =
-  | Exclude<EngineReply, { kind: "outcome" | "granted" | "described" | "sentEach" }>
+  | Exclude<EngineReply, { kind: "outcome" | "granted" | "described" | "sentEach" | "applied" }>
+  | Omit<Extract<EngineReply, { kind: "applied" }>, "isCurrent">
   | Omit<Extract<EngineReply, { kind: "described" }>, "depths">;
 
 const REGULAR_REPLY = union<RegularReply>({
