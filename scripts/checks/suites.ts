@@ -53,7 +53,11 @@ const EQUIVALENCE = check("equivalence, seeds 101 to 104", [
   ...["--first", "101", "--seeds", "4"],
 ]);
 
-const PLANTED_BUGS = check("planted bugs", [...TSX, "packages/sim/planted/main.ts"]);
+const PLANTED_BUGS = check(
+  "planted bugs",
+  [...TSX, "packages/sim/planted/main.ts"],
+  [...TSX, "packages/stack/planted/main.ts"],
+);
 
 const TOOLS = live(check("external tools", [...TSX, "test/system/tools/prepare.ts"]));
 
