@@ -110,7 +110,7 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
       },
     ],
     focus: "send",
-    seed: 66,
+    seed: 273,
     needsFailure: true,
   },
 ];
