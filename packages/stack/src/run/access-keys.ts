@@ -31,7 +31,9 @@ export async function setUpKeys(
 ): Promise<Record<"sender" | "worker", AccessKey>> {
   const allow = (...rights: string[]) => rights.map((right) => `${right}:${prefix}*`);
   const { keys } = must(stack.served(1), "node 1");
-  const sender = await keys.create("sender", allow("send", "publish"), "simulator", SENDER_LIMITS);
+  // Cancelling a job that has become a dead letter needs the right to receive it.
+  const senderRights = allow("send", "publish", "receive");
+  const sender = await keys.create("sender", senderRights, "simulator", SENDER_LIMITS);
   const { id, secret } = await keys.create(WORKER_KEY, allow("send", "receive"), "simulator");
   const client = stack.spawn("administrator").client();
   await client.createQueue(GUEST_QUEUE);

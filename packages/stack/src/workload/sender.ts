@@ -79,7 +79,9 @@ export class Sender {
 
   #drawJob(number: number, publishes: boolean, hasMetadata: boolean): Job {
     const { plan, ports, rules } = this.#context;
-    const group = `${this.#name}-${this.#random.between(1, plan.groups)}`;
+    // A send may overtake a copy that waits in the topic, so published jobs have their own groups.
+    const route = publishes ? "topic-" : "";
+    const group = `${route}${this.#name}-${this.#random.between(1, plan.groups)}`;
     const hasOptions = !publishes && !this.#usesAws;
     const isSlow = this.#uses("slowJobs", 2 * plan.unusualEvery);
     const job: Job = {
