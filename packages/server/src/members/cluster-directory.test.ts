@@ -7,7 +7,7 @@ import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { DirectoryTracker } from "./cluster-directory.ts";
 
 test("the tracker stops polling once the identity exists, and still notices a new identity", async () => {
-  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
   const cluster = new MemoryCluster({ nodes: 3 });
   const { engine, settings } = cluster.leader;
