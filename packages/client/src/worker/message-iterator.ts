@@ -156,7 +156,8 @@ class Fetcher implements Iteration {
     for (;;) {
       const message = this.#prefetched.take(nowMs);
       if (message === undefined || this.#leases.isSafe(message, nowMs)) return message;
-      this.#release(message);
+      if (message.deadlineMs > nowMs) this.#release(message);
+      else this.#leases.drop(message);
     }
   }
 

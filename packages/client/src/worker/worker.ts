@@ -393,7 +393,9 @@ export class QueueWorker implements WorkerHandle {
       if (this.#leases.isSafe(message, nowMs)) this.#startHandler(message, nowMs);
       else {
         if (this.#leases.drop(message)) this.#lost += 1;
-        if (!message.settled) this.#releaser.releaseUnprocessed(message);
+        if (message.deadlineMs > nowMs && !message.settled)
+          this.#releaser.releaseUnprocessed(message);
+        else this.#releaser.removeFromGroup(message);
       }
     }
     this.#starting = false;
