@@ -101,12 +101,24 @@ function ifImmediate<T>(pending: Promise<T>): Promise<T | "later"> {
   return Promise.race([pending, nextIteration()]);
 }
 
+test("concurrent writes on a follower resolve without a heartbeat, although one replaces the other", async () => {
+  const { leader, follower } = new MemoryCluster({ nodes: 3 });
+  await leader.settings.put("a", "1");
+  await Promise.all(["2", "3"].map((value) => follower.settings.put("a", value)));
+  expect(follower.settings.get("a")).toBe("3");
+});
+
 test("a write on a follower resolves once it is applied locally, or after 5 s at most", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   const cluster = new MemoryCluster({ nodes: 3 });
   // The timeout must pass while the cluster stands still.
   vi.spyOn(cluster.host, "after").mockImplementation(nodeHost.after);
   const { leader, follower } = cluster;
+  // The follower's requests to catch up get no reply, so it learns of commits only from heartbeats.
+  const call = follower.engine.call.bind(follower.engine);
+  vi.spyOn(follower.engine, "call").mockImplementation((group, request, done) =>
+    request.kind === "catchUp" ? 0 : call(group, request, done),
+  );
   const { settings } = follower;
   await leader.settings.put("a", "1");
   cluster.advance(200);
