@@ -86,7 +86,7 @@ const EXTENDED = EXTENDED_TESTS.map(globOf);
 const LARGE = ["test/system/cli/dev-scale.test.ts", "test/system/cluster/scale-out.test.ts"];
 
 /** These extended tests import the sources of their package. */
-const IN_PACKAGES = EXTENDED.filter((path) => path.startsWith("packages/"));
+const IN_PACKAGES = EXTENDED.filter((path) => !path.startsWith("test/system/"));
 
 /** System tests need the build anyway, so Node loads the built packages, which is faster than Vite's module runner. */
 const BUILT = { server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } } };

@@ -109,7 +109,7 @@ export function suites(
   const core = [inProcess, system, simulation("stack", 1, 2, "--twice")];
   const deterministic = [
     campaigns,
-    simulation("stack", 1, 60),
+    simulation("stack", 1, 70),
     simulation("engine", 1, 40),
     ...STATIC,
     FUZZ_SMOKE,
@@ -121,7 +121,7 @@ export function suites(
       : [
           core,
           [TOOLS, ...deterministic, DOCS_SITE, EQUIVALENCE],
-          [simulation("engine", 41, 200), PLANTED_BUGS, simulation("stack", 61, 260)],
+          [simulation("engine", 41, 200), PLANTED_BUGS, simulation("stack", 71, 260)],
           [withAllReleases(boundaries)],
           [withAllReleases(extended)],
         ];

@@ -37,6 +37,8 @@ export const EXTENDED_TESTS: readonly string[] = [
   "packages/server/test/edges/",
   "packages/server/src/api/sqs/cluster-conformance.test.ts",
   "packages/sim/test/disks/uneven-disks.test.ts",
+  "test/fuzz/src/equivalence/campaign.test.ts",
+  "test/fuzz/src/equivalence/planted-bugs.test.ts",
   "test/system/",
 ];
 
