@@ -1,4 +1,4 @@
-/** Replays the plans that have failed before, and keeps the planted bugs and the documentation of the checks current. */
+/** Replays the plans that have failed before, and keeps the planted bugs and the list of the checks current. */
 import { readFileSync } from "node:fs";
 import { readRegressions } from "@kqueuey/sim/campaign";
 import { expect, test } from "vitest";

@@ -96,7 +96,7 @@ function trialsOf<P extends BasePlan>(program: Program<P>, options: CampaignOpti
       return { trials: [trial].values(), total: 1, title: `a ${name}` };
     }
     case "regressions": {
-      const trials = readRegressions(program).map(({ symptom, plan }) => ({
+      const trials = readRegressions<P>(program).map(({ symptom, plan }) => ({
         name: `regression "${symptom}"`,
         plan,
         replay: `npm run ${program.script} -- --regressions`,
