@@ -30,7 +30,8 @@ async function exploreWith(...searches: readonly Search[]) {
     {
       nowMs: () => nowMs,
       print: () => undefined,
-      run: async ({ steps: [[name = "", ms] = []] }) => {
+      run: async ({ steps }) => {
+        const [name = "", ms] = steps.flat();
         const durationMs = Number(ms);
         nowMs += durationMs;
         minutes[name] = (minutes[name] ?? 0) + durationMs / MINUTE_MS;

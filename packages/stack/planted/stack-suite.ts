@@ -1,6 +1,6 @@
 /** The suite of the bugs that only the checks of stack runs must catch. */
+import { shrink } from "@kqueuey/sim/campaign";
 import type { Suite } from "../../sim/planted/suite.ts";
-import { shrink } from "../../sim/src/shrink/shrink.ts";
 import { PLAIN_CLUSTER } from "../src/cluster/cluster-plan.ts";
 import { STACK_SIMULATOR } from "../src/run/simulator.ts";
 import { planOfSeed, type StackPlan } from "../src/run/stack-plan.ts";

@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import type { BasePlan } from "../plan.ts";
 import { decodePlan, PlanError } from "./plan-file.ts";
-import type { Program } from "./simulator.ts";
+import type { Program, Simulator } from "./simulator.ts";
 
 /** A past failure and the plan that reproduced it. */
 export interface Regression<P> {
@@ -20,7 +20,7 @@ export interface Regression<P> {
 
 /** Reads a simulator's `seeds/regressions.json`. Throws `PlanError`. */
 export function readRegressions<P extends BasePlan>(
-  program: Pick<Program<P>, "regressions" | "sample">,
+  program: Simulator<P> & Pick<Program<P>, "regressions" | "sample">,
 ): Regression<P>[] {
   const list: unknown = JSON.parse(readFileSync(program.regressions, "utf8"));
   if (!Array.isArray(list)) throw new PlanError("regressions.json must contain a list");
