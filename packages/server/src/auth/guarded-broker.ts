@@ -168,7 +168,9 @@ function findInReadableQueues(
       throw rejection;
     }
     return broker.findMessages(context, query, (queue) => {
-      return authorizer.authorize(withCurrentPrincipal(context), "peekMessages", queue) === undefined;
+      return (
+        authorizer.authorize(withCurrentPrincipal(context), "peekMessages", queue) === undefined
+      );
     });
   };
 }
