@@ -6,15 +6,19 @@ import { must } from "@kqueuey/base";
 import { PARTITIONED, PUBLISH_COPIES_MAX, storedTopicName } from "@kqueuey/queue";
 import { METADATA_GROUP, type SentMessage } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
+import { CallAborter } from "../call-signal.ts";
 import { callEngine, isNothingStored, throwAsPartial } from "../calls/engine-call.ts";
 import type { MessageCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
 import type { PublishedMessage } from "../publish-api.ts";
 import { DuplicateDetector } from "../send/duplicates.ts";
 import { messagesOf, type PartReply } from "./part-reply.ts";
-import type { Batch } from "./publish-part.ts";
+import { type Batch, matchPart } from "./publish-part.ts";
 import { TimeSlice } from "./time-slices.ts";
-import type { TopicSource } from "./topic-source.ts";
+import { isSameVersion, type TopicRoute, type TopicSource } from "./topic-source.ts";
+
+/** How long a call with duplicates waits for the current subscriptions. */
+const RECOUNT_WAIT_MS = 500;
 
 /** The collaborators of {@link KeyedPublisher}. */
 interface KeyedPublisherDeps {
@@ -69,10 +73,39 @@ export class KeyedPublisher {
     });
     // The keyed messages in flight have about as many copies as one command may have.
     await this.#run(tasks, Math.ceil(PUBLISH_COPIES_MAX / (route.subscriptions.length || 1)));
+    const duplicates = [...keyed].flatMap(
+      ([key, sent]) => (sent.isDuplicate && byKey.get(key)) || [],
+    );
+    if (duplicates.length > 0)
+      await this.#recount(context, topic, route, { ...batch, messages: duplicates });
     let next = 0;
     return batch.messages.map(({ deduplicationId: key }) =>
       must(key === undefined ? unkeyed[next++] : keyed.get(key), "a result for each message"),
     );
+  }
+
+  /**
+   * Corrects the numbers of matches of duplicates. The topic's group recognises a key before it checks the version, so
+   * `known` may be outdated. A publish must not depend on group 0, so the numbers are omitted if it does not respond.
+   */
+  async #recount(
+    context: CallContext,
+    topic: string,
+    known: TopicRoute,
+    batch: Batch,
+  ): Promise<void> {
+    const { calls, topics } = this.#deps;
+    const signal = new CallAborter();
+    const cancelTimer = calls.host.after(RECOUNT_WAIT_MS, () => signal.abort());
+    const route = await topics.refresh({ ...context, signal }, topic, known).catch(() => undefined);
+    cancelTimer();
+    if (isSameVersion(known, route)) return;
+    for (const message of batch.messages) {
+      const matches =
+        route && (await matchPart(calls, [message], route.subscriptions, batch.signal))[0];
+      if (matches === undefined) batch.matchCounts.delete(message);
+      else batch.matchCounts.set(message, matches.length);
+    }
   }
 
   /** Returns the topic's catalogue entry, which lists its partitions. */

@@ -104,8 +104,8 @@ export async function encodePart(
 }
 
 /** Returns the matches of the first messages. A topic has fewer subscriptions than a command has room for copies. */
-async function matchPart(
-  deps: PartDeps,
+export async function matchPart(
+  deps: Pick<PartDeps, "host">,
   messages: readonly PublishedMessage[],
   subscriptions: Matches,
   signal: CallSignal,
