@@ -38,6 +38,7 @@ export const EXTENDED_TESTS: readonly string[] = [
   "test/system/",
   // These files each take about 15 seconds or more.
   "packages/client/src/testing/idle-skipper.test.ts",
+  "packages/queue/test/result-eviction.test.ts",
   "packages/queue/test/topics.property.test.ts",
   "packages/replica/src/receives/waiters.test.ts",
   "packages/server/src/api/sqs/cluster-conformance.test.ts",
