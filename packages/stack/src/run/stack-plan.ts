@@ -69,8 +69,10 @@ export function planOfSeed(seed: number, choices: Choices = {}, faultyMs = FAULT
   const mayEvict = seed % 10 === 0;
   const fillsDisks = seed % 10 === 5;
   const workload = drawWorkload(seed);
-  // The definitions of the queues and their partitions must still fit.
-  const memoryBytes = (random.between(48, 96) + 24 * workload.partitions) * KIB;
+  // The definitions of the queues, their partitions, the access keys and the topic must still fit together.
+  const hasMostDefinitions = secured && workload.features.includes("topic");
+  const definitionsKiB = 24 * workload.partitions + (hasMostDefinitions ? 24 : 0);
+  const memoryBytes = (random.between(48, 96) + definitionsKiB) * KIB;
   const plan: StackPlan = {
     ...cluster,
     ...(fillsDisks && {
