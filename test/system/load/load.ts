@@ -21,7 +21,7 @@ export interface QueueLoad extends Partial<WorkloadPlan> {
   readonly rate?: number;
 }
 
-/** How the load reaches its cluster, and who observes it. */
+/** The connection settings and the observers of a load. */
 export interface LoadOptions
   extends HttpOptions,
     Pick<ClientOptions, "discover">,

@@ -3,7 +3,7 @@
  * attempt.
  *
  * A node undoes the leases of a response that it knows to be undelivered. If a response may have been lost instead,
- * only the client knows that nobody has the messages. It therefore repeats the request id without waiting, and releases
+ * only the client knows that the messages are unused. It therefore repeats the request id without waiting, and releases
  * what the cluster returns.
  */
 import {

@@ -27,7 +27,7 @@ export interface Run {
   isEffective?: boolean | undefined;
 }
 
-/** One job. An absent property means that nobody has observed the event. */
+/** One job. An absent property means that no application has observed the event. */
 export interface Job {
   /** A sender's later jobs have higher numbers. */
   readonly number: number;

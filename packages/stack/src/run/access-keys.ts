@@ -61,7 +61,7 @@ export async function changeKey(
     else await lockGuestOut(stack, change, findings);
   } catch (error) {
     if (!KQueueyError.is(error) || error.code === "INTERNAL") throw error;
-    stack.log(`the change of an access key was given up: ${error.message}`);
+    stack.log(`the change of an access key was abandoned: ${error.message}`);
   }
 }
 
