@@ -222,6 +222,7 @@ class Run {
     this.#nemesis.healMajority(this.#plan.lastingMinority);
     for (const workload of this.#workloads) workload.drain();
     const drained = this.#runUntil(() => this.#isDrained(), limitMs);
+    if (!drained) this.#cluster.log(undefined, `not drained: ${this.#describePending()}`);
     this.#nemesis.healAll();
     if (drained) this.#shortage?.awaitRecovery();
     return this.#runUntil(() => this.#isSettled(), limitMs) && drained;

@@ -164,14 +164,19 @@ export class CommandStager {
   }
 
   #isDue(group: GroupId, { transfers, spareVoters }: WaitingCommand): boolean {
-    if (this.#deps.replica(group)?.isLeader !== true) return true;
+    const replica = this.#deps.replica(group);
+    if (replica?.isLeader !== true) return true;
     const receiving = transfers?.filter(
       ({ peer, isVoter, link, staged }) =>
         isVoter &&
         this.#deps.links.linkTo(peer) === link &&
         !link.sender.hasArrived(staged.transmission),
     );
-    return receiving !== undefined && receiving.length <= spareVoters;
+    if (receiving === undefined) return false;
+    if (receiving.length <= spareVoters) return true;
+    // A voter that fails without closing its connection never gets the command, but others may form the quorum by now.
+    const { peers } = replica.raft.status();
+    return !peers.some(({ id, active }) => active && receiving.some(({ peer }) => peer === id));
   }
 
   /** A cancelled command is still submitted if it has crossed the link, because its caller probably retries it. */
