@@ -23,6 +23,15 @@ const SLOW_HOPS = 40;
 /** The virtual time at which a program starts. The cluster has founded its groups by then. */
 const STARTUP_MS = 8_000;
 const INSTANT = { from: 0, to: 0 };
+const MIB = 1_048_576;
+/** With these sizes, a program causes no checkpoint. See "Known differences" in docs/internals/equivalence.md. */
+const SIZES = {
+  walSegmentBytes: 16 * MIB,
+  checkpointEveryBytes: 64 * MIB,
+  retainedBytesMax: 64 * MIB,
+  cacheBytesMax: 16 * MIB,
+  reserveBytes: MIB,
+};
 
 /** Runs the cluster for as long as a program waits. */
 export class Deployment {
@@ -54,6 +63,7 @@ export class Deployment {
         edges: layout.edges,
         network: { delayMs: INSTANT, lossPer10k: 0, duplicatePer10k: 0, reorder: false },
         disk: { readLatencyMs: INSTANT, writeLatencyMs: INSTANT, syncLatencyMs: INSTANT },
+        sizes: SIZES,
       },
       {
         config: { limits: "relaxed", sqsUrl: SQS_ORIGIN },
