@@ -16,6 +16,7 @@ const LEVELS: readonly string[] = [
   "level-5",
   "level-6",
   "level-7",
+  "level-8",
 ];
 
 /**
