@@ -4,6 +4,7 @@
  */
 import { DeadLetter, type Message, Postpone } from "@kqueuey/client";
 import { JOB_LIMITS } from "@kqueuey/contract";
+import { memberSources, partSources } from "../args/input/json-source.ts";
 import { attributesToJson, bodyText } from "../render/json.ts";
 import { type BatchResponse, JobFailure, POSTPONE_MIN_MS } from "./application.ts";
 import {
@@ -13,7 +14,6 @@ import {
   parseObject,
   readDocument,
 } from "./job-output.ts";
-import { memberSources, partSources } from "./json-source.ts";
 
 const OUTCOME_FIELDS = ["messageId", "error", "deadLetter", "postponeMs", "result", "send"];
 /** Finds a list of outcomes in a document that is malformed, or that was written for `--lambda`. */

@@ -4,7 +4,7 @@
  */
 import { errorMessage, isRecord, JOB_LIMITS } from "@kqueuey/contract";
 import { type MessageObject, parseJsonMessage } from "../args/input/json-message.ts";
-import { leadingObjectSource, memberSources, partSources } from "./json-source.ts";
+import { leadingObjectSource, memberSources, partSources } from "../args/input/json-source.ts";
 
 /** The size limit of a document. It has room for 4 MiB of follow-up messages in Base64. */
 export const OUTPUT_BYTES_MAX: number = 8 * 1_024 * 1_024;
