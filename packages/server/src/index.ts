@@ -47,7 +47,7 @@ export type { DeclaredTopic } from "./declared/declared-topic.ts";
 export { runEdge } from "./edge/process/run-edge.ts";
 export { findZoneAmbiguity } from "./host/cron/time-zone.ts";
 export { nodeDigests } from "./host/digests.ts";
-export { findLockHolder } from "./host/directory-lock.ts";
+export { findLockHolder, lockDirectory } from "./host/directory-lock.ts";
 export { LOST_AND_FOUND } from "./host/staged-directory.ts";
 export { tuneV8 } from "./host/v8-tuning.ts";
 export { hasIdentity } from "./members/founding-check.ts";
