@@ -16,6 +16,12 @@ const DURATION_UNITS_MS: Readonly<Record<string, number>> = {
   s: 1_000,
   ms: 1,
 };
+/** Weeks are read but never printed, so that earlier releases can read every printed duration. */
+const READ_UNITS_MS = Object.entries({ w: 604_800_000, ...DURATION_UNITS_MS });
+/** Each unit appears at most once, from the largest to the smallest, so `1m2d` cannot be mistaken for a month. */
+const DURATION = new RegExp(
+  `^(?=\\d)${READ_UNITS_MS.map(([unit]) => `(?:(\\d+(?:\\.\\d+)?)${unit} ?)?`).join("")}$`,
+);
 const SIZE_UNITS: Readonly<Record<string, number>> = {
   B: 1,
   KiB: 1_024,
@@ -23,16 +29,19 @@ const SIZE_UNITS: Readonly<Record<string, number>> = {
   GiB: 1_073_741_824,
 };
 
-/** Parses a duration into milliseconds: 500ms, 30s, 5m, 2h, 4d or 0. The reason for a failure starts with "must". */
+/** Parses a duration into milliseconds: 500ms, 30s, 5m, 1h30m, 4d, 1w or 0. The reason for a failure starts with "must". */
 export function parseDurationText(text: string): Parsed<number> {
   if (text.trim() === "0") return { ok: true, value: 0 };
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text.trim());
-  if (match === null) {
-    return { ok: false, reason: "must have a unit, such as 500ms, 30s, 5m, 2h or 4d" };
+  const counts = DURATION.exec(text.trim())?.slice(1);
+  if (counts === undefined) {
+    const reason = /^\s*[\d.]+[a-z]+ ?\d/.test(text)
+      ? "must have a unit after each number, from the largest unit to the smallest, such as 1h30m"
+      : "must have a unit, such as 500ms, 30s, 5m, 2h or 4d";
+    return { ok: false, reason };
   }
-  const product = Number(match[1]) * (DURATION_UNITS_MS[match[2] ?? ""] ?? 1);
+  const total = READ_UNITS_MS.reduce((sum, [, ms], at) => sum + Number(counts[at] ?? 0) * ms, 0);
   // Round away floating-point error: 1.1 hours would otherwise be 3,960,000.0000000005 ms.
-  const value = Number(product.toPrecision(15));
+  const value = Number(total.toPrecision(15));
   if (Number.isSafeInteger(value)) return { ok: true, value };
   return { ok: false, reason: "must be a whole number of milliseconds" };
 }
@@ -49,7 +58,7 @@ export function parseSizeText(text: string): Parsed<number> {
 export function parseRateText(text: string): Parsed<CountPerPeriod> {
   const [, digits = "", period = ""] = /^(\d{1,15}) ?\/ ?(\S+)$/.exec(text.trim()) ?? [];
   const count = Number(digits);
-  const perMs = parseDurationText(/^\d/.test(period) ? period : `1${period}`);
+  const perMs = parseDurationText(/\d/.test(period) ? period : `1${period}`);
   if (count === 0 || !perMs.ok || perMs.value === 0) {
     return { ok: false, reason: "must be a whole number per period, such as 10/s, 600/m or 1/30s" };
   }

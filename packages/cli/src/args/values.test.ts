@@ -16,11 +16,15 @@ describe("durations", () => {
     ["1.1h", 3_960_000],
     ["2h", 7_200_000],
     ["4d", 345_600_000],
+    ["1w", 604_800_000],
+    ["1h30m", 5_400_000],
+    ["2h 5m", 7_500_000],
+    ["1m5ms", 60_005],
   ])("the duration %s is parsed as %i ms", (text, ms) => {
     expect(parseDuration(text)).toBe(ms);
   });
 
-  it.each(["5", "s", "-1s", "1 s", "1.2345s", "", "9999999999999d"])(
+  it.each(["5", "s", "-1s", "1 s", "1.2345s", "", "1h30", "1m2d", "1h1h", "9999999999999d"])(
     "the invalid duration '%s' is rejected",
     (text) => {
       expect(() => parseDuration(text)).toThrow(/must/);

@@ -36,7 +36,10 @@ export interface InProcessCluster extends AsyncDisposable {
 }
 
 /** A number of milliseconds, or a string with a unit: `"500ms"`, `"31s"`, `"5m"`, `"12h"` or `"4d"`. */
-export type Duration = number | `${number}${"ms" | "s" | "m" | "h" | "d"}`;
+export type Duration =
+  | number
+  | `${number}${"ms" | "s" | "m" | "h" | "d" | "w"}`
+  | `${number}${"s" | "m" | "h" | "d" | "w"}${string}${"s" | "m" | "h" | "d"}`;
 
 /** A request as the AWS SDK passes it to a request handler. */
 export interface SdkRequest {

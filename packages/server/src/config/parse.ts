@@ -3,6 +3,7 @@
  * returns either the parsed value or a description of what is expected.
  */
 import { isIP, isIPv6 } from "node:net";
+import { parseDurationText, parseSizeText } from "@kqueuey/contract";
 
 /** An address to listen on or connect to. When listening, port 0 selects a free port. */
 export interface Address {
@@ -40,25 +41,6 @@ function invalid(problem: string): { readonly ok: false; readonly problem: strin
   return { ok: false, problem };
 }
 
-const UNITS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-  B: 1,
-  KiB: 1_024,
-  MiB: 1_048_576,
-  GiB: 1_073_741_824,
-};
-
-const DURATION_UNITS = "ms|s|m|h|d";
-const SIZE_UNITS = "B|KiB|MiB|GiB";
-/** A duration with an optional unit: 1500, 1500ms, 30s, 5m. */
-const DURATION = new RegExp(`^(\\d+)(${DURATION_UNITS})?$`);
-const SIZE = new RegExp(`^(\\d+)(${SIZE_UNITS})?$`);
-const COUNT = /^(\d+)$/;
-
 /** The kind of a numeric value, which determines the allowed unit suffixes. */
 export type NumberKind = "count" | "ms" | "bytes";
 
@@ -84,12 +66,12 @@ export function rangeText(range: NumberRange): string {
 
 /** A whole number in `range`, with a unit suffix where its kind has one. */
 export function parseNumber(value: unknown, range: NumberRange): Parsed<number> {
-  const pattern = range.kind === "count" ? COUNT : range.kind === "ms" ? DURATION : SIZE;
   let number = Number.NaN;
   if (typeof value === "number") number = value;
-  else if (typeof value === "string") {
-    const match = pattern.exec(value.trim());
-    if (match !== null) number = Number(match[1]) * (UNITS[match[2] ?? ""] ?? 1);
+  else if (typeof value === "string" && /^\d+$/.test(value.trim())) number = Number(value);
+  else if (typeof value === "string" && range.kind !== "count") {
+    const parsed = range.kind === "ms" ? parseDurationText(value) : parseSizeText(value);
+    if (parsed.ok) number = parsed.value;
   }
   const fits = Number.isSafeInteger(number) && number >= range.min && number <= range.max;
   return fits ? valid(number) : invalid(`must be ${rangeText(range)}`);
