@@ -8,8 +8,14 @@ export type Content = Omit<ExportedMessage["message"], "delayMs" | "ttlMs">;
 export interface MovedMessage {
   /** Names the message in errors. */
   readonly label: string;
-  /** The deduplication key for the target. It is the same whenever the message is read. */
+  /** The key by which the target recognises a repeat. It is the same whenever the message is read. */
   readonly key: string;
+  /** The producer's key, by which the message is found and cancelled in the target. The move never deduplicates by it. */
+  readonly originalKey?: string | undefined;
+  /** The last failure reason, which only a file keeps. */
+  readonly failure?: string | undefined;
+  /** Of two messages of a slot with the same `source`, the higher `sequence` is newer. Both are below 2^48. */
+  readonly order?: { readonly source: number; readonly sequence: number } | undefined;
   /** Identifies the message to its source. */
   readonly handle: string;
   /** Whether the message comes from a FIFO queue. */

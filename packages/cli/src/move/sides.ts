@@ -31,12 +31,18 @@ export interface Remainder {
   readonly isFinal: boolean;
   readonly isPaused?: boolean;
   readonly hasDelays?: boolean;
+  /** Whether `messages` is only an estimate. */
+  readonly isApproximate?: boolean;
+  /** A sentence for the report. */
+  readonly warning?: string | undefined;
   /** Describes everything that a move leaves behind, such as "3 in flight". */
   readonly parts: readonly string[];
 }
 
 /** The side from which messages are taken. */
 export interface Source extends Side {
+  /** Tells the source its target, before any other call. */
+  prepare?(target: Target): Promise<void>;
   /** Lists the messages without changing anything. It is absent if the source cannot do that. */
   scan?(): AsyncIterable<readonly MovedMessage[]>;
   remainder(): Promise<Remainder>;
@@ -46,12 +52,18 @@ export interface Source extends Side {
   read(options: ReadOptions): Promise<readonly MovedMessage[]>;
   /** Completes the last read. `stored` are its messages without those that have expired. */
   remove(stored: readonly MovedMessage[]): Promise<void>;
+  /** Removes a part of the last read, before the move stops. */
+  removeSome?(stored: readonly MovedMessage[]): Promise<void>;
+  /** Keeps a message of the last read, and does not return it again. `reason` follows a count in the remainder. */
+  leave?(message: MovedMessage, reason: string): void;
   /** Undoes `start` as far as that is safe. Unless `isSettled`, both sides may have the messages of the last read. */
   stop(isSettled: boolean): Promise<void>;
 }
 
 /** The side to which messages go. */
 export interface Target extends Side {
+  /** Replaces `identity` where it must stay equal between runs. */
+  readonly stableIdentity?: string;
   /** The maximum number of messages in one write. */
   readonly batchMax: number;
   /** Returns why this kind of target cannot hold a message. It is absent if only its traits matter. */
@@ -64,6 +76,14 @@ export interface Target extends Side {
   create?(): Promise<void>;
   /** Stores messages durably and in order, and returns how many of them the target already had. */
   write(messages: readonly MovedMessage[]): Promise<number>;
+  /** Whether the target has confirmed a message, even if its write has failed for others. */
+  hasStored?(message: MovedMessage): boolean;
+  /** Returns why a successful write has not stored a message, which must therefore stay in the source. */
+  whyDeclined?(message: MovedMessage): string | undefined;
+  /** Whether a write has dropped a message, because its slot has a newer one. The source removes such a message. */
+  isSuperseded?(message: MovedMessage): boolean;
+  /** Throws if the target no longer has everything that it has confirmed. It is called when the move ends normally. */
+  finish?(): Promise<void>;
 }
 
 /** What the sides use of the command that opens them. */

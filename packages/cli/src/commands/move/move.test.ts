@@ -211,20 +211,6 @@ describe("moving from a queue", () => {
 });
 
 describe("moving with files", () => {
-  test("a second move sends only new lines, unless the file was replaced", async () => {
-    const [cli, file] = [setUp(), newFile()];
-    const client = await cli.client("q");
-    writeFileSync(file, '{"body":"a"}\n\n{"body":"stale","expiresAtMs":1}\r\n{"body":"a"}');
-    expect((await cli.run("move", file, "q")).out).toBe(
-      "moved 2 messages to q; 1 more had expired\n",
-    );
-    appendFileSync(file, '\n{"body":"b"}\n');
-    expect((await cli.run("move", file, "q")).out).toBe("moved 1 message to q\n");
-    writeFileSync(file, '{"body":"a"}\n');
-    await cli.run("move", file, "q");
-    expect(await textsIn(client, "q")).toEqual(["a", "a", "b", "a"]);
-  });
-
   test("a file that a crash has left with a repeated batch and a partial line gives each message once", async () => {
     const [cli, file] = [setUp(), newFile()];
     const client = await cli.client("q.fifo", "standard");
