@@ -15,9 +15,9 @@ describe("isInteractive", () => {
     ],
     ["run by a script", { leader: 5, command: "bash ./npx-clean.sh" }, false],
     ["run by a package script", { leader: 5, command: "npm run clean" }, false],
-    ["on a host without process information", undefined, false],
+    ["on a host without process information", undefined, true],
   ])(
-    "only a command that leads its process group or runs under npx is interactive: %s",
+    "a command is interactive unless its process group shows that a script runs it: %s",
     (_, job, typed) => {
       expect(isInteractive(7, () => job)).toBe(typed);
     },

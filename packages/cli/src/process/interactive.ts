@@ -19,12 +19,12 @@ export interface ShellJob {
 const NPX = /^(npm exec|npx|\S*node \S*\/npx)\b/;
 
 /**
- * Whether a user typed the command: the process leads its process group, or the group's leader is npx. Returns false if
- * the operating system does not expose process groups.
+ * Whether a user typed the command: the process leads its process group, or the group's leader is npx. Returns true if
+ * the operating system does not expose process groups, because a needless prompt is better than an unwanted deletion.
  */
 export function isInteractive(pid: number = process.pid, read: typeof readJob = readJob): boolean {
   const job = read(pid);
-  return job !== undefined && (job.leader === pid || NPX.test(job.command));
+  return job === undefined || job.leader === pid || NPX.test(job.command);
 }
 
 function readJob(pid: number): ShellJob | undefined {
@@ -32,10 +32,19 @@ function readJob(pid: number): ShellJob | undefined {
     // The command name in parentheses may itself contain spaces and parentheses.
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1").match(/.*\) \S+ \d+ (\d+)/s);
     const leader = Number(stat?.[1]);
-    const command = readFileSync(`/proc/${leader}/cmdline`, "latin1").replaceAll("\0", " ");
-    return { leader, command };
+    const read = (): string => readFileSync(`/proc/${leader}/cmdline`, "latin1");
+    return { leader, command: unlessExited(read).replaceAll("\0", " ") };
   } catch {
     return readJobWithPs(pid);
+  }
+}
+
+/** The leader of a process group may exit before the other members. */
+function unlessExited(readCommand: () => string): string {
+  try {
+    return readCommand();
+  } catch {
+    return "";
   }
 }
 
@@ -47,7 +56,7 @@ function readJobWithPs(pid: number): ShellJob | undefined {
     }).trim();
   try {
     const leader = Number(ps("pgid", pid));
-    return { leader, command: ps("args", leader) };
+    return { leader, command: unlessExited(() => ps("args", leader)) };
   } catch {
     return undefined;
   }
