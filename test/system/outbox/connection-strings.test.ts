@@ -96,6 +96,21 @@ test.each([
 });
 
 test.each([
+  ["require", 1],
+  ["verify-full sslrootcert=db.crt", 0],
+])("with sslmode=%s, the relay logs an unverified certificate %i times", async (mode, count) => {
+  const text = expand(`host=db hostaddr=127.0.0.1 port=$NEW user=postgres sslmode=${mode}`);
+  // The table does not exist, so the relay ends after it has connected, and calls no cluster.
+  const relay = new Program(["outbox", "relay", "--table", "absent", "--database", text], {
+    env: { HOME: home },
+    cwd: home,
+  });
+  await relay.ended();
+  expect(relay.output).toContain("absent");
+  expect(relay.output.match(/outbox\.unverified/g) ?? []).toHaveLength(count);
+});
+
+test.each([
   ["sslmode=require port=$OLD", /does not support SSL/],
   ["sslmode=require sslrootcert=other.crt", /self.signed certificate/],
   ["sslmode=verify-ca", /self.signed certificate/],

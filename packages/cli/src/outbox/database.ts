@@ -7,7 +7,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import { DatabaseError, type QueryResultRow } from "pg";
 import { ConnectionPool } from "./connection/connection-pool.ts";
 import type { ConnectionSettings } from "./connection/connection-settings.ts";
-import { Connector } from "./connection/connector.ts";
+import { Connector, type ConnectorOptions } from "./connection/connector.ts";
 
 /** The SQLSTATE of a missing privilege, which is also that of a query that row security would affect. */
 export const INSUFFICIENT_PRIVILEGE = "42501";
@@ -35,14 +35,17 @@ const SETTINGS = `
   SET LOCAL enable_sort = off;
   SET LOCAL jit = off;`;
 
+/** What a command needs from its connections. */
+export type DatabaseAccess = Omit<ConnectorOptions, "queryTimeoutMs">;
+
 /** Runs transactions, and reconnects after failures. */
 export class Database {
   readonly #batchPool: ConnectionPool;
   readonly #inspectionPool: ConnectionPool;
 
-  constructor(settings: ConnectionSettings, access: "read" | "write", nowMs: () => number) {
+  constructor(settings: ConnectionSettings, access: DatabaseAccess, nowMs: () => number) {
     const connector = new Connector(settings, {
-      needsWrites: access === "write",
+      ...access,
       queryTimeoutMs: QUERY_TIMEOUT_MS,
     });
     this.#batchPool = new ConnectionPool(connector, BATCH_CONNECTIONS_MAX, nowMs);

@@ -3,7 +3,7 @@ import { type Command, Option } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import type { CliContext } from "../../environment.ts";
 import { readSettings } from "../../outbox/connection/connection-settings.ts";
-import { Database } from "../../outbox/database.ts";
+import { Database, type DatabaseAccess } from "../../outbox/database.ts";
 import { type Tables, tablesOf } from "../../outbox/schema.ts";
 
 /** The values of `--database`, `--table` and `--json`. */
@@ -43,7 +43,7 @@ export function tablesFor({ table }: DatabaseOptions): Tables {
 export async function withDatabase<T>(
   context: CliContext,
   options: DatabaseOptions,
-  access: "read" | "write",
+  access: DatabaseAccess,
   run: (database: Database, tables: Tables) => Promise<T>,
 ): Promise<T> {
   const tables = tablesFor(options);

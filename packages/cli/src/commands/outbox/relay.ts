@@ -58,7 +58,8 @@ function runRelay(context: CliContext, options: Options): Promise<void> {
   const { metricsListen, pollInterval = POLL_INTERVAL_MS, timeout = SEND_TIMEOUT_MS } = options;
   const log: RelayDeps["log"] = (level, event, fields) =>
     context.out(renderJsonLine({ level, time: new Date().toISOString(), event, ...fields }));
-  return withDatabase(context, options, "write", (database, tables) =>
+  const onUnverified = (reason: string): void => log("warn", "outbox.unverified", { reason });
+  return withDatabase(context, options, { needsWrites: true, onUnverified }, (database, tables) =>
     withClient(context, { ...options, timeout, json: true }, async (client) => {
       const store = new BatchStore(database, tables);
       await store.check();

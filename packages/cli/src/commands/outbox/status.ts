@@ -35,8 +35,12 @@ export function addOutboxStatus(parent: Command, context: CliContext): void {
 }
 
 async function showStatus(context: CliContext, options: DatabaseOptions): Promise<void> {
-  const targets = await withDatabase(context, options, "read", (database, { rows, batches }) =>
-    database.inspect<TargetStatus>(`
+  const targets = await withDatabase(
+    context,
+    options,
+    { needsWrites: false },
+    (database, { rows, batches }) =>
+      database.inspect<TargetStatus>(`
       SELECT ${displayForm("target")} AS target, (total - failed)::float8 AS waiting, failed::float8,
         round((date_part('epoch', now()) - date_part('epoch', oldest)) * 1000) AS "oldestAgeMs",
         coalesce(batch.error, ${displayForm("row_error")}) AS error

@@ -14,6 +14,8 @@ export interface ConnectorOptions {
   /** Whether to skip read-only servers, whatever `target_session_attrs` allows. */
   readonly needsWrites: boolean;
   readonly queryTimeoutMs: number;
+  /** Called for the first connection whose certificate is not verified. */
+  readonly onUnverified?: (text: string) => void;
 }
 
 /** One pass through the list of hosts. */
@@ -32,6 +34,7 @@ export class Connector {
   readonly #options: ConnectorOptions;
   /** The host and the address that worked last are tried first, so that a dead one delays only one connection. */
   #last: { readonly host: Host; readonly address: string } | undefined;
+  #hasWarned = false;
 
   constructor(settings: ConnectionSettings, options: ConnectorOptions) {
     this.#settings = settings;
@@ -96,6 +99,7 @@ export class Connector {
         mayFallBack = false;
         authentication.checkCompleted();
         await this.#checkSession(client, kind);
+        if (ssl !== false && ssl.rejectUnauthorized === false) this.#warnUnverified(host);
         return client;
       } catch (error) {
         const failure = failureAt(host, error);
@@ -107,6 +111,14 @@ export class Connector {
       if (!mayFallBack) break;
     }
     return undefined;
+  }
+
+  #warnUnverified({ name }: Host): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    this.#options.onUnverified?.(
+      `the certificate of PostgreSQL at ${name} is not verified with sslmode=${this.#settings.sslMode}; to verify it, use sslmode=verify-full`,
+    );
   }
 
   #configOf({ address, port }: Host, ssl: Encryption): ClientConfig {
