@@ -26,7 +26,7 @@ describe("cluster selection", () => {
     });
     expect(await setUp({ env: { KQUEUEY_ENDPOINT: "x" } }).run("queue", "list")).toMatchObject({
       code: 2,
-      err: 'kqueuey: KQUEUEY_ENDPOINT is invalid: "x" must be host:port or a URL with a port, such as 10.0.0.1:9324.\n',
+      err: 'kqueuey: KQUEUEY_ENDPOINT is invalid: "x" must be host:port or a URL, such as 10.0.0.1:9324 or https://example.com/mq.\n',
     });
   });
 });

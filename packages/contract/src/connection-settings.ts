@@ -11,13 +11,16 @@ export function splitEndpoints(
   text: string,
 ): { readonly written: string; readonly endpoint: string }[] {
   let before = "";
+  let path = "";
   return text.split(",").flatMap((piece) => {
     const written = piece.trim();
     if (written === "") return [];
     const scheme = before.startsWith(TLS) && !written.includes("://") ? TLS : "";
     const isPort = /^\d+$/.test(written);
-    const endpoint = isPort ? `${before}:${written}` : `${scheme}${written}`;
-    before = endpoint.replace(/(:\d+)?\/?$/, "");
+    const endpoint = isPort ? `${before}:${written}${path}` : `${scheme}${written}`;
+    const [origin = ""] = /^(?:\w+:\/\/)?[^/]*/.exec(endpoint) ?? [];
+    before = origin.replace(/:\d+$/, "");
+    path = endpoint.slice(origin.length).replace(/\/$/, "");
     return { written, endpoint };
   });
 }

@@ -89,6 +89,14 @@ describe("endpoints", () => {
     expect(parseEndpoints("https://a.example:443/")).toEqual(["https://a.example:443/"]);
   });
 
+  it("an endpoint may have the path prefix of a proxy, and a URL needs no port", () => {
+    expect(parseEndpoints("h:1/mq,2,https://a.example/x/y/")).toEqual([
+      "h:1/mq",
+      "h:2/mq",
+      "https://a.example/x/y/",
+    ]);
+  });
+
   it("an endpoint without a scheme inherits a preceding https://", () => {
     expect(parseEndpoints("a:1,https://b:1,c:1,2,[::1]:1,http://d:1,e:1")).toEqual([
       "a:1",
@@ -101,7 +109,7 @@ describe("endpoints", () => {
     ]);
   });
 
-  it.each(["", ",", "9324", "host", "host:", "ftp://h:1", "h:1/path", "h:99999"])(
+  it.each(["", ",", "9324", "host", "host:", "ftp://h:1", "h:1/a?b", "h:99999"])(
     "the invalid endpoint list '%s' is rejected",
     (text) => {
       expect(() => parseEndpoints(text)).toThrow(/must/);

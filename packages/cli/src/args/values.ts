@@ -111,6 +111,8 @@ export function collectPair(
 }
 
 const PORT_MAX = 65_535;
+/** Matches a scheme, a host, a port and the path prefix of a proxy. Only the host is required. */
+const ENDPOINT = /^(https?:\/\/)?(?:[^\s/:[\]]+|\[[\w:.]+\])(?::(\d{1,5}))?(?:\/[^\s?#]*)?$/;
 
 /** The default addresses of `kqueuey dev`. */
 export const DEFAULT_ENDPOINTS = "127.0.0.1:9324,9334,9344";
@@ -123,11 +125,10 @@ export const DEFAULT_ENDPOINTS = "127.0.0.1:9324,9334,9344";
 export function parseEndpoints(text: string): readonly string[] {
   const endpoints: string[] = [];
   for (const { written: part, endpoint } of splitEndpoints(text)) {
-    const [, port] =
-      /^(?:https?:\/\/)?(?:[^\s/:[\]]+|\[[\w:.]+\]):(\d{1,5})\/?$/.exec(endpoint) ?? [];
+    const [, scheme, port = scheme && "80"] = ENDPOINT.exec(endpoint) ?? [];
     if (!(Number(port) >= 1 && Number(port) <= PORT_MAX)) {
       throw new InvalidArgumentError(
-        `"${part}" must be host:port or a URL with a port, such as 10.0.0.1:9324.`,
+        `"${part}" must be host:port or a URL, such as 10.0.0.1:9324 or https://example.com/mq.`,
       );
     }
     endpoints.push(endpoint);

@@ -90,7 +90,8 @@ export class NodeHttp {
   }
 }
 
-/** Returns the URL of `path` at an address, which is a URL or `host:port`. */
+/** Returns the URL of `path` at an address, which is a URL or `host:port` and may have a path prefix. */
 function urlAt(address: string, path: string): URL {
-  return new URL(path, /^https?:\/\//.test(address) ? address : `http://${address}`);
+  const base = /^https?:\/\//.test(address) ? address : `http://${address}`;
+  return new URL(base.replace(/\/+$/, "") + path);
 }
