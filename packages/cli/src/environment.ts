@@ -37,8 +37,10 @@ export interface CliContext {
    * standard output no longer ends the process, and the exit of a parent npm process does.
    */
   readonly becomeService: (reload: () => void, worker?: WorkerHooks) => void;
-  /** The client addresses of the `kqueuey dev` cluster that runs in the current folder, if there is one. */
+  /** The client addresses of the `kqueuey dev` cluster that runs in the current folder or above it, if there is one. */
   readonly devCluster?: () => readonly string[] | undefined;
+  /** Why `devCluster` ignores a cluster that is running there. */
+  readonly devProblem?: () => string | undefined;
   /** A monotonic clock in milliseconds. */
   readonly nowMs: () => number;
   /** The entry script of this program, used to start child processes. */

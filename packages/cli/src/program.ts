@@ -3,7 +3,7 @@ import { Command } from "commander";
 import { addShortVerbs } from "./args/command-tree.ts";
 import { assignHelpSections, HELP_LAYOUT } from "./args/help-layout.ts";
 import { type ReorderedArguments, reorderArguments } from "./args/reorder.ts";
-import { exampleText } from "./cluster/cluster-command.ts";
+import { announceCommand, exampleText } from "./cluster/cluster-command.ts";
 import { addClusterLost } from "./commands/cluster/lost.ts";
 import {
   addClusterDrain,
@@ -125,6 +125,7 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
     // Options after a command belong to that command, not to the program.
     .enablePositionalOptions()
     .exitOverride()
+    .hook("preAction", (_, command) => announceCommand(context, command))
     .configureOutput({ writeOut: context.out, writeErr: context.err, outputError: () => undefined })
     .configureHelp(HELP_LAYOUT)
     .showSuggestionAfterError()

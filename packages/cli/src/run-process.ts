@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isatty } from "node:tty";
 import { fileURLToPath } from "node:url";
 import { createClient, linesOf } from "@kqueuey/client";
-import { DEV_FOLDER, DEV_STATE, runningEndpoints } from "./dev/state-file.ts";
+import { type DevCluster, findDevCluster } from "./dev/discovery.ts";
 import type { CliContext, WorkerHooks } from "./environment.ts";
 import { EXIT_CODE } from "./errors/exit-code.ts";
 import { isInteractive } from "./process/interactive.ts";
@@ -181,6 +181,18 @@ exitOnOutputError(output);
 // Ignore a closed standard error: the command continues, and its exit code reports the outcome.
 process.stderr.on("error", () => undefined);
 
+let foundDevCluster: DevCluster | undefined;
+
+/** The result is kept, so that a command does not switch to another cluster when `kqueuey dev` stops. */
+function devCluster(): DevCluster | undefined {
+  try {
+    foundDevCluster ??= findDevCluster(process.cwd(), process.getuid?.());
+  } catch {
+    // The current folder has been deleted.
+  }
+  return foundDevCluster;
+}
+
 const context: CliContext = {
   ...takeLauncherVariables(process.env),
   out: (text) => {
@@ -220,7 +232,8 @@ const context: CliContext = {
     if (hooks !== undefined) listenToWorkerSignals(hooks);
     stopWhenParentExits();
   },
-  devCluster: () => runningEndpoints(`${DEV_FOLDER}/${DEV_STATE}`),
+  devCluster: () => devCluster()?.endpoints,
+  devProblem: () => devCluster()?.problem,
   nowMs: () => performance.now(),
   mainPath: fileURLToPath(new URL(`main${extname(import.meta.url)}`, import.meta.url)),
 };

@@ -6,6 +6,7 @@ import type { ClusterClient } from "@kqueuey/client";
 import { type AccessKey, authorizationOf } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { Option } from "commander";
+import { UsageError } from "../args/usage-error.ts";
 import { DEFAULT_ENDPOINTS, parseEndpoints, parseTimeout } from "../args/values.ts";
 import { accessKeyOf, describeIgnoredKey } from "../contexts/access-key.ts";
 import { caOf } from "../contexts/ca-file.ts";
@@ -14,6 +15,7 @@ import type { CliContext } from "../environment.ts";
 import { withSimilarName } from "../errors/similar-name.ts";
 import { renderJson } from "../render/json.ts";
 import { CLEAR_LINE } from "../render/progress.ts";
+import { escapeControls } from "../render/table.ts";
 
 /** The options of every command that calls a cluster. */
 export interface ClusterOptions extends TargetOptions {
@@ -26,8 +28,46 @@ type KeyOptions = TargetOptions & Partial<Pick<ClusterOptions, "json">>;
 /** The invocations that have warned about an ignored access key. One command may open several clients. */
 const warned = new WeakSet<CliContext>();
 
+const clusterCommands = new WeakSet<Command>();
+
+/** The last words of the commands that change nothing. Every other command that calls a cluster names its context. */
+const READING_VERBS: ReadonlySet<string> = new Set([
+  ...["list", "show", "status", "nodes", "peek", "explain", "result", "find", "history"],
+  ...["export", "backup", "doctor", "top"],
+]);
+
+/** The commands whose arguments decide whether they call the selected cluster. They call `announceTarget` themselves. */
+const SELF_ANNOUNCING: ReadonlySet<string> = new Set(["move", "recover"]);
+
+/** Calls `announceTarget` for a command that is about to run, if it calls a cluster. */
+export function announceCommand(context: CliContext, command: Command): void {
+  if (!clusterCommands.has(command) || SELF_ANNOUNCING.has(command.name())) return;
+  announceTarget(
+    context,
+    command.opts<ClusterOptions>(),
+    READING_VERBS.has(command.name()) ? "read" : "change",
+  );
+}
+
+/** Before a change of a cluster, names the context that was selected without a flag. */
+export function announceTarget(
+  context: CliContext,
+  options: KeyOptions,
+  access: "read" | "change",
+): void {
+  if ((options.endpoint ?? options.context) !== undefined) return;
+  const { context: name, devProblem } = targetOf(context, options);
+  const changesContext = name !== undefined && access === "change";
+  if (changesContext && devProblem !== undefined)
+    throw new UsageError(`${devProblem}: select the cluster with --endpoint or --context ${name}`);
+  if (!allowsNotices(context, options)) return;
+  if (devProblem !== undefined) context.err(`warning: ${escapeControls(devProblem)}\n`);
+  if (changesContext) context.err(`using context ${escapeControls(name)}\n`);
+}
+
 /** Adds `--endpoint`, `--context`, `--ca-file`, `--timeout` and `--json`, and appends examples to the help. */
 export function addClusterOptions(command: Command, examples: readonly string[]): Command {
+  clusterCommands.add(command);
   return command
     .addOption(
       new Option(

@@ -50,6 +50,26 @@ describe("contexts", () => {
     expect(JSON.stringify(printed)).not.toContain("its-secret");
   });
 
+  it("a change names a context that no flag has selected, and a read does not", async () => {
+    const t = inFolder();
+    await t.run("context", "add", "prod", "-e", "h:1", "--use");
+    expect((await t.run("queue", "create", "q")).err).toBe("using context prod\n");
+    expect((await t.run("queue", "purge", "q", "--context", "prod")).err).toBe("");
+    expect((await t.run("queue", "purge", "q", "--json")).err).toBe("");
+    expect((await t.run("queue", "ls")).err).toBe("");
+  });
+
+  it("a change does not fall back to the default context from an untrusted development cluster", async () => {
+    const t = inFolder({ devProblem: () => "dev.json is ignored" });
+    await t.run("context", "add", "prod", "-e", "h:1", "--use");
+    expect(await t.run("queue", "purge", "q")).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("--context prod"),
+    });
+    expect(t.connected).toEqual([]);
+    expect((await t.run("queue", "list")).err).toContain("warning: dev.json is ignored");
+  });
+
   it("a temporary file left by an earlier process with the same pid does not block an update", async () => {
     const t = inFolder();
     await t.run("context", "add", "prod", "-e", "h:1");

@@ -19,11 +19,13 @@ export interface Target {
   readonly context: string | undefined;
   /** The setting that selected the cluster, for display: "--endpoint", "KQUEUEY_CONTEXT". */
   readonly because: string;
+  /** Why a running `kqueuey dev` was not selected, although it would take precedence. */
+  readonly devProblem?: string | undefined;
 }
 
 /**
  * Resolves the target in this order: a flag; KQUEUEY_ENDPOINT, then KQUEUEY_CONTEXT; a `kqueuey dev` running in the
- * current folder; the default context; the default addresses of `kqueuey dev`.
+ * current folder or above it; the default context; the default addresses of `kqueuey dev`.
  */
 export function targetOf(context: CliContext, options: TargetOptions): Target {
   const { endpoint, context: name } = options;
@@ -54,13 +56,11 @@ function fromVariables(context: CliContext): Target | undefined {
 
 function defaultTarget(context: CliContext): Target {
   const dev = context.devCluster?.();
-  if (dev !== undefined) {
-    return {
-      endpoints: dev,
-      context: undefined,
-      because: "`kqueuey dev` is running in this folder",
-    };
-  }
+  if (dev === undefined) return { ...savedTarget(context), devProblem: context.devProblem?.() };
+  return { endpoints: dev, context: undefined, because: "`kqueuey dev` is running in this folder" };
+}
+
+function savedTarget(context: CliContext): Target {
   const saved = readContexts(context);
   if (saved.current !== undefined) {
     return namedTarget(saved, saved.current, "`kqueuey context use`");

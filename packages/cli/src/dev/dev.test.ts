@@ -22,8 +22,8 @@ import { logTail } from "./log-tail.ts";
 import { commonFlags, planDev } from "./plan.ts";
 import {
   type DevState,
+  listedNodes,
   processStart,
-  runningEndpoints,
   runningLauncher,
   writeState,
 } from "./state-file.ts";
@@ -104,13 +104,13 @@ describe("the dev state file", () => {
       command: [],
     };
     writeState(path, { clusterId: "dev", launcher, nodes: [node] });
-    expect(runningEndpoints(path)).toEqual(["http://127.0.0.1:10024"]);
+    expect(listedNodes(path)).toMatchObject([{ clientUrl: "http://127.0.0.1:10024" }]);
     writeState(path, {
       clusterId: "dev",
       launcher: { ...launcher, startedAt: "1" },
       nodes: [node],
     });
-    expect(runningEndpoints(path)).toBeUndefined();
+    expect(listedNodes(path)).toEqual([]);
     for (const text of ["", "{", "[]", '{"launcher":1}', '{"launcher":{"pid":"x"}}']) {
       writeFileSync(path, text);
       expect(runningLauncher(path)).toBeUndefined();

@@ -4,7 +4,13 @@
  * atomically.
  */
 import { spawnSync } from "node:child_process";
-import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  type PathOrFileDescriptor,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 
 /** The default data directory of `kqueuey dev`. */
 export const DEV_FOLDER = ".kqueuey";
@@ -37,7 +43,7 @@ export interface DevState {
 /** Writes the state file atomically. */
 export function writeState(path: string, state: DevState): void {
   const temporaryPath = `${path}.${process.pid}.tmp`;
-  writeFileSync(temporaryPath, `${JSON.stringify(state, undefined, 2)}\n`);
+  writeFileSync(temporaryPath, `${JSON.stringify(state, undefined, 2)}\n`, { mode: 0o644 });
   renameSync(temporaryPath, path);
 }
 
@@ -48,7 +54,11 @@ export function removeState(path: string): void {
 
 /** Returns the pid of the launcher that wrote this state file, or undefined if it is not running. */
 export function runningLauncher(path: string): number | undefined {
-  const launcher = readLauncher(path);
+  return launcherIn(read(path));
+}
+
+function launcherIn(state: object | undefined): number | undefined {
+  const launcher = readLauncher(state);
   if (launcher === undefined || !isAlive(launcher.pid)) return undefined;
   // The operating system reuses pids, and a container does so immediately, so the process start time must match too.
   const startedAt = processStart(launcher.pid);
@@ -57,16 +67,10 @@ export function runningLauncher(path: string): number | undefined {
   return isUnknown || startedAt === launcher.startedAt ? launcher.pid : undefined;
 }
 
-/** Returns the client addresses in this state file, or undefined if its launcher is not running. */
-export function runningEndpoints(path: string): readonly string[] | undefined {
-  const urls = listedNodes(path).map(({ clientUrl }) => clientUrl);
-  return urls.length === 0 ? undefined : urls;
-}
-
 /** Returns the nodes in this state file. The list is empty if its launcher is not running. */
-export function listedNodes(path: string): readonly ListedNode[] {
-  if (runningLauncher(path) === undefined) return [];
-  const state = read(path);
+export function listedNodes(file: PathOrFileDescriptor): readonly ListedNode[] {
+  const state = read(file);
+  if (launcherIn(state) === undefined) return [];
   if (state === undefined || !("nodes" in state) || !Array.isArray(state.nodes)) return [];
   const nodes: readonly unknown[] = state.nodes;
   return nodes.flatMap((node) => {
@@ -79,17 +83,16 @@ export function listedNodes(path: string): readonly ListedNode[] {
   });
 }
 
-function read(path: string): object | undefined {
+function read(file: PathOrFileDescriptor): object | undefined {
   try {
-    const parsed: unknown = JSON.parse(readFileSync(path, "utf8"));
+    const parsed: unknown = JSON.parse(readFileSync(file, "utf8"));
     return typeof parsed === "object" && parsed !== null ? parsed : undefined;
   } catch {
     return undefined;
   }
 }
 
-function readLauncher(path: string): DevState["launcher"] | undefined {
-  const parsed = read(path);
+function readLauncher(parsed: object | undefined): DevState["launcher"] | undefined {
   if (parsed === undefined || !("launcher" in parsed)) return undefined;
   const { launcher } = parsed;
   if (typeof launcher !== "object" || launcher === null) return undefined;

@@ -14,7 +14,7 @@ import { isDataDirectory, readDataDirectory } from "../../backups/data-directory
 import { describeHead } from "../../backups/format.ts";
 import { describeContents } from "../../backups/stored-contents.ts";
 import { TransferProgress } from "../../backups/transfer-progress.ts";
-import { addClusterOptions, print } from "../../cluster/cluster-command.ts";
+import { addClusterOptions, announceTarget, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { formatCount, formatMessages, formatTime } from "../../render/table.ts";
 import { describeQueues, type RecoverGroupOptions, recoverGroup } from "./recover-group.ts";
@@ -63,8 +63,10 @@ export function addRecover(program: Command, context: CliContext): void {
     "kqueuey restore saved.kq --config /etc/kqueuey.yaml",
   ]).action((directories: readonly string[], options: Options) => {
     const { group, from } = options;
-    if (group !== undefined && directories.length === 0)
+    if (group !== undefined && directories.length === 0) {
+      announceTarget(context, options, "change");
       return recoverGroup(context, group, options);
+    }
     if (directories.length > 0 && (group ?? from) === undefined)
       return recover(context, directories, options);
     const text = "pass either the data directories of stopped nodes, or --group and its options";
