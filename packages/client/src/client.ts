@@ -118,6 +118,7 @@ const CLIENT: RulesOf<ClientOptions> = {
 const LIST_QUEUES: RulesOf<ListQueuesOptions> = {
   ...CALL_RULES,
   prefix: isString,
+  manageable: oneOf(true, false),
   after: isString,
   limit: integerInRange({ min: 0, max: RELAXED_LIMITS.listLimit.max }),
 };

@@ -5,7 +5,11 @@ import { KQueueyError } from "@kqueuey/contract";
 /** Yields the topics whose names start with the prefix. */
 export async function* topicsOf(
   client: ClusterClient,
-  options: { readonly prefix?: string | undefined; readonly signal: AbortSignal },
+  options: {
+    readonly prefix?: string | undefined;
+    readonly manageable?: boolean;
+    readonly signal: AbortSignal;
+  },
 ): AsyncGenerator<TopicSummary> {
   let after: string | undefined;
   do {

@@ -111,10 +111,10 @@ export class Admin {
   }
 
   async listQueues(options: ListQueuesOptions): Promise<QueuePage> {
-    const { prefix = "", after = "", limit = 0 } = options;
+    const { prefix = "", after = "", limit = 0, manageable = false } = options;
     const { queues, nextAfter } = await this.exchange(
       "listQueues",
-      { prefix, after, limit },
+      { prefix, after, limit, manageable },
       options,
     );
     return { queues, nextAfter };

@@ -178,6 +178,8 @@ export interface TopicDescription extends TopicSummary {
 
 /** Options of {@link ClusterClient.listTopics}. */
 export interface ListTopicsOptions extends CallOptions {
+  /** Lists only the topics that the access key manages. Nodes before 1.1.0 list all that it can see. */
+  readonly manageable?: boolean | undefined;
   /** Lists only the topics whose names start with this prefix. */
   readonly prefix?: string | undefined;
   /** The `nextAfter` of the previous page. */
@@ -194,7 +196,7 @@ export interface TopicPage {
 }
 
 /** Options of {@link ClusterClient.listSubscriptions}. */
-export interface ListSubscriptionsOptions extends Omit<ListTopicsOptions, "prefix"> {
+export interface ListSubscriptionsOptions extends Omit<ListTopicsOptions, "prefix" | "manageable"> {
   /** Lists only the subscriptions of this topic. */
   readonly topic?: string | undefined;
   /** Lists only the subscriptions of this queue. */

@@ -63,7 +63,11 @@ const SUBSCRIBE: RulesOf<SubscribeOptions> = {
   ...CALL_RULES,
 };
 const PAGE = { ...CALL_RULES, after: isString, limit: integerInRange(TOPIC_PAGE_SIZE) };
-const LIST_TOPICS: RulesOf<ListTopicsOptions> = { ...PAGE, prefix: isString };
+const LIST_TOPICS: RulesOf<ListTopicsOptions> = {
+  ...PAGE,
+  prefix: isString,
+  manageable: oneOf(true, false),
+};
 const LIST_SUBSCRIPTIONS: RulesOf<ListSubscriptionsOptions> = {
   ...PAGE,
   topic: isString,
@@ -96,8 +100,12 @@ export class TopicAdmin {
 
   async list(given: ListTopicsOptions): Promise<TopicPage> {
     const options = checkOptions("listTopics", given, LIST_TOPICS);
-    const { prefix = "", after = "", limit = 0 } = options;
-    const { topics, nextAfter } = await this.#call("listTopics", { prefix, after, limit }, options);
+    const { prefix = "", after = "", limit = 0, manageable = false } = options;
+    const { topics, nextAfter } = await this.#call(
+      "listTopics",
+      { prefix, after, limit, manageable },
+      options,
+    );
     return { topics: topics.map(topicSummaryOf), nextAfter };
   }
 

@@ -112,10 +112,13 @@ function guardClusterCalls(
     findMessages: findInReadableQueues(broker, authorizer, charged),
     listQueues: async (context, options) => {
       const sees = await admit(context, "listQueues");
-      if (sees === undefined) return broker.listQueues(context, options);
+      if (sees === undefined && !options.manageable) return broker.listQueues(context, options);
+      const isListed = (name: string): boolean =>
+        sees?.(name) !== false &&
+        (!options.manageable || manages(authorizer, context, "deleteQueue", name));
       const visible: string[] = [];
       for await (const names of scanQueueNames(broker, context, options)) {
-        visible.push(...names.filter(sees));
+        visible.push(...names.filter(isListed));
         if (visible.length >= options.limit) break;
       }
       return visible.slice(0, options.limit);
@@ -183,7 +186,10 @@ function guardTopicLists(
   return {
     listTopics: async (context, options) => {
       await admitList(authorizer, charged, context, "listTopics");
-      return broker.listTopics(context, { ...options, isVisible: authorizer.topicFilter(context) });
+      const sees = authorizer.topicFilter(context);
+      const isVisible = (name: string): boolean =>
+        sees(name) && (!options.manageable || manages(authorizer, context, "deleteTopic", name));
+      return broker.listTopics(context, { ...options, isVisible });
     },
     listSubscriptions: async (context, options) => {
       await admitList(authorizer, charged, context, "listSubscriptions");
@@ -194,6 +200,20 @@ function guardTopicLists(
       return broker.listSubscriptions(context, { ...options, isVisible });
     },
   };
+}
+
+/** Whether the caller has the right to manage a queue or topic, or a policy lets it delete that one. */
+function manages(
+  authorizer: Authorizer,
+  context: CallContext,
+  deletion: "deleteQueue" | "deleteTopic",
+  name: string,
+): boolean {
+  const right = deletion === "deleteQueue" ? "manage" : "manage-topics";
+  return (
+    authorizer.hasRight(context, right, name) ||
+    authorizer.authorize(context, deletion, name) === undefined
+  );
 }
 
 /** Authorizes a list call, and charges its request to the rate limit once. */

@@ -56,6 +56,20 @@ async function start() {
   return { cluster, broker, keys, key, owner, isDelivered };
 }
 
+test.each([
+  ["send publish watch", []],
+  ["manage:q publish", ["q"]],
+  ["receive manage-topics:t", ["t"]],
+])("a key with %s manages %j", async (rights, expected) => {
+  const { broker, key } = await start();
+  const caller = await key(rights);
+  const page = { prefix: "", after: "", limit: 9, manageable: true };
+  const topics = await broker.listTopics(caller, { ...page, withStats: false });
+  expect([...(await broker.listQueues(caller, page)), ...topics.map(({ name }) => name)]).toEqual(
+    expected,
+  );
+});
+
 test("a publisher may repeat the creation of a topic, but may not create or change one", async () => {
   const { broker, key } = await start();
   const publisher = await key("publish:t*");

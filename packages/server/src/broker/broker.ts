@@ -403,6 +403,8 @@ export interface Broker extends FindApi, InspectApi, JobApi, PublishApi, Samples
       readonly limit: number;
       /** Leaves out the queues that are known to have no schedules. */
       readonly mayHaveSchedules?: boolean;
+      /** Makes the guard leave out the queues that the caller does not manage. */
+      readonly manageable?: boolean;
     },
   ): Promise<readonly string[]>;
   /** An `extra` value of "" removes that attribute, and an undefined tag value removes that tag. */

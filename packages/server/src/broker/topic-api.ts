@@ -201,6 +201,8 @@ export interface TopicApi {
       readonly prefix: string;
       readonly after: string;
       readonly limit: number;
+      /** Makes the guard leave out the topics that the caller does not manage. */
+      readonly manageable?: boolean;
       readonly withStats: boolean;
       /** Set by the guard. */
       readonly isVisible?: (topic: string) => boolean;

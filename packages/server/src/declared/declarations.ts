@@ -36,6 +36,8 @@ export interface Declarations {
   readonly queues: readonly DeclaredQueue[];
   /** Their subscriptions name only queues of this file. */
   readonly topics: readonly DeclaredTopic[];
+  /** Whether `queues` is a heading without a value, or is missing from a file without topics. */
+  readonly isBlank?: boolean;
 }
 
 /** The largest file, which bounds the time and memory that parsing takes. */
@@ -69,7 +71,9 @@ export function readDeclarations(file: string, read: (path: string) => Uint8Arra
     }),
   );
   if (problems.length > 0) throw declarationsError(file, problems);
-  return { file, queues: ordered, topics };
+  const written: unknown = yaml.content instanceof Map ? yaml.content.get("queues") : undefined;
+  const isBlank = written === undefined ? topics.length === 0 : !(written instanceof Map);
+  return { file, queues: ordered, topics, ...(isBlank && { isBlank }) };
 }
 
 /** Creates the CONFIG_INVALID error that lists the problems of a file, in the order of their lines. */

@@ -7,7 +7,7 @@ import { UsageError } from "../../args/usage-error.ts";
 import { addClusterOptions, print, withClient } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { escapeControls, formatCount } from "../../render/table.ts";
-import { type ConfirmOptions, confirmAction, confirmOnCluster } from "../queue/confirm.ts";
+import { type ConfirmOptions, confirmOnCluster } from "../queue/confirm.ts";
 import { describeHeld, totalOf } from "./held-messages.ts";
 import { namingLine, planApply } from "./plan.ts";
 import { checkNothingIsHeld, type Deletion, planDeletions, runDeletion } from "./prune.ts";
@@ -79,11 +79,13 @@ async function apply(context: CliContext, path: string, options: Options): Promi
   const declarations = readDeclarations(file, () => bytes);
   const work = await withClient(context, options, async (client) => {
     const { signal } = context;
-    const deletions = prune ? await planDeletions({ client, signal }, declarations) : undefined;
+    const warn = (text: string): void => context.err(`warning: ${escapeControls(text)}\n`);
+    const deletions = prune
+      ? await planDeletions({ client, signal }, declarations, warn)
+      : undefined;
     const steps = await planApply(client, declarations, signal);
     const plan = { steps: prune ? steps.map(withoutLeftoverWarnings) : steps, deletions };
-    for (const { text } of plan.steps.flatMap((step) => step.warnings ?? []))
-      context.err(`warning: ${escapeControls(text)}\n`);
+    for (const { text } of plan.steps.flatMap((step) => step.warnings ?? [])) warn(text);
     if (dryRun) return plan;
     await confirmPlan(context, options, file, plan);
     return await runPlan(context, options, file, plan);
@@ -106,7 +108,7 @@ async function confirmPlan(
   const { steps, deletions = [] } = plan;
   if (deletions.length === 0) {
     if (steps.some(({ warnings = [] }) => warnings.some(({ isDestructive }) => isDestructive)))
-      await confirmAction(context, options, `apply ${file}`);
+      await confirmOnCluster(context, options, () => `apply ${file}`);
     return;
   }
   const canAsk = context.ask !== undefined && context.isTyped?.() === true;
@@ -156,11 +158,12 @@ function resultsOf({ steps, deletions = [] }: Work): readonly object[] {
       changes,
       ...(warnings.length > 0 && { warnings: warnings.map(({ text }) => text) }),
     })),
-    ...deletions.map(({ subject, held }) => ({
+    ...deletions.map(({ subject, held, workers }) => ({
       ...subject,
       outcome: "deleted",
       changes: [],
       messages: totalOf(held),
+      ...(workers > 0 && { workers }),
     })),
   ];
 }
@@ -173,10 +176,14 @@ function renderPlan(plan: Work, title: string): string {
   ].join("");
 }
 
-function renderDeletion({ subject, held, hasRecords = false }: Deletion): string {
+function renderDeletion({ subject, held, workers, hasRecords = false }: Deletion): string {
   const records = hasRecords ? " with its history and results" : "";
   const messages = totalOf(held) === 0 ? "" : `  it holds ${describeHeld(held)}\n`;
-  return `would delete ${subjectOf(subject)}${records}\n${messages}`;
+  const users =
+    workers === 0
+      ? ""
+      : `  it has ${formatCount(workers)} active worker${workers === 1 ? "" : "s"}\n`;
+  return `would delete ${subjectOf(subject)}${records}\n${messages}${users}`;
 }
 
 function renderStep(step: Step, dryRun: boolean): string {

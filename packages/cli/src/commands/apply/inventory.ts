@@ -35,16 +35,27 @@ const CONCURRENT_READS_MAX = 32;
 /** Reads the inventory. It fails while a queue is unavailable, and never returns a partial one. */
 export async function readInventory(deps: ClusterDeps): Promise<Inventory> {
   const { client, signal } = deps;
-  const queues: StoredQueue[] = [];
-  for (let after: string | undefined = ""; after !== undefined; ) {
-    const page = await client.listQueues({ after, signal });
-    const read = await readEach(page.queues, (name) => readQueue(deps, name).catch(unlessMissing));
-    queues.push(...read.filter((queue) => queue !== undefined));
-    after = page.nextAfter;
-  }
+  const read = await readEach(await queueNamesOf(deps), (name) =>
+    readQueue(deps, name).catch(unlessMissing),
+  );
+  const queues = read.filter((queue) => queue !== undefined);
   const topics: TopicSummary[] = [];
   for await (const topic of topicsOf(client, { signal })) topics.push(topic);
   return { queues, topics, subscriptions: await subscriptionsOf(client, { signal }) };
+}
+
+/** Returns the queue names of all pages. */
+export async function queueNamesOf(
+  { client, signal }: ClusterDeps,
+  filter: { readonly manageable?: boolean } = {},
+): Promise<readonly string[]> {
+  const names: string[] = [];
+  for (let after: string | undefined = ""; after !== undefined; ) {
+    const page = await client.listQueues({ after, signal, ...filter });
+    names.push(...page.queues);
+    after = page.nextAfter;
+  }
+  return names;
 }
 
 async function readQueue({ client, signal }: ClusterDeps, name: string): Promise<StoredQueue> {

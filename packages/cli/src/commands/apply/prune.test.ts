@@ -99,7 +99,7 @@ test.each(Object.entries(FILLS))(
 );
 
 test("prune counts the waiting copies of a queue, and fails while their topic is unavailable", async () => {
-  const { prune, own, spy } = await setUpPrune({}, "queues:");
+  const { prune, own, spy } = await setUpPrune({}, "queues: {}");
   await own.topic("news").publishBatch(["a", "b", "c"]);
   expect((await prune("--dry-run")).out).toContain(
     "queue kept\n  it holds 3 messages (1 available, 2 waiting in a topic)",
@@ -127,8 +127,35 @@ test("--discard does not cover a queue that the plan showed as empty", async () 
   expect(await names()).toContain("old");
 });
 
-test("prune rejects an empty file, such as the output of a generator that has failed", async () => {
-  const { prune, names } = await setUpPrune({}, "");
-  expect((await prune("--yes")).code).toBe(2);
+test("the plan shows the workers of an empty queue", async () => {
+  const { prune, own } = await setUpPrune();
+  own.queue("old").work(() => undefined);
+  await expect
+    .poll(async () => (await prune("--dry-run")).out)
+    .toContain("  it has 1 active worker\n");
+});
+
+test("prune keeps a queue that the key does not manage, and everything that this queue uses", async () => {
+  const { prune, own, spy, names } = await setUpPrune({}, "queues: {}");
+  await own.setQueueAttributes("kept", { deadLetter: { queue: "old", maximumReceives: 1 } });
+  await own.createQueue("gone");
+  await own.topic("news").subscribe("gone");
+  await own.deleteQueue("gone");
+  spy.stubs.listQueues = (options) => own.listQueues({ prefix: options?.manageable ? "old" : "" });
+  const { out, err } = await prune("--yes");
+  expect(out.match(/^deleted .*/gm)).toEqual([
+    "deleted subscription of queue gone to topic news",
+    "deleted topic unused",
+  ]);
+  expect(err).toContain("topic news is not deleted, because queue kept uses it");
   expect(await names()).toEqual(NAMES);
 });
+
+test.each(["", "queues:\n", "topics:\n", "queues:\ntopics: { news }"])(
+  "prune rejects %j, which may be the output of a generator that has failed",
+  async (text) => {
+    const { prune, names } = await setUpPrune({}, text);
+    expect((await prune("--yes")).code).toBe(2);
+    expect(await names()).toEqual(NAMES);
+  },
+);

@@ -8,6 +8,7 @@
  */
 import { KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
 import { type Declarations, declarationsError } from "@kqueuey/server";
+import { readQueueStats } from "../../cluster/queue-stats.ts";
 import { ignoreMissingTopic } from "../../cluster/topic-lists.ts";
 import { formatCount } from "../../render/table.ts";
 import {
@@ -26,6 +27,7 @@ import {
   readInventory,
   unlessMissing,
 } from "./inventory.ts";
+import { type ManagedInventory, narrowToManaged } from "./managed-inventory.ts";
 import { type Subject, subjectOf } from "./step.ts";
 
 /** Something that the cluster has. */
@@ -41,6 +43,8 @@ interface Resource {
 export interface Deletion extends Resource {
   /** The messages that it held when the plan was made. */
   readonly held: HeldMessages;
+  /** How many workers have used it in the last minute, if it is a queue. */
+  readonly workers: number;
 }
 
 const ADVICE =
@@ -50,17 +54,51 @@ const ADVICE =
 export async function planDeletions(
   deps: ClusterDeps,
   declarations: Declarations,
+  warn: (text: string) => void,
 ): Promise<readonly Deletion[]> {
+  if (declarations.isBlank) {
+    const text =
+      "the file declares no queue, so it may be incomplete: to let --prune delete all queues, write queues: {}";
+    throw declarationsError(declarations.file, [{ line: 1, text }]);
+  }
   const inventory = await readInventory(deps);
-  checkDeadLetterQueues(declarations, inventory);
-  const declared = new Set([...subjectsOf(declarations)].map(subjectOf));
-  const undeclared = [...resourcesOf(deps, inventory)].filter(
-    ({ subject }) => !declared.has(subjectOf(subject)),
+  const managed = await narrowToManaged(deps, inventory);
+  checkDeadLetterQueues(declarations, managed);
+  const kept = new Set([...subjectsOf(declarations)].map(subjectOf));
+  for (const [subject, reason] of usedByOthers(inventory, managed)) {
+    if (!kept.has(subjectOf(subject)))
+      warn(`${subjectOf(subject)} is not deleted, because ${reason}`);
+    kept.add(subjectOf(subject));
+  }
+  const undeclared = [...resourcesOf(deps, managed)].filter(
+    ({ subject }) => !kept.has(subjectOf(subject)),
   );
+  if (undeclared.length === 0) return [];
+  const { queues } = await readQueueStats(deps.client, { signal: deps.signal });
+  const workers = new Map(queues.map((row) => [subjectOf({ queue: row.name }), row.workers]));
   return await readEach(undeclared, async (resource) => ({
     held: await resource.count(),
+    workers: workers.get(subjectOf(resource.subject)) ?? 0,
     ...resource,
   }));
+}
+
+/** Yields the key's topics and queues on which a queue outside its management depends. */
+function* usedByOthers(
+  all: Inventory,
+  managed: ManagedInventory,
+): Iterable<readonly [Subject, reason: string]> {
+  const own = new Set(managed.queues.map(({ name }) => name));
+  const usedBy = (queue: string): string =>
+    `queue ${queue} uses it, and your access key does not manage that queue`;
+  for (const { topic, queue, deadLetterQueue = "" } of [...managed.foreign.values()].flat()) {
+    yield [{ topic }, usedBy(queue)];
+    if (own.has(deadLetterQueue)) yield [{ queue: deadLetterQueue }, usedBy(queue)];
+  }
+  for (const { name, attributes } of all.queues) {
+    const queue = attributes.deadLetter?.queue ?? "";
+    if (!own.has(name) && own.has(queue)) yield [{ queue }, usedBy(name)];
+  }
 }
 
 /** Throws UNSAFE if the plan would delete messages. */
@@ -86,10 +124,12 @@ export async function runDeletion(deletion: Deletion): Promise<void> {
 /** A queue keeps a dead-letter policy that the file leaves out, and would lose it together with its target. */
 function checkDeadLetterQueues({ file, queues }: Declarations, inventory: Inventory): void {
   const declared = new Map(queues.map((queue) => [queue.name, queue]));
+  const managed = new Set(inventory.queues.map(({ name }) => name));
   const problems = inventory.queues.flatMap(({ name, attributes: { deadLetter } }) => {
     const source = declared.get(name);
     if (source === undefined || deadLetter === undefined || "deadLetter" in source.attributes)
       return [];
+    if (!managed.has(deadLetter.queue)) return [];
     if (declared.has(ownerOfManagedQueue(deadLetter.queue) ?? deadLetter.queue)) return [];
     const text = `queues.${name} still uses the dead-letter queue ${deadLetter.queue}, which --prune would delete: declare that queue, or write deadLetter: off`;
     return [{ line: source.line, text }];

@@ -29,7 +29,7 @@ topics:
 
 test("export prints a file without defaults or managed dead-letter queues", async () => {
   const { run } = setUp({ readFile: () => Buffer.from(FILE) });
-  expect((await run("export")).out).toBe("queues:\n");
+  expect((await run("export")).out).toBe("queues: {}\n");
   await run("apply", "q.yaml");
   expect(await run("export")).toEqual({ code: 0, out: FILE, err: "" });
 });

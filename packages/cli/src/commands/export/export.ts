@@ -35,7 +35,9 @@ async function exportFile(context: CliContext, options: ClusterOptions): Promise
   );
   const { content, omitted } = exportedFileOf(inventory);
   const warnings = omitted.map((each) => `this file leaves out ${escapeControls(each)}`);
-  const text = warnings.map((warning) => `# ${warning}\n`).join("") + formatYaml(content);
+  // `apply --prune` takes a heading without entries for a sign of an incomplete file.
+  const yaml = formatYaml(content).replace(/^queues:\n(?! )/, "queues: {}\n");
+  const text = warnings.map((warning) => `# ${warning}\n`).join("") + yaml;
   if (Buffer.byteLength(text) > DECLARATIONS_BYTES_MAX)
     warnings.push(
       `kqueuey apply reads at most ${formatBytes(DECLARATIONS_BYTES_MAX)}: split this file`,

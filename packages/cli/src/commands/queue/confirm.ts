@@ -53,16 +53,7 @@ export async function confirmOnCluster(
   if (!isPrompted(context, options)) return;
   const { context: name, endpoints } = targetOf(context, options);
   const where = name === undefined ? endpoints.join(", ") : `${name} (${endpoints.join(", ")})`;
-  await confirmAction(context, options, `${escapeControls(await describe())} on ${where}`);
-}
-
-/** Like `confirm`, for an action that the caller describes. */
-export async function confirmAction(
-  context: CliContext,
-  options: ConfirmOptions,
-  action: string,
-): Promise<void> {
-  if (!isPrompted(context, options)) return;
+  const action = `${escapeControls(await describe())} on ${where}`;
   const answer = (await context.ask?.(`${action}? [y/N] `)) ?? "";
   if (/^\s*y(es)?\s*$/i.test(answer)) return;
   context.err(`${answer === "\n" ? answer : ""}nothing was changed\n`);

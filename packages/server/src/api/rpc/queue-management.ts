@@ -31,15 +31,25 @@ export interface QueuePage {
 export async function listQueues(
   broker: Broker,
   caller: Caller,
-  request: { readonly prefix: string; readonly after: string; readonly limit: number },
+  request: {
+    readonly prefix: string;
+    readonly after: string;
+    readonly limit: number;
+    readonly manageable?: boolean;
+  },
 ): Promise<QueuePage> {
-  const { prefix, after } = request;
+  const { prefix, after, manageable } = request;
   const limit = request.limit === 0 ? LIMITS.listLimit.max : request.limit;
   checkRange("limit", limit, LIMITS.listLimit);
   // A prefix may end in the middle of ".dead" or ".fifo".
   if (prefix !== "") checkQueueName(prefix.replace(/(?<=.)\.(?:d|de|dea|f|fi|fif)?$/, ""));
   if (after !== "") checkQueueName(after);
-  const names = await broker.listQueues(caller, { prefix, after, limit: limit + 1 });
+  const names = await broker.listQueues(caller, {
+    prefix,
+    after,
+    limit: limit + 1,
+    ...(manageable && { manageable }),
+  });
   const queues = names.slice(0, limit);
   return { queues, nextAfter: names.length > limit ? queues.at(-1) : undefined };
 }

@@ -34,9 +34,9 @@ export const TOPIC_HANDLERS: Handlers<keyof typeof TopicService.method> = {
     const found = await broker.describeTopic(context, topic, { withStats: !omitCounts });
     return { topic: toTopicSummary(found), subscriptions: found.subscriptions.map(toSubscription) };
   },
-  async listTopics(broker, caller, { prefix, after, limit, omitCounts }) {
+  async listTopics(broker, caller, { prefix, after, limit, omitCounts, manageable }) {
     const size = pageSizeOf(limit);
-    const options = { prefix, after, limit: size + 1, withStats: !omitCounts };
+    const options = { prefix, after, limit: size + 1, withStats: !omitCounts, manageable };
     const found = await broker.listTopics(caller, options);
     const nextAfter = found.length > size ? found[size - 1]?.name : undefined;
     return { topics: found.slice(0, size).map(toTopicSummary), nextAfter };
