@@ -13,6 +13,7 @@ import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { LeaseBatch, type Leased, type LeasePolicy } from "../consumer/lease-batch.ts";
 import type { Receipts } from "../consumer/receipts.ts";
 import type { RenewalThread } from "./renewal-thread.ts";
+import type { SharedLeases } from "./shared-leases.ts";
 
 /**
  * The bounds of the safety margin, which is a tenth of the lease length. A lease is considered lost once less than the
@@ -68,6 +69,8 @@ interface LeaseManagerOptions {
    * renews each lease until its handler has finished.
    */
   readonly shortensLeases?: boolean;
+  /** Set if another process may change the leases, which are then never shortened. */
+  readonly shared?: SharedLeases | undefined;
   /** See `LeasePolicy.usesRetryPolicy`. */
   readonly usesRetryPolicy?: () => boolean;
   /** Set if the holder wants to hear of cancellations. */
@@ -87,6 +90,7 @@ export class LeaseManager {
   readonly #onLost: OnLost;
   readonly #blockedMaxMs: number;
   readonly #shortensLeases: boolean;
+  readonly #shared: SharedLeases | undefined;
   readonly #usesRetryPolicy: LeaseManagerOptions["usesRetryPolicy"];
   readonly #cancellations: LeaseManagerOptions["cancellations"];
   /** Whether the queue's visibility timeout is long enough to be shortened. */
@@ -108,7 +112,9 @@ export class LeaseManager {
     this.#usesRetryPolicy = options.usesRetryPolicy;
     this.#renewalThread = blockedMaxMs > 0 ? deps.renewalThread : undefined;
     this.#blockedMaxMs = blockedMaxMs;
-    this.#shortensLeases = shortensLeases && this.#renewalThread !== undefined;
+    this.#shared = options.shared;
+    this.#shortensLeases =
+      shortensLeases && this.#shared === undefined && this.#renewalThread !== undefined;
   }
 
   /** The visibility timeout that the next receive should request, or undefined for the queue's default. */
@@ -307,13 +313,23 @@ export class LeaseManager {
       if (hasFailed && !anyRaced) batch.renewAtMs = nowMs + Math.max(100, leaseMs / 20);
       this.#wakeBy(batch.dueMs);
     };
-    for (const message of due) {
+    const extend = (message: Leased): void => {
       this.#receipts.add("extend", {
         receipt: message.receipt,
         ms: leaseMs,
         progress: batch.progress?.get(message.batchIndex),
         settle: (outcome, sentMs) => onResponse(message, outcome, sentMs),
       });
+    };
+    for (const message of due) {
+      if (this.#shared === undefined) extend(message);
+      else {
+        void this.#shared.beforeRenewal(message).then(() => {
+          // A lease that was dropped in the meantime needs no request, and its end is not reported.
+          if (message.batch === undefined) onResponse(message, { outcome: "stale" }, 0);
+          else extend(message);
+        });
+      }
     }
   }
 
@@ -330,7 +346,7 @@ export class LeaseManager {
   /** Handles a node's report that the lease has ended. */
   #onLeaseEnded(message: Leased, reason: string): void {
     // The cause may be the message's own tombstone or release, whose response has not arrived yet.
-    if (message.settled) this.drop(message);
+    if (message.settled || (this.#shared !== undefined && message.isStarted)) this.drop(message);
     else this.#lose(message, reason);
   }
 

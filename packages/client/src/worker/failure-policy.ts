@@ -13,11 +13,15 @@ import { stackFrames, truncateFailure } from "../failures/failure-text.ts";
 import { Postpone } from "../failures/postpone.ts";
 import { defaultRetryDelay } from "../failures/retry-delays.ts";
 import { RetryLater } from "../failures/retry-later.ts";
+import type { SharedLeases } from "../leases/shared-leases.ts";
 import { invalidValue } from "../validation/arguments.ts";
 import type { Retry } from "./settlements.ts";
 import type { WorkerSettings } from "./worker-settings.ts";
 
-type FailureSettings = Pick<WorkerSettings, "errorText" | "retryDelayMs" | "hasOwnRetryDelays">;
+interface FailureSettings
+  extends Pick<WorkerSettings, "errorText" | "retryDelayMs" | "hasOwnRetryDelays"> {
+  readonly shared?: SharedLeases | undefined;
+}
 
 /** Applies one worker's `retryDelayMs` and `errorText` options. */
 export class FailurePolicy {
@@ -45,7 +49,8 @@ export class FailurePolicy {
 
   /** Returns how to release a message whose handler failed with `error`. */
   evaluate(message: DeliveredMessage, error: unknown): Retry {
-    const { delayMs, holdGroupMs = 0 } = requestOf(error);
+    const { shared } = this.#settings;
+    const { delayMs = shared?.chosenDelayMs(error), holdGroupMs = 0 } = requestOf(error);
     if (Postpone.is(error)) {
       const holds = holdGroupMs > 0 && message.groupId !== undefined;
       if (offers(this.#featureLevel(), "postpone"))
@@ -55,7 +60,7 @@ export class FailurePolicy {
         message,
       );
     }
-    const ms = this.#delayOf(message, error, delayMs);
+    const ms = this.#delayOf(message, error, delayMs ?? (shared && message.leaseMs));
     const failure = this.#textOf(message, error);
     return {
       ms,

@@ -20,6 +20,7 @@ import type { Leased } from "../consumer/lease-batch.ts";
 import type { Receipts } from "../consumer/receipts.ts";
 import type { Pacing, Receiver } from "../consumer/receiver.ts";
 import { LeaseManager, type LeaseManagerDeps } from "../leases/lease-manager.ts";
+import { type SharedLeases, sharedLeasesOf } from "../leases/shared-leases.ts";
 import { ActiveHandler, ActiveHandlers } from "./active-handlers.ts";
 import { BatchCollector } from "./batches/batch-collector.ts";
 import type { BatchDefinition } from "./batches/batch-handler.ts";
@@ -98,7 +99,8 @@ export class QueueWorker implements WorkerHandle {
     this.#groups = deps.isFifo ? new GroupSequencer() : undefined;
     const { prefetch, concurrency } = this.#settings;
     this.#prefetchTuner = new PrefetchTuner(prefetch, concurrency, deps.timers.nowMs());
-    this.#leases = this.#createLeases();
+    const shared = batch && sharedLeasesOf(batch.handler);
+    this.#leases = this.#createLeases(shared);
     const report = (error: unknown, message: Message): void => this.#report(error, message);
     this.#outputs = new HandlerOutputs(deps, this.#leases, report);
     this.#overdue = new OverdueHandlers(concurrency, {
@@ -108,7 +110,7 @@ export class QueueWorker implements WorkerHandle {
     });
     this.#timeSlice = new TimeSlice(deps.timers, () => this.#resume());
     this.#failurePolicy = new FailurePolicy(
-      this.#settings,
+      { ...this.#settings, shared },
       this.#context,
       report,
       deps.featureLevel,
@@ -180,10 +182,11 @@ export class QueueWorker implements WorkerHandle {
     return this.stop();
   }
 
-  #createLeases(): LeaseManager {
+  #createLeases(shared: SharedLeases | undefined): LeaseManager {
     return new LeaseManager(this.#deps, (message, error) => this.#onLeaseLost(message, error), {
       blockedMaxMs: this.#settings.blockedMaxMs,
       shortensLeases: this.#settings.visibilityTimeoutMs === undefined,
+      shared,
       usesRetryPolicy: () => this.#failurePolicy.usesRetryPolicy,
       cancellations: {
         isSupported: () => offers(this.#deps.featureLevel(), "cancelRunning"),
