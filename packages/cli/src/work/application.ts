@@ -33,6 +33,8 @@ export interface Batch {
   readonly messages: readonly Message[];
   /** The JSON text that describes the messages. */
   readonly body: Uint8Array;
+  /** Tells a long-lived process whether messages run again at once after its response. Throws if that is invalid. */
+  readonly causesRepeat?: (response: BatchResponse) => boolean;
 }
 
 /** What an application returned for a batch that did not fail as a whole. */

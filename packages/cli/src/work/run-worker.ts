@@ -20,11 +20,19 @@ import { checkCommand } from "./command-check.ts";
 import { HttpApplication } from "./http-application.ts";
 import { describeError, JobHandlers } from "./job-handlers.ts";
 import { inheritedEnvironment } from "./job-metadata.ts";
+import { EmulatorApplication } from "./lambda/emulator-application.ts";
 import { runLambdaBatch } from "./lambda/lambda-batch.ts";
+import { LeaseObserver } from "./lambda/lease-observer.ts";
 import { RuntimeApplication } from "./lambda/runtime-application.ts";
 import { OutageMonitor } from "./outage-monitor.ts";
 import { createWorkLog, type WorkLog } from "./work-log.ts";
 import { becomeWorker, defaultStopTimeoutMs, type WorkerHost } from "./worker-host.ts";
+
+/** Marks a batch handler whose messages another process may delete or extend. The client reads this property. */
+const SHARED_LEASES = Symbol.for("@kqueuey/client/sharedLeases");
+const SHARED_TMP_WARNING =
+  "warning: each runtime has its own TMPDIR, but unlike in Lambda they all share /tmp: " +
+  "if the handler uses fixed paths under /tmp, pass --concurrency 1";
 
 /** The arguments and options of `kqueuey work`. */
 export interface WorkCommandOptions extends ClusterOptions {
@@ -81,6 +89,10 @@ function openApplication(
 ): AnyApplication {
   const { target, headers } = options;
   const common = { jobTimeoutMs: options.jobTimeout, stopping: context.signal };
+  if (target instanceof URL && options.lambda === true) {
+    const http = new HttpApplication(target, { headers, log, ...common, jobTimeoutMs: undefined });
+    return new EmulatorApplication(http, { log, ...common });
+  }
   if (target instanceof URL) return new HttpApplication(target, { headers, log, ...common });
   if (process.platform === "win32")
     throw new UsageError("commands need process groups, which Windows lacks: use --post");
@@ -126,7 +138,7 @@ async function processJobs(
     stopping,
     forced: host.forced,
   });
-  const handle = chooseHandler(context, application, handlers, options);
+  const handle = chooseHandler(context, { client, application }, handlers, options);
   const problem = await Promise.race([application.check(), whenAborted(stopping)]);
   const worker: WorkerHandle = client.queue(queue).work(handle, {
     concurrency,
@@ -141,6 +153,8 @@ async function processJobs(
   });
   const unit = batch === undefined ? "" : ` in batches of up to ${batch}`;
   log("started", `processing ${queue} with ${application.name}${unit}, ${concurrency} at a time`);
+  if (application instanceof RuntimeApplication && concurrency > 1)
+    log("shared_tmp", SHARED_TMP_WARNING);
   if (problem !== undefined) monitor.recordUnavailable(problem);
   await whenAborted(stopping);
   const { running } = worker.stats();
@@ -152,17 +166,22 @@ async function processJobs(
 
 function chooseHandler(
   { env }: CliContext,
-  application: AnyApplication,
+  { client, application }: Pick<WorkerDeps, "client" | "application">,
   handlers: JobHandlers,
   options: WorkCommandOptions,
 ): MessageHandler {
   if (options.batch === undefined && "run" in application)
     return (message, job) => handlers.runJob(application, message, job);
+  const sizes = { maxMessages: options.batch, maxWaitMs: options.batchWait };
+  if (options.lambda !== true)
+    return batchHandler(
+      (messages, batch) => handlers.runBatch(application, messages, batch),
+      sizes,
+    );
+  const leases = new LeaseObserver({ client, nowMs: () => performance.now() });
   const handle: BatchHandler = (messages, batch) =>
-    options.lambda === true
-      ? handlers.superviseBatch(messages, batch, () =>
-          runLambdaBatch({ application, env }, messages, batch),
-        )
-      : handlers.runBatch(application, messages, batch);
-  return batchHandler(handle, { maxMessages: options.batch, maxWaitMs: options.batchWait });
+    handlers.superviseBatch(messages, batch, () =>
+      runLambdaBatch({ application, leases, env }, messages, batch),
+    );
+  return batchHandler(Object.assign(handle, { [SHARED_LEASES]: leases }), sizes);
 }

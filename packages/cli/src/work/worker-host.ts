@@ -23,8 +23,8 @@ export interface WorkerHost extends StandardOutputs {
 export function becomeWorker(context: CliContext, log: WorkLog): WorkerHost {
   const outputs = openStandardOutputs((text) => log("output_dropped", text));
   const forced = new AbortController();
-  // Every running job may listen to this signal.
-  setMaxListeners(0, forced.signal);
+  // Every running job may listen to these signals.
+  setMaxListeners(0, forced.signal, context.signal);
   context.becomeService(() => undefined, {
     err: (text) => outputs.stderr.write(Buffer.from(text)),
     flushed: () => Promise.all([outputs.stdout.flushed, outputs.stderr.flushed]),

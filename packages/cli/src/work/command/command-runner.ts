@@ -25,6 +25,8 @@ export interface CommandOptions extends ProcessOptions {
 /** What differs between the processes of one command. */
 export interface CommandInput {
   readonly variables: Environment;
+  /** If set, the process gets an empty folder for its lifetime, and the variables that this function returns. */
+  readonly scratchVariables?: (folder: string, env: Environment) => Environment;
   /** The content of standard input, which is empty by default. */
   readonly input?: Uint8Array;
   readonly onOutput?: (chunk: Buffer, stream: StreamName) => void;
@@ -89,6 +91,7 @@ export class CommandRunner {
           PYTHONUNBUFFERED: process.stdout.isTTY ? "1" : undefined,
           ...this.#options.env,
           ...job.variables,
+          ...job.scratchVariables?.(folder.createScratch(), this.#options.env),
           KQUEUEY_RESULT_FILE: folder.resultFile,
           [TAG_VARIABLE]: tag,
         },
@@ -137,7 +140,7 @@ export class CommandRunner {
   }
 
   #release(folder: JobFolder, isReusable: boolean): void {
-    folder.removeResult();
+    folder.removeJobFiles();
     if (isReusable) this.#idleFolders.push(folder);
     else this.#discard(folder);
   }

@@ -11,6 +11,7 @@ import {
   constants,
   existsSync,
   fstatSync,
+  mkdirSync,
   mkdtempSync,
   openSync,
   readSync,
@@ -38,6 +39,7 @@ export interface NamedPipe {
 export class JobFolder {
   readonly #path = mkdtempSync(resolve(tmpdir(), "kqueuey-work-"));
   #jobs = 0;
+  #scratch: string | undefined;
 
   constructor() {
     if (process.platform === "linux")
@@ -90,7 +92,15 @@ export class JobFolder {
     }
   }
 
-  removeResult(): void {
+  /** Creates an empty folder for the temporary files of the current job's process, and returns its path. */
+  createScratch(): string {
+    this.#scratch = join(this.#path, `tmp-${this.#jobs}`);
+    mkdirSync(this.#scratch);
+    return this.#scratch;
+  }
+
+  removeJobFiles(): void {
+    if (this.#scratch !== undefined) removeIfPossible(this.#scratch);
     removeIfPossible(this.resultFile);
   }
 

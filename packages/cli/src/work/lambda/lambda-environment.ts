@@ -1,5 +1,9 @@
 /** The environment variables, the region and the ARNs that a Lambda handler expects. */
+import { randomBytes } from "node:crypto";
 import type { Environment } from "../job-metadata.ts";
+
+/** The longest timeout that Lambda allows for a function. */
+export const FUNCTION_TIMEOUT_MAX_MS = 900_000;
 
 /** Returns the region of the worker's environment, or else the cluster's default. */
 export function regionOf(env: Environment): string {
@@ -27,7 +31,10 @@ export function lambdaEnvironment(
     AWS_LAMBDA_FUNCTION_MEMORY_SIZE: "3008",
     AWS_LAMBDA_INITIALIZATION_TYPE: "on-demand",
     AWS_LAMBDA_LOG_GROUP_NAME: `/aws/lambda/${name}`,
-    AWS_LAMBDA_LOG_STREAM_NAME: "$LATEST",
+    AWS_XRAY_CONTEXT_MISSING: "LOG_ERROR",
+    TZ: "UTC",
+    // Lambda has en_US.UTF-8, but a system without that locale would fall back to ASCII.
+    LANG: "C.UTF-8",
     LAMBDA_TASK_ROOT: process.cwd(),
     // Version 4 of the runtime interface client for Node ignores its argument and reads this variable.
     _HANDLER: command.at(-1),
@@ -35,5 +42,21 @@ export function lambdaEnvironment(
     KQUEUEY_QUEUE: queue,
     // This variable would make a runtime ask for several invocations at once.
     AWS_LAMBDA_MAX_CONCURRENCY: undefined,
+  };
+}
+
+/** Returns the variables that differ between runtime processes, given the temporary folder of one of them. */
+export function processVariables(folder: string, env: Environment): Environment {
+  const date = new Date().toISOString().slice(0, 10).replaceAll("-", "/");
+  const quoted = folder.includes('"') ? `'${folder}'` : `"${folder}"`;
+  return {
+    TMPDIR: folder,
+    TMP: folder,
+    TEMP: folder,
+    // The JVM ignores TMPDIR on Linux.
+    JAVA_TOOL_OPTIONS: `${env["JAVA_TOOL_OPTIONS"] ?? ""} -Djava.io.tmpdir=${quoted}`.trim(),
+    // Handlers use this name to tell their instances apart.
+    AWS_LAMBDA_LOG_STREAM_NAME:
+      env["AWS_LAMBDA_LOG_STREAM_NAME"] ?? `${date}/[$LATEST]${randomBytes(16).toString("hex")}`,
   };
 }

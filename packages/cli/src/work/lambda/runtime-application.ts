@@ -1,6 +1,9 @@
 /**
  * Runs batches in a pool of Lambda runtime processes. A process is started only when none is idle, so the worker's
  * concurrency bounds the pool.
+ *
+ * A failed invocation may leave promises or threads running, and a Lambda handler has no abort signal. Its process is
+ * therefore ended before the worker learns of the failure, so that a repeat never runs beside that work.
  */
 import { errorMessage } from "@kqueuey/contract";
 import {
@@ -10,11 +13,9 @@ import {
   JobFailure,
 } from "../application.ts";
 import { type CommandOptions, CommandRunner } from "../command/command-runner.ts";
-import { arnOf, lambdaEnvironment } from "./lambda-environment.ts";
+import { FunctionError } from "./function-error.ts";
+import { arnOf, FUNCTION_TIMEOUT_MAX_MS, lambdaEnvironment } from "./lambda-environment.ts";
 import { RuntimeProcess } from "./runtime-process.ts";
-
-/** Every invocation needs a deadline. This is the longest timeout that Lambda allows for a function. */
-const TIMEOUT_DEFAULT_MS = 900_000;
 
 interface RuntimeOptions extends CommandOptions {
   readonly queue: string;
@@ -32,7 +33,7 @@ export class RuntimeApplication implements BatchApplication {
 
   constructor(command: readonly string[], options: RuntimeOptions) {
     const env = lambdaEnvironment(command, options.queue, options.env);
-    this.#timeoutMs = options.jobTimeoutMs ?? TIMEOUT_DEFAULT_MS;
+    this.#timeoutMs = options.jobTimeoutMs ?? FUNCTION_TIMEOUT_MAX_MS;
     this.#runner = new CommandRunner(command, { ...options, env, jobTimeoutMs: this.#timeoutMs });
     this.#functionArn = arnOf("lambda", `function:${env["AWS_LAMBDA_FUNCTION_NAME"]}`, env);
     this.#stopping = options.stopping;
@@ -48,16 +49,27 @@ export class RuntimeApplication implements BatchApplication {
     }
   }
 
-  async runBatch({ messages, body }: Batch, signal: AbortSignal): Promise<BatchResponse> {
+  async runBatch(
+    { messages, body, causesRepeat }: Batch,
+    signal: AbortSignal,
+  ): Promise<BatchResponse> {
     const invocation = { event: body, functionArn: this.#functionArn, timeoutMs: this.#timeoutMs };
     const runtime = await this.#takeRuntime(signal).catch((error: unknown) => {
       // A cancelled message also interrupts the start of a runtime, which is not an outage.
       throw signal.aborted ? new JobFailure("interrupted") : error;
     });
+    let isReusable = false;
     try {
-      return { body: await runtime.invoke(invocation, messages.length === 1, signal) };
+      const response = { body: await runtime.invoke(invocation, messages.length === 1, signal) };
+      isReusable = causesRepeat?.(response) !== true;
+      return response;
+    } catch (error) {
+      // Powertools' batch processor throws only after it has waited for every record.
+      isReusable = error instanceof FunctionError && error.isFullBatchFailure;
+      throw error;
     } finally {
-      this.#idle.push(runtime);
+      if (isReusable) this.#idle.push(runtime);
+      else await runtime.end("replaced");
     }
   }
 

@@ -7,6 +7,7 @@ import { Unavailable } from "../application.ts";
 import type { CommandProcess } from "../command/command-process.ts";
 import type { CommandRunner } from "../command/command-runner.ts";
 import { findRecordError, NODE_BATCH_ERROR, parseFunctionError } from "./function-error.ts";
+import { processVariables } from "./lambda-environment.ts";
 import { type Invocation, RuntimeApi } from "./runtime-api.ts";
 
 /** How long a runtime may take to load its handler. The job timeout does not include this time. */
@@ -29,7 +30,10 @@ export class RuntimeProcess {
     try {
       const variables = { AWS_LAMBDA_RUNTIME_API: await this.#api.listen() };
       const onOutput = this.#keepOutput.bind(this);
-      this.#process = await runner.start({ variables, onOutput }, signal);
+      this.#process = await runner.start(
+        { variables, onOutput, scratchVariables: processVariables },
+        signal,
+      );
     } catch (error) {
       this.#api.close();
       throw new Unavailable(errorMessage(error));
@@ -58,11 +62,16 @@ export class RuntimeProcess {
     );
     signal.removeEventListener("abort", onAbort);
     if (api.isPolling && api.initError === undefined && !this.#hasEnded) return true;
-    this.#process?.interrupt(
+    await this.end(
       signal.aborted ? "interrupted" : `not ready after ${formatDurationText(INIT_TIMEOUT_MS)}`,
     );
-    await this.#process?.ended;
     return false;
+  }
+
+  /** Resolves when the process and its children have been ended, and its temporary folder has been removed. */
+  async end(outcome: string): Promise<void> {
+    this.#process?.interrupt(outcome);
+    await this.#process?.ended;
   }
 
   /** Invokes the handler of an idle runtime, and resolves to its response. */
