@@ -157,6 +157,7 @@ export type { QueueFeature, QueueKind } from "./queue-features.ts";
 export { excludedBy, QUEUE_FEATURES, whyUnsupported } from "./queue-features.ts";
 export type { PartitionKey } from "./routes.ts";
 export { groupOfReceipt, routeOfRequestId } from "./routes.ts";
+export { isSqsNumber } from "./sqs-number.ts";
 export type { Frame, FrameHeader, FrameKind, Method, MethodName } from "./stream.ts";
 export {
   beginFrame,

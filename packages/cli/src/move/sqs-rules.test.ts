@@ -24,6 +24,21 @@ test.each([
   expect(unsupportedBySqs(messageWith(fields), TRAITS, Date.now())).toContain(reason);
 });
 
+test.each([
+  ["a b", "String", "x", "attribute name"],
+  ["a".repeat(257), "String", "x", "attribute name"],
+  ["a", "Json", "x", "the type Json"],
+  ["a", "String", "", "empty value"],
+  ["a", "Number", "x", "a number"],
+  ["a", "Number.int", "1".repeat(39), "a number"],
+  ["a", "Number", "1e127", "a number"],
+  ["a", "Number", "1".repeat(38), "supported"],
+])("the attribute rules of SQS are checked in advance (case %#)", (name, type, value, reason) => {
+  const message = messageWith({});
+  const content = { ...message.content, attributes: { [name]: { type, value } } };
+  expect(unsupportedBySqs({ ...message, content }, TRAITS, 0) ?? "supported").toContain(reason);
+});
+
 test("a trace header of OpenTelemetry becomes an attribute", () => {
   const message = messageWith({ body: "é😀\n", delayMs: 900_000, traceHeader: "00-a-b-01" });
   expect(unsupportedBySqs(message, TRAITS, Date.now())).toBeUndefined();

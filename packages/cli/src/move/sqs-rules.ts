@@ -1,11 +1,14 @@
 /** The messages that Amazon SQS can hold. */
-import { STRICT_LIMITS } from "@kqueuey/contract";
+import { isSqsNumber, STRICT_LIMITS } from "@kqueuey/contract";
 import { bodyText } from "../render/json.ts";
 import { type Content, delayOf, type MovedMessage, sizeOf } from "./message.ts";
 import type { QueueTraits } from "./sides.ts";
 
 const NOT_TEXT = /[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/u;
 const ID = /^[!-~]{1,128}$/;
+/** Amazon SQS also accepts non-ASCII Latin letters, although its guide does not say so. */
+const NAME = /^[\w.\-À-ÖØ-öø-ɏ]{1,256}$/;
+const TYPE = /^(String|Number|Binary)(\..{0,249})?$/s;
 const RESERVED_NAME = /^(aws\.|amazon\.|\.)|\.\.|\.$/i;
 
 /** The trace header of SQS has the format of X-Ray, so any other becomes the attribute that OpenTelemetry reads. */
@@ -43,11 +46,25 @@ export function unsupportedBySqs(
   )
     return "a trace header that does not fit among its attributes";
   for (const [name, { type, value }] of attributes) {
-    if (RESERVED_NAME.test(name)) return `the attribute name ${name}`;
-    if (!type.startsWith("Binary") && !isText(value))
-      return `control characters in its attribute ${name}`;
+    const feature = unsupportedAttribute(name, type, value);
+    if (feature !== undefined) return feature;
   }
   return undefined;
+}
+
+function unsupportedAttribute(
+  name: string,
+  type: string,
+  value: string | Uint8Array,
+): string | undefined {
+  if (!NAME.test(name) || RESERVED_NAME.test(name)) return `the attribute name ${name}`;
+  if (!TYPE.test(type) || !isText(type)) return `the type ${type} in its attribute ${name}`;
+  if (value.length === 0) return `an empty value in its attribute ${name}`;
+  if (type.startsWith("Binary")) return undefined;
+  if (!isText(value)) return `control characters in its attribute ${name}`;
+  return type.startsWith("Number") && !isSqsNumber(Buffer.from(value).toString())
+    ? `a number in its attribute ${name} that is malformed, out of range or longer than 38 digits`
+    : undefined;
 }
 
 function isText(value: string | Uint8Array): boolean {

@@ -1,5 +1,6 @@
 /** Reads message attributes from a request, validating them by the SQS rules, and formats them for a response. */
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
+import { isSqsNumber } from "@kqueuey/contract";
 import type { MessageAttribute } from "../../../broker/broker.ts";
 import { echo } from "../../../http/echo.ts";
 import { AwsError } from "../../aws/aws-error.ts";
@@ -108,29 +109,10 @@ function readText(name: string, type: string, input: Members): Uint8Array {
       `Invalid characters found in message (user) attribute '${name}'. Valid unicode characters are ${ALLOWED_CHARACTERS}.`,
     );
   }
-  if (baseType(type) === "Number" && !isNumber(text)) {
+  if (baseType(type) === "Number" && !isSqsNumber(text)) {
     throw invalid(`Can't cast the value of message (user) attribute '${name}' to a number.`);
   }
   return encodeUtf8(text);
-}
-
-/**
- * Whether `text` is an SQS Number: at most 38 significant digits, and either 0 or of a magnitude from 1e-128 to 1e126.
- * The input can be a mebibyte long, so every pattern is unambiguous and cannot backtrack excessively.
- */
-function isNumber(text: string): boolean {
-  const match = /^[+-]?(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d{1,6}))?$/.exec(text);
-  if (match === null) return false;
-  const [, whole = "", fraction = "", exponent = "0"] = match;
-  const digits = whole + fraction;
-  if (digits === "") return false;
-  const significant = digits.replace(/^0+/, "");
-  if (significant === "") return true;
-  if (/[1-9]/.test(significant.slice(38))) return false;
-  // The power of ten of the first significant digit.
-  const magnitude = Number(exponent) + whole.length - (digits.length - significant.length) - 1;
-  const isPowerOfTen = /^10*$/.test(significant);
-  return magnitude >= -128 && (magnitude < 126 || (magnitude === 126 && isPowerOfTen));
 }
 
 /** The bytes that attributes add to a message's size: the name, type and value of each. */
