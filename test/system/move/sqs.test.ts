@@ -54,7 +54,10 @@ test("a FIFO queue moves from SQS and back, complete and in order, while the mov
 
   // KQueuey has stored the second batch, and SQS still has it.
   await proxy.kill(move(proxy.url, "orders.fifo"), "DeleteMessageBatch request", 2);
-  const inward = move(proxy.url, "orders.fifo");
+  // Without --follow, the move would wait a minute to confirm that SQS is empty.
+  const inward = move(proxy.url, "orders.fifo", "--follow");
+  await until(() => isEmpty(sqs, QueueUrl), { what: "an empty source", timeoutMs: 90_000 });
+  inward.signal("SIGINT");
   expect((await inward.ended()).code, inward.output).toBe(0);
   expect(inward.stdout).toContain("which already had");
   expect(byGroup(await stored())).toEqual(byGroup(BODIES));
@@ -132,10 +135,10 @@ async function setUp(skip: TestContext["skip"], queue: string) {
   };
   const created = await sqs.createQueue({ QueueName: queue, Attributes });
   const QueueUrl = `http://127.0.0.1:${port}${new URL(created.QueueUrl ?? "").pathname}`;
-  const move = (from: string, to: string): Program => {
+  const move = (from: string, to: string, ...flags: string[]): Program => {
     // An inherited profile would take precedence over the fake credentials.
     const env = { AWS_PROFILE: "", ...ENV };
-    const mover = new Program(["move", from, to, "--endpoint", node], { env });
+    const mover = new Program(["move", from, to, "--endpoint", node, ...flags], { env });
     onTestFinished(async () => void (await mover.kill()));
     return mover;
   };
@@ -169,6 +172,15 @@ async function startProxy(queue: URL, port: number) {
     expect((await mover.ended()).signal, mover.output).toBe("SIGKILL");
   };
   return { url: `http://127.0.0.1:${port}${queue.pathname}`, kill, requests };
+}
+
+/** The counts of moto do not lag. */
+async function isEmpty(sqs: SQS, QueueUrl: string): Promise<boolean> {
+  const { Attributes } = await sqs.getQueueAttributes({ QueueUrl, AttributeNames: ["All"] });
+  return (
+    Attributes?.ApproximateNumberOfMessages === "0" &&
+    Attributes.ApproximateNumberOfMessagesNotVisible === "0"
+  );
 }
 
 async function drain(sqs: SQS, QueueUrl: string): Promise<Message[]> {

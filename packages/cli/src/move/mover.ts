@@ -25,7 +25,12 @@ export interface MoveTotals {
   duplicates: number;
   /** The messages that were not sent, because their time to live had ended. */
   expired: number;
+  /** The messages that the target has dropped, because their slot had a newer one. */
+  superseded: number;
 }
+
+/** What a move can wait for. It reports each kind once. */
+type Wait = "messages" | "confirmation" | "room";
 
 const IDLE_MS = 200;
 const RETRY_MS = 1_000;
@@ -33,13 +38,13 @@ const UNFIT_ADVICE = "Remove or change such messages, or move the messages to a 
 
 /** One run of `kqueuey move`. */
 export class Mover {
-  readonly totals: MoveTotals = { moved: 0, duplicates: 0, expired: 0 };
+  readonly totals: MoveTotals = { moved: 0, duplicates: 0, expired: 0, superseded: 0 };
   readonly #source: Source;
   readonly #target: Target;
   readonly #deps: MoverDeps;
   /** False while both sides may have the current batch. */
   #isSettled = true;
-  #hasReportedWait = false;
+  readonly #reportedWaits = new Set<Wait>();
 
   constructor(source: Source, target: Target, deps: MoverDeps) {
     this.#source = source;
@@ -63,6 +68,7 @@ export class Mover {
           fraction: done < expected ? done / expected : undefined,
         });
       }
+      await this.#target.finish?.();
     } finally {
       await this.#source.stop(this.#isSettled);
     }
@@ -72,6 +78,7 @@ export class Mover {
   async #check(): Promise<number> {
     const conflict = whyIncompatible(this.#source, this.#target);
     if (conflict !== undefined) throw this.#refusal(conflict);
+    await this.#source.prepare?.(this.#target);
     let done = 0;
     const pages = (await holdsEverything(this.#source, this.#target)) ? [] : this.#source.scan?.();
     for await (const messages of pages ?? []) {
@@ -80,7 +87,8 @@ export class Mover {
       done += messages.length;
       this.#deps.progress("checked", { done, fraction: undefined });
     }
-    const { messages, isPaused } = await this.#source.remainder();
+    const { messages, isPaused, warning } = await this.#source.remainder();
+    if (warning !== undefined) this.#deps.notify(warning);
     const room = await this.#room();
     // An interrupted move leaves its source paused, and its last batch may count on both sides.
     const repeated = isPaused === true ? this.#target.batchMax : 0;
@@ -100,23 +108,69 @@ export class Mover {
       return true;
     }
     if (!this.#deps.follows) {
-      const { isFinal, parts } = await this.#source.remainder();
-      if (isFinal) return false;
-      if (limit > 0) this.#reportWait(`waiting for the source, which has ${parts.join(", ")}`);
+      const remainder = await this.#source.remainder();
+      if (remainder.isFinal) return false;
+      if (remainder.isApproximate === true && remainder.messages === 0)
+        this.#reportWait(
+          "confirmation",
+          "checking that the source stays empty for a minute, because its counts can lag",
+        );
+      else if (limit > 0)
+        this.#reportWait(
+          "messages",
+          `waiting for the source, which has ${remainder.parts.join(", ")}`,
+        );
     }
-    if (limit === 0) this.#reportWait("waiting for room in the target");
+    if (limit === 0) this.#reportWait("room", "waiting for room in the target");
     await sleep(IDLE_MS);
     return true;
   }
 
   async #transfer(messages: readonly MovedMessage[]): Promise<void> {
+    const [source, target] = [this.#source, this.#target];
+    if (messages.some((message) => target.hasCreated?.(message) === true))
+      throw this.#refusal(
+        "a moved message has returned, so the source and the target are the same",
+      );
     this.#checkMessages(messages);
     this.#isSettled = false;
-    const stored = await this.#retry(() => this.#write(messages));
-    await this.#retry(() => this.#source.remove(stored));
-    this.#isSettled = true;
-    this.totals.moved += stored.length;
-    this.totals.expired += messages.length - stored.length;
+    const written = await this.#retry(() => this.#write(messages)).catch(async (error: unknown) => {
+      await this.#removeConfirmed(messages);
+      throw error;
+    });
+    const { accepted, obstacle } = this.#leaveDeclined(written);
+    await this.#retry(async () =>
+      obstacle === undefined ? source.remove(accepted) : source.removeSome?.(accepted),
+    );
+    this.#isSettled = obstacle === undefined || source.removeSome !== undefined;
+    const superseded = accepted.filter((message) => target.isSuperseded?.(message) === true).length;
+    this.totals.moved += accepted.length - superseded;
+    this.totals.superseded += superseded;
+    this.totals.expired += messages.length - written.length;
+    if (obstacle !== undefined) throw this.#refusal(`${obstacle}. ${UNFIT_ADVICE}`);
+  }
+
+  /** Removes what a failed write has stored, because the next run would duplicate it in a target without keys. */
+  async #removeConfirmed(messages: readonly MovedMessage[]): Promise<void> {
+    const confirmed = messages.filter((message) => this.#target.hasStored?.(message) === true);
+    // A failure here must not hide that of the write, and the source reports the batch as unsettled in any case.
+    if (confirmed.length > 0) await this.#source.removeSome?.(confirmed).catch(() => undefined);
+  }
+
+  /** Leaves the declined messages in the source. If the source cannot skip them, `obstacle` describes the first one. */
+  #leaveDeclined(written: readonly MovedMessage[]): {
+    accepted: MovedMessage[];
+    obstacle: string | undefined;
+  } {
+    const accepted: MovedMessage[] = [];
+    let obstacle: string | undefined;
+    for (const message of written) {
+      const reason = this.#target.whyDeclined?.(message);
+      if (reason === undefined) accepted.push(message);
+      else if (this.#source.leave === undefined) obstacle ??= `${message.label} is ${reason}`;
+      else this.#source.leave(message, reason);
+    }
+    return { accepted, obstacle };
   }
 
   async #write(messages: readonly MovedMessage[]): Promise<readonly MovedMessage[]> {
@@ -156,9 +210,9 @@ export class Mover {
     });
   }
 
-  #reportWait(text: string): void {
-    if (!this.#hasReportedWait) this.#deps.notify(text);
-    this.#hasReportedWait = true;
+  #reportWait(wait: Wait, text: string): void {
+    if (!this.#reportedWaits.has(wait)) this.#deps.notify(text);
+    this.#reportedWaits.add(wait);
   }
 }
 

@@ -78,6 +78,8 @@ export interface Target extends Side {
   write(messages: readonly MovedMessage[]): Promise<number>;
   /** Whether the target has confirmed a message, even if its write has failed for others. */
   hasStored?(message: MovedMessage): boolean;
+  /** Whether a message of the source is a copy that this move has stored, which proves a loop. */
+  hasCreated?(message: MovedMessage): boolean;
   /** Returns why a successful write has not stored a message, which must therefore stay in the source. */
   whyDeclined?(message: MovedMessage): string | undefined;
   /** Whether a write has dropped a message, because its slot has a newer one. The source removes such a message. */

@@ -5,19 +5,32 @@ import {
   SQSClient,
   SQSServiceException,
 } from "@aws-sdk/client-sqs";
-import { type ErrorCode, errorMessage, KQueueyError, STRICT_LIMITS } from "@kqueuey/contract";
-import type { QueueTraits, SideDeps } from "./sides.ts";
+import {
+  type ErrorCode,
+  errorMessage,
+  isRecord,
+  KQueueyError,
+  STRICT_LIMITS,
+} from "@kqueuey/contract";
+import { describeCounts, type QueueTraits, type Remainder, type SideDeps } from "./sides.ts";
 
-type Attributes = NonNullable<GetQueueAttributesResult["Attributes"]>;
+/** The settings and approximate counts of a queue. */
+export type Attributes = NonNullable<GetQueueAttributesResult["Attributes"]>;
 
 /** A queue as it was at the start of the move. */
 export interface SqsQueue {
   readonly url: string;
+  readonly name: string;
   readonly client: SQSClient;
   readonly identity: string;
   readonly traits: QueueTraits;
   readonly visibilitySeconds: number;
 }
+
+/** The maximum number of attempts of a call, or of an entry of a batch call. */
+export const ATTEMPTS_MAX = 6;
+/** The maximum number of concurrent calls, which is the size of the SDK's connection pool. */
+export const CALLS_MAX = 50;
 
 const REGION_IN_HOST =
   /(?:^|\.)([a-z]{2,4}(?:-[a-z]+)+-\d+)\.(?:[\w-]+\.)?(?:amazonaws\.|api\.aws$)/;
@@ -26,19 +39,11 @@ const REGION_IN_HOST =
 export async function openSqsQueue(url: string, deps: SideDeps): Promise<SqsQueue> {
   // The SDK's warning about old Node.js versions is not meant for users of the command.
   process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
-  const { origin, hostname } = new URL(url);
-  const client = new SQSClient({
-    endpoint: origin,
-    region:
-      REGION_IN_HOST.exec(hostname)?.[1] ??
-      (await new SQSClient({}).config.region().catch(() => "us-east-1")),
-    maxAttempts: 6,
-    requestHandler: { connectionTimeout: 5_000, socketTimeout: 30_000 },
-  });
-  deps.onClose(() => client.destroy());
+  const client = await connect(url, deps);
   const attributes = await readAttributes({ url, client });
   return {
     url,
+    name: url.slice(url.lastIndexOf("/") + 1),
     client,
     identity: new URL(url).href,
     traits: {
@@ -52,6 +57,47 @@ export async function openSqsQueue(url: string, deps: SideDeps): Promise<SqsQueu
   };
 }
 
+/**
+ * Whatever precedes /ACCOUNT/QUEUE in the URL is normally the path prefix of a proxy. Some servers have longer queue
+ * paths instead, and serve their API only at the root. The root comes second, because it may belong to another server.
+ */
+async function connect(url: string, deps: SideDeps): Promise<SQSClient> {
+  const { origin, pathname } = new URL(url);
+  const prefix = pathname.replace(/\/$/, "").split("/").slice(0, -2).join("/");
+  const client = await createSqsClient(`${origin}${prefix}/`, deps);
+  if (prefix === "") return client;
+  const probe = new GetQueueAttributesCommand({ QueueUrl: url, AttributeNames: ["All"] });
+  return client.send(probe).then(
+    () => client,
+    (error: unknown) =>
+      isUnknownPath(error) ? createSqsClient(origin, deps) : explainFor(url)(error),
+  );
+}
+
+async function createSqsClient(endpoint: string, deps: SideDeps): Promise<SQSClient> {
+  const client = new SQSClient({
+    endpoint,
+    region:
+      REGION_IN_HOST.exec(new URL(endpoint).hostname)?.[1] ??
+      (await new SQSClient({}).config.region().catch(() => "us-east-1")),
+    // The SDK refuses an explicit endpoint if the profile or the environment sets one of these options.
+    useFipsEndpoint: false,
+    useDualstackEndpoint: false,
+    maxAttempts: ATTEMPTS_MAX,
+    requestHandler: { connectionTimeout: 5_000, socketTimeout: 30_000 },
+  });
+  deps.onClose(() => client.destroy());
+  return client;
+}
+
+/** The SDK also attaches the status to the error for a response that it cannot parse, such as an HTML page. */
+function isUnknownPath(error: unknown): boolean {
+  if (!isRecord(error) || !isRecord(error["$metadata"]) || /Queue/.test(String(error["name"])))
+    return false;
+  const status = error["$metadata"]["httpStatusCode"];
+  return status === 404 || status === 405;
+}
+
 /** Returns the current attributes and counts of a queue. */
 export async function readAttributes({
   url,
@@ -61,6 +107,22 @@ export async function readAttributes({
   const { Attributes } = await client.send(command).catch(explainFor(url));
   if (Attributes !== undefined) return Attributes;
   throw new KQueueyError("INVALID_ARGUMENT", `${url} is not the URL of an SQS queue`);
+}
+
+/** Returns the approximate number of messages in a queue, in total and by state. */
+export function countsOf(attributes: Attributes): Pick<Remainder, "messages" | "parts"> {
+  const counts = {
+    available: Number(attributes.ApproximateNumberOfMessages ?? 0),
+    "in flight": Number(attributes.ApproximateNumberOfMessagesNotVisible ?? 0),
+    delayed: Number(attributes.ApproximateNumberOfMessagesDelayed ?? 0),
+  };
+  const messages = Object.values(counts).reduce((sum, count) => sum + count);
+  return { messages, parts: describeCounts(counts) };
+}
+
+/** Whether an error code of SQS asks the caller to slow down. */
+export function isThrottling(code: string): boolean {
+  return /Throttl|OverLimit/.test(code);
 }
 
 /** Returns a `catch` handler that converts an error of the SDK. */
@@ -78,6 +140,6 @@ export function explainFor(url: string): (error: unknown) => never {
 function codeOf(error: unknown): ErrorCode {
   if (!(error instanceof SQSServiceException)) return "UNAVAILABLE";
   const status = error.$metadata.httpStatusCode ?? 500;
-  const isTransient = status >= 500 || status === 429 || /Throttl|OverLimit/.test(error.name);
+  const isTransient = status >= 500 || status === 429 || isThrottling(error.name);
   return isTransient ? "UNAVAILABLE" : "INVALID_ARGUMENT";
 }

@@ -1,6 +1,9 @@
 /**
  * An SQS queue as the source of a move. SQS can only be read with receives, so a delayed message moves when it is due,
  * and the messages of a mover that has crashed return after their visibility timeout.
+ *
+ * A receive returns at most ten messages, so one read from a standard queue combines many concurrent receives. A read
+ * from a FIFO queue is a single receive, whose order is certain.
  */
 import {
   ChangeMessageVisibilityBatchCommand,
@@ -9,31 +12,43 @@ import {
   ReceiveMessageCommand,
 } from "@aws-sdk/client-sqs";
 import { KQueueyError, STRICT_LIMITS } from "@kqueuey/contract";
-import { keyOf, type MovedMessage } from "./message.ts";
-import {
-  describeCounts,
-  type QueueTraits,
-  type ReadOptions,
-  type Remainder,
-  type SideDeps,
-  type Source,
-} from "./sides.ts";
-import { explainFor, openSqsQueue, readAttributes, type SqsQueue } from "./sqs-queue.ts";
+import type { CliContext } from "../environment.ts";
+import { keyOf, type MovedMessage, sizeOf } from "./message.ts";
+import type { QueueTraits, ReadOptions, Remainder, SideDeps, Source } from "./sides.ts";
+import { callConcurrently, retryEntries, splitIntoCalls } from "./sqs-batches.ts";
+import { countsOf, explainFor, openSqsQueue, readAttributes, type SqsQueue } from "./sqs-queue.ts";
+import { describeRedrive } from "./sqs-redrive.ts";
+
+interface SqsSourceDeps extends SideDeps {
+  readonly context: Pick<CliContext, "nowMs">;
+}
 
 /** The timeout leaves time for renewals, and ends long before a FIFO target forgets the keys of a crashed mover. */
 const VISIBILITY_SECONDS = { min: 3, max: 30 };
+
+/** The counts of Amazon SQS can lag by a minute, so a queue counts as empty only after it has looked empty that long. */
+const EMPTY_MS_MIN = 60_000;
+
+/** A read starts no further receive once it holds this many bytes. Each running receive can still add ten messages. */
+const READ_BYTES_MAX = 16 * 1_048_576;
+const CONCURRENT_RECEIVES_MAX = 20;
+const RECEIVE_MESSAGES_MAX = STRICT_LIMITS.receiveMessages.max;
 
 /** Takes the messages of an SQS queue. */
 export class SqsSource implements Source {
   readonly identity: string;
   readonly traits: QueueTraits;
   readonly #queue: SqsQueue;
-  readonly #deps: SideDeps;
+  readonly #deps: SqsSourceDeps;
   readonly #visibilitySeconds: number;
-  #held: readonly MovedMessage[] = [];
-  #renewals: NodeJS.Timeout | undefined;
+  /** The received messages that have not been deleted, by key. A message that arrives twice keeps its latest receipt. */
+  readonly #held = new Map<string, MovedMessage>();
+  #renewalTimer: NodeJS.Timeout | undefined;
+  #renewal: Promise<void> | undefined;
+  /** The monotonic time since which every count has been 0 and no read has returned a message. */
+  #emptySinceMs: number | undefined;
 
-  private constructor(queue: SqsQueue, deps: SideDeps) {
+  private constructor(queue: SqsQueue, deps: SqsSourceDeps) {
     this.#deps = deps;
     this.identity = queue.identity;
     this.traits = queue.traits;
@@ -42,81 +57,131 @@ export class SqsSource implements Source {
     this.#visibilitySeconds = Math.min(max, Math.max(min, queue.visibilitySeconds));
   }
 
-  static async open(url: string, deps: SideDeps): Promise<SqsSource> {
+  static async open(url: string, deps: SqsSourceDeps): Promise<SqsSource> {
     return new SqsSource(await openSqsQueue(url, deps), deps);
   }
 
   async remainder(): Promise<Remainder> {
     const attributes = await readAttributes(this.#queue);
-    const counts = {
-      available: Number(attributes.ApproximateNumberOfMessages ?? 0),
-      "in flight": Number(attributes.ApproximateNumberOfMessagesNotVisible ?? 0),
-      delayed: Number(attributes.ApproximateNumberOfMessagesDelayed ?? 0),
-    };
-    const messages = Object.values(counts).reduce((sum, count) => sum + count);
-    return { messages, isFinal: messages === 0, parts: describeCounts(counts) };
+    const nowMs = this.#deps.context.nowMs();
+    const { messages, parts } = countsOf(attributes);
+    this.#emptySinceMs = messages > 0 ? undefined : (this.#emptySinceMs ?? nowMs);
+    const isFinal = nowMs - (this.#emptySinceMs ?? nowMs) >= EMPTY_MS_MIN;
+    const warning = await describeRedrive(this.#queue, attributes);
+    return { messages, parts, isFinal, isApproximate: true, warning };
   }
 
   async start(): Promise<void> {
+    // The minute starts with the reads, and a move with --follow reads no counts until it is stopped.
+    this.#emptySinceMs = undefined;
     const seconds = this.#visibilitySeconds;
-    this.#renewals = setInterval(() => void this.#hideFor(seconds), (seconds * 1_000) / 3);
+    const renew = (): void => {
+      this.#renewal ??= this.#hideFor(seconds).finally(() => {
+        this.#renewal = undefined;
+      });
+    };
+    this.#renewalTimer = setInterval(renew, (seconds * 1_000) / 3);
   }
 
   async read({ limit }: ReadOptions): Promise<readonly MovedMessage[]> {
+    // A receive that does not wait asks only some of the servers of SQS, so it cannot show that the queue is empty.
+    const first = await this.#receive(Math.min(limit, RECEIVE_MESSAGES_MAX), 1);
+    this.#renewalTimer?.refresh();
+    if (first.length > 0) this.#emptySinceMs = undefined;
+    if (!this.traits.isFifo && first.length === RECEIVE_MESSAGES_MAX)
+      await this.#receiveMore(limit - first.length, bytesOf(first));
+    return [...this.#held.values()];
+  }
+
+  remove(): Promise<void> {
+    return this.removeSome([...this.#held.values()]);
+  }
+
+  removeSome(stored: readonly MovedMessage[]): Promise<void> {
+    return callConcurrently(splitIntoCalls(stored), (batch) => this.#delete(batch));
+  }
+
+  async stop(isSettled: boolean): Promise<void> {
+    clearInterval(this.#renewalTimer);
+    if (!isSettled) {
+      this.#deps.notify(
+        "both sides may have the last batch: repeat the move before a consumer reads the source",
+      );
+      return;
+    }
+    if (this.#held.size === 0) return;
+    // A renewal that ended after the release would hide the messages again.
+    await this.#renewal;
+    await this.#hideFor(0);
+  }
+
+  /** Receives up to `limit` further messages. These receives do not wait, because the held messages would wait too. */
+  async #receiveMore(limit: number, firstBytes: number): Promise<void> {
+    const counts = Array.from({ length: Math.ceil(limit / RECEIVE_MESSAGES_MAX) }, (_, at) =>
+      Math.min(RECEIVE_MESSAGES_MAX, limit - at * RECEIVE_MESSAGES_MAX),
+    );
+    let bytes = firstBytes;
+    let isDrained = false;
+    const receive = async (count: number): Promise<void> => {
+      if (isDrained || bytes >= READ_BYTES_MAX) return;
+      const messages = await this.#receive(count, 0);
+      bytes += bytesOf(messages);
+      isDrained ||= messages.length === 0;
+    };
+    const concurrency = Math.min(CONCURRENT_RECEIVES_MAX, Math.floor(READ_BYTES_MAX / firstBytes));
+    try {
+      await callConcurrently(counts, receive, concurrency);
+    } catch (error) {
+      // The held messages can still be moved. If the outage lasts, the next call reports it.
+      if (!KQueueyError.is(error) || error.code !== "UNAVAILABLE") throw error;
+    }
+  }
+
+  async #receive(count: number, waitSeconds: number): Promise<MovedMessage[]> {
     const { client, url } = this.#queue;
     const command = new ReceiveMessageCommand({
       QueueUrl: url,
-      MaxNumberOfMessages: Math.min(limit, STRICT_LIMITS.receiveMessages.max),
+      MaxNumberOfMessages: count,
       VisibilityTimeout: this.#visibilitySeconds,
-      // A receive that does not wait asks only some of the servers of SQS.
-      WaitTimeSeconds: 1,
+      WaitTimeSeconds: waitSeconds,
       MessageAttributeNames: ["All"],
       MessageSystemAttributeNames: ["All"],
       // Older servers know only this name of the parameter.
       AttributeNames: ["All"],
     });
     const { Messages = [] } = await client.send(command).catch(explainFor(url));
-    this.#held = Messages.map((message) => this.#convert(message));
-    return this.#held;
+    const messages = Messages.map((message) => this.#convert(message));
+    for (const message of messages) this.#held.set(message.key, message);
+    return messages;
   }
 
-  async remove(): Promise<void> {
+  async #delete(batch: readonly MovedMessage[]): Promise<void> {
     const { client, url } = this.#queue;
-    const command = new DeleteMessageBatchCommand({ QueueUrl: url, Entries: this.#entries() });
-    const { Failed = [] } = await client.send(command).catch(explainFor(url));
+    const failures = await retryEntries(batch, (messages) => {
+      const command = new DeleteMessageBatchCommand({
+        QueueUrl: url,
+        Entries: entriesOf(messages),
+      });
+      return client.send(command).catch(explainFor(url));
+    });
     // A message whose receipt has expired is received again, and the target then recognises its key.
-    const failure = Failed.find(
-      ({ Code = "" }) => !/ReceiptHandleIsInvalid|InvalidParameterValue/.test(Code),
+    const failure = failures.find(
+      ({ code }) => !/ReceiptHandleIsInvalid|InvalidParameterValue/.test(code),
     );
     if (failure !== undefined) {
-      const text = `${url} has not deleted a moved message: ${failure.Message ?? failure.Code}`;
-      throw new KQueueyError(
-        failure.SenderFault === true ? "INVALID_ARGUMENT" : "UNAVAILABLE",
-        text,
-      );
+      const text = `${url} has not deleted a moved message: ${failure.reason}`;
+      throw new KQueueyError(failure.isTransient ? "UNAVAILABLE" : "INVALID_ARGUMENT", text);
     }
-    this.#held = [];
-  }
-
-  async stop(isSettled: boolean): Promise<void> {
-    clearInterval(this.#renewals);
-    if (isSettled) await this.#hideFor(0);
-    else
-      this.#deps.notify(
-        "both sides may have the last batch: repeat the move before a consumer reads the source",
-      );
+    for (const { key } of batch) this.#held.delete(key);
   }
 
   /** A failure is ignored, because the messages then return when their current timeout ends. */
   async #hideFor(seconds: number): Promise<void> {
-    if (this.#held.length === 0) return;
-    const Entries = this.#entries().map((entry) => ({ VisibilityTimeout: seconds, ...entry }));
-    const command = new ChangeMessageVisibilityBatchCommand({ QueueUrl: this.#queue.url, Entries });
-    await this.#queue.client.send(command).catch(() => undefined);
-  }
-
-  #entries(): { Id: string; ReceiptHandle: string }[] {
-    return this.#held.map(({ handle }, at) => ({ Id: String(at), ReceiptHandle: handle }));
+    const { client, url } = this.#queue;
+    await callConcurrently(splitIntoCalls([...this.#held.values()]), (batch) => {
+      const Entries = entriesOf(batch).map((entry) => ({ VisibilityTimeout: seconds, ...entry }));
+      return client.send(new ChangeMessageVisibilityBatchCommand({ QueueUrl: url, Entries }));
+    }).catch(() => undefined);
   }
 
   #convert(message: Message): MovedMessage {
@@ -130,7 +195,8 @@ export class SqsSource implements Source {
     );
     return {
       label: `message ${id}`,
-      key: keyOf(id, url.slice(url.lastIndexOf("/") + 1)),
+      key: keyOf(id, this.#queue.name),
+      originalKey: system?.MessageDeduplicationId,
       handle,
       isFifo: this.traits.isFifo,
       dueAtMs: undefined,
@@ -143,4 +209,12 @@ export class SqsSource implements Source {
       },
     };
   }
+}
+
+function bytesOf(messages: readonly MovedMessage[]): number {
+  return messages.reduce((sum, { content }) => sum + sizeOf(content), 0);
+}
+
+function entriesOf(messages: readonly MovedMessage[]): { Id: string; ReceiptHandle: string }[] {
+  return messages.map(({ handle }, at) => ({ Id: String(at), ReceiptHandle: handle }));
 }

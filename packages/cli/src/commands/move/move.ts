@@ -3,10 +3,10 @@ import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
-import { Mover, type MoveTotals } from "../../move/mover.ts";
+import { Mover } from "../../move/mover.ts";
 import { openSource, openTarget } from "../../move/open-side.ts";
+import { reportOf } from "../../move/report.ts";
 import { Progress, type Step } from "../../render/progress.ts";
-import { formatCount } from "../../render/table.ts";
 
 interface MoveOptions extends ClusterOptions {
   readonly follow: boolean | undefined;
@@ -63,24 +63,12 @@ async function move(
     const source = await openSource(from, deps);
     const mover = new Mover(source, await openTarget(to, deps), deps);
     await mover.run();
-    const { messages: remaining, parts, isPaused = false } = await source.remainder();
-    const left = parts.length === 0 ? "" : `left in ${from}: ${parts.join(", ")}\n`;
+    const remainder = await source.remainder();
     clear();
-    print(context, options, {
-      json: { from, to, ...mover.totals, remaining, isSourcePaused: isPaused },
-      text: `${describeTotals(mover.totals, to)}\n${left}`,
-    });
-    if (context.signal.aborted && !deps.follows && remaining > 0)
+    print(context, options, reportOf({ from, to }, mover.totals, remainder));
+    if (context.signal.aborted && !deps.follows && (remainder.messages > 0 || !remainder.isFinal))
       throw new CommandExit(EXIT_CODE.interrupted);
   } finally {
     await Promise.all(closers.map(async (close) => close()));
   }
-}
-
-function describeTotals({ moved, duplicates, expired }: MoveTotals, to: string): string {
-  return [
-    `moved ${formatCount(moved)} ${moved === 1 ? "message" : "messages"} to ${to}`,
-    duplicates > 0 ? `, which already had ${formatCount(duplicates)} of them` : "",
-    expired > 0 ? `; ${formatCount(expired)} more had expired` : "",
-  ].join("");
 }
