@@ -3,6 +3,7 @@
 import type { JobsSpec, Measurements, Tuning, WorkloadSpec } from "./load-protocol.ts";
 import { metadataCosts } from "./metadata-costs.ts";
 import { MOVE } from "./move.ts";
+import { MOVE_FROM_SQS } from "./move-from-sqs.ts";
 import { OUTBOX } from "./outbox.ts";
 import { PYTHON_BATCHES } from "./python/python-batches.ts";
 import { PYTHON_JOBS } from "./python/python-jobs.ts";
@@ -105,6 +106,7 @@ export function workloads(): readonly Workload[] {
     OUTBOX,
     PYTHON_BATCHES,
     MOVE,
+    MOVE_FROM_SQS,
   ];
 }
 
