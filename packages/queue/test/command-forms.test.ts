@@ -142,6 +142,7 @@ sendJobs, owner                 57     d0cd01f4  7              1           [37]
 sendJobs, long delay            61     80ac3a07  7              1           [41]          5
 extendJobs, same deadline       35     6ddd10af  7              1           []            5
 releaseJobs, postponing         36     0e219473  7              1           []            5
+releaseJobs, batch cap          38     d44f9255  9              1           []            5
 changeMessage, long delay       26     f8ca5b3a  7              1           []            5
 changeMessage, running          24     35dba92e  7              1           []            6
 changeMessage, by id            36     b9aa59b5  7              1           []            6

@@ -255,6 +255,13 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
     lease: [1, 2, 3],
     isPostponed: true,
   }),
+  "releaseJobs, batch cap": encodeJobCommand({
+    op: "releaseJobs",
+    queue,
+    lease: [1, 2, 3],
+    isPostponed: true,
+    batchCap: 4,
+  }),
   "changeMessage, long delay": encodeJobCommand({ action: "reschedule", ...longDelay, ...change }),
   "changeMessage, running": encodeJobCommand({
     action: "cancel",

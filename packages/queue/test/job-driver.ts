@@ -45,7 +45,7 @@ export type JobCommand = { readonly queue: number; readonly id?: string | undefi
   | { readonly op: "sendJobs" | "sendFifoJobs"; readonly messages: readonly TestJob[] }
   | { readonly op: "extendJobs"; readonly lease: TestLease; readonly progress: string }
   | ({ readonly op: "releaseJobs"; readonly lease: TestLease } & Partial<
-      Pick<JobRelease, "usesRetryPolicy" | "isPostponed" | "holdGroupMs" | "failure">
+      Pick<JobRelease, "usesRetryPolicy" | "isPostponed" | "batchCap" | "holdGroupMs" | "failure">
     >)
   | {
       readonly op: "complete";
@@ -120,8 +120,14 @@ export function encodeJobCommand(command: JobCommand): Uint8Array {
       encodeExtendJobs(writer, { ...to, leases: [{ ...lease, progress: command.progress }] });
       break;
     case "releaseJobs": {
-      const { usesRetryPolicy = false, isPostponed, holdGroupMs = 0, failure = "" } = command;
-      const leases = [{ ...lease, usesRetryPolicy, isPostponed, holdGroupMs, failure }];
+      const {
+        usesRetryPolicy = false,
+        isPostponed,
+        batchCap,
+        holdGroupMs = 0,
+        failure = "",
+      } = command;
+      const leases = [{ ...lease, usesRetryPolicy, isPostponed, batchCap, holdGroupMs, failure }];
       encodeReleaseJobs(writer, { ...to, leases });
       break;
     }

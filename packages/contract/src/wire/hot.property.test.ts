@@ -294,6 +294,7 @@ describe("receive", () => {
       deduplicationId: maybe(text),
       lastFailure: maybe(text),
       keepsResult: maybe(fc.boolean()),
+      batchCap: maybe(fc.integer({ min: 1, max: 1_000 })),
     });
     fc.assert(
       fc.property(fc.array(message, { maxLength: 6 }), maybe(text), (messages, pacing) => {

@@ -57,6 +57,8 @@ export interface HotReceivedMessage {
   readonly lastFailure?: string | undefined;
   /** True if the sender asked for the result to be kept. */
   readonly keepsResult?: boolean | undefined;
+  /** The size of the largest batch that the message may join, if an earlier batch with it has failed. */
+  readonly batchCap?: number | undefined;
 }
 
 /** Writes a ReceiveRequest. */
@@ -171,7 +173,8 @@ export function encodeReceiveResponse(
     if (message.sequenceNumber !== undefined) writer.textField(15, message.sequenceNumber);
     if (message.deduplicationId !== undefined) writer.textField(16, message.deduplicationId);
     if (message.lastFailure !== undefined) writer.textField(17, message.lastFailure);
-    if (message.keepsResult !== undefined) writer.wideBoolField(18, message.keepsResult);
+    if (message.keepsResult !== undefined) writer.wideUintField(18, Number(message.keepsResult));
+    if (message.batchCap !== undefined) writer.wideUintField(19, message.batchCap);
     writer.end(mark);
   }
 }
@@ -256,31 +259,45 @@ function decodeReceivedMessage(reader: WireReader): HotReceivedMessage {
       case 12:
         message.leaseRemainingMs = reader.uint32();
         break;
-      case 13:
-        message.deadLetterSource = reader.text();
-        break;
-      case 14:
-        message.groupId = reader.text();
-        break;
-      case 15:
-        message.sequenceNumber = reader.text();
-        break;
-      case 16:
-        message.deduplicationId = reader.text();
-        break;
-      case 17:
-        message.lastFailure = reader.text();
-        break;
-      case 18:
-        message.keepsResult = reader.bool();
-        break;
       default:
-        reader.skip();
+        decodeOptionalField(reader, message);
     }
   }
   reader.leave(outer);
   if (attributes !== undefined) message.attributes = attributes;
   return message;
+}
+
+/** Reads a field that most messages lack, or skips an unknown one. */
+function decodeOptionalField(
+  reader: WireReader,
+  message: ReturnType<typeof newReceivedMessage>,
+): void {
+  switch (reader.field) {
+    case 13:
+      message.deadLetterSource = reader.text();
+      break;
+    case 14:
+      message.groupId = reader.text();
+      break;
+    case 15:
+      message.sequenceNumber = reader.text();
+      break;
+    case 16:
+      message.deduplicationId = reader.text();
+      break;
+    case 17:
+      message.lastFailure = reader.text();
+      break;
+    case 18:
+      message.keepsResult = reader.bool();
+      break;
+    case 19:
+      message.batchCap = reader.uint32();
+      break;
+    default:
+      reader.skip();
+  }
 }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -304,6 +321,7 @@ function newReceivedMessage(): Mutable<HotReceivedMessage> {
     deduplicationId: undefined,
     lastFailure: undefined,
     keepsResult: undefined,
+    batchCap: undefined,
   };
 }
 

@@ -223,10 +223,10 @@ export class WireWriter {
     if (value) this.uintField(field, 1);
   }
 
-  /** A bool field, even when false, whose number is 16 or higher and therefore needs a longer tag. */
-  wideBoolField(field: number, value: boolean): void {
+  /** An integer field, even when 0, whose number is 16 or higher and therefore needs a longer tag. */
+  wideUintField(field: number, value: number): void {
     this.varint((field << 3) | VARINT);
-    this.u8(value ? 1 : 0);
+    this.varint(value);
   }
 
   /** A bytes field, even when empty. */

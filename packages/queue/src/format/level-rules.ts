@@ -49,6 +49,8 @@ const RULES = {
   canPostpone: [0, 0, 0, 0, 0, 1, 1, 1],
   /** The origin row of a message counts how often workers have postponed it. */
   countsPostponements: [0, 0, 0, 0, 0, 0, 1, 1],
+  /** A postponement can give its message a batch cap, which every node reads in a grant. */
+  storesBatchCaps: [0, 0, 0, 0, 0, 0, 0, 1],
   /** An expired lease can still be renewed during the backoff that follows it. */
   renewsDuringBackoff: [0, 0, 0, 0, 0, 1, 1, 1],
   /** The outcome of a receive says which messages are on their last attempt. */

@@ -126,6 +126,7 @@ sendJobs, owner                 6        STORAGE_FULL     direct
 sendJobs, long delay            6        STORAGE_FULL     direct
 extendJobs, same deadline       6        admitted         direct
 releaseJobs, postponing         6        admitted         direct
+releaseJobs, batch cap          8        admitted         direct
 changeMessage, long delay       6        admitted         direct
 changeMessage, running          6        admitted         direct
 changeMessage, by id            6        admitted         direct

@@ -262,6 +262,7 @@ function without(grant: GrantedOutcome, isLost: (at: number) => boolean): Grante
     envelopes: grant.envelopes?.filter(stays),
     failures: grant.failures?.filter(stays),
     keepsResult: grant.keepsResult?.filter(stays),
+    batchCaps: grant.batchCaps?.filter(stays),
     isLastAttempt: grant.isLastAttempt?.filter(stays),
   };
 }

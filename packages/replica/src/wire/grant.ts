@@ -3,10 +3,10 @@
  *
  *     u48 queue · u8 flags (1 replayed, 2 origins, 4 failures, 8 limited, 16 prioritized, 32 results, 64 last attempts,
  *                 128 envelopes)
- *     u48 first token · u16 messages of the whole grant · u16 count · u32 lease ms · u48 now
+ *     u48 first token · u16 messages of the whole grant · u16 count (+ 32,768 batch caps) · u32 lease ms · u48 now
  *     per message: u48 sequence · u48 token · u48 deadline · u32 receive count · u48 first received
  *                  [u48 origin queue · u48 origin sequence · u48 source queue] · [text: last error]
- *                  [u8 keeps its result] · [u8 has its last attempt]
+ *                  [u8 keeps its result] · [u8 has its last attempt] · [u16 batch cap]
  *                  [u48 subscription, or 0 without an envelope · u48 sequence of the publish]
  *     then the body records in order, each starting with its length; some may be batch records
  */
@@ -24,17 +24,19 @@ const PRIORITIZED = 16;
 const RESULTS = 32;
 const LAST_ATTEMPTS = 64;
 const ENVELOPES = 128;
+/** This flag is part of the count, because the byte of flags is full. Only feature level 8 has batch caps. */
+const BATCH_CAPS = 0x8000;
 const MESSAGES_MAX = 1_000;
 
 /** Encodes a grant and its body records. */
 export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): void {
-  const { failures, keepsResult, isLastAttempt, envelopes } = grant;
+  const { failures, keepsResult, isLastAttempt, batchCaps, envelopes } = grant;
   const origins = grant.originQueues !== undefined;
   writer.u48(grant.queueId);
   writer.u8(flagsOf(grant));
   writer.u48(grant.grantFirst);
   writer.u16(grant.grantCount);
-  writer.u16(grant.count);
+  writer.u16(grant.count | (batchCaps === undefined ? 0 : BATCH_CAPS));
   writer.u32(grant.leaseMs);
   writer.u48(grant.nowMs);
   for (let i = 0; i < grant.count; i++) {
@@ -51,6 +53,7 @@ export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): 
     if (failures !== undefined) writer.text(failures[i] ?? "");
     if (keepsResult !== undefined) writer.u8(keepsResult[i] ?? 0);
     if (isLastAttempt !== undefined) writer.u8(isLastAttempt[i] ?? 0);
+    if (batchCaps !== undefined) writer.u16(batchCaps[i] ?? 0);
     if (envelopes !== undefined) writeEnvelope(writer, envelopes[i]);
   }
   // Grow the buffer once, because the records may total several megabytes.
@@ -86,7 +89,8 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
   const flags = reader.u8();
   const grantFirst = reader.u48();
   const grantCount = reader.u16();
-  const count = reader.u16();
+  const countAndFlag = reader.u16();
+  const count = countAndFlag & ~BATCH_CAPS;
   const leaseMs = reader.u32();
   const nowMs = reader.u48();
   if (!reader.ok || id === 0 || count > MESSAGES_MAX) return undefined;
@@ -116,6 +120,7 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
     ...((flags & ENVELOPES) !== 0 && { envelopes: [] }),
     ...((flags & RESULTS) !== 0 && { keepsResult: new Uint8Array(count) }),
     ...((flags & LAST_ATTEMPTS) !== 0 && { isLastAttempt: new Uint8Array(count) }),
+    ...((countAndFlag & BATCH_CAPS) !== 0 && { batchCaps: new Uint16Array(count) }),
   };
   const failures: string[] | undefined = (flags & FAILURES) === 0 ? undefined : [];
   for (let i = 0; i < count; i++) {
@@ -123,6 +128,7 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
     failures?.push(reader.text());
     if (grant.keepsResult !== undefined) grant.keepsResult[i] = reader.u8();
     if (grant.isLastAttempt !== undefined) grant.isLastAttempt[i] = reader.u8();
+    if (grant.batchCaps !== undefined) grant.batchCaps[i] = reader.u16();
     grant.envelopes?.push(readEnvelope(reader, at(grant.originQueues, i)));
   }
   const records = readRecords(reader, count);

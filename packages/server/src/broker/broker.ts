@@ -251,6 +251,8 @@ export interface ReceivedMessage {
   readonly lastFailure?: string | undefined;
   /** Set if the sender asked for the result, which the worker reports with `complete`. */
   readonly keepsResult?: true | undefined;
+  /** The latest `LeaseRelease.batchCap` of the message. */
+  readonly batchCap?: number | undefined;
 }
 
 /** A lease that a worker releases before its deadline. */
@@ -269,6 +271,8 @@ export interface LeaseRelease {
   readonly stack?: string | undefined;
   /** The delivery does not count as an attempt. */
   readonly isPostponed?: boolean | undefined;
+  /** With `isPostponed`, the size of the largest batch that the message may join from now on. */
+  readonly batchCap?: number | undefined;
 }
 
 /** The messages leased to a receive. The API must call exactly one of `written` and `undelivered`. */

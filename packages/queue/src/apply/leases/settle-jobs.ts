@@ -15,7 +15,7 @@ import { type Core, STEP } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
 import { locate } from "../../state/message-location.ts";
 import { FLAG_BACKOFF, STATE } from "../../state/pages/page-layout.ts";
-import type { QueueState } from "../../state/queue.ts";
+import { jobsOf, type QueueState } from "../../state/queue.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { type Call, queueOf } from "../call.ts";
 import { hasDeadLetterQueue, moveToDeadLetterQueue } from "../dead-letters/dead-letter.ts";
@@ -129,18 +129,29 @@ function release(core: Core, queue: QueueState, lease: JobRelease): number {
 }
 
 /** Ends a lease without counting its delivery. The message keeps the failure reason of its last counted attempt. */
-function postpone(core: Core, message: Located, { ms, holdGroupMs }: JobRelease): number {
+function postpone(core: Core, message: Located, { ms, holdGroupMs, batchCap }: JobRelease): number {
   const { page, slot } = message;
   raiseLevelFor(core, "canPostpone");
   holdGroupOf(core, message, holdGroupMs);
   detach(core, page, slot);
   uncountReceive(page, slot);
   restartRetention(core, message, core.now + ms);
-  if (core.rules.countsPostponements) countPostponement(message);
+  if (batchCap !== undefined) storeBatchCap(core, message, batchCap);
+  else if (core.rules.countsPostponements) countPostponement(message);
   const isDelayed = retryAfter(core, page, slot, ms);
   // The receive count may be 0 again, so a change of the queue's delay would take this for the initial delay.
   if (isDelayed && page.queue.fifo !== undefined) page.setFlag(slot, FLAG_BACKOFF);
   return SETTLED.ok;
+}
+
+/** A queue that is short of memory only replaces caps. Each worker also remembers the caps that it has set. */
+function storeBatchCap(core: Core, { page, slot }: Located, batchCap: number): void {
+  const job = page.job(slot) ?? PLAIN_JOB;
+  if (job.batchCap === undefined && dropsDetail(core, page.queue, "attempt")) return;
+  // A receive reads job records only in a queue that has job state.
+  jobsOf(core, page.queue);
+  page.setJob(slot, { ...job, batchCap });
+  core.chain.mix(batchCap);
 }
 
 function holdGroupOf(core: Core, { page, slot }: Located, ms: number): void {

@@ -243,7 +243,9 @@ function withJobFields(
   const keeps = call.leased.map((page, slot) =>
     Number((page.jobs?.options(slot)?.keepResultMs ?? 0) > 0),
   );
+  const caps = call.leased.map((page, slot) => page.jobs?.options(slot)?.batchCap ?? 0);
   return {
+    ...(caps.some(Boolean) && { batchCaps: new Uint16Array(caps) }),
     ...(queue.jobs?.isPrioritized === true && { pacing: "prioritized" }),
     ...(isNearLimit(core, queue) && { pacing: "limited" }),
     ...(keeps.includes(1) && { keepsResult: new Uint8Array(keeps) }),

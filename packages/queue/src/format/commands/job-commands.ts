@@ -5,6 +5,7 @@
  *     extendJobs              u16 count · for each lease: u48 sequence · u48 token · u32 duration · text progress
  *     releaseJobs             u16 count · for each lease: u48 sequence · u48 token · u32 delay
  *                             u8 mode · u32 hold of the group · text failure reason
+ *                             with the mode "split", which needs level 8: u16 batch cap
  *     complete                u48 sequence · u48 token · blob result · u8 count
  *                             for each message: u48 target queue · u8 is FIFO · options · body record
  *     changeMessage           u8 action · u32 delay · u8 selector · (u48 sequence | text slot)
@@ -23,7 +24,7 @@ import {
   RETRY_DELAY_MS_MAX,
 } from "../limits.ts";
 import { type BodyRecord, encodeBodyRecord, walkBodyRecord } from "../messages/body-record.ts";
-import { decodeShortText } from "../messages/job-record.ts";
+import { decodeBatchCap, decodeShortText } from "../messages/job-record.ts";
 import {
   decodeChoice,
   decodeOptions,
@@ -74,6 +75,8 @@ export interface JobRelease {
   readonly usesRetryPolicy: boolean;
   /** From feature level 6: the delivery is not counted, and has no failure reason or retry policy. */
   readonly isPostponed?: boolean | undefined;
+  /** From feature level 8, and only with `isPostponed`: the new `Job.batchCap`. */
+  readonly batchCap?: number | undefined;
   /** Suspends the leases of the message's group for 0 to 86,400,000 ms. */
   readonly holdGroupMs: number;
   /** At most 256 bytes of UTF-8. */
@@ -81,7 +84,7 @@ export interface JobRelease {
 }
 
 /** The modes of a `JobRelease`. The order must not change, because the index is persisted. */
-const RELEASE_MODES = ["delay", "policy", "postpone"] as const;
+const RELEASE_MODES = ["delay", "policy", "postpone", "split"] as const;
 
 /** The queue to which a follow-up message is sent. For a partitioned queue, `target` is not the id of a partition. */
 export interface FollowUpTarget {
@@ -196,9 +199,11 @@ export function encodeReleaseJobs(
     writer.u48(lease.token);
     writer.u32(lease.ms);
     const counted = lease.usesRetryPolicy ? "policy" : "delay";
-    writer.u8(RELEASE_MODES.indexOf(lease.isPostponed === true ? "postpone" : counted));
+    const uncounted = lease.batchCap === undefined ? "postpone" : "split";
+    writer.u8(RELEASE_MODES.indexOf(lease.isPostponed === true ? uncounted : counted));
     writer.u32(lease.holdGroupMs);
     writer.text(lease.failure);
+    if (lease.isPostponed === true && lease.batchCap !== undefined) writer.u16(lease.batchCap);
   }
   end(writer, start);
 }
@@ -208,7 +213,8 @@ export function readReleaseJobs(reader: ByteReader): JobRelease[] {
   return readEach(reader, () => {
     const [sequence, token, ms] = [reader.u48(), reader.u48(), reader.u32()];
     const mode = decodeChoice(reader, RELEASE_MODES);
-    const [usesRetryPolicy, isPostponed] = [mode === "policy", mode === "postpone"];
+    const usesRetryPolicy = mode === "policy";
+    const isPostponed = mode === "postpone" || mode === "split";
     const holdGroupMs = reader.u32();
     if (ms > RETRY_DELAY_MS_MAX && (isPostponed || ms !== DEAD_LETTER_NOW)) reader.fail();
     if (holdGroupMs > GROUP_HOLD_MS_MAX) reader.fail();
@@ -220,6 +226,7 @@ export function readReleaseJobs(reader: ByteReader): JobRelease[] {
       isPostponed,
       holdGroupMs,
       failure: decodeShortText(reader),
+      batchCap: mode === "split" ? decodeBatchCap(reader) : undefined,
     };
   });
 }

@@ -140,6 +140,8 @@ export interface GrantedOutcome {
   readonly keepsResult?: Uint8Array | undefined;
   /** 1 for each message that is dead-lettered if this attempt fails. Absent if none is, and below feature level 6. */
   readonly isLastAttempt?: Uint8Array | undefined;
+  /** The `Job.batchCap` of each message, or 0. Absent if no message has one. */
+  readonly batchCaps?: Uint16Array | undefined;
 }
 
 /** The outcome of tombstone, extend, release, undelivered and fail: one `SETTLED` value per receipt, in order. */

@@ -106,9 +106,10 @@ export function extendJobsVersion(command: Uint8Array, fields: number): number {
   return leases.some(({ ms }) => ms === KEEP_DEADLINE) ? 7 : 6;
 }
 
-/** A `releaseJobs` needs version 7 if it postpones a message. */
+/** A `releaseJobs` needs version 7 if it postpones a message, and version 9 if it sets a batch cap. */
 export function releaseJobsVersion(command: Uint8Array, fields: number): number {
   const leases = readReleaseJobs(new ByteReader(command, fields));
+  if (leases.some(({ batchCap }) => batchCap !== undefined)) return 9;
   return leases.some(({ isPostponed }) => isPostponed) ? 7 : 6;
 }
 

@@ -6,6 +6,7 @@ import { type ByteReader, type ByteWriter, decodeUtf8 } from "@kqueuey/base";
 import {
   ATTEMPTS_MAX,
   CLUSTER_TIME_END,
+  COMMAND_OPERATIONS_MAX,
   DELAY_MS_MAX,
   FAILURE_BYTES_MAX,
   KEEP_RESULT_MS_MAX,
@@ -66,6 +67,8 @@ export interface Job {
   readonly endsAs: "cancelled" | "done" | undefined;
   /** Set if the message has taken the position of another in its slot. Lower fencing tokens are not its own. */
   readonly tokenMin?: number;
+  /** Set if the message was part of a batch that failed: the size of the largest batch that it may join. */
+  readonly batchCap?: number;
   /** The most recent failed attempts, oldest first. */
   readonly attempts: readonly Attempt[];
   readonly followUp: FollowUp | undefined;
@@ -101,6 +104,8 @@ const IS_CANCELLED = 8;
 const IS_DONE = 16;
 /** Added to the first byte if `tokenMin` follows it, from feature level 7. */
 const HAS_TOKEN_MIN = 32;
+/** Added to the first byte if `batchCap` precedes the other fields, from feature level 8. */
+const HAS_BATCH_CAP = 64;
 /** The tags of the last part of a record. A follow-up message has not been in a slot yet, so it has no moved slot. */
 const FOLLOW_UP = 1;
 const MOVED_SLOT = 2;
@@ -140,10 +145,12 @@ export function encodeJob(writer: ByteWriter, job: Job): void {
       (isShared ? 0 : HAS_FIELDS) +
       (job.endsAs === undefined ? 0 : IS_CANCELLED) +
       (job.endsAs === "done" ? IS_DONE : 0) +
-      (job.tokenMin === undefined ? 0 : HAS_TOKEN_MIN),
+      (job.tokenMin === undefined ? 0 : HAS_TOKEN_MIN) +
+      (job.batchCap === undefined ? 0 : HAS_BATCH_CAP),
   );
   if (isShared) return;
   if (job.tokenMin !== undefined) writer.u48(job.tokenMin);
+  if (job.batchCap !== undefined) writer.u16(job.batchCap);
   writer.u32(job.ttlMs);
   writer.u48(job.expiresAt);
   encodeResultOptions(writer, job.keepResultMs, job.owner);
@@ -176,12 +183,13 @@ function encodeAttempts(writer: ByteWriter, attempts: readonly Attempt[]): void 
 /** Reads a job record. Invalid fields fail the reader. */
 export function decodeJob(reader: ByteReader): Job {
   const byte = reader.u8();
-  const first = byte & ~(IS_CANCELLED | IS_DONE | HAS_TOKEN_MIN);
+  const first = byte & ~(IS_CANCELLED | IS_DONE | HAS_TOKEN_MIN | HAS_BATCH_CAP);
   const priority = PRIORITIES[first < HAS_FIELDS ? first : first - HAS_FIELDS];
   const shared = priority && PRIORITY_ONLY[priority];
   if (first < HAS_FIELDS && shared !== undefined) return shared;
   if (first < HAS_FIELDS || priority === undefined) reader.fail();
   const tokenMin = (byte & HAS_TOKEN_MIN) === 0 ? undefined : reader.u48();
+  const batchCap = (byte & HAS_BATCH_CAP) === 0 ? undefined : decodeBatchCap(reader);
   const ending = (byte & IS_DONE) === 0 ? "cancelled" : "done";
   const job: Job = {
     priority: priority ?? "normal",
@@ -195,10 +203,18 @@ export function decodeJob(reader: ByteReader): Job {
     endsAs: (byte & IS_CANCELLED) === 0 ? undefined : ending,
     attempts: decodeAttempts(reader),
     ...decodeLastPart(reader),
+    ...(batchCap !== undefined && { batchCap }),
   };
   if (job.keepResultMs > KEEP_RESULT_MS_MAX) reader.fail();
   if (job.dueAt > CLUSTER_TIME_END + DELAY_MS_MAX) reader.fail();
   return tokenMin === undefined ? job : { tokenMin, ...job };
+}
+
+/** Reads a batch cap, which is from 1 to 1,000. */
+export function decodeBatchCap(reader: ByteReader): number {
+  const batchCap = reader.u16();
+  if (batchCap === 0 || batchCap > COMMAND_OPERATIONS_MAX) reader.fail();
+  return batchCap;
 }
 
 function decodeAttempts(reader: ByteReader): Attempt[] {

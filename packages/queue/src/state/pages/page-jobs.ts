@@ -80,7 +80,7 @@ export class PageJobs {
 
   /** Returns the record to store for `job`, which may have another message's time to live. */
   #share(job: Job): Job {
-    if (hasOwnState(job) || job.endsAs !== undefined) return job;
+    if (hasOwnState(job) || job.endsAs !== undefined || job.batchCap !== undefined) return job;
     // The encoding recognises the records that have only a priority by their identity.
     const hasOptions = job.ttlMs > 0 || job.keepResultMs > 0;
     for (const record of this.#shared) {

@@ -32,8 +32,15 @@ const ENVELOPE_BYTES = 5;
 const ENVELOPED_TYPE = /^application\/(?:grpc|connect\+)/i;
 const COMPRESSED_FLAG = 1;
 
-const { send, publish, tombstone, extend, release } = RPC;
-const BATCH_METHODS: ReadonlySet<DescMethod> = new Set([send, publish, tombstone, extend, release]);
+const { send, publish, tombstone, extend, release, complete } = RPC;
+const BATCH_METHODS: ReadonlySet<DescMethod> = new Set([
+  send,
+  publish,
+  tombstone,
+  extend,
+  release,
+  complete,
+]);
 /**
  * The maximum size of a JSON request that is not a batch. Such requests can have 64-bit integers, and the time to parse
  * one grows faster than the number of its digits.

@@ -114,6 +114,24 @@ describe.each([
     expect(await described()).toEqual({ limit, deadLetterExpired: true });
   });
 
+  test("a valid batch cap is reported with the next delivery", async () => {
+    await send({});
+    const entry = { ...(await lease()), postpone: true, batchCap: 1_000 };
+    const entries = [{ ...entry, batchCap: 1_001 }, { ...entry, postpone: false }, entry];
+    const refused = { error: { message: expect.stringContaining("batch_cap") } };
+    expect(await call("release", { entries })).toMatchObject({ results: [refused, refused, {}] });
+    expect(await call("receive", { packed: true })).toMatchObject({
+      messages: [{ batchCap: 1_000, receiveCount: 1 }],
+    });
+  });
+
+  test("an acknowledgement can have a large follow-up message", async () => {
+    await send({});
+    const messages = [{ queue: "other", message: { text: "x".repeat(300_000) } }];
+    const response = await call("complete", { ...(await lease()), messages });
+    expect(response).toMatchObject({ outcome: "effective" });
+  });
+
   test("a receive reports its pacing in both forms, and whether a message keeps its result", async () => {
     await send({ job: { priority: "high", keepResultMs: 1_000 } });
     expect(await call("describeQueue", {})).toMatchObject({ jobs: { availableHigh: 1 } });

@@ -254,14 +254,23 @@ export async function release(
     ...(entry.postpone && { isPostponed: true }),
     ...(entry.useRetryPolicy && { useRetryPolicy: true }),
     ...(entry.holdGroupMs > 0 && { holdGroupMs: entry.holdGroupMs }),
+    ...(entry.batchCap > 0 && { batchCap: entry.batchCap }),
   }));
   return executeValidEntries(
     entries,
-    ({ delayMs, holdGroupMs = 0 }) =>
+    ({ delayMs, holdGroupMs = 0, batchCap, isPostponed = false }) =>
+      validateBatchCap(batchCap, isPostponed) ??
       outOfRange("delay_ms", delayMs, JOB_LIMITS.retryDelayMs) ??
       outOfRange("hold_group_ms", holdGroupMs, JOB_LIMITS.holdGroupMs),
     (valid) => broker.release(context, queue, valid, { notBegun: request.notBegun }),
   );
+}
+
+function validateBatchCap(cap: number | undefined, isPostponed: boolean): KQueueyError | undefined {
+  if (cap === undefined) return undefined;
+  return isPostponed
+    ? outOfRange("batch_cap", cap, LIMITS.receiveMessages)
+    : new KQueueyError("INVALID_ARGUMENT", "batch_cap requires postpone: set both or neither");
 }
 
 function outOfRange(name: string, value: number, range: Range): KQueueyError | undefined {

@@ -199,6 +199,7 @@ export function toReceivedMessage(
     deduplicationId,
     lastFailure,
     keepsResult,
+    batchCap: message.batchCap,
   };
 }
 

@@ -123,8 +123,8 @@ class GrantDelivery implements Delivery {
 
 /**
  * Returns the columnar form of a grant. Returns undefined for a retry, if a message is missing, is a dead letter
- * or has an envelope, if a sender wants a result, or if a record has a field that the form lacks. Attributes, trace
- * headers and different senders need `withMetadata`.
+ * or has an envelope or a batch cap, if a sender wants a result, or if a record has a field that the form lacks.
+ * Attributes, trace headers and different senders need `withMetadata`.
  */
 function packMessages(
   { grant, records, checked }: Granted,
@@ -134,7 +134,7 @@ function packMessages(
   const { count } = grant;
   if (count === 0 || grant.replayed || grant.envelopes !== undefined) return undefined;
   if (grant.sourceQueues?.some((source) => source !== 0) === true) return undefined;
-  if (grant.keepsResult !== undefined) return undefined;
+  if (grant.keepsResult !== undefined || grant.batchCaps !== undefined) return undefined;
   // The packed form carries only the first fencing token, so the tokens must be consecutive.
   if (grant.failures !== undefined || count !== grant.grantCount) return undefined;
   const columns = new RecordColumns(count);
@@ -243,6 +243,7 @@ function readMessages(granted: Granted, context: DeliveryContext): ReceivedMessa
       deadLetterSource: source === 0 ? undefined : context.nameOf(queueId(source)),
       ...(grant.failures?.[i] ? { lastFailure: grant.failures[i] } : {}),
       ...(grant.keepsResult?.[i] === 1 ? { keepsResult: true } : {}),
+      ...(grant.batchCaps?.[i] ? { batchCap: grant.batchCaps[i] } : {}),
     });
   }
   return messages;

@@ -127,8 +127,9 @@ export class ReceiptActions {
     queue: string,
     entries: readonly LeaseRelease[],
   ): Promise<readonly ReceiptResult[]> {
+    const storesBatchCaps = hasReached(this.#calls.engine, "storesBatchCaps");
     const release = (): Promise<readonly ReceiptResult[]> =>
-      this.#settle(context, queue, releaseOf(entries));
+      this.#settle(context, queue, releaseOf(entries, storesBatchCaps));
     const traced = entries.filter(({ stack }) => stack !== undefined);
     if (traced.length === 0 || !this.#keepsHistory(queue)) return release();
     // A stack trace is never a reason to keep a message leased, so the release follows whatever the outcome.

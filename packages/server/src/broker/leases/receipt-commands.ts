@@ -80,8 +80,13 @@ export function stackTraces(entries: readonly LeaseRelease[]): ReceiptAction {
 }
 
 /** Describes a release, with the smallest command that can carry its options. */
-export function releaseOf(entries: readonly LeaseRelease[]): ReceiptAction {
-  return entries.some(usesJobControl) ? jobRelease(entries) : plainRelease(entries);
+export function releaseOf(
+  entries: readonly LeaseRelease[],
+  storesBatchCaps: boolean,
+): ReceiptAction {
+  return entries.some(usesJobControl)
+    ? jobRelease(entries, storesBatchCaps)
+    : plainRelease(entries);
 }
 
 function usesJobControl({
@@ -122,13 +127,14 @@ function plainRelease(entries: readonly LeaseRelease[]): ReceiptAction {
 }
 
 /** Describes a release with long delays, the queue's retry policy or holds of message groups. */
-function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
+function jobRelease(entries: readonly LeaseRelease[], storesBatchCaps: boolean): ReceiptAction {
   const entryAt = (position: number | undefined): LeaseRelease =>
     must(entries[position ?? 0], "an entry");
   return {
     action: "releaseJobs",
     handles: entries.map((entry) => entry.receiptHandle),
-    content: entries,
+    // A retry must have the same content on a node of release 1.0.0, which does not know batch caps.
+    content: entries.map(({ batchCap: _, ...entry }) => entry),
     validate: (position) => validateJobRelease(entryAt(position)),
     encode: (writer, command, positions) => {
       const leases = command.leases.map((lease, i) => {
@@ -138,12 +144,14 @@ function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
           isFinal,
           useRetryPolicy,
           isPostponed,
+          batchCap,
           holdGroupMs = 0,
         } = entryAt(positions[i]);
         return {
           ms: isFinal === true ? DEAD_LETTER_NOW : delayMs,
           usesRetryPolicy: useRetryPolicy === true,
           isPostponed,
+          batchCap: storesBatchCaps ? batchCap : undefined,
           holdGroupMs,
           failure: truncateText(failure),
           ...lease,
