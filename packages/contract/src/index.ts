@@ -72,6 +72,7 @@ export { decodeErrorPayload, encodeErrorPayload, errorToDetail } from "./error-d
 export { errorFromText, errorWithReason, hasReason } from "./error-reasons.ts";
 export type { ErrorCode, ErrorDetails, ErrorSpec } from "./errors.ts";
 export { ERRORS, isErrorCode, KQueueyError } from "./errors.ts";
+export { describeExpiredLease } from "./expired-lease.ts";
 export { compileFilter, type Filter } from "./filters/filter.ts";
 export { FilterError } from "./filters/filter-error.ts";
 export { type FilterAttribute, FilterInput, type FilterScope } from "./filters/filter-input.ts";

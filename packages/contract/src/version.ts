@@ -4,7 +4,7 @@
  */
 
 /** The protocol version that this code implements. */
-export const PROTOCOL_VERSION = 18;
+export const PROTOCOL_VERSION = 19;
 
 /** The oldest protocol version that this code still supports. */
 export const PROTOCOL_VERSION_MIN = 1;
@@ -112,5 +112,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
     summary:
       "Request ids for pausing and resuming a queue, postponements in explanations, the search across queues, UpdateKey, " +
       "workers, history cursors, exporting and removing messages.",
+  },
+  {
+    version: 19,
+    schemas: "fd5b3c48aa8c9a07",
+    summary: "The number of partly searched messages in a peek.",
   },
 ];

@@ -107,11 +107,12 @@ export class Inspector {
       options,
       state === "finished" || search !== "" ? { requirement } : {},
     );
-    const { nextAfter, follow } = response;
+    const { nextAfter, follow, partlySearched } = response;
     return {
       messages: response.messages.map(peekedOf),
       nextAfter: nextAfter === undefined ? undefined : Number(nextAfter),
       queue: response.queue,
+      ...(partlySearched > 0 && { partlySearched }),
       ...(follow && {
         follow: { cursor: follow.cursor, hasMore: follow.hasMore, hasGap: follow.hasGap },
       }),

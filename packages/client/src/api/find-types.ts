@@ -47,7 +47,7 @@ export interface FoundMessage {
 
 /** Something that a search has left out. */
 export interface SearchGap {
-  /** One of `unfinished`, `unavailable`, `in_transit`, `no_history`, `short_history` and `long_bodies`. */
+  /** One of `unfinished`, `unavailable`, `in_transit`, `no_history`, `short_history`, `long_bodies` and `undecoded`. */
   readonly reason: string;
   readonly queues: readonly string[];
   /** A human-readable sentence. */

@@ -51,6 +51,8 @@ export interface PeekedPage {
   readonly nextAfter: number | undefined;
   /** The queue that holds the messages: the requested queue or its dead-letter queue. */
   readonly queue: string;
+  /** How many messages did not match `search`, but were too long or could not be decoded. Absent if it is 0. */
+  readonly partlySearched?: number;
   /** For the state `"finished"`, how far back the history reaches. */
   readonly history?: {
     /** Every message that has finished after this Unix time, in milliseconds, has a record. */

@@ -34,7 +34,8 @@ export interface SearchGap {
     | "in_transit"
     | "no_history"
     | "short_history"
-    | "long_bodies";
+    | "long_bodies"
+    | "undecoded";
   readonly queues: readonly string[];
   readonly text: string;
 }

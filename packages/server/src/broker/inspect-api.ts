@@ -90,6 +90,8 @@ export interface PeekedPage {
   readonly nextAfter: number | undefined;
   /** The number of messages that were compared with the filters, if the query has any. */
   readonly examined?: number;
+  /** How many of those did not match the text, but were too long to search completely or could not be decoded. */
+  readonly partlySearched?: number;
   /** The queue that holds the messages, which is the dead-letter queue for the state "dead_letters". */
   readonly queue: string;
   /** Set for the state "finished". */

@@ -63,6 +63,7 @@ export const INSPECTION_HANDLERS: Handlers<
       history: page.history && toCoverage(page.history),
       follow: page.follow,
       examined: page.examined,
+      partlySearched: page.partlySearched ?? 0,
       queue,
       nextAfter: nextAfter === undefined ? undefined : BigInt(nextAfter),
     };

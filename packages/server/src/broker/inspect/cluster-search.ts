@@ -77,7 +77,7 @@ export class ClusterSearch implements FindApi {
     const position = decodeCursor(query.cursor ?? "");
     const { scans } = position;
     const names = await this.#namesAfter(context, query, position.lastQueue, mayRead);
-    const results = new SearchResults(query, mayRead);
+    const results = new SearchResults(this.#calls.host, query, mayRead);
     const scanner = new SearchScanner(query, {
       calls: this.#calls,
       broker: this.#broker(),

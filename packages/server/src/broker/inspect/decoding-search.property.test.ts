@@ -3,7 +3,12 @@ import { createHash } from "node:crypto";
 import { brotliCompressSync, deflateSync, gzipSync } from "node:zlib";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { DECODING_WORK_MAX, DecodingSearch, INFLATED_BYTES_MAX, LAYERS_MAX } from "./decoding-search.ts";
+import {
+  DECODING_WORK_MAX,
+  DecodingSearch,
+  INFLATED_BYTES_MAX,
+  LAYERS_MAX,
+} from "./decoding-search.ts";
 
 const RUNS = { seed: 20_270_101, numRuns: 500 };
 const RANDOM = createHash("sha512").update("random").digest();
@@ -18,7 +23,10 @@ function search(body: string | Uint8Array, wanted: string): "found" | "absent" |
 
 const base64 = (value: string | Uint8Array): string => Buffer.from(value).toString("base64");
 const json = (text: string, escaped: RegExp): string =>
-  JSON.stringify({ field: text }).replace(escaped, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  JSON.stringify({ field: text }).replace(
+    escaped,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
 const python = (text: string): string => json(text, /[^ -~]/g);
 
 const ENCODERS: Readonly<Record<string, (text: string) => string>> = {
@@ -35,7 +43,8 @@ const ENCODERS: Readonly<Record<string, (text: string) => string>> = {
   gzip: (text) => base64(gzipSync(text)),
   zlib: (text) => base64(deflateSync(text)),
   url: (text) => `q=${encodeURIComponent(text)}`,
-  xml: (text) => `<a>${text.replaceAll("&", "&amp;").replace(/[<"]|[^ -~]/gu, (each) => `&#${each.codePointAt(0)};`)}</a>`,
+  xml: (text) =>
+    `<a>${text.replaceAll("&", "&amp;").replace(/[<"]|[^ -~]/gu, (each) => `&#${each.codePointAt(0)};`)}</a>`,
 };
 const stacks = fc.array(fc.constantFrom(...Object.keys(ENCODERS)), { maxLength: 3 });
 const encode = (text: string, stack: readonly string[]): string =>
@@ -60,10 +69,18 @@ test("a text that is not in a readable body is reported as absent", () => {
 });
 
 test("a truncated or corrupt body causes neither an error nor a match", () => {
-  const property = fc.property(texts, stacks, fc.nat(), fc.uint8Array(), (text, stack, at, tail) => {
-    const body = Buffer.from(encode(text, stack));
-    expect(search(Buffer.concat([body.subarray(0, at % body.length), tail]), "Genève")).not.toBe("found");
-  });
+  const property = fc.property(
+    texts,
+    stacks,
+    fc.nat(),
+    fc.uint8Array(),
+    (text, stack, at, tail) => {
+      const body = Buffer.from(encode(text, stack));
+      expect(search(Buffer.concat([body.subarray(0, at % body.length), tail]), "Genève")).not.toBe(
+        "found",
+      );
+    },
+  );
   fc.assert(property, RUNS);
 });
 

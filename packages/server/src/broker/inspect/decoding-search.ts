@@ -1,5 +1,5 @@
 /**
- * Searches the values of one message for a text as the application sees it. Serialisers and frameworks wrap that text in
+ * Searches one message for a text as the application sees it. Serialisers and frameworks wrap that text in
  * layers of escapes, Base64 and compression: Celery, for example, writes Base64 of JSON that contains Base64 of JSON. A
  * message does not declare its layers, so the search tries every decoding that applies, and compares each result.
  *
@@ -19,8 +19,12 @@ export const DECODING_WORK_MAX = 1_048_576;
 const LAYER_WORK = 128;
 const INFLATE_WORK = 8_192;
 
-/** Base64 in the lines that MIME and Ruby write, or in one run of the standard or the URL-safe alphabet. */
-const BASE64 = /(?<![\w+/-])(?:(?:[A-Za-z\d+/]{60,76}\r?\n)+[A-Za-z\d+/]*|[\w+/-]{6,})={0,2}/g;
+/**
+ * Base64 in the lines that MIME and Ruby write, or in one run of the standard or the URL-safe alphabet. A run without a
+ * capital or padding is taken for a word or an id.
+ */
+const BASE64 =
+  /(?<![\w+/-])(?:(?:[A-Za-z\d+/]{60,76}\r?\n)+[A-Za-z\d+/]*|(?=[a-z\d_+/-]*[A-Z=])[\w+/-]{6,})={0,2}/g;
 const BASE64_LENGTH_MIN = 8;
 /** Random ids and tokens look like Base64, and those of 256 bits have this length. */
 const TOKEN_LENGTH_MAX = 43;
@@ -77,7 +81,9 @@ export class DecodingSearch {
     if (!BINARY.test(text)) return this.#searchText(text, depth) || this.#isInLatin1(bytes, text);
     const inflated = isCompressed(bytes) ? this.#inflate(bytes, depth) : undefined;
     if (inflated !== undefined)
-      return this.#searchBytes(inflated, depth + 1, true) || (depth === 0 && this.isInPlainText(text));
+      return (
+        this.#searchBytes(inflated, depth + 1, true) || (depth === 0 && this.isInPlainText(text))
+      );
     if (!isPayload) return this.#wanted.length >= UNLIKELY_LENGTH && this.isInPlainText(text);
     // Formats such as Protobuf, MessagePack and pickle store their strings as they are, but not their numbers.
     this.hasUndecoded = true;
@@ -89,7 +95,9 @@ export class DecodingSearch {
   }
 
   #isInLatin1(bytes: Buffer, utf8: string): boolean {
-    return !this.#isAscii && utf8.includes("\ufffd") && this.isInPlainText(bytes.toString("latin1"));
+    return (
+      !this.#isAscii && utf8.includes("\ufffd") && this.isInPlainText(bytes.toString("latin1"))
+    );
   }
 
   #searchText(text: string, depth: number): boolean {
@@ -100,7 +108,8 @@ export class DecodingSearch {
     const unescaped = unescapeOnce(text);
     if (unescaped.length > 0) {
       return unescaped.some(
-        (inner) => this.#charge(LAYER_WORK + text.length, depth) && this.#searchText(inner, depth + 1),
+        (inner) =>
+          this.#charge(LAYER_WORK + text.length, depth) && this.#searchText(inner, depth + 1),
       );
     }
     if (S3_POINTER.test(text)) this.hasUndecoded = true;
@@ -111,11 +120,12 @@ export class DecodingSearch {
   #searchBase64(text: string, depth: number): boolean {
     for (const { 0: run, index } of text.matchAll(BASE64)) {
       const isPropertyName = text.startsWith('":', index + run.length);
-      if (run.length < BASE64_LENGTH_MIN || isPropertyName || !/[A-Z=]/.test(run)) continue;
+      if (run.length < BASE64_LENGTH_MIN || isPropertyName) continue;
       const before = text.slice(Math.max(0, index - CONTEXT_LENGTH), index);
       if (BEFORE_SNS_SIGNATURE.test(before)) continue;
       if (!this.#charge(LAYER_WORK + run.length, depth)) return false;
-      if (this.#searchBytes(Buffer.from(run, "base64"), depth + 1, looksLikePayload(run, before))) return true;
+      if (this.#searchBytes(Buffer.from(run, "base64"), depth + 1, looksLikePayload(run, before)))
+        return true;
     }
     return false;
   }
@@ -124,7 +134,10 @@ export class DecodingSearch {
   #inflate(bytes: Buffer, depth: number): Buffer | undefined {
     if (!this.#charge(INFLATE_WORK, depth)) return undefined;
     try {
-      const inflated = unzipSync(bytes, { finishFlush: constants.Z_SYNC_FLUSH, maxOutputLength: INFLATED_BYTES_MAX });
+      const inflated = unzipSync(bytes, {
+        finishFlush: constants.Z_SYNC_FLUSH,
+        maxOutputLength: INFLATED_BYTES_MAX,
+      });
       this.work += inflated.length;
       return inflated.length > 0 ? inflated : undefined;
     } catch {
@@ -153,7 +166,8 @@ function looksLikePayload(run: string, before: string): boolean {
   const isAligned = run.length % 4 === 0;
   if (isAligned && run.endsWith("==")) return true;
   const isLikely =
-    run.length > TOKEN_LENGTH_MAX || (isAligned && (run.endsWith("=") || BEFORE_PAYLOAD.test(before)));
+    run.length > TOKEN_LENGTH_MAX ||
+    (isAligned && (run.endsWith("=") || BEFORE_PAYLOAD.test(before)));
   // About two fifths of the characters of Base64 are capitals, which is far more than in a name.
   return isLikely && /[a-z=]/.test(run) && run.replace(/[^A-Z]+/g, "").length >= run.length / 5;
 }

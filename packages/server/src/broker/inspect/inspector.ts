@@ -70,6 +70,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
 
   peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
     return searchMessages(
+      this.#calls.host,
       (page) => this.#peek(context, queue, page),
       query,
       query.state === "dead_letters" ? queue : undefined,

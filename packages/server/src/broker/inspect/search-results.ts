@@ -1,8 +1,9 @@
 /** Compares messages with the query of a search, and collects the matches and the gaps of one call. */
 import { ownerOfManagedQueue } from "@kqueuey/contract";
+import type { Host } from "../../host/host-port.ts";
 import type { FindQuery, FoundMessage, FoundPage, SearchGap } from "../find-api.ts";
 import type { PeekedMessage } from "../inspect-api.ts";
-import { containsText, SEARCHED_BODY_BYTES } from "./message-search.ts";
+import { MessageMatcher } from "./message-matcher.ts";
 
 /** A call reads no further page once it has this many matches, or once they have this size. */
 const MATCHES_MAX = 100;
@@ -23,6 +24,7 @@ export class SearchResults {
   queuesSearched = 0;
   readonly #query: FindQuery;
   readonly #lowerText: string;
+  readonly #matcher: MessageMatcher;
   readonly #mayRead: (queue: string) => boolean;
   readonly #matches: FoundMessage[] = [];
   readonly #gaps = new Map<Reason, Set<string>>();
@@ -31,10 +33,16 @@ export class SearchResults {
   /** All histories that were searched are complete from this Unix time on. */
   #historySinceMs = 0;
 
-  constructor(query: FindQuery, mayRead: (queue: string) => boolean) {
+  constructor(host: Host, query: FindQuery, mayRead: (queue: string) => boolean) {
     this.#query = query;
     this.#lowerText = query.text.toLowerCase();
+    this.#matcher = new MessageMatcher(host, query.text);
     this.#mayRead = mayRead;
+  }
+
+  /** The work of decoding so far, in bytes. */
+  get decodedBytes(): number {
+    return this.#matcher.work;
   }
 
   get isFull(): boolean {
@@ -42,15 +50,12 @@ export class SearchResults {
   }
 
   /** Compares a message or history record of the queue `holder`, and keeps it if it matches. */
-  examine(holder: string, message: PeekedMessage): void {
-    const { queues, by, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY } = this.#query;
+  async examine(holder: string, message: PeekedMessage): Promise<void> {
+    const { queues, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY } = this.#query;
     const { sentAtMs, finished, attributes } = message;
     this.#examined += 1;
     if (sentAtMs > untilMs || Math.max(sentAtMs, finished?.finishedAtMs ?? 0) < sinceMs) return;
-    if (!this.#isMatch(message)) {
-      if (by === undefined && isCut(message)) this.addGap("long_bodies", holder);
-      return;
-    }
+    if (!(await this.#compare(holder, message))) return;
     const source = message.deadLetterSource ?? ownerOfManagedQueue(holder);
     const queue = source !== undefined && this.#mayRead(source) ? source : holder;
     if (queues.length > 0 && !queues.includes(queue) && !queues.includes(holder)) return;
@@ -89,7 +94,8 @@ export class SearchResults {
     };
   }
 
-  #isMatch(message: PeekedMessage): boolean {
+  /** Returns whether a message matches, and records a gap if a part of it could not be searched. */
+  async #compare(holder: string, message: PeekedMessage): Promise<boolean> {
     const { by, text } = this.#query;
     const { messageId, publishId = "", deduplicationId: key = "" } = message;
     const wanted = this.#lowerText;
@@ -99,10 +105,15 @@ export class SearchResults {
     if (key === text || (isIdPrefix && wanted.length >= ID_PREFIX_LENGTH_MIN)) return true;
     // The name of a worker is left out too, because it has a process id.
     const deduplicationId = GENERATED_KEY.test(key) ? undefined : key;
-    return containsText(
-      { ...message, messageId: "", publishId: undefined, finished: undefined, deduplicationId },
-      wanted,
-    );
+    const { isMatch, gaps } = await this.#matcher.compare({
+      ...message,
+      messageId: "",
+      publishId: undefined,
+      finished: undefined,
+      deduplicationId,
+    });
+    for (const reason of gaps) this.addGap(reason, holder);
+    return isMatch;
   }
 
   #describe(reason: Reason, queues: string, hasMoreQueues: boolean): string {
@@ -119,16 +130,10 @@ export class SearchResults {
         return `Jobs that finished before ${new Date(this.#historySinceMs).toISOString()} may be missing from the history of ${queues}.`;
       case "long_bodies":
         return `Only the start of long messages was searched in ${queues}: 16 KiB, or 256 bytes in history.`;
+      case "undecoded":
+        return `Some messages in ${queues} may contain the text in data that could not be decoded, such as a binary or encrypted body.`;
     }
   }
-}
-
-function isCut({ body, bodyLength, attributes, omittedAttributes = 0 }: PeekedMessage): boolean {
-  return (
-    body.length < bodyLength ||
-    omittedAttributes > 0 ||
-    attributes.some(({ value }) => value.length > SEARCHED_BODY_BYTES)
-  );
 }
 
 function stateOf({ state }: PeekedMessage, isDeadLetter: boolean): FoundMessage["state"] {

@@ -9,7 +9,7 @@ import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { FindQuery } from "../find-api.ts";
 import type { PeekedMessage } from "../inspect-api.ts";
 import { findRemembered } from "../message-changes/key-lookup.ts";
-import { SEARCHED_BODY_BYTES } from "./message-search.ts";
+import { SEARCHED_BODY_BYTES } from "./message-matcher.ts";
 import { newScan, type Scan } from "./search-cursor.ts";
 import { RETURNED_BODY_BYTES, type SearchResults } from "./search-results.ts";
 
@@ -104,22 +104,27 @@ export class SearchScanner {
         ? await this.#soughtId(context, queue)
         : undefined;
     const indexed = id === undefined ? undefined : await this.#lookUp(context, scan, id);
-    if (indexed !== undefined) results.examine(queue, indexed);
+    if (indexed !== undefined) await results.examine(queue, indexed);
     const reported = indexed === undefined ? scan.reported : identityOf(indexed);
+    const { decodedBytes } = results;
     let pageWork = 0;
     for (const message of messages) {
       const isNew = message.finished === undefined || message.finished.finishedAtMs > recordedMs;
       if (isNew && (reported === "" || identityOf(message) !== reported))
-        results.examine(queue, message);
+        await results.examine(queue, message);
       pageWork += 1 + (isHistory ? 0 : storedBytes(message) / BYTES_PER_WORK);
     }
+    const decodingWork = (results.decodedBytes - decodedBytes) / BYTES_PER_WORK;
     // Each partition has read a page, of which the peek has kept the first messages.
     const pages = calls.directory.findLocal(queue)?.partitions?.length ?? 1;
     const laterRecords =
       !isHistory && after > 0 && recordedMs > 0 ? [newScan(queue, "history", recordedMs)] : [];
     return {
       next: hasMore ? [{ ...scan, after: nextAfter, reported }] : laterRecords,
-      work: (hasMore ? pages : 1) * pageWork + pages * (id === undefined ? STEP_WORK : LOOKUP_WORK),
+      work:
+        (hasMore ? pages : 1) * pageWork +
+        decodingWork +
+        pages * (id === undefined ? STEP_WORK : LOOKUP_WORK),
     };
   }
 

@@ -6,7 +6,13 @@
 const BACKSLASH_ESCAPE = /\\(?:u[\da-fA-F]{4}|U[\da-fA-F]{8}|x[\da-fA-F]{2}|["'\\/bfnrt])/g;
 const CONTROLS: Readonly<Record<string, string>> = { b: "\b", f: "\f", n: "\n", r: "\r", t: "\t" };
 const XML_REFERENCE = /&(#\d{1,7}|#x[\da-fA-F]{1,6}|amp|lt|gt|quot|apos);/g;
-const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
+const ENTITIES: Readonly<Record<string, string>> = {
+  amp: "&",
+  lt: "<",
+  gt: ">",
+  quot: '"',
+  apos: "'",
+};
 const PERCENT_ESCAPES = /(?:%[\da-fA-F]{2})+/g;
 const CODE_POINT_MAX = 0x10_ffff;
 
@@ -28,12 +34,15 @@ function unescapeBackslashes(text: string): string {
 function unescapeXml(text: string): string {
   return text.replace(
     XML_REFERENCE,
-    (reference, name: string) => ENTITIES[name] ?? characterOf(Number(`0${name.slice(1)}`)) ?? reference,
+    (reference, name: string) =>
+      ENTITIES[name] ?? characterOf(Number(`0${name.slice(1)}`)) ?? reference,
   );
 }
 
 function unescapeUrl(text: string): string {
-  return text.replace(PERCENT_ESCAPES, (run) => Buffer.from(run.replaceAll("%", ""), "hex").toString());
+  return text.replace(PERCENT_ESCAPES, (run) =>
+    Buffer.from(run.replaceAll("%", ""), "hex").toString(),
+  );
 }
 
 function characterOf(codePoint: number): string | undefined {

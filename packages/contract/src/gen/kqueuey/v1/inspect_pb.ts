@@ -449,7 +449,8 @@ export const FoundMessageSchema: GenMessage<FoundMessage> = /*@__PURE__*/
  */
 export type SearchGap = Message<"kqueuey.v1.SearchGap"> & {
   /**
-   * `unfinished` (see `cursor`), `unavailable`, `in_transit`, `no_history`, `short_history` or `long_bodies`.
+   * `unfinished` (see `cursor`), `unavailable`, `in_transit`, `no_history`, `short_history`, `long_bodies` or
+   * `undecoded`.
    */
   reason: string;
 
