@@ -22,6 +22,7 @@ import {
   type DeadLetterLocation,
   describeEarlierLetters,
   EXAMPLE_ID,
+  expandDeadLetterIds,
   findDeadLetter,
   QUEUE_HELP,
   requireLocation,
@@ -40,10 +41,11 @@ export function addDlqDelete(parent: Command, context: CliContext): void {
     .argument("<queue>", QUEUE_HELP)
     .argument("<ids...>", "the message ids, as printed by `kqueuey dlq list`");
   addClusterOptions(command, [`kqueuey dlq delete orders ${EXAMPLE_ID}`]).action(
-    (queue: string, ids: readonly string[], options: ClusterOptions) =>
+    (queue: string, given: readonly string[], options: ClusterOptions) =>
       withClient(context, options, async (client) => {
         const { signal } = context;
         const location = await locateDeletable(client, queue, signal);
+        const ids = await expandDeadLetterIds(client, location, given, signal);
         await changeEach(context, options, { queue, ids }, async (id) => {
           const found = await findDeadLetter(client, location, { id, bodyBytes: 0, signal });
           if (found === undefined || !isOwn(found.message, location)) return "not_dead_letter";

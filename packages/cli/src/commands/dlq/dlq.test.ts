@@ -1,6 +1,6 @@
 /** Tests the `kqueuey dlq` commands, and that the other commands show dead letters under their queue. */
 import type { ClusterClient } from "@kqueuey/client";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { type CommandLine, setUp } from "../../testing/command-line.ts";
 
 /** Sends messages to an empty queue that allows one attempt, lets them fail, and returns their ids. */
@@ -222,4 +222,98 @@ test("the deprecated commands, flags and states for dead letters still work", as
   await t.run("queue", "redrive", "q", "--to", "late");
   await (await t.cluster()).advance("2s");
   expect(await bodiesOf(t, "late")).toEqual(["a"]);
+});
+
+test("find and dlq list decode bodies, and say what they could not read", async () => {
+  const t = setUp();
+  await t.run("queue", "create", "q", "--attempts", "1");
+  await fail(
+    t,
+    "q",
+    btoa('{"city":"Z\\u00fcrich"}'),
+    btoa("\u0080\u0004\u0095\u0001"),
+    "x".repeat(20_000),
+    "Bern",
+  );
+  expect((await t.run("dlq", "list", "q", "--search", "Zürich")).out).toMatch(
+    /^showing 1 of 4 .*\n2 dead letters could be searched only in part/,
+  );
+  expect((await t.run("find", "Zürich")).out).toMatch(
+    /^1 match .*long messages.*in q .* could not be decoded/ms,
+  );
+});
+
+test.each([
+  [["--history", "1h"], [], "lease expired"],
+  [[], ["--error", "declined"], "lease expired; earlier error: declined"],
+  [[], [], "lease expired, or released without a reason"],
+])(
+  "dlq list names an expired lease in a queue with %j after a release with %j",
+  async (settings, release, reason) => {
+    const t = setUp();
+    await t.run("queue", "create", "q", "--attempts", "2", ...settings);
+    await t.run("send", "q", "a");
+    const { receiptHandle } = JSON.parse((await t.run("receive", "q", "--json")).out);
+    await t.run("release", "q", receiptHandle, ...release);
+    await t.run("receive", "q");
+    await (await t.cluster()).advance("1m");
+    const { out } = await t.run("dlq", "list", "q", "--search", "lease expired", "--json");
+    expect(JSON.parse(out).reasons).toEqual([{ reason, count: 1 }]);
+  },
+);
+
+test("dlq redrive without ids asks an interactive user with the count", async () => {
+  const ask = vi.fn(async (_question: string) => "n");
+  const t = setUp({ isTyped: () => true, ask });
+  await t.run("queue", "create", "q", "--attempts", "1");
+  await fail(t, "q", "a", "b");
+  expect((await t.run("dlq", "redrive", "q")).code).toBe(130);
+  expect(ask).toHaveBeenCalledWith(expect.stringContaining("redrive 2 dead letters of queue q"));
+  expect(t.spy.methods).not.toContain("startMoveTask");
+});
+
+test.each([
+  ["dlq", "show"],
+  ["dlq", "delete"],
+  ["dlq", "redrive"],
+  ["message", "explain"],
+  ["message", "cancel"],
+  ["message", "retry"],
+  ["message", "result"],
+  ["message", "reschedule", "--delay", "0"],
+])("%s %s accepts a short id and prints the whole id", async (...command) => {
+  const t = setUp();
+  await t.run("queue", "create", "q", "--attempts", "1");
+  const [, id = ""] = await fail(t, "q", "a", "b");
+  expect((await t.run(...command, "q", id.slice(0, 8).toUpperCase(), "--json")).out).toContain(id);
+});
+
+test("dlq delete changes nothing if a short id is unknown, ambiguous or cannot be checked", async () => {
+  const t = setUp();
+  await t.run("queue", "create", "q", "--attempts", "1");
+  const [first = "", second = ""] = await fail(t, "q", "a", "b");
+  const remove = async (id: string) => (await t.run("dlq", "delete", "q", first, id)).err;
+  expect(await remove("00000000")).toContain("no id starts with 00000000");
+
+  const page = await (await t.client()).peekMessages("q", { state: "dead" });
+  const twins = page.messages.map((each) => ({
+    ...each,
+    id: `${each.id.slice(0, 24)}000000000000`,
+  }));
+  t.spy.stubs.peekMessages = async (_, options) =>
+    options?.after === 0 ? { ...page, nextAfter: 2 } : { ...page, messages: twins };
+  expect(await remove(second.slice(0, 8))).toContain(`is ambiguous, because it matches ${second}`);
+
+  t.spy.stubs.peekMessages = async () => ({ ...page, nextAfter: 2 });
+  expect(await remove(second.slice(0, 8))).toContain("too many messages");
+  expect(t.spy.methods).not.toContain("cancel");
+});
+
+test("dlq list adds up the partly searched messages of all its pages", async () => {
+  const t = setUp();
+  const failed = (await createOrders(t)).queue("failed");
+  await failed.sendBatch(Array.from({ length: 20 }, () => "x".repeat(20_000)));
+  await failed.sendBatch(Array.from({ length: 1_000 }, () => "gASVAQ=="));
+  const { out } = await t.run("dlq", "list", "orders", "--search", "needle", "--json");
+  expect(JSON.parse(out)).toMatchObject({ messages: [], partlySearched: 1_020 });
 });

@@ -123,7 +123,7 @@ async function listDeadLetters(
   const earlier = await describeEarlierLetters(client, location, signal);
   const state = source === undefined ? "all" : "dead";
   const query = { state, limit, after, search, bodyBytes: undefined, signal } as const;
-  const { messages, nextAfter } = await peekMany(client, source ?? store, query);
+  const { messages, nextAfter, partlySearched } = await peekMany(client, source ?? store, query);
   const reasons = countReasons(messages);
   const isComplete = nextAfter === undefined && after === 0 && search === undefined;
   // Messages may have left the queue since the page was read.
@@ -132,11 +132,22 @@ async function listDeadLetters(
   const owner = ownerOfManagedQueue(store) ?? (isComplete ? source : undefined);
   const all = `${formatDeadLetters(total)} ${owner === undefined ? `in ${store}` : `of ${owner}`}`;
   const head = isComplete ? all : `showing ${formatCount(messages.length)} of ${all}`;
+  const partly =
+    partlySearched === undefined
+      ? ""
+      : `${formatDeadLetters(partlySearched)} could be searched only in part: longer than 16KiB, or with data that could not be decoded\n`;
   const more =
     nextAfter === undefined ? "" : `\nthere may be more: continue with --after ${nextAfter}\n`;
   print(context, options, {
-    json: { queue: store, total, reasons, messages: messages.map(messageToJson), nextAfter },
-    text: `${head}\n${earlier}${renderDeadLetters(source ?? owner, messages, reasons)}${more}`,
+    json: {
+      queue: store,
+      total,
+      reasons,
+      messages: messages.map(messageToJson),
+      nextAfter,
+      partlySearched,
+    },
+    text: `${head}\n${partly}${earlier}${renderDeadLetters(source ?? owner, messages, reasons)}${more}`,
   });
 }
 

@@ -1,9 +1,15 @@
 /** Finds the queue that stores a queue's dead letters, and single dead letters in it. */
 import type { ClusterClient, Explanation, PeekedMessage } from "@kqueuey/client";
-import { KQueueyError, managedQueueNameOf, ownerOfManagedQueue } from "@kqueuey/contract";
+import {
+  describeExpiredLease,
+  KQueueyError,
+  managedQueueNameOf,
+  ownerOfManagedQueue,
+} from "@kqueuey/contract";
 import { ignoreUnlessCancelled, readQueueStats, sizeOf } from "../../cluster/queue-stats.ts";
 import { subscriptionsOf } from "../../cluster/topic-lists.ts";
 import { formatDeadLetters } from "../../render/dead-letters.ts";
+import { expandIds } from "../message/short-ids.ts";
 
 /** Where the dead letters of a command are. */
 export interface DeadLetterLocation {
@@ -76,6 +82,19 @@ export async function isDeadLetterQueue(
   return hasSource(subscriptions);
 }
 
+/** Expands short ids among the dead letters that `dlq list` shows. Throws if one is unknown or ambiguous. */
+export function expandDeadLetterIds(
+  client: ClusterClient,
+  { store, source }: DeadLetterLocation,
+  ids: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const queue = source ?? store;
+  const description = `the dead letters of ${ownerOfManagedQueue(queue) ?? queue}`;
+  const states = [source === undefined ? "all" : "dead"] as const;
+  return expandIds(client, { queue, states, description }, ids, signal);
+}
+
 /** Returns one of the dead letters that `dlq list` shows, with its failed attempts, or undefined for any other id. */
 export async function findDeadLetter(
   client: ClusterClient,
@@ -99,10 +118,13 @@ export async function findDeadLetter(
 }
 
 /** Returns why a dead letter failed. */
-export function reasonOf({ lastError, attributes, receiveCount }: PeekedMessage): string {
+export function reasonOf(message: PeekedMessage): string {
+  const { lastError, attributes, receiveCount, job } = message;
   const declared = attributes["DeadLetterReason"];
-  if (lastError !== undefined) return lastError;
-  if (typeof declared === "string") return declared;
+  if (lastError === undefined && typeof declared === "string") return declared;
+  const attempts = (job?.attempts ?? []).map(({ number, error }) => ({ number, failure: error }));
+  const reason = describeExpiredLease({ ...message, job: { attempts } }) ?? lastError;
+  if (reason !== undefined) return reason;
   return `no success after ${receiveCount} ${receiveCount === 1 ? "attempt" : "attempts"}`;
 }
 

@@ -1,14 +1,19 @@
 /** `kqueuey dlq redrive`: returns some or all dead letters to the queue in which they failed. */
 import type { ClusterClient } from "@kqueuey/client";
+import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { addClusterOptions, withClient } from "../../cluster/cluster-command.ts";
+import { sizeOf } from "../../cluster/queue-stats.ts";
 import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { formatDeadLetters } from "../../render/dead-letters.ts";
+import { addYesOption, type ConfirmOptions, confirmOnCluster } from "../queue/confirm.ts";
 import {
   type DeadLetterLocation,
   describeEarlierLetters,
   EXAMPLE_ID,
+  expandDeadLetterIds,
   findOwnLocation,
   isDeadLetterQueue,
   QUEUE_HELP,
@@ -28,33 +33,57 @@ export function addDlqRedrive(parent: Command, context: CliContext): void {
     )
     .argument("<queue>", `${QUEUE_HELP}, or a shared dead-letter queue`)
     .argument("[ids...]", "the message ids, as printed by `kqueuey dlq list`");
-  addClusterOptions(addTaskOptions(command), [
+  addClusterOptions(addYesOption(addTaskOptions(command)), [
     "kqueuey dlq redrive orders",
     `kqueuey dlq redrive orders ${EXAMPLE_ID}`,
     "kqueuey dlq redrive orders --rate 10 --follow",
-  ]).action(async (queue: string, ids: readonly string[], options: TaskOptions) => {
-    const { signal } = context;
-    const { to, rate, list, cancel } = options;
-    checkTaskOptions(options);
-    if (ids.length > 0 && (to ?? rate ?? list ?? cancel) !== undefined)
-      throw new UsageError("--to, --rate, --list and --cancel cannot be combined with message ids");
-    await withClient(context, options, async (client) => {
-      const location = await locate(client, queue, to, signal);
-      if (ids.length === 0) {
-        if (options.json !== true)
-          context.out(await describeEarlierLetters(client, location, signal));
-        await runTask(
-          context,
-          client,
-          { command: `kqueuey dlq redrive ${queue}`, ...location },
-          options,
+  ]).action(
+    async (queue: string, ids: readonly string[], options: TaskOptions & ConfirmOptions) => {
+      const { signal } = context;
+      const { to, rate, list, cancel } = options;
+      checkTaskOptions(options);
+      if (ids.length > 0 && (to ?? rate ?? list ?? cancel) !== undefined)
+        throw new UsageError(
+          "--to, --rate, --list and --cancel cannot be combined with message ids",
         );
-        return;
-      }
-      const handle = client.queue(location.source ?? location.store);
-      await changeEach(context, options, { queue, ids }, (id) => handle.redrive(id, { signal }));
-    });
-  });
+      await withClient(context, options, async (client) => {
+        const location = await locate(client, queue, to, signal);
+        if (ids.length === 0) {
+          // A command substitution that finds no ids also leads here.
+          if ((list ?? cancel) === undefined)
+            await confirmOnCluster(context, options, () =>
+              describeRedrive(client, location, to, signal),
+            );
+          if (options.json !== true)
+            context.out(await describeEarlierLetters(client, location, signal));
+          await runTask(
+            context,
+            client,
+            { command: `kqueuey dlq redrive ${queue}`, ...location },
+            options,
+          );
+          return;
+        }
+        const handle = client.queue(location.source ?? location.store);
+        const wholeIds = await expandDeadLetterIds(client, location, ids, signal);
+        await changeEach(context, options, { queue, ids: wholeIds }, (id) =>
+          handle.redrive(id, { signal }),
+        );
+      });
+    },
+  );
+}
+
+async function describeRedrive(
+  client: ClusterClient,
+  { store, source }: DeadLetterLocation,
+  to: string | undefined,
+  signal: AbortSignal,
+): Promise<string> {
+  const owner = ownerOfManagedQueue(store);
+  const count = formatDeadLetters(sizeOf(await client.describeQueue(store, { signal })));
+  const destination = to === undefined ? "" : ` to ${to}`;
+  return `redrive ${owner === undefined ? "up to " : ""}${count} of queue ${source ?? owner ?? store}${destination}`;
 }
 
 async function locate(

@@ -14,6 +14,7 @@ import { formatCount, formatTime, renderPairs } from "../../render/table.ts";
 import { bodyPreview, messageToJson } from "../message/peek.ts";
 import {
   EXAMPLE_ID,
+  expandDeadLetterIds,
   findDeadLetter,
   QUEUE_HELP,
   reasonOf,
@@ -35,10 +36,13 @@ export function addDlqShow(parent: Command, context: CliContext): void {
     `kqueuey dlq show orders ${EXAMPLE_ID}`,
     `kqueuey dlq show orders ${EXAMPLE_ID} --json | jq -r .body`,
   ]).action(async (queue: string, id: string, options: ClusterOptions) => {
-    const query = { id, bodyBytes: RELAXED_LIMITS.peekBodyBytes.max, signal: context.signal };
-    const found = await withClient(context, options, async (client) =>
-      findDeadLetter(client, await requireLocation(client, queue, context.signal), query),
-    );
+    const { signal } = context;
+    const found = await withClient(context, options, async (client) => {
+      const location = await requireLocation(client, queue, signal);
+      const [wholeId = id] = await expandDeadLetterIds(client, location, [id], signal);
+      const query = { id: wholeId, bodyBytes: RELAXED_LIMITS.peekBodyBytes.max, signal };
+      return findDeadLetter(client, location, query);
+    });
     if (found === undefined) {
       const text = `message ${id} is not a dead letter of ${queue}: \`kqueuey message explain ${queue} ${id}\` says where it is`;
       throw new KQueueyError("INVALID_ARGUMENT", text);

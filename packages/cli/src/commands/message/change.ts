@@ -1,6 +1,7 @@
 /** `kqueuey message cancel`, `reschedule` and `retry`: change one message. */
 import type {
   CancelOutcome,
+  ClusterClient,
   DueTime,
   KeyTarget,
   MessageTarget,
@@ -19,6 +20,7 @@ import {
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
+import { expandId } from "./short-ids.ts";
 
 interface Options extends ClusterOptions {
   readonly slot?: string;
@@ -56,11 +58,15 @@ export function addMessageCancel(parent: Command, context: CliContext): void {
     `kqueuey message cancel orders ${EXAMPLE_ID}`,
     "kqueuey message cancel reminders --slot user-7",
   ]).action(async (queue: string, id: string | undefined, options: Options) => {
-    const target = targetOf(id, options);
-    const outcome = await withClient(context, options, (client) =>
-      client.queue(queue).cancel(target, { running: options.running, signal: context.signal }),
-    );
-    report(context, options, { queue, target, outcome });
+    const given = targetOf(id, options);
+    const { signal } = context;
+    await withClient(context, options, async (client) => {
+      const target = await expandTarget(client, queue, given, signal);
+      const outcome = await client
+        .queue(queue)
+        .cancel(target, { running: options.running, signal });
+      report(context, options, { queue, target, outcome });
+    });
   });
 }
 
@@ -88,11 +94,13 @@ export function addMessageReschedule(parent: Command, context: CliContext): void
     `kqueuey message reschedule orders ${EXAMPLE_ID} --delay 0`,
     "kqueuey message reschedule reminders --slot user-7 --delay 2h",
   ]).action(async (queue: string, id: string | undefined, options: Options) => {
-    const [target, due] = [targetOf(id, options), dueTimeOf(options)];
-    const outcome = await withClient(context, options, (client) =>
-      client.queue(queue).reschedule(target, due, { signal: context.signal }),
-    );
-    report(context, options, { queue, target, outcome });
+    const [given, due] = [targetOf(id, options), dueTimeOf(options)];
+    const { signal } = context;
+    await withClient(context, options, async (client) => {
+      const target = await expandTarget(client, queue, given, signal);
+      const outcome = await client.queue(queue).reschedule(target, due, { signal });
+      report(context, options, { queue, target, outcome });
+    });
   });
 }
 
@@ -105,10 +113,12 @@ export function addMessageRetry(parent: Command, context: CliContext): void {
     .argument("<id>", "the message id, as printed by `kqueuey dlq list`");
   addClusterOptions(command, [`kqueuey message retry orders ${EXAMPLE_ID}`]).action(
     async (queue: string, id: string, options: Options) => {
-      const outcome = await withClient(context, options, (client) =>
-        client.queue(queue).retry(id, { signal: context.signal }),
-      );
-      report(context, options, { queue, target: id, outcome });
+      const { signal } = context;
+      await withClient(context, options, async (client) => {
+        const target = await expandId(client, queue, id, signal);
+        const outcome = await client.queue(queue).retry(target, { signal });
+        report(context, options, { queue, target, outcome });
+      });
     },
   );
 }
@@ -118,6 +128,15 @@ function targetOf(id: string | undefined, { slot, key }: Options): MessageTarget
   if (id === undefined && key !== undefined) return { key };
   if (id === undefined && slot !== undefined) return { slot };
   throw new UsageError("give either a message id or --slot or --key");
+}
+
+async function expandTarget(
+  client: ClusterClient,
+  queue: string,
+  target: MessageTarget | KeyTarget,
+  signal: AbortSignal,
+): Promise<MessageTarget | KeyTarget> {
+  return typeof target === "string" ? await expandId(client, queue, target, signal) : target;
 }
 
 function dueTimeOf({ delay, at }: Options): DueTime {

@@ -13,6 +13,7 @@ import { renderRecord } from "../../render/finished-messages.ts";
 import { renderJobDetails } from "../../render/jobs.ts";
 import { escapeControls } from "../../render/table.ts";
 import { bodyPreview, messageToJson } from "./peek.ts";
+import { expandId } from "./short-ids.ts";
 
 /** Registers `kqueuey message explain`. */
 export function addMessageExplain(parent: Command, context: CliContext): void {
@@ -28,10 +29,12 @@ export function addMessageExplain(parent: Command, context: CliContext): void {
   addClusterOptions(command, [
     "kqueuey message explain orders 0b5d50be-f5df-84f0-97aa-bb784e8820a1",
     "kqueuey message explain orders 0b5d50be-f5df-84f0-97aa-bb784e8820a1 --json | jq -r .reason",
-  ]).action(async (queue: string, id: string, options: ClusterOptions) => {
-    const explanation = await withClient(context, options, (client) =>
-      client.explainMessage(queue, id, { signal: context.signal }),
-    );
+  ]).action(async (queue: string, given: string, options: ClusterOptions) => {
+    const { signal } = context;
+    const { id, explanation } = await withClient(context, options, async (client) => {
+      const id = await expandId(client, queue, given, signal);
+      return { id, explanation: await client.explainMessage(queue, id, { signal }) };
+    });
     const next = nextStep(queue, id, explanation);
     const { job, reason } = explanation;
     // A finished message will store no further result.

@@ -127,11 +127,14 @@ export async function peekMany(
     ...(bodyBytes === undefined ? {} : { bodyBytes }),
   };
   let after = query.after;
+  let partlySearched = 0;
   for (;;) {
     const left = Math.min(PAGE_MAX, limit - messages.length);
     const page = await client.peekMessages(queue, { ...options, after, limit: left });
     messages.push(...page.messages);
-    if (page.nextAfter === undefined || messages.length >= limit) return { ...page, messages };
+    partlySearched += page.partlySearched ?? 0;
+    if (page.nextAfter === undefined || messages.length >= limit)
+      return { ...page, messages, ...(partlySearched > 0 && { partlySearched }) };
     after = page.nextAfter;
   }
 }

@@ -15,6 +15,7 @@ import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE, type ExitCode } from "../../errors/exit-code.ts";
 import { renderJson } from "../../render/json.ts";
 import { escapeControls } from "../../render/table.ts";
+import { expandId } from "./short-ids.ts";
 
 interface Options extends ClusterOptions {
   readonly wait?: number;
@@ -60,8 +61,11 @@ export function addMessageResult(parent: Command, context: CliContext): void {
     "kqueuey message result reports 0b5d50be-f5df-84f0-97aa-bb784e8820a1",
     "kqueuey message result reports 0b5d50be-f5df-84f0-97aa-bb784e8820a1 --wait 5m > report.json",
   ]).action(async (queue: string, id: string, options: Options) => {
-    const result = await withClient(context, options, (client) =>
-      client.queue(queue).result(id, { waitMs: options.wait, signal: context.signal }),
+    const { signal } = context;
+    const result = await withClient(context, options, async (client) =>
+      client
+        .queue(queue)
+        .result(await expandId(client, queue, id, signal), { waitMs: options.wait, signal }),
     );
     printResult(context, options, result);
   });
