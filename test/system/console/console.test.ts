@@ -141,7 +141,8 @@ describe("the console", () => {
     await page.getByText("Dead-lettered from invoices: the total is not a number").waitFor();
     await page.goBack();
     await page.getByRole("button", { name: "Redrive all" }).click();
-    await page.getByText(/Redrive completed: \d+ moved/).waitFor();
+    await page.getByRole("button", { name: /^Redrive \d+ dead letter/ }).click();
+    await page.getByText(/^\d+ dead letters? redriven/).waitFor();
     await page.context().close();
   });
 

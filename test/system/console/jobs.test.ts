@@ -80,6 +80,42 @@ describe("job control in the console", () => {
     await expectToFitPhone(page);
   });
 
+  test("redriving and purging ask with the count, and reach only the listed dead letters", async () => {
+    const queue = "cities";
+    await api("QueueService/CreateQueue", { queue, attributes: { jobs: { attempts: 1 } } });
+    const zurich = ['{"city":"Z\\u00fcrich"}', btoa('{"to":"Z\\u00fcrich"}')];
+    const texts = [...zurich, "Bern", "gASVAQ==", "late"];
+    await send(queue, ...texts.map((text) => ({ text })));
+    await fail(queue, ["declined", "declined", "declined", "declined"], { final: true });
+    const page = await open(`/queues/${queue}/dead-letters`);
+    const search = page.getByRole("main").getByRole("searchbox");
+    await button(page, "4 declined").waitFor();
+    await search.fill("Bern");
+    await button(page, "Purge matching …").click();
+    await page.getByText(`Purge 1 dead letter of ${queue}`).waitFor();
+    await page.getByLabel("Type the name").fill(queue);
+    await button(page, "Purge dead letters").click();
+    await page.getByText("No dead letter matches the search").waitFor();
+
+    await search.fill("Zürich");
+    await button(page, "2 declined").waitFor();
+    await page.getByText("1 message could be searched only in part").waitFor();
+    await button(page, "Redrive matching …").click();
+    await button(page, "Redrive 2 dead letters").click();
+    await page.getByText("No dead letter matches the search").waitFor();
+
+    await search.fill("");
+    await button(page, "Redrive all …").click();
+    await fail(queue, ["failed during the confirmation"], { final: true });
+    await button(page, "Redrive 1 dead letter").click();
+    await button(page, "1 failed during the confirmation").waitFor();
+    await expect
+      .poll(async () => new Set(await bodiesIn(queue)))
+      .toEqual(new Set([...zurich, "gASVAQ=="]));
+    await search.fill("late");
+    await expectToFitPhone(page);
+  });
+
   test("the dead letters tab says when it has not loaded every message, and loads the rest on request", async () => {
     const queue = "bulk";
     await createWithDeadLetters(queue);
@@ -89,6 +125,10 @@ describe("job control in the console", () => {
     const page = await open(`/queues/${queue}/dead-letters`);
     await page.getByText("Only the oldest 5,000 dead letters are loaded").waitFor();
     await page.getByText("5,001 dead letters").waitFor();
+    await button(page, "Redrive all …").click();
+    await page.getByText("including those that are not loaded").waitFor();
+    await button(page, "Redrive up to 5,001 dead letters").click();
+    await page.getByText("Redrive completed: 0 moved").waitFor();
     await page.getByRole("main").getByRole("searchbox").fill("needle");
     await page.getByText("No dead letter matches the search").waitFor();
     await button(page, "Load more").click();

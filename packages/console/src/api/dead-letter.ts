@@ -1,5 +1,5 @@
 /** Determines which queue a dead-lettered message came from, why it failed, and where a redrive should move it. */
-import type { PeekedMessage } from "@kqueuey/contract";
+import { describeExpiredLease, type PeekedMessage } from "@kqueuey/contract";
 
 /**
  * Returns a dead letter's source queue, or undefined for any other message. The cluster records the source when it
@@ -10,9 +10,13 @@ export function sourceOf(message: PeekedMessage): string | undefined {
   return message.deadLetterSource ?? textAttribute(message, "DeadLetterSource");
 }
 
-/** Returns the failure reason that a worker reported for the message, if there is one. */
+/** Returns why the message failed, if a worker reported a reason or the lease of a dead letter expired. */
 export function failureOf(message: PeekedMessage): string | undefined {
-  return textAttribute(message, "DeadLetterReason") ?? message.lastFailure;
+  return (
+    textAttribute(message, "DeadLetterReason") ??
+    describeExpiredLease(message) ??
+    message.lastFailure
+  );
 }
 
 /** Returns the value of a string attribute, if the message has it. */

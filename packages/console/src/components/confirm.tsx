@@ -1,4 +1,4 @@
-/** The confirmation dialog for deleting messages or a schedule. `ConfirmByName` guards the larger losses. */
+/** The confirmation dialog for changing messages or a schedule. `ConfirmByName` guards the larger losses. */
 import type { ReactNode } from "react";
 import { Dialog } from "./dialog.tsx";
 import { Form } from "./form.tsx";

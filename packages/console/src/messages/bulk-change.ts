@@ -1,5 +1,6 @@
 /** Changes a selection of messages, with one call per message, and reports what happened. */
 import { Toast } from "@base-ui/react/toast";
+import { isFifoQueueName } from "@kqueuey/contract";
 import { useEffect, useRef, useState } from "react";
 import { jobApi } from "../api/clients.ts";
 import { errorToastOf } from "../api/problem.ts";
@@ -94,8 +95,10 @@ export async function changeAll(
   };
   const outcomes: string[] = [];
   const errors: unknown[] = [];
-  for (let at = 0; at < ids.length && errors.length === 0 && !signal.aborted; at += CALLS_AT_ONCE) {
-    for (const result of await Promise.allSettled(ids.slice(at, at + CALLS_AT_ONCE).map(call))) {
+  // Concurrent calls could change the order in which messages return to a FIFO queue.
+  const step = action === "redrive" && isFifoQueueName(queue) ? 1 : CALLS_AT_ONCE;
+  for (let at = 0; at < ids.length && errors.length === 0 && !signal.aborted; at += step) {
+    for (const result of await Promise.allSettled(ids.slice(at, at + step).map(call))) {
       if (result.status === "fulfilled") outcomes.push(result.value.outcome);
       else errors.push(result.reason);
     }

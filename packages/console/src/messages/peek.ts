@@ -29,6 +29,8 @@ export interface Peek {
   readonly nextAfter: bigint | undefined;
   /** The number of messages that a search has examined. */
   readonly examined?: number;
+  /** How many of those did not match, but were too long or could not be decoded. */
+  readonly partlySearched?: number;
   /** For finished messages, how far back their records reach. */
   readonly history?: HistoryCoverage | undefined;
 }
@@ -108,6 +110,7 @@ export function startPeekLoader(
         const peek = {
           ...next,
           examined,
+          partlySearched: (before?.partlySearched ?? 0) + (next.partlySearched ?? 0),
           messages: [...(before?.messages ?? []), ...next.messages],
         };
         change({ peek, problem: undefined, isBusy: false });
@@ -140,14 +143,16 @@ export function fetchMatches(filters: {
     const messages: PeekedMessage[] = [];
     let { after } = query;
     let examined = 0;
+    let partlySearched = 0;
     for (let calls = 1; ; calls++) {
       const request = { ...query, ...filters, after, limit: PAGE_SIZE, bodyBytes: BODY_BYTES };
       const page = await inspectApi.peekMessages(request, { signal });
       const { nextAfter, queue, history } = page;
       messages.push(...page.messages);
       examined += page.examined ?? 0;
+      partlySearched += page.partlySearched;
       if (messages.length >= wanted || nextAfter === undefined || calls === CALLS_MAX)
-        return { messages, nextAfter, queue, history, examined, atMs: Date.now() };
+        return { messages, nextAfter, queue, history, examined, partlySearched, atMs: Date.now() };
       after = nextAfter;
     }
   };

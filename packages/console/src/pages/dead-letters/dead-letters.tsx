@@ -9,12 +9,15 @@ import { errorToastOf } from "../../api/problem.ts";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
 import { Empty, LoadError, Loading } from "../../components/notice.tsx";
-import { type Peek, type PeekControls, usePeek } from "../../messages/peek.ts";
+import { useBulkChange } from "../../messages/bulk-change.ts";
+import { type Peek, type PeekControls, type PeekState, usePeek } from "../../messages/peek.ts";
 import { goTo } from "../../routes.ts";
 import { count, plural, timestamp } from "../../text/format.ts";
 import { LetterBrowser } from "./letter-browser.tsx";
+import { useLetterFilter } from "./letter-filter.ts";
+import { scopeOf, wholeQueueScope } from "./letter-scope.ts";
 import { PurgeDeadLetters, PurgeHint } from "./purge-dead-letters.tsx";
-import { allComeFrom } from "./redrive-check.ts";
+import { RedriveDeadLetters } from "./redrive-dead-letters.tsx";
 import { scanDeadLetters } from "./scan.ts";
 
 interface DeadLettersProps {
@@ -29,7 +32,8 @@ export function DeadLetters({ description, reported = 0, onChange }: DeadLetters
   const { queue, attributes, available, inFlight, delayed } = description;
   const target = attributes?.deadLetter?.queue;
   // A queue without a dead-letter queue may itself be the dead-letter queue of others.
-  const peeking = usePeek(queue, target === undefined ? "all" : "dead_letters", scanDeadLetters);
+  const state = target === undefined ? "all" : "dead_letters";
+  const peeking = usePeek(queue, state, scanDeadLetters);
   const { peek, problem } = peeking;
   const tasks = useMoveTasks(target ?? queue, peeking.again);
   // A dead-letter queue that the user has just emptied must not turn into an ordinary queue.
@@ -59,6 +63,7 @@ export function DeadLetters({ description, reported = 0, onChange }: DeadLetters
     <DeadLetterList
       peeking={peeking}
       peek={peek}
+      state={state}
       total={peek.nextAfter === undefined ? loaded : Math.max(loaded, stored)}
       onChange={() => {
         peeking.again();
@@ -74,6 +79,7 @@ export function DeadLetters({ description, reported = 0, onChange }: DeadLetters
 interface DeadLetterListProps {
   readonly peeking: PeekControls;
   readonly peek: Peek;
+  readonly state: PeekState;
   /** The number of dead letters, including those that are not loaded. */
   readonly total: number;
   readonly onChange: () => void;
@@ -84,27 +90,17 @@ interface DeadLetterListProps {
 }
 
 function DeadLetterList(props: DeadLetterListProps): ReactNode {
-  const { peeking, peek, total, tasks, where, queue, onChange } = props;
-  const toasts = Toast.useToastManager();
+  const { peeking, peek, state, total, tasks, where, queue, onChange } = props;
+  const filter = useLetterFilter(queue, state, peek);
+  const bulk = useBulkChange(onChange);
   const { problem } = peeking;
   const isMoving = tasks.value?.some(({ status }) => status === "running") === true;
-  const destination = redriveDestinationOf(peek.messages);
-  const redrive = async (): Promise<void> => {
-    try {
-      if (destination !== undefined && !(await allComeFrom(destination, where))) {
-        const description = `Not all of them came from ${destination}. To move them anyway, run kqueuey dlq redrive ${where} --to ${destination}.`;
-        toasts.add({ title: "Redrive not started", description, type: "rejected" });
-        return;
-      }
-      if (queue !== where && destination === undefined)
-        await queueApi.startMoveTask({ queue: where, source: queue });
-      else await queueApi.startMoveTask({ queue: where, destination });
-      toasts.add({ title: "Redrive started" });
-    } catch (error) {
-      toasts.add(errorToastOf(error, "Redrive not started"));
-    }
-    tasks.refresh();
-  };
+  const { isFiltered, isSearching, listed } = filter;
+  const scope = scopeOf(peek, filter, total);
+  // Only a task can redrive a message without a recorded source, such as a topic's copy, but it cannot apply a filter.
+  const needsTask = !isFiltered && listed.some((letter) => letter.deadLetterSource === undefined);
+  const isDisabled = isSearching || listed.length === 0 || bulk.progress !== undefined;
+  const action = { queue, scope, bulk, isFiltered, isDisabled };
   return (
     <section className="panel" aria-label="Dead letters">
       <div className="panel__head">
@@ -121,21 +117,16 @@ function DeadLetterList(props: DeadLetterListProps): ReactNode {
             <Icon name="refresh" />
             Refresh
           </button>
-          <button
-            type="button"
-            className="button"
-            disabled={isMoving || peek.messages.length === 0}
-            title={
-              destination === undefined
-                ? "Moves each message back to its source queue"
-                : `Moves all messages to ${destination}`
-            }
-            onClick={() => void redrive()}
-          >
-            {destination === undefined ? "Redrive all" : `Redrive all to ${destination}`}
-          </button>
+          <RedriveDeadLetters
+            {...action}
+            where={where}
+            destination={needsTask ? redriveDestinationOf(listed) : undefined}
+            scope={needsTask ? wholeQueueScope(where, total) : scope}
+            isDisabled={isDisabled || isMoving}
+            onTaskStarted={tasks.refresh}
+          />
           {ownerOfManagedQueue(where) === queue && (
-            <PurgeDeadLetters queue={queue} isDisabled={total === 0} onPurged={onChange} />
+            <PurgeDeadLetters {...action} onPurged={onChange} />
           )}
         </div>
       </div>
@@ -144,7 +135,7 @@ function DeadLetterList(props: DeadLetterListProps): ReactNode {
       {peek.messages.length === 0 && peek.nextAfter === undefined ? (
         <Empty title="No dead letters" />
       ) : (
-        <LetterBrowser peeking={peeking} peek={peek} onChange={onChange} />
+        <LetterBrowser peeking={peeking} peek={peek} filter={filter} bulk={bulk} />
       )}
       {total > 0 && <PurgeHint queue={queue} holder={where} />}
     </section>

@@ -1,34 +1,28 @@
-/** Narrows the loaded dead letters by a search and by their failure reason. */
+/** The list of dead letters, with its search field and its failure reasons. */
 import { escapeDisplayControls } from "@kqueuey/contract";
-import { type ReactNode, useDeferredValue, useMemo, useState } from "react";
-import { Empty } from "../../components/notice.tsx";
+import { type ReactNode, useState } from "react";
+import { Empty, LoadError } from "../../components/notice.tsx";
 import { SearchField } from "../../components/search-field.tsx";
-import { useBulkChange } from "../../messages/bulk-change.ts";
+import type { BulkControls } from "../../messages/bulk-change.ts";
+import { PartlySearched } from "../../messages/partly-searched.tsx";
 import type { Peek, PeekControls } from "../../messages/peek.ts";
 import { BulkProgress, SelectableList } from "../../messages/selectable-list.tsx";
-import { bytes, count, plural } from "../../text/format.ts";
-import { groupByReason, type ReasonGroup, SCAN_BODY_BYTES, searchLetters } from "./scan.ts";
+import { count, plural } from "../../text/format.ts";
+import type { LetterFilter } from "./letter-filter.ts";
+import type { ReasonGroup } from "./scan.ts";
 
 const REASONS_SHOWN = 6;
 
 interface LetterBrowserProps {
   readonly peeking: PeekControls;
   readonly peek: Peek;
-  /** Called after messages were redriven or deleted. */
-  readonly onChange: () => void;
+  readonly filter: LetterFilter;
+  readonly bulk: BulkControls;
 }
 
 /** Shows the search field, the reasons and the matching dead letters, and says if they are not all loaded. */
-export function LetterBrowser({ peeking, peek, onChange }: LetterBrowserProps): ReactNode {
-  const [typed, setTyped] = useState("");
-  const [reason, setReason] = useState<string>();
-  const bulk = useBulkChange(onChange);
-  const search = useDeferredValue(typed);
-  const found = useMemo(() => searchLetters(peek.messages, search), [peek, search]);
-  const groups = useMemo(() => groupByReason(found), [found]);
-  const chosen = groups.find((group) => group.reason === reason);
-  const messages = chosen?.letters ?? found;
-  const hasLongBodies = peek.messages.some(({ bodyLength }) => bodyLength > SCAN_BODY_BYTES);
+export function LetterBrowser({ peeking, peek, filter, bulk }: LetterBrowserProps): ReactNode {
+  const { typed, setTyped, groups, chosen, setReason, listed, isSearching, problem } = filter;
   return (
     <div className="letters">
       {peek.nextAfter !== undefined && (
@@ -43,21 +37,20 @@ export function LetterBrowser({ peeking, peek, onChange }: LetterBrowserProps): 
         </div>
       )}
       <SearchField label="Search ids, bodies and errors" value={typed} onChange={setTyped} />
-      {search !== "" && hasLongBodies && (
-        <p className="quiet">Only the first {bytes(SCAN_BODY_BYTES)} of each body are searched.</p>
+      {isSearching ? (
+        <p className="quiet">Searching …</p>
+      ) : (
+        <PartlySearched total={filter.partlySearched} />
       )}
+      {problem !== undefined && <LoadError problem={problem} />}
       <Reasons groups={groups} chosen={chosen} onChoose={setReason} />
       <BulkProgress {...bulk} />
       <div>
-        {messages.length === 0 ? (
-          <Empty title="No dead letter matches the search" />
+        {listed.length === 0 ? (
+          !isSearching &&
+          problem === undefined && <Empty title="No dead letter matches the search" />
         ) : (
-          <SelectableList
-            {...peek}
-            messages={messages}
-            actions={["redrive", "delete"]}
-            bulk={bulk}
-          />
+          <SelectableList {...peek} messages={listed} actions={["redrive", "delete"]} bulk={bulk} />
         )}
       </div>
     </div>

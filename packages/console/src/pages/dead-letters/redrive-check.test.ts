@@ -7,7 +7,7 @@ afterEach(() => {
 });
 
 /** Stubs the pages of a dead-letter queue. Each page lists the source queues of its messages. */
-function letters(...pages: readonly (readonly string[])[]): void {
+function letters(...pages: readonly (readonly (string | undefined)[])[]): void {
   vi.stubGlobal("fetch", async (_address: string, { body }: RequestInit) => {
     const text = await new Response(body).text();
     const at = Number(JSON.parse(text).after ?? 0);
@@ -20,5 +20,10 @@ test("a dead letter from another queue is detected even on a later page", async 
   letters(["orders"], [], ["orders"]);
   expect(await allComeFrom("orders", "dead")).toBe(true);
   letters(["orders"], [], ["orders", "bills"]);
+  expect(await allComeFrom("orders", "dead")).toBe(false);
+});
+
+test("a live job in the dead-letter queue prevents a redrive to a destination", async () => {
+  letters(["orders", undefined]);
   expect(await allComeFrom("orders", "dead")).toBe(false);
 });

@@ -10,14 +10,15 @@ const PAGE_SIZE = 100;
 const PAGES_MAX = 100;
 
 /**
- * Whether no dead letter in `queue` came from a queue other than `destination`. False if there are too many to check.
+ * Whether every message in `queue` is a dead letter of `destination`. A message without a source may be a live job.
+ * False if there are too many to check.
  */
 export async function allComeFrom(destination: string, queue: string): Promise<boolean> {
   let after = 0n;
   for (let pages = 0; pages < PAGES_MAX; pages++) {
     const request = { queue, state: "all", after, limit: PAGE_SIZE, bodyBytes: 0 };
     const { messages, nextAfter } = await inspectApi.peekMessages(request);
-    if (messages.some((letter) => (sourceOf(letter) ?? destination) !== destination)) return false;
+    if (messages.some((letter) => sourceOf(letter) !== destination)) return false;
     if (nextAfter === undefined) return true;
     after = nextAfter;
   }

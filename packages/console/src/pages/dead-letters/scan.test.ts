@@ -62,15 +62,20 @@ test("reasons that differ only in an id or after their first line form one group
   ]);
 });
 
-test("a search ignores case, and finds text in the body, an attribute or an earlier attempt", () => {
-  const text = { case: "text", value: "for ACME (.*)" } as const;
-  const letters = [
-    create(PeekedMessageSchema, { body: text }),
-    create(PeekedMessageSchema, { attributes: [{ name: "customer", value: text }] }),
-    create(PeekedMessageSchema, { job: { attempts: [{ failure: text.value }] } }),
-    create(PeekedMessageSchema, { lastFailure: "acme other" }),
+test("a search asks the node up to the last loaded dead letter, and also matches the source", async () => {
+  vi.stubGlobal("fetch", async (_address: string, { body }: RequestInit) => {
+    const { after = "0", search } = await new Response(body).json();
+    const messages = [{ messageId: `${search} ${after}` }];
+    return Response.json({ messages, partlySearched: 1, nextAfter: `${Number(after) + 10}` });
+  });
+  const loaded = [
+    create(PeekedMessageSchema, { messageId: "a", sequence: 20n, deadLetterSource: "acme" }),
   ];
-  expect(searchLetters(letters, " acme (.*) ")).toEqual(letters.slice(0, 3));
+  const query = { queue: "q", state: "all", search: "ACME" } as const;
+  expect(await searchLetters(query, loaded, new AbortController().signal)).toEqual({
+    ids: new Set(["a", "ACME 0", "ACME 10"]),
+    partlySearched: 2,
+  });
 });
 
 test.each([

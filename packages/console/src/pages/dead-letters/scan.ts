@@ -1,6 +1,6 @@
 /**
- * Loads dead letters in bulk, and groups and searches them. The cluster has no index of failure reasons or bodies, so
- * the browser does this work on a bounded number of messages.
+ * Loads dead letters in bulk, and groups and searches them. The cluster has no index of failure reasons, so the browser
+ * groups a bounded number of messages. The node searches them, because it decodes their bodies.
  */
 import type { PeekedMessage } from "@kqueuey/contract";
 import { inspectApi } from "../../api/clients.ts";
@@ -9,8 +9,8 @@ import type { Peek, PeekQuery } from "../../messages/peek.ts";
 
 /** The number of messages that one scan loads. */
 export const SCAN_MESSAGES_MAX = 5_000;
-/** How much of each body a scan loads, and thus how much of it is searched. */
-export const SCAN_BODY_BYTES = 2_048;
+/** How much of each body a scan loads. */
+const SCAN_BODY_BYTES = 2_048;
 const PAGE_SIZE = 100;
 /** A page of large messages is shorter, because the leader reads at most 4 MiB for it. This bounds that reading. */
 const PAGES_MAX = SCAN_MESSAGES_MAX / PAGE_SIZE;
@@ -81,28 +81,31 @@ export function groupByReason(letters: readonly PeekedMessage[]): readonly Reaso
     .sort((a, b) => b.letters.length - a.letters.length);
 }
 
-/** Returns the dead letters that contain `search`, ignoring case, in their id, body, errors, source or attributes. */
-export function searchLetters(
-  letters: readonly PeekedMessage[],
-  search: string,
-): readonly PeekedMessage[] {
-  const wanted = search.trim().toLowerCase();
-  if (wanted === "") return letters;
-  return letters.filter((letter) =>
-    textsOf(letter).some((text) => text?.toLowerCase().includes(wanted)),
-  );
+/** The result of a search among the loaded dead letters. */
+export interface LetterMatches {
+  readonly ids: ReadonlySet<string>;
+  readonly partlySearched: number;
 }
 
-function textsOf(letter: PeekedMessage): readonly (string | undefined)[] {
-  const { messageId, body, attributes, groupId, deadLetterSource, lastFailure, job } = letter;
-  return [
-    messageId,
-    groupId,
-    deadLetterSource,
-    lastFailure,
-    ...[body, ...attributes.map(({ value }) => value)].map((value) =>
-      value.case === "text" ? value.value : undefined,
-    ),
-    ...(job?.attempts ?? []).map(({ failure }) => failure),
-  ];
+/** Finds the dead letters that contain `search` or have it in the name of their source, as far as they are loaded. */
+export async function searchLetters(
+  query: Pick<PeekQuery, "queue" | "state"> & { readonly search: string },
+  loaded: readonly PeekedMessage[],
+  signal: AbortSignal,
+): Promise<LetterMatches> {
+  const wanted = query.search.toLowerCase();
+  const bySource = loaded.filter(({ deadLetterSource }) =>
+    deadLetterSource?.toLowerCase().includes(wanted),
+  );
+  const ids = new Set(bySource.map(({ messageId }) => messageId));
+  const end = loaded.at(-1)?.sequence ?? 0n;
+  let partlySearched = 0;
+  for (let after = 0n; after < end; ) {
+    const request = { ...query, after, limit: PAGE_SIZE, bodyBytes: 0 };
+    const page = await inspectApi.peekMessages(request, { signal });
+    for (const { messageId } of page.messages) ids.add(messageId);
+    partlySearched += page.partlySearched;
+    after = page.nextAfter ?? end;
+  }
+  return { ids, partlySearched };
 }

@@ -26,7 +26,8 @@ export function MessageActions(props: ActionProps): ReactNode {
     <div className="message-actions">
       <div className="buttons">
         {source === undefined ? <Reschedule {...props} /> : <Redrive {...props} source={source} />}
-        <Cancel {...props} />
+        {/* The key closes an open confirmation when someone else redrives the message. */}
+        <Cancel key={source} {...props} />
       </div>
       {disabledReason !== undefined && <p className="quiet">{disabledReason}</p>}
     </div>

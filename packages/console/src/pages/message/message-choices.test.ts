@@ -17,7 +17,10 @@ test("the actions of a message are disabled with the reason while it runs", () =
 });
 
 test("a dead letter can be redriven from the page of its source and of its dead-letter queue", () => {
-  expect(choicesFor({ reason: "dead_letter", deadLetterQueue: "dead" })?.source).toBe("orders");
+  expect(choicesFor({ reason: "dead_letter", deadLetterQueue: "dead" })).toEqual({
+    queue: "dead",
+    source: "orders",
+  });
   const explained = create(ExplainMessageResponseSchema, { reason: "ready" });
   const message = create(PeekedMessageSchema, { state: "ready", deadLetterSource: "orders" });
   expect(choicesOf("dead", { explained, message })).toEqual({

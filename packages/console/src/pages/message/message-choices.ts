@@ -4,7 +4,7 @@ import type { Lookup } from "./find-message.ts";
 
 /** What can be done with a message that exists. */
 export interface MessageChoices {
-  /** The queue to name in a request. */
+  /** The queue that stores the message. Deleting a dead letter there cannot remove a job that was just redriven. */
   readonly queue: string;
   /** For a dead letter, the queue to which a redrive returns it. */
   readonly source: string | undefined;
@@ -24,7 +24,7 @@ export function choicesOf(
   const isHeld = state === "in_flight" || state === "moving";
   return {
     ...(state === "in_flight" && { isRunning: true }),
-    queue,
+    queue: explained.deadLetterQueue ?? queue,
     source: explained.deadLetterQueue === undefined ? message?.deadLetterSource : queue,
     disabledReason: isHeld ? whyUnchanged(state) : undefined,
   };

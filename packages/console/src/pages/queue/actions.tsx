@@ -1,7 +1,7 @@
 /** The action buttons and menu of the queue page. */
 import { Menu } from "@base-ui/react/menu";
 import { Toast } from "@base-ui/react/toast";
-import type { DescribeQueueResponse } from "@kqueuey/contract";
+import { type DescribeQueueResponse, managedQueueNameOf } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
 import { errorToastOf } from "../../api/problem.ts";
@@ -9,6 +9,7 @@ import { ActionMenu, MenuItem } from "../../components/action-menu.tsx";
 import { ConfirmByName } from "../../components/confirm-by-name.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { goTo } from "../../routes.ts";
+import { plural } from "../../text/format.ts";
 import { SendMessage } from "./send-message.tsx";
 
 interface ActionsProps {
@@ -22,7 +23,12 @@ type Open = "send" | "purge" | "delete" | undefined;
 export function Actions({ description, onChange }: ActionsProps): ReactNode {
   const [open, setOpen] = useState<Open>();
   const toasts = Toast.useToastManager();
-  const { queue } = description;
+  const { queue, available, inFlight, delayed, attributes } = description;
+  const messages = plural(available + inFlight + delayed, "message");
+  const letters =
+    attributes?.deadLetter?.queue === managedQueueNameOf(queue)
+      ? ", and also its dead letters"
+      : "";
   const isPaused = description.pausedAtMs !== undefined;
   const close = (): void => setOpen(undefined);
 
@@ -74,7 +80,7 @@ export function Actions({ description, onChange }: ActionsProps): ReactNode {
         onClose={close}
         name={queue}
         title={`Purge ${queue}`}
-        text="Deletes every message in the queue, including those in flight. The queue itself is kept."
+        text={`Deletes every message in the queue, including those in flight and those that a search hides. It now has ${messages}. The queue itself is kept.`}
         action="Purge queue"
         onConfirm={async () => {
           await queueApi.purgeQueue({ queue });
@@ -87,7 +93,7 @@ export function Actions({ description, onChange }: ActionsProps): ReactNode {
         onClose={close}
         name={queue}
         title={`Delete ${queue}`}
-        text="Deletes the queue and all its messages. Producers and workers then get errors."
+        text={`Deletes the queue with its ${messages}${letters}. Producers and workers then get errors.`}
         action="Delete queue"
         onConfirm={async () => {
           await queueApi.deleteQueue({ queue });

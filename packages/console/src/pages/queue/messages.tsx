@@ -11,6 +11,7 @@ import { Empty, LoadError, Loading } from "../../components/notice.tsx";
 import { SearchField, useDebounced } from "../../components/search-field.tsx";
 import { type BulkAction, useBulkChange } from "../../messages/bulk-change.ts";
 import { describeCoverage } from "../../messages/finished.ts";
+import { PartlySearched } from "../../messages/partly-searched.tsx";
 import { fetchMatches, type Peek, type PeekState, usePeek } from "../../messages/peek.ts";
 import { BulkProgress, SelectableList } from "../../messages/selectable-list.tsx";
 import { currentFilters, replaceFilters } from "../../routes.ts";
@@ -209,6 +210,7 @@ function Results({ queue, view, search, groupId }: ResultsProps): ReactNode {
         </div>
       </div>
       {problem !== undefined && <LoadError problem={problem} />}
+      <PartlySearched total={peek.partlySearched} />
       <BulkProgress {...bulk} />
       {peek.messages.length > 0 && (
         <SelectableList

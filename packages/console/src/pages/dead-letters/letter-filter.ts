@@ -1,0 +1,70 @@
+/** Narrows the loaded dead letters by a search and a failure reason. The list and its actions share the result. */
+import type { PeekedMessage } from "@kqueuey/contract";
+import { useEffect, useMemo, useState } from "react";
+import { type Problem, problemOf } from "../../api/problem.ts";
+import { useDebounced } from "../../components/search-field.tsx";
+import type { Peek, PeekState } from "../../messages/peek.ts";
+import { groupByReason, type LetterMatches, type ReasonGroup, searchLetters } from "./scan.ts";
+
+/** The filters and the dead letters that pass them. */
+export interface LetterFilter {
+  readonly typed: string;
+  readonly setTyped: (text: string) => void;
+  readonly groups: readonly ReasonGroup[];
+  readonly chosen: ReasonGroup | undefined;
+  readonly setReason: (reason: string | undefined) => void;
+  readonly listed: readonly PeekedMessage[];
+  readonly isFiltered: boolean;
+  /** While this is true, `listed` is the result of the previous search. */
+  readonly isSearching: boolean;
+  readonly partlySearched: number | undefined;
+  readonly problem: Problem | undefined;
+}
+
+interface SearchResult extends LetterMatches {
+  readonly search: string;
+  readonly peek: Peek;
+  readonly problem?: Problem;
+}
+
+/** Filters the dead letters of `peek`, which was loaded from `queue` and `state`. */
+export function useLetterFilter(queue: string, state: PeekState, peek: Peek): LetterFilter {
+  const [typed, setTyped] = useState("");
+  const [reason, setReason] = useState<string>();
+  const [lastResult, setResult] = useState<SearchResult>();
+  const wanted = typed.trim();
+  const search = useDebounced(wanted);
+  useEffect(() => {
+    const running = new AbortController();
+    const show = (matches: Omit<SearchResult, "search" | "peek">): void => {
+      if (!running.signal.aborted) setResult({ search, peek, ...matches });
+    };
+    if (search === "") setResult(undefined);
+    else {
+      searchLetters({ queue, state, search }, peek.messages, running.signal).then(
+        show,
+        (error: unknown) => show({ ids: new Set(), partlySearched: 0, problem: problemOf(error) }),
+      );
+    }
+    return () => running.abort();
+  }, [queue, state, search, peek]);
+  const result = wanted === "" ? undefined : lastResult;
+  const found = useMemo(
+    () => peek.messages.filter(({ messageId }) => result?.ids.has(messageId) ?? true),
+    [peek, result],
+  );
+  const groups = useMemo(() => groupByReason(found), [found]);
+  const chosen = groups.find((group) => group.reason === reason);
+  return {
+    typed,
+    setTyped,
+    groups,
+    chosen,
+    setReason,
+    listed: chosen?.letters ?? found,
+    isFiltered: wanted !== "" || chosen !== undefined,
+    isSearching: wanted !== "" && (result?.search !== wanted || result.peek !== peek),
+    partlySearched: result?.partlySearched,
+    problem: result?.problem,
+  };
+}
