@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { BrokenConnection, HttpEndpoint } from "./http-endpoint.ts";
 import { SuspectJobs } from "./suspect-jobs.ts";
 
-test("a suspect does not start until the previous one has ended or has run for five seconds", async () => {
+test("a suspect returns to the queue, and then does not start until the previous one has ended or has run for five seconds", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const endpoint = new HttpEndpoint(new URL("http://application.invalid"), undefined);
@@ -17,6 +17,9 @@ test("a suspect does not start until the previous one has ended or has run for f
   const { signal } = new AbortController();
   const suspects = new SuspectJobs(endpoint, signal, () => undefined);
   const post = { headers: [], body: new Uint8Array(), signal };
+  for (const id of ["a", "b", "c"])
+    await expect(suspects.post([id], post)).rejects.toMatchObject({ name: "Postpone", delayMs: 0 });
+  expect(started).toHaveLength(0);
   void Promise.allSettled(["a", "b", "c"].map((id) => suspects.post([id], post)));
   await vi.advanceTimersByTimeAsync(4_999);
   expect(started).toHaveLength(1);

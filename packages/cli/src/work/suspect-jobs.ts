@@ -3,11 +3,13 @@
  *
  * The worker cannot see why a connection broke. It may have been stale, the application may have been restarted, or any
  * of the running jobs may have crashed it. The first break uses no attempt, and only makes the job a *suspect*.
+ * It returns to the queue, so that its repeat is a new delivery, which obeys the queue's limits, holds and pause.
  * Suspects run one after another, each on a new connection to an application that has just passed a probe. If that
  * connection breaks too, the attempt counts. A job remains a suspect until the application responds to it. A batch
  * is treated as one job, which is a suspect if any of its messages is.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { Postpone } from "@kqueuey/client";
 import { Unavailable } from "./application.ts";
 import {
   BrokenConnection,
@@ -30,7 +32,7 @@ const PROBE_VALID_MS = 1_000;
  */
 const RESTART_WAIT_MS = 1_000;
 
-/** Posts jobs, and repeats those whose connection breaks for the first time. */
+/** Posts jobs, and postpones those whose connection breaks for the first time. */
 export class SuspectJobs {
   readonly #endpoint: HttpEndpoint;
   readonly #stopping: AbortSignal;
@@ -59,6 +61,8 @@ export class SuspectJobs {
         const subject = ids.length === 1 ? "the job" : `its batch of ${ids.length} jobs`;
         const text = `the connection broke (${error.message}), so ${subject} is repeated without using an attempt`;
         this.#log("repeated", `message ${messageId}: ${text}`, { messageId });
+        await this.#checkIsUp();
+        throw new Postpone({ delayMs: 0 });
       }
     }
     const earlier = this.#turns;
