@@ -86,6 +86,7 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/cli/src/help.test.ts",
   "packages/cli/src/main.test.ts",
   "packages/cli/src/render/groups.test.ts",
+  "packages/cli/src/work/lambda/lease-observer.test.ts",
   "packages/client/src/admin/history.test.ts",
   "packages/client/src/leases/lease-manager.test.ts",
   "packages/client/src/resource-leaks.test.ts",

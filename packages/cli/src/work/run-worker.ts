@@ -28,8 +28,6 @@ import { OutageMonitor } from "./outage-monitor.ts";
 import { createWorkLog, type WorkLog } from "./work-log.ts";
 import { becomeWorker, defaultStopTimeoutMs, type WorkerHost } from "./worker-host.ts";
 
-/** Marks a batch handler whose messages another process may delete or extend. The client reads this property. */
-const SHARED_LEASES = Symbol.for("@kqueuey/client/sharedLeases");
 const SHARED_TMP_WARNING =
   "warning: each runtime has its own TMPDIR, but unlike in Lambda they all share /tmp: " +
   "if the handler uses fixed paths under /tmp, pass --concurrency 1";
@@ -183,5 +181,5 @@ function chooseHandler(
     handlers.superviseBatch(messages, batch, () =>
       runLambdaBatch({ application, leases, env }, messages, batch),
     );
-  return batchHandler(Object.assign(handle, { [SHARED_LEASES]: leases }), sizes);
+  return batchHandler(leases.attachTo(handle), sizes);
 }

@@ -103,6 +103,34 @@ test("the event has the attributes and digests of the SQS API", async ({ skip })
   });
 });
 
+test("each runtime has its own temporary folder, and the worker warns that /tmp is shared", async ({
+  skip,
+}) => {
+  const { queue, folder, work, deadLetters } = await prepareWork(await cluster());
+  await queue.sendBatch(["a", "b"]);
+  const worker = await work(
+    ["--batch", "1", ...deploy("Python", folder, skip), "app.temporary"],
+    AWS_ENV,
+  );
+  await printed(worker, "pass --concurrency 1");
+  expect(await deadLetters()).toEqual({});
+  const zone = process.env["TZ"] ?? "UTC";
+  expect(processedIn(folder).sort()).toEqual([`a a ${zone}`, `b b ${zone}`]);
+});
+
+test("the work that a failed invocation leaves running ends before its repeat starts", async ({
+  skip,
+}) => {
+  const { queue, folder, work, deadLetters } = await prepareWork(await cluster());
+  await queue.sendBatch(["a", "b"]);
+  const worker = await work(
+    [...ONE_PROCESS, ...deploy("Python", folder, skip), "app.careless"],
+    AWS_ENV,
+  );
+  await printed(worker, "too many records");
+  expect(await deadLetters()).toEqual({});
+});
+
 test("only the message that crashes the runtime uses an attempt", async ({ skip }) => {
   const { queue, folder, work, deadLetters } = await prepareWork(await cluster());
   await queue.sendBatch([{ body: "crash" }, { body: "a" }]);

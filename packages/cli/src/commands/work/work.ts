@@ -70,7 +70,7 @@ export function addWork(parent: Command, context: CliContext): void {
     )
     .option(
       "--visibility-timeout <time>",
-      "length of the lease, which is renewed while a job runs (default: at most 10s)",
+      "length of the lease, which is renewed while a job runs (default: at most 10s, or the queue's with --lambda)",
       durationParser({ min: 1_000, max: RELAXED_LIMITS.visibilityTimeoutMs.max }),
     );
   addClusterOptions(command, [

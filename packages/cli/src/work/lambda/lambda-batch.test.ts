@@ -42,7 +42,8 @@ function run(response: BatchResponse | Error, fields: Partial<Message> = {}): Pr
   const runBatch = () =>
     response instanceof Error ? Promise.reject(response) : Promise.resolve(response);
   const messages = ["a", "b", "c"].map((id) => ({ ...MESSAGE, ...fields, id }));
-  return runLambdaBatch({ application: { runBatch }, env: {} }, messages, {
+  const leases = { watch: () => vi.fn(), readChanges: () => Promise.resolve(new Map()) };
+  return runLambdaBatch({ application: { runBatch }, leases, env: {} }, messages, {
     signal: new AbortController().signal,
     fail: ({ id }) => void marks.push(`${id} fails`),
     retryAlone: ({ id }) => void marks.push(`${id} runs alone`),

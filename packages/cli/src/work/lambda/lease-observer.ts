@@ -4,9 +4,10 @@
  * A renewal or a release would overwrite a visibility timeout that the handler has set, so the observer reads the lease
  * from the cluster before either. A successful invocation that ends before its first renewal needs no such read.
  */
-import type { ClusterClient, Message } from "@kqueuey/client";
+import type { BatchHandler, ClusterClient, Message } from "@kqueuey/client";
 import { JobFailure } from "../application.ts";
 
+const SHARED_LEASES = Symbol.for("@kqueuey/client/sharedLeases");
 /** The worker's estimate of a deadline is early by the latency of a request. Smaller differences are ignored. */
 const TOLERANCE_MS = 750;
 /** Bounds the concurrent reads of one invocation. */
@@ -50,6 +51,11 @@ export class LeaseObserver {
 
   constructor(deps: LeaseObserverDeps) {
     this.#deps = deps;
+  }
+
+  /** Makes the worker that runs `handler` consult this observer. */
+  attachTo(handler: BatchHandler): BatchHandler {
+    return Object.assign(handler, { [SHARED_LEASES]: this });
   }
 
   /** Observes the messages until the returned function is called. */
