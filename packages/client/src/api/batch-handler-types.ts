@@ -7,9 +7,9 @@ import type { Message } from "./types.ts";
  * Processes one or more messages. If the handler returns, the worker acknowledges all messages except those that were
  * marked with {@link BatchContext.fail} or {@link BatchContext.retryAlone}.
  *
- * If it throws, the worker discards the marks, results and follow-up messages of that call, and calls it again with
- * each half of the same message objects. Only a message that fails alone uses an attempt. A thrown {@link Postpone}
- * applies to all messages of the call.
+ * If it throws, the worker aborts the call's signal, and discards its marks, results and follow-up messages. The
+ * messages are delivered again in batches of half the size. Only a message that fails alone uses an attempt. A thrown
+ * {@link Postpone}, and the delay of a thrown {@link RetryLater}, apply to all messages of the call.
  */
 export type BatchHandler<Data = unknown, Result = unknown> = (
   messages: Message<Data>[],
@@ -19,8 +19,8 @@ export type BatchHandler<Data = unknown, Result = unknown> = (
 /** The second argument of a {@link BatchHandler}. Its functions throw `INVALID_ARGUMENT` for any other message. */
 export interface BatchContext<Result = unknown> {
   /**
-   * Aborted when {@link MessageContext.signal} would be for any of the messages. A handler that stops early must throw,
-   * because returning acknowledges the messages.
+   * Aborted when {@link MessageContext.signal} would be for any of the messages, and when the handler throws, or returns
+   * after `retryAlone`. A handler that stops early must throw, because returning acknowledges the messages.
    */
   readonly signal: AbortSignal;
   /**

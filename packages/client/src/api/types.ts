@@ -329,6 +329,11 @@ export interface WorkerStats {
   readonly failed: number;
   /** The total number of leases that were lost. */
   readonly lost: number;
+  /**
+   * How many of the `completed` jobs may run again, because the cluster has not confirmed their acknowledgements. It is
+   * present only after the worker has finished, and if there are any.
+   */
+  readonly unconfirmed?: number;
 }
 
 /** Options of {@link QueueHandle.messages}. */

@@ -3,7 +3,7 @@ import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { decodeFrame, FRAME_KIND, StreamWelcomeSchema } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
 import { type JobCluster, startJobCluster, textsIn } from "../../test/job-cluster.ts";
-import { createClient, Postpone, RetryLater, type Transport } from "../index.ts";
+import { batchHandler, createClient, Postpone, RetryLater, type Transport } from "../index.ts";
 
 const RELEASES = {
   "0.4.0": { protocolVersion: 15, featureLevel: 4 },
@@ -123,4 +123,19 @@ test("a worker on release 0.5.0 reports a postponement, which then counts as an 
     [2, undefined],
   ]);
   expect(errors).toMatchObject([UNSUPPORTED]);
+});
+
+test("a worker delays and splits a failed batch although the node stores no batch caps", async () => {
+  const { kq, queue } = await startEarlierCluster("0.5.0");
+  await queue.sendBatch(["a", "b"]);
+  const calls: string[] = [];
+  const handler = batchHandler((messages) => {
+    calls.push(messages.map(({ text, attempt }) => `${text}${attempt}`).join());
+    if (messages.length > 1) throw new RetryLater("busy", { delayMs: 500 });
+  });
+  queue.work(handler, { onError: () => undefined });
+  await kq.advance(400);
+  expect(calls).toEqual(["a1,b1"]);
+  await kq.advance(400);
+  expect(calls).toEqual(["a1,b1", "a1", "b1"]);
 });

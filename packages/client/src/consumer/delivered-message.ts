@@ -264,6 +264,11 @@ export class DeliveredMessage implements Message, Leased {
     return this.#hot.keepsResult === true;
   }
 
+  /** The size of the largest batch that the message may join, if the cluster has stored one. */
+  get batchCap(): number | undefined {
+    return this.#hot.batchCap;
+  }
+
   /** The internal reference to this delivery, which avoids building the receipt handle where possible. */
   get receipt(): ReceiptRef {
     return this.#hot instanceof PackedMessage ? this.#hot : this.#hot.receiptHandle;

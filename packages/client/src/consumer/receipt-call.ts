@@ -114,6 +114,7 @@ function writeRequest(
             isFinal = false,
             usesRetryPolicy = false,
             holdGroupMs = 0,
+            batchCap = 0,
           }) => ({
             receiptHandle: handleOf(receipt),
             delayMs: Math.trunc(ms),
@@ -123,6 +124,7 @@ function writeRequest(
             postpone: action === "postpone",
             useRetryPolicy: usesRetryPolicy,
             holdGroupMs: Math.ceil(holdGroupMs),
+            batchCap,
           }),
         ),
       });

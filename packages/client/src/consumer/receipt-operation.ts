@@ -34,6 +34,8 @@ export interface ReceiptOperation {
   readonly usesRetryPolicy?: boolean | undefined;
   /** For a hold: how long the message's group is suspended. */
   readonly holdGroupMs?: number | undefined;
+  /** For a postponement: the size of the largest batch that the message may join. Earlier nodes ignore it. */
+  readonly batchCap?: number | undefined;
   /** For an extension: the handler's latest progress. */
   readonly progress?: string | undefined;
   /** For an extension: only checks the lease, so `ms` does not apply. */

@@ -33,6 +33,9 @@ export interface CompletionRequest {
 /** The result of a `Complete` call, as for other operations on a receipt. */
 export type CompletionOutcome = "effective" | "gone" | "stale";
 
+/** The error for a result that can never be stored, because it is too large or is not JSON. */
+export class InvalidResultError extends KQueueyError {}
+
 /** Collects the follow-up messages of one delivery, in order, and enforces their limits. */
 export class FollowUps {
   readonly #all: Promise<FollowUp>[] = [];
@@ -121,10 +124,19 @@ export async function complete(
 }
 
 function encodeResult(result: unknown): string | Uint8Array {
-  const encoded = result instanceof Uint8Array ? result : jsonOf(result, "the result");
+  const encoded = result instanceof Uint8Array ? result : resultAsJson(result);
   const bytes = Buffer.byteLength(encoded);
   const { max } = JOB_LIMITS.resultBytes;
   if (bytes <= max) return encoded;
   const text = `the result has ${bytes} bytes; the limit is ${max}: store it elsewhere and return a reference`;
-  throw new KQueueyError("MESSAGE_TOO_LARGE", text);
+  throw new InvalidResultError("MESSAGE_TOO_LARGE", text);
+}
+
+function resultAsJson(result: unknown): string {
+  try {
+    return jsonOf(result, "the result");
+  } catch (error) {
+    const { code, message, details, cause } = KQueueyError.from(error);
+    throw new InvalidResultError(code, message, { details, cause });
+  }
 }

@@ -50,7 +50,7 @@ export class FailurePolicy {
   /** Returns how to release a message whose handler failed with `error`. */
   evaluate(message: DeliveredMessage, error: unknown): Retry {
     const { shared } = this.#settings;
-    const { delayMs = shared?.chosenDelayMs(error), holdGroupMs = 0 } = requestOf(error);
+    const { delayMs = shared?.chosenDelayMs(error), holdGroupMs = 0 } = requestOf(error) ?? {};
     if (Postpone.is(error)) {
       const holds = holdGroupMs > 0 && message.groupId !== undefined;
       if (offers(this.#featureLevel(), "postpone"))
@@ -69,6 +69,12 @@ export class FailurePolicy {
       usesRetryPolicy: delayMs === undefined && this.usesRetryPolicy,
       holdGroupMs: holdGroupMs > 0 && this.#canHold(message) ? holdGroupMs : undefined,
     };
+  }
+
+  /** Returns the delay of a message whose batch failed with `error`. Only a `RetryLater` delays a whole call. */
+  repeatDelayMs(message: DeliveredMessage, error: unknown): number {
+    const request = Postpone.is(error) ? undefined : requestOf(error);
+    return request === undefined ? 0 : this.#delayOf(message, error, request.delayMs);
   }
 
   /** Reports a hold that is impossible. The message is then retried without it. */
@@ -123,14 +129,14 @@ export class FailurePolicy {
 }
 
 /** Returns the times that a `RetryLater` or a `Postpone` asks for. */
-function requestOf(error: unknown): Partial<Pick<RetryLater, "delayMs" | "holdGroupMs">> {
+function requestOf(error: unknown): Pick<RetryLater, "delayMs" | "holdGroupMs"> | undefined {
   try {
     return RetryLater.is(error) || Postpone.is(error)
       ? { delayMs: error.delayMs, holdGroupMs: error.holdGroupMs }
-      : {};
+      : undefined;
   } catch {
     // The error's getters or proxy traps threw.
-    return {};
+    return undefined;
   }
 }
 

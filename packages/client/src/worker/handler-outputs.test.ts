@@ -98,6 +98,36 @@ describe("follow-up messages and results", () => {
     expect(await textsIn(client, "other")).toEqual([]);
   });
 
+  test.for([
+    ["is too large", "x".repeat(70_000), "the result has 70002 bytes"],
+    ["is not JSON", 1n, "the result cannot be serialised"],
+  ] as const)("a job whose result %s runs once and is dead-lettered", async ([, result, cause]) => {
+    const { kq, client, queue } = await startJobCluster({ attempts: 5 });
+    await queue.send({ body: "a", keepResultMs: 5_000 });
+    const worker = queue.work(() => result, { onError: ignore });
+    await kq.advance(200);
+    const [dead] = await client.queue("q.dead").receive();
+    expect([dead?.lastError, worker.stats().failed]).toEqual([expect.stringContaining(cause), 1]);
+  });
+
+  test("a worker that stops during an outage counts its unconfirmed acknowledgements", async () => {
+    const outage = new KQueueyError("UNAVAILABLE", "no leader");
+    const cluster = createTestCluster({
+      time: "manual",
+      intercept: ({ method }) =>
+        method === "complete" || method === "tombstone" ? outage : "answer",
+    });
+    const client = createClient(cluster);
+    await client.createQueue("q");
+    await client.queue("q").sendBatch(["a", { body: "b", keepResultMs: 5_000 }]);
+    const worker = client.queue("q").work(() => 1, { stopTimeoutMs: 1_000 });
+    await cluster.advance(100);
+    await Promise.all([worker.stop(), cluster.advance(1_000)]);
+    expect(worker.stats()).toMatchObject({ completed: 2, unconfirmed: 2 });
+    await Promise.all([client.close(), cluster.advance(5_000)]);
+    expect(worker.stats()).toMatchObject({ completed: 2, unconfirmed: 2 });
+  });
+
   test("a follow-up message is validated by its handle's schema, even an asynchronous one", async () => {
     const { kq, client, queue } = await startJobCluster();
     const other = client.queue("other", {

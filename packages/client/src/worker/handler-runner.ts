@@ -12,6 +12,7 @@ import { noop } from "../async/noop.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { Postpone } from "../failures/postpone.ts";
+import { InvalidResultError } from "../follow-ups/completion.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
 import type { ActiveHandler } from "./active-handlers.ts";
 import { type DeadLetters, deadLetterReason, finalReason } from "./dead-letters.ts";
@@ -56,6 +57,8 @@ interface HandlerRunnerDeps {
 export class HandlerRunner {
   completed = 0;
   failed = 0;
+  /** The number of `Complete` calls that are pending, or that failed unreported during the shutdown. */
+  unconfirmedCompletions = 0;
   readonly #handler: WorkerHandler;
   readonly #settings: WorkerSettings;
   readonly #deps: HandlerRunnerDeps;
@@ -124,6 +127,14 @@ export class HandlerRunner {
     this.#deps.ended(running);
   }
 
+  /** Returns a message of a failed batch to the queue. It ends afterwards, so that the next poll can receive it. */
+  repeat(running: ActiveHandler, retry: Retry): void {
+    running.hasEnded = true;
+    this.#deps.leases.drop(running.message);
+    const onSettled = (): void => this.#deps.ended(running);
+    this.#deps.settlements.release(running.message, { onSettled, ...retry });
+  }
+
   /** Acknowledges the message, together with its outputs. */
   handlerReturned(running: ActiveHandler, value: unknown): void {
     const { message } = running;
@@ -150,8 +161,10 @@ export class HandlerRunner {
     const { message, abortReason } = running;
     running.cancelTimeout?.();
     message.settled = true;
+    this.unconfirmedCompletions += 1;
     this.#deps.outputs.complete(running, value).then(
       (outcome) => {
+        this.unconfirmedCompletions -= 1;
         if (abortReason?.code !== "DEADLINE_EXCEEDED") this.completed += 1;
         if (outcome !== "effective") running.span?.fail(lostOutputsError(message));
         this.#deps.settlements.completed(message, outcome, abortReason === undefined);
@@ -160,13 +173,20 @@ export class HandlerRunner {
       (error: unknown) => {
         message.settled = false;
         running.span?.fail(error);
-        this.handlerThrew(running, error);
+        const isUnreported = this.#deps.shutdown.hasBegun && running.abortReason !== undefined;
+        if (!isUnreported) this.unconfirmedCompletions -= 1;
+        // Another attempt would repeat the job's effects, and then return the same result.
+        this.handlerThrew(
+          running,
+          error,
+          error instanceof InvalidResultError ? error.message : undefined,
+        );
       },
     );
   }
 
-  /** Retries, postpones or dead-letters the message. */
-  handlerThrew(running: ActiveHandler, error: unknown): void {
+  /** Retries, postpones or dead-letters the message. A `permanentFailure` is a reason to dead-letter it at once. */
+  handlerThrew(running: ActiveHandler, error: unknown, permanentFailure?: string): void {
     const { message, abortReason } = running;
     running.hasEnded = true;
     running.hasThrown = true;
@@ -180,7 +200,8 @@ export class HandlerRunner {
     }
     // A message whose lease is lost may already belong to another worker, so it is not released.
     if (!message.settled && abortReason?.code !== "RECEIPT_STALE") {
-      const reason = deadLetterReason(message, error, this.#settings.invalidData);
+      const reason =
+        permanentFailure ?? deadLetterReason(message, error, this.#settings.invalidData);
       if (!isInterrupted || isPostponed) {
         running.cancelTimeout?.();
         if (reason === undefined) this.retry(message, error, () => this.#deps.ended(running));
@@ -216,7 +237,8 @@ export class HandlerRunner {
         this.#deps.ended(running);
       },
       (error: unknown) => {
-        this.#deps.report(error, message);
+        // A handler with an invalid result did not ask for a dead-letter queue.
+        if (!(cause instanceof InvalidResultError)) this.#deps.report(error, message);
         this.retry(message, cause);
         this.#deps.ended(running);
       },

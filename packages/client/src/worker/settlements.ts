@@ -22,14 +22,17 @@ export interface SettlementsDeps {
   /** Called when a handler finished after its lease had expired, so that the message is redelivered. */
   late(error: KQueueyError, message: DeliveredMessage): void;
   /** Called with the outcome of each tombstone. */
-  tombstoned(message: DeliveredMessage, isDeleted: boolean): void;
+  tombstoned(message: DeliveredMessage, outcome: ReceiptOutcome["outcome"]): void;
   /** Called whenever a settlement completes. */
   ended(): void;
 }
 
 /** How a failed or postponed message is released. */
 export interface Retry
-  extends Pick<ReceiptOperation, "ms" | "failure" | "stack" | "usesRetryPolicy" | "holdGroupMs"> {
+  extends Pick<
+    ReceiptOperation,
+    "ms" | "failure" | "stack" | "usesRetryPolicy" | "holdGroupMs" | "batchCap"
+  > {
   readonly postpone?: true;
 }
 
@@ -44,6 +47,7 @@ class Settlement implements ReceiptEntry {
   readonly isFinal: true | undefined;
   readonly usesRetryPolicy: boolean | undefined;
   readonly holdGroupMs: number | undefined;
+  readonly batchCap: number | undefined;
   /** For a tombstone: true if the handler was not aborted, and so assumed that it still held the lease. */
   readonly expectsLease: boolean;
   readonly #onSettled: (() => void) | undefined;
@@ -60,6 +64,7 @@ class Settlement implements ReceiptEntry {
       isFinal,
       usesRetryPolicy,
       holdGroupMs,
+      batchCap,
       onSettled,
       expectsLease = false,
     }: Details = NO_DETAILS,
@@ -75,6 +80,7 @@ class Settlement implements ReceiptEntry {
     this.isFinal = isFinal;
     this.usesRetryPolicy = usesRetryPolicy;
     this.holdGroupMs = holdGroupMs;
+    this.batchCap = batchCap;
     this.expectsLease = expectsLease;
   }
 
@@ -98,6 +104,7 @@ const EXPECTS_LEASE: Details = { expectsLease: true };
 export class Settlements {
   readonly #deps: SettlementsDeps;
   #pending = 0;
+  #unconfirmed = 0;
   #isFlushing = false;
 
   constructor(deps: SettlementsDeps) {
@@ -109,6 +116,11 @@ export class Settlements {
     return this.#pending;
   }
 
+  /** The number of tombstones that are pending or have failed. */
+  get unconfirmed(): number {
+    return this.#unconfirmed;
+  }
+
   /** Stops deferring tombstones, because the worker is now waiting for them. */
   flush(): void {
     this.#isFlushing = true;
@@ -117,6 +129,7 @@ export class Settlements {
 
   /** Deletes a message. `expectsLease` is true unless the handler had already been aborted. */
   tombstone(message: DeliveredMessage, expectsLease: boolean): void {
+    this.#unconfirmed += 1;
     this.#begin(
       new Settlement(this, "tombstone", message, expectsLease ? EXPECTS_LEASE : NO_DETAILS),
     );
@@ -125,7 +138,7 @@ export class Settlements {
   /** Reports the outcome of a `Complete` call like that of a tombstone. */
   completed(message: DeliveredMessage, outcome: CompletionOutcome, expectsLease: boolean): void {
     if (expectsLease && outcome === "stale") this.#deps.late(lateError(message), message);
-    this.#deps.tombstoned(message, outcome === "effective");
+    this.#deps.tombstoned(message, outcome);
   }
 
   /** Releases a message for a retry. */
@@ -159,7 +172,8 @@ export class Settlements {
     }
     if (expectsLease && outcome.outcome === "stale") this.#deps.late(lateError(message), message);
     if (action === "tombstone") {
-      this.#deps.tombstoned(message, outcome.outcome === "effective");
+      if (outcome.outcome !== "error") this.#unconfirmed -= 1;
+      this.#deps.tombstoned(message, outcome.outcome);
     }
     this.#deps.ended();
   }

@@ -10,7 +10,13 @@
  */
 
 import type { KQueueyError } from "@kqueuey/contract";
-import type { Message, WorkerHandle, WorkerStats, WorkOptions } from "../api/types.ts";
+import type {
+  Message,
+  ReceiptOutcome,
+  WorkerHandle,
+  WorkerStats,
+  WorkOptions,
+} from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { CallerContext } from "../async/caller-context.ts";
 import { noop } from "../async/noop.ts";
@@ -122,8 +128,7 @@ export class QueueWorker implements WorkerHandle {
         this.#lost += 1;
         this.#report(error, message);
       },
-      tombstoned: (message, isDeleted) =>
-        batch === undefined ? this.#advanceGroup(message, isDeleted) : message.done(isDeleted),
+      tombstoned: (message, outcome) => this.#onTombstoned(message, outcome),
       ended: () => this.#shutdown.endIfIdle(),
     });
     this.#waiting = this.#createBuffer();
@@ -153,12 +158,16 @@ export class QueueWorker implements WorkerHandle {
 
   stats(): WorkerStats {
     const filling = this.#batches?.filling ?? 0;
+    const { hasEnded } = this.#shutdown;
+    const completions = hasEnded ? this.#runner.unconfirmedCompletions : 0;
+    const unconfirmed = hasEnded ? completions + this.#settlements.unconfirmed : 0;
     return {
       running: this.#running.size - filling,
       waiting: this.#waiting.length + (this.#groups?.blocked ?? 0) + filling,
-      completed: this.#runner.completed,
+      completed: this.#runner.completed + completions,
       failed: this.#runner.failed,
       lost: this.#lost,
+      ...(unconfirmed > 0 && { unconfirmed }),
     };
   }
 
@@ -225,6 +234,7 @@ export class QueueWorker implements WorkerHandle {
       groups: this.#groups,
       releaser: this.#releaser,
       runner: this.#runner,
+      failurePolicy: this.#failurePolicy,
       isSuspended: () => this.#isSuspended,
       report: (error) => this.#report(error, undefined),
       abandoned: (ended) => {
@@ -359,6 +369,12 @@ export class QueueWorker implements WorkerHandle {
       this.#waiting.remove(({ batch }) => batch === undefined);
       this.#poller.fill();
     });
+  }
+
+  #onTombstoned(message: DeliveredMessage, outcome: ReceiptOutcome["outcome"]): void {
+    if (this.#batches === undefined) this.#advanceGroup(message, outcome === "effective");
+    // A batch handler may have deleted the message through another API. It no longer blocks its FIFO group either way.
+    else message.done(outcome === "effective" || outcome === "gone");
   }
 
   /**

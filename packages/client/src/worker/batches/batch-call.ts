@@ -1,5 +1,6 @@
 /** Makes one call of a batch handler, with its signal, timeout and span, and gives a verdict on each message. */
 
+import { setMaxListeners } from "node:events";
 import { KQueueyError } from "@kqueuey/contract";
 import type { BatchHandler } from "../../api/batch-handler-types.ts";
 import type { Timers } from "../../api/transport.ts";
@@ -27,7 +28,7 @@ export interface BatchCallDeps {
 export type Verdict =
   | { readonly kind: "succeeded"; readonly result: unknown }
   | { readonly kind: "failed"; readonly error: unknown }
-  | { readonly kind: "undecided" };
+  | { readonly kind: "undecided"; readonly error: unknown };
 
 /** One call of a batch handler. */
 export class BatchCall {
@@ -36,6 +37,8 @@ export class BatchCall {
   hasEnded = false;
   /** Set if the handler threw or was abandoned. */
   thrown: { readonly error: unknown } | undefined;
+  /** Like `thrown`, but not set if a cancellation, a lost lease or the shutdown had aborted the call. */
+  ownError: BatchCall["thrown"];
   timeoutError: KQueueyError | undefined;
   span: HandlerSpan | undefined;
   readonly #deps: BatchCallDeps;
@@ -46,6 +49,8 @@ export class BatchCall {
   constructor(members: readonly BatchMember[], deps: BatchCallDeps) {
     this.members = members;
     this.#deps = deps;
+    // A handler passes the signal to the work for each message, which Node.js would report as a leak.
+    setMaxListeners(Number.POSITIVE_INFINITY, this.#controller.signal);
     this.#marks = new BatchMarks(new Map(members.map((member) => [member.message, member])), this);
   }
 
@@ -66,15 +71,17 @@ export class BatchCall {
   run(handler: BatchHandler, timeoutMs: number | undefined): Promise<void> {
     for (const member of this.members) {
       member.message.isStarted = true;
-      member.followUps = undefined;
       member.abortCall = this.#abort;
       member.cancelTimeout = this.#cancelTimeout;
     }
     return new Promise((resolve) => {
       const end = (thrown: BatchCall["thrown"]): void => {
         if (this.hasEnded) return;
-        this.hasEnded = true;
         this.thrown = thrown;
+        if (!this.isAborted || this.timeoutError !== undefined) this.ownError = thrown;
+        // Work that the handler has left running must stop before its messages can be delivered again.
+        if (this.#hasFailed) this.#abort(failedCallError());
+        this.hasEnded = true;
         this.#cancelTimer();
         resolve();
       };
@@ -101,7 +108,14 @@ export class BatchCall {
     const isCertain = this.thrown === undefined ? marked?.isCertain : Postpone.is(error);
     if (isCertain || this.members.length === 1) return { kind: "failed", error };
     // A message that the handler has acknowledged or released itself cannot be repeated.
-    return message.settled ? { kind: "succeeded", result: undefined } : { kind: "undecided" };
+    return message.settled
+      ? { kind: "succeeded", result: undefined }
+      : { kind: "undecided", error };
+  }
+
+  get #hasFailed(): boolean {
+    if (this.thrown !== undefined) return true;
+    return [...this.#marks.failures.values()].some(({ isCertain }) => !isCertain);
   }
 
   readonly #invoke = async (handler: BatchHandler): Promise<unknown> => {
@@ -128,4 +142,11 @@ export class BatchCall {
       this.#abort(this.timeoutError);
     });
   }
+}
+
+function failedCallError(): KQueueyError {
+  return new KQueueyError(
+    "CANCELLED",
+    "the batch has failed, and its messages return to the queue",
+  );
 }

@@ -2,7 +2,7 @@
  * Collects a worker's messages into batches, and starts each batch when it is full or has waited long enough.
  *
  * One batch fills at a time, and only while a concurrency slot is free for it. Its messages therefore never wait for
- * another handler, and the worker prefetches nothing.
+ * another handler, and the worker prefetches nothing. A batch has no more messages than the lowest of their batch caps.
  */
 
 import { RELAXED_LIMITS } from "@kqueuey/contract";
@@ -13,12 +13,14 @@ import type { DeadLetters } from "../dead-letters.ts";
 import type { GroupSequencer } from "../group-sequencer.ts";
 import type { HandlerOutputs } from "../handler-outputs.ts";
 import type { Releaser } from "../releaser.ts";
+import { BatchCaps } from "./batch-caps.ts";
 import { BatchMember } from "./batch-member.ts";
 import { CallPacer } from "./call-pacer.ts";
 import { InFlightLimits, type InFlightLimitsDeps } from "./in-flight-limits.ts";
-import { RunningBatch, type RunningBatchDeps } from "./running-batch.ts";
+import { RunningBatch, type RunningBatchDeps, type SharedBatchState } from "./running-batch.ts";
+import { UnexplainedErrors, type UnexplainedErrorsDeps } from "./unexplained-errors.ts";
 
-interface BatchCollectorDeps extends RunningBatchDeps, InFlightLimitsDeps {
+interface BatchCollectorDeps extends RunningBatchDeps, InFlightLimitsDeps, UnexplainedErrorsDeps {
   readonly handlers: ActiveHandlers;
   readonly outputs: HandlerOutputs;
   readonly releaser: Releaser;
@@ -33,19 +35,23 @@ interface BatchCollectorDeps extends RunningBatchDeps, InFlightLimitsDeps {
 /** The batches of one worker. */
 export class BatchCollector {
   readonly #deps: BatchCollectorDeps;
-  readonly #pacer: CallPacer;
+  readonly #shared: SharedBatchState;
   readonly #limits: InFlightLimits;
   readonly #running = new Set<RunningBatch>();
   /** The batch that is filling, and the total size of its bodies. */
   #members: BatchMember[] = [];
   #bytes = 0;
   #cancelWait: (() => void) | undefined;
-  /** Whether the latest message had to run alone. Such messages often arrive together. */
-  #wasAlone = false;
+  /** The lowest batch cap in the batch that is filling. */
+  #cap = Number.POSITIVE_INFINITY;
 
   constructor(deps: BatchCollectorDeps) {
     this.#deps = deps;
-    this.#pacer = new CallPacer(deps.timers);
+    this.#shared = {
+      pacer: new CallPacer(deps.timers),
+      caps: new BatchCaps(),
+      errors: new UnexplainedErrors(deps),
+    };
     this.#limits = new InFlightLimits(deps);
   }
 
@@ -62,8 +68,9 @@ export class BatchCollector {
   /** How many messages the next poll should request. One FIFO response can fill only one batch if it has one group. */
   get pollMessages(): number {
     const free = this.freeSlots;
-    if (free === 0 || this.#wasAlone) return free;
-    return (this.#deps.isFifo ? 1 : free) * this.#deps.definition.maxMessages - this.filling;
+    if (free === 0) return 0;
+    const size = Math.min(this.#deps.definition.maxMessages, this.#shared.caps.expected);
+    return Math.max(1, (this.#deps.isFifo ? 1 : free) * size - this.filling);
   }
 
   /** How many bytes it should request. A FIFO group gives no second response, so the first must overfill the batch. */
@@ -86,21 +93,21 @@ export class BatchCollector {
    * starts the batch without it and returns false.
    */
   add(message: DeliveredMessage, nowMs: number): boolean {
-    const { definition, groups, releaser } = this.#deps;
-    this.#wasAlone = this.runsAlone(message);
+    const { groups, releaser } = this.#deps;
+    this.#shared.caps.expected = this.#capOf(message);
     if (this.filling > 0 && !this.#fits(message)) {
       this.#start();
       return false;
     }
     this.#append(message, nowMs);
-    let isFull = this.#wasAlone;
+    let isFull = false;
     // From here on the batch keeps the group in order. The cluster withholds the group while any of it is in flight.
     for (const later of groups?.remove(message) ?? []) {
       isFull ||= !this.#fits(later);
       if (isFull) releaser.releaseUnprocessed(later);
       else this.#append(later, nowMs);
     }
-    if (isFull || this.filling >= definition.maxMessages || this.#bytes >= definition.maxBytes)
+    if (isFull || this.filling >= this.#sizeMax || this.#bytes >= this.#deps.definition.maxBytes)
       this.#start();
     return true;
   }
@@ -110,7 +117,8 @@ export class BatchCollector {
     const members = this.#members;
     if (members.length === 0) return;
     const { maxWaitMs, maxMessages } = this.#deps.definition;
-    if (maxWaitMs === 0) {
+    // A repeated message has already waited for its first batch.
+    if (maxWaitMs === 0 || Number.isFinite(this.#cap)) {
       this.#start();
       return;
     }
@@ -126,6 +134,7 @@ export class BatchCollector {
   releaseWaiting(): void {
     for (const member of this.#take()) this.#deps.runner.skip(member);
     for (const batch of this.#running) batch.releaseWaiting();
+    this.#shared.errors.flush();
   }
 
   /** Keeps the messages of a group out of all further calls. */
@@ -135,10 +144,18 @@ export class BatchCollector {
         member.isOnHold = true;
   }
 
+  get #sizeMax(): number {
+    return Math.min(this.#deps.definition.maxMessages, this.#cap);
+  }
+
+  #capOf(message: DeliveredMessage): number {
+    return this.runsAlone(message) ? 1 : this.#shared.caps.of(message);
+  }
+
   #fits(message: DeliveredMessage): boolean {
-    const { maxMessages, maxBytes } = this.#deps.definition;
     const bytes = this.#bytes + message.originalBody.length;
-    return this.filling < maxMessages && bytes <= maxBytes && !this.runsAlone(message);
+    const sizeMax = Math.min(this.#sizeMax, this.#capOf(message));
+    return this.filling < sizeMax && bytes <= this.#deps.definition.maxBytes;
   }
 
   #append(message: DeliveredMessage, nowMs: number): void {
@@ -146,11 +163,12 @@ export class BatchCollector {
     const member = new BatchMember(message, leases, outputs, nowMs);
     member.position = this.#members.push(member) - 1;
     this.#bytes += message.originalBody.length;
+    this.#cap = Math.min(this.#cap, this.#capOf(message));
     handlers.add(member);
   }
 
   #start(): void {
-    const batch = new RunningBatch(this.#take(), this.#pacer, this.#deps);
+    const batch = new RunningBatch(this.#take(), this.#shared, this.#deps);
     this.#running.add(batch);
     void batch.run().then(() => {
       this.#running.delete(batch);
@@ -162,6 +180,7 @@ export class BatchCollector {
     const members = this.#members;
     this.#members = [];
     this.#bytes = 0;
+    this.#cap = Number.POSITIVE_INFINITY;
     this.#cancelWait?.();
     this.#cancelWait = undefined;
     return members;

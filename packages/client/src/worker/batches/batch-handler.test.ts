@@ -254,6 +254,18 @@ test.each<[string, (message: Message, batch: BatchContext) => void]>([
   expect([calls, await dead()]).toEqual([["abcd", "cd"], "b"]);
 });
 
+test("a FIFO message that the handler has deleted by its receipt handle does not block its group", async () => {
+  const { kq, queue, calls, work, dead } = await start("ab", "jobs.fifo");
+  work(async (messages, batch) => {
+    for (const message of messages) {
+      if (message.text === "a") await queue.tombstone([message.receiptHandle]);
+      else batch.fail(message, "no");
+    }
+  });
+  await kq.advance(500);
+  expect([calls, await dead()]).toEqual([["ab"], "b"]);
+});
+
 test("a hold on a group also stops its messages in the rest of the batch", async () => {
   const { kq, calls, work } = await start("abc");
   work(

@@ -11,9 +11,9 @@ import { ActiveHandler } from "../active-handlers.ts";
 export class BatchMember extends ActiveHandler {
   /** The message's index in its batch. */
   position = 0;
-  /** Whether the message's group has been put on hold, so that no further call may get the message. */
+  /** Whether the message's group has been put on hold, so that the call must not get the message. */
   isOnHold = false;
-  /** Aborts the latest call that had this message. */
+  /** Aborts the call that has this message. */
   abortCall: (reason: KQueueyError) => void = noop;
   /** The error from the queue's schema. Without a schema, `dataError` appears only when a handler reads the data. */
   readonly schemaError: KQueueyError | undefined = this.message.dataError;
@@ -24,6 +24,11 @@ export class BatchMember extends ActiveHandler {
   readonly ended: Promise<void> = new Promise((resolve) => {
     this.#resolveEnded = resolve;
   });
+
+  /** Whether the message has been settled or cancelled, has lost its lease, or belongs to a worker that is stopping. */
+  get isWithdrawn(): boolean {
+    return this.message.settled || this.abortReason !== undefined;
+  }
 
   override abort(reason: KQueueyError): void {
     super.abort(reason);

@@ -41,7 +41,7 @@ export class CallPacer {
     this.#failures = 0;
   }
 
-  /** Records that a message failed alone, and returns how long the rest of its batch must wait. */
+  /** Records that a message failed alone, and returns how long its slot should stay unused. */
   recordFailure(receiveCount: number): number {
     // A redelivery has already waited for its retry delay. Bad messages return together, and must not block the worker.
     if (receiveCount > 1) return 0;

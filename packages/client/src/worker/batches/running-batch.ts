@@ -1,22 +1,26 @@
 /**
- * Processes one batch in one concurrency slot. A *part* is the list of messages for one call. The first part is the
- * whole batch, and the messages that a call leaves undecided are divided into smaller parts, which run next.
+ * Processes one batch in one concurrency slot, with one call of the handler.
  *
  * - A message uses an attempt only if the handler marks it as failed, or if it fails alone.
- * - The parts run one at a time and in order, and a batch of N messages needs fewer than 2N calls.
+ * - The messages that the call leaves undecided return to the queue with a smaller batch cap. A repeat is therefore an
+ *   ordinary delivery, to which the cluster applies all its rules.
  * - When a FIFO message ends without being deleted, the later messages of its group return to the queue.
  */
 
 import { noop } from "../../async/noop.ts";
+import { offers } from "../../compatibility/feature-levels.ts";
 import type { Receipts } from "../../consumer/receipts.ts";
 import { Postpone } from "../../failures/postpone.ts";
+import type { FailurePolicy } from "../failure-policy.ts";
 import { hasOutputs } from "../handler-outputs.ts";
 import type { HandlerRunner } from "../handler-runner.ts";
 import type { WorkerSettings } from "../worker-settings.ts";
 import { BatchCall, type BatchCallDeps, type Verdict } from "./batch-call.ts";
+import type { BatchCaps } from "./batch-caps.ts";
 import type { BatchDefinition } from "./batch-handler.ts";
 import type { BatchMember } from "./batch-member.ts";
 import type { CallPacer } from "./call-pacer.ts";
+import type { UnexplainedErrors } from "./unexplained-errors.ts";
 
 /** The collaborators of a `RunningBatch`. */
 export interface RunningBatchDeps extends BatchCallDeps {
@@ -24,68 +28,72 @@ export interface RunningBatchDeps extends BatchCallDeps {
   readonly settings: WorkerSettings;
   readonly isFifo: boolean;
   readonly runner: HandlerRunner;
+  readonly failurePolicy: FailurePolicy;
   readonly receipts: Pick<Receipts, "flush">;
   /** Whether the worker is stopping, paused or stuck, so that no call may start. */
   isSuspended(): boolean;
-  /** Passes an error that belongs to no message to the worker's `onError`. */
-  report(error: unknown): void;
+  /** Returns the feature level that all nodes of the cluster support. */
+  featureLevel(): number;
 }
 
-type Part = readonly BatchMember[];
+/** What all batches of one worker share. */
+export interface SharedBatchState {
+  readonly pacer: CallPacer;
+  readonly caps: BatchCaps;
+  readonly errors: UnexplainedErrors;
+}
+
+type Members = readonly BatchMember[];
 
 /** A batch that has stopped filling. */
 export class RunningBatch {
   readonly #deps: RunningBatchDeps;
-  readonly #pacer: CallPacer;
-  readonly #members: Part;
-  /** The parts that wait for their call. */
-  #parts: Part[];
+  readonly #shared: SharedBatchState;
+  /** The messages, until the call starts. */
+  readonly #waiting: BatchMember[];
   /** For each FIFO group, the position of its first message that ended without being deleted. */
   readonly #blockers = new Map<string | undefined, number>();
-  #endBackoff: () => void = noop;
+  #endWait: () => void = noop;
 
-  constructor(members: Part, pacer: CallPacer, deps: RunningBatchDeps) {
+  constructor(members: Members, shared: SharedBatchState, deps: RunningBatchDeps) {
     this.#deps = deps;
-    this.#pacer = pacer;
-    this.#members = members;
-    this.#parts = [members];
+    this.#shared = shared;
+    this.#waiting = [...members];
   }
 
   /** Resolves when every message has been settled. */
   async run(): Promise<void> {
+    const { pacer, caps } = this.#shared;
     // A handler may stop or pause its worker, so it must not run while the worker is distributing messages.
     await Promise.resolve();
-    let thrown: BatchCall["thrown"];
-    while (this.#parts.length > 0) {
-      while (!this.#pacer.hasTimeLeft()) await this.#pacer.nextSlice();
-      if (this.#deps.isSuspended()) this.releaseWaiting();
-      const part = this.#startable(this.#parts.shift() ?? []);
-      if (part.length === 0) continue;
-      const call = await this.#call(part);
-      if (!call.isAborted || call.timeoutError !== undefined) thrown ??= call.thrown;
-      await this.#backOff(call);
-    }
-    // Without this report, a handler that fails for every large batch would go unnoticed.
-    const hasCulprit = this.#members.some(({ hasThrown }) => hasThrown);
-    if (thrown !== undefined && !hasCulprit && !this.#deps.isSuspended())
-      this.#deps.report(thrown.error);
+    while (!pacer.hasTimeLeft()) await pacer.nextSlice();
+    if (this.#deps.isSuspended()) this.releaseWaiting();
+    const members = this.#startable(this.#waiting.splice(0));
+    const [first] = members;
+    if (first === undefined) return;
+    const isRepeat = caps.has(first.message);
+    const call = await this.#call(members);
+    this.#recordError(call);
+    await this.#returnUndecided(call);
+    if (members.length > 1 || !first.hasThrown) return;
+    const backoffMs = pacer.recordFailure(first.message.receiveCount);
+    if (isRepeat) await this.#wait(backoffMs);
   }
 
-  /** Returns the messages that wait for a call to the queue. */
+  /** Returns the messages to the queue, unless they are in the call. */
   releaseWaiting(): void {
-    for (const member of this.#parts.splice(0).flat()) this.#skip(member);
-    this.#endBackoff();
+    for (const member of this.#waiting.splice(0)) this.#skip(member);
+    this.#endWait();
   }
 
   /** Settles the messages that the handler must not get, and returns the others. */
-  #startable(part: Part): Part {
+  #startable(members: Members): Members {
     const { leases, runner, settings, isFifo } = this.#deps;
     const startable: BatchMember[] = [];
-    for (const member of part) {
+    for (const member of members) {
       const { message, schemaError } = member;
       if (!leases.isSafe(message)) leases.checkLease(message);
-      const isWithdrawn = message.settled || member.abortReason !== undefined;
-      if (isWithdrawn || member.isOnHold || this.#isBlocked(member)) this.#skip(member);
+      if (member.isWithdrawn || member.isOnHold || this.#isBlocked(member)) this.#skip(member);
       else if (schemaError === undefined || settings.invalidData === "retry")
         startable.push(member);
       else if (isFifo && startable.some((other) => other.message.groupId === message.groupId))
@@ -98,34 +106,82 @@ export class RunningBatch {
     return startable;
   }
 
-  async #call(part: Part): Promise<BatchCall> {
+  async #call(members: Members): Promise<BatchCall> {
     const { definition, settings, isFifo, receipts } = this.#deps;
-    const call = new BatchCall(part, this.#deps);
+    const call = new BatchCall(members, this.#deps);
     await call.run(definition.handler, settings.handlerTimeoutMs);
     const settling = isFifo
-      ? groupsOf(part).map((group) => this.#settleInOrder(call, group))
-      : part.map((member) => this.#settle(call, member, call.verdictOf(member)));
+      ? groupsOf(members).map((group) => this.#settleInOrder(call, group))
+      : members.map((member) => this.#settle(call, member, call.verdictOf(member)));
     // The next call may block the event loop for longer than the leases of the finished messages last.
     receipts.flush();
     await Promise.all(settling.filter((each) => each !== undefined));
     call.span?.end();
-    const undecided = part.filter(({ hasEnded }) => !hasEnded);
-    // If the process exits during another part's call, these messages use no attempt.
-    for (const { message } of undecided) message.isStarted = false;
-    this.#parts.unshift(...divide(undecided, call));
-    if (this.#blockers.size > 0) this.#releaseBlocked();
     return call;
+  }
+
+  #recordError({ members, ownError }: BatchCall): void {
+    if (ownError === undefined || members.some(({ hasThrown }) => hasThrown)) return;
+    const { errors } = this.#shared;
+    const undecided = members.filter(({ hasEnded }) => !hasEnded).map(({ message }) => message);
+    errors.add(ownError.error, undecided);
+    if (this.#deps.isSuspended()) errors.flush();
+  }
+
+  /** Resolves when the messages that need another call are back in the queue. */
+  async #returnUndecided(call: BatchCall): Promise<void> {
+    const { runner, featureLevel } = this.#deps;
+    const { caps } = this.#shared;
+    const undecided: BatchMember[] = [];
+    for (const member of call.members) {
+      if (member.hasEnded) continue;
+      // If the process exits now, the message uses no attempt.
+      member.message.isStarted = false;
+      const isBlocked = this.#isBlocked(member) && call.verdictOf(member).kind !== "undecided";
+      if (member.isWithdrawn || isBlocked) this.#skip(member);
+      else undecided.push(member);
+    }
+    if (undecided.length === 0) return;
+    const delays = this.#delaysOf(undecided, call);
+    const canPostpone = offers(featureLevel(), "postpone");
+    if (!canPostpone) await this.#wait(Math.max(...delays));
+    undecided.forEach((member, at) => {
+      const [ms, batchCap] = [delays[at] ?? 0, nextCap(at, undecided.length, call)];
+      caps.set(member.message, batchCap);
+      if (at === 0 && ms === 0) caps.expected = batchCap;
+      if (canPostpone) runner.repeat(member, { postpone: true, ms, batchCap });
+      else runner.skip(member);
+    });
+    await Promise.all(undecided.map(({ ended }) => ended));
+  }
+
+  /** Messages with the same error get the same delay despite any jitter, so that they return together. */
+  #delaysOf(undecided: Members, call: BatchCall): number[] {
+    const byError = new Map<unknown, number>();
+    return undecided.map((member) => {
+      const verdict = call.verdictOf(member);
+      if (verdict.kind !== "undecided") return 0;
+      const { error } = verdict;
+      const ms =
+        byError.get(error) ?? this.#deps.failurePolicy.repeatDelayMs(member.message, error);
+      byError.set(error, ms);
+      return ms;
+    });
   }
 
   /** Returns undefined for a message that needs another call. */
   #settle(call: BatchCall, member: BatchMember, verdict: Verdict): Promise<void> | undefined {
     if (verdict.kind === "undecided") return undefined;
     member.span = call.span;
+    const { pacer, caps, errors } = this.#shared;
+    const isPostponed = verdict.kind === "failed" && Postpone.is(verdict.error);
+    if (!isPostponed) caps.delete(member.message);
+    errors.recordOutcome(member.message, verdict.kind === "failed" && !isPostponed);
     if (verdict.kind === "succeeded") {
-      this.#pacer.recordSuccess();
+      pacer.recordSuccess();
       this.#deps.runner.handlerReturned(member, verdict.result);
     } else {
-      if (call.thrown === undefined && !Postpone.is(verdict.error)) call.span?.fail(verdict.error);
+      if (call.thrown === undefined && !isPostponed) call.span?.fail(verdict.error);
       this.#deps.runner.handlerThrew(member, verdict.error);
     }
     return member.ended;
@@ -135,13 +191,12 @@ export class RunningBatch {
    * Settles the messages of one FIFO group up to the first that is undecided or blocked. Consecutive plain
    * acknowledgements are sent together. Anything else is a request of its own, which could overtake the others or fail.
    */
-  async #settleInOrder(call: BatchCall, group: Part): Promise<void> {
+  async #settleInOrder(call: BatchCall, group: Members): Promise<void> {
     const unconfirmed: BatchMember[] = [];
     for (const member of group) {
       const verdict = call.verdictOf(member);
-      const isLeased = !member.message.settled && member.abortReason === undefined;
       const isPlain =
-        isLeased && verdict.kind === "succeeded" && !hasOutputs(member, verdict.result);
+        !member.isWithdrawn && verdict.kind === "succeeded" && !hasOutputs(member, verdict.result);
       if (!isPlain) await this.#confirm(unconfirmed.splice(0));
       if (verdict.kind === "undecided" || this.#isBlocked(member)) return;
       void this.#settle(call, member, verdict);
@@ -152,7 +207,7 @@ export class RunningBatch {
   }
 
   /** Waits for the outcomes of settled FIFO messages. */
-  async #confirm(members: Part): Promise<void> {
+  async #confirm(members: Members): Promise<void> {
     for (const member of members) {
       await member.ended;
       if (member.hasThrown || !(await member.deleted)) this.#block(member);
@@ -173,22 +228,12 @@ export class RunningBatch {
     return this.#blockers.size > 0 && position > (this.#blockers.get(message.groupId) ?? position);
   }
 
-  /** The cluster cannot retry a FIFO message while the worker holds later messages of its group. */
-  #releaseBlocked(): void {
-    for (const member of this.#parts.flat()) if (this.#isBlocked(member)) this.#skip(member);
-    this.#parts = this.#parts
-      .map((part) => part.filter(({ hasEnded }) => !hasEnded))
-      .filter((part) => part.length > 0);
-  }
-
-  async #backOff({ members }: BatchCall): Promise<void> {
-    const [member] = members;
-    if (members.length > 1 || member?.hasThrown !== true) return;
-    const ms = this.#pacer.recordFailure(member.message.receiveCount);
-    if (ms === 0 || this.#parts.length === 0) return;
+  /** Keeps the slot occupied for a time, or until the worker is suspended. */
+  async #wait(ms: number): Promise<void> {
+    if (ms === 0 || this.#deps.isSuspended()) return;
     await new Promise<void>((resolve) => {
       const cancel = this.#deps.timers.schedule(ms, resolve);
-      this.#endBackoff = () => {
+      this.#endWait = () => {
         cancel();
         resolve();
       };
@@ -196,9 +241,9 @@ export class RunningBatch {
   }
 }
 
-function groupsOf(part: Part): Part[] {
+function groupsOf(members: Members): Members[] {
   const groups = new Map<string | undefined, BatchMember[]>();
-  for (const member of part) {
+  for (const member of members) {
     const group = groups.get(member.message.groupId);
     if (group === undefined) groups.set(member.message.groupId, [member]);
     else group.push(member);
@@ -206,10 +251,12 @@ function groupsOf(part: Part): Part[] {
   return [...groups.values()];
 }
 
-/** After a timeout, each message runs alone, because every level of a bisection would time out again. */
-function divide(members: Part, { thrown, timeoutError }: BatchCall): Part[] {
-  if (thrown === undefined || timeoutError !== undefined || members.length < 2)
-    return members.map((member) => [member]);
-  const middle = Math.ceil(members.length / 2);
-  return [members.slice(0, middle), members.slice(middle)];
+/**
+ * Returns the cap of one of `count` undecided messages, which is the size of its half. A message runs alone if the
+ * handler has asked for that, and also after a timeout, because every level of a bisection would time out again.
+ */
+function nextCap(index: number, count: number, { thrown, timeoutError }: BatchCall): number {
+  if (thrown === undefined || timeoutError !== undefined) return 1;
+  const middle = Math.ceil(count / 2);
+  return index < middle ? middle : count - middle;
 }
