@@ -15,7 +15,6 @@ import {
   Unavailable,
 } from "./application.ts";
 import { decodeOutcomes, encodeBatch } from "./batch-format.ts";
-import { FailedBatches } from "./failed-batches.ts";
 import { BrokenConnection } from "./http-endpoint.ts";
 import { traceContext } from "./job-metadata.ts";
 import type { JobOutput } from "./job-output.ts";
@@ -25,6 +24,8 @@ import type { WorkLog } from "./work-log.ts";
 const ATTRIBUTES_MAX = 10;
 /** An application usually has the same flaw in every response, so warnings are logged only this often. */
 const WARNING_INTERVAL_MS = 60_000;
+/** The parts of a failed batch fail in quick succession, so splits are logged only this often. */
+const SPLIT_LOG_INTERVAL_MS = 5_000;
 
 interface JobHandlersDeps {
   readonly client: ClusterClient;
@@ -41,7 +42,7 @@ interface JobHandlersDeps {
 /** The handlers of one worker. */
 export class JobHandlers {
   readonly #deps: JobHandlersDeps;
-  readonly #failedBatches = new FailedBatches();
+  #splitLoggedMs = Number.NEGATIVE_INFINITY;
   #warnedMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: JobHandlersDeps) {
@@ -84,23 +85,15 @@ export class JobHandlers {
     batch: BatchContext,
     run: () => Promise<void>,
   ): Promise<void> {
-    if (messages.length > 1 && this.#failedBatches.hasRedelivered(messages)) {
-      const error = new JobFailure("its batch failed");
-      for (const message of messages) batch.retryAlone(message, error);
-      return;
-    }
     try {
       await run();
       this.#deps.monitor.recordJobRan();
-      this.#failedBatches.delete(messages);
     } catch (thrown) {
       const error = this.#recordError(thrown, batch.signal);
-      if (error instanceof Postpone || batch.signal.aborted) throw error;
-      if (messages.length === 1) {
-        this.#failedBatches.delete(messages);
-        throw error;
-      }
-      if (this.#failedBatches.add(messages)) {
+      if (error instanceof Postpone || batch.signal.aborted || messages.length === 1) throw error;
+      const nowMs = this.#deps.nowMs();
+      if (nowMs - this.#splitLoggedMs >= SPLIT_LOG_INTERVAL_MS) {
+        this.#splitLoggedMs = nowMs;
         const jobs = messages.length;
         const text = `a batch of ${jobs} jobs failed, so it is split without using attempts`;
         this.#deps.log("split", `${text}: ${describeError(error)}`, { jobs });

@@ -5,6 +5,7 @@ import {
   type ClusterClient,
   type MessageHandler,
   type WorkerHandle,
+  type WorkerStats,
 } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import { UsageError } from "../args/usage-error.ts";
@@ -12,6 +13,7 @@ import { type ClusterOptions, withClient } from "../cluster/cluster-command.ts";
 import { accessKeyOf } from "../contexts/access-key.ts";
 import { targetOf } from "../contexts/target.ts";
 import type { CliContext } from "../environment.ts";
+import { CommandExit, EXIT_CODE } from "../errors/exit-code.ts";
 import { whenAborted } from "../process/when-aborted.ts";
 import { escapeControls } from "../render/table.ts";
 import type { Application, BatchApplication } from "./application.ts";
@@ -158,8 +160,23 @@ async function processJobs(
   const { running } = worker.stats();
   log("stopping", `stopping; jobs still running: ${running}`, { running });
   await worker.finished;
-  const { completed, failed } = worker.stats();
-  log("stopped", `stopped: ${completed} completed, ${failed} failed`, { completed, failed });
+  reportStop(worker.stats(), log);
+}
+
+/** A job is reported as completed only if the cluster has responded to its acknowledgement. */
+function reportStop(
+  { completed: succeeded, failed, unconfirmed = 0 }: WorkerStats,
+  log: WorkLog,
+): void {
+  const completed = succeeded - unconfirmed;
+  const text = `stopped: ${completed} completed, ${failed} failed`;
+  if (unconfirmed === 0) {
+    log("stopped", text, { completed, failed });
+    return;
+  }
+  const problem = `${unconfirmed} succeeded without a confirmed acknowledgement and may run again`;
+  log("stopped", `${text}, ${problem}`, { completed, failed, unconfirmed });
+  throw new CommandExit(EXIT_CODE.unavailable);
 }
 
 function chooseHandler(
