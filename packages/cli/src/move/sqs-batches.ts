@@ -49,7 +49,7 @@ export async function callConcurrently<T>(
   if (errors.length > 0) throw errors[0];
 }
 
-/** Makes a batch call, and retries its transiently failed entries, which the SDK does not. Returns the final failures. */
+/** Makes a batch call, and retries transiently failed entries, unlike the SDK. Returns the final failures. */
 export async function retryEntries<T>(
   items: readonly T[],
   call: (items: readonly T[]) => Promise<BatchResponse>,

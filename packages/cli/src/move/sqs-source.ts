@@ -26,7 +26,7 @@ interface SqsSourceDeps extends SideDeps {
 /** The timeout leaves time for renewals, and ends long before a FIFO target forgets the keys of a crashed mover. */
 const VISIBILITY_SECONDS = { min: 3, max: 30 };
 
-/** The counts of Amazon SQS can lag by a minute, so a queue counts as empty only after it has looked empty that long. */
+/** The counts of Amazon SQS can lag by a minute, so a move ends only after the queue has looked empty that long. */
 const EMPTY_MS_MIN = 60_000;
 
 /** A read starts no further receive once it holds this many bytes. Each running receive can still add ten messages. */
@@ -41,7 +41,7 @@ export class SqsSource implements Source {
   readonly #queue: SqsQueue;
   readonly #deps: SqsSourceDeps;
   readonly #visibilitySeconds: number;
-  /** The received messages that have not been deleted, by key. A message that arrives twice keeps its latest receipt. */
+  /** The messages that the move has in flight, by key. A message that arrives twice keeps its latest receipt. */
   readonly #held = new Map<string, MovedMessage>();
   #renewalTimer: NodeJS.Timeout | undefined;
   #renewal: Promise<void> | undefined;

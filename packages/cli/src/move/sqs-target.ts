@@ -36,8 +36,8 @@ class SqsTarget implements Target {
   /** A standard queue has no keys, so a repeated write must leave out what the queue has confirmed. */
   readonly #confirmed = new WeakSet<MovedMessage>();
   /**
-   * The digests of the first sent bodies, by the key that a source would give to their copies in this queue. A queue can
-   * have several URLs, and only the return of such a copy proves that the source is the same queue.
+   * The digests of the first sent bodies, by the key that a source would give to their copies in this queue. A queue
+   * can have several URLs, and only the return of such a copy proves that the source is the same queue.
    */
   readonly #copies = new Map<string, string>();
 
