@@ -1,17 +1,13 @@
-/**
- * The lines of a file of messages. They have the fields of `send --jsonl`, and also `dueAtMs`, `expiresAtMs` and
- * `fifo`. The output of `receive --json` is valid input.
- */
+/** Converts between moved messages and the lines of a file, whose reader is shared with `send --jsonl`. */
 import {
   describeOutOfRange,
-  errorMessage,
   isTextId,
   JOB_LIMITS,
-  KQueueyError,
   RELAXED_LIMITS,
   TEXT_ID_FORM,
 } from "@kqueuey/contract";
-import { type MessageObject, messageOf, parseJsonObject } from "../args/input/json-message.ts";
+import { invalidMessage, type MessageObject } from "../args/input/json-message.ts";
+import type { MessageLine } from "../args/input/message-line.ts";
 import { attributesToJson, bodyText, renderJsonLine } from "../render/json.ts";
 import { type Content, delayOf, type MovedMessage, timesOf, timeToLiveOf } from "./message.ts";
 
@@ -23,7 +19,8 @@ export const LINE_BYTES_MAX = 8_388_608;
 export const LINE_FEED = 10;
 
 /** Returns the line of a message, with its line feed. */
-export function formatLine({ key, isFifo, dueAtMs, expiresAtMs, content }: MovedMessage): string {
+export function formatLine(message: MovedMessage): string {
+  const { key, originalKey, failure, order, isFifo, dueAtMs, expiresAtMs, content } = message;
   const { body, attributes, ...options } = content;
   const text = bodyText(body);
   const all = Object.entries(attributes);
@@ -43,53 +40,48 @@ export function formatLine({ key, isFifo, dueAtMs, expiresAtMs, content }: Moved
     dueAtMs,
     expiresAtMs,
     ...(isFifo && { fifo: true }),
+    originalKey,
+    lastError: failure,
+    order,
   });
 }
 
-/** Parses a line, or throws INVALID_MESSAGE. `defaultKey` is called if the line has neither a key nor an id. */
-export function parseLine(line: Uint8Array, label: string, defaultKey: () => string): MovedMessage {
-  try {
-    const { dueAtMs, expiresAtMs, fifo, ...fields }: Record<string, unknown> = {
-      ...parseJsonObject(line),
-    };
-    const parsed = messageOf(fields);
-    const nowMs = Date.now();
-    const dueAt = timeOf("dueAtMs", dueAtMs);
-    const times = timesOf(
-      dueAt === undefined ? (parsed.delayMs ?? 0) : dueAt - nowMs,
-      parsed.ttlMs,
-      nowMs,
-    );
-    const { messageId, sequenceNumber } = fields;
-    const message = {
-      label,
-      // The original key of a received message could make its queue drop it as a duplicate.
-      key: typeof messageId === "string" ? messageId : (parsed.deduplicationId ?? defaultKey()),
-      handle: "",
-      isFifo: fifo === true || sequenceNumber !== undefined,
-      dueAtMs: times.dueAtMs,
-      expiresAtMs: timeOf("expiresAtMs", expiresAtMs) ?? times.expiresAtMs,
-      hasRelativeDelay: dueAt === undefined && times.dueAtMs !== undefined,
-      content: contentOf(parsed),
-    };
-    const problem =
-      describeInvalid(message, nowMs) ??
-      describeOutOfRange("ttlMs", parsed.ttlMs ?? 1, JOB_LIMITS.ttlMs);
-    if (problem !== undefined) throw new Error(problem);
-    return message;
-  } catch (error) {
-    throw new KQueueyError("INVALID_MESSAGE", `${label}: ${errorMessage(error)}`);
-  }
+/** Converts a line, or throws INVALID_MESSAGE. `place.order` applies if the line has a slot and states no order. */
+export function movedMessageOf(
+  line: MessageLine,
+  place: Pick<MovedMessage, "label" | "key" | "order">,
+): MovedMessage {
+  const { message: parsed, dueAtMs } = line;
+  const nowMs = Date.now();
+  const times = timesOf(
+    dueAtMs === undefined ? (parsed.delayMs ?? 0) : dueAtMs - nowMs,
+    parsed.ttlMs,
+    nowMs,
+  );
+  const message = {
+    label: place.label,
+    key: place.key,
+    // `receive --json` prints the producer's key next to the id.
+    originalKey:
+      line.originalKey ?? (line.messageId === undefined ? undefined : parsed.deduplicationId),
+    failure: line.failure,
+    order: parsed.slot === undefined ? undefined : (line.order ?? place.order),
+    handle: "",
+    isFifo: line.isFifo,
+    dueAtMs: times.dueAtMs,
+    expiresAtMs: line.expiresAtMs ?? times.expiresAtMs,
+    hasRelativeDelay: dueAtMs === undefined && times.dueAtMs !== undefined,
+    content: contentOf(parsed),
+  };
+  const problem =
+    describeInvalid(message, nowMs) ??
+    describeOutOfRange("ttlMs", parsed.ttlMs ?? 1, JOB_LIMITS.ttlMs);
+  if (problem !== undefined) throw invalidMessage(problem);
+  return message;
 }
 
 function impliedType(value: string | Uint8Array): string {
   return typeof value === "string" ? "String" : "Binary";
-}
-
-function timeOf(name: string, value: unknown): number | undefined {
-  if (value === undefined || value === null) return undefined;
-  if (typeof value === "number" && Number.isSafeInteger(value)) return value;
-  throw new Error(`${name} must be a time in milliseconds since 1970`);
 }
 
 function contentOf(message: MessageObject): Content {
@@ -113,7 +105,8 @@ function contentOf(message: MessageObject): Content {
 function describeInvalid(message: MovedMessage, nowMs: number): string | undefined {
   const { body, attributes, groupId, slot, keepResultMs = 1 } = message.content;
   if (body.length === 0) return "the body is empty";
-  for (const [name, id] of Object.entries({ key: message.key, groupId, slot }))
+  const { key, originalKey } = message;
+  for (const [name, id] of Object.entries({ key, originalKey, groupId, slot }))
     if (id !== undefined && !isTextId(id)) return `${name} must have ${TEXT_ID_FORM}`;
   return (
     describeOutOfRange(

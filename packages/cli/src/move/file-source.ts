@@ -1,172 +1,233 @@
 /**
- * A file as the source of a move. The file is never changed. Instead, a *position file* next to it records how many of
- * its bytes have been moved, with their hash. If the file no longer starts with those bytes, all of it counts as new.
+ * A file as the source of a move. The file is never changed. Instead, its position file records what has been moved.
+ *
+ * The lines of each batch are recorded as *pending* before they are sent. After a failure, the next move recognises
+ * them by their fingerprints, so the user can correct or delete a rejected line without duplicating its neighbours.
+ * Other programs may append to the file during the move. Any other change stops the move with an error.
  */
-import { createHash, type Hash, randomUUID } from "node:crypto";
-import { existsSync } from "node:fs";
-import { readFile, rename, writeFile } from "node:fs/promises";
-import { RELAXED_LIMITS } from "@kqueuey/contract";
+import { errorMessage, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import { isBlankLine } from "../args/input/json-message.ts";
+import { parseMessageLine } from "../args/input/message-line.ts";
 import { UsageError } from "../args/usage-error.ts";
-import { LINE_BYTES_MAX, LINE_FEED, parseLine } from "./file-format.ts";
+import { movedMessageOf } from "./file-format.ts";
+import { findResumption } from "./file-resumption.ts";
+import { LineCursor } from "./line-cursor.ts";
+import { fingerprintOf, LineKeys } from "./line-keys.ts";
 import type { MovedMessage } from "./message.ts";
-import { type MessageFile, openMessageFile, readAt, refuseUtf16 } from "./message-file.ts";
+import { type MessageFile, openMessageFile, pathStateOf } from "./message-file.ts";
+import {
+  extendSample,
+  type FileProgress,
+  lockPositionFile,
+  newProgress,
+  type PendingLine,
+  readPositionFile,
+  writePositionFile,
+} from "./position-file.ts";
 import {
   describeCounts,
   type ReadOptions,
   type Remainder,
   type SideDeps,
   type Source,
+  type Target,
 } from "./sides.ts";
 
-/** A place between two lines. */
-interface Position {
-  readonly offset: number;
-  /** The number of line feeds before it. */
-  readonly lines: number;
-  /** The hash of the bytes before it. */
-  readonly hash: Hash;
-}
-
+/** The result of one read. */
 interface Page {
-  readonly messages: readonly MovedMessage[];
-  readonly end: Position;
+  readonly end: LineCursor;
+  /** Every line of the page, including those that an earlier move has stored. */
+  readonly lines: Map<MovedMessage, PendingLine>;
+  /** The lines that must be sent. */
+  readonly messages: MovedMessage[];
+  /** The pending lines of an earlier move that have not been found up to `end`. */
+  readonly unmatched: PendingLine[];
+  isAtEnd: boolean;
 }
-
-const CHUNK_BYTES = 262_144;
-/** The id, the offset, the number of lines and the hash. */
-const POSITION_FILE = /^([\w-]{36}) (\d+) (\d+) (\w{64})\n$/;
 
 /** Takes the messages of a file. */
 export class FileSource implements Source {
   readonly identity: string;
   readonly traits: undefined;
   readonly #file: MessageFile;
-  readonly #positionPath: string;
   readonly #deps: SideDeps;
-  /** Part of the keys of lines that have none, so that equal lines of other files are not taken for duplicates. */
-  #id: string = randomUUID();
-  #position: Position = { offset: 0, lines: 0, hash: createHash("sha256") };
+  #keys = new LineKeys();
+  #cursor: LineCursor;
+  #progress: FileProgress;
+  #otherTargets: readonly FileProgress[] = [];
+  #warning: string | undefined;
   #lastRead: Page | undefined;
   #remaining = 0;
+  /** The file's change time when all moved lines were last known to be unchanged. */
+  #verifiedAtMs = 0;
+  /** Whether the path names another file, so that the open one has stopped growing. */
+  #isReplaced = false;
 
   private constructor(file: MessageFile, deps: SideDeps) {
     this.identity = file.identity;
     this.#file = file;
-    this.#positionPath = `${file.path}.moved`;
     this.#deps = deps;
+    this.#cursor = new LineCursor(file);
+    this.#progress = newProgress("", this.#cursor.prefix());
   }
 
   static async open(path: string, deps: SideDeps): Promise<FileSource> {
-    const source = new FileSource(await openMessageFile(path, "r", deps), deps);
-    await source.#loadPosition();
-    return source;
+    const file = await openMessageFile(path, "r");
+    deps.onClose(() => file.handle.close());
+    return new FileSource(file, deps);
+  }
+
+  async prepare({ identity, stableIdentity = identity }: Target): Promise<void> {
+    const { path, handle } = this.#file;
+    await lockPositionFile(path, this.#deps);
+    this.#verifiedAtMs = (await handle.stat()).ctimeMs;
+    const recorded = await readPositionFile(path);
+    const start = await findResumption(this.#file, stableIdentity, recorded);
+    this.#otherTargets = recorded.filter(
+      ({ target }) => target !== stableIdentity && target !== "",
+    );
+    this.#cursor = start.cursor;
+    this.#progress = start.progress;
+    this.#warning = start.warning;
+    if (start.notice !== undefined) this.#deps.notify(start.notice);
   }
 
   async *scan(): AsyncIterable<readonly MovedMessage[]> {
     const options = { limit: RELAXED_LIMITS.batchEntries.max, onlyDue: false };
-    let page = await this.#readPage(this.#position, options);
+    let page = await this.#readPage(options);
     while (page.messages.length > 0) {
       this.#remaining += page.messages.length;
       yield page.messages;
-      page = await this.#readPage(page.end, options);
+      page = await this.#readPage(options, page);
     }
+    this.#keys = new LineKeys();
   }
 
   async remainder(): Promise<Remainder> {
-    const next = await this.#readPage(this.#position, { limit: 1, onlyDue: false });
-    const messages = next.messages.length === 0 ? 0 : Math.max(1, this.#remaining);
-    return { messages, isFinal: messages === 0, parts: describeCounts({ unsent: messages }) };
+    const { ctimeMs } = await this.#file.handle.stat();
+    if (
+      ctimeMs !== this.#verifiedAtMs &&
+      (await LineCursor.after(this.#file, this.#progress.moved)) === undefined
+    )
+      throw this.#changedError();
+    this.#verifiedAtMs = ctimeMs;
+    const next = await this.#readNext({ limit: 1, onlyDue: false });
+    const unsent = next.messages.length === 0 ? 0 : Math.max(1, this.#remaining);
+    const rest = unsent === 0 ? await next.end.peek(1, false) : [];
+    const incomplete = rest.filter((line) => !isBlankLine(line)).length;
+    const messages = unsent + incomplete;
+    const parts = describeCounts({ unsent, "incomplete line": incomplete });
+    return { messages, isFinal: messages === 0, parts, warning: this.#warning };
   }
 
   start(): Promise<void> {
-    return this.#savePosition();
+    return this.#save({});
   }
 
   async read(options: ReadOptions): Promise<readonly MovedMessage[]> {
-    const { handle, path } = this.#file;
-    if ((await handle.stat()).size < this.#position.offset)
-      throw new UsageError(`${path} was truncated during the move: run the command again`);
-    this.#lastRead = await this.#readPage(this.#position, options);
-    return this.#lastRead.messages;
+    const page = await this.#readNext(options);
+    const { end, lines, messages, unmatched } = page;
+    const { sent, pending } = this.#progress;
+    this.#lastRead = page;
+    if (messages.length > 0)
+      await this.#save({
+        sent: end.offset > sent.offset ? end.prefix() : sent,
+        pending: [...lines.values(), ...unmatched],
+      });
+    else if (page.isAtEnd && pending.length > 0) await this.remove();
+    return messages;
   }
 
   async remove(): Promise<void> {
     if (this.#lastRead === undefined) return;
-    this.#position = this.#lastRead.end;
-    this.#remaining -= this.#lastRead.messages.length;
-    await this.#savePosition();
+    const { end, lines, messages, unmatched, isAtEnd } = this.#lastRead;
+    this.#cursor = end;
+    this.#remaining -= messages.length;
+    const fingerprints = Array.from(lines.values(), ({ fingerprint }) => fingerprint);
+    await this.#save({
+      moved: end.prefix(),
+      sample: extendSample(this.#progress.sample, fingerprints),
+      // A pending line that is nowhere in the file was deleted, and must not match a line that is appended later.
+      pending: isAtEnd ? [] : unmatched,
+    });
+  }
+
+  removeSome(stored: readonly MovedMessage[]): Promise<void> {
+    for (const message of stored) {
+      const line = this.#lastRead?.lines.get(message);
+      if (line !== undefined) line.isStored = true;
+    }
+    this.#remaining -= stored.length;
+    return this.#save({});
   }
 
   stop(): Promise<void> {
     return Promise.resolve();
   }
 
-  async #readPage(from: Position, { limit, onlyDue }: ReadOptions): Promise<Page> {
-    const messages: MovedMessage[] = [];
-    const end = { ...from, hash: from.hash.copy() };
-    let rest = await this.#readLines(end);
-    while (rest.length > 0 && messages.length < limit) {
-      const lineFeed = rest.indexOf(LINE_FEED);
-      const line = lineFeed < 0 ? rest : rest.subarray(0, lineFeed + 1);
-      if (line.some((byte) => byte > 32)) {
-        const defaultKey = (): string =>
-          `${this.#id}-${end.hash.copy().update(line).digest("base64url")}`;
-        const label = `line ${end.lines + 1} of ${this.#file.path}`;
-        const message = parseLine(line, label, defaultKey);
-        if (onlyDue && message.dueAtMs !== undefined && message.hasRelativeDelay !== true) break;
-        messages.push(message);
-      }
-      end.hash.update(line);
-      end.offset += line.length;
-      if (lineFeed >= 0) end.lines += 1;
-      rest = rest.subarray(line.length);
-      if (rest.length === 0 && messages.length === 0) rest = await this.#readLines(end);
-    }
-    return { messages, end };
-  }
-
-  /** Reads some whole lines. While the move follows the file, a line without its line feed is still being written. */
-  async #readLines({ offset, lines }: Position): Promise<Buffer> {
-    for (let length = CHUNK_BYTES; length <= LINE_BYTES_MAX; length *= 2) {
-      const bytes = await readAt(this.#file, offset, length);
-      // A followed file may have been empty when it was opened, so its encoding is checked here.
-      if (offset === 0) await refuseUtf16(this.#file);
-      const isAtEnd = bytes.length < length;
-      if (isAtEnd && !this.#deps.follows) return bytes;
-      const end = bytes.lastIndexOf(LINE_FEED) + 1;
-      if (end > 0 || isAtEnd) return bytes.subarray(0, end);
-    }
-    throw new UsageError(`line ${lines + 1} of ${this.#file.path} is too long for a message`);
-  }
-
-  async #loadPosition(): Promise<void> {
-    const path = this.#positionPath;
-    if (!existsSync(path)) return;
-    const [, id, bytes, lines, digest] = POSITION_FILE.exec(await readFile(path, "utf8")) ?? [];
-    if (id === undefined)
-      throw new UsageError(`${path} is not the position file of a move: delete or rename it`);
-    const offset = Math.min(Number(bytes), (await this.#file.handle.stat()).size);
-    const hash = createHash("sha256");
-    for (let at = 0; at < offset; at += CHUNK_BYTES)
-      hash.update(await readAt(this.#file, at, Math.min(CHUNK_BYTES, offset - at)));
-    if (hash.copy().digest("hex") !== digest) {
-      this.#deps.notify(
-        `${this.#file.path} has changed since its last move, so all of it is moved`,
-      );
-      return;
-    }
-    this.#id = id;
-    this.#position = { offset, lines: Number(lines), hash };
-    if (offset > 0)
-      this.#deps.notify(`skipping the lines that were moved before. To start over, delete ${path}`);
-  }
-
-  async #savePosition(): Promise<void> {
-    const { offset, lines, hash } = this.#position;
-    const temporary = `${this.#positionPath}.new`;
-    await writeFile(temporary, `${this.#id} ${offset} ${lines} ${hash.copy().digest("hex")}\n`, {
-      flush: true,
+  /** Reads the page at the cursor. A rotated file is read to its end first, because the next move cannot find it. */
+  async #readNext(options: ReadOptions): Promise<Page> {
+    this.#isReplaced = (await pathStateOf(this.#file)) === "replaced";
+    // The check follows the read so that it misses no change, and it explains a read that began within a line.
+    const page = await this.#readPage(options).finally(async () => {
+      if (!(await this.#cursor.isInPlace())) throw this.#changedError();
     });
-    await rename(temporary, this.#positionPath);
+    if (!this.#isReplaced || !page.isAtEnd) return page;
+    throw new UsageError(
+      `${this.#file.path} was rotated or replaced during the move. All lines of the old file have been moved: run the command again for the new one`,
+    );
+  }
+
+  async #readPage({ limit, onlyDue }: ReadOptions, previous?: Page): Promise<Page> {
+    const end = (previous?.end ?? this.#cursor).copy();
+    const unmatched = [...(previous?.unmatched ?? this.#progress.pending)];
+    const page: Page = { end, lines: new Map(), messages: [], unmatched, isAtEnd: false };
+    while (page.messages.length === 0 && !page.isAtEnd) {
+      const lines = await end.peek(limit, this.#deps.follows && !this.#isReplaced);
+      page.isAtEnd = lines.length === 0;
+      for (const line of lines) {
+        if (!isBlankLine(line) && !this.#addLine(page, line, onlyDue)) return page;
+        end.advance(line);
+      }
+    }
+    return page;
+  }
+
+  /** Adds the line at the end of a page. Returns false if the line must wait until it is due. */
+  #addLine({ end, lines, messages, unmatched }: Page, bytes: Buffer, onlyDue: boolean): boolean {
+    const label = `line ${end.lines + 1} of ${this.#file.path}`;
+    const { id, orderSource } = this.#progress;
+    try {
+      const line = parseMessageLine(bytes);
+      const fingerprint = fingerprintOf(line);
+      const at = unmatched.findIndex((each) => each.fingerprint === fingerprint);
+      const ownKey = this.#keys.keyOf(line, fingerprint);
+      const pending = (at < 0 ? undefined : unmatched[at]) ?? {
+        fingerprint,
+        key: ownKey ?? `${id}-${end.digestWith(bytes)}`,
+        isStored: false,
+      };
+      const order = { source: orderSource, sequence: end.offset };
+      const message = movedMessageOf(line, { label, key: pending.key, order });
+      if (onlyDue && message.dueAtMs !== undefined && message.hasRelativeDelay !== true)
+        return false;
+      if (at >= 0) unmatched.splice(at, 1);
+      lines.set(message, pending);
+      if (!pending.isStored) messages.push(message);
+      return true;
+    } catch (error) {
+      throw new KQueueyError("INVALID_MESSAGE", `${label}: ${errorMessage(error)}`);
+    }
+  }
+
+  #save(changes: Partial<FileProgress>): Promise<void> {
+    this.#progress = { ...this.#progress, ...changes };
+    return writePositionFile(this.#file.path, [this.#progress, ...this.#otherTargets]);
+  }
+
+  #changedError(): UsageError {
+    return new UsageError(
+      `${this.#file.path} was truncated or edited during the move, which had reached line ${this.#cursor.lines}: check which lines the target lacks, and run the command again`,
+    );
   }
 }

@@ -1,7 +1,6 @@
 /** What the source and the target share if they are files. */
 import { type FileHandle, open, stat } from "node:fs/promises";
 import { UsageError } from "../args/usage-error.ts";
-import type { SideDeps } from "./sides.ts";
 
 /** An open file. */
 export interface MessageFile {
@@ -10,6 +9,15 @@ export interface MessageFile {
   readonly identity: string;
 }
 
+/** The last bytes before an offset. If the file no longer has them, it was truncated or rewritten. */
+export interface Tail {
+  readonly end: number;
+  readonly bytes: Buffer;
+}
+
+/** The tail at the start of a file, which every file has. */
+export const EMPTY_TAIL: Tail = { end: 0, bytes: Buffer.alloc(0) };
+
 /** The first four bytes of UTF-16 text in hexadecimal: a byte-order mark, or two ASCII characters. */
 const UTF_16_STARTS = [
   { encoding: "UTF-16", pattern: /^(?:fffe(?!0000)|feff)/ },
@@ -17,21 +25,32 @@ const UTF_16_STARTS = [
   { encoding: "UTF-16BE", pattern: /^(?:00(?!00)..){2}/ },
 ] as const;
 
-/** Opens a regular file until the command ends. Only its owner can read a new file. */
-export async function openMessageFile(
-  path: string,
-  flags: "r" | "a+",
-  deps: SideDeps,
-): Promise<MessageFile> {
+/** Opens a regular file for the caller to close. Only its owner can read a new file. */
+export async function openMessageFile(path: string, flags: "r" | "a+"): Promise<MessageFile> {
   const existing = await stat(path).catch(() => undefined);
   if (existing?.isFile() === false)
     throw new UsageError(
       `${path} must be a regular file, so that an interrupted move can continue`,
     );
   const handle = await open(path, flags, 0o600);
-  deps.onClose(() => handle.close());
   const { dev, ino } = await handle.stat({ bigint: true });
   return { path, handle, identity: `${dev}:${ino}` };
+}
+
+/** Returns what the path of an open file names now: the same file, nothing or an empty file, or other content. */
+export async function pathStateOf({
+  path,
+  identity,
+}: MessageFile): Promise<"same" | "vacant" | "replaced"> {
+  const found = await stat(path, { bigint: true }).catch(() => undefined);
+  if (found === undefined) return "vacant";
+  if (`${found.dev}:${found.ino}` === identity) return "same";
+  return found.size === 0n ? "vacant" : "replaced";
+}
+
+/** Whether the file still has a tail at its place. */
+export async function hasTail(file: MessageFile, { end, bytes }: Tail): Promise<boolean> {
+  return bytes.equals(await readAt(file, end - bytes.length, bytes.length));
 }
 
 /** Throws if the file is UTF-16. A move splits and appends lines as bytes, which works only for UTF-8. */

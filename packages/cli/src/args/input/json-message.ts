@@ -1,6 +1,7 @@
-/** Parses one line of `send --jsonl`. The output of `kqueuey receive --json` is valid input. */
+/** Parses a new message in JSON. The output of `kqueuey receive --json` is valid input. */
 import type { AttributeValue, JobOptions, NewMessage, Priority } from "@kqueuey/client";
-import { describeJsonError, errorMessage, KQueueyError } from "@kqueuey/contract";
+import { describeJsonError, errorMessage, isRecord, KQueueyError } from "@kqueuey/contract";
+import { memberSources } from "./json-source.ts";
 
 /** A new message in its object form. */
 export type MessageObject = Exclude<NewMessage, string | Uint8Array>;
@@ -22,17 +23,19 @@ const DELIVERY_FIELDS: ReadonlySet<string> = new Set([
   "keepsResult",
 ]);
 const FIELDS =
-  "body, bodyBase64, attributes, attributeTypes, delayMs, groupId, key, traceHeader, " +
+  "body, bodyBase64, data, attributes, attributeTypes, delayMs, groupId, key, traceHeader, " +
   "priority, ttlMs, slot, maxDelayMs, keepResultMs";
 
 /** The priorities, from the highest to the lowest. */
 export const PRIORITIES: readonly Priority[] = ["high", "normal", "low"];
 
+const ONE_BODY = "a message must have exactly one of body, bodyBase64 and data";
+
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
 /** Parses a line into a message. Throws INVALID_MESSAGE with a description of the expected form. */
 export function parseJsonMessage(line: string | Uint8Array): MessageObject {
-  return messageOf(parseJsonObject(line));
+  return messageOf(parseMessageFields(line));
 }
 
 /** Parses a line of `ack --send-jsonl`, which is a message with the name of its queue. */
@@ -40,13 +43,13 @@ export function parseJsonFollowUp(line: string): {
   readonly queue: string;
   readonly message: MessageObject;
 } {
-  const { queue, ...fields }: { readonly queue?: unknown } = parseJsonObject(line);
+  const { queue, ...fields } = parseMessageFields(line);
   if (typeof queue === "string") return { queue, message: messageOf(fields) };
   throw invalidMessage('a message must name its queue, such as {"queue":"emails","body":"hello"}');
 }
 
-/** Converts the fields of a line into a message. */
-export function messageOf(value: object): MessageObject {
+/** Converts the fields of a line into a message. `moreFields` continues the list of valid fields in an error. */
+export function messageOf(value: object, moreFields = ""): MessageObject {
   const fields = new Map(Object.entries(value));
   const take = (name: string): unknown => {
     const field: unknown = fields.get(name) ?? undefined;
@@ -64,7 +67,7 @@ export function messageOf(value: object): MessageObject {
   };
   for (const name of fields.keys()) {
     if (!DELIVERY_FIELDS.has(name))
-      throw invalidMessage(`unknown field ${name}; the fields are ${FIELDS}`);
+      throw invalidMessage(`unknown field ${name}; the fields are ${FIELDS}${moreFields}`);
   }
   return message;
 }
@@ -91,28 +94,62 @@ function jobOptionsOf(take: (name: string) => unknown): JobOptions {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }
 
+/** Parses the fields of a message. `data` becomes the body as it is written, which keeps 64-bit integers exact. */
+export function parseMessageFields(line: string | Uint8Array): Readonly<Record<string, unknown>> {
+  const all = parseJsonObject(line);
+  if (!("data" in all)) return all;
+  const { data, ...fields } = all;
+  if (data === null) return fields;
+  if ((fields["body"] ?? null) !== null) throw invalidMessage(ONE_BODY);
+  return { ...fields, body: memberSources(decodeLine(line)).get("data") };
+}
+
 /** Parses a line that must hold one JSON object. */
-export function parseJsonObject(line: string | Uint8Array): object {
+export function parseJsonObject(line: string | Uint8Array): Readonly<Record<string, unknown>> {
+  const text = decodeLine(line);
   let value: unknown;
-  let text: string | undefined;
   try {
-    text = typeof line === "string" ? line : decoder.decode(line);
     value = JSON.parse(text);
   } catch (error) {
-    const why = text === undefined ? errorMessage(error) : describeJsonError(text, error);
-    throw invalidMessage(`invalid JSON: ${why}`);
+    throw invalidMessage(
+      describeDocument(text) ?? `invalid JSON: ${describeJsonError(text, error)}`,
+    );
   }
-  if (typeof value === "object" && value !== null && !Array.isArray(value)) return value;
-  throw invalidMessage('a message must be a JSON object, such as {"body":"hello"}');
+  if (isRecord(value)) return value;
+  throw invalidMessage(
+    describeDocument(text) ?? 'a message must be a JSON object, such as {"body":"hello"}',
+  );
+}
+
+/** Returns advice if a line starts a JSON array of objects or an indented object, instead of holding one message. */
+export function describeDocument(line: string): string | undefined {
+  const rule = "but each message must be on its own line: convert the input with jq -c";
+  if (/^\s*\[\s*(\{|$)/.test(line)) return `this is a JSON array, ${rule} '.[]'`;
+  return line.trim() === "{" ? `this is indented JSON, ${rule} .` : undefined;
+}
+
+/** Whether a line has only white space. A line that starts like a JSON message is not decoded. */
+export function isBlankLine(line: string | Uint8Array): boolean {
+  if (typeof line === "string") return line.trim() === "";
+  if (line[0] === "{".charCodeAt(0)) return false;
+  return line.every((byte) => byte <= 32) || Buffer.from(line).toString().trim() === "";
+}
+
+function decodeLine(line: string | Uint8Array): string {
+  try {
+    return typeof line === "string" ? line : decoder.decode(line);
+  } catch (error) {
+    throw invalidMessage(`invalid JSON: ${errorMessage(error)}`);
+  }
 }
 
 function bodyOf(body: unknown, base64: unknown): string | Uint8Array {
   if ((body === undefined) === (base64 === undefined)) {
-    throw invalidMessage("a message must have exactly one of body and bodyBase64");
+    throw invalidMessage(ONE_BODY);
   }
   if (base64 !== undefined) return bytesOf("bodyBase64", base64);
   if (typeof body === "string") return body;
-  throw invalidMessage("body must be a string; encode a JSON body as a string");
+  throw invalidMessage("body must be a string; use data for any other JSON value");
 }
 
 function attributesOf(value: unknown): Readonly<Record<string, string | Uint8Array>> | undefined {
@@ -163,11 +200,13 @@ function numberOf(name: string, value: unknown): number | undefined {
   throw invalidMessage(`${name} must be a number`);
 }
 
-function textOf(name: string, value: unknown): string | undefined {
+/** Checks that an optional field is a string. */
+export function textOf(name: string, value: unknown): string | undefined {
   if (value === undefined || typeof value === "string") return value;
   throw invalidMessage(`${name} must be a string`);
 }
 
-function invalidMessage(text: string): KQueueyError {
+/** Creates the error for an invalid line. */
+export function invalidMessage(text: string): KQueueyError {
   return new KQueueyError("INVALID_MESSAGE", text);
 }

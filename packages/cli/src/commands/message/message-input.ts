@@ -1,7 +1,12 @@
 /** The input of `send` and `publish`: an argument, a file or the lines of standard input, with the message options. */
 import type { Command } from "commander";
 import { readInput, STANDARD_INPUT } from "../../args/input/input-file.ts";
-import { type MessageObject, parseJsonMessage } from "../../args/input/json-message.ts";
+import {
+  describeDocument,
+  isBlankLine,
+  type MessageObject,
+} from "../../args/input/json-message.ts";
+import { messageAt, parseMessageLine } from "../../args/input/message-line.ts";
 import { UsageError } from "../../args/usage-error.ts";
 import { countParser } from "../../args/values.ts";
 import type { CliContext } from "../../environment.ts";
@@ -26,6 +31,8 @@ export interface MessageLines {
   readonly lines: () => AsyncIterable<string | Uint8Array>;
   /** Whether a line is blank or precedes `--from-line`. Its number counts from 1. */
   readonly skips: (line: string | Uint8Array, number: number) => boolean;
+  /** Whether an invalid first line shows that the input is not one message per line, so that none may be sent. */
+  readonly isWrongFormat: (line: string | Uint8Array) => boolean;
   /** Parses a line. Throws a KQueueyError if it is not a valid message. */
   readonly read: (line: string | Uint8Array) => MessageObject;
 }
@@ -72,16 +79,21 @@ export async function messageInputOf(
     lines,
     // A line of spaces is a valid message body, but not a JSON message.
     skips: (line, number) =>
-      number < (fromLine ?? 1) || (jsonl ? isBlank(line) : line.length === 0),
-    read: (line) =>
-      jsonl ? withDefaults(parseJsonMessage(line), options) : withOptions(line, options),
+      number < (fromLine ?? 1) || (jsonl ? isBlankLine(line) : line.length === 0),
+    isWrongFormat: opensDocument,
+    read: (line) => (jsonl ? readJsonLine(line, options) : withOptions(line, options)),
   };
 }
 
-/** Whether a line has only white space. A line that starts like a JSON message is not decoded. */
-function isBlank(line: string | Uint8Array): boolean {
-  if (typeof line === "string") return line.trim() === "";
-  return line[0] !== "{".charCodeAt(0) && Buffer.from(line).toString().trim() === "";
+function readJsonLine(text: string | Uint8Array, options: InputOptions): MessageObject {
+  const line = parseMessageLine(text);
+  return messageAt({ ...line, message: withDefaults(line.message, options) }, Date.now());
+}
+
+/** Whether a line opens a JSON document that continues on the next lines. */
+function opensDocument(line: string | Uint8Array): boolean {
+  const text = (typeof line === "string" ? line : Buffer.from(line).toString()).trim();
+  return describeDocument(text) !== undefined && !text.endsWith("]");
 }
 
 /** Applies the options as defaults. The fields of a JSON line take precedence. */

@@ -189,7 +189,11 @@ class LineBatchReader {
   async *nextBatch(): AsyncGenerator<NewMessage> {
     const untilMs = this.#nowMs() + BATCH_MS;
     this.positions = [];
-    while (this.positions.length < BATCH_LINES && this.#rejected.length < FAILURES_MAX) {
+    while (
+      !this.hasEnded &&
+      this.positions.length < BATCH_LINES &&
+      this.#rejected.length < FAILURES_MAX
+    ) {
       const next = await this.#input.next();
       if (next.done === true) {
         this.hasEnded = true;
@@ -221,6 +225,7 @@ class LineBatchReader {
       return this.#source.read(line);
     } catch (error) {
       this.#rejected.push({ ...position, error: KQueueyError.from(error) });
+      this.hasEnded = position.index === 0 && this.#source.isWrongFormat(line);
       return undefined;
     }
   }
