@@ -24,6 +24,7 @@ import { SLOW_LINK_BUGS } from "./catalogue/slow-links.ts";
 import { STORAGE_BUGS } from "./catalogue/storage.ts";
 import { TIME_BUGS } from "./catalogue/time.ts";
 import { TOPIC_BUGS } from "./catalogue/topics.ts";
+import { RUNNING_JOB_BUGS } from "./catalogue/running-jobs.ts";
 import { TRANSIT_BUGS } from "./catalogue/transit.ts";
 
 /** All planted bugs. */
@@ -46,6 +47,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...LEADERSHIP_BUGS,
   ...SCHEDULE_BUGS,
   ...TRANSIT_BUGS,
+  ...RUNNING_JOB_BUGS,
   ...PARTITIONED_JOB_BUGS,
   ...TOPIC_BUGS,
   ...PRODUCER_BUGS,

@@ -32,6 +32,7 @@ import { violatesPrecondition } from "./attribute-precondition.ts";
 import { DISKS_BUSY, DISKS_FULL, type DiskGuard, type StoringCommand } from "./disk-guard.ts";
 import { QueryHandler, type QueryHandlerDeps } from "./query-handler.ts";
 import { isCollision, markerFor } from "./retry-marker.ts";
+import { RevivalGuard } from "./revival-guard.ts";
 import { WaitingCompletions } from "./waiting-completions.ts";
 
 /** The collaborators of {@link RequestAdmission}. */
@@ -77,6 +78,7 @@ export class RequestAdmission {
   readonly #proposedBytesMax: number;
   readonly #deps: RequestAdmissionDeps;
   readonly #queries: QueryHandler;
+  readonly #revivals: RevivalGuard;
   /** The requests that arrived before this leader was ready. */
   #early: { readonly ticket: Ticket; readonly request: EngineRequest }[] = [];
   #earlyBytes = 0;
@@ -93,6 +95,7 @@ export class RequestAdmission {
       this.#submitCommand(ticket, request),
     );
     this.#queries = new QueryHandler(deps, limits.drainWindows);
+    this.#revivals = new RevivalGuard(deps);
   }
 
   /** Submits a request. The ticket gets one reply, possibly synchronously. */
@@ -194,7 +197,8 @@ export class RequestAdmission {
         ticket.reply({ kind: "not-leader", leader: this.#deps.role().leader });
       },
     };
-    this.#deps.propose(command, operations, this.#announce(command, queueId, stores, pending));
+    const announced = this.#announce(command, queueId, stores, pending);
+    this.#revivals.propose(queueId, command, operations, announced);
   }
 
   /** Tells the part that prepares for a command about it. Returns the callbacks to use instead of `pending`. */

@@ -28,6 +28,7 @@ import { HoldCopier } from "../partitions/hold-copier.ts";
 import { Freeze } from "../proposals/freeze.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 import { type PendingCommand, Proposals } from "../proposals/proposals.ts";
+import { PurgeHolds } from "../receives/purge-holds.ts";
 import { ReceiveHandler, type ReceiveHandlerDeps } from "../receives/receive-handler.ts";
 import type { ReceiveRegistry } from "../receives/receive-registry.ts";
 import type { HeldLeases, LostBodies } from "../repair/lost-bodies.ts";
@@ -248,6 +249,7 @@ export class Leadership {
       waitingElsewhere: () => node.budgets.pollsOfOthers(this.#usage),
       readResponseBodies: node.readResponseBodies,
       paused: node.paused,
+      purgeHolds: new PurgeHolds({ machine, clusterNow: () => clock.now(deps.nowMs()) }),
       released: (records) => node.released(records),
       leaderSince: () => clock.leaderSince,
       lost: deps.lost,

@@ -70,6 +70,7 @@ export interface Execution {
 const GROUPS_LEVEL = 3;
 const PARTITIONS_LEVEL = 4;
 const UNIFORM_LEVEL = 6;
+const PURGE_CANCELS_LEVEL = 8;
 
 /** Commands that operate on an existing queue. */
 type QueueCommand = Extract<
@@ -319,6 +320,7 @@ export class Auditor {
     this.rules.hasDataGroups ||= level >= GROUPS_LEVEL;
     this.rules.hasPartitions = level >= PARTITIONS_LEVEL;
     this.rules.isUniform = level >= UNIFORM_LEVEL;
+    this.rules.purgeCancels = level >= PURGE_CANCELS_LEVEL;
     return true;
   }
 

@@ -64,10 +64,7 @@ export class LeaseRules {
     if (queue.fifo !== undefined || !isOwn || earlierReceives === 0) return "stale";
     if (job.endsAs) return "gone";
     this.#rules.earlierReceipts += 1;
-    const { jobs } = queue.attributes;
-    const isLimited =
-      Number.isFinite(jobs.limit.inFlight) || jobs.limit.rate !== undefined || limitsGroups(jobs);
-    if (isExpired(message, at) || (job.slot === "" && !isLimited))
+    if (isExpired(message, at) || (job.slot === "" && !isLimited(queue)))
       return this.#acknowledge(message, at);
     this.#rules.touched.add(queue);
     message.job = { ...job, endsAs: "tombstoned" };
@@ -85,11 +82,15 @@ export class LeaseRules {
 
   /** Reactivates an expired lease, provided that the message has not been granted to another consumer. */
   #revive(message: Message, ms: number, at: Moment): Settled {
-    const isWaiting = message.queue.fifo === undefined && message.state !== "delayed";
-    if (!isWaiting) return "not-in-flight";
-    if (ms === 0) return "ok";
-    const settled = this.#extend(message, ms, at);
-    if (settled === "ok") reviveLease(message);
+    const { queue, isBackingOff = false } = message;
+    const isWaiting = message.state !== "delayed" || isBackingOff;
+    if (!isWaiting || queue.fifo !== undefined || isLimited(queue)) return "not-in-flight";
+    if (ms === 0 && !isBackingOff) return "ok";
+    const settled = ms === 0 ? this.#release(message, 0, at) : this.#extend(message, ms, at);
+    if (settled === "too-long") return settled;
+    const backoff = isBackingOff ? message.delays.at(-1) : undefined;
+    if (backoff !== undefined) backoff.untilMs = at.now;
+    if (ms > 0) reviveLease(message);
     return settled;
   }
 
@@ -127,6 +128,10 @@ export class LeaseRules {
     this.#rules.requeue(message, at);
     return "ok";
   }
+}
+
+function isLimited({ attributes: { jobs } }: Queue): boolean {
+  return Number.isFinite(jobs.limit.inFlight) || jobs.limit.rate !== undefined || limitsGroups(jobs);
 }
 
 /** Whether the message is no longer leased, or its lease has expired. */

@@ -96,6 +96,10 @@ export interface Message {
   grant: Grant | undefined;
   /** True if a retried FIFO receive attempt returned this lease again. The grant can then no longer be undone. */
   isRegranted: boolean;
+  /** The index of the purge that cancelled the message while it was running. */
+  purgedAt?: number;
+  /** Whether the current delay follows an expired lease, which can then still be revived. */
+  isBackingOff?: boolean;
   fate: Fate | undefined;
   /** Indexes of the log entries that added the message to the queue and removed it. */
   readonly arrivedAt: number;
@@ -371,6 +375,7 @@ export function setState(message: Message, state: MessageState): void {
   count(counters, message.state, -1);
   count(counters, state, 1);
   message.state = state;
+  message.isBackingOff = false;
   message.queue.offered.delete(message);
   const { fifo, fresh, redelivered } = message.queue;
   if (fifo !== undefined) fifo.groups.updateRotation(message.group);

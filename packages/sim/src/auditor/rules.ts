@@ -7,7 +7,7 @@ import type { MessageId, MessageStatus } from "../history/event.ts";
 import { messageIdOf } from "../workload/response.ts";
 import type { DeadLetterPolicy } from "./attribute-reader.ts";
 import type { AuditedSend } from "./entry-reader.ts";
-import { jobFor } from "./jobs/job-model.ts";
+import { jobFor, PLAIN_JOB } from "./jobs/job-model.ts";
 import { JobRules, storeResult } from "./jobs/job-rules.ts";
 import { resumeJob, suspendedJob } from "./jobs/moved-jobs.ts";
 import {
@@ -85,6 +85,8 @@ export class Rules {
   earlierReceipts = 0;
   /** Whether the group has feature level 6, from which results do not depend on where queues are stored. */
   isUniform = false;
+  /** Whether a purge cancels the leases that occupy a slot or count towards a concurrency limit. */
+  purgeCancels = false;
   /** The leader's wall clock in the current entry. */
   wallMs = 0;
   /** The ids of the topics and their partitions. The models of all groups share one set. */
@@ -398,6 +400,13 @@ export class Rules {
     queue.jobs.history.clear();
     const keepsTransit = this.isUniform && fate !== "retired";
     for (const message of [...queue.live.values()]) {
+      if (fate === "purged" && this.purgeCancels && isRunningJob(message)) {
+        const { job = PLAIN_JOB } = message;
+        message.job = { ...job, endsAs: job.endsAs ?? "cancelled" };
+        message.purgedAt ??= at.index;
+        queue.fifo?.groups.join(message);
+        continue;
+      }
       const departure =
         keepsTransit && isInTransit(message) ? message.departures.at(-1) : undefined;
       if (departure === undefined || departure.target === queue.publicId) leave(message, fate, at);
@@ -454,6 +463,13 @@ export class Rules {
     this.#retentionSecond = second;
     return left;
   }
+}
+
+function isRunningJob({ state, job = PLAIN_JOB, queue }: Message): boolean {
+  const { limit, groupLimit, groupOverrides } = queue.attributes.jobs;
+  const limits = [limit, groupLimit, ...groupOverrides.values()];
+  const isLimited = limits.some(({ inFlight }) => Number.isFinite(inFlight));
+  return state === "leased" && (isLimited || job.slot !== "");
 }
 
 /** Whether both queues are FIFO or both are standard. Messages move only between queues of the same type. */

@@ -75,12 +75,12 @@ function check(message: Message, log: AppliedLog, purges: readonly Purge[]): str
   const arrivedMs = log.timeOf(message.arrivedAt);
   // A message that survives a purge in transit left its queue when it entered the outbox.
   const transit = message.departures.find(({ isSurvivor }) => isSurvivor);
-  const leftMs = log.timeOf(transit?.index ?? message.leftAt);
+  const leftMs = log.timeOf(transit?.index ?? message.purgedAt ?? message.leftAt);
   const missed = purges.find(({ fromMs, untilMs }) => arrivedMs < fromMs && leftMs > untilMs);
   if (missed !== undefined) {
     return `was in ${message.queue.name} from ${arrivedMs} to ${leftMs}, despite the purge of call ${missed.call}`;
   }
-  if (message.fate !== "purged") return undefined;
+  if (message.fate !== "purged" && message.purgedAt === undefined) return undefined;
   if (purges.some(({ fromMs, untilMs }) => fromMs <= leftMs && leftMs <= untilMs)) return undefined;
   return `was purged from ${message.queue.name} at ${leftMs}, when no purge was in progress`;
 }

@@ -165,12 +165,15 @@ function deadlineOf(core: Core, page: QueuePage, slot: number): number {
 function extend(core: Core, page: QueuePage, change: { slot: number; ms: number }): number {
   const { slot, ms } = change;
   if (ms === 0) return release(core, page, change);
-  const grantedAt = deadlineOf(core, page, slot) - page.leaseMs(slot);
+  // A delay that was ended early has left its due time in place of the deadline, so this may be in the future.
+  const estimate = deadlineOf(core, page, slot) - page.leaseMs(slot);
+  const grantedAt = core.rules.boundsLeaseStart ? Math.min(estimate, core.now) : estimate;
   const leaseMs = core.now + ms - grantedAt;
   if (leaseMs > LEASE_TOTAL_MS_MAX) return SETTLED.tooLong;
   core.touch(page);
   detach(core, page, slot);
-  page.setLeaseMs(slot, leaseMs);
+  if (leaseMs < 0) page.replayNegativeLeaseMs(slot, leaseMs);
+  else page.setLeaseMs(slot, leaseMs);
   putLeased(core, page, slot, core.now + ms);
   core.chain.mix(ms);
   return isCancelled(page, slot) ? SETTLED.cancelled : SETTLED.ok;

@@ -27,6 +27,8 @@ import { countJob } from "../messages/job-index.ts";
 import { trackEnqueueSecond } from "../messages/state-transitions.ts";
 import { retainTenant } from "../order/fair.ts";
 import { closeLane } from "../outbox/outbox.ts";
+import { linkLast } from "../order/fifo.ts";
+import { type RunningJobs, restoreAsCancelled } from "./running-jobs.ts";
 
 const HIGH = 0x1_0000_0000;
 
@@ -58,13 +60,14 @@ function hasSurvivor(core: Core, page: QueuePage): boolean {
 }
 
 /**
- * Puts a page back in its emptied queue, with only its survivors. `formerGroups` is the table to which the page's group
- * numbers refer. The caller passes the pages in sequence order.
+ * Puts a page back in its emptied queue, with only its survivors and its running jobs. `formerGroups` is the table to
+ * which the page's group numbers refer. The caller passes the pages in sequence order.
  */
 export function keepSurvivors(
   core: Core,
   page: QueuePage,
   formerGroups: GroupTable | undefined,
+  running: RunningJobs = new Map(),
 ): void {
   core.touch(page);
   core.deadlines.removePage(page);
@@ -73,11 +76,12 @@ export function keepSurvivors(
   page.redeliveredCount = 0;
   page.groupedReady = 0;
   const { queue } = page;
-  purgeRows(core, page);
+  purgeRows(core, page, new Set(Array.from(running.keys(), (slot) => page.row(slot))));
   if (page.jobs !== undefined || queue.failures.size + queue.countsInTable.size > 0)
     purgeDetails(core, page);
   if (formerGroups !== undefined) rejoinGroups(core, page, formerGroups);
   page.queue.pages.push(page);
+  restoreAsCancelled(core, page, running);
   core.stored += page.live;
   trackEnqueueSecond(core, page.queue, page.oldestSecond);
   if (page.live <= page.packAt) core.pool.schedulePacking(page);
@@ -90,9 +94,9 @@ function survives(page: QueuePage, slot: number): boolean {
 }
 
 /** Marks the survivors and deletes the other messages. It may visit millions, so it reads the planes directly. */
-function purgeRows(core: Core, page: QueuePage): void {
+function purgeRows(core: Core, page: QueuePage, runningRows: ReadonlySet<number>): void {
   const { base, queue } = page;
-  const lease = must(page.lease, "a lease plane for an outbox message");
+  const lease = must(page.lease, "a lease plane for a message that outlives a purge");
   const rowCount = page.rows === undefined ? page.used : page.rowCount;
   const ownId = queue.publicId;
   let live = 0;
@@ -102,8 +106,10 @@ function purgeRows(core: Core, page: QueuePage): void {
   for (let row = 0; row < rowCount; row++) {
     const at = row * BASE_WORDS;
     const flags = base[at + 1] ?? 0;
-    if ((flags & STATE_MASK) === STATE.dead) continue;
-    if ((flags & STATE_MASK) === STATE.outbox && markIfSurvivor(lease, row * LEASE_WORDS, ownId)) {
+    const state = flags & STATE_MASK;
+    if (state === STATE.dead) continue;
+    const isSurvivor = state === STATE.outbox && markIfSurvivor(lease, row * LEASE_WORDS, ownId);
+    if (isSurvivor || (state === STATE.leased && runningRows.has(row))) {
       bodyBytes += sizeOfClass((base[at + 3] ?? 0) & 0xff);
       live += 1;
       continue;
@@ -132,21 +138,22 @@ function markIfSurvivor(lease: Uint32Array, at: number, ownId: number): boolean 
 function purgeDetails(core: Core, page: QueuePage): void {
   const { queue, jobs } = page;
   queue.jobRecordBytes += jobs?.bytes ?? 0;
-  // No time to live runs in the outbox.
+  // No time to live runs in the outbox, and `restoreAsCancelled` attaches the records of running jobs again.
   if (jobs !== undefined) jobs.expiries = undefined;
   for (let slot = 0; slot < page.used; slot++) {
     const job = jobs?.options(slot);
-    if (page.state(slot) !== STATE.dead) {
+    if (page.state(slot) === STATE.outbox) {
       if (job !== undefined) countJob(core, queue, job);
       continue;
     }
     if (job !== undefined) page.setJob(slot, undefined);
+    if (page.state(slot) === STATE.leased) continue;
     if ((page.flags(slot) & FLAG_FAILED) !== 0) queue.failures.delete(page.firstSequence + slot);
     if (queue.countsInTable.size > 0) queue.countsInTable.delete(page.firstSequence + slot);
   }
 }
 
-/** Adds the survivors to the queue's new table of message groups. */
+/** Adds the remaining messages to the queue's new table of message groups. */
 function rejoinGroups(core: Core, page: QueuePage, formerGroups: GroupTable): void {
   const { queue } = page;
   for (let slot = 0; slot < page.used; slot++) {
@@ -154,7 +161,8 @@ function rejoinGroups(core: Core, page: QueuePage, formerGroups: GroupTable): vo
     if (former === 0) continue;
     const group = formerGroups.copyTo(queue.groups ?? addTenants(core, queue), former);
     page.setGroup(slot, group);
-    if (queue.fair === undefined) queue.groups?.retain(group);
+    if (queue.fifo !== undefined && page.state(slot) === STATE.leased) linkLast(core.pool, queue.fifo, page, slot);
+    else if (queue.fair === undefined) queue.groups?.retain(group);
     else retainTenant(queue.fair, page, slot);
   }
 }

@@ -21,7 +21,7 @@ import type { Creation } from "../../state/catalogue/catalogue.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
 import { FifoState } from "../../state/order/fifo-state.ts";
-import { jobsOf, QueueState } from "../../state/queue.ts";
+import { jobsOf, type QueuePage, QueueState } from "../../state/queue.ts";
 import { TopicState } from "../../state/topics/topic-state.ts";
 import { type Call, finish, hashQueueCommand, queueOf, reject } from "../call.ts";
 import { configureHistory } from "../history/recording.ts";
@@ -31,6 +31,7 @@ import { clearJobIndexes } from "../messages/job-index.ts";
 import { trackEnqueueSecond } from "../messages/state-transitions.ts";
 import { changeDelays, endDelayChanges } from "./fifo-delay.ts";
 import { keepSurvivors, purgeLanes } from "./purge-survivors.ts";
+import { findRunningJobs, type RunningJobs, recordPurgeHold } from "./running-jobs.ts";
 
 /** Decodes the name and settings that `createQueue` and `reserveQueue` have in common. */
 export function readCreation(call: Call): { name: string; creation: Creation } {
@@ -219,19 +220,29 @@ export function applyPurge(core: Core, call: Call): void {
   const had = queue.stored > 0;
   core.touch(queue);
   if (intervalMs !== undefined) queue.purgedAtMs = core.now;
-  removeAllMessages(core, queue);
+  purgeMessages(core, queue);
   core.chain.mix(STEP.purge);
   core.chain.number(queue.id);
   finish(call, had);
 }
 
+/** Purges a queue that the caller has touched. */
+export function purgeMessages(core: Core, queue: QueueState): void {
+  const running = findRunningJobs(core, queue);
+  if (!core.rules.purgeCancelsRunningJobs) {
+    for (const [page, jobs] of running) recordPurgeHold(core, page, jobs);
+    running.clear();
+  }
+  removeAllMessages(core, queue, running);
+}
+
 /**
- * Removes all messages from the queue immediately, except those in transit. Their memory is freed incrementally by
- * later sweeps.
+ * Removes all messages from the queue immediately, except those in transit and those in `running`. Their memory is
+ * freed incrementally by later sweeps.
  */
-export function removeAllMessages(core: Core, queue: QueueState): void {
+function removeAllMessages(core: Core, queue: QueueState, running: ReadonlyMap<QueuePage, RunningJobs> = new Map()): void {
   core.stored -= queue.stored;
-  const kept = purgeLanes(core, queue);
+  const kept = new Set([...purgeLanes(core, queue), ...running.keys()]);
   const formerGroups = queue.groups;
   const pages = queue.pages.takeAll();
   for (const page of pages) {
@@ -258,5 +269,5 @@ export function removeAllMessages(core: Core, queue: QueueState): void {
   queue.delayed = 0;
   queue.recent = undefined;
   queue.oldestSecond = Number.POSITIVE_INFINITY;
-  for (const page of pages) if (kept.has(page)) keepSurvivors(core, page, formerGroups);
+  for (const page of pages) if (kept.has(page)) keepSurvivors(core, page, formerGroups, running.get(page));
 }

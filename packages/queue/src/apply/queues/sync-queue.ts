@@ -15,7 +15,7 @@ import {
   addNewQueue,
   deleteQueue,
   discardQueue,
-  removeAllMessages,
+  purgeMessages,
   setAttributes,
 } from "./queues.ts";
 
@@ -87,7 +87,7 @@ function update(core: Core, queue: QueueState, version: number, wanted: Wanted):
   const { definition, partition } = wanted;
   const { purges, pausedAtMs } = definition;
   core.touch(queue);
-  if (purges > (queue.synced?.purges ?? purges)) removeAllMessages(core, queue);
+  if (purges > (queue.synced?.purges ?? purges)) purgeMessages(core, queue);
   // The definition is complete, so a job attribute that it lacks has been turned off.
   const before = withJobs(queue.attributes, undefined);
   setAttributes(core, queue, changeAttributes(before, definition.attributes));

@@ -9,6 +9,7 @@
 import type { Notification } from "../../format/envelopes/notification.ts";
 import { NO_ENVELOPE } from "../../format/envelopes/notification.ts";
 import type { EnvelopeOrigin } from "../../format/envelopes/shown-record.ts";
+import { checkField } from "./page-layout.ts";
 
 /** The number of words per row of the plane. */
 export const NOTIFICATION_WORDS = 2;
@@ -50,7 +51,7 @@ export function setNotification(
   page.notifications ??= new Uint32Array(page.rowCount * NOTIFICATION_WORDS);
   const at = page.row(slot) * NOTIFICATION_WORDS;
   page.notifications[at] = value.subscription;
-  page.notifications[at + 1] = Math.floor(value.subscription / HIGH) | (value.distance << 16);
+  page.notifications[at + 1] = Math.floor(value.subscription / HIGH) | (checkField(value.distance, 16) << 16);
 }
 
 /** Whether a live message of the page has a row in the plane. */

@@ -28,7 +28,12 @@
  *
  * A plane has one row per slot or, once the page is packed, one per message that was live at that time: see packing.ts.
  * References, links and ready bitmaps always use slot numbers.
+ *
+ * A value that exceeds its field would overwrite a neighbour, so setters call `checkField`. Commands cannot fail that
+ * check, because they are validated against limits that fit the fields: see page-layout.test.ts.
  */
+
+import { assert } from "@kqueuey/base";
 
 /**
  * The state of a slot. "fresh" and "redelivered" are the two ready states: never received here, and received before.
@@ -66,6 +71,16 @@ export const PAGE_SLOTS_MAX = 512;
 export const TREE_WORDS = 3;
 /** The maximum number of seconds between a page's base second and the enqueue time of one of its messages. */
 export const PAGE_SECONDS_MAX = 0xffff;
+/** The width of the offset of a body record. */
+export const OFFSET_BITS = 24;
+/** The width of the number of a message group. */
+export const GROUP_BITS = 24;
+
+/** Asserts that a value fits in an unsigned field of up to 30 bits, and returns it. */
+export function checkField(value: number, bits: number): number {
+  assert(value >= 0 && value < 1 << bits, "a value must fit in its packed field");
+  return value;
+}
 
 /** Whether a slot state is one of the two ready states, fresh or redelivered. */
 export function isReady(slotState: number): boolean {

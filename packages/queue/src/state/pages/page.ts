@@ -26,6 +26,9 @@ import { encodePage } from "./page-encoding.ts";
 import { PageJobs } from "./page-jobs.ts";
 import {
   BASE_WORDS,
+  checkField,
+  GROUP_BITS,
+  OFFSET_BITS,
   FLAG_FAILED,
   FLAG_LEASE,
   FLAG_ORIGIN,
@@ -214,7 +217,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
 
   setGroup(slot: number, group: number): void {
     const at = this.row(slot) * BASE_WORDS + 3;
-    this.base[at] = (group << 8) | ((this.base[at] ?? 0) & 0xff);
+    this.base[at] = (checkField(group, GROUP_BITS) << 8) | ((this.base[at] ?? 0) & 0xff);
   }
 
   /** Returns the next message in the group. */
@@ -247,7 +250,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
 
   setVisibleAt(slot: number, time: number): void {
     const at = this.row(slot) * BASE_WORDS;
-    assert(time < 0x100 * HIGH, "cluster time exceeds 40 bits");
+    assert(time >= 0 && time < 0x100 * HIGH, "cluster time must fit in 40 bits");
     this.base[at + 2] = time;
     const word = (this.base[at + 5] ?? 0) & 0xff00ffff;
     this.base[at + 5] = word | (Math.floor(time / HIGH) << 16);
@@ -272,11 +275,11 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     const at = slot * BASE_WORDS;
     const base = this.base;
     base[at] = entry;
-    base[at + 1] = offset << 8;
+    base[at + 1] = checkField(offset, OFFSET_BITS) << 8;
     base[at + 2] = 0;
     base[at + 3] = rest.sizeClass;
     base[at + 4] = 0;
-    base[at + 5] = (Math.floor(entry / HIGH) << 24) | (rest.second - this.baseSecond);
+    base[at + 5] = (Math.floor(entry / HIGH) << 24) | checkField(rest.second - this.baseSecond, 16);
     this.used = slot + 1;
     this.live += 1;
     this.queue.bodyBytes += sizeOfClass(rest.sizeClass);
@@ -291,7 +294,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.isInLogOrder = false;
     this.queue.bodyBytes += sizeOfClass(sizeClass) - sizeOfClass(this.sizeClass(slot));
     base[at] = entry;
-    base[at + 1] = (offset << 8) | this.flags(slot);
+    base[at + 1] = (checkField(offset, OFFSET_BITS) << 8) | this.flags(slot);
     base[at + 3] = (this.group(slot) << 8) | sizeClass;
     base[at + 5] = (Math.floor(entry / HIGH) << 24) | ((base[at + 5] ?? 0) & 0xff_ffff);
   }
@@ -389,7 +392,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     const token = value.token - this.tokenBase;
     const firstReceived = value.firstReceived - this.firstReceivedBase;
     lease[at + TOKEN_WORD] = isNear(token) ? token : this.#farToken(lease, slot, value.token);
-    lease[at + 1] = value.leaseMs | (count << LEASE_MS_BITS);
+    lease[at + 1] = checkField(value.leaseMs, LEASE_MS_BITS) | (count << LEASE_MS_BITS);
     lease[at + FIRST_RECEIVED_WORD] = isNear(firstReceived)
       ? firstReceived
       : this.#farFirstReceived(lease, slot, value.firstReceived);
@@ -430,6 +433,15 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   }
 
   setLeaseMs(slot: number, leaseMs: number): void {
+    this.#writeLeaseMs(slot, checkField(leaseMs, LEASE_MS_BITS));
+  }
+
+  /** Overwrites the receive count too, as every replica must for an entry without the rule `boundsLeaseStart`. */
+  replayNegativeLeaseMs(slot: number, leaseMs: number): void {
+    this.#writeLeaseMs(slot, leaseMs);
+  }
+
+  #writeLeaseMs(slot: number, leaseMs: number): void {
     if (this.lease === undefined) return;
     const at = this.row(slot) * LEASE_WORDS + 1;
     this.lease[at] = ((this.lease[at] ?? 0) & ~LEASE_MS_MASK) | leaseMs;
@@ -480,8 +492,8 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
       Math.floor(origin.queue / HIGH) | (Math.floor(origin.sequence / HIGH) << 16);
     this.origin[at + 4] =
       Math.floor(origin.source / HIGH) |
-      (Math.floor(second / HIGH) << 16) |
-      ((origin.postponements ?? 0) << POSTPONEMENTS_SHIFT);
+      (checkField(Math.floor(second / HIGH), 9) << 16) |
+      (checkField(origin.postponements ?? 0, 7) << POSTPONEMENTS_SHIFT);
     this.origin[at + 5] = second;
     this.origin[at + 6] = origin.countOnArrival;
     this.setFlag(slot, FLAG_ORIGIN);

@@ -79,6 +79,7 @@ function drawJobWorkload(random: Prng, { partitions }: WorkloadPlan): WorkloadPl
         redrive: rate(2_000),
         owned: random.pick([5_000, 10_000]),
         slowDelete: 1_500,
+        revive: 1_000,
       },
     },
     managedQueues: 6_500,

@@ -4,7 +4,7 @@
  */
 import { firstLevelWith, KEEP_DEADLINE } from "@kqueuey/queue";
 import { type HeldReceipt, type Request, receiveRequest, settleRequest } from "../commands.ts";
-import type { Client, WorkloadContext } from "../context.ts";
+import { type Client, happens, type WorkloadContext } from "../context.ts";
 import { receiptsOf } from "../worker.ts";
 import { DELAYS_MS, GROUP_MARK, type JobMaker } from "./job-maker.ts";
 import { FIRST_GROUP } from "./job-plan.ts";
@@ -67,6 +67,10 @@ export class JobWorker {
       this.#deleteSlowly(receipt);
       return;
     }
+    if (!context.writesOldData && happens(this.#client, context.plan.jobs?.rates.revive)) {
+      context.later(LATE_MS, () => this.#revive(receipt, () => this.#revive(receipt, finish)));
+      return;
+    }
     if (!this.#happens(rates.extend)) {
       finish();
       return;
@@ -78,6 +82,12 @@ export class JobWorker {
     context.submit(this.#client, progressRequest(receipt, extension, ids.next()), () =>
       context.later(random.pick(WORK_MS), finish),
     );
+  }
+
+  #revive(receipt: HeldReceipt, done: () => void): void {
+    const { random, ids } = this.#client;
+    const lease = { ...receipt, ms: random.pick(EXTENSIONS_MS), revives: true };
+    this.#context.submit(this.#client, settleRequest("extend", receipt.queue, [lease], ids.next()), done);
   }
 
   #deletesSlowly({ queue }: HeldReceipt): boolean {

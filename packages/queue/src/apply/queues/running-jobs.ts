@@ -1,0 +1,63 @@
+/**
+ * Keeps slots and concurrency limits exclusive across a purge. A *running job* is a leased message that occupies a slot
+ * or is in a queue with a concurrency limit. Its handler does not stop at the moment of the purge, so the purge cancels
+ * it (see cancelled-lease.ts). All other leased messages are removed at once, as in Amazon SQS.
+ */
+
+import { type Job, PLAIN_JOB } from "../../format/messages/job-record.ts";
+import type { JobAttributes } from "../../format/queues/job-attributes.ts";
+import type { Core } from "../../state/core.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+import { attachJob } from "../messages/job-index.ts";
+import { putLeased } from "../messages/state-transitions.ts";
+
+/** The records of the running jobs in one page, by slot. */
+export type RunningJobs = ReadonlyMap<number, Job>;
+
+/** The longest time for which a purge delays the deliveries of its queue, without the rule `purgeCancelsRunningJobs`. */
+const PURGE_HOLD_MS_MAX = 60_000;
+
+/** Returns the running jobs of a queue. It reads only pages with deadlines, and stops at the last lease. */
+export function findRunningJobs(core: Core, queue: QueueState): Map<QueuePage, RunningJobs> {
+  const found = new Map<QueuePage, RunningJobs>();
+  const isLimited = limitsConcurrency(queue.attributes.jobs);
+  if (!isLimited && (queue.jobs?.slots.size ?? 0) === 0) return found;
+  let leasesLeft = queue.inFlight;
+  for (const page of queue.pages.all()) {
+    if (leasesLeft === 0) break;
+    if (core.deadlines.countIn(page) === 0) continue;
+    const running = new Map<number, Job>();
+    for (let slot = 0; slot < page.used; slot++) {
+      if (page.state(slot) !== STATE.leased) continue;
+      leasesLeft -= 1;
+      const job = page.job(slot) ?? PLAIN_JOB;
+      if (isLimited || job.slot !== "") running.set(slot, job);
+    }
+    if (running.size > 0) found.set(page, running);
+  }
+  return found;
+}
+
+function limitsConcurrency({ limit, groupLimit, groupOverrides = [] }: JobAttributes = {}): boolean {
+  const limits = [limit, groupLimit, ...groupOverrides.map((override) => override.limit)];
+  return limits.some((each) => (each?.inFlight ?? 0) > 0);
+}
+
+/** Adds the running jobs of a page to the emptied indexes of their queue, as cancelled leases. */
+export function restoreAsCancelled(core: Core, page: QueuePage, running: RunningJobs): void {
+  for (const [slot, job] of running) {
+    attachJob(core, page, slot, { ...job, endsAs: job.endsAs ?? "cancelled" });
+    putLeased(core, page, slot, page.visibleAt(slot));
+    core.chain.number(page.firstSequence + slot);
+  }
+}
+
+/** Records when the leases of the running jobs that a purge is about to remove would have ended. */
+export function recordPurgeHold(core: Core, page: QueuePage, running: RunningJobs): void {
+  const { queue } = page;
+  for (const slot of running.keys()) {
+    const untilMs = Math.min(page.visibleAt(slot), core.now + PURGE_HOLD_MS_MAX);
+    queue.purgeHoldUntilMs = Math.max(queue.purgeHoldUntilMs, untilMs);
+  }
+}

@@ -1,0 +1,42 @@
+/** Tests that a purge starts no job beside one that is still running, at each served level. */
+import { describe, expect, test } from "vitest";
+import { JobBench } from "../../../test/job-bench.ts";
+import { bodiesOf, context } from "../../../test/partition-bench.ts";
+import type { NewMessage } from "../broker.ts";
+
+/** Purges `q` while a job has a lease, and then sends a second job with the same fields. */
+async function purgeWhileRunning(bench: JobBench, fields: Partial<NewMessage>, leaseMs = 15_000): Promise<void> {
+  await bench.sendOne("q", "first", fields);
+  await bench.receiveOne("q", leaseMs);
+  await bench.run((broker) => broker.purgeQueue(context(), "q"));
+  await bench.sendOne("q", "second", fields);
+}
+
+describe.each([7, 8])("after a purge at level %i", (pinnedLevel) => {
+  test("a concurrency limit holds until the running job's lease ends, despite a failover", async () => {
+    const bench = new JobBench({ pinnedLevel });
+    await bench.create("q", { jobs: { limit: { inFlight: 1 } } });
+    await purgeWhileRunning(bench, {});
+    bench.failOver("q");
+    expect(await bench.receive("q")).toEqual([]);
+    expect(bodiesOf(await bench.receive("q", { waitMs: 20_000 }))).toEqual(["second"]);
+  });
+
+  test.each([
+    ["a job waits for the running job of its slot", { slot: "backup" }, []],
+    ["a queue without slots or limits delivers at once", {}, ["second"]],
+  ])("%s", async (_name, fields, bodies) => {
+    const bench = new JobBench({ nodes: 1, pinnedLevel });
+    await bench.create("q");
+    await purgeWhileRunning(bench, fields);
+    expect(await bench.texts("q")).toEqual(bodies);
+  });
+});
+
+test("at level 7, a long lease delays the queue for only one minute after a purge", async () => {
+  const bench = new JobBench({ nodes: 1, pinnedLevel: 7 });
+  await bench.create("q");
+  await purgeWhileRunning(bench, { slot: "backup" }, 3_600_000);
+  bench.cluster.advance(60_000);
+  expect(await bench.texts("q")).toEqual(["second"]);
+});
