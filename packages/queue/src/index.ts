@@ -416,7 +416,13 @@ export { type JobCounts, NO_JOB_COUNTS } from "./views/job-view.ts";
 export type { MemoryMeter } from "./views/memory/memory-meter.ts";
 export type { ExplainView } from "./views/messages/explain-view.ts";
 export type { GrantOfRequest } from "./views/messages/grant-view.ts";
-export { earliestDeadline, endsAnyLease, filterRevivals, isRescheduling, leasesOf } from "./views/messages/grant-view.ts";
+export {
+  earliestDeadline,
+  endsAnyLease,
+  filterRevivals,
+  isRescheduling,
+  leasesOf,
+} from "./views/messages/grant-view.ts";
 export type {
   FinishedPage,
   FinishedQuery,

@@ -21,7 +21,11 @@ test.each<[string, QueueAttributeChanges, TestJob]>([
   ["its slot", {}, { slot: "s", ttlMs: 60_000, priority: "high" }],
   ["its share of the queue's limit", LIMITED, {}],
   ["its share of its group's limit", { jobs: { groupLimit: atOnce(1) } }, { group: "g" }],
-  ["its group in a limited FIFO queue", { ...FIFO_QUEUE, jobs: { limit: atOnce(5) } }, { group: "g" }],
+  [
+    "its group in a limited FIFO queue",
+    { ...FIFO_QUEUE, jobs: { limit: atOnce(5) } },
+    { group: "g" },
+  ],
 ])("a purge cancels a running job, which keeps %s until its lease ends", (_name, queue, job) => {
   const driver = new JobDriver(queue);
   send(driver, queue, { keepResultMs: 60_000, ...job }, "running");
@@ -54,16 +58,19 @@ test.each<[string, typeof JobDriver, QueueAttributeChanges]>([
 test.each([
   [8, 2, JobDriver],
   [7, 64, Level7Driver],
-])("at level %i, a revival after an interrupted backoff leads to attempt %i", (_level, attempt, Driver) => {
-  const retry = { initialMs: 60_000, maxMs: 60_000, factorPercent: 100, jitterPercent: 0 };
-  const driver = new Driver({ jobs: { retry } });
-  driver.send({});
-  const [sequence, token] = driver.leaseOne(1, 1_000);
-  driver.advance(2_000);
-  const extensions = [0, 2_000, 0].map((ms) => [sequence, token, ms] as const);
-  const [, grant] = driver.run([
-    { op: "extend", queue: 1, leases: extensions, revives: true },
-    { op: "receive", queue: 1, limit: 1 },
-  ]);
-  expect(grant).toMatchObject({ receiveCounts: [attempt] });
-});
+])(
+  "at level %i, a revival after an interrupted backoff leads to attempt %i",
+  (_level, attempt, Driver) => {
+    const retry = { initialMs: 60_000, maxMs: 60_000, factorPercent: 100, jitterPercent: 0 };
+    const driver = new Driver({ jobs: { retry } });
+    driver.send({});
+    const [sequence, token] = driver.leaseOne(1, 1_000);
+    driver.advance(2_000);
+    const extensions = [0, 2_000, 0].map((ms) => [sequence, token, ms] as const);
+    const [, grant] = driver.run([
+      { op: "extend", queue: 1, leases: extensions, revives: true },
+      { op: "receive", queue: 1, limit: 1 },
+    ]);
+    expect(grant).toMatchObject({ receiveCounts: [attempt] });
+  },
+);

@@ -18,13 +18,13 @@ import { QUEUE_BUGS } from "./catalogue/queue.ts";
 import { RARE_BUGS } from "./catalogue/rare.ts";
 import { REPEATED_FAILURE_BUGS } from "./catalogue/repeated-failures.ts";
 import { REPLICA_BUGS } from "./catalogue/replica.ts";
+import { RUNNING_JOB_BUGS } from "./catalogue/running-jobs.ts";
 import { SCHEDULE_BUGS } from "./catalogue/schedules.ts";
 import { SHORTAGE_BUGS } from "./catalogue/shortages.ts";
 import { SLOW_LINK_BUGS } from "./catalogue/slow-links.ts";
 import { STORAGE_BUGS } from "./catalogue/storage.ts";
 import { TIME_BUGS } from "./catalogue/time.ts";
 import { TOPIC_BUGS } from "./catalogue/topics.ts";
-import { RUNNING_JOB_BUGS } from "./catalogue/running-jobs.ts";
 import { TRANSIT_BUGS } from "./catalogue/transit.ts";
 
 /** All planted bugs. */

@@ -46,7 +46,7 @@ test.for(TESTED_RELEASES.filter(({ hasBackups }) => hasBackups))(
     expect(received.map(({ id, text }) => [id, text])).toEqual([[messageId, "first"]]);
 
     const readsFile = release.level >= GROUPS_LEVEL;
-    const refusal = readsFile ? /format 7.*newer version/ : /has version 2, this program reads 1/;
+    const refusal = readsFile ? /format 8.*newer version/ : /has version 2, this program reads 1/;
     if (readsFile) {
       // The format of the file has not changed, so the release still takes a backup, which is restored below.
       await earlier.run(["backup", file, ...at]);

@@ -14,20 +14,13 @@ import {
   storeMessages,
   storeSchedule,
 } from "./queue-checks.ts";
-import { CURRENT_LEVEL, LOWEST_LEVEL_RELEASE } from "./releases.ts";
+import { CURRENT_LEVEL, PREVIOUS_RELEASE } from "./releases.ts";
 import { rollTo, startWith, stopNode } from "./rolling-restart.ts";
-import { expectUpgradeAndRollback } from "./upgrade-and-rollback.ts";
 
-test("a cluster of release 0.6.0 loses no message in a rolling upgrade and a rollback under load", {
-  timeout: 600_000,
-}, async ({ skip }) => {
-  await expectUpgradeAndRollback(await buildRelease(LOWEST_LEVEL_RELEASE, skip), { edges: 0 });
-});
-
-test("the feature level rises under load once every node is upgraded, and release 0.6.0 then refuses the data", async ({
+test("the feature level rises under load once every node is upgraded, and the previous release then refuses the data", async ({
   skip,
 }) => {
-  const earlier = await buildRelease(LOWEST_LEVEL_RELEASE, skip);
+  const earlier = await buildRelease(PREVIOUS_RELEASE, skip);
   const cluster = await startCluster({ program: earlier.program });
   const options = { endpoints: cluster.endpoints, timeoutMs: 60_000 };
   await using client = createClient(options);
@@ -57,9 +50,9 @@ test("the feature level rises under load once every node is upgraded, and releas
 });
 
 test.for([{ ids: [1] }, { ids: [2, 3] }])(
-  "a new cluster whose nodes $ids run release 0.6.0 serves every queue through every node",
+  "a new cluster whose nodes $ids run the previous release serves every queue through every node",
   async ({ ids }, { skip }) => {
-    const earlier = await buildRelease(LOWEST_LEVEL_RELEASE, skip);
+    const earlier = await buildRelease(PREVIOUS_RELEASE, skip);
     const cluster = await prepareCluster();
     for (const { id } of cluster.nodes) {
       startWith(cluster, id, ids.includes(id) ? earlier.program : undefined);

@@ -72,7 +72,7 @@ test.for(MIGRATED_RELEASES)(
     await client.createTopic("early");
     await expectLowestLevel(cluster);
     const finished = new RegExp(
-      `migration\\.finished .*from=${level} to=${LOWEST_LEVEL} .*the right send`,
+      `migration\\.finished .*from=${level} to=${LOWEST_LEVEL} .*${level <= JOBS_LEVEL ? "the right send" : "before 1.0.0"}`,
     );
     for (const id of NODES) await cluster.program(id).waitForOutput(finished);
     await load.waitForSends(100);
@@ -96,7 +96,7 @@ test.for(MIGRATED_RELEASES)(
     await expectRefusal(
       directory,
       () => startWith(cluster, follower, program),
-      /format 6.*run (the|a) newer/,
+      /format 7.*run (the|a) newer/,
     );
   },
 );

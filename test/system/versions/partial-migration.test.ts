@@ -6,11 +6,16 @@ import { DATA_FOLDER } from "../formats/directories.ts";
 import { prepareFixture } from "../formats/recorded-cluster.ts";
 import type { Cluster } from "../harness/cluster.ts";
 import { until } from "../harness/until.ts";
-import { BOTH_WAYS_FORWARD, expectLowestLevel, waitForGroups } from "./cluster-checks.ts";
-import { buildRelease, JOBS_LEVEL } from "./earlier-program.ts";
+import {
+  BOTH_WAYS_FORWARD,
+  expectLevel,
+  expectLowestLevel,
+  waitForGroups,
+} from "./cluster-checks.ts";
+import { buildRelease } from "./earlier-program.ts";
 import { expectFanOut, expectJobControl } from "./queue-checks.ts";
-import { LOWEST_LEVEL_RELEASE, releaseOf } from "./releases.ts";
-import { startWith, stopNode } from "./rolling-restart.ts";
+import { LOWEST_LEVEL, PREVIOUS_RELEASE, releaseOf } from "./releases.ts";
+import { rollTo, startWith, stopNode } from "./rolling-restart.ts";
 
 const DEAD_NODE = 3;
 
@@ -57,14 +62,14 @@ test.for([
   },
 );
 
-test("a cluster that runs release 0.6.0 at an older level migrates when one follower is upgraded", async ({
+test("a cluster that runs the previous release at an older level migrates when one follower is upgraded", async ({
   skip,
 }) => {
-  const earlier = await buildRelease(LOWEST_LEVEL_RELEASE, skip);
+  const earlier = await buildRelease(PREVIOUS_RELEASE, skip);
   const { cluster, notes } = await prepareFixture(new URL("0.5.0-jobs.br", DATA_FOLDER), 3);
   for (const { id } of cluster.nodes) startWith(cluster, id, earlier.program);
   const follower = cluster.otherThan(await cluster.leader());
-  expect((await cluster.status(follower)).level).toBe(JOBS_LEVEL);
+  await expectLevel(cluster, LOWEST_LEVEL - 1);
 
   await stopNode(cluster, follower);
   await startWith(cluster, follower, undefined).waitForOutput(/migration\.finished/);
@@ -73,6 +78,8 @@ test("a cluster that runs release 0.6.0 at an older level migrates when one foll
   await checkContents(client, notesOf(notes));
   await expectFanOut(client, ["orders"]);
   await expectLowestLevel(cluster);
+  await rollTo(cluster, undefined, () => expectLowestLevel(cluster));
+  await expectFanOut(client, ["orders"]);
 });
 
 /** Starts the nodes `ids`, and kills them all as soon as one of them logs `event`. */

@@ -10,7 +10,7 @@ import type { Release } from "./earlier-program.ts";
 export const CURRENT_LEVEL = 8;
 
 /** The lowest feature level that the current version serves. It migrates older data to this level. */
-export const LOWEST_LEVEL = 6;
+export const LOWEST_LEVEL = 7;
 
 /** All releases, oldest first. */
 const RELEASES: readonly Release[] = [
@@ -23,11 +23,8 @@ const RELEASES: readonly Release[] = [
   { version: "1.0.0", commit: "9699d531", level: 7, hasBackups: true },
 ];
 
-/** The newest release, from which the gate tests a rolling upgrade and a rollback. */
+/** The newest release, from which the gate tests a rolling upgrade and a rollback. Its level is `LOWEST_LEVEL`. */
 export const PREVIOUS_RELEASE: Release = releaseOf("1.0.0");
-
-/** The oldest release that can run beside the current version. Its feature level is `LOWEST_LEVEL`. */
-export const LOWEST_LEVEL_RELEASE: Release = releaseOf("0.6.0");
 
 const TESTS_ALL = process.env["ALL_RELEASES"] === "1";
 

@@ -50,7 +50,7 @@ export type EngineRequest =
       readonly polls: number;
       /** How many of them come from a worker that has another one waiting. */
       readonly extraPolls?: number | undefined;
-      /** Some of the workers from which they come. It needs the rule `hasActivityQueries`. */
+      /** Some of the workers from which they come. */
       readonly workers?: readonly WorkerName[] | undefined;
     }
   /** Asks whether a partition would treat a receive command as a retry. */

@@ -52,7 +52,7 @@ type MessageGroupQuery =
       readonly keys: readonly Uint8Array[];
     };
 
-/** The queries that need the rule `hasActivityQueries`, as does the sort key `failed`. */
+/** The queries about the recent activity of queues. */
 type ActivityQuery =
   | ({ readonly kind: "follow" } & FollowQuery)
   | { readonly kind: "workers"; readonly queueId: QueueId }
@@ -221,7 +221,7 @@ export interface RecentFailures {
   readonly deliveries: number;
 }
 
-/** The part of the statistics that needs the rule `hasActivityQueries`. */
+/** The part of the statistics that describes recent activity. */
 export interface GroupOverview {
   /** The listed queues that have recent failures, and all listed partitions. */
   readonly failing: readonly (RecentFailures & { readonly id: QueueId })[];

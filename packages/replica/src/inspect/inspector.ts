@@ -5,7 +5,6 @@
 
 import { type MonotonicMs, monotonic } from "@kqueuey/base";
 import {
-  firstLevelWith,
   type MessageView,
   type QueueId,
   type QueueMachine,
@@ -296,8 +295,7 @@ export class Inspector {
       },
       listed,
     );
-    const hasOverview = machine.level >= firstLevelWith("hasActivityQueries");
-    const overview = hasOverview ? yield* groupOverview(sources, query, listed) : undefined;
+    const overview = yield* groupOverview(sources, query, listed);
     respond({ details, activity, ...result, ...(overview && { overview }) });
   }
 

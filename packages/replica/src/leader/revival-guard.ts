@@ -5,10 +5,16 @@
  *
  * The applied state lacks the commands that are still being committed, so the guard tracks those that can end a delay.
  */
-import { COMMAND, filterRevivals, firstLevelWith, isRescheduling, type QueueId, type QueueMachine } from "@kqueuey/queue";
+import {
+  COMMAND,
+  filterRevivals,
+  isRescheduling,
+  type QueueId,
+  type QueueMachine,
+} from "@kqueuey/queue";
 import type { PendingCommand } from "../proposals/proposals.ts";
 
-const SAFE_LEVEL = firstLevelWith("boundsLeaseStart");
+const SAFE_LEVEL = 8;
 
 /** The collaborators of {@link RevivalGuard}. */
 interface RevivalGuardDeps {
@@ -26,19 +32,27 @@ export class RevivalGuard {
     this.#deps = deps;
   }
 
-  propose(queueId: QueueId | 0, command: Uint8Array, operations: number, pending: PendingCommand): void {
+  propose(
+    queueId: QueueId | 0,
+    command: Uint8Array,
+    operations: number,
+    pending: PendingCommand,
+  ): void {
     const deps = this.#deps;
-    if (queueId === 0 || deps.machine().level >= SAFE_LEVEL) deps.propose(command, operations, pending);
+    if (queueId === 0 || deps.machine().level >= SAFE_LEVEL)
+      deps.propose(command, operations, pending);
     else if (command[0] === COMMAND.extend) {
       const released = new Set<string>();
       const safe = filterRevivals(command, (sequence, ms) => {
         const key = `${queueId}/${sequence}`;
         if (ms === 0) released.add(key);
-        const isChanging = released.has(key) || this.#pending.has(key) || this.#pending.has(`${queueId}`);
+        const isChanging =
+          released.has(key) || this.#pending.has(key) || this.#pending.has(`${queueId}`);
         return ms === 0 || !(isChanging || deps.machine().isRevivalNegative(queueId, sequence, ms));
       });
       deps.propose(safe, operations, this.#track([...released], pending));
-    } else if (isRescheduling(command)) deps.propose(command, operations, this.#track([`${queueId}`], pending));
+    } else if (isRescheduling(command))
+      deps.propose(command, operations, this.#track([`${queueId}`], pending));
     else deps.propose(command, operations, pending);
   }
 

@@ -11,8 +11,11 @@ import type { EngineRequest } from "../api/engine-request.ts";
 import type { NodeEvents } from "../api/node-config.ts";
 
 const REQUEST_EVERY_MS = 1_000;
-const CHANGES =
-  "releases before 0.6.0 can no longer open this data; an access key with the right send may now cancel its own messages and read their results, which required the right receive";
+const CHANGES = "releases before 1.0.0 can no longer open this data";
+/** Data from below this level also gets the wider meaning of the right `send`. */
+const SEND_RIGHT_LEVEL = 6;
+const SEND_RIGHT_CHANGE =
+  "an access key with the right send may now cancel its own messages and read their results, which required the right receive";
 
 /** The collaborators of {@link Migration}. */
 export interface MigrationDeps {
@@ -75,7 +78,9 @@ export class Migration {
   tick(nowMs: MonotonicMs): void {
     if (!this.isComplete) this.#askLeader(nowMs);
     else if (this.#fromLevel !== undefined) {
-      const fields = { from: this.#fromLevel, to: this.#deps.levelMin, changes: CHANGES };
+      const changes =
+        this.#fromLevel < SEND_RIGHT_LEVEL ? `${CHANGES}; ${SEND_RIGHT_CHANGE}` : CHANGES;
+      const fields = { from: this.#fromLevel, to: this.#deps.levelMin, changes };
       this.#fromLevel = undefined;
       this.#deps.log("info", "migration.finished", fields);
     }

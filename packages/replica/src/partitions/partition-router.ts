@@ -8,7 +8,6 @@ import type { GroupId } from "@kqueuey/base";
 import {
   changedSlotOf,
   commandSpec,
-  firstLevelWith,
   type QueueId,
   type QueueMachine,
   validateCommand,
@@ -59,9 +58,7 @@ export function createPartitionRouter(
   config: Pick<NodeConfig, "id" | "requestTimeoutMs" | "callsMax" | "limits">,
   node: Pick<PartitionDeps, "call" | "cancel" | "leaderOf"> & {
     readonly health: Pick<ClusterHealth, "isolation">;
-    replica(
-      group: GroupId,
-    ): { readonly machine: Pick<QueueMachine, "catalogueEntry" | "level"> } | undefined;
+    replica(group: GroupId): { readonly machine: Pick<QueueMachine, "catalogueEntry"> } | undefined;
   },
   budgets: PartitionRouterLimits["budgets"],
   ports: Pick<PartitionDeps, "wake">,
@@ -77,8 +74,6 @@ export function createPartitionRouter(
       leaderOf: (group) => node.leaderOf(group),
       isCutOffFrom: (group) => node.health.isolation.isCutOffFrom(node.leaderOf(group)),
       localEntry: (queueId) => node.replica(METADATA_GROUP)?.machine.catalogueEntry(queueId),
-      mayNameWorkers: () =>
-        (node.replica(METADATA_GROUP)?.machine.level ?? 0) >= firstLevelWith("hasActivityQueries"),
       wake: () => ports.wake(),
     },
   );

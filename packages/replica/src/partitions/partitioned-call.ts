@@ -17,8 +17,6 @@ export interface PartitionDeps {
   isCutOffFrom?(group: GroupId): boolean;
   /** Looks a queue up in this node's copy of group 0, which may be stale. */
   localEntry(queueId: QueueId): CatalogueEntry | undefined;
-  /** Whether every node reads the workers in a watch. */
-  mayNameWorkers(): boolean;
   /** Asks for another engine run. */
   wake(): void;
 }

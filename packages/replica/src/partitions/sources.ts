@@ -176,8 +176,7 @@ export class Sources {
       source.watchedAt = this.#deps.leaderOf(partition.group);
       if (source.watchedAt === 0) continue;
       const { queueId } = partition;
-      const isNaming = polls > 0 && this.#deps.mayNameWorkers();
-      const names = isNaming ? workers.takeUnreported(this.#nowMs) : undefined;
+      const names = polls > 0 ? workers.takeUnreported(this.#nowMs) : undefined;
       const counts = { polls, extraPolls: Math.min(workers.extraPolls, polls), workers: names };
       const request = { kind: "watch", queueId, waitMs: WATCH_MS, ...counts } as const;
       source.reported = polls;

@@ -1,6 +1,5 @@
 /** Tests the life cycle of a call in one router: routing, retries, timeouts and cancellation. */
 import { ByteReader, groupId, monotonic, type NodeId, nodeId, Prng, term } from "@kqueuey/base";
-import { queueId } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
 import {
   type EngineReply,
@@ -356,13 +355,4 @@ describe("a forwarded request", () => {
     bench.router.peerDown(two);
     expect(cancelled()).toEqual([true, true]);
   });
-});
-
-test("a description in the earlier format, which a 0.6.0 leader sends before it knows this node, is requested again", () => {
-  const serial = bench.call({ kind: "describe", queueId: queueId(1) });
-  bench.router.onReply(two, serial, Uint8Array.of(3, 1, 1, 0, 0, 0, 0, 0));
-  bench.run(100);
-  expect([bench.replies, bench.take()]).toEqual([[], ["request to 2", "request to 2"]]);
-  bench.router.onReply(two, serial, encodeReply({ kind: "described", view: undefined }));
-  expect(bench.replies).toEqual([{ kind: "described", view: undefined }]);
 });

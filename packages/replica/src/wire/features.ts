@@ -21,7 +21,7 @@ const LEVELS: readonly string[] = [
 
 /**
  * The features of this version. A name is added together with the code that implements it, and is never reused. Every
- * supported peer has those up to `lineage`, but they must stay in the list because release 0.6.0 checks them.
+ * supported peer has those up to `fragments`, which release 1.0.0 still checks.
  */
 export const FEATURES: readonly string[] = [
   "admin-relay",

@@ -38,11 +38,7 @@ const HAS_REPLACED = 4;
 
 const OUTCOME = 1;
 const GRANTED = 2;
-/**
- * A leader of release 0.6.0 describes a queue in an incomplete format until this node's features have reached it, which
- * they do with every full status report. Such a reply is read as a redirect, so that the router asks again.
- */
-const EARLIER_DESCRIBED = 3;
+// The tag 3 belonged to a reply of release 0.6.0, and must not be reused.
 const SENT_EACH = 19;
 /** A grant that follows the u16 group of its partition. */
 const GRANTED_BY = 20;
@@ -142,9 +138,6 @@ function readReply(reader: ByteReader): EngineReply | undefined {
     case SENT_EACH:
       reader.skip(1);
       return decodeSentEach(reader);
-    case EARLIER_DESCRIBED:
-      reader.skip(reader.remaining);
-      return { kind: "not-leader", leader: 0 };
     default:
       return REGULAR_REPLY.read(reader);
   }

@@ -26,7 +26,13 @@ export const RUNNING_JOB_BUGS: readonly PlantedBug[] = [
   {
     name: "purge-frees-the-slot-of-a-running-job",
     promise: "a running job keeps its slot after a purge, until its lease ends",
-    patches: [{ file: "queue/src/apply/queues/queues.ts", find: "!core.rules.purgeCancelsRunningJobs", replace: "true" }],
+    patches: [
+      {
+        file: "queue/src/apply/queues/queues.ts",
+        find: "core.rules.level < 8",
+        replace: "true",
+      },
+    ],
     caughtBy: ["counters", "job-state"],
     plan: withPurgedSlots,
     seedsMax: 3,
@@ -34,7 +40,13 @@ export const RUNNING_JOB_BUGS: readonly PlantedBug[] = [
   {
     name: "purge-does-not-cancel-a-running-job",
     promise: "a job that was running during a purge is never delivered again",
-    patches: [{ file: "queue/src/apply/queues/running-jobs.ts", find: 'job.endsAs ?? "cancelled"', replace: "job.endsAs" }],
+    patches: [
+      {
+        file: "queue/src/apply/queues/running-jobs.ts",
+        find: 'job.endsAs ?? "cancelled"',
+        replace: "job.endsAs",
+      },
+    ],
     caughtBy: ["counters", "job-state"],
     plan: withPurgedSlots,
     seedsMax: 3,
@@ -42,7 +54,13 @@ export const RUNNING_JOB_BUGS: readonly PlantedBug[] = [
   {
     name: "revived-lease-starts-in-the-future",
     promise: "a late extension does not change the number of attempts",
-    patches: [{ file: "queue/src/apply/leases/settle.ts", find: "core.rules.boundsLeaseStart", replace: "false" }],
+    patches: [
+      {
+        file: "queue/src/apply/leases/settle.ts",
+        find: "core.rules.level >= 8",
+        replace: "false",
+      },
+    ],
     caughtBy: ["responses", "job-state"],
     plan: withLateExtensions,
     seedsMax: 5,

@@ -82,7 +82,8 @@ export class LeaseRules {
 
   /** Reactivates an expired lease, provided that the message has not been granted to another consumer. */
   #revive(message: Message, ms: number, at: Moment): Settled {
-    const { queue, isBackingOff = false } = message;
+    const { queue } = message;
+    const isBackingOff = this.#rules.isUniform && message.isBackingOff === true;
     const isWaiting = message.state !== "delayed" || isBackingOff;
     if (!isWaiting || queue.fifo !== undefined || isLimited(queue)) return "not-in-flight";
     if (ms === 0 && !isBackingOff) return "ok";
@@ -131,7 +132,9 @@ export class LeaseRules {
 }
 
 function isLimited({ attributes: { jobs } }: Queue): boolean {
-  return Number.isFinite(jobs.limit.inFlight) || jobs.limit.rate !== undefined || limitsGroups(jobs);
+  return (
+    Number.isFinite(jobs.limit.inFlight) || jobs.limit.rate !== undefined || limitsGroups(jobs)
+  );
 }
 
 /** Whether the message is no longer leased, or its lease has expired. */

@@ -29,7 +29,7 @@ export function withMigration(plan: Plan): Plan {
   return {
     ...plan,
     oldData: {
-      level: plan.jobs === undefined ? oldLevelOf(seed) : JOBS_LEVEL,
+      level: plan.jobs === undefined ? oldLevelOf(seed) : Math.max(JOBS_LEVEL, oldLevelOf(seed)),
       writingMs: random.between(300, 2_000),
       power: random.chance(1, 2),
       downMs: Array.from({ length: nodes }, () => random.between(1, downMsMax)),

@@ -52,11 +52,10 @@ export function roundOf(seed: number): number {
 }
 
 /**
- * Returns the feature level at which a seed with old data starts. Such seeds rotate through all earlier levels. The
- * previous release has two turns, because most upgrades start there.
+ * Returns the feature level at which a seed with old data starts. Such seeds rotate through all earlier levels.
  */
 export function oldLevelOf(seed: number): number {
-  return roundOf(seed) % (LEVEL_MIN + 1) || LEVEL_MIN;
+  return roundOf(seed) % LEVEL_MIN || LEVEL_MIN;
 }
 
 /** Returns the kind of a seed's shortage. Both of `SHORTAGE_DIGITS` give the same one, which rotates by round. */
@@ -73,14 +72,14 @@ export function kindOfSeed(seed: number, choices: KindChoices = {}): RunKind {
     groups && (choices[part] ?? byDefault);
   const migration = has("migration");
   const partitions = has("partitions", (seed + roundOf(seed)) % 2 === 0);
-  const isServed = oldLevelOf(seed) >= LEVEL_MIN;
-  const hasOldJobs = migration && (isServed || (!partitions && oldLevelOf(seed) >= JOBS_LEVEL));
+  const hasAllJobs = oldLevelOf(seed) > JOBS_LEVEL;
+  const hasOldJobs = migration && (hasAllJobs || (!partitions && oldLevelOf(seed) >= JOBS_LEVEL));
   const jobs = has("jobs", parts.includes("jobs") || hasOldJobs);
   const shortageDigit = SHORTAGE_DIGITS[roundOf(seed) % SHORTAGE_DIGITS.length];
   return {
     groups,
-    // The job workload uses features that partitioned queues lack in old data.
-    partitions: partitions && !(jobs && migration && !isServed),
+    // The job workload uses features that partitioned queues lack up to `JOBS_LEVEL`.
+    partitions: partitions && !(jobs && migration && !hasAllJobs),
     jobs,
     topics: has("topics", parts.includes("topics") || (migration && roundOf(seed) % 3 === 0)),
     migration,

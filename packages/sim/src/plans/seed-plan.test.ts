@@ -25,17 +25,17 @@ describe("the plans of a campaign", () => {
     "seventy seeds from %i migrate every old level, some with a dead member",
     (first) => {
       const old = plansFrom(first, 70).flatMap(({ oldData }) => oldData ?? []);
-      expect(new Set(old.map(({ level }) => level))).toEqual(new Set([1, 2, 3, 4, 5]));
+      expect(new Set(old.map(({ level }) => level))).toEqual(new Set([1, 2, 3, 4, 5, 6]));
       expect(old.some(({ deadMember }) => deadMember !== undefined)).toBe(true);
     },
   );
 
   test.each(FIRST_SEEDS)(
-    "seven of seventy seeds from %i raise the level, two without a migration",
+    "seven of seventy seeds from %i raise the level, one without a migration",
     (first) => {
       const plans = plansFrom(first, 70).filter(({ upgrade }) => upgrade);
       expect(plans).toHaveLength(7);
-      expect(plans.filter(({ oldData }) => oldData === undefined)).toHaveLength(2);
+      expect(plans.filter(({ oldData }) => oldData === undefined)).toHaveLength(1);
     },
   );
 

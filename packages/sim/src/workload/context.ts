@@ -3,7 +3,7 @@
  * of the run.
  */
 import type { GroupId, Prng } from "@kqueuey/base";
-import { LEVEL_MAX, LEVEL_MIN, type QueueId } from "@kqueuey/queue";
+import { firstLevelWith, LEVEL_MAX, type QueueId } from "@kqueuey/queue";
 import type { SimCluster } from "../cluster/cluster.ts";
 import type { NewQueue } from "./admin-requests.ts";
 import type { CallResult, CallSpec, ClientDriver } from "./client-driver.ts";
@@ -86,9 +86,9 @@ export class WorkloadContext {
     return this.#level;
   }
 
-  /** True until a run that starts from old data has migrated. Until then, clients send only the older commands. */
+  /** True until a run that starts below level 6 has migrated. Until then, clients send only the older commands. */
   get writesOldData(): boolean {
-    return this.level < LEVEL_MIN;
+    return this.level < firstLevelWith("hasTopics");
   }
 
   get allowsPartitions(): boolean {

@@ -3,6 +3,7 @@ import { ByteWriter, must } from "@kqueuey/base";
 import {
   encodeReleaseJobs,
   fencingToken,
+  LEVEL_MAX,
   NO_REQUEST_ID,
   type QueueMachine,
   queueId,
@@ -46,7 +47,7 @@ class Bench {
   #slots = 0;
 
   constructor() {
-    this.nodes.cluster.pass(5_000, () => this.machine.level === 6);
+    this.nodes.cluster.pass(5_000, () => this.machine.level === LEVEL_MAX);
     this.call(createOf(OTHER, "other"));
   }
 

@@ -26,8 +26,8 @@ import type { OutboxLane } from "../../state/transfers/outbox-lane.ts";
 import { countJob } from "../messages/job-index.ts";
 import { trackEnqueueSecond } from "../messages/state-transitions.ts";
 import { retainTenant } from "../order/fair.ts";
-import { closeLane } from "../outbox/outbox.ts";
 import { linkLast } from "../order/fifo.ts";
+import { closeLane } from "../outbox/outbox.ts";
 import { type RunningJobs, restoreAsCancelled } from "./running-jobs.ts";
 
 const HIGH = 0x1_0000_0000;
@@ -161,7 +161,8 @@ function rejoinGroups(core: Core, page: QueuePage, formerGroups: GroupTable): vo
     if (former === 0) continue;
     const group = formerGroups.copyTo(queue.groups ?? addTenants(core, queue), former);
     page.setGroup(slot, group);
-    if (queue.fifo !== undefined && page.state(slot) === STATE.leased) linkLast(core.pool, queue.fifo, page, slot);
+    if (queue.fifo !== undefined && page.state(slot) === STATE.leased)
+      linkLast(core.pool, queue.fifo, page, slot);
     else if (queue.fair === undefined) queue.groups?.retain(group);
     else retainTenant(queue.fair, page, slot);
   }

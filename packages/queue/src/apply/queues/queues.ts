@@ -229,7 +229,7 @@ export function applyPurge(core: Core, call: Call): void {
 /** Purges a queue that the caller has touched. */
 export function purgeMessages(core: Core, queue: QueueState): void {
   const running = findRunningJobs(core, queue);
-  if (!core.rules.purgeCancelsRunningJobs) {
+  if (core.rules.level < 8) {
     for (const [page, jobs] of running) recordPurgeHold(core, page, jobs);
     running.clear();
   }
@@ -240,7 +240,11 @@ export function purgeMessages(core: Core, queue: QueueState): void {
  * Removes all messages from the queue immediately, except those in transit and those in `running`. Their memory is
  * freed incrementally by later sweeps.
  */
-function removeAllMessages(core: Core, queue: QueueState, running: ReadonlyMap<QueuePage, RunningJobs> = new Map()): void {
+function removeAllMessages(
+  core: Core,
+  queue: QueueState,
+  running: ReadonlyMap<QueuePage, RunningJobs> = new Map(),
+): void {
   core.stored -= queue.stored;
   const kept = new Set([...purgeLanes(core, queue), ...running.keys()]);
   const formerGroups = queue.groups;
@@ -269,5 +273,6 @@ function removeAllMessages(core: Core, queue: QueueState, running: ReadonlyMap<Q
   queue.delayed = 0;
   queue.recent = undefined;
   queue.oldestSecond = Number.POSITIVE_INFINITY;
-  for (const page of pages) if (kept.has(page)) keepSurvivors(core, page, formerGroups, running.get(page));
+  for (const page of pages)
+    if (kept.has(page)) keepSurvivors(core, page, formerGroups, running.get(page));
 }

@@ -39,7 +39,11 @@ export function findRunningJobs(core: Core, queue: QueueState): Map<QueuePage, R
   return found;
 }
 
-function limitsConcurrency({ limit, groupLimit, groupOverrides = [] }: JobAttributes = {}): boolean {
+function limitsConcurrency({
+  limit,
+  groupLimit,
+  groupOverrides = [],
+}: JobAttributes = {}): boolean {
   const limits = [limit, groupLimit, ...groupOverrides.map((override) => override.limit)];
   return limits.some((each) => (each?.inFlight ?? 0) > 0);
 }

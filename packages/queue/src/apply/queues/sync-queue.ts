@@ -11,13 +11,7 @@ import type { Core } from "../../state/core.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { type Call, finish, hashQueueCommand, reject } from "../call.ts";
 import { raiseLevelFor } from "../levels/raise-level.ts";
-import {
-  addNewQueue,
-  deleteQueue,
-  discardQueue,
-  purgeMessages,
-  setAttributes,
-} from "./queues.ts";
+import { addNewQueue, deleteQueue, discardQueue, purgeMessages, setAttributes } from "./queues.ts";
 
 type Wanted = NonNullable<SyncQueueCommand["queue"]>;
 

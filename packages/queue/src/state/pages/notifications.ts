@@ -51,7 +51,8 @@ export function setNotification(
   page.notifications ??= new Uint32Array(page.rowCount * NOTIFICATION_WORDS);
   const at = page.row(slot) * NOTIFICATION_WORDS;
   page.notifications[at] = value.subscription;
-  page.notifications[at + 1] = Math.floor(value.subscription / HIGH) | (checkField(value.distance, 16) << 16);
+  page.notifications[at + 1] =
+    Math.floor(value.subscription / HIGH) | (checkField(value.distance, 16) << 16);
 }
 
 /** Whether a live message of the page has a row in the plane. */

@@ -2,8 +2,17 @@
 
 import { expect, test } from "vitest";
 import {
-  BODY_RECORD_BYTES_MAX, CLUSTER_TIME_END, COMMAND_OPERATIONS_MAX, DUE_MS_MAX, ENTRY_BYTES_MAX, ENTRY_INDEX_END, FIFO_GROUPS_MAX,
-  LEASE_MS_MAX, LEASE_TOTAL_MS_MAX, POSTPONEMENTS_COUNTED_MAX, PUBLISH_COPIES_MAX,
+  BODY_RECORD_BYTES_MAX,
+  CLUSTER_TIME_END,
+  COMMAND_OPERATIONS_MAX,
+  DUE_MS_MAX,
+  ENTRY_BYTES_MAX,
+  ENTRY_INDEX_END,
+  FIFO_GROUPS_MAX,
+  LEASE_MS_MAX,
+  LEASE_TOTAL_MS_MAX,
+  POSTPONEMENTS_COUNTED_MAX,
+  PUBLISH_COPIES_MAX,
 } from "../../format/limits.ts";
 import { sizeClassOf } from "../../format/messages/size-class.ts";
 import { copyTag } from "../topics/copy-tag.ts";

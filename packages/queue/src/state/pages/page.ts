@@ -27,11 +27,11 @@ import { PageJobs } from "./page-jobs.ts";
 import {
   BASE_WORDS,
   checkField,
-  GROUP_BITS,
-  OFFSET_BITS,
   FLAG_FAILED,
   FLAG_LEASE,
   FLAG_ORIGIN,
+  GROUP_BITS,
+  OFFSET_BITS,
   ORIGIN_WORDS,
   STATE_MASK,
 } from "./page-layout.ts";

@@ -64,14 +64,20 @@ export function endsAnyLease(command: Uint8Array): boolean {
 
 /** Whether a validated command reschedules a message. */
 export function isRescheduling(command: Uint8Array): boolean {
-  return command[0] === COMMAND.changeMessage && readChangeMessage(fieldsOf(command)).action === "reschedule";
+  return (
+    command[0] === COMMAND.changeMessage &&
+    readChangeMessage(fieldsOf(command)).action === "reschedule"
+  );
 }
 
 /**
  * Calls `mayRevive` for each extension of a validated `extend` that may revive an expired lease, in order. Returns the
  * command or, if any was denied, a copy in which those extensions apply only to leases that have not expired.
  */
-export function filterRevivals(command: Uint8Array, mayRevive: (sequence: number, ms: number) => boolean): Uint8Array {
+export function filterRevivals(
+  command: Uint8Array,
+  mayRevive: (sequence: number, ms: number) => boolean,
+): Uint8Array {
   const reader = fieldsOf(command);
   let copy: Uint8Array | undefined;
   for (let left = reader.u16(); left > 0; left--) {
@@ -87,7 +93,12 @@ export function filterRevivals(command: Uint8Array, mayRevive: (sequence: number
 }
 
 /** Whether reviving a ready message's lease for `ms` gives it a negative duration, without the rule `boundsLeaseStart`. */
-export function isRevivalNegative(core: Core, queueId: QueueId, sequence: number, ms: number): boolean {
+export function isRevivalNegative(
+  core: Core,
+  queueId: QueueId,
+  sequence: number,
+  ms: number,
+): boolean {
   const page = core.queues.get(queueId)?.find(sequence);
   if (page === undefined) return false;
   const slot = sequence - page.firstSequence;

@@ -20,7 +20,6 @@ import type {
   PeekQuery,
 } from "../inspect-api.ts";
 import type { JobDetails } from "../job-types.ts";
-import { checkActivityLevel } from "./activity-level.ts";
 import { advanceCursor, parseCursor } from "./history-cursor.ts";
 
 type FinishedRecord = FinishedPage["records"][number];
@@ -58,7 +57,6 @@ export class FinishedMessages {
     const before = cursor ? parseCursor(cursor) : undefined;
     // An outdated location would drop partitions from the cursor, and their records would then be repeated.
     await this.#calls.confirmLocation(context, queue, location);
-    checkActivityLevel(this.#calls.engine, "following a history");
     const bySince = (sinceMs ?? Number.POSITIVE_INFINITY) * POSITIONS_PER_MS - 1;
     const start = before ? 0 : Math.max(0, Math.min(bySince, Number.MAX_SAFE_INTEGER));
     const reads = holdersOf(location).map(async ({ group, queueId }) => {

@@ -92,10 +92,9 @@ test.each<[string, (bench: FollowBench) => unknown]>([
   expect(await bench.follow()).toEqual([]);
 });
 
-test("a malformed cursor is refused, and so is any cursor at level 6", async () => {
-  const bench = new FollowBench({ nodes: 1, pinnedLevel: 6 });
+test("a malformed cursor is refused", async () => {
+  const bench = new FollowBench({ nodes: 1 });
   await bench.create("q", HISTORY);
-  await expect(bench.follow()).rejects.toMatchObject({ code: "UNSUPPORTED" });
   for (const cursor of ["x", "1.2", "1.2_3.-4.5", "1.2_3.1e99.5"]) {
     bench.cursor = cursor;
     await expect(bench.follow()).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });

@@ -207,13 +207,3 @@ test("a new leader keeps the recent failures, and says that it does not know a b
   bench.settle();
   expect((await statsOf(bench, "q")).recentFailures).toBeUndefined();
 });
-
-test("at level 6, the statistics have no new parts and the list of workers is refused", async () => {
-  const bench = new JobBench({ nodes: 1, pinnedLevel: 6 });
-  await bench.create("q");
-  const query = { ...ALL, sort: "failed", omitManaged: true };
-  const page = await bench.run((broker) => broker.listQueueStats(context(), query));
-  expect([page.found, page.ownerTotal]).toEqual([1, undefined]);
-  const workers = bench.run((broker) => broker.listWorkers(context(), "q"));
-  await expect(workers).rejects.toMatchObject({ code: "UNSUPPORTED" });
-});

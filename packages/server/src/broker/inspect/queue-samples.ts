@@ -13,7 +13,6 @@ import {
 } from "@kqueuey/replica";
 import type { Host } from "../../host/host-port.ts";
 import type { CallContext } from "../call-context.ts";
-import { hasReached } from "../calls/call-engine.ts";
 import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
 import { holdersOf } from "../calls/holders.ts";
 import { type DirectoryEngine, QueueDirectory } from "../calls/queue-directory.ts";
@@ -36,7 +35,7 @@ export async function getQueueHistory(
   ...[queue, omitManaged]: [queue: string, omitManaged?: boolean]
 ): Promise<readonly QueueSample[]> {
   const dataGroups = engine.replica(METADATA_GROUP)?.machine.remoteQueues.counts.keys() ?? [];
-  const total = omitManaged && hasReached(engine, "hasActivityQueries") ? "owners" : 0;
+  const total = omitManaged ? "owners" : 0;
   const sources: readonly Source[] =
     queue === ""
       ? [METADATA_GROUP, ...dataGroups].map((group) => ({ group, queueId: total }))

@@ -17,7 +17,6 @@ import type {
 } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallSignal } from "../call-signal.ts";
-import { hasReached } from "../calls/call-engine.ts";
 import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
 import { holdersOf } from "../calls/holders.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
@@ -64,13 +63,7 @@ export async function listQueueStats(
   query: StatsQuery,
   signal: CallSignal,
 ): Promise<QueueStatsPage> {
-  // Below that level no queue reports recent failures, and queues with equal values are sorted by name.
-  const isByName = query.sort === "failed" && !hasReached(deps.calls.engine, "hasActivityQueries");
-  const page = await readPage(
-    deps,
-    isByName ? { ...query, sort: "name", descending: false } : query,
-    signal,
-  );
+  const page = await readPage(deps, query, signal);
   const sizes = new Map(page.queues.map((stats) => [stats.queue, sizeOf(stats)]));
   const targets = new Set(page.queues.flatMap(({ deadLetterQueue }) => deadLetterQueue ?? []));
   if (targets.size === 0) return page;

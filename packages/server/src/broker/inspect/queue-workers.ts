@@ -4,7 +4,6 @@ import type { CallContext } from "../call-context.ts";
 import { holdersOf } from "../calls/holders.ts";
 import { inspect, unexpectedResponse } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
-import { checkActivityLevel } from "./activity-level.ts";
 
 /** Returns each worker once, sorted by name. */
 export function listWorkers(
@@ -14,7 +13,6 @@ export function listWorkers(
 ): Promise<WorkerList> {
   return calls.onQueue(context, queue, async (location) => {
     await calls.confirmLocation(context, queue, location);
-    checkActivityLevel(calls.engine, "the list of workers");
     const lists = holdersOf(location).map(async ({ group, queueId }) => {
       const response = await inspect(calls, context, { group }, { kind: "workers", queueId });
       if (response.kind !== "workers") throw unexpectedResponse(response, queue);

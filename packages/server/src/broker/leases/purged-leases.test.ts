@@ -5,7 +5,11 @@ import { bodiesOf, context } from "../../../test/partition-bench.ts";
 import type { NewMessage } from "../broker.ts";
 
 /** Purges `q` while a job has a lease, and then sends a second job with the same fields. */
-async function purgeWhileRunning(bench: JobBench, fields: Partial<NewMessage>, leaseMs = 15_000): Promise<void> {
+async function purgeWhileRunning(
+  bench: JobBench,
+  fields: Partial<NewMessage>,
+  leaseMs = 5_000,
+): Promise<void> {
   await bench.sendOne("q", "first", fields);
   await bench.receiveOne("q", leaseMs);
   await bench.run((broker) => broker.purgeQueue(context(), "q"));
@@ -23,7 +27,7 @@ describe.each([7, 8])("after a purge at level %i", (pinnedLevel) => {
   });
 
   test.each([
-    ["a job waits for the running job of its slot", { slot: "backup" }, []],
+    ["a job waits for the running job of its slot", { job: { slot: "backup" } }, []],
     ["a queue without slots or limits delivers at once", {}, ["second"]],
   ])("%s", async (_name, fields, bodies) => {
     const bench = new JobBench({ nodes: 1, pinnedLevel });
@@ -36,7 +40,8 @@ describe.each([7, 8])("after a purge at level %i", (pinnedLevel) => {
 test("at level 7, a long lease delays the queue for only one minute after a purge", async () => {
   const bench = new JobBench({ nodes: 1, pinnedLevel: 7 });
   await bench.create("q");
-  await purgeWhileRunning(bench, { slot: "backup" }, 3_600_000);
+  await purgeWhileRunning(bench, { job: { slot: "backup" } }, 3_600_000);
+  expect(await bench.texts("q")).toEqual([]);
   bench.cluster.advance(60_000);
   expect(await bench.texts("q")).toEqual(["second"]);
 });

@@ -88,7 +88,6 @@ export class ReceiptActions {
     handles: readonly string[],
     fenced: readonly ReceiptResult[],
   ): Promise<readonly ReceiptResult[]> {
-    if (!hasReached(this.#calls.engine, "acceptsEarlierReceipts")) return fenced;
     const results = await this.#settle(context, queue, {
       action: "tombstoneEarlier",
       handles: handles.filter((_, at) => fenced[at] === STALE),

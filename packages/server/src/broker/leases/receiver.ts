@@ -8,7 +8,6 @@ import { commandForPartition, encodeReceive, WORKER_BYTES_MAX } from "@kqueuey/q
 import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/replica";
 import { sleep } from "../../host/host-port.ts";
 import type { CallContext, Delivery, ReceiveOptions } from "../broker.ts";
-import { hasReached } from "../calls/call-engine.ts";
 import {
   callEngine,
   queueNotFound,
@@ -104,8 +103,7 @@ export class Receiver {
         isFifo: queue.endsWith(".fifo"),
         secret,
         receipts,
-        usesSqsHandles:
-          options.usesSqsHandles === true && hasReached(this.#calls.engine, "readsSqsHandles"),
+        usesSqsHandles: options.usesSqsHandles === true,
         crc32: this.#deps.crc32,
         clusterNow: () => this.#calls.engine.clusterNow(group, this.#calls.host.monotonicMs()),
         nameOf: (id) => this.#calls.directory.nameOf(id),

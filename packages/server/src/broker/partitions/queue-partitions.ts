@@ -3,7 +3,6 @@ import { ByteWriter, type GroupId } from "@kqueuey/base";
 import { describeUnavailablePartition, errorWithReason, KQueueyError } from "@kqueuey/contract";
 import {
   encodePartitionQueue,
-  firstLevelWith,
   GENERATION_MAX,
   GENERATIONS_MAX,
   LISTED_PARTITIONS_MAX,
@@ -24,8 +23,6 @@ import type { QueueCalls } from "../calls/queue-calls.ts";
 const DRAIN_ADVICE = {
   keys: "a set counts for five minutes after its last send, and while it has messages of a FIFO group, a limited group or a slot, including delayed messages: wait until workers have finished them, or cancel or reschedule the delayed ones",
   listed: `all sets together may have ${LISTED_PARTITIONS_MAX} partitions: wait until the earlier ones have no messages and no history records`,
-  level:
-    "until you run kqueuey cluster upgrade, a set also counts while it has delayed messages or keeps history records, which kqueuey queue set --history can shorten",
 } as const;
 
 /** Throws INVALID_ATTRIBUTE if the number of partitions is out of range. */
@@ -104,7 +101,7 @@ export async function changePartitions(
       change.keepsCount === true
         ? `the first group limit of queue ${name} needs new partitions, which cannot be added now`
         : `the partitions of queue ${name} cannot be changed now`,
-      (machine?.level ?? 0) >= firstLevelWith("exemptsQuietGenerations") ? cause : "level",
+      cause,
     );
   });
   await changed.catch(ifAppliedToDeletedQueue(undefined));

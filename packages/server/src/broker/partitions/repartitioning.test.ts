@@ -265,25 +265,6 @@ describe("changing the partitions", () => {
     await expect(limited).rejects.toThrow("delayed messages (5 now)");
   });
 
-  test.each([0, 60_000])(
-    "at level 6, names history as the cause of a refusal, and succeeds once the history is set to %i ms",
-    async (historyMs) => {
-      const bench = new PartitionBench({ nodes: 1, pinnedLevel: 6 });
-      await bench.create("q");
-      await bench.set("q", { jobs: { historyMs: 86_400_000 } });
-      for (const partitions of [2, 3, 4]) {
-        await bench.sendEach("q", [`before ${partitions}`]);
-        await bench.set("q", { partitions });
-      }
-      await bench.drain("q");
-      bench.cluster.advance(400_000);
-      await expect(bench.set("q", { partitions: 5 })).rejects.toThrow(/history records.*--history/);
-      await bench.set("q", { jobs: { historyMs } });
-      bench.cluster.advance(30_000);
-      await bench.set("q", { partitions: 5 });
-    },
-  );
-
   test("moves a paused queue of a migrated cluster out of group 0", async () => {
     const bench = new PartitionBench(BEFORE_GROUPS);
     const { cluster } = bench;

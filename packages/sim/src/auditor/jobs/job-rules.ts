@@ -75,7 +75,7 @@ export class JobRules {
     )
       recordFailedAttempt(message, "lease expired");
     this.retryAfter(message, delayMs ?? 0, at);
-    message.isBackingOff = this.#rules.isUniform && message.state === "delayed";
+    message.isBackingOff = message.state === "delayed";
   }
 
   /** Makes a message whose lease has ended available after a delay, unless it has no further attempt. */

@@ -7,7 +7,7 @@ import {
   encodeChangeSchedule,
   encodeFireSchedule,
   encodePutSchedule,
-  LEVEL_MIN,
+  firstLevelWith,
   type ScheduleView,
 } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
@@ -49,7 +49,7 @@ export class JobScheduler {
     const machine = context.cluster.leadingReplica()?.machine;
     if (
       machine === undefined ||
-      machine.level < LEVEL_MIN ||
+      machine.level < firstLevelWith("hasScheduleRegistry") ||
       machine.jobs.registry.awaitedGroups.length > 0
     ) {
       context.later(POLL_INTERVAL_MS, () => this.run());

@@ -87,7 +87,11 @@ export class JobWorker {
   #revive(receipt: HeldReceipt, done: () => void): void {
     const { random, ids } = this.#client;
     const lease = { ...receipt, ms: random.pick(EXTENSIONS_MS), revives: true };
-    this.#context.submit(this.#client, settleRequest("extend", receipt.queue, [lease], ids.next()), done);
+    this.#context.submit(
+      this.#client,
+      settleRequest("extend", receipt.queue, [lease], ids.next()),
+      done,
+    );
   }
 
   #deletesSlowly({ queue }: HeldReceipt): boolean {

@@ -58,20 +58,11 @@ test("a handle of a deleted queue ends no message of a new queue with its name",
   expect(await inFlight(sqs)).toBe(1);
 });
 
-test("at feature level 6, handles and deletes are those of the previous release", async () => {
-  const sqs = new SqsCaller({ cluster: new MemoryCluster({ pinnedLevel: 6 }) });
-  await sqs.createQueue(QueueUrl);
-  const [ReceiptHandle] = await redeliver(sqs, 1);
-  expect(ReceiptHandle).toMatch(/^[\w-]{55}$/);
-  expect((await sqs.call("DeleteMessage", { QueueUrl, ReceiptHandle })).status).toBe(200);
-  expect(await inFlight(sqs)).toBe(1);
-});
-
 test.each<[string, (handle: string) => string]>([
   ["URL-encoded", encodeURIComponent],
   ["without URL encoding", (handle) => handle],
   [
-    "in the previous release's alphabet",
+    "in the alphabet of release 0.6.0",
     (handle) => Buffer.from(handle, "base64").toString("base64url"),
   ],
 ])("handles are standard base64, and are accepted %s", async (_, write) => {
