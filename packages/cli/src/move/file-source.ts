@@ -18,7 +18,6 @@ import { type MessageFile, openMessageFile, pathStateOf } from "./message-file.t
 import {
   extendSample,
   type FileProgress,
-  lockPositionFile,
   newProgress,
   type PendingLine,
   readPositionFile,
@@ -79,6 +78,7 @@ export class FileSource implements Source {
 
   async prepare({ identity, stableIdentity = identity }: Target): Promise<void> {
     const { path, handle } = this.#file;
+    const { lockPositionFile } = await import("./position-lock.ts");
     await lockPositionFile(path, this.#deps);
     this.#verifiedAtMs = (await handle.stat()).ctimeMs;
     const recorded = await readPositionFile(path);

@@ -4,11 +4,10 @@
  */
 import { randomInt, randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
-import { readFile, rename, rmdir, writeFile } from "node:fs/promises";
-import { errorMessage, isRecord, KQueueyError } from "@kqueuey/contract";
+import { readFile, rename, writeFile } from "node:fs/promises";
+import { isRecord } from "@kqueuey/contract";
 import { UsageError } from "../args/usage-error.ts";
 import type { Prefix } from "./line-cursor.ts";
-import type { SideDeps } from "./sides.ts";
 
 /** A line of a batch that has not been completed. */
 export interface PendingLine {
@@ -71,25 +70,6 @@ export function extendSample(sample: readonly number[], fingerprints: readonly n
 /** Returns the path of the position file of a source file. */
 export function positionPathOf(source: string): string {
   return `${source}.moved`;
-}
-
-/** Keeps other moves away from a source file until the command or its process ends. */
-export async function lockPositionFile(source: string, deps: SideDeps): Promise<void> {
-  const { lockDirectory } = await import("@kqueuey/server");
-  const folder = `${positionPathOf(source)}.lock`;
-  const unlock = await lockDirectory(folder).catch((error: unknown) => {
-    const { cause } = KQueueyError.from(error);
-    throw new UsageError(
-      cause === undefined
-        ? `another move is reading ${source}: wait for it to end, or stop it`
-        : `the move cannot record its position next to ${source}: ${errorMessage(cause)}`,
-    );
-  });
-  deps.onClose(async () => {
-    await unlock();
-    // The folder stays if the next move has already put its lock there.
-    await rmdir(folder).catch(() => undefined);
-  });
 }
 
 /** Returns the progress of each target of a source file. */
