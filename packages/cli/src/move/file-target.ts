@@ -127,7 +127,7 @@ async function openDurably(path: string): Promise<MessageFile> {
   }
 }
 
-/** Appends lines durably. Returns the offset of their end, or undefined if the file does not have them as whole lines. */
+/** Appends lines durably. Returns the offset of their end, or undefined if they cannot be read back. */
 async function append(file: MessageFile, bytes: Buffer): Promise<number | undefined> {
   const { handle } = file;
   const start = await endLastLine(file);

@@ -65,7 +65,7 @@ export function messageAt(
 function timeOf(name: string, value: unknown): number | undefined {
   if (value === undefined || value === null) return undefined;
   const rule = `${name} must be a time in milliseconds since 1970`;
-  if (typeof value !== "number") throw invalidMessage(rule);
+  if (typeof value !== "number") throw invalidMessage(`${rule}, as a number without quotes`);
   if (value >= SECONDS.min && value < SECONDS.max)
     throw invalidMessage(`${rule}, but ${value} looks like seconds: multiply it by 1000`);
   if (value > TIME_MS_MAX)
