@@ -28,7 +28,8 @@ export interface MoveTask {
   readonly status: MoveTaskStatus;
   /**
    * Why the task failed, or `undefined` if it did not: `"no-source"` (a message has no source queue to return to),
-   * `"queue-gone"` (a queue was deleted) or `"too-long"` (the task ran for 36 hours).
+   * `"queue-gone"` (a queue was deleted), `"too-long"` (the task ran for 36 hours) or `"slot-conflict"` (the
+   * destination has a message of unknown age in the slot of a message, so cancel one of the two).
    */
   readonly failure: string | undefined;
   /**

@@ -161,6 +161,8 @@ const REASON_CODES: Readonly<Record<RejectionReason, number>> = {
   "purged-recently": 18,
   moved: 19,
   "queue-full": 20,
+  superseded: 21,
+  "slot-conflict": 22,
 };
 
 /** Rejects the command, which must not have changed anything. */

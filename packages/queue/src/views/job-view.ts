@@ -1,6 +1,8 @@
 /** The read-only views of job control: counts, results and schedules. */
 
 import { messagesOfKey, wasCancelledBefore } from "../apply/dedup/cancelled-keys.ts";
+import { importsOfKey } from "../apply/dedup/imported-keys.ts";
+import type { SendOrder } from "../format/messages/send-order.ts";
 import { isNearLimit } from "../apply/limits/delivery-limits.ts";
 import { resultKeyOf } from "../apply/results/results.ts";
 import type { StoredMessage } from "../format/commands/outcome.ts";
@@ -25,7 +27,10 @@ import {
 } from "./schedules/schedule-view.ts";
 
 /** The options with which a message is sent again, apart from those that a peek shows. */
-export type ResendOptions = Pick<Job, "slot" | "ttlMs" | "keepResultMs">;
+export type ResendOptions = Pick<Job, "slot" | "ttlMs" | "keepResultMs"> & {
+  /** Set for an imported message with a slot. */
+  readonly order?: SendOrder;
+};
 
 /** What the job features currently hold in a queue. */
 export interface JobCounts {
@@ -72,7 +77,8 @@ export class JobsView {
     const queue = this.#core.queues.get(queueId);
     const found = queue && locate(queue, sequence);
     const { slot, movedSlot, ttlMs, keepResultMs } = found?.page.job(found.slot) ?? PLAIN_JOB;
-    return { slot: movedSlot?.name ?? slot, ttlMs, keepResultMs };
+    const order = movedSlot?.order;
+    return { slot: movedSlot?.name ?? slot, ttlMs, keepResultMs, ...(order && { order }) };
   }
 
   /** Whether a limit may keep a new message of the queue from being leased at once. */
@@ -167,7 +173,8 @@ export class JobsView {
   /** Returns the messages that a standard queue or partition remembers for a deduplication key. */
   messagesOfKey(queueId: QueueId, keyHash: Uint8Array): readonly StoredMessage[] {
     const queue = this.#core.queues.get(queueId);
-    return queue === undefined ? [] : messagesOfKey(this.#core, queue, keyHash);
+    if (queue === undefined) return [];
+    return importsOfKey(this.#core, queue, keyHash).concat(messagesOfKey(this.#core, queue, keyHash));
   }
 
   /** Returns the messages that keep a result and may have ended since the last call. Call it after every entry. */

@@ -26,7 +26,6 @@ import {
   PEEK_ORDERS,
   type QueueId,
   queueId,
-  type ResendOptions,
   type StoredMessage,
   sequence,
 } from "@kqueuey/queue";
@@ -42,6 +41,7 @@ import { FINISHED_PAGE_FIELDS, FINISHED_QUERY_FIELDS } from "./finished.ts";
 import { HISTORY_FIELDS, WORKER_LIST_FIELDS } from "./inspect-activity.ts";
 import { readStatsResult, STATS_TAGS, writeStatsResult } from "./inspect-stats.ts";
 import { JOB_VIEW, RESTRICTION } from "./jobs.ts";
+import { RESEND_OPTIONS } from "./resend-options.ts";
 import { TOPIC_REPORTS, TOPIC_SELECTIONS } from "./topic-report.ts";
 
 /** Added to the state of a message if its job record follows. */
@@ -120,7 +120,7 @@ const REGULAR_RESULT = union<Exclude<InspectResult, { kind: "explained" | "stats
     {
       nowMs: u48,
       isPaused: bool,
-      options: list(u16, struct<ResendOptions>({ slot: text, ttlMs: u32, keepResultMs: u32 })),
+      options: list(u16, RESEND_OPTIONS),
       nextAfter: zeroAs(undefined, u48, sequence),
       messages: list(u16, custom(writeMessage, readMessage)),
     },

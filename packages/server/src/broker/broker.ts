@@ -321,7 +321,7 @@ export interface MoveTask {
   readonly taskId: string;
   readonly status: "running" | "completed" | "cancelled" | "failed";
   /** Why the task failed: a message has no source queue, a queue was deleted, or the task exceeded its time limit. */
-  readonly failure: "no-source" | "queue-gone" | "too-long" | undefined;
+  readonly failure: "no-source" | "queue-gone" | "too-long" | "slot-conflict" | undefined;
   /** Undefined if each message returns to its source queue, or if the destination no longer exists. */
   readonly destination: string | undefined;
   /** Undefined if the task runs at the default rate. */

@@ -41,8 +41,10 @@ import { type Call, queueOf, reject } from "../call.ts";
 import { originFor, relocate } from "../dead-letters/dead-letter.ts";
 import { recordFinished } from "../history/recording.ts";
 import { raiseLevelFor } from "../levels/raise-level.ts";
+import { orderOf, whySlotRefuses } from "../messages/slot-precedence.ts";
 import { detach } from "../messages/state-transitions.ts";
 import { refreshReadyHeads } from "../order/fifo.ts";
+import { markDestination } from "../outbox/moved-jobs.ts";
 import { putOutbox, returnWaitingMoves } from "../outbox/outbox.ts";
 import { takeRoom } from "./destination-room.ts";
 import { countSelected, nextSelected, sourceOf } from "./source-filter.ts";
@@ -228,11 +230,11 @@ export function countArrivedMove(core: Core, item: ShippedItem): void {
 }
 
 /** Fails the task of a message whose destination in another Raft group has refused it. */
-export function failRefusedMove(core: Core, item: ShippedItem): void {
+export function failRefusedMove(core: Core, item: ShippedItem, failure: MoveFailure): void {
   const found = taskOf(core, item);
   if (found?.task.status !== "running") return;
   core.moves.touch(found.tasks);
-  endTask(core, found.tasks, "failed", "queue-gone");
+  endTask(core, found.tasks, "failed", failure);
 }
 
 /** Finds the task that put a message in the outbox. A task's first step is always later than its start. */
@@ -336,6 +338,9 @@ function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure
   const mayBeRemote = core.group !== 0 || core.rules.hasDataGroups;
   // A destination of the wrong type is treated like a deleted one.
   if (target === undefined ? !mayBeRemote : !canTakeFrom(target, page.queue)) return "queue-gone";
+  const changesQueue = core.rules.importsMessages && destination !== sourceOf(task, page, slot);
+  if (changesQueue && target !== undefined && hasSlotConflict(target, { page, slot }))
+    return "slot-conflict";
   core.touch(page.queue);
   core.touch(page);
   core.chain.mix(STEP.redrive);
@@ -343,6 +348,7 @@ function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure
   core.chain.number(page.firstSequence + slot);
   core.chain.number(destination);
   detach(core, page, slot);
+  markDestination(core, { page, slot }, changesQueue);
   if (target === undefined) {
     putOutbox(core, { page, slot }, destination, "move");
     return undefined;
@@ -350,6 +356,12 @@ function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure
   task.moved += 1;
   moveAsNew(core, { page, slot }, target);
   return undefined;
+}
+
+function hasSlotConflict(target: QueueState, message: Found): boolean {
+  const job = message.page.job(message.slot);
+  const name = job?.movedSlot?.name ?? job?.slot ?? "";
+  return name !== "" && whySlotRefuses(target, name, orderOf(message)) === "slot-conflict";
 }
 
 /** Moves a detached message to a queue of this Raft group, where it counts as newly enqueued and never received. */

@@ -15,6 +15,7 @@ import { locate } from "../../state/message-location.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { detachJob } from "../messages/job-index.ts";
+import { newestInSlot, orderOf } from "../messages/slot-precedence.ts";
 import { deleteMessage, putReady } from "../messages/state-transitions.ts";
 import { storeResult } from "../results/results.ts";
 import { enqueue, removeWaiting, waitingInSlot } from "../sends/store-message.ts";
@@ -25,6 +26,16 @@ export function suspendedJob(core: Core, job: Job | undefined): Job | undefined 
   if (!core.rules.suspendsMovedOptions) return carriedJob({ ...job, ttlMs: 0 });
   if (job.slot === "" || job.movedSlot !== undefined) return carriedJob(job);
   return carriedJob({ ...job, movedSlot: { name: job.slot, leftAtMs: core.wall } });
+}
+
+/** Records whether a move task takes a detached message of a slot to a queue in which it has not been. */
+export function markDestination(core: Core, { page, slot }: Located, changesQueue: boolean): void {
+  const job = page.job(slot);
+  const moved = suspendedJob(core, job)?.movedSlot;
+  if (job === undefined || moved === undefined) return;
+  const { changesQueue: before = false, ...unmarked } = moved;
+  if (before === changesQueue) return;
+  page.setJob(slot, { ...job, movedSlot: changesQueue ? { changesQueue, ...unmarked } : unmarked });
 }
 
 /**
@@ -56,30 +67,29 @@ export function resumeJob(core: Core, message: Located): void {
   }
   detachJob(core, page, slot);
   const inSlot = name !== "" && { slot: name, firstSentAt: core.now, dueAt: core.now };
-  enqueue(core, message, { ...job, ...inSlot }, core.now);
+  enqueue(core, message, { ...job, ...inSlot, movedSlot: movedSlot && onArrival(core, movedSlot) }, core.now);
+}
+
+/** For later redrives, a message from another queue counts as sent when it arrived. */
+function onArrival(core: Core, moved: MovedSlot): MovedSlot {
+  const { changesQueue, ...unmarked } = moved;
+  return changesQueue ? { ...unmarked, leftAtMs: core.wall } : moved;
 }
 
 /**
- * Whether the slot has a newer message. One that has never left is always newer. Two moved messages are ordered by
- * their ids if these come from one queue, and otherwise by when they first left the slot, which they did in the order
- * of sending. A tie goes to the newer queue or partition, so that the order of arrival never matters.
+ * Whether the slot has a newer message. One that has never left is newer than one that returns. Other messages are
+ * compared by their orders if these have one source, and otherwise by when they first left the slot, which they did in
+ * the order of sending. A tie goes to the newer queue or partition, so that the order of arrival never matters.
  */
-function isSuperseded(message: Located, { name, leftAtMs }: MovedSlot): boolean {
-  const { queue } = message.page;
-  const last = queue.jobs?.slots.get(name)?.at(-1);
-  const other = last === undefined ? undefined : locate(queue, last);
+function isSuperseded(message: Located, { name, leftAtMs, changesQueue }: MovedSlot): boolean {
+  const other = newestInSlot(message.page.queue, name);
   if (other === undefined) return false;
   const moved = other.page.job(other.slot)?.movedSlot;
+  const [ours, theirs] = [orderOf(message), orderOf(other)];
+  if (ours.source === theirs.source && (changesQueue || moved !== undefined))
+    return theirs.sequence > ours.sequence;
   if (moved === undefined) return true;
-  const [ours, theirs] = [idOf(message), idOf(other)];
-  if (ours.queue === theirs.queue) return theirs.sequence > ours.sequence;
-  return moved.leftAtMs === leftAtMs ? theirs.queue > ours.queue : moved.leftAtMs > leftAtMs;
-}
-
-function idOf({ page, slot }: Located): { readonly queue: number; readonly sequence: number } {
-  const queue = page.originQueue(slot);
-  if (queue !== 0) return { queue, sequence: page.originSequence(slot) };
-  return { queue: page.queue.id, sequence: page.firstSequence + slot };
+  return moved.leftAtMs === leftAtMs ? theirs.source > ours.source : moved.leftAtMs > leftAtMs;
 }
 
 /**

@@ -3,15 +3,20 @@
 import { markReplacement } from "../../format/dedup/replacements.ts";
 import { isKeyHash } from "../../format/dedup/request-hash.ts";
 import { sequence } from "../../format/ids.ts";
+import type { RejectionReason } from "../../format/commands/outcome.ts";
+import type { QueueState } from "../../state/queue.ts";
 import { readSendMessages } from "../../format/routing/send-messages.ts";
 import { type Core, STEP } from "../../state/core.ts";
 import { type Call, queueOf, reject, rejectAsFull } from "../call.ts";
+import { recordImportedKey } from "../dedup/imported-keys.ts";
+import { whySlotRefuses } from "../messages/slot-precedence.ts";
 import { MOVED_SEQUENCE, restartRetryWindow, turnsMessageAway } from "../partitions/sealed.ts";
 import { completeSend } from "./send-fifo.ts";
 import {
   exceedsHardLimits,
   exceedsLength,
   findOriginalId,
+  type NewMessage,
   storeMessage,
   waitingInSlot,
 } from "./store-message.ts";
@@ -39,8 +44,9 @@ export function applySendJobs(core: Core, call: Call): void {
     reject(core, call, "moved");
     return;
   }
-  if (exceedsHardLimits(queue, messages)) {
-    reject(core, call, "limit-reached");
+  const refusal = whyRefused(queue, messages);
+  if (refusal !== undefined) {
+    reject(core, call, refusal);
     return;
   }
   if (exceedsLength(core, queue, messages)) {
@@ -71,4 +77,12 @@ export function applySendJobs(core: Core, call: Call): void {
   });
   const duplicates = hasDuplicates ? { newFrom: sequence(first), originals } : undefined;
   completeSend(call, queue, sequences, duplicates ?? { replacements });
+  recordImportedKey(core, call, queue, messages[0]?.options.imported?.lookupKey);
+}
+
+function whyRefused(queue: QueueState, messages: readonly NewMessage[]): RejectionReason | undefined {
+  if (exceedsHardLimits(queue, messages)) return "limit-reached";
+  const options = messages[0]?.options;
+  const order = options?.imported?.order;
+  return order && whySlotRefuses(queue, options?.slot ?? "", order);
 }

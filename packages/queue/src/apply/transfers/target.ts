@@ -22,6 +22,7 @@ import { recordFollowUp } from "../../state/statistics/fates.ts";
 import { type Call, reject } from "../call.ts";
 import { appendMovedMessage, NO_GROUP_KEY } from "../dead-letters/dead-letter.ts";
 import { raiseLevelFor } from "../levels/raise-level.ts";
+import { whySlotRefuses } from "../messages/slot-precedence.ts";
 import { suspendedJob } from "../outbox/moved-jobs.ts";
 import { turnsAway, turnsMessageAway } from "../partitions/sealed.ts";
 import { exceedsHardLimits, findOriginalId, storeMessage } from "../sends/store-message.ts";
@@ -86,6 +87,7 @@ function store(
   if (queue.topic !== undefined) return publishFollowUp(core, queue, message);
   const isOfMoveTask = envelope.sourceQueue === 0 && !envelope.isRetry && followUp === undefined;
   if (isOfMoveTask && core.roomIn(queue) <= 0) return DELIVERY.queueFull;
+  if (isOfMoveTask && hasSlotConflict(queue, envelope)) return DELIVERY.slotConflict;
   if (usesJobFields(envelope)) raiseLevelFor(core, "hasJobRecords");
   core.touch(queue);
   if (followUp !== undefined) {
@@ -116,6 +118,12 @@ function store(
   appendMovedMessage(core, queue, { entry, offset, sizeClass }, arrival);
   core.addedBodies.add(entry, 1);
   return DELIVERY.stored;
+}
+
+function hasSlotConflict(queue: QueueState, { job, originQueue, originSequence }: Envelope): boolean {
+  if (job?.movedSlot?.changesQueue !== true) return false;
+  const { name, order = { source: originQueue, sequence: originSequence } } = job.movedSlot;
+  return whySlotRefuses(queue, name, order) === "slot-conflict";
 }
 
 function isTurnedAway(core: Core, queue: QueueState, envelope: Envelope): boolean {

@@ -115,10 +115,11 @@ export function releaseJobsVersion(command: Uint8Array, fields: number): number 
 
 /**
  * A `sendJobs` needs version 7 if a message has an owner, or its retention period counts from its due time. It needs
- * version 8 if a message has a time in transit.
+ * version 8 if a message has a time in transit, and version 9 if one is imported.
  */
 export function sendJobsVersion(command: Uint8Array, fields: number): number {
   const messages = readSendJobs(new ByteReader(command, fields), false);
+  if (messages.some(({ options }) => options.imported !== undefined)) return 9;
   if (messages.some(({ options }) => options.transitMs !== undefined)) return 8;
   return messages.some((each) => isRetainedFromDue(each) || each.options.owner !== undefined)
     ? 7
@@ -153,10 +154,14 @@ export function raiseLevelVersion(command: Uint8Array, fields: number): number {
 
 /**
  * A `deliver` needs version 6 if a message uses job control, version 7 for a moved slot or as a `complete` does, and
- * version 8 if a copy has a failure reason.
+ * version 8 if a copy has a failure reason. A moved slot needs version 9 if it has an order or changes its queue.
  */
 export function deliverVersion(command: Uint8Array, fields: number): number {
   const { messages, copies } = readDeliver(new ByteReader(command, fields));
+  for (const message of messages) {
+    const moved = message?.envelope.job?.movedSlot;
+    if ((moved?.order ?? moved?.changesQueue) !== undefined) return 9;
+  }
   if (copies?.failures !== undefined) return 8;
   if (messages.length > SHIPMENT_MESSAGES_MAX) return 7;
   if (copies !== undefined || messages.some((each) => each?.envelope.notification ?? each?.publish))
@@ -167,9 +172,10 @@ export function deliverVersion(command: Uint8Array, fields: number): number {
   return messages.some((each) => each !== undefined && usesJobFields(each.envelope)) ? 6 : 4;
 }
 
-/** A `settleShipment` needs version 6 if it reports a queue that has its maximum length, and 7 for copies. */
+/** A `settleShipment` needs version 6 if it reports a full queue, 7 for copies, and 9 for a slot conflict. */
 export function settleShipmentVersion(command: Uint8Array, fields: number): number {
   const { results } = readResults(new ByteReader(command, fields));
+  if (results.includes(DELIVERY.slotConflict)) return 9;
   if (results.length > SHIPMENT_MESSAGES_MAX || results.includes(DELIVERY.unsuitable)) return 7;
   return results.includes(DELIVERY.queueFull) ? 6 : 4;
 }

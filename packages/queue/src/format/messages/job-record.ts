@@ -23,6 +23,7 @@ import {
   PRIORITIES,
   type Priority,
 } from "./message-options.ts";
+import { decodeSendOrder, encodeSendOrder, type SendOrder } from "./send-order.ts";
 
 /** One failed attempt. */
 export interface Attempt {
@@ -42,8 +43,12 @@ export interface FollowUp {
 /** The slot of a message that has left the queue to which it was sent. */
 export interface MovedSlot {
   readonly name: string;
-  /** When the message first left its slot, in wall-clock ms. */
+  /** When the message first left its slot, or when it arrived from another queue, in wall-clock ms. */
   readonly leftAtMs: number;
+  /** The order of an imported message. That of any other message is its id. */
+  readonly order?: SendOrder;
+  /** Set while a move task takes the message to another queue than the one that dead-lettered it. */
+  readonly changesQueue?: true;
 }
 
 /** Times are in cluster time. A number that is 0 and a text that is empty do not apply. */
@@ -109,6 +114,9 @@ const HAS_BATCH_CAP = 64;
 /** The tags of the last part of a record. A follow-up message has not been in a slot yet, so it has no moved slot. */
 const FOLLOW_UP = 1;
 const MOVED_SLOT = 2;
+/** These flags are added to `MOVED_SLOT`, from feature level 8. */
+const HAS_ORDER = 4;
+const CHANGES_QUEUE = 8;
 
 /** Returns the record of a new message, or undefined if it needs none. */
 export function jobFor(options: JobOptions): Job | undefined {
@@ -160,15 +168,20 @@ export function encodeJob(writer: ByteWriter, job: Job): void {
   writer.text(job.progress);
   encodeAttempts(writer, job.attempts);
   if (job.movedSlot !== undefined) {
-    writer.u8(MOVED_SLOT);
-    writer.text(job.movedSlot.name);
-    writer.u48(job.movedSlot.leftAtMs);
+    encodeMovedSlot(writer, job.movedSlot);
     return;
   }
   writer.u8(job.followUp === undefined ? 0 : FOLLOW_UP);
   if (job.followUp === undefined) return;
   writer.u8(Number(job.followUp.isFifo));
   encodeOptions(writer, job.followUp.options);
+}
+
+function encodeMovedSlot(writer: ByteWriter, { name, leftAtMs, order, changesQueue }: MovedSlot): void {
+  writer.u8(MOVED_SLOT + (order ? HAS_ORDER : 0) + (changesQueue ? CHANGES_QUEUE : 0));
+  writer.text(name);
+  writer.u48(leftAtMs);
+  if (order !== undefined) encodeSendOrder(writer, order);
 }
 
 function encodeAttempts(writer: ByteWriter, attempts: readonly Attempt[]): void {
@@ -229,10 +242,20 @@ function decodeAttempts(reader: ByteReader): Attempt[] {
 
 function decodeLastPart(reader: ByteReader): Pick<Job, "followUp" | "movedSlot"> {
   const tag = reader.u8();
-  if (tag > MOVED_SLOT) reader.fail();
+  const isMovedSlot = (tag & ~(HAS_ORDER | CHANGES_QUEUE)) === MOVED_SLOT;
+  if (tag > FOLLOW_UP && !isMovedSlot) reader.fail();
   return {
     followUp: tag === FOLLOW_UP ? decodeFollowUp(reader) : undefined,
-    movedSlot: tag === MOVED_SLOT ? { name: reader.text(), leftAtMs: reader.u48() } : undefined,
+    movedSlot: isMovedSlot ? decodeMovedSlot(reader, tag) : undefined,
+  };
+}
+
+function decodeMovedSlot(reader: ByteReader, tag: number): MovedSlot {
+  return {
+    name: reader.text(),
+    leftAtMs: reader.u48(),
+    ...((tag & HAS_ORDER) !== 0 && { order: decodeSendOrder(reader) }),
+    ...((tag & CHANGES_QUEUE) !== 0 && { changesQueue: true }),
   };
 }
 

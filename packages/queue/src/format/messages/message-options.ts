@@ -6,6 +6,8 @@
  *
  * From feature level 6, the delay can be the marker `FROM_DUE_TIME`, which is followed by a u48 delay, and
  * the time to keep the result can have the flag `HAS_OWNER`, which is followed by a text.
+ *
+ * From feature level 8, flags in the priority announce the last fields: [12 bytes order] · [16 bytes lookup key].
  */
 
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
@@ -13,6 +15,7 @@ import { assert } from "@kqueuey/base";
 import { durationMs, durationWord } from "../duration.ts";
 import { KEY_BYTES } from "../keys.ts";
 import { DELAY_MS_MAX, DUE_MS_MAX, KEEP_RESULT_MS_MAX, SLOT_LENGTH_MAX } from "../limits.ts";
+import { decodeSendOrder, encodeSendOrder, type SendOrder } from "./send-order.ts";
 
 /** The priorities, in the order of delivery. The index is persisted. */
 export const PRIORITIES = ["high", "normal", "low"] as const;
@@ -47,6 +50,16 @@ export interface MessageOptions extends JobOptions {
   readonly groupKey?: Uint8Array | undefined;
   /** For a FIFO queue, a 16-byte hash of the deduplication id. Without it, the message is never a duplicate. */
   readonly deduplicationKey?: Uint8Array | undefined;
+  /** Set for an imported message, which must be the only one of a `sendJobs`. It needs feature level 8. */
+  readonly imported?: ImportOptions | undefined;
+}
+
+/** What a message keeps from the queue or system from which it was imported. */
+interface ImportOptions {
+  /** Decides whether the message may take its slot from another. */
+  readonly order: SendOrder | undefined;
+  /** The 16-byte request id of the producer's deduplication key, by which the message can be found. */
+  readonly lookupKey: Uint8Array | undefined;
 }
 
 const HAS = {
@@ -68,13 +81,18 @@ const FROM_DUE_TIME = 0xffff_ffff;
 /** In place of a time to live, this word announces a u48 time in transit, which the time to live follows. */
 const AFTER_TRANSIT = 0;
 
+const HAS_ORDER = 0x40;
+const HAS_LOOKUP_KEY = 0x80;
+
 const HAS_OWNER = 0x8000_0000;
 const OWNER_LENGTH_MAX = 128;
 const NO_RESULT = { keepResultMs: undefined };
 
 /** Appends the options of a message. */
 export function encodeOptions(writer: ByteWriter, options: MessageOptions): void {
-  const { delayMs, groupKey, deduplicationKey, priority, ttlMs, slot } = options;
+  const { delayMs, groupKey, deduplicationKey, ttlMs, slot, imported } = options;
+  const importFlags = bit(imported?.order, HAS_ORDER) | bit(imported?.lookupKey, HAS_LOOKUP_KEY);
+  const priority = importFlags === 0 ? options.priority : (options.priority ?? "normal");
   const { maxDelayMs, keepResultMs } = options;
   writer.u8(
     bit(delayMs, HAS.delay) |
@@ -92,7 +110,7 @@ export function encodeOptions(writer: ByteWriter, options: MessageOptions): void
   }
   if (groupKey !== undefined) writeKey(writer, groupKey);
   if (deduplicationKey !== undefined) writeKey(writer, deduplicationKey);
-  if (priority !== undefined) writer.u8(PRIORITIES.indexOf(priority));
+  if (priority !== undefined) writer.u8(PRIORITIES.indexOf(priority) | importFlags);
   if (ttlMs !== undefined && options.transitMs !== undefined) {
     writer.u32(AFTER_TRANSIT);
     writer.u48(options.transitMs);
@@ -101,6 +119,8 @@ export function encodeOptions(writer: ByteWriter, options: MessageOptions): void
   if (slot !== undefined) writer.text(slot);
   if (maxDelayMs !== undefined) writer.u32(maxDelayMs);
   if (keepResultMs !== undefined) encodeResultOptions(writer, keepResultMs, options.owner);
+  if (imported?.order !== undefined) encodeSendOrder(writer, imported.order);
+  if (imported?.lookupKey !== undefined) writeKey(writer, imported.lookupKey);
 }
 
 /** Appends how long a result is kept, and its owner if it has one. */
@@ -150,7 +170,9 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
   const delayMs = retainsFromDue ? reader.u48() : durationMs(word);
   const groupKey = (mask & HAS.group) === 0 ? undefined : reader.raw(KEY_BYTES);
   const deduplicationKey = (mask & HAS.deduplication) === 0 ? undefined : reader.raw(KEY_BYTES);
-  const priority = (mask & HAS.priority) === 0 ? undefined : decodeChoice(reader, PRIORITIES);
+  const priorityByte = (mask & HAS.priority) === 0 ? 0 : reader.u8();
+  if (priorityByte % HAS_ORDER >= PRIORITIES.length) reader.fail();
+  const priority = (mask & HAS.priority) === 0 ? undefined : PRIORITIES[priorityByte % HAS_ORDER];
   const ttlWord = (mask & HAS.ttl) === 0 ? undefined : reader.u32();
   const transitMs = ttlWord === AFTER_TRANSIT ? reader.u48() : undefined;
   const options: MessageOptions = {
@@ -167,7 +189,15 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
   const { ttlMs, keepResultMs = 1 } = options;
   if (delayMs > (retainsFromDue ? DUE_MS_MAX : DELAY_MS_MAX) || ttlMs === 0) reader.fail();
   if (keepResultMs === 0 || keepResultMs > KEEP_RESULT_MS_MAX) reader.fail();
-  return transitMs === undefined ? options : { transitMs, ...options };
+  const timed = transitMs === undefined ? options : { transitMs, ...options };
+  return priorityByte < HAS_ORDER ? timed : { imported: decodeImportOptions(reader, priorityByte), ...timed };
+}
+
+function decodeImportOptions(reader: ByteReader, flags: number): ImportOptions {
+  return {
+    order: (flags & HAS_ORDER) === 0 ? undefined : decodeSendOrder(reader),
+    lookupKey: (flags & HAS_LOOKUP_KEY) === 0 ? undefined : Uint8Array.from(reader.raw(KEY_BYTES)),
+  };
 }
 
 /** Returns options that share no memory with the bytes from which they were decoded. */

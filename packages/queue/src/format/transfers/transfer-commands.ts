@@ -54,6 +54,8 @@ export const DELIVERY = {
   queueFull: 4,
   /** The message is a copy that is too large for the target, or has too many attributes. */
   unsuitable: 5,
+  /** A move task brought the message from another queue, and its slot has a message of unknown age. */
+  slotConflict: 6,
 } as const;
 
 /** Identifies a message in an outbox, together with the queue to which it is addressed. */
@@ -278,7 +280,7 @@ export function writeResults(writer: ByteWriter, command: SettleShipmentCommand)
 export function readResults(reader: ByteReader): SettleShipmentCommand {
   const id = readShipmentId(reader);
   const results = new Uint8Array(reader.raw(readCount(reader)));
-  for (const result of results) if (result > DELIVERY.unsuitable) reader.fail();
+  for (const result of results) if (result > DELIVERY.slotConflict) reader.fail();
   return { ...id, results };
 }
 

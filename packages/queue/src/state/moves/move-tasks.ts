@@ -54,6 +54,8 @@ export const MOVE_FAILURES = [
   "queue-gone",
   /** The task exceeded `MOVE_DURATION_MS_MAX`. */
   "too-long",
+  /** The slot of a message has a message of unknown age in the destination. It needs feature level 8. */
+  "slot-conflict",
 ] as const;
 /** One of `MOVE_FAILURES`. */
 export type MoveFailure = (typeof MOVE_FAILURES)[number];

@@ -142,6 +142,12 @@ export function rejectionError(reason: RejectionReason, queue: string): KQueueyE
         "LIMIT_REACHED",
         `queue ${queue} was purged recently: try again later`,
       );
+    case "superseded":
+    case "slot-conflict":
+      return new KQueueyError(
+        "INVALID_ARGUMENT",
+        `the slot in queue ${queue} has a message that may be newer: cancel one of the two messages`,
+      );
     case "not-as-expected":
     case "wrong-state":
     case "wrong-group":

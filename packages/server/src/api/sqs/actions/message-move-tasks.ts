@@ -90,6 +90,7 @@ const FAILURES = {
   "no-source": "CouldNotDetermineMessageSource",
   "queue-gone": "AWS.SimpleQueueService.NonExistentQueue",
   "too-long": "TimedOut",
+  "slot-conflict": "SlotConflict",
 } as const;
 
 /** Formats a task for ListMessageMoveTasks. As in AWS, its destination has the region and account of its source. */

@@ -1,0 +1,32 @@
+/** Decides whether a message from another queue may take its slot. format/messages/send-order.ts defines the order. */
+import type { SendOrder } from "../../format/messages/send-order.ts";
+import { type Located, locate } from "../../state/message-location.ts";
+import type { QueueState } from "../../state/queue.ts";
+
+/** Returns the order of a stored message. */
+export function orderOf({ page, slot }: Located): SendOrder {
+  const imported = page.job(slot)?.movedSlot?.order;
+  if (imported !== undefined) return imported;
+  const source = page.originQueue(slot);
+  if (source !== 0) return { source, sequence: page.originSequence(slot) };
+  return { source: page.queue.id, sequence: page.firstSequence + slot };
+}
+
+/** Returns the newest message of a slot, which may be in flight. */
+export function newestInSlot(queue: QueueState, name: string): Located | undefined {
+  const last = queue.jobs?.slots.get(name)?.at(-1);
+  return last === undefined ? undefined : locate(queue, last);
+}
+
+/** Returns why a message with this order must not join a slot, or undefined if it may. */
+export function whySlotRefuses(
+  queue: QueueState,
+  name: string,
+  order: SendOrder,
+): "superseded" | "slot-conflict" | undefined {
+  const other = newestInSlot(queue, name);
+  if (other === undefined) return undefined;
+  const { source, sequence } = orderOf(other);
+  if (source !== order.source) return "slot-conflict";
+  return sequence > order.sequence ? "superseded" : undefined;
+}
