@@ -18,7 +18,7 @@ import {
 import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
 import { JOB_RULES } from "./admin/job-attributes.ts";
-import { exportMessages, removeMessages } from "./admin/message-exports.ts";
+import { exportMessages, lockExport, removeMessages } from "./admin/message-exports.ts";
 import type {
   NewQueueAttributes,
   QueueAttributeChanges,
@@ -27,7 +27,12 @@ import type {
 } from "./api/attribute-types.ts";
 import type { ClientOptions, ClusterClient } from "./api/client-types.ts";
 import type { InferredClient, JobClient } from "./api/deprecated-types.ts";
-import type { ExportedPage, ExportOptions } from "./api/export-types.ts";
+import type {
+  ExportedPage,
+  ExportOptions,
+  ImportedMessage,
+  ImportResult,
+} from "./api/export-types.ts";
 import type { FindOptions, FoundPage } from "./api/find-types.ts";
 import type {
   Explanation,
@@ -69,6 +74,7 @@ import { Pool } from "./connections/pool.ts";
 import { simulatedProcessOf } from "./connections/simulated-process.ts";
 import { transportTrusting, webSocketTransport } from "./connections/websocket-transport.ts";
 import { RenewalThread } from "./leases/renewal-thread.ts";
+import { importMessages } from "./producer/message-imports.ts";
 import { Producer } from "./producer/producer.ts";
 import { senderConfig } from "./producer/sender.ts";
 import { ClientQueue, type QueueDeps } from "./queue.ts";
@@ -348,6 +354,23 @@ class PooledClient implements ClusterClient {
 
   findMessages(text: string, options: FindOptions = {}): Promise<FoundPage> {
     return this.#inspector.findMessages(text, options);
+  }
+
+  importMessages(
+    name: string,
+    messages: readonly ImportedMessage[],
+    options: CallOptions = {},
+  ): Promise<readonly ImportResult[]> {
+    return importMessages(this.#rpc, name, messages, options);
+  }
+
+  lockExport(
+    name: string,
+    expected: string,
+    token: string,
+    options: CallOptions = {},
+  ): Promise<string> {
+    return lockExport(this.#admin, name, { expected, token }, options);
   }
 
   exportMessages(name: string, options: ExportOptions = {}): Promise<ExportedPage> {

@@ -66,7 +66,14 @@ export type {
   Topic,
   Worker,
 } from "./api/deprecated-types.ts";
-export type { ExportedMessage, ExportedPage, ExportOptions } from "./api/export-types.ts";
+export type {
+  ExportedMessage,
+  ExportedPage,
+  ExportOptions,
+  ImportedMessage,
+  ImportResult,
+  SendOrder,
+} from "./api/export-types.ts";
 export type { Filter, FilterCondition } from "./api/filter-types.ts";
 export type { FindOptions, FoundMessage, FoundPage, SearchGap } from "./api/find-types.ts";
 export type {

@@ -92,6 +92,8 @@ export const METHOD = {
   runSchedule: 58,
   exportMessages: 59,
   removeMessages: 60,
+  importMessages: 61,
+  lockExport: 62,
   createTopic: 64,
   describeTopic: 65,
   listTopics: 66,

@@ -7,6 +7,7 @@ export interface ClusterQueue {
   readonly client: ClusterClient;
   readonly name: string;
   readonly description: QueueDescription;
+  /** It stays the same when the members of the cluster change. */
   readonly identity: string;
   readonly urls: readonly string[];
   readonly traits: QueueTraits;
@@ -22,14 +23,14 @@ export async function openClusterQueue(
 ): Promise<ClusterQueue> {
   const description = await client.describeQueue(name);
   const { fifo, maximumMessageBytes, delayMs } = description.attributes;
-  // A cluster that was restored from another's backup differs from it only in its nodes.
-  const { clusterId, nodes } = await client.clusterStatus();
+  // A restored cluster gets a new identity. If it has none yet, it differs from the original only in its nodes.
+  const { clusterId, identity, nodes } = await client.clusterStatus();
   const addresses = nodes.map(({ peerAddress }) => peerAddress).sort();
   return {
     client,
     name,
     description,
-    identity: JSON.stringify([clusterId, addresses, name, description.createdAtMs]),
+    identity: JSON.stringify([clusterId, identity ?? addresses, name, description.createdAtMs]),
     urls: nodes.map(({ clientUrl }) => `${clientUrl}/${name}`),
     traits: { isFifo: fifo !== undefined, messageBytesMax: maximumMessageBytes, delayMs },
     resumeCommand: ["kqueuey queue resume", name, ...flags].join(" "),

@@ -1,5 +1,5 @@
 /** The form in which a message passes from a source to a target. Its times are absolute, so they run during a move. */
-import type { ExportedMessage } from "@kqueuey/client";
+import type { ExportedMessage, SendOrder } from "@kqueuey/client";
 
 /** The body, the attributes and the options that do not depend on time. */
 export type Content = Omit<ExportedMessage["message"], "delayMs" | "ttlMs">;
@@ -10,12 +10,12 @@ export interface MovedMessage {
   readonly label: string;
   /** The key by which the target recognises a repeat. It is the same whenever the message is read. */
   readonly key: string;
-  /** The producer's key, by which the message is found and cancelled in the target. The move never deduplicates by it. */
+  /** The producer's key, by which the message is found in the target. The move never deduplicates by it. */
   readonly originalKey?: string | undefined;
   /** The last failure reason, which only a file keeps. */
   readonly failure?: string | undefined;
   /** Of two messages of a slot with the same `source`, the higher `sequence` is newer. Both are below 2^48. */
-  readonly order?: { readonly source: number; readonly sequence: number } | undefined;
+  readonly order?: SendOrder | undefined;
   /** Identifies the message to its source. */
   readonly handle: string;
   /** Whether the message comes from a FIFO queue. */

@@ -9,7 +9,7 @@ import { type ClusterQueue, openClusterQueue } from "./cluster-queue.ts";
 import { FileSource } from "./file-source.ts";
 import { openFileTarget } from "./file-target.ts";
 import { QueueSource } from "./queue-source.ts";
-import { queueTarget } from "./queue-target.ts";
+import { QueueTarget } from "./queue-target.ts";
 import type { SideDeps, Source, Target } from "./sides.ts";
 
 /** The command that opens a side. */
@@ -42,8 +42,13 @@ export async function openTarget(address: string, deps: OpenDeps): Promise<Targe
     case "file":
       return openFileTarget(address, deps);
     case "queue":
-      return queueTarget(await openQueue(address, deps), deps);
+      return new QueueTarget(await openQueue(address, deps), deps);
   }
+}
+
+/** Whether a side is a queue in the cluster that the flags or the default context select. */
+export function usesDefaultCluster(address: string): boolean {
+  return kindOf(address) === "queue" && !address.includes(":");
 }
 
 /** A file needs an unmistakable name, so that a mistyped queue or URL never becomes one. */

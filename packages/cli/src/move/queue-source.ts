@@ -5,10 +5,12 @@
  * stored never runs in the source too. The mover reads the queue in *passes* from its oldest to its newest message.
  * Once a pass has skipped a message of a FIFO group, it skips the rest of that group.
  */
-import type { ExportedMessage, ExportedPage } from "@kqueuey/client";
+import { createHash } from "node:crypto";
+import type { ExportedMessage, ExportedPage, SendOrder } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterQueue } from "./cluster-queue.ts";
 import { keyOf, type MovedMessage, timesOf } from "./message.ts";
+import { QueueLock } from "./queue-lock.ts";
 import {
   describeCounts,
   type QueueTraits,
@@ -41,6 +43,7 @@ class Pass {
   /** The messages that can never be moved. */
   lost = 0;
   expired = 0;
+  declined = 0;
 }
 
 /** Takes the messages of a KQueuey queue. */
@@ -50,6 +53,10 @@ export class QueueSource implements Source {
   readonly traits: QueueTraits;
   readonly #queue: ClusterQueue;
   readonly #deps: SideDeps;
+  readonly #lock: QueueLock;
+  /** The handles of the messages that the target has declined, and its last reason. */
+  readonly #declined = new Set<string>();
+  #declineReason = "";
   #hasPaused = false;
   #pass = new Pass();
   #lastPass = new Pass();
@@ -60,6 +67,7 @@ export class QueueSource implements Source {
     this.traits = queue.traits;
     this.#queue = queue;
     this.#deps = deps;
+    this.#lock = new QueueLock(queue, deps);
   }
 
   async *scan(): AsyncIterable<readonly MovedMessage[]> {
@@ -79,7 +87,7 @@ export class QueueSource implements Source {
     const { client, name } = this.#queue;
     const { available, inFlight, delayed, jobs, topics, attributes, pausedAtMs } =
       await client.describeQueue(name);
-    const { hasSkipped, lost, expired } = this.#lastPass;
+    const { hasSkipped, lost, expired, declined } = this.#lastPass;
     const copies = topics?.waiting.count ?? 0;
     const messages = available + inFlight + delayed + copies;
     // The statistics need every queue of the cluster, and the move does not depend on them.
@@ -89,10 +97,14 @@ export class QueueSource implements Source {
     const deadLetters = stats?.queues[0]?.deadLetters ?? 0;
     const schedules = jobs?.schedules ?? 0;
     const subscriptions = topics?.subscriptions ?? 0;
-    const isFinal = messages === 0 || (!hasSkipped && messages <= lost + expired);
+    const isFinal = messages === 0 || (!hasSkipped && messages <= lost + expired + declined);
     const parts = describeCounts({
       ...(isFinal && messages > 0
-        ? { "with a lost body": lost, "expiring before the next attempt": expired }
+        ? {
+            "with a lost body": lost,
+            "expiring before the next attempt": expired,
+            [this.#declineReason]: declined,
+          }
         : { available, "in flight": inFlight, delayed, "in topics": copies }),
       [deadLetters === 1 ? "dead letter" : "dead letters"]: deadLetters,
       [schedules === 1 ? "schedule" : "schedules"]: schedules,
@@ -105,9 +117,15 @@ export class QueueSource implements Source {
     const { client, name } = this.#queue;
     // This proves the right to remove messages before any of them is copied.
     await client.removeMessages(name, []);
-    // A queue that is already paused can be moved without the right to manage it.
-    if (await this.#isPaused()) return;
-    this.#hasPaused = (await client.pauseQueue(name)).changed;
+    await this.#lock.acquire();
+    try {
+      // A queue that is already paused can be moved without the right to manage it.
+      if (await this.#isPaused()) return;
+      this.#hasPaused = (await client.pauseQueue(name)).changed;
+    } catch (error) {
+      await this.#lock.release();
+      throw error;
+    }
     this.#deps.notify(`${name} is paused during the move`);
   }
 
@@ -122,6 +140,7 @@ export class QueueSource implements Source {
         ahead.messages.length <= limit &&
         Date.now() - ahead.readAtMs < PAGE_AGE_MS_MAX;
       const page = isUsable ? ahead : await this.#readPage(pass.after, limit);
+      if (await this.#lock.isLost()) throw takenOverError(name);
       if (!page.isPaused) {
         if (!(await this.#isPaused())) throw resumedError(name);
         // A receive from before the pause is still being applied.
@@ -144,7 +163,27 @@ export class QueueSource implements Source {
     return this.#queue.client.removeMessages(this.#queue.name, handles);
   }
 
+  removeSome(stored: readonly MovedMessage[]): Promise<void> {
+    return this.remove(stored);
+  }
+
+  leave({ handle, label }: MovedMessage, reason: string): void {
+    if (this.#declined.size === 0)
+      this.#deps.notify(
+        `${label} stays in ${this.#queue.name}, because it is ${reason}: cancel one of the two, and repeat the move`,
+      );
+    this.#declined.add(handle);
+    this.#declineReason = reason;
+    this.#pass.declined += 1;
+  }
+
   async stop(isSettled: boolean): Promise<void> {
+    // The move that has taken the lock over depends on the pause.
+    if (!(await this.#lock.isLost())) await this.#endPause(isSettled);
+    await this.#lock.release();
+  }
+
+  async #endPause(isSettled: boolean): Promise<void> {
     const { client, name, resumeCommand } = this.#queue;
     if (!isSettled) {
       this.#deps.notify(
@@ -159,10 +198,14 @@ export class QueueSource implements Source {
   }
 
   /** Returns whether the current pass takes a message, and otherwise records why it does not. */
-  #takes({ obstacle, message }: ExportedMessage, onlyDue: boolean): boolean {
+  #takes({ handle, obstacle, message }: ExportedMessage, onlyDue: boolean): boolean {
     const pass = this.#pass;
     if (obstacle === "lost" || obstacle === "expired") {
       pass[obstacle] += 1;
+      return false;
+    }
+    if (this.#declined.has(handle)) {
+      pass.declined += 1;
       return false;
     }
     const mustWait = obstacle !== undefined || (onlyDue && message.delayMs > 0);
@@ -179,11 +222,14 @@ export class QueueSource implements Source {
 
   #convert(messages: readonly ExportedMessage[], readAtMs: number): MovedMessage[] {
     const { name, traits } = this.#queue;
-    return messages.map(({ id, handle, message }) => {
+    return messages.map(({ id, handle, message, key, failure, order }) => {
       const { body, attributes, traceHeader, groupId, priority, slot, keepResultMs } = message;
       return {
         label: `message ${id}`,
         key: keyOf(id, name),
+        originalKey: key,
+        failure,
+        order: slot === undefined ? undefined : (order ?? orderOfHandle(handle, this.identity)),
         handle,
         isFifo: traits.isFifo,
         content: { body, attributes, traceHeader, groupId, priority, slot, keepResultMs },
@@ -195,6 +241,18 @@ export class QueueSource implements Source {
   async #isPaused(): Promise<boolean> {
     return (await this.#queue.client.describeQueue(this.#queue.name)).pausedAtMs !== undefined;
   }
+}
+
+/** Nodes of release 1.0.0 export no order, but their handles end with the queue and number of the first send. */
+function orderOfHandle(handle: string, identity: string): SendOrder {
+  const [, , queue, sequence] = handle.split(".");
+  const digest = createHash("sha256").update(`${queue} ${identity}`).digest();
+  return { source: digest.readUIntLE(0, 6), sequence: Number(sequence) };
+}
+
+function takenOverError(queue: string): KQueueyError {
+  const text = `the move has stopped, because another move from ${queue} has taken over: let that one finish`;
+  return new KQueueyError("INVALID_ARGUMENT", text);
 }
 
 function resumedError(queue: string): KQueueyError {

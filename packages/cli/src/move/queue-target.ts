@@ -1,64 +1,171 @@
-/** A KQueuey queue as the target of a move. */
-import { randomUUID } from "node:crypto";
-import type { BodyMessage } from "@kqueuey/client";
+/**
+ * A KQueuey queue as the target of a move. A batch with slots or keys is imported, so that the cluster decides which
+ * message of a slot is the newer one. Any other batch is sent, as is every batch below feature level 8.
+ */
+import { randomInt, randomUUID } from "node:crypto";
+import type { ImportedMessage, ImportResult } from "@kqueuey/client";
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { ClusterQueue } from "./cluster-queue.ts";
-import { batchesOf, delayOf, type MovedMessage, timeToLiveOf } from "./message.ts";
-import type { SideDeps, Target } from "./sides.ts";
+import { batchesOf, delayOf, keyOf, type MovedMessage, timeToLiveOf } from "./message.ts";
+import type { QueueTraits, SideDeps, Target } from "./sides.ts";
+import { SlotCheck } from "./slot-check.ts";
 
 /** Half of a request is left for trace headers, keys and options. */
 const BATCH_LIMITS = { bytes: RELAXED_LIMITS.batchBytes.max / 2, onePerGroup: false };
+/** The number of its first copies by which the target recognises a loop. */
+const COPIES_MAX = 1_000;
+const CONFLICT = "not known to be newer than the message in the target's slot";
 
-/** Returns the target that sends to a queue. */
-export function queueTarget(queue: ClusterQueue, deps: SideDeps): Target {
-  const { client, name, identity, traits, description } = queue;
-  if (description.pausedAtMs !== undefined)
-    deps.notify(
-      `the target ${name} is paused. To deliver its messages, run: ${queue.resumeCommand}`,
-    );
-  return {
-    identity,
-    urls: queue.urls,
-    traits,
-    batchMax: RELAXED_LIMITS.batchEntries.max,
-    async room() {
-      if (description.attributes.maxMessages === undefined) return Number.POSITIVE_INFINITY;
-      const { available, inFlight, delayed, attributes } = await client.describeQueue(name);
-      const { maxMessages = Number.POSITIVE_INFINITY } = attributes;
-      return Math.max(0, maxMessages - available - inFlight - delayed);
-    },
-    async write(messages) {
-      let duplicates = 0;
-      for (const batch of batchesOf(messages, BATCH_LIMITS)) duplicates += await send(queue, batch);
-      return duplicates;
-    },
-  };
+/** Stores messages in a KQueuey queue. */
+export class QueueTarget implements Target {
+  readonly identity: string;
+  readonly urls: readonly string[];
+  readonly traits: QueueTraits;
+  readonly batchMax: number = RELAXED_LIMITS.batchEntries.max;
+  readonly #queue: ClusterQueue;
+  readonly #deps: SideDeps;
+  readonly #slots: SlotCheck;
+  readonly #outcomes = new WeakMap<MovedMessage, string>();
+  readonly #copies = new Set<string>();
+  /** Messages with a slot but without an order are numbered as they are read. */
+  readonly #ownSource = randomInt(2 ** 48 - 1);
+  #ownSequence = 0;
+  #canImport = true;
+
+  constructor(queue: ClusterQueue, deps: SideDeps) {
+    this.identity = queue.identity;
+    this.urls = queue.urls;
+    this.traits = queue.traits;
+    this.#queue = queue;
+    this.#deps = deps;
+    this.#slots = new SlotCheck(queue);
+    if (queue.description.pausedAtMs !== undefined)
+      deps.notify(
+        `the target ${queue.name} is paused. To deliver its messages, run: ${queue.resumeCommand}`,
+      );
+  }
+
+  async room(): Promise<number> {
+    const { client, name, description } = this.#queue;
+    if (description.attributes.maxMessages === undefined) return Number.POSITIVE_INFINITY;
+    const { available, inFlight, delayed, attributes } = await client.describeQueue(name);
+    const { maxMessages = Number.POSITIVE_INFINITY } = attributes;
+    return Math.max(0, maxMessages - available - inFlight - delayed);
+  }
+
+  async write(messages: readonly MovedMessage[]): Promise<number> {
+    const unsent = messages.filter((message) => !this.#outcomes.has(message));
+    for (const batch of batchesOf(unsent, BATCH_LIMITS)) {
+      if (!(batch.some(needsImport) && (await this.#import(batch)))) await this.#send(batch);
+      // A batch that is repeated after an error keeps its numbers.
+      this.#ownSequence += batch.length;
+    }
+    return messages.filter((message) => this.#outcomes.get(message) === "duplicate").length;
+  }
+
+  hasStored(message: MovedMessage): boolean {
+    const outcome = this.#outcomes.get(message);
+    return outcome === "stored" || outcome === "duplicate";
+  }
+
+  isSuperseded(message: MovedMessage): boolean {
+    return this.#outcomes.get(message) === "superseded";
+  }
+
+  whyDeclined(message: MovedMessage): string | undefined {
+    return this.hasStored(message) || this.isSuperseded(message) ? undefined : CONFLICT;
+  }
+
+  hasCreated({ key }: MovedMessage): boolean {
+    return this.#copies.has(key);
+  }
+
+  /** Returns false if the cluster cannot import messages. */
+  async #import(batch: readonly MovedMessage[]): Promise<boolean> {
+    if (!this.#canImport) return false;
+    const { client, name } = this.#queue;
+    try {
+      const results = await client.importMessages(name, this.#convert(batch));
+      for (const [at, result] of results.entries()) this.#record(batch[at], result);
+    } catch (error) {
+      if (!KQueueyError.is(error) || error.code !== "UNSUPPORTED") throw error;
+      this.#canImport = false;
+      this.#deps.notify(
+        `${name} cannot keep deduplication keys, and producers should not send to its slots during the move, because ${error.message}`,
+      );
+    }
+    return this.#canImport;
+  }
+
+  async #send(batch: readonly MovedMessage[]): Promise<void> {
+    const { client, name } = this.#queue;
+    const verdicts = await this.#slots.decide(this.#convert(batch));
+    const isSent = (_: unknown, at: number): boolean =>
+      verdicts[at] === "free" || verdicts[at] === "replace";
+    const sent = batch.filter(isSent);
+    // The check may have taken some time, so the delays are computed again.
+    const messages = this.#convert(sent).map(({ importId, message }) => ({
+      ...message,
+      key: importId,
+    }));
+    // A batch with a key is one request, in which no message overtakes a rejected one of its FIFO group.
+    const batchKey = { id: randomUUID(), createdAt: new Date() };
+    const options = { batchKey, failures: "return", ids: true } as const;
+    const result =
+      sent.length === 0 ? undefined : await client.queue(name).sendBatch(messages, options);
+    const { failures = [], ids = [] } = result ?? {};
+    for (const [at, each] of ids.entries())
+      if (each !== undefined)
+        this.#record(sent[at], {
+          outcome: each.duplicate === true ? "duplicate" : "stored",
+          id: each.id,
+        });
+    const raced = verdicts
+      .filter(isSent)
+      .findIndex((verdict, at) => verdict === "free" && ids[at]?.replaced === true);
+    if (raced >= 0) throw racedError(name, sent[raced]);
+    const failure = failures.find(({ error }) => error.code !== "CANCELLED") ?? failures[0];
+    if (failure !== undefined) {
+      const { code, message } = failure.error;
+      throw new KQueueyError(
+        code,
+        `${name} has rejected ${sent[failure.index]?.label}: ${message}`,
+      );
+    }
+    for (const [at, outcome] of verdicts.entries())
+      if (!isSent(outcome, at)) this.#record(batch[at], { outcome, id: undefined });
+  }
+
+  #record(message: MovedMessage | undefined, { outcome, id }: ImportResult): void {
+    if (message !== undefined) this.#outcomes.set(message, outcome);
+    if (outcome === "stored" && id !== undefined && this.#copies.size < COPIES_MAX)
+      this.#copies.add(keyOf(id, this.#queue.name));
+  }
+
+  #convert(batch: readonly MovedMessage[]): ImportedMessage[] {
+    const nowMs = Date.now();
+    return batch.map((moved, at) => {
+      const { key: importId, originalKey: key, content } = moved;
+      const ttlMs = timeToLiveOf(moved, nowMs);
+      // A delay of 0 overrides the queue's own, whereas a time to live of 0 is invalid.
+      const message = {
+        key,
+        delayMs: delayOf(moved, nowMs),
+        ttlMs: ttlMs === 0 ? 1 : ttlMs,
+        ...content,
+      };
+      if (content.slot === undefined) return { importId, message };
+      const { order = { source: this.#ownSource, sequence: this.#ownSequence + at } } = moved;
+      return { importId, message, order };
+    });
+  }
 }
 
-async function send(
-  { client, name }: ClusterQueue,
-  batch: readonly MovedMessage[],
-): Promise<number> {
-  const nowMs = Date.now();
-  const messages = batch.map((message) => toNewMessage(message, nowMs));
-  // A batch with a key is one request, in which no message overtakes a rejected one of its FIFO group.
-  const batchKey = { id: randomUUID(), createdAt: new Date(nowMs) };
-  const { failures, duplicates = 0 } = await client
-    .queue(name)
-    .sendBatch(messages, { batchKey, failures: "return" });
-  const failure = failures.find(({ error }) => error.code !== "CANCELLED") ?? failures[0];
-  if (failure === undefined) return duplicates;
-  const { code, message } = failure.error;
-  throw new KQueueyError(code, `${name} has rejected ${batch[failure.index]?.label}: ${message}`);
+function needsImport({ key, originalKey = key, content }: MovedMessage): boolean {
+  return originalKey !== key || content.slot !== undefined;
 }
 
-function toNewMessage(message: MovedMessage, nowMs: number): BodyMessage {
-  const ttlMs = timeToLiveOf(message, nowMs);
-  // A delay of 0 overrides the queue's own, whereas a time to live of 0 is invalid.
-  return {
-    key: message.key,
-    delayMs: delayOf(message, nowMs),
-    ttlMs: ttlMs === 0 ? 1 : ttlMs,
-    ...message.content,
-  };
+function racedError(queue: string, message: MovedMessage | undefined): KQueueyError {
+  const text = `the move has stopped, because ${message?.label} has replaced a message that had just been sent to the slot ${message?.content.slot} of ${queue}: send that message again, and upgrade the cluster or stop its producers`;
+  return new KQueueyError("INVALID_ARGUMENT", text);
 }

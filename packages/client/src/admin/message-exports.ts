@@ -58,11 +58,29 @@ export async function removeMessages(
   );
 }
 
+/** Implements the client's `lockExport`. */
+export async function lockExport(
+  admin: Admin,
+  name: string,
+  change: { readonly expected: string; readonly token: string },
+  given: CallOptions,
+): Promise<string> {
+  const options = checkOptions("lockExport", given, CALL_RULES);
+  for (const [field, value] of Object.entries(change))
+    if (typeof value !== "string") throw invalidValue(field, value, "a string");
+  const request = { queue: checkQueueName(name), ...change };
+  const requirement = requires("imports", "locking the source of a move");
+  return (await admin.exchange("lockExport", request, options, { requirement })).token;
+}
+
 function exportedOf({
   messageId: id,
   handle,
   obstacle,
   message,
+  deduplicationId: key,
+  failure,
+  order,
 }: RpcResponse<"exportMessages">["messages"][number]): ExportedMessage {
   const { body, attributes = [], traceHeader, groupId, job } = message ?? {};
   const priority = priorityOf(job?.priority ?? "");
@@ -70,6 +88,9 @@ function exportedOf({
     id,
     handle,
     obstacle,
+    key,
+    failure,
+    order: order && { source: Number(order.source), sequence: Number(order.sequence) },
     message: {
       body: body?.case === "data" ? body.value : new Uint8Array(0),
       attributes: Object.fromEntries(

@@ -1,6 +1,6 @@
 /** Public types for moving messages to another system without receiving them. */
 import type { CallOptions } from "./call-options.ts";
-import type { JobOptions } from "./new-message.ts";
+import type { BodyMessage, JobOptions } from "./new-message.ts";
 
 /** Selects one page of exported messages. */
 export interface ExportOptions extends CallOptions {
@@ -31,6 +31,38 @@ export interface ExportedMessage {
     readonly groupId: string | undefined;
     readonly delayMs: number;
   };
+  /** The deduplication key. */
+  readonly key?: string | undefined;
+  /** The last failure reason. */
+  readonly failure?: string | undefined;
+  /** Set for a message with a slot. */
+  readonly order?: SendOrder | undefined;
+}
+
+/** Orders the messages of a slot across queues. Both numbers are below 2^48. */
+export interface SendOrder {
+  /** Identifies where the message was first stored. */
+  readonly source: number;
+  /** It is higher for a newer message of the same source. */
+  readonly sequence: number;
+}
+
+/** A message from another queue or system. */
+export interface ImportedMessage {
+  /** Acts as the deduplication key of the import. */
+  readonly importId: string;
+  /** Its `key` only serves to find and cancel it. */
+  readonly message: BodyMessage;
+  /** Required for a message with a slot. */
+  readonly order?: SendOrder | undefined;
+}
+
+/** What a queue has done with an imported message. */
+export interface ImportResult {
+  /** `stored`, `duplicate`, `superseded` (the slot has a newer message) or `conflict` (it has one of unknown age). */
+  readonly outcome: string;
+  /** The message id, for `stored` and `duplicate`. */
+  readonly id: string | undefined;
 }
 
 /** One page of exported messages. */

@@ -24,6 +24,7 @@ const FIRST_PROTOCOL_VERSIONS = {
   activity: 18,
   findMessages: 18,
   exports: 18,
+  imports: 19,
 } as const;
 
 /** The first protocol version whose nodes show that they are alive while a large request arrives. */

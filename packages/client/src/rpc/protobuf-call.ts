@@ -42,6 +42,8 @@ const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> 
   retryMessage: { mutates: true },
   exportMessages: { mutates: false },
   removeMessages: { mutates: true },
+  importMessages: { mutates: true },
+  lockExport: { mutates: true },
   complete: { mutates: true },
   putSchedule: { mutates: true },
   listSchedules: { mutates: false },

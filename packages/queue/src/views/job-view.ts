@@ -2,12 +2,12 @@
 
 import { messagesOfKey, wasCancelledBefore } from "../apply/dedup/cancelled-keys.ts";
 import { importsOfKey } from "../apply/dedup/imported-keys.ts";
-import type { SendOrder } from "../format/messages/send-order.ts";
 import { isNearLimit } from "../apply/limits/delivery-limits.ts";
 import { resultKeyOf } from "../apply/results/results.ts";
 import type { StoredMessage } from "../format/commands/outcome.ts";
 import type { QueueId } from "../format/ids.ts";
 import { type Job, PLAIN_JOB } from "../format/messages/job-record.ts";
+import type { SendOrder } from "../format/messages/send-order.ts";
 import { hasLimits } from "../format/queues/job-attributes.ts";
 import type { Core } from "../state/core.ts";
 import { idOfMoved, locate } from "../state/message-location.ts";
@@ -174,7 +174,9 @@ export class JobsView {
   messagesOfKey(queueId: QueueId, keyHash: Uint8Array): readonly StoredMessage[] {
     const queue = this.#core.queues.get(queueId);
     if (queue === undefined) return [];
-    return importsOfKey(this.#core, queue, keyHash).concat(messagesOfKey(this.#core, queue, keyHash));
+    return importsOfKey(this.#core, queue, keyHash).concat(
+      messagesOfKey(this.#core, queue, keyHash),
+    );
   }
 
   /** Returns the messages that keep a result and may have ended since the last call. Call it after every entry. */

@@ -16,6 +16,11 @@ export function guardJobCalls(
   return {
     ...guardMessageCalls(broker, authorizer, guarded),
     ...guardScheduleCalls(broker, authorizer, guarded),
+    importMessages: guarded(
+      "importMessages",
+      (...args: Parameters<JobApi["importMessages"]>) => broker.importMessages(...args),
+      { sizeOf: (messages) => messageBytes(messages.map(({ message }) => message)) },
+    ),
   };
 }
 

@@ -16,6 +16,7 @@ import { ReceiptActions } from "./leases/receipt-actions.ts";
 import { Receiver, type ReceiverDeps } from "./leases/receiver.ts";
 import { MessageChanges } from "./message-changes/message-changes.ts";
 import { MessageExports } from "./moves/message-exports.ts";
+import { MessageImports } from "./moves/message-imports.ts";
 import { MoveTasks } from "./moves/move-tasks.ts";
 import { operationsOf } from "./operation-mapping.ts";
 import type { MessageOperation } from "./operations.ts";
@@ -58,7 +59,8 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
   const broker: Broker = withCurrentMetadata(engine, {
     ...messageOperations(calls, deps),
     ...operationsOf(new QueueOperations({ engine, host, settings, admin, pauses })),
-    ...operationsOf(new MessageExports(calls)),
+    ...operationsOf(new MessageExports(calls, settings)),
+    ...operationsOf(new MessageImports(calls, deps)),
     ...operationsOf(new MoveTasks(calls)),
     ...operationsOf(new MessageGroups(calls)),
     ...operationsOf(new Inspector(calls, pauses)),
@@ -92,6 +94,7 @@ function withCurrentMetadata(engine: NodeEngine, broker: Broker): Broker {
       if (options.mayHaveSchedules) await catchUp();
       return broker.listQueues(context, options);
     },
+    lockExport: (...args) => catchUp().then(() => broker.lockExport(...args)),
     listQueueStats: (...args) => catchUp().then(() => broker.listQueueStats(...args)),
   };
 }

@@ -157,6 +157,8 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
     actions: ["DeleteMessage"],
     metric: "change_message",
   },
+  importMessages: { on: "queue", needs: "send", actions: ["SendMessage"], metric: "send" },
+  lockExport: { on: "queue", needs: "receive", actions: ["DeleteMessage"], metric: "move" },
   /** Each follow-up message also needs `send` on its queue. */
   complete: { on: "queue", needs: "receive", actions: ["DeleteMessage"], metric: "tombstone" },
   getResult: { on: "queue", needs: "receive", actions: ["ReceiveMessage"], metric: "get_result" },

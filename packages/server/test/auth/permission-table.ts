@@ -93,6 +93,8 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   retryMessage: ["retryMessage", { queue, messageId: "x" }],
   exportMessages: ["exportMessages", { queue }],
   removeMessages: ["removeMessages", { queue }],
+  importMessages: ["importMessages", { queue }],
+  lockExport: ["lockExport", { queue }],
   complete: ["complete", { queue, receiptHandle: "x" }],
   getResult: ["getResult", { queue, messageId: "x" }, "send or receive"],
   putSchedule: [

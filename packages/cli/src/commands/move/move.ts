@@ -1,10 +1,15 @@
 /** `kqueuey move`: moves messages between KQueuey queues, SQS queues and files. */
 import type { Command } from "commander";
-import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
+import {
+  addClusterOptions,
+  announceTarget,
+  type ClusterOptions,
+  print,
+} from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { Mover } from "../../move/mover.ts";
-import { openSource, openTarget } from "../../move/open-side.ts";
+import { openSource, openTarget, usesDefaultCluster } from "../../move/open-side.ts";
 import { reportOf } from "../../move/report.ts";
 import { Progress, type Step } from "../../render/progress.ts";
 
@@ -60,6 +65,7 @@ async function move(
     },
   };
   try {
+    if ([from, to].some(usesDefaultCluster)) announceTarget(context, options, "change");
     const source = await openSource(from, deps);
     const mover = new Mover(source, await openTarget(to, deps), deps);
     await mover.run();

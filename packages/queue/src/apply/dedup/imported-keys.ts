@@ -31,7 +31,11 @@ export function recordImportedKey(
 }
 
 /** Returns the messages that were last imported with a key, oldest first. */
-export function importsOfKey({ requests }: Core, queue: QueueState, keyHash: Uint8Array): StoredMessage[] {
+export function importsOfKey(
+  { requests }: Core,
+  queue: QueueState,
+  keyHash: Uint8Array,
+): StoredMessage[] {
   const hash = indexHashOf(queue, keyHash);
   const found = new Map<number, StoredMessage>();
   // The archive continues its search for as long as this function hides each record.
@@ -42,7 +46,9 @@ export function importsOfKey({ requests }: Core, queue: QueueState, keyHash: Uin
   };
   collect(requests.findHash(hash));
   requests.archive.find(hash, collect);
-  return [...found.values()].sort((one, other) => one.sequence - other.sequence).slice(-IMPORTS_MAX);
+  return [...found.values()]
+    .sort((one, other) => one.sequence - other.sequence)
+    .slice(-IMPORTS_MAX);
 }
 
 function indexHashOf({ publicId, id }: QueueState, keyHash: Uint8Array): Uint8Array {

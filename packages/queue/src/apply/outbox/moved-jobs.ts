@@ -67,7 +67,12 @@ export function resumeJob(core: Core, message: Located): void {
   }
   detachJob(core, page, slot);
   const inSlot = name !== "" && { slot: name, firstSentAt: core.now, dueAt: core.now };
-  enqueue(core, message, { ...job, ...inSlot, movedSlot: movedSlot && onArrival(core, movedSlot) }, core.now);
+  enqueue(
+    core,
+    message,
+    { ...job, ...inSlot, movedSlot: movedSlot && onArrival(core, movedSlot) },
+    core.now,
+  );
 }
 
 /** For later redrives, a message from another queue counts as sent when it arrived. */

@@ -1,12 +1,12 @@
 /** Applies sends of messages with job options. */
 
+import type { RejectionReason } from "../../format/commands/outcome.ts";
 import { markReplacement } from "../../format/dedup/replacements.ts";
 import { isKeyHash } from "../../format/dedup/request-hash.ts";
 import { sequence } from "../../format/ids.ts";
-import type { RejectionReason } from "../../format/commands/outcome.ts";
-import type { QueueState } from "../../state/queue.ts";
 import { readSendMessages } from "../../format/routing/send-messages.ts";
 import { type Core, STEP } from "../../state/core.ts";
+import type { QueueState } from "../../state/queue.ts";
 import { type Call, queueOf, reject, rejectAsFull } from "../call.ts";
 import { recordImportedKey } from "../dedup/imported-keys.ts";
 import { whySlotRefuses } from "../messages/slot-precedence.ts";
@@ -80,7 +80,10 @@ export function applySendJobs(core: Core, call: Call): void {
   recordImportedKey(core, call, queue, messages[0]?.options.imported?.lookupKey);
 }
 
-function whyRefused(queue: QueueState, messages: readonly NewMessage[]): RejectionReason | undefined {
+function whyRefused(
+  queue: QueueState,
+  messages: readonly NewMessage[],
+): RejectionReason | undefined {
   if (exceedsHardLimits(queue, messages)) return "limit-reached";
   const options = messages[0]?.options;
   const order = options?.imported?.order;

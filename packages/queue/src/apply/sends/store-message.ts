@@ -119,7 +119,8 @@ export function storeMessage(
     dueAt = Math.max(dueAt, sentAt);
     job = { ...job, firstSentAt: Math.max(0, firstSentAt), dueAt: Math.max(0, dueAt) };
     const order = options.imported?.order;
-    if (order !== undefined) job = { ...job, movedSlot: { name: job.slot, leftAtMs: core.wall, order } };
+    if (order !== undefined)
+      job = { ...job, movedSlot: { name: job.slot, leftAtMs: core.wall, order } };
     if (waiting !== undefined) {
       countEvent(queue, "replaced");
       if (dueAt <= core.now && keepsPlace(core, waiting, message))

@@ -175,7 +175,8 @@ function settle(core: Core, item: ShippedItem, result: number, returned: Returne
   returnToQueue(core, message, returned);
   // Without one of these two steps, the message would go straight back into the outbox.
   if (item.purpose === "dead-letter") core.transfers.goneTargets.set(item.queue, item.target);
-  else if (item.purpose === "move" && !isPostponed(result)) failRefusedMove(core, item, result === DELIVERY.slotConflict ? "slot-conflict" : "queue-gone");
+  else if (item.purpose === "move" && !isPostponed(result))
+    failRefusedMove(core, item, result === DELIVERY.slotConflict ? "slot-conflict" : "queue-gone");
 }
 
 function remove(core: Core, message: Located): void {

@@ -120,7 +120,10 @@ function store(
   return DELIVERY.stored;
 }
 
-function hasSlotConflict(queue: QueueState, { job, originQueue, originSequence }: Envelope): boolean {
+function hasSlotConflict(
+  queue: QueueState,
+  { job, originQueue, originSequence }: Envelope,
+): boolean {
   if (job?.movedSlot?.changesQueue !== true) return false;
   const { name, order = { source: originQueue, sequence: originSequence } } = job.movedSlot;
   return whySlotRefuses(queue, name, order) === "slot-conflict";

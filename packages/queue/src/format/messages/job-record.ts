@@ -177,7 +177,10 @@ export function encodeJob(writer: ByteWriter, job: Job): void {
   encodeOptions(writer, job.followUp.options);
 }
 
-function encodeMovedSlot(writer: ByteWriter, { name, leftAtMs, order, changesQueue }: MovedSlot): void {
+function encodeMovedSlot(
+  writer: ByteWriter,
+  { name, leftAtMs, order, changesQueue }: MovedSlot,
+): void {
   writer.u8(MOVED_SLOT + (order ? HAS_ORDER : 0) + (changesQueue ? CHANGES_QUEUE : 0));
   writer.text(name);
   writer.u48(leftAtMs);

@@ -190,7 +190,9 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
   if (delayMs > (retainsFromDue ? DUE_MS_MAX : DELAY_MS_MAX) || ttlMs === 0) reader.fail();
   if (keepResultMs === 0 || keepResultMs > KEEP_RESULT_MS_MAX) reader.fail();
   const timed = transitMs === undefined ? options : { transitMs, ...options };
-  return priorityByte < HAS_ORDER ? timed : { imported: decodeImportOptions(reader, priorityByte), ...timed };
+  return priorityByte < HAS_ORDER
+    ? timed
+    : { imported: decodeImportOptions(reader, priorityByte), ...timed };
 }
 
 function decodeImportOptions(reader: ByteReader, flags: number): ImportOptions {

@@ -40,6 +40,7 @@ const BATCH_METHODS: ReadonlySet<DescMethod> = new Set([
   extend,
   release,
   complete,
+  RPC.importMessages,
 ]);
 /**
  * The maximum size of a JSON request that is not a batch. Such requests can have 64-bit integers, and the time to parse

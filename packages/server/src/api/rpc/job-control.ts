@@ -10,19 +10,22 @@ import type {
   FollowUpMessage as FollowUpRequest,
   JobService,
   NewMessage as NewMessageRequest,
+  RpcRequest,
   RpcResponseInit,
   ScheduleDefinition as ScheduleDefinitionRequest,
   ScheduleSchema,
 } from "@kqueuey/contract";
 import {
   fromDelayFields,
+  isTextId,
   JOB_LIMITS,
   KQueueyError,
   RELAXED_LIMITS,
+  TEXT_ID_FORM,
   toDelayFields,
 } from "@kqueuey/contract";
 import type { NewMessage } from "../../broker/broker.ts";
-import type { ExportedPage } from "../../broker/export-api.ts";
+import type { ExportedPage, ImportedMessage } from "../../broker/export-api.ts";
 import type {
   FollowUpMessage,
   MessageTarget,
@@ -33,8 +36,10 @@ import { listAllSchedules } from "./all-schedules.ts";
 import { checkQueueName, checkRange, checkTopicName, contextFor } from "./caller.ts";
 import type { Handler, Handlers } from "./handler-types.ts";
 import { toJobOptions } from "./job-conversion.ts";
-import { validateMessage } from "./message-validation.ts";
+import { totalBytes, validateMessage } from "./message-validation.ts";
 import { bytesOf, fromNewMessage, toAttribute } from "./proto-conversion.ts";
+
+const ORDER_RANGE = { min: 0, max: 2 ** 48 - 1 };
 
 /** The handlers of JobService. */
 export const JOB_HANDLERS: Handlers<keyof typeof JobService.method> = {
@@ -62,6 +67,23 @@ export const JOB_HANDLERS: Handlers<keyof typeof JobService.method> = {
     checkRange("the number of handles", handles.length, { ...RELAXED_LIMITS.batchEntries, min: 0 });
     await broker.removeMessages(contextFor(caller, queue, ""), queue, handles);
     return {};
+  },
+  async importMessages(broker, caller, { queue, messages }) {
+    const context = contextFor(caller, queue, "");
+    checkRange("the number of messages", messages.length, {
+      ...RELAXED_LIMITS.batchEntries,
+      min: 0,
+    });
+    const imported = messages.map(fromImportedMessage);
+    const bytes = totalBytes(imported.map(({ message }) => message));
+    checkRange("the size of the messages", bytes, { ...RELAXED_LIMITS.batchBytes, min: 0 });
+    return { results: [...(await broker.importMessages(context, queue, imported))] };
+  },
+  async lockExport(broker, caller, { queue, expected, token }) {
+    if (token !== "") checkTextId("token", token);
+    return {
+      token: await broker.lockExport(contextFor(caller, queue, ""), queue, { expected, token }),
+    };
   },
   async complete(broker, caller, { queue, receiptHandle, result, messages, requestId }) {
     const context = contextFor(caller, queue, requestId);
@@ -121,10 +143,9 @@ function setPaused(isPaused: boolean): Handler<"pauseSchedule" | "resumeSchedule
 
 function toExportedPage({ messages, ...page }: ExportedPage): RpcResponseInit<"exportMessages"> {
   return {
-    messages: messages.map(({ messageId, handle, obstacle, message }) => ({
-      messageId,
-      handle,
-      obstacle,
+    messages: messages.map(({ message, order, ...fields }) => ({
+      ...fields,
+      order: order && { source: BigInt(order.source), sequence: BigInt(order.sequence) },
       message: {
         body: { case: "data", value: message.body },
         attributes: message.attributes.map(toAttribute),
@@ -136,6 +157,28 @@ function toExportedPage({ messages, ...page }: ExportedPage): RpcResponseInit<"e
     })),
     ...page,
   };
+}
+
+function fromImportedMessage(
+  given: RpcRequest<"importMessages">["messages"][number],
+  index: number,
+): ImportedMessage {
+  const field = `messages[${index}]`;
+  const { importId } = given;
+  checkTextId(`${field}.import_id`, importId);
+  const message = checkedMessage(`${field}.message`, given.message);
+  if ((message.job?.slot ?? "") === "") return { importId, message };
+  if (given.order === undefined)
+    throw new KQueueyError("INVALID_ARGUMENT", `${field} has a slot, so it needs an order`);
+  const order = { source: Number(given.order.source), sequence: Number(given.order.sequence) };
+  checkRange(`${field}.order.source`, order.source, ORDER_RANGE);
+  checkRange(`${field}.order.sequence`, order.sequence, ORDER_RANGE);
+  return { importId, message, order };
+}
+
+function checkTextId(field: string, text: string): void {
+  if (!isTextId(text))
+    throw new KQueueyError("INVALID_ARGUMENT", `${field} must have ${TEXT_ID_FORM}`);
 }
 
 function fromTarget(target: CancelMessageRequest["target"]): MessageTarget {

@@ -5,7 +5,12 @@
 import { isFifoQueueName, isTextId, KQueueyError, TEXT_ID_FORM } from "@kqueuey/contract";
 import { messageIdRange, readBodyRecord, type StoredMessage } from "@kqueuey/queue";
 import { holdersOf } from "../calls/holders.ts";
-import { inspect, type QueueCall, unexpectedResponse } from "../calls/message-finder.ts";
+import {
+  findMessage,
+  inspect,
+  type QueueCall,
+  unexpectedResponse,
+} from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import { deduplicationRequestId } from "../calls/request-ids.ts";
 
@@ -26,10 +31,7 @@ export async function findIdOfKey(
     ? undefined
     : await findRemembered(calls, call, key);
   const found = remembered ?? (await search(calls, call, key));
-  return (
-    found &&
-    messageIdRange(calls.secret.get().bytes, found.queueId, { first: found.sequence, count: 1 })
-  );
+  return found && idOf(calls, found);
 }
 
 /** Returns the message that a standard queue remembers for a key, even if it has left the queue. */
@@ -44,7 +46,25 @@ export async function findRemembered(
     if (response.kind !== "results") throw unexpectedResponse(response, queue);
     return response.messages;
   });
-  return (await Promise.all(lists)).flat().at(-1);
+  const candidates = (await Promise.all(lists)).flat().reverse();
+  if (candidates.length <= 1) return candidates[0];
+  // Imports can give a key several messages. One in the queue is preferred, and then a dead letter.
+  let deadLetter: StoredMessage | undefined;
+  for (const candidate of candidates) {
+    const { response } = await findMessage(
+      calls,
+      { context, queue, location },
+      idOf(calls, candidate),
+    );
+    if (response.message === undefined) continue;
+    if (response.why.deadLetterQueue === undefined) return candidate;
+    deadLetter ??= candidate;
+  }
+  return deadLetter ?? candidates[0];
+}
+
+function idOf({ secret }: QueueCalls, { queueId, sequence }: StoredMessage): Uint8Array {
+  return messageIdRange(secret.get().bytes, queueId, { first: sequence, count: 1 });
 }
 
 async function search(

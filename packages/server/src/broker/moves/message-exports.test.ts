@@ -1,4 +1,4 @@
-/** Tests exports at every node of a cluster, and at the previous feature level. */
+/** Tests exports at every node of a cluster. */
 import { expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { context } from "../../../test/partition-bench.ts";
@@ -15,15 +15,4 @@ test("every node exports the options of a message and the pause of its queue", a
     const page = await bench.run((broker) => broker.exportMessages(context(), "q", FIRST_PAGE));
     expect(page).toMatchObject({ isPaused: true, messages: [{ message: { job } }] });
   }
-});
-
-test("at feature level 6, exports and removals are refused", async () => {
-  const bench = new JobBench({ nodes: 1, pinnedLevel: 6 });
-  await bench.create("q");
-  await expect(
-    bench.run((broker) => broker.exportMessages(context(), "q", FIRST_PAGE)),
-  ).rejects.toThrow("feature level 7");
-  await expect(bench.run((broker) => broker.removeMessages(context(), "q", []))).rejects.toThrow(
-    "feature level 7",
-  );
 });

@@ -8,31 +8,29 @@
 
 import { ByteWriter, must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import {
-  encodeRemoveMessages,
-  firstLevelWith,
-  messageId,
-  type Removal,
-  readBodyRecord,
-} from "@kqueuey/queue";
+import { encodeRemoveMessages, messageId, type Removal, readBodyRecord } from "@kqueuey/queue";
 import type { InspectedMessage, InspectResult } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
-import { hasReached } from "../calls/call-engine.ts";
 import { type Holder, holdersOf } from "../calls/holders.ts";
 import { inspect, unexpectedResponse } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { ExportApi, ExportedMessage, ExportedPage } from "../export-api.ts";
+import type { ClusterSettings } from "../settings/cluster-settings.ts";
+import { swapExportLock } from "./export-lock.ts";
+import { toPublicOrder } from "./public-order.ts";
 
 type Exported = Extract<InspectResult, { kind: "exported" }>;
 
 const NUMBERS = /^\d{1,15}(\.\d{1,15}){1,3}$/;
 
-/** Serves `exportMessages` and `removeMessages`. */
-export class MessageExports implements ExportApi {
+/** Serves the calls for the source of a move. */
+export class MessageExports implements Omit<ExportApi, "importMessages"> {
   readonly #calls: QueueCalls;
+  readonly #settings: ClusterSettings;
 
-  constructor(calls: QueueCalls) {
+  constructor(calls: QueueCalls, settings: ClusterSettings) {
     this.#calls = calls;
+    this.#settings = settings;
   }
 
   async exportMessages(
@@ -85,6 +83,16 @@ export class MessageExports implements ExportApi {
     );
   }
 
+  lockExport(
+    context: CallContext,
+    queue: string,
+    change: Parameters<ExportApi["lockExport"]>[2],
+  ): Promise<string> {
+    return this.#calls.onQueue(context, queue, ({ queueId }) =>
+      swapExportLock(this.#settings, queueId, change),
+    );
+  }
+
   #onHolders<T>(
     context: CallContext,
     queue: string,
@@ -92,24 +100,30 @@ export class MessageExports implements ExportApi {
   ): Promise<T> {
     return this.#calls.onQueue(context, queue, async (location) => {
       await this.#calls.confirmPartitions(context, queue, location);
-      if (hasReached(this.#calls.engine, "exportsMessages")) return call(holdersOf(location));
-      const text = `moving messages out of a queue requires feature level ${firstLevelWith("exportsMessages")}: upgrade all nodes, then run kqueuey cluster upgrade`;
-      throw new KQueueyError("UNSUPPORTED", text);
+      return call(holdersOf(location));
     });
   }
 
   #toExportedMessage({ queueId }: Holder, page: Exported, at: number): ExportedMessage {
     const { view, record } = must(page.messages[at], "an exported message");
-    const { slot, ttlMs, keepResultMs } = must(page.options[at], "the options of each message");
+    const { slot, ttlMs, keepResultMs, order } = must(
+      page.options[at],
+      "the options of each message",
+    );
     const { sequence, originQueue, originSequence, job } = view;
     const read = record && readBodyRecord(record);
     const dueAt = Math.max(page.nowMs, view.state === "delayed" ? (view.untilMs ?? 0) : 0);
     // The time to live of a dead letter, or of a message that waits for its slot, has not started.
     const leftMs = job === undefined || job.expiresAt === 0 ? undefined : job.expiresAt - dueAt;
+    const deps = { settings: this.#settings, secret: this.#calls.secret };
+    const stored = order ?? { source: originQueue, sequence: originSequence };
     return {
       messageId: messageId(this.#calls.secret.get().bytes, originQueue, originSequence),
       handle: `${queueId}.${sequence}.${originQueue}.${originSequence}`,
       obstacle: read === undefined ? "lost" : obstacleOf(view, leftMs),
+      deduplicationId: read?.deduplicationId,
+      failure: view.failure === "" ? undefined : view.failure,
+      order: slot === "" ? undefined : toPublicOrder(deps, stored),
       message: {
         body: read?.body ?? new Uint8Array(0),
         attributes: read?.attributes ?? [],

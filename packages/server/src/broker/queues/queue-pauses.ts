@@ -13,6 +13,7 @@ import { METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
 import { ifAppliedToDeletedQueue } from "../calls/engine-call.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
+import { removeExportLock } from "../moves/export-lock.ts";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
 import { awaitLocalApply } from "../settings/local-apply.ts";
 
@@ -63,8 +64,9 @@ export class QueuePauses {
     });
   }
 
-  /** Removes the setting of a deleted queue. A failure is harmless, because queue ids are never reused. */
+  /** Removes the settings of a deleted queue. A failure is harmless, because queue ids are never reused. */
   async forget(queue: QueueId): Promise<void> {
+    await removeExportLock(this.#settings, queue);
     if (!this.#paused.has(queue)) return;
     await this.#settings.delete(`${PAUSE_SETTING_PREFIX}${queue}`).catch(() => false);
   }

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/jobs.proto.
  */
 export const file_kqueuey_v1_jobs: GenFile = /*@__PURE__*/
-  fileDesc("ChVrcXVldWV5L3YxL2pvYnMucHJvdG8SCmtxdWV1ZXkudjEilgEKFENhbmNlbE1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEg8KB3J1bm5pbmcYBCABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXQiyQEKGFJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgptZXNzYWdlX2lkGAIgASgJSAASDgoEc2xvdBgDIAEoCUgAEhoKEGRlZHVwbGljYXRpb25faWQYBiABKAlIABIQCghkZWxheV9tcxgEIAEoDRIaCg1sb25nX2RlbGF5X21zGAUgASgESAGIAQESEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCEAoOX2xvbmdfZGVsYXlfbXMiTAoTUmV0cnlNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiKAoVQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEg8KB291dGNvbWUYASABKAkipQEKD0NvbXBsZXRlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEi0KCG1lc3NhZ2VzGAUgAygLMhsua3F1ZXVleS52MS5Gb2xsb3dVcE1lc3NhZ2USEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZyZXN1bHQiWAoPRm9sbG93VXBNZXNzYWdlEg0KBXF1ZXVlGAEgASgJEicKB21lc3NhZ2UYAiABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDQoFdG9waWMYAyABKAkiOAoQQ29tcGxldGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJIkYKEEdldFJlc3VsdFJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRIPCgd3YWl0X21zGAMgASgNIpMBChFHZXRSZXN1bHRSZXNwb25zZRIOCgZzdGF0dXMYASABKAkSDgoEdGV4dBgCIAEoCUgAEg4KBGRhdGEYAyABKAxIABIVCghwcm9ncmVzcxgEIAEoCUgBiAEBEhQKB2ZhaWx1cmUYBSABKAlIAogBAUIICgZyZXN1bHRCCwoJX3Byb2dyZXNzQgoKCF9mYWlsdXJlIp8BChJTY2hlZHVsZURlZmluaXRpb24SDgoEY3JvbhgBIAEoCUgAEhIKCGV2ZXJ5X21zGAIgASgNSAASEQoJdGltZV96b25lGAMgASgJEicKB21lc3NhZ2UYBCABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDgoGbWlzc2VkGAUgASgJEg8KB292ZXJsYXAYBiABKAlCCAoGdGltaW5nIr0BCghTY2hlZHVsZRIMCgRuYW1lGAEgASgJEjIKCmRlZmluaXRpb24YAiABKAsyHi5rcXVldWV5LnYxLlNjaGVkdWxlRGVmaW5pdGlvbhIRCglpc19wYXVzZWQYAyABKAgSFAoMbmV4dF9ydW5zX21zGAQgAygEEhgKC2xhc3RfcnVuX21zGAUgASgESACIAQESEgoFcXVldWUYCiABKAlIAYgBAUIOCgxfbGFzdF9ydW5fbXNCCAoGX3F1ZXVlIpIBChJQdXRTY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRIyCgpkZWZpbml0aW9uGAMgASgLMh4ua3F1ZXVleS52MS5TY2hlZHVsZURlZmluaXRpb24SFwoPb25seV9pZl9taXNzaW5nGAQgASgIEhIKCnJlcXVlc3RfaWQYDyABKAkiYAoTUHV0U2NoZWR1bGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEisKCHNjaGVkdWxlGAIgASgLMhQua3F1ZXVleS52MS5TY2hlZHVsZUgAiAEBQgsKCV9zY2hlZHVsZSJRChRMaXN0U2NoZWR1bGVzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDRIMCgRuYW1lGAQgASgJImgKFUxpc3RTY2hlZHVsZXNSZXNwb25zZRInCglzY2hlZHVsZXMYASADKAsyFC5rcXVldWV5LnYxLlNjaGVkdWxlEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBAUINCgtfbmV4dF9hZnRlciJCCg9TY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIikKFkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USDwoHY2hhbmdlZBgBIAEoCCIpChNSdW5TY2hlZHVsZVJlc3BvbnNlEhIKCm1lc3NhZ2VfaWQYASABKAkiRAoVRXhwb3J0TWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg0KBWFmdGVyGAIgASgJEg0KBWxpbWl0GAMgASgNIoIBChZFeHBvcnRNZXNzYWdlc1Jlc3BvbnNlEi0KCG1lc3NhZ2VzGAEgAygLMhsua3F1ZXVleS52MS5FeHBvcnRlZE1lc3NhZ2USFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBEhEKCWlzX3BhdXNlZBgDIAEoCEINCgtfbmV4dF9hZnRlciKCAQoPRXhwb3J0ZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSDgoGaGFuZGxlGAIgASgJEhUKCG9ic3RhY2xlGAMgASgJSACIAQESJwoHbWVzc2FnZRgEIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZUILCglfb2JzdGFjbGUiNwoVUmVtb3ZlTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg8KB2hhbmRsZXMYAiADKAkiGAoWUmVtb3ZlTWVzc2FnZXNSZXNwb25zZTLCCAoKSm9iU2VydmljZRJUCg1DYW5jZWxNZXNzYWdlEiAua3F1ZXVleS52MS5DYW5jZWxNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlElwKEVJlc2NoZWR1bGVNZXNzYWdlEiQua3F1ZXVleS52MS5SZXNjaGVkdWxlTWVzc2FnZVJlcXVlc3QaIS5rcXVldWV5LnYxLkNoYW5nZU1lc3NhZ2VSZXNwb25zZRJSCgxSZXRyeU1lc3NhZ2USHy5rcXVldWV5LnYxLlJldHJ5TWVzc2FnZVJlcXVlc3QaIS5rcXVldWV5LnYxLkNoYW5nZU1lc3NhZ2VSZXNwb25zZRJFCghDb21wbGV0ZRIbLmtxdWV1ZXkudjEuQ29tcGxldGVSZXF1ZXN0Ghwua3F1ZXVleS52MS5Db21wbGV0ZVJlc3BvbnNlEkgKCUdldFJlc3VsdBIcLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVxdWVzdBodLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVzcG9uc2USTgoLUHV0U2NoZWR1bGUSHi5rcXVldWV5LnYxLlB1dFNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUHV0U2NoZWR1bGVSZXNwb25zZRJUCg1MaXN0U2NoZWR1bGVzEiAua3F1ZXVleS52MS5MaXN0U2NoZWR1bGVzUmVxdWVzdBohLmtxdWV1ZXkudjEuTGlzdFNjaGVkdWxlc1Jlc3BvbnNlElEKDkRlbGV0ZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USUAoNUGF1c2VTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlElEKDlJlc3VtZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USSwoLUnVuU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUnVuU2NoZWR1bGVSZXNwb25zZRJXCg5FeHBvcnRNZXNzYWdlcxIhLmtxdWV1ZXkudjEuRXhwb3J0TWVzc2FnZXNSZXF1ZXN0GiIua3F1ZXVleS52MS5FeHBvcnRNZXNzYWdlc1Jlc3BvbnNlElcKDlJlbW92ZU1lc3NhZ2VzEiEua3F1ZXVleS52MS5SZW1vdmVNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLlJlbW92ZU1lc3NhZ2VzUmVzcG9uc2VCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw", [file_kqueuey_v1_queue]);
+  fileDesc("ChVrcXVldWV5L3YxL2pvYnMucHJvdG8SCmtxdWV1ZXkudjEilgEKFENhbmNlbE1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEg8KB3J1bm5pbmcYBCABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXQiyQEKGFJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgptZXNzYWdlX2lkGAIgASgJSAASDgoEc2xvdBgDIAEoCUgAEhoKEGRlZHVwbGljYXRpb25faWQYBiABKAlIABIQCghkZWxheV9tcxgEIAEoDRIaCg1sb25nX2RlbGF5X21zGAUgASgESAGIAQESEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCEAoOX2xvbmdfZGVsYXlfbXMiTAoTUmV0cnlNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiKAoVQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEg8KB291dGNvbWUYASABKAkipQEKD0NvbXBsZXRlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEi0KCG1lc3NhZ2VzGAUgAygLMhsua3F1ZXVleS52MS5Gb2xsb3dVcE1lc3NhZ2USEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZyZXN1bHQiWAoPRm9sbG93VXBNZXNzYWdlEg0KBXF1ZXVlGAEgASgJEicKB21lc3NhZ2UYAiABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDQoFdG9waWMYAyABKAkiOAoQQ29tcGxldGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJIkYKEEdldFJlc3VsdFJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRIPCgd3YWl0X21zGAMgASgNIpMBChFHZXRSZXN1bHRSZXNwb25zZRIOCgZzdGF0dXMYASABKAkSDgoEdGV4dBgCIAEoCUgAEg4KBGRhdGEYAyABKAxIABIVCghwcm9ncmVzcxgEIAEoCUgBiAEBEhQKB2ZhaWx1cmUYBSABKAlIAogBAUIICgZyZXN1bHRCCwoJX3Byb2dyZXNzQgoKCF9mYWlsdXJlIp8BChJTY2hlZHVsZURlZmluaXRpb24SDgoEY3JvbhgBIAEoCUgAEhIKCGV2ZXJ5X21zGAIgASgNSAASEQoJdGltZV96b25lGAMgASgJEicKB21lc3NhZ2UYBCABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDgoGbWlzc2VkGAUgASgJEg8KB292ZXJsYXAYBiABKAlCCAoGdGltaW5nIr0BCghTY2hlZHVsZRIMCgRuYW1lGAEgASgJEjIKCmRlZmluaXRpb24YAiABKAsyHi5rcXVldWV5LnYxLlNjaGVkdWxlRGVmaW5pdGlvbhIRCglpc19wYXVzZWQYAyABKAgSFAoMbmV4dF9ydW5zX21zGAQgAygEEhgKC2xhc3RfcnVuX21zGAUgASgESACIAQESEgoFcXVldWUYCiABKAlIAYgBAUIOCgxfbGFzdF9ydW5fbXNCCAoGX3F1ZXVlIpIBChJQdXRTY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRIyCgpkZWZpbml0aW9uGAMgASgLMh4ua3F1ZXVleS52MS5TY2hlZHVsZURlZmluaXRpb24SFwoPb25seV9pZl9taXNzaW5nGAQgASgIEhIKCnJlcXVlc3RfaWQYDyABKAkiYAoTUHV0U2NoZWR1bGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEisKCHNjaGVkdWxlGAIgASgLMhQua3F1ZXVleS52MS5TY2hlZHVsZUgAiAEBQgsKCV9zY2hlZHVsZSJRChRMaXN0U2NoZWR1bGVzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDRIMCgRuYW1lGAQgASgJImgKFUxpc3RTY2hlZHVsZXNSZXNwb25zZRInCglzY2hlZHVsZXMYASADKAsyFC5rcXVldWV5LnYxLlNjaGVkdWxlEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBAUINCgtfbmV4dF9hZnRlciJCCg9TY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIikKFkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USDwoHY2hhbmdlZBgBIAEoCCIpChNSdW5TY2hlZHVsZVJlc3BvbnNlEhIKCm1lc3NhZ2VfaWQYASABKAkiRAoVRXhwb3J0TWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg0KBWFmdGVyGAIgASgJEg0KBWxpbWl0GAMgASgNIoIBChZFeHBvcnRNZXNzYWdlc1Jlc3BvbnNlEi0KCG1lc3NhZ2VzGAEgAygLMhsua3F1ZXVleS52MS5FeHBvcnRlZE1lc3NhZ2USFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBEhEKCWlzX3BhdXNlZBgDIAEoCEINCgtfbmV4dF9hZnRlciKNAgoPRXhwb3J0ZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSDgoGaGFuZGxlGAIgASgJEhUKCG9ic3RhY2xlGAMgASgJSACIAQESJwoHbWVzc2FnZRgEIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZRIdChBkZWR1cGxpY2F0aW9uX2lkGAUgASgJSAGIAQESFAoHZmFpbHVyZRgGIAEoCUgCiAEBEikKBW9yZGVyGAcgASgLMhUua3F1ZXVleS52MS5TZW5kT3JkZXJIA4gBAUILCglfb2JzdGFjbGVCEwoRX2RlZHVwbGljYXRpb25faWRCCgoIX2ZhaWx1cmVCCAoGX29yZGVyIi0KCVNlbmRPcmRlchIOCgZzb3VyY2UYASABKAQSEAoIc2VxdWVuY2UYAiABKAQiVQoVSW1wb3J0TWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEi0KCG1lc3NhZ2VzGAIgAygLMhsua3F1ZXVleS52MS5JbXBvcnRlZE1lc3NhZ2UiggEKD0ltcG9ydGVkTWVzc2FnZRIRCglpbXBvcnRfaWQYASABKAkSJwoHbWVzc2FnZRgCIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZRIpCgVvcmRlchgDIAEoCzIVLmtxdWV1ZXkudjEuU2VuZE9yZGVySACIAQFCCAoGX29yZGVyIkMKFkltcG9ydE1lc3NhZ2VzUmVzcG9uc2USKQoHcmVzdWx0cxgBIAMoCzIYLmtxdWV1ZXkudjEuSW1wb3J0UmVzdWx0IkcKDEltcG9ydFJlc3VsdBIPCgdvdXRjb21lGAEgASgJEhcKCm1lc3NhZ2VfaWQYAiABKAlIAIgBAUINCgtfbWVzc2FnZV9pZCJDChFMb2NrRXhwb3J0UmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIQCghleHBlY3RlZBgCIAEoCRINCgV0b2tlbhgDIAEoCSIjChJMb2NrRXhwb3J0UmVzcG9uc2USDQoFdG9rZW4YASABKAkiNwoVUmVtb3ZlTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg8KB2hhbmRsZXMYAiADKAkiGAoWUmVtb3ZlTWVzc2FnZXNSZXNwb25zZTLoCQoKSm9iU2VydmljZRJUCg1DYW5jZWxNZXNzYWdlEiAua3F1ZXVleS52MS5DYW5jZWxNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlElwKEVJlc2NoZWR1bGVNZXNzYWdlEiQua3F1ZXVleS52MS5SZXNjaGVkdWxlTWVzc2FnZVJlcXVlc3QaIS5rcXVldWV5LnYxLkNoYW5nZU1lc3NhZ2VSZXNwb25zZRJSCgxSZXRyeU1lc3NhZ2USHy5rcXVldWV5LnYxLlJldHJ5TWVzc2FnZVJlcXVlc3QaIS5rcXVldWV5LnYxLkNoYW5nZU1lc3NhZ2VSZXNwb25zZRJFCghDb21wbGV0ZRIbLmtxdWV1ZXkudjEuQ29tcGxldGVSZXF1ZXN0Ghwua3F1ZXVleS52MS5Db21wbGV0ZVJlc3BvbnNlEkgKCUdldFJlc3VsdBIcLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVxdWVzdBodLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVzcG9uc2USTgoLUHV0U2NoZWR1bGUSHi5rcXVldWV5LnYxLlB1dFNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUHV0U2NoZWR1bGVSZXNwb25zZRJUCg1MaXN0U2NoZWR1bGVzEiAua3F1ZXVleS52MS5MaXN0U2NoZWR1bGVzUmVxdWVzdBohLmtxdWV1ZXkudjEuTGlzdFNjaGVkdWxlc1Jlc3BvbnNlElEKDkRlbGV0ZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USUAoNUGF1c2VTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlElEKDlJlc3VtZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USSwoLUnVuU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUnVuU2NoZWR1bGVSZXNwb25zZRJXCg5FeHBvcnRNZXNzYWdlcxIhLmtxdWV1ZXkudjEuRXhwb3J0TWVzc2FnZXNSZXF1ZXN0GiIua3F1ZXVleS52MS5FeHBvcnRNZXNzYWdlc1Jlc3BvbnNlElcKDlJlbW92ZU1lc3NhZ2VzEiEua3F1ZXVleS52MS5SZW1vdmVNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLlJlbW92ZU1lc3NhZ2VzUmVzcG9uc2USVwoOSW1wb3J0TWVzc2FnZXMSIS5rcXVldWV5LnYxLkltcG9ydE1lc3NhZ2VzUmVxdWVzdBoiLmtxdWV1ZXkudjEuSW1wb3J0TWVzc2FnZXNSZXNwb25zZRJLCgpMb2NrRXhwb3J0Eh0ua3F1ZXVleS52MS5Mb2NrRXhwb3J0UmVxdWVzdBoeLmtxdWV1ZXkudjEuTG9ja0V4cG9ydFJlc3BvbnNlQhZaFGtxdWV1ZXkvdjE7a3F1ZXVleXYxYgZwcm90bzM", [file_kqueuey_v1_queue]);
 
 /**
  * @generated from message kqueuey.v1.CancelMessageRequest
@@ -596,6 +596,18 @@ export type ExportedMessage = Message<"kqueuey.v1.ExportedMessage"> & {
    * Valid input for Send, with the body as `data`, the delay and time to live that remain, and no deduplication id.
    */
   message?: NewMessage | undefined;
+
+  deduplicationId?: string | undefined;
+
+  /**
+   * The last failure reason.
+   */
+  failure?: string | undefined;
+
+  /**
+   * Set for a message with a slot.
+   */
+  order?: SendOrder | undefined;
 };
 
 /**
@@ -604,6 +616,147 @@ export type ExportedMessage = Message<"kqueuey.v1.ExportedMessage"> & {
  */
 export const ExportedMessageSchema: GenMessage<ExportedMessage> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_jobs, 20);
+
+/**
+ * Of two messages with the same `source`, the one with the higher `sequence` is newer. Both numbers are below 2^48.
+ *
+ * @generated from message kqueuey.v1.SendOrder
+ */
+export type SendOrder = Message<"kqueuey.v1.SendOrder"> & {
+  source: bigint;
+
+  sequence: bigint;
+};
+
+/**
+ * Describes the message kqueuey.v1.SendOrder.
+ * Use `create(SendOrderSchema)` to create a new message.
+ */
+export const SendOrderSchema: GenMessage<SendOrder> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 21);
+
+/**
+ * @generated from message kqueuey.v1.ImportMessagesRequest
+ */
+export type ImportMessagesRequest = Message<"kqueuey.v1.ImportMessagesRequest"> & {
+  queue: string;
+
+  /**
+   * The limits of Send apply.
+   */
+  messages: ImportedMessage[];
+};
+
+/**
+ * Describes the message kqueuey.v1.ImportMessagesRequest.
+ * Use `create(ImportMessagesRequestSchema)` to create a new message.
+ */
+export const ImportMessagesRequestSchema: GenMessage<ImportMessagesRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 22);
+
+/**
+ * @generated from message kqueuey.v1.ImportedMessage
+ */
+export type ImportedMessage = Message<"kqueuey.v1.ImportedMessage"> & {
+  /**
+   * Acts as the deduplication id of the import. The message's own id only serves to find and cancel it.
+   */
+  importId: string;
+
+  message?: NewMessage | undefined;
+
+  /**
+   * Required for a message with a slot.
+   */
+  order?: SendOrder | undefined;
+};
+
+/**
+ * Describes the message kqueuey.v1.ImportedMessage.
+ * Use `create(ImportedMessageSchema)` to create a new message.
+ */
+export const ImportedMessageSchema: GenMessage<ImportedMessage> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 23);
+
+/**
+ * @generated from message kqueuey.v1.ImportMessagesResponse
+ */
+export type ImportMessagesResponse = Message<"kqueuey.v1.ImportMessagesResponse"> & {
+  /**
+   * In the order of the messages.
+   */
+  results: ImportResult[];
+};
+
+/**
+ * Describes the message kqueuey.v1.ImportMessagesResponse.
+ * Use `create(ImportMessagesResponseSchema)` to create a new message.
+ */
+export const ImportMessagesResponseSchema: GenMessage<ImportMessagesResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 24);
+
+/**
+ * @generated from message kqueuey.v1.ImportResult
+ */
+export type ImportResult = Message<"kqueuey.v1.ImportResult"> & {
+  /**
+   * `stored`, `duplicate`, `superseded` (the slot has a newer message) or `conflict` (it has one of unknown age).
+   */
+  outcome: string;
+
+  /**
+   * Set for `stored` and `duplicate`.
+   */
+  messageId?: string | undefined;
+};
+
+/**
+ * Describes the message kqueuey.v1.ImportResult.
+ * Use `create(ImportResultSchema)` to create a new message.
+ */
+export const ImportResultSchema: GenMessage<ImportResult> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 25);
+
+/**
+ * @generated from message kqueuey.v1.LockExportRequest
+ */
+export type LockExportRequest = Message<"kqueuey.v1.LockExportRequest"> & {
+  queue: string;
+
+  /**
+   * The expected token, or empty for a free lock.
+   */
+  expected: string;
+
+  /**
+   * The new token of at most 128 characters, or empty to free the lock.
+   */
+  token: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.LockExportRequest.
+ * Use `create(LockExportRequestSchema)` to create a new message.
+ */
+export const LockExportRequestSchema: GenMessage<LockExportRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 26);
+
+/**
+ * @generated from message kqueuey.v1.LockExportResponse
+ */
+export type LockExportResponse = Message<"kqueuey.v1.LockExportResponse"> & {
+  /**
+   * The token after the call.
+   */
+  token: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.LockExportResponse.
+ * Use `create(LockExportResponseSchema)` to create a new message.
+ */
+export const LockExportResponseSchema: GenMessage<LockExportResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 27);
 
 /**
  * @generated from message kqueuey.v1.RemoveMessagesRequest
@@ -622,7 +775,7 @@ export type RemoveMessagesRequest = Message<"kqueuey.v1.RemoveMessagesRequest"> 
  * Use `create(RemoveMessagesRequestSchema)` to create a new message.
  */
 export const RemoveMessagesRequestSchema: GenMessage<RemoveMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 21);
+  messageDesc(file_kqueuey_v1_jobs, 28);
 
 /**
  * @generated from message kqueuey.v1.RemoveMessagesResponse
@@ -635,7 +788,7 @@ export type RemoveMessagesResponse = Message<"kqueuey.v1.RemoveMessagesResponse"
  * Use `create(RemoveMessagesResponseSchema)` to create a new message.
  */
 export const RemoveMessagesResponseSchema: GenMessage<RemoveMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 22);
+  messageDesc(file_kqueuey_v1_jobs, 29);
 
 /**
  * Acts on single messages, returns their results and manages schedules. `request_id` works as in QueueService.
@@ -777,6 +930,28 @@ export const JobService: GenService<{
     methodKind: "unary";
     input: typeof RemoveMessagesRequestSchema;
     output: typeof RemoveMessagesResponseSchema;
+  },
+  /**
+   * Stores exported messages with their deduplication ids, and never lets one replace a message that may be newer.
+   * After an error, some messages may have been stored, and repeating the call is harmless.
+   *
+   * @generated from rpc kqueuey.v1.JobService.ImportMessages
+   */
+  importMessages: {
+    methodKind: "unary";
+    input: typeof ImportMessagesRequestSchema;
+    output: typeof ImportMessagesResponseSchema;
+  },
+  /**
+   * Compares and sets the token of an advisory lock, by which only one program at a time moves messages out of a queue.
+   * The holder changes its token every two seconds, and a token that is unchanged for eight seconds may be replaced.
+   *
+   * @generated from rpc kqueuey.v1.JobService.LockExport
+   */
+  lockExport: {
+    methodKind: "unary";
+    input: typeof LockExportRequestSchema;
+    output: typeof LockExportResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_kqueuey_v1_jobs, 0);

@@ -1,0 +1,94 @@
+/** Tests what `kqueuey move` does with slots, keys and a second move from its source. */
+import { type BodyMessage, type ClusterClient, KQueueyError } from "@kqueuey/client";
+import { expect, test } from "vitest";
+import { setUp } from "../../testing/command-line.ts";
+
+/** Creates `q`, and makes each message a dead letter of it. */
+async function withDeadLetters(messages: readonly BodyMessage[], canImport = true) {
+  const cli = setUp();
+  const client = await cli.client("other");
+  await client.createQueue("q", { attributes: { attempts: 1 } });
+  for (const message of messages) {
+    await client.queue("q").send(message);
+    await (await client.queue("q").receive())[0]?.release();
+  }
+  cli.spy.beforeCall = (name) => {
+    if (!canImport && ["importMessages", "lockExport"].includes(name))
+      throw new KQueueyError("UNSUPPORTED", "the node is too old");
+  };
+  return { cli, client };
+}
+
+async function textsIn(client: ClusterClient, queue: string): Promise<unknown[]> {
+  return (await client.peekMessages(queue, { state: "all" })).messages.map(({ text }) => text);
+}
+
+test.each([
+  { canImport: true, report: { moved: 2, superseded: 1, remaining: 0 } },
+  { canImport: false, report: { moved: 2, remaining: 1 } },
+])(
+  "a dead letter replaces no newer message (imports: $canImport)",
+  async ({ canImport, report }) => {
+    const dead = ["a1", "b1", "b2"].map((body) => ({ body, slot: body.slice(0, 1) }));
+    const { cli, client } = await withDeadLetters(dead, canImport);
+    await client.queue("q").send({ body: "a2", slot: "a" });
+    expect(JSON.parse((await cli.run("move", "q.dead", "q", "--json")).out)).toMatchObject(report);
+    expect(await textsIn(client, "q")).toEqual(["a2", "b2"]);
+  },
+);
+
+test("a message of unknown age stays in the source, and the report names it", async () => {
+  const { cli, client } = await withDeadLetters([]);
+  await client.queue("q").send({ body: "theirs", slot: "s" });
+  await client.queue("other").sendBatch([{ body: "ours", slot: "s" }, "plain"]);
+  expect(await cli.run("move", "other", "q")).toMatchObject({
+    code: 0,
+    out: expect.stringContaining("left in other: 1 not known to be newer"),
+  });
+  expect([await textsIn(client, "other"), await textsIn(client, "q")]).toEqual([
+    ["ours"],
+    ["theirs", "plain"],
+  ]);
+});
+
+test("without imports, a send that races with the check of its slot fails the move", async () => {
+  const { cli, client } = await withDeadLetters([{ body: "old", slot: "s" }], false);
+  const { beforeCall } = cli.spy;
+  cli.spy.beforeCall = (...call) =>
+    call[0] === "sendBatch"
+      ? client.queue("q").send({ body: "new", slot: "s" })
+      : beforeCall(...call);
+  expect(await cli.run("move", "q.dead", "q")).toMatchObject({
+    code: 2,
+    err: expect.stringContaining("the slot s of q"),
+  });
+});
+
+test("a keyed dead letter returns to the queue that remembers its key", async () => {
+  const { cli, client } = await withDeadLetters([{ body: "job", key: "k" }]);
+  expect((await cli.run("move", "q.dead", "q")).out).toBe("moved 1 message to q\n");
+  expect(await client.queue("q").cancel({ key: "k" })).toBe("cancelled");
+});
+
+test("a FIFO message keeps its key when it moves away and back", async () => {
+  const cli = setUp();
+  const client = await cli.client("a.fifo", "b.fifo");
+  await client.queue("a.fifo").send({ body: "job", groupId: "g", key: "k" });
+  await cli.run("move", "a.fifo", "b.fifo");
+  expect((await cli.run("move", "b.fifo", "a.fifo")).out).toBe("moved 1 message to a.fifo\n");
+  expect(await client.queue("a.fifo").cancel({ key: "k" })).toBe("cancelled");
+});
+
+test("a move is refused while another renews the lock of its source", async () => {
+  const cli = setUp();
+  const client = await cli.client("a", "b");
+  let token = "";
+  cli.spy.beforeCall = async () => {
+    token = await client.lockExport("a", token, `${token}x`);
+  };
+  expect(await cli.run("move", "a", "b")).toMatchObject({
+    code: 2,
+    err: expect.stringContaining("another move from a is running"),
+  });
+  expect(cli.spy.methods).not.toContain("pauseQueue");
+});
