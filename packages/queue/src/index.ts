@@ -232,6 +232,7 @@ export {
 } from "./format/messages/message-id.ts";
 export { messageIdBytes } from "./format/messages/message-id-inverse.ts";
 export { type JobOptions, PRIORITIES, type Priority } from "./format/messages/message-options.ts";
+export { decodeSendOrder, encodeSendOrder, type SendOrder } from "./format/messages/send-order.ts";
 export type {
   Base64Url,
   Grant,

@@ -6,8 +6,13 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
-import type { ClusterQueue } from "./cluster-queue.ts";
+import type { ClusterClient } from "@kqueuey/client";
 import type { SideDeps } from "./sides.ts";
+
+interface LockedQueue {
+  readonly client: Pick<ClusterClient, "lockExport">;
+  readonly name: string;
+}
 
 const RENEWAL_MS = 2_000;
 const POLL_MS = 250;
@@ -18,8 +23,8 @@ const CANNOT_LOCK: readonly ErrorCode[] = ["UNSUPPORTED", "LIMIT_REACHED", "STOR
 
 /** The lock of one source queue. */
 export class QueueLock {
-  readonly #queue: Pick<ClusterQueue, "client" | "name">;
-  readonly #deps: SideDeps;
+  readonly #queue: LockedQueue;
+  readonly #deps: Pick<SideDeps, "notify">;
   readonly #holder = randomUUID();
   #state: "free" | "held" | "lost" = "free";
   /** The token that the cluster has last reported. */
@@ -29,7 +34,7 @@ export class QueueLock {
   #renewal: Promise<void> | undefined;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(queue: Pick<ClusterQueue, "client" | "name">, deps: SideDeps) {
+  constructor(queue: LockedQueue, deps: Pick<SideDeps, "notify">) {
     this.#queue = queue;
     this.#deps = deps;
   }

@@ -91,6 +91,8 @@ const RULES = {
   explainsUndeliverableCopies: [0, 0, 0, 0, 0, 0, 1, 1],
   /** `removeMessages` exists, and every node answers the inspection query `export`. */
   exportsMessages: [0, 0, 0, 0, 0, 0, 1, 1],
+  /** A message from another queue takes an occupied slot only if it is provably newer, and an import keeps its key. */
+  importsMessages: [0, 0, 0, 0, 0, 0, 0, 1],
 
   // Schedules
   /** Schedules are stored with their queues, so leaving this level starts their handover to group 0. */

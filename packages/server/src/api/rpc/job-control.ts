@@ -36,7 +36,8 @@ import { listAllSchedules } from "./all-schedules.ts";
 import { checkQueueName, checkRange, checkTopicName, contextFor } from "./caller.ts";
 import type { Handler, Handlers } from "./handler-types.ts";
 import { toJobOptions } from "./job-conversion.ts";
-import { totalBytes, validateMessage } from "./message-validation.ts";
+import { totalBytes } from "./message-calls.ts";
+import { validateMessage } from "./message-validation.ts";
 import { bytesOf, fromNewMessage, toAttribute } from "./proto-conversion.ts";
 
 const ORDER_RANGE = { min: 0, max: 2 ** 48 - 1 };

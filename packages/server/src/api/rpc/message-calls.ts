@@ -60,7 +60,7 @@ function checkBatchCount(count: number): void {
 }
 
 /** The total size of the messages' bodies and attributes. */
-function totalBytes(messages: readonly NewMessage[]): number {
+export function totalBytes(messages: readonly NewMessage[]): number {
   let bytes = 0;
   for (const message of messages) {
     bytes += message.body.length;
