@@ -118,7 +118,7 @@ export class QueueTarget implements Target {
       if (each !== undefined)
         this.#record(sent[at], {
           outcome: each.duplicate === true ? "duplicate" : "stored",
-          id: each.id,
+          id: each.messageId,
         });
     const raced = verdicts
       .filter(isSent)

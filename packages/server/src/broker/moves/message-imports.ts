@@ -10,14 +10,16 @@ import {
   encodeSendJobs,
   firstLevelWith,
   type JobMessage,
+  keyReleaseOf,
   messageId,
   sequence,
 } from "@kqueuey/queue";
 import type { SentMessage } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { hasReached } from "../calls/call-engine.ts";
-import { rejectionError, unexpectedReply } from "../calls/engine-call.ts";
-import type { QueueCall } from "../calls/message-finder.ts";
+import { OutdatedLocationError, rejectionError, unexpectedReply } from "../calls/engine-call.ts";
+import { holdersOf } from "../calls/holders.ts";
+import { inspect, type QueueCall, unexpectedResponse } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import { deduplicationRequestId } from "../calls/request-ids.ts";
 import type { ExportApi, ImportedMessage, ImportResult } from "../export-api.ts";
@@ -37,6 +39,12 @@ interface ImportDeps {
 }
 
 type Command = Omit<Parameters<typeof encodeSendJobs>[1], "queueId">;
+
+/** What the state machine has decided for one message. */
+type Decision = SentMessage | "superseded" | "conflict";
+
+/** No call has this request id, so every cancellation counts as earlier. */
+const NO_CALL = new Uint8Array(16);
 
 /** Serves `importMessages`. */
 export class MessageImports implements Pick<ExportApi, "importMessages"> {
@@ -62,12 +70,12 @@ export class MessageImports implements Pick<ExportApi, "importMessages"> {
       const error = batchError ?? messageErrors?.values().next().value;
       if (error !== undefined) throw error;
       const call = { context, queue, location };
-      if (attributes.fifo !== undefined) return this.#storeInFifo(call, messages);
-      return (await Promise.all(messages.map((each) => this.#storeInStandard(call, each)))).flat();
+      const commands = attributes.fifo === undefined ? messages.map((each) => this.#storeInStandard(call, each)) : [this.#storeInFifo(call, messages)];
+      return (await Promise.all(commands)).flat().map((each) => this.#resultOf(each));
     });
   }
 
-  #storeInFifo(call: QueueCall, given: readonly ImportedMessage[]): Promise<ImportResult[]> {
+  #storeInFifo(call: QueueCall, given: readonly ImportedMessage[]): Promise<readonly Decision[]> {
     const messages = given.map((each) => ({
       deduplicationKey: keyOf(each.importId),
       ...this.#toJob(call, each),
@@ -76,7 +84,7 @@ export class MessageImports implements Pick<ExportApi, "importMessages"> {
     return this.#propose(call, { requestId, isFifo: true, messages });
   }
 
-  #storeInStandard(call: QueueCall, given: ImportedMessage): Promise<ImportResult[]> {
+  async #storeInStandard(call: QueueCall, given: ImportedMessage): Promise<readonly Decision[]> {
     const { queueId } = call.location;
     const key = given.message.deduplicationId;
     const deps = { settings: this.#deps.settings, secret: this.#calls.secret };
@@ -84,11 +92,24 @@ export class MessageImports implements Pick<ExportApi, "importMessages"> {
       order: given.order && toStoredOrder(deps, given.order),
       lookupKey: key === undefined ? undefined : deduplicationRequestId(queueId, key).hash,
     };
-    return this.#propose(call, {
-      requestId: deduplicationRequestId(queueId, given.importId),
-      isFifo: false,
-      messages: [{ imported, ...this.#toJob(call, given) }],
-    });
+    const requestId = deduplicationRequestId(queueId, given.importId);
+    const command = { requestId, isFifo: false, messages: [{ imported, ...this.#toJob(call, given) }] };
+    const results = await this.#propose(call, command);
+    const [first] = results;
+    // The import id of a message without a key becomes its key, which a cancellation frees as it does for a send.
+    const mayBeCancelled = key === undefined && typeof first === "object" && first.isDuplicate;
+    return mayBeCancelled && (await this.#releaseIfCancelled(call, first)) ? this.#propose(call, command) : results;
+  }
+
+  async #releaseIfCancelled({ context, queue, location }: QueueCall, original: SentMessage): Promise<boolean> {
+    const holder = holdersOf(location).find(({ queueId }) => queueId === original.queueId);
+    if (holder === undefined) throw new OutdatedLocationError(queue);
+    const query = { kind: "cancelled", among: [original], callHash: NO_CALL } as const;
+    const response = await inspect(this.#calls, context, holder, query);
+    if (response.kind !== "results") throw unexpectedResponse(response, queue);
+    if (response.messages.length === 0) return false;
+    await this.#calls.propose(context, { group: holder.group, queue }, keyReleaseOf(original));
+    return true;
   }
 
   #toJob({ context }: QueueCall, given: ImportedMessage): JobMessage {
@@ -100,32 +121,29 @@ export class MessageImports implements Pick<ExportApi, "importMessages"> {
   async #propose(
     { context, queue, location }: QueueCall,
     command: Command,
-  ): Promise<ImportResult[]> {
+  ): Promise<readonly Decision[]> {
     const writer = new ByteWriter();
     encodeSendJobs(writer, { queueId: location.queueId, ...command }, this.#deps.crc32);
     const request = { kind: "command", command: writer.view(), caller: context.signal } as const;
     const reply = await this.#calls.callMessages(context, location.group, request);
-    if (reply.kind === "sentEach") return reply.messages.map((each) => this.#resultOf(each));
+    if (reply.kind === "sentEach") return reply.messages;
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
     const { outcome } = reply;
     if (outcome.kind === "rejected") {
-      if (outcome.reason === "superseded") return [{ outcome: "superseded" }];
-      if (outcome.reason === "slot-conflict") return [{ outcome: "conflict" }];
+      if (outcome.reason === "superseded") return ["superseded"];
+      if (outcome.reason === "slot-conflict") return ["conflict"];
       throw rejectionError(outcome.reason, queue);
     }
     if (outcome.kind !== "sent") throw unexpectedReply(reply);
     const { queueId, sequences, firstSequence, replayed, newFrom = 0 } = outcome;
     return command.messages.map((_, at) => {
       const number = sequence(sequences?.[at] ?? firstSequence + at);
-      return this.#resultOf({
-        queueId,
-        sequence: number,
-        isDuplicate: replayed || number < newFrom,
-      });
+      return { queueId, sequence: number, isDuplicate: replayed || number < newFrom };
     });
   }
 
-  #resultOf(sent: SentMessage): ImportResult {
+  #resultOf(sent: Decision): ImportResult {
+    if (typeof sent === "string") return { outcome: sent };
     return {
       outcome: sent.isDuplicate ? "duplicate" : "stored",
       messageId: messageId(this.#calls.secret.get().bytes, sent.queueId, sent.sequence),
