@@ -64,6 +64,8 @@ const REASONS: readonly RejectionReason[] = [
   "purged-recently",
   "moved",
   "queue-full",
+  "superseded",
+  "slot-conflict",
 ];
 const STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
 

@@ -40,7 +40,11 @@ export type RejectionReason =
   /** The queue is a sealed partition, so the call must go on to a newer generation. */
   | "moved"
   /** The messages would exceed the queue's maximum length. */
-  | "queue-full";
+  | "queue-full"
+  /** The slot of an imported message has a newer message. */
+  | "superseded"
+  /** The slot of an imported message has a message of unknown age. */
+  | "slot-conflict";
 
 /** The result for one receipt of a batch. These are the values of `SettledOutcome.results`. */
 export const SETTLED = {
