@@ -115,7 +115,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 19,
-    schemas: "fd5b3c48aa8c9a07",
-    summary: "The number of partly searched messages in a peek.",
+    schemas: "d3c0b69067eaf32f",
+    summary: "The number of partly searched messages in a peek, importing messages, export locks.",
   },
 ];

@@ -232,7 +232,6 @@ export {
 } from "./format/messages/message-id.ts";
 export { messageIdBytes } from "./format/messages/message-id-inverse.ts";
 export { type JobOptions, PRIORITIES, type Priority } from "./format/messages/message-options.ts";
-export { decodeSendOrder, encodeSendOrder, type SendOrder } from "./format/messages/send-order.ts";
 export type {
   Base64Url,
   Grant,
@@ -249,6 +248,7 @@ export {
   packReceipts,
   RECEIPT_PART_BYTES,
 } from "./format/messages/receipt.ts";
+export { decodeSendOrder, encodeSendOrder, type SendOrder } from "./format/messages/send-order.ts";
 export {
   decodePartitions,
   encodePartitions,

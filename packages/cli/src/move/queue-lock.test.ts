@@ -12,7 +12,8 @@ test("a lock that is not renewed is taken over, and its former holder cannot fre
     if (current === expected) current = token;
     return Promise.resolve(current);
   };
-  const newLock = () => new QueueLock({ client: { lockExport }, name: "q" }, { notify: () => undefined });
+  const newLock = () =>
+    new QueueLock({ client: { lockExport }, name: "q" }, { notify: () => undefined });
   const [stalled, next] = [newLock(), newLock()];
   await stalled.acquire();
   await next.acquire();

@@ -5,8 +5,8 @@
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
 import type { ClusterClient } from "@kqueuey/client";
+import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
 import type { SideDeps } from "./sides.ts";
 
 interface LockedQueue {

@@ -46,8 +46,11 @@ describe.each([1, 3])("imports into a queue with %i partitions", (partitions) =>
   test("an import id deduplicates until its message is cancelled", async () => {
     const bench = new JobBench({ nodes: 1 });
     await bench.create("q", { partitions });
-    const imports = [{ importId: "i", message: message("a", SLOT), order: { source: 1, sequence: 1 } }];
-    const repeat = async () => (await bench.run((broker) => broker.importMessages(context(), "q", imports)))[0]?.outcome;
+    const imports = [
+      { importId: "i", message: message("a", SLOT), order: { source: 1, sequence: 1 } },
+    ];
+    const repeat = async () =>
+      (await bench.run((broker) => broker.importMessages(context(), "q", imports)))[0]?.outcome;
     expect([await repeat(), await repeat()]).toEqual(["stored", "duplicate"]);
     await bench.run((broker) => broker.cancelMessage(context(), "q", { key: "i" }));
     expect(await repeat()).toBe("stored");

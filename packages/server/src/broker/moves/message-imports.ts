@@ -70,7 +70,10 @@ export class MessageImports implements Pick<ExportApi, "importMessages"> {
       const error = batchError ?? messageErrors?.values().next().value;
       if (error !== undefined) throw error;
       const call = { context, queue, location };
-      const commands = attributes.fifo === undefined ? messages.map((each) => this.#storeInStandard(call, each)) : [this.#storeInFifo(call, messages)];
+      const commands =
+        attributes.fifo === undefined
+          ? messages.map((each) => this.#storeInStandard(call, each))
+          : [this.#storeInFifo(call, messages)];
       return (await Promise.all(commands)).flat().map((each) => this.#resultOf(each));
     });
   }
@@ -93,15 +96,24 @@ export class MessageImports implements Pick<ExportApi, "importMessages"> {
       lookupKey: key === undefined ? undefined : deduplicationRequestId(queueId, key).hash,
     };
     const requestId = deduplicationRequestId(queueId, given.importId);
-    const command = { requestId, isFifo: false, messages: [{ imported, ...this.#toJob(call, given) }] };
+    const command = {
+      requestId,
+      isFifo: false,
+      messages: [{ imported, ...this.#toJob(call, given) }],
+    };
     const results = await this.#propose(call, command);
     const [first] = results;
     // The import id of a message without a key becomes its key, which a cancellation frees as it does for a send.
     const mayBeCancelled = key === undefined && typeof first === "object" && first.isDuplicate;
-    return mayBeCancelled && (await this.#releaseIfCancelled(call, first)) ? this.#propose(call, command) : results;
+    return mayBeCancelled && (await this.#releaseIfCancelled(call, first))
+      ? this.#propose(call, command)
+      : results;
   }
 
-  async #releaseIfCancelled({ context, queue, location }: QueueCall, original: SentMessage): Promise<boolean> {
+  async #releaseIfCancelled(
+    { context, queue, location }: QueueCall,
+    original: SentMessage,
+  ): Promise<boolean> {
     const holder = holdersOf(location).find(({ queueId }) => queueId === original.queueId);
     if (holder === undefined) throw new OutdatedLocationError(queue);
     const query = { kind: "cancelled", among: [original], callHash: NO_CALL } as const;
