@@ -19,8 +19,8 @@ export type BatchHandler<Data = unknown, Result = unknown> = (
 /** The second argument of a {@link BatchHandler}. Its functions throw `INVALID_ARGUMENT` for any other message. */
 export interface BatchContext<Result = unknown> {
   /**
-   * Aborted when {@link MessageContext.signal} would be for any of the messages, and when the handler throws, or returns
-   * after `retryAlone`. A handler that stops early must throw, because returning acknowledges the messages.
+   * Aborted when {@link MessageContext.signal} would be for any of the messages, and when the handler throws, or
+   * returns after `retryAlone`. A handler that stops early must throw, because returning acknowledges the messages.
    */
   readonly signal: AbortSignal;
   /**
