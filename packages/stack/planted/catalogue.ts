@@ -10,6 +10,11 @@ export interface StackBug extends Bug {
   readonly tuning: Partial<WorkloadPlan & Pick<StackPlan, "faults" | "secured">> | undefined;
 }
 
+const SPLITS: StackBug["tuning"] = {
+  features: ["history", "failures", "splitBatches"],
+  workers: ["batch", "batch"],
+};
+
 /** All bugs. */
 export const STACK_BUGS: readonly StackBug[] = [
   bug("retried-receive-withholds-its-leases", "attempts", {
@@ -70,11 +75,29 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "return true;",
     tuning: { features: ["history", "fifo"] },
   }),
-  bug("split-batch-runs-its-second-half-first", "fifo-order", {
+  bug("repeat-gets-the-changed-messages", "intact-messages", {
+    file: "client/src/worker/batches/batch-call.ts",
+    find: "=> handler(messages, this.#marks);",
+    replace: "=> handler(messages, this.#marks).catch(() => handler(messages, this.#marks));",
+    tuning: SPLITS,
+  }),
+  bug("failed-call-is-not-aborted", "repeats", {
+    file: "client/src/worker/batches/batch-call.ts",
+    find: "if (this.#hasFailed) this.#abort(failedCallError());",
+    replace: "",
+    tuning: SPLITS,
+  }),
+  bug("batch-cap-reaches-no-other-worker", "repeats", {
+    file: "queue/src/apply/leases/settle-jobs.ts",
+    find: "page.setJob(slot, { ...job, batchCap });",
+    replace: "",
+    tuning: SPLITS,
+  }),
+  bug("repeat-uses-an-attempt", "attempts", {
     file: "client/src/worker/batches/running-batch.ts",
-    find: "[members.slice(0, middle), members.slice(middle)]",
-    replace: "[members.slice(middle), members.slice(0, middle)]",
-    tuning: { features: ["history", "fifo", "failures", "splitBatches"], workers: ["batch"] },
+    find: "{ postpone: true, ms, batchCap }",
+    replace: "{ ms }",
+    tuning: SPLITS,
   }),
   bug("slot-runs-two-jobs", "slots", {
     file: "queue/src/apply/sends/store-message.ts",

@@ -10,6 +10,7 @@ export const PROMISES = {
   results: "a job has the result of the run whose acknowledgement took effect",
   attempts: "a worker that can reconnect before its lease ends uses attempts only for failed runs",
   "exclusive-leases": "one handler at a time has a valid lease of a job, and none after its end",
+  repeats: "the jobs of a failed batch run again in smaller batches, after that call was aborted",
   "fifo-order": "handlers with valid leases run the jobs of a FIFO group in order",
   slots: "one handler at a time has a valid lease in a slot",
   "in-flight-limits": "the handlers with valid leases stay within the concurrency limits",

@@ -29,6 +29,7 @@ function oneJob(observer?: LeaseObserver) {
       attempt: token,
       token,
       isManaged: false,
+      batchSize: 1,
       ...facts,
     };
     job.runs.push(run);

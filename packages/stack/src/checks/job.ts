@@ -14,6 +14,8 @@ export interface Run {
   readonly job: Job;
   /** Identifies the call of the handler. The runs of a batch share it. */
   readonly call: number;
+  /** The number of messages in that call. */
+  readonly batchSize: number;
   readonly worker: string;
   readonly attempt: number;
   /** The fencing token, which the SQS API does not report. */
@@ -21,6 +23,10 @@ export interface Run {
   /** Whether a worker of the client made the call. Only such a run has a follow-up and a result. */
   readonly isManaged: boolean;
   end?: RunEnd;
+  /** Set if the run's batch has failed. Its work then continues until this signal is aborted. */
+  leftoverWork?: { readonly aborted: boolean };
+  /** Set if the run's batch has failed, and the later calls of this attempt must have at most this many messages. */
+  batchCap?: number;
   /** Says whether the lease is valid. It is removed when the run ends, unless the run leaves its lease to expire. */
   hasLease?: (() => boolean) | undefined;
   /** Whether the cluster has reported that the acknowledgement took effect, if the run knows. */

@@ -68,16 +68,21 @@ export class RunningHandlers {
         this.#report("exclusive-leases", run, "has two valid leases");
       if (isAcknowledged(earlier))
         this.#report("exclusive-leases", run, "ran after its acknowledgement");
-      // Only the repeated call of a batch handler has the same lease as an earlier run.
-      const tokenMin =
-        (earlier.token ?? 0) + Number(!run.isManaged || earlier.worker !== run.worker);
-      if (token !== undefined && token < tokenMin)
+      this.#checkRepeat(run, earlier);
+      if (token !== undefined && token <= (earlier.token ?? 0))
         this.#report("exclusive-leases", run, "has a fencing token that did not increase");
       // A FIFO batch returns a failed job as unprocessed if an earlier job of its group could not be acknowledged.
       const isCounted = !earlier.isManaged || (earlier.end === "failed" && !this.#rules.isFifo);
       if (attempt < earlier.attempt + Number(isCounted))
         job.unlessRedriven ??= { check: "attempts", what: "failed without using an attempt" };
     }
+  }
+
+  #checkRepeat(run: Run, { leftoverWork, attempt, batchCap = run.batchSize }: Run): void {
+    if (leftoverWork?.aborted === false)
+      this.#report("repeats", run, "started beside the work of its failed batch");
+    if (run.isManaged && run.attempt === attempt && run.batchSize > batchCap)
+      this.#report("repeats", run, `was repeated in a batch of more than ${batchCap}`);
   }
 
   #checkOrder(run: Run, ofGroup: readonly Run[]): void {

@@ -17,6 +17,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     `${nodes} nodes, ${faults.length} faults, ${workers.length} workers, ${features.length} features`,
   features: [
     ...FEATURES,
+    "ownAcknowledgements",
     ...["singleHandlers", "batchHandlers", "sqsConsumers", "sqsSenders", "snsSenders"],
     ...["cluster", "edges", "secured", "key-change", "partitions", "repartition", "deadLetters"],
     ...["kill-worker", "freeze-worker", "pause-worker", "stop-worker", "kill-edge"],

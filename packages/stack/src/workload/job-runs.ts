@@ -24,7 +24,7 @@ export function startRuns<M extends Received>(
     const job = verifyContent(context, message);
     if (job === undefined) return [];
     const { id, attempt = 0, fencingToken: token } = message;
-    const run: Run = { job, call, attempt, token, ...holder };
+    const run: Run = { job, call, attempt, token, batchSize: messages.length, ...holder };
     ports.log?.(`${run.worker} starts job ${job.number}: call ${call}, attempt ${attempt}`);
     job.runs.push(run);
     ledger.identify(job, id);

@@ -1,4 +1,9 @@
-/** Runs jobs in the client's worker. A run's follow-up and result name its call, so that the checks can trace them. */
+/**
+ * Runs jobs in the client's worker. A run's follow-up and result name its call, so that the checks can trace them.
+ *
+ * The handlers are as careless as real ones. They overwrite their messages, acknowledge some of them themselves, and
+ * leave work running when a batch fails.
+ */
 import {
   type BatchHandler,
   batchHandler,
@@ -28,18 +33,20 @@ export function startManagedWorker(
 ): WorkerHandle {
   const { plan, findings } = context;
   const perform = async (messages: Message[], signal: AbortSignal): Promise<Started<Message>[]> => {
-    const started = startRuns(context, { worker, isManaged: true }, messages, (message) => {
+    let started = startRuns(context, { worker, isManaged: true }, messages, (message) => {
       const ageMs = ageMsOf(context, message);
       return () => !signal.aborted && message.remainingMs() > ageMs;
     });
     findings.add(messages.length > 1 ? "batchHandlers" : "singleHandlers");
+    for (const message of messages) overwrite(message);
     const workMs = workMsOf(started);
     if (workMs > 0) await app.sleep(workMs);
+    if (started.length > 1) started = await acknowledgeFirst(context, started);
     // Every other call ignores its signal, as careless handlers do.
     const gaveUp = signal.aborted && started.some(({ run }) => run.call % 2 === 0);
     const hasBadJob = started.some(({ run }) => run.job.behaviour === "bad");
-    const splits = hasBadJob && started.length > 1 && context.has("splitBatches");
-    if (splits) findings.add("splitBatches");
+    const splits = hasBadJob && messages.length > 1 && context.has("splitBatches");
+    if (splits) recordSplit(context, started, signal);
     if (gaveUp || splits) {
       endRuns(context, started, gaveUp ? "aborted" : "skipped");
       throw FAILURE;
@@ -74,6 +81,41 @@ export function startManagedWorker(
 
 // The history stores stack traces, whose paths would make a simulated run depend on the location of the code.
 for (const error of [FAILURE, FATAL_FAILURE]) error.stack = error.message;
+
+function overwrite({ body, attributes }: Message): void {
+  body.fill(0);
+  Object.assign(attributes, { number: "overwritten" });
+}
+
+/** Lets some calls acknowledge their first job, if it has no outputs. Returns the runs that have not ended. */
+async function acknowledgeFirst(
+  context: WorkloadContext,
+  started: Started<Message>[],
+): Promise<Started<Message>[]> {
+  const [first, ...others] = started;
+  if (first === undefined || context.rules.hasFollowUps) return started;
+  const { run, message } = first;
+  if (run.call % 3 > 0 || run.job.behaviour !== "good" || run.job.keepsResult) return started;
+  endRuns(context, [first]);
+  context.findings.add("ownAcknowledgements");
+  run.isEffective = await context.attempt(run.worker, message.ack());
+  return others;
+}
+
+/** Records that a call throws while its work continues, and what the repeats of its jobs must obey. */
+function recordSplit(
+  { findings, rules, ports }: WorkloadContext,
+  started: readonly Started[],
+  signal: AbortSignal,
+): void {
+  findings.add("splitBatches");
+  // A real cluster may run an earlier release, and a redrive removes the cap.
+  const keepsCaps = ports.leases !== undefined && !rules.mayEvict && !rules.hasRedrives;
+  for (const { run } of started) {
+    run.leftoverWork = signal;
+    if (keepsCaps && !signal.aborted) run.batchCap = Math.ceil(run.batchSize / 2);
+  }
+}
 
 /** Returns how long ago the node sent a message. A client overestimates a lease if the response was late. */
 function ageMsOf({ ports }: WorkloadContext, { id, fencingToken }: Message): number {

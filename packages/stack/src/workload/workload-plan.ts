@@ -107,12 +107,8 @@ const INCOMPATIBLE: readonly (readonly [Feature, Feature])[] = [
 
 /** Pairs of features that are left out only because they trigger a known bug. Remove a pair with its fix. */
 const KNOWN_BUGS: readonly (readonly [Feature, Feature])[] = [
-  // The repeated calls of a split batch ignore the rate limit.
-  ["rateLimit", "splitBatches"],
   // A batch stores its messages with keys after the others, so an older one replaces a newer one in its slot.
   ["slots", "keys"],
-  // A late `ChangeMessageVisibility` during a backoff corrupts the number of attempts.
-  ["lateExtensions", "retryPolicy"],
 ];
 
 /** The chance of a feature in percent, where it differs from a third. */
