@@ -127,7 +127,7 @@ describe("a run", () => {
 
   test("needs feature level 6", () => {
     const command = shipOf([1]);
-    expect(commandLevel(commandSpec(command), command)).toBe(LEVEL_MIN);
+    expect(commandLevel(commandSpec(command), command)).toBe(6);
   });
 
   test("is invalid if it is empty or exceeds the size of a shipment", () => {

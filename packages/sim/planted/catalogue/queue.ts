@@ -308,9 +308,9 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/leases/settle.ts",
-        find: "  page.setLeaseMs(slot, leaseMs);\n  putLeased(core, page, slot, core.now + ms);",
+        find: "  putLeased(core, page, slot, core.now + ms);",
         replace:
-          "  page.setLeaseMs(slot, leaseMs);\n  putLeased(core, page, slot, Math.min(page.visibleAt(slot), core.now + ms));",
+          "  putLeased(core, page, slot, Math.min(page.visibleAt(slot), core.now + ms));",
       },
     ],
     caughtBy: ["one-lease-at-a-time", "no-early-redelivery", "counters"],

@@ -25,6 +25,7 @@ import {
 
 /** The maximum number of expirations processed in one entry. The rest wait for the next entry. */
 const TIME_STEPS_MAX = 1_024;
+const PURGE_HOLD_MS_MAX = 60_000;
 
 /** The fields that a message carries into a queue. */
 type Arrival = Pick<
@@ -400,13 +401,7 @@ export class Rules {
     queue.jobs.history.clear();
     const keepsTransit = this.isUniform && fate !== "retired";
     for (const message of [...queue.live.values()]) {
-      if (fate === "purged" && this.purgeCancels && isRunningJob(message)) {
-        const { job = PLAIN_JOB } = message;
-        message.job = { ...job, endsAs: job.endsAs ?? "cancelled" };
-        message.purgedAt ??= at.index;
-        queue.fifo?.groups.join(message);
-        continue;
-      }
+      if (fate === "purged" && this.#outlivesPurge(message, at)) continue;
       const departure =
         keepsTransit && isInTransit(message) ? message.departures.at(-1) : undefined;
       if (departure === undefined || departure.target === queue.publicId) leave(message, fate, at);
@@ -417,6 +412,21 @@ export class Rules {
     queue.redelivered.clear();
     this.touched.add(queue);
     return had;
+  }
+
+  /** Cancels a running job and returns true, or delays the queue if the feature level has no such cancellation. */
+  #outlivesPurge(message: Message, at: Moment): boolean {
+    if (!isRunningJob(message)) return false;
+    const { queue, job = PLAIN_JOB } = message;
+    if (!this.purgeCancels) {
+      const untilMs = Math.min(message.visibleAt, at.now + PURGE_HOLD_MS_MAX);
+      queue.purgeHoldUntil = Math.max(queue.purgeHoldUntil, untilMs);
+      return false;
+    }
+    message.job = { ...job, endsAs: job.endsAs ?? "cancelled" };
+    message.purgedAt ??= at.index;
+    queue.fifo?.groups.join(message);
+    return true;
   }
 
   /**

@@ -333,6 +333,7 @@ describe("the pages of a queue", () => {
     ["before the base second", -1, false],
   ])("a message enqueued %s (%i s) goes into the open page: %s", (_, later, isSame) => {
     const { core, queue } = new QueueWithModel("plain");
+    core.now = 100_000;
     const page = openPage(core, queue, 1, 100);
     const slot = appendMessage(core, page, body);
     putReady(core, page, slot);
