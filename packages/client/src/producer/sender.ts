@@ -35,6 +35,7 @@ import { readKeyedBatch } from "./keyed-batch.ts";
 import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing-message.ts";
 import { divideRejected } from "./rejected-batches.ts";
 import { type PartitionChoice, SendLanes } from "./send-lanes.ts";
+import { SendOrder } from "./send-order.ts";
 import { sendRequirementOf, writeSendRequest } from "./send-request.ts";
 
 /**
@@ -83,6 +84,9 @@ export class Sender {
   readonly #ids: RequestIds;
   readonly #config: BatcherConfig;
   readonly #lanes: SendLanes<SendEntry>;
+  readonly #order = new SendOrder();
+  /** The batches that wait for an earlier one with the same slot or key. */
+  readonly #held = new Set<readonly SendEntry[]>();
   readonly #traits: QueueTraits;
   readonly #readPartitions: SenderDeps["readPartitions"];
   #hasWarned = false;
@@ -101,7 +105,7 @@ export class Sender {
       config,
       isFifo: this.#traits.isFifo,
       partitionCount: () => rpc.partitionCountOf(this.#route),
-      start: (entries, done, partition) => this.#runBatches([entries], done, partition),
+      start: (entries, done, partition) => this.#startBatch(entries, done, partition),
     });
   }
 
@@ -139,7 +143,7 @@ export class Sender {
     let stored = 0;
     const counts = { duplicates: 0, replaced: 0, unmatched: 0 };
     const send = async (messages: readonly OutgoingMessage[], first: number): Promise<void> => {
-      if (wantIds) for (const _ of messages) ids.push(undefined);
+      if (wantIds) while (ids.length < first + messages.length) ids.push(undefined);
       try {
         const response = await this.#call(messages, !wantIds, options);
         counts.duplicates += response.duplicates ?? 0;
@@ -164,11 +168,11 @@ export class Sender {
     };
     const onInvalid = (index: number, error: KQueueyError): void => {
       failures.push({ index, error });
-      if (wantIds) ids.push(undefined);
+      if (wantIds) while (ids.length <= index) ids.push(undefined);
     };
     const read = (input: NewMessage | InvalidMessage): OutgoingMessage =>
       toOutgoingMessage(input, this.#traits);
-    const sendNext = this.#traits.isFifo ? sequentially(send) : send;
+    const sendNext = this.#traits.isFifo ? sequentially(send) : inSlotAndKeyOrder(send);
     const deps = {
       read,
       send: sendNext,
@@ -222,6 +226,27 @@ export class Sender {
   /** Flushes, and resolves when no send is waiting or in flight. */
   idle(): Promise<void> {
     return this.#lanes.idle();
+  }
+
+  #startBatch(
+    entries: readonly SendEntry[],
+    done: () => void,
+    partition: PartitionChoice | undefined,
+  ): void {
+    const turn = this.#order.enter(entries.map(({ message }) => message));
+    const end = (): void => {
+      turn?.end();
+      done();
+    };
+    if (turn?.ready === undefined) {
+      this.#runBatches([entries], end, partition);
+      return;
+    }
+    this.#held.add(entries);
+    void turn.ready.then(() => {
+      this.#held.delete(entries);
+      this.#runBatches([entries], end, partition);
+    });
   }
 
   /** Sends batches one after another. There are several only after a rejected batch has been divided. */
@@ -307,7 +332,7 @@ export class Sender {
     let end = noop;
     const expireQueued = (): void => {
       const nowMs = timers.nowMs();
-      for (const entry of this.#lanes.waiting) {
+      for (const entry of this.#lanes.waiting.concat(...this.#held)) {
         if (entry.hasOwnTimeout || entry.isAbandoned || entry.endsMs > nowMs) continue;
         entry.isAbandoned = true;
         entry.reject(timeoutError(timeoutMs));
@@ -416,6 +441,25 @@ function sequentially(send: ChunkedSenderDeps["send"]): ChunkedSenderDeps["send"
   return (messages, first) => {
     last = last.then(() => send(messages, first));
     return last;
+  };
+}
+
+/** After a failure, no later chunk with a slot or a key is sent, because the caller may repeat the failed one. */
+function inSlotAndKeyOrder(send: ChunkedSenderDeps["send"]): ChunkedSenderDeps["send"] {
+  const order = new SendOrder();
+  let failure: { readonly error: unknown; readonly first: number } | undefined;
+  return async (messages, first) => {
+    const turn = order.enter(messages);
+    try {
+      if (turn?.ready !== undefined) await turn.ready;
+      if (turn !== undefined && failure !== undefined && failure.first < first) throw failure.error;
+      await send(messages, first);
+    } catch (error) {
+      if (failure === undefined || first < failure.first) failure = { error, first };
+      throw error;
+    } finally {
+      turn?.end();
+    }
   };
 }
 
