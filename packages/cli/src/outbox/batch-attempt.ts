@@ -133,8 +133,9 @@ function settleRows(
 
 /** Halves a batch if a smaller one may fit, and otherwise repeats it after a delay. */
 function planRetry(batch: Batch, rows: readonly OutboxRow[], error: KQueueyError): Settlement {
-  if (rows.length > 1 && (error.code === "QUEUE_FULL" || CONTENT_ERRORS.includes(error.code)))
-    return { ...NOTHING, remaining: idsOf(halve(batch, rows)) };
+  const mayFit = error.code === "QUEUE_FULL" || CONTENT_ERRORS.includes(error.code);
+  const smaller = mayFit ? halve(batch, rows, error) : rows;
+  if (smaller.length < rows.length) return { ...NOTHING, remaining: idsOf(smaller) };
   const { min, max } = RETRY_DELAY_MS;
   const delayMs = Math.min(max, Math.max(min, Math.round(batch.ageMs / 10)));
   return {
@@ -147,12 +148,21 @@ function planRetry(batch: Batch, rows: readonly OutboxRow[], error: KQueueyError
 
 /**
  * On a standard queue, the batch key covers only the rows without a key of their own. The smaller batch must keep one
- * of them, so that it uses the batch key up.
+ * of them, so that it uses the batch key up. That row must not overtake the earlier rows of its slot.
  */
-function halve({ target }: Batch, rows: readonly OutboxRow[]): readonly OutboxRow[] {
+function halve(
+  { target }: Batch,
+  rows: readonly OutboxRow[],
+  { code }: KQueueyError,
+): readonly OutboxRow[] {
   const half = rows.slice(0, Math.ceil(rows.length / 2));
   const covered = isFifoQueueName(target) ? undefined : rows.find(({ key }) => key === null);
-  return covered === undefined || half.includes(covered) ? half : [...half.slice(0, -1), covered];
+  if (covered === undefined || half.includes(covered)) return half;
+  const earlier = rows.slice(0, rows.indexOf(covered));
+  const inSlot = earlier.filter(({ slot }) => slot !== null && slot === covered.slot);
+  if (inSlot.length === 0) return [...half.slice(0, -1), covered];
+  // The rows of one slot need room for only one message, so they can wait together. Waiting cures no other error.
+  return inSlot.length + 1 < rows.length || code === "QUEUE_FULL" ? [...inSlot, covered] : half;
 }
 
 /** Sending these rows could duplicate them and deleting them could lose them, so an operator must decide. */

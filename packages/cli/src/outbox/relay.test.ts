@@ -67,6 +67,21 @@ test("a batch that shrinks for a full queue keeps a row that uses the batch key"
   });
 });
 
+test("a batch that shrinks for a full queue keeps the order of a slot's rows", async () => {
+  const { client, batch } = await setUpBatch();
+  await client.ensureQueue("q", { attributes: { maxMessages: 1 } });
+  await client.queue("q").send("filler");
+  const inSlot = [rowOf("1", "a"), rowOf("2")].map((row) => ({ ...row, slot: "s" }));
+  const remaining = ["1", "2"];
+  expect(await attemptBatch(client, batch, [rowOf("0", "b"), ...inSlot])).toMatchObject({
+    remaining,
+  });
+  expect(await attemptBatch(client, batch, inSlot)).toMatchObject({
+    remaining,
+    retry: { delayMs: 250 },
+  });
+});
+
 test("a hundred unavailable queues hold up no other, and their batches stay in doubt", async () => {
   const { client, batch } = await setUpBatch();
   const stop = new AbortController();
