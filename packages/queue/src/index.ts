@@ -98,12 +98,14 @@ export {
   type JobMessage,
   KEEP_DEADLINE,
 } from "./format/commands/job-commands.ts";
+export { encodeKeyedBatch, isKeyedBatch, partsOf } from "./format/commands/keyed-batch.ts";
 export type {
   CatalogueState,
   DoneOutcome,
   GrantedOutcome,
   JobOutcome,
   JobResult,
+  KeyedOutcome,
   MoveOutcome,
   Outcome,
   OutcomeSink,
@@ -431,6 +433,7 @@ export type {
   FollowQuery,
   PendingBodies,
 } from "./views/messages/history-view.ts";
+export type { PreparedBatch } from "./views/messages/keyed-batch-view.ts";
 export type {
   JobView,
   MessageState,

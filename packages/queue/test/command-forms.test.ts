@@ -104,6 +104,8 @@ storeTraces                     31     c7e99e67  7              1           []  
 receive, worker                 24     a027eb3f  7              3           []            3
 publish                         80     d6233ca0  7              4           [53]          3
 publishFifo                     96     f1f70033  7              2           [78]          3
+sendKeyed                       258    3f34c9cb  9              5           [84 124 196 236]  3
+publishKeyed                    194    0f5c8b7a  9              5           [96 176]      3
 discardCopies                   26     fe0244a9  7              4096        []            3
 deliver, copies                 174    e89e6bc3  7              2           [81 136]      6
 deliver, copy with a reason     106    960360ee  8              1           [60]          6
@@ -199,6 +201,8 @@ storeExcerpts     70             done                yes
 storeTraces       71             settled             no
 publish           110            sent                yes
 publishFifo       111            sent                yes
+sendKeyed         none
+publishKeyed      none
 discardCopies     112            done                yes
 freeze            32             done                yes
 endFreeze         33             done                yes

@@ -13,6 +13,7 @@ import {
   DEFAULT_ATTRIBUTES,
   DELIVERY,
   encodeHoldGroups,
+  encodeKeyedBatch,
   encodeReceive,
   encodeRecoverGroup,
   encodeReserveQueue,
@@ -53,6 +54,7 @@ import { arriving, deliver, itemsOf, recall, settle, ship } from "./transfer-com
 
 const queue = 1;
 const address = { requestId: NO_REQUEST_ID, queueId: queueId(queue) };
+const keyedBatch = { queueId: queueId(queue), marker: keyOf("call") };
 const texts = { extra: new Map([["e", "1"]]), tags: new Map([["t", "2"]]) };
 const messages = [{ size: 3 }, { size: 5, delayMs: 7 }];
 const inTransit = { ttlMs: 5, transitMs: 9 };
@@ -179,6 +181,16 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   ),
   publish: publish([{ to: [10, 20] }, { to: [] }]),
   publishFifo: publish([{ to: [10], group: "g", key: "k" }]),
+  sendKeyed: encodeKeyedBatch({
+    isPublish: false,
+    parts: ["a", "b"].map((id) => command({ op: "send", queue, messages, id })),
+    ...keyedBatch,
+  }),
+  publishKeyed: encodeKeyedBatch({
+    isPublish: true,
+    parts: ["a", "b"].map((id) => publish([{ to: [10] }], { id })),
+    ...keyedBatch,
+  }),
   discardCopies: discardCopies(10),
   "deliver, copies": command(
     deliver(

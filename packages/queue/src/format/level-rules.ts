@@ -103,6 +103,8 @@ const RULES = {
   // Stored batches
   /** A send can be stored as batch records. */
   hasStoredBatches: [0, 0, 0, 0, 0, 1, 1, 1],
+  /** `sendKeyed` and `publishKeyed` exist. */
+  hasKeyedBatches: [0, 0, 0, 0, 0, 0, 0, 1],
 
   // Limited resources and outages
   /** Retention periods do not count the time before an entry that is marked as the end of an outage. */

@@ -31,6 +31,7 @@ import { explain } from "./messages/explain-view.ts";
 import type { GrantOfRequest } from "./messages/grant-view.ts";
 import { grantedAt, grantOfRequest, isLeased, isRevivalNegative } from "./messages/grant-view.ts";
 import { HistoryView } from "./messages/history-view.ts";
+import { type PreparedBatch, prepareKeyedBatch } from "./messages/keyed-batch-view.ts";
 import { forEachLiveBody, visitLiveBodies } from "./messages/live-bodies.ts";
 import type { PeekOptions, PeekView } from "./messages/peek-view.ts";
 import { peek } from "./messages/peek-view.ts";
@@ -236,6 +237,11 @@ export class MachineQueries {
     if (id?.[0] !== REQUEST_HASH) return undefined;
     const record = this.#core.requests.findArchived(id.subarray(1));
     return record === undefined ? undefined : replayOutcome(of, record);
+  }
+
+  /** Does for each part of a validated keyed batch what `archivedOutcome` does for other commands. */
+  prepareKeyedBatch(command: Uint8Array, isFirstTry: boolean): PreparedBatch | undefined {
+    return prepareKeyedBatch(this.#core, command, isFirstTry);
   }
 
   /**

@@ -19,6 +19,8 @@ import {
   queueId as asQueueId,
   ENTRY_OPERATIONS_MAX,
   encodeLimitMemory,
+  isKeyedBatch,
+  partsOf,
   storesBodies,
 } from "@kqueuey/queue";
 import { type Failure, failure } from "../api/engine-request.ts";
@@ -127,7 +129,8 @@ export class MemoryGuard implements LeaderTask {
     const monitor = this.#deps.monitor();
     const machine = this.#deps.machine();
     if (monitor.isOverdrawn && spec.kind === "complete") return this.#checkFanOut(queueId, command);
-    const isSend = spec.partitionBy !== undefined;
+    const addsKeys = isKeyedBatch(command) && partsOf(command).length > 0;
+    const isSend = spec.partitionBy !== undefined || addsKeys;
     const addsSchedule =
       spec.kind === "putSchedule" && machine.jobs.growsSchedules(queueId, command);
     const addsRuns =
@@ -148,7 +151,8 @@ export class MemoryGuard implements LeaderTask {
         return limitReached(bytes, bytes > share);
       }
     }
-    const addsJobs = addsSchedule || spec.kind === "sendJobs" || spec.kind === "sendFifoJobs";
+    const addsJobs =
+      addsSchedule || addsKeys || spec.kind === "sendJobs" || spec.kind === "sendFifoJobs";
     const proposedMax = Math.max(PROPOSED_BYTES_MIN, free / EXPANSION);
     return addsJobs && this.#deps.proposedBytes() > proposedMax ? RETRY : undefined;
   }

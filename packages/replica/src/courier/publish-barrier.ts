@@ -87,7 +87,9 @@ export class PublishBarrier implements LeaderTask {
     return expected.track(publish, {
       settled: (outcome) => {
         // The original of a retry or a duplicate may have matched other subscriptions.
-        const isNew = outcome.kind === "sent" && !outcome.replayed && outcome.newFrom === undefined;
+        const isNew = (outcome.kind === "keyed" ? outcome.parts : [outcome]).every(
+          (each) => each.kind === "sent" && !each.replayed && each.newFrom === undefined,
+        );
         if (isNew) this.#usedLanes.set(outcome, publish.counts);
         pending.settled(outcome);
         this.#usedLanes.delete(outcome);

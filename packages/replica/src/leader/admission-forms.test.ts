@@ -88,6 +88,8 @@ storeTraces                     6        admitted         direct
 receive, worker                 6        admitted         direct
 publish                         6        STORAGE_FULL     direct
 publishFifo                     6        STORAGE_FULL     direct
+sendKeyed                       8        STORAGE_FULL     direct
+publishKeyed                    8        STORAGE_FULL     direct
 discardCopies                   6        admitted         direct
 deliver, copies                 6        STORAGE_FULL     direct
 deliver, copy with a reason     7        STORAGE_FULL     direct

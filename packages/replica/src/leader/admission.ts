@@ -5,11 +5,13 @@
 
 import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
-import type { CommandKind, CommandSpec, LaneScope, QueueId } from "@kqueuey/queue";
+import type { CommandKind, CommandSpec, LaneScope, PreparedBatch, QueueId } from "@kqueuey/queue";
 import {
   commandLevel,
   commandSpec,
+  isKeyedBatch,
   leasesOf,
+  partsOf,
   requestIdBytes,
   storesBodies,
   validateCommand,
@@ -68,6 +70,7 @@ interface AdmittedCommand {
   readonly command: Uint8Array;
   readonly spec: CommandSpec;
   readonly queueId: QueueId | 0;
+  readonly operations: number;
   /** The lanes of the queue's outbox for which the reply waits. */
   readonly scope: LaneScope | undefined;
 }
@@ -165,22 +168,44 @@ export class RequestAdmission {
     }
     if (this.#collides(ticket, request)) return;
     const scope = scopeOfCommand(spec.kind, command);
+    const admitted = { command, spec, queueId, scope, operations };
     const earlierOutcome = this.#outcomeWithoutLog(command, { kind: valid.kind, queueId });
     if (earlierOutcome !== undefined) {
-      this.#replyWithOutcome(ticket, { command, spec, queueId, scope }, earlierOutcome);
+      this.#replyWithOutcome(ticket, admitted, earlierOutcome);
       return;
     }
+    if (isKeyedBatch(command)) this.#submitKeyedBatch(ticket, request, admitted);
+    else this.#proposeIfRoom(ticket, request, admitted, undefined);
+  }
+
+  /** The parts that the leader already knows need no room, and do not enter the log. */
+  #submitKeyedBatch(ticket: Ticket, request: CommandRequest, admitted: AdmittedCommand): void {
+    const batch = this.#deps
+      .machine()
+      .prepareKeyedBatch(request.command, request.isFirstTry === true);
+    if (batch === undefined) ticket.reply(WRONG_STATE);
+    else this.#proposeIfRoom(ticket, { ...request, command: batch.command }, admitted, batch);
+  }
+
+  #proposeIfRoom(
+    ticket: Ticket,
+    request: CommandRequest,
+    admitted: AdmittedCommand,
+    batch: PreparedBatch | undefined,
+  ): void {
+    const { command } = request;
+    const { spec, queueId, operations } = admitted;
     // A node sends the command that undoes undelivered leases only once, so that command is exempt from throttling.
     // Otherwise the messages would stay leased.
-    const isNodeUndo = valid.kind === "undelivered" && requestIdBytes(command) === undefined;
+    const isNodeUndo = spec.kind === "undelivered" && requestIdBytes(command) === undefined;
     if (!isNodeUndo && this.#throttled(ticket, command.length)) return;
     if (this.#failsPrecondition(ticket, queueId, request)) return;
     // A retry stores nothing. It gets the outcome of the first attempt.
     const stores = storesBodies(spec, command) && !this.#deps.machine().isKnownRequest(command);
-    if (this.#lacksDiskSpace(ticket, request, valid, stores)) return;
+    if (this.#lacksDiskSpace(ticket, request, admitted, stores)) return;
     // A transfer frees its message in the outbox, and draining depends on it.
     if (request.isTransfer !== true && this.#lacksMemory(ticket, queueId, command)) return;
-    if (request.isRetry === true) this.#markRetry(command);
+    if (request.isRetry === true) for (const part of partsOf(command)) this.#markRetry(part);
     if (stores) this.#sendsInFlight += 1;
     const pending: PendingCommand = {
       settled: (outcome) => {
@@ -189,7 +214,7 @@ export class RequestAdmission {
         assert(outcome.kind !== "granted", "only a receive can result in a grant");
         if (isScheduleCommand(spec.kind))
           this.#deps.schedules.reply(ticket, command, { kind: "outcome", outcome });
-        else this.#replyWithOutcome(ticket, { command, spec, queueId, scope }, outcome);
+        else this.#replyWithOutcome(ticket, admitted, outcome);
       },
       lost: () => {
         if (stores) this.#sendsInFlight -= 1;
@@ -198,7 +223,15 @@ export class RequestAdmission {
       },
     };
     const announced = this.#announce(command, queueId, stores, pending);
-    this.#revivals.propose(queueId, command, operations, announced);
+    if (batch === undefined) {
+      this.#revivals.propose(queueId, command, operations, announced);
+      return;
+    }
+    for (const release of batch.releases) this.#deps.propose(release, 1, undefined);
+    this.#deps.propose(command, operations, {
+      settled: (outcome) => announced.settled(batch.complete(outcome)),
+      lost: () => announced.lost(),
+    });
   }
 
   /** Tells the part that prepares for a command about it. Returns the callbacks to use instead of `pending`. */
@@ -285,7 +318,7 @@ export class RequestAdmission {
       this.#deps.barrier.followUps?.recordRetry(queueId, command);
     if (queueId !== 0 && spec.target === "catalogue")
       this.#deps.reconciler.reply(ticket, queueId, reply);
-    else if (outcome.kind === "sent" && isPublish(spec.kind))
+    else if ((outcome.kind === "sent" || outcome.kind === "keyed") && isPublish(spec.kind))
       this.#deps.publishes.reply(ticket, reply, queueId);
     else if (scope === "outbox") this.#deps.barrier.replyToCancellation(ticket, reply, queueId);
     else if (scope !== undefined) this.#deps.barrier.reply(ticket, reply, queueId, scope);
@@ -382,5 +415,5 @@ export class RequestAdmission {
 }
 
 function isPublish(kind: CommandKind): boolean {
-  return kind === "publish" || kind === "publishFifo";
+  return kind === "publish" || kind === "publishFifo" || kind === "publishKeyed";
 }

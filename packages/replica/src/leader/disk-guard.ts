@@ -137,7 +137,7 @@ export class DiskGuard {
 
   /** Returns the bytes that a publish adds to each queue, or undefined for any other send. */
   #copiesOf({ kind, command }: StoringCommand): ReadonlyMap<number, number> | undefined {
-    if (kind !== "publish" && kind !== "publishFifo") return undefined;
+    if (kind !== "publish" && kind !== "publishFifo" && kind !== "publishKeyed") return undefined;
     const metadata = this.#deps.metadata();
     const copies = new Map<number, number>();
     for (const [subscription, bytes] of this.#deps.machine().disk.measurePublish(command)) {

@@ -8,6 +8,7 @@ import type {
   CatalogueState,
   GrantedOutcome,
   JobOutcome,
+  KeyedOutcome,
   Outcome,
   RejectionReason,
   SentOutcome,
@@ -37,6 +38,7 @@ const HELD = 16;
 const JOB = 17;
 /** A group reports the originals of duplicates, with this outcome or with `HAS_ORIGINALS`. */
 const DELIVERED_DUPLICATES = 18;
+const KEYED = 19;
 /** A flag of a `sent` outcome: the sequence number of each message follows. */
 const HAS_SEQUENCES = 2;
 /**
@@ -79,6 +81,10 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
     case "sent":
       writer.u8(SENT);
       encodeSent(writer, outcome);
+      return;
+    case "keyed":
+      writer.u8(KEYED);
+      encodeKeyed(writer, outcome);
       return;
     case "settled":
       writer.u8(SETTLED);
@@ -141,6 +147,17 @@ function encodeSent(writer: ByteWriter, outcome: SentOutcome): void {
   for (let at = 0; at < count; at++) writer.u48(sequences?.[at] ?? firstSequence + at);
 }
 
+function encodeKeyed(
+  writer: ByteWriter,
+  { newFrom, replayed, rejection, parts }: KeyedOutcome,
+): void {
+  writer.u48(newFrom);
+  writer.u8(replayed ? 1 : 0);
+  writer.u8(rejection === undefined ? 0 : REASONS.indexOf(rejection) + 1);
+  writer.u16(parts.length);
+  for (const part of parts) encodeSent(writer, part);
+}
+
 function encodeJob(writer: ByteWriter, { result, replayed, messages }: JobOutcome): void {
   writer.u8(JOB_RESULTS.indexOf(result));
   writer.u8(replayed ? 1 : 0);
@@ -160,6 +177,8 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
     }
     case SENT:
       return decodeSent(reader);
+    case KEYED:
+      return decodeKeyed(reader);
     case SETTLED: {
       const id = reader.u48();
       const results = reader.blob();
@@ -186,6 +205,19 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
     default:
       return undefined;
   }
+}
+
+function decodeKeyed(reader: ByteReader): KeyedOutcome | undefined {
+  const [newFrom, replayed, reason] = [reader.u48(), reader.u8() === 1, reader.u8()];
+  if (newFrom === 0 || reason > REASONS.length) return undefined;
+  const parts: SentOutcome[] = [];
+  for (let left = reader.u16(); left > 0; left--) {
+    const part = decodeSent(reader);
+    if (part === undefined) return undefined;
+    parts.push(part);
+  }
+  const rejection = reason === 0 ? undefined : REASONS[reason - 1];
+  return { kind: "keyed", newFrom: sequence(newFrom), replayed, parts, rejection };
 }
 
 function decodeJob(reader: ByteReader): JobOutcome | undefined {

@@ -16,7 +16,7 @@ import {
   type SettleKind,
 } from "./entry-reader.ts";
 import { FairRules, fairnessOf } from "./fair-rules.ts";
-import { FifoRules } from "./fifo-rules.ts";
+import { FifoRules, MOVED } from "./fifo-rules.ts";
 import { NO_OPTIONS } from "./jobs/job-commands.ts";
 import { JobOperations } from "./jobs/job-operations.ts";
 import { LimitRules } from "./jobs/limit-rules.ts";
@@ -207,15 +207,18 @@ export class Auditor {
     const at = { index: entry.index, now: this.#now };
     this.#requests.advance(this.#now);
     this.moves.advanceTime(this.rules.advanceTime(at), at);
-    for (const command of read.commands) this.#execute(command, at);
+    let isStored = false;
+    for (const command of read.commands) {
+      if (command.followsPart && !isStored) continue;
+      const outcome = this.#execute(command, at);
+      const ids = outcome.kind === "sent" ? outcome.messageIds : [];
+      isStored = ids.length > 0 && !ids.includes(MOVED);
+    }
   }
 
-  #execute(command: AuditedCommand, at: Moment): void {
+  #execute(command: AuditedCommand, at: Moment): AuditedOutcome {
     const { requestKey, kind, queueId } = command;
-    if (requestKey === undefined) {
-      this.#dispatch(command, at);
-      return;
-    }
+    if (requestKey === undefined) return this.#dispatch(command, at);
     const parent = this.allQueues.get(queueId)?.publicId ?? queueId;
     const callerKey = callerKeyOf(requestKey, queueId - parent);
     const previous = this.#requests.find(requestKey);
@@ -227,11 +230,12 @@ export class Auditor {
         outcome.kind === "rejected" || (outcome.kind === "granted" && outcome.grants.length === 0);
       if (!isRetryable) this.#requests.remember(requestKey, { kind, queueId, outcome });
       this.#recordExecution(callerKey, { index: at.index, outcome, replayed: false });
-      return;
+      return outcome;
     }
     const isSame = previous.kind === kind && previous.queueId === queueId;
     const outcome = isSame ? previous.outcome : rejected("request-id-reused");
     this.#recordExecution(callerKey, { index: at.index, outcome, replayed: true });
+    return outcome;
   }
 
   #recordExecution(key: string, execution: Execution): void {

@@ -66,6 +66,8 @@ interface Common {
   readonly queueId: number;
   /** Undefined if the command has no request id. */
   readonly requestKey: string | undefined;
+  /** Set for the later parts of a keyed batch, which are executed only if the previous part is completely stored. */
+  readonly followsPart?: true;
 }
 
 /** A command that starts or cancels a move task of the queue. */
@@ -176,11 +178,28 @@ export function readEntry(data: Uint8Array): AuditedEntry | string {
   const count = reader.u16();
   const commands: AuditedCommand[] = [];
   for (let i = 0; i < count; i++) {
-    const command = readCommand(data, reader);
-    if (typeof command === "string") return command;
-    commands.push(command);
+    const isKeyedBatch = reader.peek() === 124 || reader.peek() === 125;
+    for (const command of isKeyedBatch ? readParts(data, reader) : [readCommand(data, reader)]) {
+      if (typeof command === "string") return command;
+      commands.push(command);
+    }
   }
   return reader.ok ? { clusterTimeMs, wallMs, commands } : "the entry is truncated";
+}
+
+/** Decodes the parts of a keyed batch. Its other fields affect only which messages are reported as duplicates. */
+function readParts(data: Uint8Array, reader: ByteReader): (AuditedCommand | string)[] {
+  reader.skip(1);
+  const end = reader.u32() + reader.position;
+  reader.skip(1 + 6 + KEY_BYTES + 6);
+  const parts: (AuditedCommand | string)[] = [];
+  while (reader.ok && reader.position < end) {
+    const part = readCommand(data, reader);
+    parts.push(
+      typeof part === "string" || parts.length === 0 ? part : { followsPart: true, ...part },
+    );
+  }
+  return parts;
 }
 
 function readCommand(data: Uint8Array, reader: ByteReader): AuditedCommand | string {

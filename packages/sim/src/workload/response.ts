@@ -93,6 +93,7 @@ function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): ClientRes
       const ids = outcome.messages.map(({ queueId, sequence }) => messageIdOf(queueId, sequence));
       return { kind: "job", result: outcome.result, messageIds: ids };
     }
+    case "keyed":
     case "frozen":
     case "delivered":
       return { kind: "done", changed: true };

@@ -3,6 +3,7 @@ import type { NewMessage } from "../history/event.ts";
 import type { CallResult } from "./client-driver.ts";
 import { type GroupedMessage, type KnownQueue, type Request, sendFifoRequest } from "./commands.ts";
 import type { Client, Repetition, UsedId, WorkloadContext } from "./context.ts";
+import { callKeyed } from "./keyed-call.ts";
 import type { FairPlan, FifoPlan } from "./plan.ts";
 import { drawBatchKey, drawLateRepetition, retryDeadline } from "./repetition.ts";
 import { asKeyId, type NamedRequestId } from "./request-ids.ts";
@@ -59,7 +60,10 @@ export class Sender {
     ) {
       const messages = Array.from({ length: count }, () => this.#makeMessage());
       const request = standardSendRequest(context, queue, messages, asKeyId(ids.next()));
-      return { request, repetition: drawLateRepetition(context, this.#client) };
+      return {
+        request: { perform: callKeyed, ...request },
+        repetition: drawLateRepetition(context, this.#client),
+      };
     }
     this.#firstUseMs = context.cluster.world.nowMs;
     const batch = drawBatchKey(context, this.#client, queue);

@@ -43,7 +43,7 @@ export function applyCommands(
 function execute(core: Core, call: Call): void {
   const id = call.requestId;
   if (id === undefined) {
-    dispatch(core, call);
+    dispatch(core, call, execute);
     return;
   }
   const known = core.requests.find(id);
@@ -51,7 +51,7 @@ function execute(core: Core, call: Call): void {
     replay(core, call, known);
     return;
   }
-  dispatch(core, call);
+  dispatch(core, call, execute);
   if (call.record.length > 0) {
     const { hasNarrowWindow } = call;
     core.requests.record(id, call.record.view(), { now: core.now, hasNarrowWindow });

@@ -42,6 +42,7 @@ import {
   applyPutSchedule,
 } from "../schedules/schedules.ts";
 import { applyStoreRuns } from "../schedules/store-runs.ts";
+import { applyKeyedBatch, type Execute } from "../sends/keyed-batch.ts";
 import { applySend } from "../sends/send.ts";
 import { applySendFifo } from "../sends/send-fifo.ts";
 import { applySendJobs } from "../sends/send-jobs.ts";
@@ -50,12 +51,14 @@ import { applyPublish } from "../topics/publish.ts";
 import { applyRecall, applySettleShipment, applyShip } from "../transfers/source.ts";
 import { applyDeliver } from "../transfers/target.ts";
 
-type Apply = (core: Core, call: Call) => void;
+type Apply = (core: Core, call: Call, execute: Execute) => void;
 
 const APPLY: Readonly<Record<CommandKind, Apply>> = {
   send: applySend,
   sendBatch: applySend,
   sendGrouped: applySend,
+  sendKeyed: applyKeyedBatch,
+  publishKeyed: applyKeyedBatch,
   sendFifo: applySendFifo,
   receive: applyReceive,
   tombstone: applyTombstone,
@@ -119,15 +122,15 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   storeTraces: applyStoreTraces,
 };
 
-/** Executes the validated command at which `call` is positioned. */
-export function dispatch(core: Core, call: Call): void {
+/** Executes the validated command at which `call` is positioned. A keyed batch passes its parts to `execute`. */
+export function dispatch(core: Core, call: Call, execute: Execute): void {
   const { kind, raisesLevel } = call.spec;
   raiseLevel(core, raisesLevel);
-  APPLY[kind](core, call);
+  APPLY[kind](core, call, execute);
 }
 
 /** Applies an administrative command with `applyLocally`, unless the queue's messages are in another Raft group. */
-function remoteOrLocal(applyLocally: Apply): Apply {
+function remoteOrLocal(applyLocally: Execute): Apply {
   return (core, call) => {
     if (!applyToRemoteQueue(core, call)) applyLocally(core, call);
   };

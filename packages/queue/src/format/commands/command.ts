@@ -89,6 +89,8 @@ export const COMMAND = {
   sendBatch: 121,
   tombstoneEarlier: 122,
   removeMessages: 123,
+  sendKeyed: 124,
+  publishKeyed: 125,
 } as const;
 
 /** The name of a command. */

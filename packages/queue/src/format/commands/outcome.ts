@@ -92,6 +92,19 @@ export interface SentOutcome {
   readonly replayed: boolean;
 }
 
+/** The outcome of `sendKeyed` and `publishKeyed`. */
+export interface KeyedOutcome {
+  readonly kind: "keyed";
+  /** Messages with a lower sequence number were stored before the first attempt of the call. */
+  readonly newFrom: Sequence;
+  /** True if an earlier attempt of the call was applied. */
+  readonly replayed: boolean;
+  /** The outcomes of the parts that precede the first one which is not completely stored. */
+  readonly parts: readonly SentOutcome[];
+  /** The reason, if that part was rejected. */
+  readonly rejection: RejectionReason | undefined;
+}
+
 /** The outcome of a receive. The arrays are parallel columns in grant order: element i describes message i. */
 export interface GrantedOutcome {
   readonly kind: "granted";
@@ -261,6 +274,7 @@ export interface JobOutcome {
 export type Outcome =
   | RejectedOutcome
   | SentOutcome
+  | KeyedOutcome
   | GrantedOutcome
   | SettledOutcome
   | DoneOutcome

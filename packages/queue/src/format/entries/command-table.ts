@@ -10,6 +10,7 @@
 import type { CommandKind } from "../commands/command.ts";
 import { ADMIN_ROWS } from "./admin-rows.ts";
 import type { CommandRow } from "./command-row.ts";
+import { KEYED_ROWS } from "./keyed-rows.ts";
 import { MESSAGE_ROWS } from "./message-rows.ts";
 import { SCHEDULE_ROWS } from "./schedule-rows.ts";
 import { TOPIC_ROWS } from "./topic-rows.ts";
@@ -22,4 +23,5 @@ export const COMMANDS: Readonly<Record<CommandKind, CommandRow>> = {
   ...TRANSFER_ROWS,
   ...SCHEDULE_ROWS,
   ...TOPIC_ROWS,
+  ...KEYED_ROWS,
 };

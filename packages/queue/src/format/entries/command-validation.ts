@@ -13,6 +13,7 @@ import {
   REQUEST_NONE,
 } from "../commands/command.ts";
 import { readSendJobs } from "../commands/job-commands.ts";
+import { partsOf } from "../commands/keyed-batch.ts";
 import { durationMs } from "../duration.ts";
 import type { QueueId } from "../ids.ts";
 import { KEY_BYTES } from "../keys.ts";
@@ -84,6 +85,11 @@ function walkRequestId(reader: ByteReader): boolean {
  */
 export function countUndelayedMessages(command: Uint8Array, queueDelayMs: number): number {
   const { kind } = commandSpec(command);
+  if (kind === "sendKeyed")
+    return partsOf(command).reduce(
+      (sum, part) => sum + countUndelayedMessages(part, queueDelayMs),
+      0,
+    );
   if (kind === "sendBatch" && queueDelayMs === 0)
     return new ByteReader(command, fieldsOffset(command)).u16();
   if (kind !== "send" && kind !== "sendGrouped" && kind !== "sendJobs") return 0;

@@ -1,5 +1,6 @@
 /** Counts the copies and follow-up messages in an unapplied command, so that a leader can prepare their next step. */
 import { readComplete } from "../commands/job-commands.ts";
+import { partsOf } from "../commands/keyed-batch.ts";
 import { storedCopyOptions } from "../messages/body-record.ts";
 import { fieldsOf } from "../routing/addressing.ts";
 import { MATCH_BYTES, readPublish, subscriptionAt } from "../topics/publish-commands.ts";
@@ -10,7 +11,8 @@ import { readDeliver, readDeliveredMessages } from "./transfer-commands.ts";
 /** Returns the number of copies that a valid publish has for each subscription. */
 export function countPublishedCopies(publish: Uint8Array): ReadonlyMap<number, number> {
   const counts = new Map<number, number>();
-  for (const { matches } of readPublish(fieldsOf(publish))) addMatches(counts, matches);
+  for (const part of partsOf(publish))
+    for (const { matches } of readPublish(fieldsOf(part))) addMatches(counts, matches);
   return counts;
 }
 

@@ -6,6 +6,7 @@
 import { ByteReader } from "@kqueuey/base";
 import { fieldsOffset } from "../../format/commands/command.ts";
 import { readComplete } from "../../format/commands/job-commands.ts";
+import { partsOf } from "../../format/commands/keyed-batch.ts";
 import {
   type FencingToken,
   fencingToken,
@@ -90,7 +91,8 @@ export class DiskUsageView {
   /** Returns the bytes of a validated publish by the id of each subscription that it matches. */
   measurePublish(command: Uint8Array): ReadonlyMap<number, number> {
     const subscriptions = new Map<number, number>();
-    for (const { matches, length } of readPublish(fieldsOf(command)))
+    const messages = partsOf(command).flatMap((part) => readPublish(fieldsOf(part)));
+    for (const { matches, length } of messages)
       for (let at = 0; at < matches.length; at += MATCH_BYTES)
         add(subscriptions, subscriptionAt(matches, at), length);
     return subscriptions;

@@ -1,19 +1,18 @@
-/**
- * Publishes a batch that has deduplication keys to a standard topic. As in a send to a standard queue, each keyed
- * message becomes its own command, whose request id is derived from the key alone and is archived for 24 hours.
- */
-import { must } from "@kqueuey/base";
-import { PARTITIONED, PUBLISH_COPIES_MAX, storedTopicName } from "@kqueuey/queue";
+/** Publishes a batch that has deduplication keys to a standard topic. send/keyed-batch.ts decides how it is stored. */
+import { PUBLISH_COPIES_MAX, storedTopicName } from "@kqueuey/queue";
 import { METADATA_GROUP, type SentMessage } from "@kqueuey/replica";
-import type { CallContext } from "../call-context.ts";
+import type { CallContext, SendResult } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
-import { callEngine, isNothingStored, throwAsPartial } from "../calls/engine-call.ts";
+import { callEngine } from "../calls/engine-call.ts";
 import type { MessageCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
 import type { PublishedMessage } from "../publish-api.ts";
+import type { Part } from "../send/batch-parts.ts";
 import { DuplicateDetector } from "../send/duplicates.ts";
-import { messagesOf, type PartReply } from "./part-reply.ts";
-import { type Batch, matchPart } from "./publish-part.ts";
+import { KeyedBatch } from "../send/keyed-batch.ts";
+import { partiallyStoredError, type SentReply } from "../send/stored-messages.ts";
+import { type Batch, encodePart, matchPart, type PartDeps } from "./publish-part.ts";
+import { validateSnsSize } from "./sns-size-limit.ts";
 import { TimeSlice } from "./time-slices.ts";
 import { isSameVersion, type TopicRoute, type TopicSource } from "./topic-source.ts";
 
@@ -24,11 +23,13 @@ const RECOUNT_WAIT_MS = 500;
 interface KeyedPublisherDeps {
   readonly calls: MessageCalls;
   readonly topics: TopicSource;
+  readonly encoding: PartDeps;
   publishAll(context: CallContext, topic: string, batch: Batch): Promise<readonly SentMessage[]>;
-  publishOne(context: CallContext, topic: string, batch: Batch): Promise<PartReply>;
+  publishOne(context: CallContext, topic: string, batch: Batch): Promise<SentReply>;
+  resultOf(sent: SentMessage): SendResult;
 }
 
-/** Divides a batch by its keys, and reports the duplicates. */
+/** Filters and encodes the parts of keyed batches. */
 export class KeyedPublisher {
   readonly #deps: KeyedPublisherDeps;
   readonly #duplicates: DuplicateDetector;
@@ -44,44 +45,61 @@ export class KeyedPublisher {
     topic: string,
     batch: Batch,
     hash: Uint8Array,
-  ): Promise<readonly SentMessage[]> {
+  ): Promise<readonly SendResult[]> {
     const deps = this.#deps;
     const route =
       deps.topics.local(topic) ?? (await deps.topics.refresh(context, topic, undefined));
     const queue = storedTopicName(topic);
     const location = (await this.#locate(context, queue)) ?? route;
-    const byKey = divideByKey(batch.messages);
-    const firstKey = [...byKey.keys()].find((key) => key !== undefined) ?? "";
     const call = { context, queue, location, requestId: { kind: "hash", hash } } as const;
-    const storedBelow = this.#duplicates.storedBelow(location);
-    const isFirstAttempt = this.#duplicates.isFirstAttempt(call, firstKey);
-    // The messages may go to other partitions than the marker, so no log orders them after it.
-    if (location.group === PARTITIONED) await isFirstAttempt;
-    let unkeyed: readonly SentMessage[] = [];
-    const keyed = new Map<string, SentMessage>();
-    const tasks = [...byKey].map(([key, messages]) => async (): Promise<void> => {
-      if (key === undefined) {
-        unkeyed = await deps.publishAll(context, topic, { ...batch, messages });
-        return;
-      }
-      const reply = await deps.publishOne(context, topic, {
-        key,
-        ...batch,
-        messages,
-      });
-      keyed.set(key, this.#messageOf(reply, await isFirstAttempt, storedBelow));
+    const shared = { calls: deps.calls, duplicates: this.#duplicates };
+    const results = await new KeyedBatch(shared, call, batch.messages, {
+      // The keyed messages in flight have about as many copies as one command may have.
+      partsInFlightMax: Math.ceil(PUBLISH_COPIES_MAX / (route.subscriptions.length || 1)),
+      slice: new TimeSlice(deps.calls.host),
+      encode: async (parts) => ({
+        commands: route.queueId === location.queueId ? await this.#encode(batch, route, parts) : [],
+      }),
+      resultsOf: ({ messages }, stored) => messages.map((_, at) => deps.resultOf(stored.at(at))),
+      store: async (part, caller, read) => {
+        const own = batchOfPart(batch, part);
+        const sent =
+          read === undefined
+            ? await deps.publishAll(caller, topic, own)
+            : [(await read(await deps.publishOne(caller, topic, own))).at(0)];
+        if (sent.length !== part.messages.length) throw partiallyStoredError(topic);
+        return sent.map((each) => deps.resultOf(each));
+      },
+    }).store();
+    const duplicates = batch.messages.filter((message, at) => {
+      const result = results[at];
+      return result?.ok === true && result.duplicate === true && batch.matchCounts.has(message);
     });
-    // The keyed messages in flight have about as many copies as one command may have.
-    await this.#run(tasks, Math.ceil(PUBLISH_COPIES_MAX / (route.subscriptions.length || 1)));
-    const duplicates = [...keyed].flatMap(
-      ([key, sent]) => (sent.isDuplicate && byKey.get(key)) || [],
-    );
     if (duplicates.length > 0)
       await this.#recount(context, topic, route, { ...batch, messages: duplicates });
-    let next = 0;
-    return batch.messages.map(({ deduplicationId: key }) =>
-      must(key === undefined ? unkeyed[next++] : keyed.get(key), "a result for each message"),
-    );
+    return results;
+  }
+
+  /** Encodes the first parts, as far as one command has room for their copies. */
+  async #encode(
+    batch: Batch,
+    route: TopicRoute,
+    parts: readonly Part<PublishedMessage>[],
+  ): Promise<readonly Uint8Array[]> {
+    if (validateSnsSize(batch.snsBytes, route.snsBytesMax) !== undefined) return [];
+    const commands: Uint8Array[] = [];
+    const slice = new TimeSlice(this.#deps.calls.host);
+    let copies = 0;
+    for (const part of parts) {
+      const command = await encodePart(this.#deps.encoding, batchOfPart(batch, part), route, 0);
+      // A message has no number of matches if the command of its run had no room for it.
+      for (const message of part.messages)
+        copies += batch.matchCounts.get(message) ?? Number.POSITIVE_INFINITY;
+      if (command === undefined || copies > PUBLISH_COPIES_MAX) break;
+      commands.push(command);
+      if (slice.isOver) await slice.renew();
+    }
+    return commands;
   }
 
   /**
@@ -116,43 +134,8 @@ export class KeyedPublisher {
     const reply = await callEngine(engine, METADATA_GROUP, { kind: "find", name, caller });
     return reply.kind === "found" ? reply.entry : undefined;
   }
-
-  /** A replayed key belongs to another call, unless this call or this command may have run before. */
-  #messageOf(reply: PartReply, isFirstAttempt: boolean, storedBelow: number): SentMessage {
-    const sent = must(messagesOf(reply)[0], "a result for the message");
-    if (reply.kind !== "sent") return sent;
-    this.#duplicates.observe(reply);
-    const isEarlier = reply.wasResent !== true || sent.sequence < storedBelow;
-    return { ...sent, isDuplicate: reply.replayed && isFirstAttempt && isEarlier };
-  }
-
-  /** Runs the tasks in groups. An error says that nothing was stored only if that is true for all of them. */
-  async #run(tasks: readonly (() => Promise<void>)[], concurrency: number): Promise<void> {
-    const errors: unknown[] = [];
-    const started: Promise<unknown>[] = [];
-    const slice = new TimeSlice(this.#deps.calls.host);
-    for (const task of tasks) {
-      if (errors.length > 0) break;
-      started.push(task().catch((error: unknown) => errors.push(error)));
-      if (started.length % concurrency === 0) await Promise.all(started.slice(-concurrency));
-      if (slice.isOver) await slice.renew();
-    }
-    await Promise.all(started);
-    if (errors.length === 0) return;
-    if (errors.length === started.length && errors.every(isNothingStored)) throw errors[0];
-    throwAsPartial(errors[0]);
-  }
 }
 
-/** Returns the first message of each key, and under `undefined` all messages without a key. */
-function divideByKey(
-  messages: readonly PublishedMessage[],
-): ReadonlyMap<string | undefined, readonly PublishedMessage[]> {
-  const byKey = new Map<string | undefined, PublishedMessage[]>();
-  for (const message of messages) {
-    const { deduplicationId: key } = message;
-    if (!byKey.has(key)) byKey.set(key, [message]);
-    else if (key === undefined) byKey.get(key)?.push(message);
-  }
-  return byKey;
+function batchOfPart(batch: Batch, { key, offset, messages }: Part<PublishedMessage>): Batch {
+  return { key, offset, ...batch, messages };
 }

@@ -39,7 +39,9 @@ export interface Batch {
   readonly id: string;
   readonly messages: readonly PublishedMessage[];
   /** The deduplication key of such a message, from which its request id is derived. */
-  readonly key?: string;
+  readonly key?: string | undefined;
+  /** For a run of messages without a key, the number of such messages that precede it in the call. */
+  readonly offset?: number;
   /** The request id of the call if it is a batch key. */
   readonly batchKey?: string | undefined;
   /** See `PublishOptions`. */
@@ -93,10 +95,11 @@ export async function encodePart(
       deduplicationKey: keyed.deduplicationKey,
     };
   });
-  const part = `${batch.id} ${queueId} ${from} ${isFifo ? messages.length : 0}`;
+  const start = (batch.offset ?? 0) + from;
+  const part = `${batch.id} ${queueId} ${start} ${isFifo ? messages.length : 0}`;
   let requestId: RequestId;
   if (batch.key !== undefined) requestId = deduplicationRequestId(queueId, batch.key);
-  else if (batch.batchKey !== undefined) requestId = batchRequestId(queueId, batch.batchKey, from);
+  else if (batch.batchKey !== undefined) requestId = batchRequestId(queueId, batch.batchKey, start);
   else requestId = { kind: "hash", hash: digestOf(part, REQUEST_ID_BYTES) };
   const writer = new ByteWriter(bytes);
   encodePublish(writer, { requestId, queueId, isFifo, version, messages }, deps.crc32);

@@ -29,8 +29,8 @@ import { sizeWithAttributes } from "../messages/message-limits.ts";
 import type { PublishApi, PublishedMessage, PublishOptions } from "../publish-api.ts";
 import { batchChanged, batchRequestId, withBatchKey } from "../send/batch-keys.ts";
 import { markRepeats } from "../send/duplicates.ts";
+import { type SentReply, storedByCall } from "../send/stored-messages.ts";
 import { KeyedPublisher } from "./keyed-publisher.ts";
-import { messagesOf, type PartReply } from "./part-reply.ts";
 import { type Batch, encodePart, type PartDeps } from "./publish-part.ts";
 import {
   type AddressDeps,
@@ -68,6 +68,8 @@ export class Publisher implements PublishApi {
     this.#keyed = new KeyedPublisher({
       calls,
       topics,
+      encoding: deps,
+      resultOf: (sent) => resultOf(sent, calls.secret.get().bytes, false),
       publishAll: (context, topic, batch) => this.#publishAll(context, topic, batch),
       publishOne: (context, topic, batch) => this.#publishPart(context, topic, batch, 0),
     });
@@ -101,10 +103,12 @@ export class Publisher implements PublishApi {
     };
     const isKeyed =
       !isFifo && messages.some(({ deduplicationId }) => deduplicationId !== undefined);
-    const store = (): Promise<readonly SentMessage[]> =>
+    const store = async (): Promise<readonly SendResult[]> =>
       isKeyed
         ? this.#keyed.publish(context, topic, batch, hash)
-        : this.#publishAll(context, topic, batch);
+        : (await this.#publishAll(context, topic, batch)).map((sent) =>
+            resultOf(sent, secret, isFifo),
+          );
     const published = await (batchKey === undefined
       ? store()
       : withBatchKey(context, this.#calls.host.wallMs(), store));
@@ -112,14 +116,10 @@ export class Publisher implements PublishApi {
     const results = errors.map((error): SendResult => {
       if (error !== undefined) return { ok: false, error };
       const matched = batch.matchCounts.get(must(messages[next], "a valid message"));
-      return resultOf(
-        must(published[next++], "a result for each message"),
-        secret,
-        isFifo,
-        matched,
-      );
+      const result = must(published[next++], "a result for each message");
+      return result.ok ? { matched, ...result } : result;
     });
-    return isFifo || isKeyed ? markRepeats(results) : results;
+    return isFifo ? markRepeats(results) : results;
   }
 
   /** The id covers neither the version nor the matches, so that a retry is recognised after the topic has changed. */
@@ -141,9 +141,10 @@ export class Publisher implements PublishApi {
     const published: SentMessage[] = [];
     while (published.length < batch.messages.length) {
       const part = this.#publishPart(context, topic, batch, published.length);
-      published.push(
-        ...messagesOf(await (published.length === 0 ? part : part.catch(throwAsPartial))),
+      const stored = storedByCall(
+        await (published.length === 0 ? part : part.catch(throwAsPartial)),
       );
+      for (let at = 0; at < stored.count; at++) published.push(stored.at(at));
       const missing = batch.messages.length - published.length;
       const isChanged = topic.endsWith(".fifo") ? missing !== 0 : missing < 0;
       if (batch.batchKey !== undefined && isChanged) throw batchChanged();
@@ -156,7 +157,7 @@ export class Publisher implements PublishApi {
     topic: string,
     batch: Batch,
     from: number,
-  ): Promise<PartReply> {
+  ): Promise<SentReply> {
     let route =
       this.#topics.local(topic) ?? (await this.#topics.refresh(context, topic, undefined));
     for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
@@ -198,7 +199,7 @@ export class Publisher implements PublishApi {
     context: CallContext,
     { group }: TopicRoute,
     command: Uint8Array,
-  ): Promise<PartReply | RejectionReason> {
+  ): Promise<SentReply | RejectionReason> {
     const { signal: caller, isRetry } = context;
     const isFirstTry = isFirstTryAt(group, context);
     const request = { kind: "command", command, isFirstTry, isRetry, caller } as const;
@@ -221,15 +222,10 @@ function validateSize(messages: readonly PublishedMessage[]): KQueueyError | und
   return problem === undefined ? undefined : new KQueueyError("INVALID_ARGUMENT", problem);
 }
 
-function resultOf(
-  sent: SentMessage,
-  secret: Uint8Array,
-  isFifo: boolean,
-  matched: number | undefined,
-): SendResult {
+function resultOf(sent: SentMessage, secret: Uint8Array, isFifo: boolean): SendResult {
   const { original = sent } = sent;
   const id = messageId(secret, original.queueId, original.sequence);
-  const result = { ok: true, messageId: id, sequence: sent.sequence, matched } as const;
+  const result = { ok: true, messageId: id, sequence: sent.sequence } as const;
   const numbered = isFifo ? { sequenceNumber: sequenceNumberOf(sent.sequence), ...result } : result;
   return sent.isDuplicate ? { duplicate: true, ...numbered } : numbered;
 }

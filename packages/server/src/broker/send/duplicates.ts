@@ -1,10 +1,10 @@
 /**
  * Decides which messages of a send were dropped as duplicates. A message is reported only if that is certain: the retry
- * of a call must not be told that it duplicates its own earlier attempt. The replicated state does not record which
- * call stored a deduplication id, so such a retry reports only the repeats within its own batch.
+ * of a call must not be told that it duplicates its own earlier attempt. Only the command of a keyed batch records which
+ * messages preceded the first attempt. Without that command, a retry reports only the repeats within its own batch.
  */
 
-import { ByteWriter, RecentMap } from "@kqueuey/base";
+import { assert, ByteWriter, RecentMap } from "@kqueuey/base";
 import type { LeaseReference, QueueId, RequestId, SentOutcome } from "@kqueuey/queue";
 import {
   encodeDiscardCopies,
@@ -71,13 +71,10 @@ export class DuplicateDetector {
    * caller must propose the messages after calling this, so that they follow the marker in the log. In a partitioned
    * queue, the marker goes where the call's first key goes, so the call needs no other partition for it.
    */
-  async isFirstAttempt(
-    { context, queue, location, requestId }: SendCall,
-    firstKey: string,
-  ): Promise<boolean> {
+  async isFirstAttempt(call: SendCall, firstKey: string): Promise<boolean> {
+    const { context, queue, location } = call;
     if (context.requestId === undefined) return true;
-    if (requestId.kind !== "hash") return false;
-    const marker = withContent(requestId.hash, MARKER_CONTENT);
+    const marker = markerOf(call);
     const route = location.partitions === undefined ? 0 : routeOfFirstKey(location, firstKey);
     const answers = holdersOnRoute(location, route).map(({ group, queueId }) => {
       const writer = new ByteWriter(64);
@@ -100,12 +97,12 @@ export class DuplicateDetector {
    * cancelled before the call began, and resolves with these messages.
    */
   async releaseCancelledKeys(
-    { context, queue, location, requestId }: SendCall,
+    call: SendCall,
     originals: readonly StoredMessage[],
   ): Promise<readonly StoredMessage[]> {
     const calls = this.#calls;
-    if (requestId.kind !== "hash") return [];
-    const marker = withContent(requestId.hash, MARKER_CONTENT);
+    const { context, queue, location } = call;
+    const marker = markerOf(call);
     const known = new Set(holdersOf(location).map(({ queueId }) => queueId));
     const isCurrent = originals.every(({ queueId }) => known.has(queueId));
     const current = isCurrent
@@ -136,28 +133,27 @@ export class DuplicateDetector {
   }
 }
 
+/** Returns the request id hash of a call's marker. */
+export function markerOf({ requestId }: SendCall): Uint8Array {
+  assert(requestId.kind === "hash", "the broker gives every send a hashed request id");
+  return withContent(requestId.hash, MARKER_CONTENT);
+}
+
 function routeOfFirstKey({ queueId }: QueueLocation, key: string): number {
   return routeOfKey(deduplicationRequestId(queueId, key).hash);
 }
 
-/**
- * Marks each result that is the same message as an earlier result, unless that one is a duplicate itself. Messages are
- * compared by `identityAt`, or else by their ids.
- */
-export function markRepeats(
-  results: readonly SendResult[],
-  identityAt?: (position: number) => string | number,
-): readonly SendResult[] {
+/** Marks each result that has the id of an earlier result, unless that one is a duplicate itself. */
+export function markRepeats(results: readonly SendResult[]): readonly SendResult[] {
   if (results.length === 1) return results;
-  const seen = new Set<string | number>();
-  return results.map((result, at) => {
+  const seen = new Set<string>();
+  return results.map((result) => {
     if (!result.ok || result.duplicate === true) return result;
-    const identity = identityAt?.(at) ?? result.messageId;
-    if (seen.has(identity)) {
+    if (seen.has(result.messageId)) {
       const { replaced: _replaced, ...original } = result;
       return { duplicate: true, ...original };
     }
-    seen.add(identity);
+    seen.add(result.messageId);
     return result;
   });
 }

@@ -5,20 +5,12 @@
  */
 
 import type { Crc32 } from "@kqueuey/base";
-import { must } from "@kqueuey/base";
 import { failWholeBatch, isBatchKey, KQueueyError } from "@kqueuey/contract";
-import type { QueueAttributes, SentOutcome, StoredMessage } from "@kqueuey/queue";
-import {
-  isReplacement,
-  messageId,
-  messageIdRange,
-  sequence,
-  sequenceNumberOf,
-} from "@kqueuey/queue";
-import { type SentMessage, sendPrecondition } from "@kqueuey/replica";
+import type { QueueAttributes } from "@kqueuey/queue";
+import { messageId, messageIdRange, sequenceNumberOf, withContent } from "@kqueuey/queue";
+import { sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
 import { unpackBodies } from "../broker.ts";
-import { isNothingStored, throwAsPartial } from "../calls/engine-call.ts";
 import type { MessageCalls } from "../calls/queue-calls.ts";
 import {
   contentOfBodies,
@@ -37,10 +29,12 @@ import { delayWarning, hasLongDelay } from "../messages/message-limits.ts";
 import { sendCommandOf } from "../messages/message-records.ts";
 import { resultOwnerOf } from "../messages/ownership.ts";
 import { batchRequestId, withBatchKey } from "./batch-keys.ts";
-import { BatchOrder } from "./batch-order.ts";
+import type { Part } from "./batch-parts.ts";
 import { CommandWriterPool } from "./command-writer-pool.ts";
 import { DuplicateDetector, markRepeats, type SendCall } from "./duplicates.ts";
+import { KeyedBatch, type KeyReader } from "./keyed-batch.ts";
 import { packedBytes, packedEncoderFor } from "./packed-send.ts";
+import { partiallyStoredError, type Stored, storedByCall } from "./stored-messages.ts";
 
 /** The checksum and clock that `Sender` uses. */
 export interface SenderDeps {
@@ -49,29 +43,8 @@ export interface SenderDeps {
 
 /** Maximum number of validations per call. Each repeat means that the queue's attributes changed concurrently. */
 const VALIDATIONS_MAX = 100;
-
-/** A send call, and for a keyed message to a standard queue whether this is the call's first attempt. */
-type StoreCall = SendCall & {
-  readonly isFirstAttempt?: Promise<boolean>;
-  /** Reports the message that has the key, if an earlier command may have stored it. */
-  readonly onKnownKey?: (original: StoredMessage) => void;
-};
-
-/** A message of a batch whose deduplication key its standard queue already had. */
-interface KnownKey {
-  readonly position: number;
-  readonly original: StoredMessage;
-  /** Sends the message again. */
-  readonly repeat: () => Promise<readonly SendResult[]>;
-}
-
-/** The messages that a send command has stored. */
-interface Stored {
-  readonly count: number;
-  /** Whether two of them may be the same message. */
-  readonly mayRepeat: boolean;
-  at(ordinal: number): SentMessage;
-}
+/** Distinguishes the request ids of a batch's later runs. It must never change. */
+const RUN_CONTENT = 0x7572_0000;
 
 /** Serves the broker's send calls. */
 export class Sender {
@@ -167,86 +140,39 @@ export class Sender {
       : this.#store(sent, messages, validation);
   }
 
-  /**
-   * Stores a batch that has deduplication keys in a standard queue, where a key deduplicates for 24 hours. Each keyed
-   * message becomes its own command, whose request id is derived from the key alone. The other messages share one
-   * command.
-   */
-  async #storeKeyed(
+  /** Stores a batch that has deduplication keys in a standard queue, where a key deduplicates for 24 hours. */
+  #storeKeyed(
     sent: SendCall,
     messages: readonly NewMessage[],
-    { attributes }: Validation,
+    validation: Validation,
   ): Promise<readonly SendResult[]> {
-    const { queueId } = sent.location;
-    const first = messages.find(({ deduplicationId }) => deduplicationId !== undefined);
-    const isFirstAttempt = this.#duplicates.isFirstAttempt(sent, first?.deduplicationId ?? "");
-    // The messages may go to other partitions than the marker, so no log orders them after it.
-    if (sent.location.partitions !== undefined) await isFirstAttempt;
-    const store = (call: StoreCall, some: readonly NewMessage[]): Promise<readonly SendResult[]> =>
-      this.#store(call, some, validateBatch(some, attributes)).catch(failEachIfFull(some));
-    const others = messages.filter(({ deduplicationId }) => deduplicationId === undefined);
-    const ofOthers = others.length > 0 ? store(sent, others) : Promise.resolve([]);
-    const order = sent.location.partitions && new BatchOrder(ofOthers);
-    const knownKeys: KnownKey[] = [];
-    const ofEach = messages.flatMap((message, position) => {
-      const { deduplicationId: key } = message;
-      if (key === undefined) return [];
-      const requestId = deduplicationRequestId(queueId, key);
-      const call = { isFirstAttempt, ...sent, requestId };
-      const onKnownKey = (original: StoredMessage): void => {
-        knownKeys.push({ position, original, repeat: () => store(call, [message]) });
-      };
-      const start = (): Promise<readonly SendResult[]> => store({ onKnownKey, ...call }, [message]);
-      return [order === undefined ? start() : order.run(message, start)];
-    });
-    if (sent.location.partitions !== undefined)
-      await rejectIfPartial(others.length > 0 ? [ofOthers, ...ofEach] : ofEach);
-    const [plain, ...keyed] = await Promise.all([ofOthers, ...ofEach]);
-    const results = { plain: plain.values(), keyed: keyed.flat().values() };
-    const merged = messages.map(({ deduplicationId }): SendResult => {
-      const { value } = (deduplicationId === undefined ? results.plain : results.keyed).next();
-      return (
-        value ?? {
-          ok: false,
-          error: new KQueueyError(
-            "INTERNAL",
-            "a message has no send result: please report this bug",
-          ),
-        }
-      );
-    });
-    if (knownKeys.length > 0) await this.#reuseKeys(sent, knownKeys, merged).catch(throwAsPartial);
-    const [head] = merged;
-    if (head?.ok === false && merged.every(isQueueFull)) throw head.error;
-    return markRepeats(merged, (at) => messages[at]?.deduplicationId ?? at);
-  }
-
-  /** Stores the messages whose keys belonged to cancelled messages, and replaces their results. */
-  async #reuseKeys(
-    sent: SendCall,
-    knownKeys: readonly KnownKey[],
-    results: SendResult[],
-  ): Promise<void> {
-    const originals = knownKeys.map(({ original }) => original);
-    const idOf = (message: StoredMessage): string => `${message.queueId} ${message.sequence}`;
-    const released = new Set(
-      (await this.#duplicates.releaseCancelledKeys(sent, originals)).map(idOf),
-    );
-    const repeats = knownKeys
-      .filter(({ original }) => released.has(idOf(original)))
-      .map(async ({ position, repeat }) => {
-        results[position] = must((await repeat())[0], "a result for each message");
-      });
-    await Promise.all(repeats);
+    const { attributes } = validation;
+    const deps = { calls: this.#calls, duplicates: this.#duplicates };
+    return new KeyedBatch(deps, sent, messages, {
+      partsInFlightMax: messages.length,
+      invalid: validation.messageErrors,
+      encode: (parts) => ({
+        commands: parts.map((part) =>
+          this.#encode(callOfPart(sent, part), part.messages, attributes),
+        ),
+        precondition: sendPrecondition(attributes),
+      }),
+      resultsOf: (part, stored) => this.#results(part.messages, validation, stored),
+      store: (part, context, read) => {
+        const call = callOfPart({ ...sent, context }, part);
+        return this.#store(call, part.messages, validateBatch(part.messages, attributes), read);
+      },
+    }).store();
   }
 
   async #store(
-    sent: StoreCall,
+    sent: SendCall,
     messages: readonly NewMessage[],
     initial: Validation,
+    readKey?: KeyReader,
   ): Promise<readonly SendResult[]> {
     let validation = initial;
-    const mayRepeat = initial.attributes.fifo !== undefined || sent.isFirstAttempt !== undefined;
+    const mayRepeat = initial.attributes.fifo !== undefined;
     const storedBelow = mayRepeat ? this.#duplicates.storedBelow(sent.location) : 0;
     for (let attempts = 0; attempts < VALIDATIONS_MAX; attempts++) {
       const { attributes, batchError, messageErrors } = validation;
@@ -277,13 +203,8 @@ export class Sender {
       });
       if (outcome.kind === "sent" || outcome.kind === "sentEach") {
         if (mayRepeat && outcome.kind === "sent") this.#duplicates.observe(outcome);
-        const isRetry = outcome.kind === "sent" && outcome.replayed && !(await sent.isFirstAttempt);
         const stored =
-          outcome.kind === "sent"
-            ? storedBy(outcome, { storedBelow, isRetry })
-            : storedEach(outcome.messages);
-        if (stored.count === 1 && (outcome.kind === "sentEach" || outcome.replayed))
-          sent.onKnownKey?.(stored.at(0));
+          readKey === undefined ? storedByCall(outcome, storedBelow) : await readKey(outcome);
         // An earlier attempt, validated against different attributes, may have stored more or fewer messages.
         if (stored.count === messages.length) {
           return this.#results(messages, { ...validation, messageErrors: undefined }, stored);
@@ -388,62 +309,14 @@ function acceptedOf(
   return isBatchKey(context.requestId) ? [] : messages.filter((_, at) => !errors.has(at));
 }
 
-/** Waits for the commands of one call, and rejects if some partitions have rejected theirs but others have not. */
-async function rejectIfPartial(commands: readonly Promise<unknown>[]): Promise<void> {
-  const rejections = (await Promise.allSettled(commands)).flatMap((result) =>
-    result.status === "rejected" && isNothingStored(result.reason) ? [result.reason] : [],
-  );
-  if (rejections.length > 0 && rejections.length < commands.length) throwAsPartial(rejections[0]);
-}
-
-/**
- * Returns a `catch` handler for one of the commands of a batch. Its other commands may have fitted into the queue, so a
- * full queue fails only the messages of this one.
- */
-function failEachIfFull(
-  messages: readonly NewMessage[],
-): (error: unknown) => readonly SendResult[] {
-  return (error) => {
-    if (!KQueueyError.is(error) || error.code !== "QUEUE_FULL") throw error;
-    return messages.map(() => ({ ok: false, error }));
+/** Returns the call with the request id of one of its parts. The first run has that of the call itself. */
+function callOfPart(call: SendCall, { key, offset }: Part): SendCall {
+  const { requestId, location } = call;
+  if (key !== undefined)
+    return { ...call, requestId: deduplicationRequestId(location.queueId, key) };
+  if (offset === 0 || requestId.kind !== "hash") return call;
+  return {
+    ...call,
+    requestId: { kind: "hash", hash: withContent(requestId.hash, RUN_CONTENT + offset) },
   };
-}
-
-function isQueueFull(result: SendResult): boolean {
-  return !result.ok && result.error.code === "QUEUE_FULL";
-}
-
-/** A replayed FIFO send is a retry. A replayed key belongs to another call, unless this call ran before. */
-function storedBy(
-  outcome: SentOutcome & { readonly wasResent?: true },
-  { storedBelow, isRetry }: { readonly storedBelow: number; readonly isRetry: boolean },
-): Stored {
-  const { queueId, count, sequences, firstSequence, replayed, wasResent } = outcome;
-  let newFrom = outcome.newFrom ?? storedBelow;
-  if (isRetry) newFrom = 0;
-  else if (replayed) newFrom = wasResent === true ? storedBelow : Number.POSITIVE_INFINITY;
-  const at = (ordinal: number): SentMessage => {
-    const number = sequence(sequences?.[ordinal] ?? firstSequence + ordinal);
-    const sent = { queueId, sequence: number, isDuplicate: number < newFrom };
-    if (isReplacement(outcome.replacements, ordinal)) return { hasReplaced: true, ...sent };
-    const original = outcome.originals?.find(({ position }) => position === ordinal);
-    return original === undefined ? sent : { original, ...sent };
-  };
-  return { count, mayRepeat: sequences !== undefined, at };
-}
-
-function storedEach(messages: readonly SentMessage[]): Stored {
-  const at = (ordinal: number): SentMessage => must(messages[ordinal], "a result for each message");
-  return { count: messages.length, mayRepeat: true, at };
-}
-
-/**
- * Creates the error for a retry whose earlier attempt stored only part of the batch. The engine knows how many messages
- * were stored but not which, so no message can be reported as stored.
- */
-function partiallyStoredError(queue: string): KQueueyError {
-  return new KQueueyError(
-    "OUTCOME_UNKNOWN",
-    `an earlier attempt stored only some of the messages, and queue ${queue} has changed since: send them in a new call`,
-  );
 }

@@ -15,8 +15,9 @@ import { matchesFilter } from "../../cluster/topic-ports.ts";
 import { crc32 } from "../../digests.ts";
 import type { NewMessage } from "../../history/event.ts";
 import { commandOf, keyOf, type Request, recordOf } from "../commands.ts";
+import { callKeyed } from "../keyed-call.ts";
 import type { NamedRequestId } from "../request-ids.ts";
-import { callRouted } from "../routed-call.ts";
+import type { callRouted } from "../routed-call.ts";
 
 /** A message for a topic, which is padded to `bytes`. */
 export interface TopicMessage extends NewMessage {
@@ -60,7 +61,7 @@ export function publishRequest(
     const propose = (topic: TopicEntry, round: number): void => {
       const request = publishCommand(topic, messages, id.id);
       const isFirstTry = attempt.isFirstTry && round === 1;
-      cancel = callRouted(engine, { ...attempt, request, isFirstTry }, (reply, from) => {
+      cancel = callKeyed(engine, { ...attempt, request, isFirstTry }, (reply, from) => {
         if (isCancelled || !isStale(reply) || isDeleted()) done(reply, from);
         else if (round === ROUNDS_MAX) done(STILL_STALE, from);
         else {

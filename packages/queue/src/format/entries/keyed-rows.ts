@@ -1,0 +1,49 @@
+/** The part of the command table for keyed batches, whose columns are derived from those of their parts. */
+
+import { ByteReader } from "@kqueuey/base";
+import { COMMAND } from "../commands/command.ts";
+import { walkKeyedBatch } from "../commands/keyed-batch.ts";
+import { PUBLISH_COPIES_MAX } from "../limits.ts";
+import { countMatches, readPublish } from "../topics/publish-commands.ts";
+import type { CommandRow, CommandRows } from "./command-row.ts";
+import { MESSAGE_ROWS } from "./message-rows.ts";
+import { TOPIC_ROWS } from "./topic-rows.ts";
+
+/** See command-table.ts for the rules that every row must follow. */
+export const KEYED_ROWS: CommandRows<"sendKeyed" | "publishKeyed"> = {
+  sendKeyed: rowOf({
+    [COMMAND.send]: MESSAGE_ROWS.send,
+    [COMMAND.sendGrouped]: MESSAGE_ROWS.sendGrouped,
+    [COMMAND.sendJobs]: MESSAGE_ROWS.sendJobs,
+  }),
+  publishKeyed: rowOf({ [COMMAND.publish]: TOPIC_ROWS.publish }),
+};
+
+/** `parts` has the rows of the permitted parts by kind byte. None of their forms may need a later entry version. */
+function rowOf(parts: Readonly<Record<number, CommandRow>>): CommandRow {
+  const walk = (reader: ByteReader): number => {
+    let copies = 0;
+    return walkKeyedBatch(reader, (kind, fields) => {
+      if (kind === COMMAND.publish)
+        copies += countMatches(readPublish(new ByteReader(fields.bytes, fields.position)));
+      if (parts[kind] === undefined || copies > PUBLISH_COPIES_MAX) fields.fail();
+      return parts[kind]?.walk(fields) ?? 0;
+    });
+  };
+  const locate = (reader: ByteReader): number[] => {
+    const offsets: number[] = [];
+    walkKeyedBatch(reader, (kind, fields) => {
+      const bodies = parts[kind]?.bodies ?? "none";
+      if (bodies !== "none") offsets.push(...bodies.locate(fields));
+      return 0;
+    });
+    return offsets;
+  };
+  return {
+    version: 9,
+    target: "queue",
+    walk,
+    bodies: { areOptional: true, locate },
+    replay: "none",
+  };
+}
