@@ -89,6 +89,7 @@ test.each([
   ["YAML", 'city: "in Z\\xFCrich \\UFFFFFFFF"'],
   ["decomposed Unicode", "in Zu\u0308rich"],
   ["Latin-1", Buffer.from("in Zürich", "latin1")],
+  ["hexadecimal text", python(Buffer.from("in Zürich").toString("hex"))],
   ["UTF-16", Buffer.from("in Zürich", "utf16le")],
   ["Protobuf in Base64", base64("\b\u0001\u0012\nin Zürich")],
   ["truncated gzip", gzipSync(`in Zürich ${base64(RANDOM)}`).subarray(0, -20)],
@@ -104,6 +105,15 @@ test.each([
   ["a value that needs too much work", `${base64(gzipSync(" ".repeat(100_000)))} `.repeat(50)],
 ])("%s is reported as undecoded", (_, body) => {
   expect(search(body, "4711")).toBe("undecoded");
+});
+
+test("a named character of HTML is reported if it may be part of the text", () => {
+  expect(search("Z&uuml;rich", "Zürich")).toBe("undecoded");
+  expect(search("Z&uuml;rich", "Basel")).toBe("absent");
+});
+
+test("a hexadecimal body of the largest size is searched", () => {
+  expect(search(Buffer.from("Basel".padStart(524_288)).toString("hex"), "Basel")).toBe("found");
 });
 
 test("ids, hashes and class names are not reported as undecoded", () => {

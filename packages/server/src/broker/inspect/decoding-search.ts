@@ -36,6 +36,10 @@ const CONTEXT_LENGTH = 20;
 const BINARY = /[^\P{Cc}\t\n\r]|\ufffd(?!$)/u;
 /** Amazon's extended clients store a large body in S3, and send this pointer instead. */
 const S3_POINTER = /\.(?:Payload|Message)S3Pointer"/;
+/** A named character of HTML, such as `&uuml;`. Those that serialisers use for ASCII have been decoded by then. */
+const HTML_ENTITY = /&[A-Za-z][A-Za-z\d]{1,30};/;
+/** At least eight printable characters in hexadecimal. Ids and hashes almost never match. */
+const HEX_TEXT = /\b(?:[2-7][\da-f]|0[9ad]|[c-f][\da-f](?:[89ab][\da-f]){1,3}){8,}\b/gi;
 /** A shorter text would occur by chance in the bytes to which an id or a word decodes. */
 const UNLIKELY_LENGTH = 4;
 
@@ -112,7 +116,12 @@ export class DecodingSearch {
           this.#charge(LAYER_WORK + text.length, depth) && this.#searchText(inner, depth + 1),
       );
     }
-    if (S3_POINTER.test(text)) this.hasUndecoded = true;
+    if (S3_POINTER.test(text) || (!this.#isAscii && HTML_ENTITY.test(text)))
+      this.hasUndecoded = true;
+    for (const [run] of text.matchAll(HEX_TEXT)) {
+      if (!this.#charge(LAYER_WORK + run.length, depth)) return false;
+      if (this.#searchBytes(Buffer.from(run, "hex"), depth + 1, false)) return true;
+    }
     // An escape such as PHP's `\/` splits a run of Base64, so runs are read only when no escapes remain.
     return this.#searchBase64(text, depth);
   }
