@@ -166,6 +166,20 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
     seedsMax: 3,
   },
   {
+    name: "keyed-batch-ignores-its-keys",
+    promise: "a key that is repeated within a batch stores one message",
+    patches: [
+      {
+        file: "queue/src/apply/sends/keyed-batch.ts",
+        find: "call.begin(start);",
+        replace: "call.begin(start);\n    call.requestId = undefined;",
+      },
+    ],
+    caughtBy: ["lane-state"],
+    plan: (plan) => withTopicLoad(plan, { rates: { keyed: ALWAYS } }),
+    seedsMax: 3,
+  },
+  {
     name: "copy-ignores-the-delay-of-its-publish",
     promise: "a delayed publish is not delivered early",
     patches: [
