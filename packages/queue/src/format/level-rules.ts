@@ -59,6 +59,10 @@ const RULES = {
   acceptsEarlierReceipts: [0, 0, 0, 0, 0, 0, 1, 1],
   /** Every node reads receipt handles in the alphabet of Amazon SQS. */
   readsSqsHandles: [0, 0, 0, 0, 0, 0, 1, 1],
+  /** A renewed lease never starts in the future. Otherwise its duration can be negative, and overwrite the attempts. */
+  boundsLeaseStart: [0, 0, 0, 0, 0, 0, 0, 1],
+  /** A purge cancels the leases that occupy a slot or count towards a concurrency limit, instead of removing them. */
+  purgeCancelsRunningJobs: [0, 0, 0, 0, 0, 0, 0, 1],
 
   // Bounds on the work of one entry
   /** The time until which a message group is parked is replicated, so an entry can leave groups to the next. */

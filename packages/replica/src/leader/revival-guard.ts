@@ -8,13 +8,14 @@
 import {
   COMMAND,
   filterRevivals,
+  firstLevelWith,
   isRescheduling,
   type QueueId,
   type QueueMachine,
 } from "@kqueuey/queue";
 import type { PendingCommand } from "../proposals/proposals.ts";
 
-const SAFE_LEVEL = 8;
+const SAFE_LEVEL = firstLevelWith("boundsLeaseStart");
 
 /** The collaborators of {@link RevivalGuard}. */
 interface RevivalGuardDeps {

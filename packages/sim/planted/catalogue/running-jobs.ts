@@ -29,7 +29,7 @@ export const RUNNING_JOB_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/queues/queues.ts",
-        find: "core.rules.level < 8",
+        find: "!core.rules.purgeCancelsRunningJobs",
         replace: "true",
       },
     ],
@@ -57,7 +57,7 @@ export const RUNNING_JOB_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/leases/settle.ts",
-        find: "core.rules.level >= 8",
+        find: "core.rules.boundsLeaseStart",
         replace: "false",
       },
     ],

@@ -167,7 +167,7 @@ function extend(core: Core, page: QueuePage, change: { slot: number; ms: number 
   if (ms === 0) return release(core, page, change);
   // A delay that was ended early has left its due time in place of the deadline, so this may be in the future.
   const estimate = deadlineOf(core, page, slot) - page.leaseMs(slot);
-  const grantedAt = core.rules.level >= 8 ? Math.min(estimate, core.now) : estimate;
+  const grantedAt = core.rules.boundsLeaseStart ? Math.min(estimate, core.now) : estimate;
   const leaseMs = core.now + ms - grantedAt;
   if (leaseMs > LEASE_TOTAL_MS_MAX) return SETTLED.tooLong;
   core.touch(page);

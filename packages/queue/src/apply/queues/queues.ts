@@ -229,7 +229,7 @@ export function applyPurge(core: Core, call: Call): void {
 /** Purges a queue that the caller has touched. */
 export function purgeMessages(core: Core, queue: QueueState): void {
   const running = findRunningJobs(core, queue);
-  if (core.rules.level < 8) {
+  if (!core.rules.purgeCancelsRunningJobs) {
     for (const [page, jobs] of running) recordPurgeHold(core, page, jobs);
     running.clear();
   }
