@@ -45,6 +45,12 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "if (false) {",
     tuning: { features: ["history", "failures"] },
   }),
+  bug("keyed-message-is-stored-last", "ends-once", {
+    file: "server/src/broker/send/batch-parts.ts",
+    find: "if (!hasOneRun) run = undefined;",
+    replace: "",
+    tuning: { features: ["history", "slots", "keys"] },
+  }),
   bug("trace-header-is-dropped", "intact-messages", {
     file: "client/src/consumer/delivered-message.ts",
     find: "return this.#hot.traceHeader;",

@@ -105,12 +105,6 @@ const INCOMPATIBLE: readonly (readonly [Feature, Feature])[] = [
   ["fifo", "priorities"],
 ];
 
-/** Pairs of features that are left out only because they trigger a known bug. Remove a pair with its fix. */
-const KNOWN_BUGS: readonly (readonly [Feature, Feature])[] = [
-  // A batch stores its messages with keys after the others, so an older one replaces a newer one in its slot.
-  ["slots", "keys"],
-];
-
 /** The chance of a feature in percent, where it differs from a third. */
 const PERCENT: Partial<Record<Feature, number>> = {
   history: 90,
@@ -142,8 +136,7 @@ export function drawWorkload(seed: number): WorkloadPlan {
   ]);
   const workers = Array.from({ length: random.between(1, 3) }, () => random.pick(kinds));
   if (!workers.includes("sqs") && !workers.includes("receive")) features.delete("lateExtensions");
-  for (const [kept, other] of [...INCOMPATIBLE, ...KNOWN_BUGS])
-    if (features.has(kept)) features.delete(other);
+  for (const [kept, other] of INCOMPATIBLE) if (features.has(kept)) features.delete(other);
   return {
     ...PLAIN_WORKLOAD,
     seed,
