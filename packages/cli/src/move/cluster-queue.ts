@@ -7,8 +7,9 @@ export interface ClusterQueue {
   readonly client: ClusterClient;
   readonly name: string;
   readonly description: QueueDescription;
-  /** It stays the same when the members of the cluster change. */
   readonly identity: string;
+  /** It stays the same when the cluster changes its members or gets an identity. */
+  readonly stableIdentity: string;
   readonly urls: readonly string[];
   readonly traits: QueueTraits;
   /** The command line that resumes the queue. */
@@ -31,6 +32,7 @@ export async function openClusterQueue(
     name,
     description,
     identity: JSON.stringify([clusterId, identity ?? addresses, name, description.createdAtMs]),
+    stableIdentity: JSON.stringify([clusterId, name, description.createdAtMs]),
     urls: nodes.map(({ clientUrl }) => `${clientUrl}/${name}`),
     traits: { isFifo: fifo !== undefined, messageBytesMax: maximumMessageBytes, delayMs },
     resumeCommand: ["kqueuey queue resume", name, ...flags].join(" "),

@@ -19,6 +19,7 @@ const CONFLICT = "not known to be newer than the message in the target's slot";
 /** Stores messages in a KQueuey queue. */
 export class QueueTarget implements Target {
   readonly identity: string;
+  readonly stableIdentity: string;
   readonly urls: readonly string[];
   readonly traits: QueueTraits;
   readonly batchMax: number = RELAXED_LIMITS.batchEntries.max;
@@ -34,6 +35,7 @@ export class QueueTarget implements Target {
 
   constructor(queue: ClusterQueue, deps: SideDeps) {
     this.identity = queue.identity;
+    this.stableIdentity = queue.stableIdentity;
     this.urls = queue.urls;
     this.traits = queue.traits;
     this.#queue = queue;

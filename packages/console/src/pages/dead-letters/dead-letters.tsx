@@ -174,6 +174,7 @@ const FAILURES: Readonly<Record<string, string>> = {
   "no-source": "a message has no source queue",
   "queue-gone": "a queue was deleted",
   "too-long": "it took longer than 36 hours",
+  "slot-conflict": "a slot in the destination has a message that may be newer",
 };
 
 interface TasksProps {
