@@ -1,8 +1,6 @@
-/** Tests the takeover of a source's lock, without waiting between its polls. */
+/** Tests the takeover of a source's lock, in virtual time. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { QueueLock } from "./queue-lock.ts";
-
-vi.mock("node:timers/promises", () => ({ setTimeout: () => Promise.resolve() }));
 
 test("a lock that is not renewed is taken over, and its former holder cannot free it", async () => {
   vi.useFakeTimers();
@@ -12,11 +10,14 @@ test("a lock that is not renewed is taken over, and its former holder cannot fre
     if (current === expected) current = token;
     return Promise.resolve(current);
   };
-  const newLock = () =>
-    new QueueLock({ client: { lockExport }, name: "q" }, { notify: () => undefined });
-  const [stalled, next] = [newLock(), newLock()];
+  let isCutOff = false;
+  const newLock = (call: typeof lockExport) => new QueueLock({ client: { lockExport: call }, name: "q" }, { notify: () => undefined });
+  const stalled = newLock((...args) => isCutOff ? Promise.reject(new Error("down")) : lockExport(...args));
+  const next = newLock(lockExport);
   await stalled.acquire();
-  await next.acquire();
+  isCutOff = true;
+  await Promise.all([next.acquire(), vi.advanceTimersByTimeAsync(8_000)]);
+  isCutOff = false;
   await vi.advanceTimersByTimeAsync(2_000);
   expect([await stalled.isLost(), await next.isLost()]).toEqual([true, false]);
   await stalled.release();

@@ -4,7 +4,6 @@
  * from a holder that has crashed. No clocks are compared.
  */
 import { randomUUID } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterClient } from "@kqueuey/client";
 import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
 import type { SideDeps } from "./sides.ts";
@@ -74,7 +73,7 @@ export class QueueLock {
     const first = this.#token;
     this.#deps.notify(`checking whether another move from ${name} is still running`);
     for (let poll = 0; poll < ABANDONED_POLLS && this.#token === first; poll++) {
-      await sleep(POLL_MS);
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
       this.#token = await client.lockExport(name, "", "");
     }
     if ((this.#token === first || this.#token === "") && (await this.#swap())) return;

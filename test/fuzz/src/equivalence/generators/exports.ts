@@ -1,12 +1,13 @@
-/** Generates the calls with which a mover reads and removes messages. */
+/** Generates the calls with which a mover reads, stores and removes messages. */
 import type { ExportedMessage } from "../../../../../packages/client/src/index.ts";
 import type { Caller } from "../caller.ts";
 import { inPromisedOrder } from "../freedoms.ts";
 import { callText, step } from "../step.ts";
 import type { Generator } from "./choices.ts";
-import { isNotEmpty } from "./messages.ts";
+import { isNotEmpty, send } from "./messages.ts";
+import { JOBS } from "./queue-roles.ts";
 
-/** The generators of `exportMessages` and `removeMessages`. */
+/** The generators of those calls. A generator with the weight 0 runs only in the programs that focus on it. */
 export const EXPORT_GENERATORS = {
   exportMessages: {
     weight: 2,
@@ -42,6 +43,35 @@ export const EXPORT_GENERATORS = {
         };
         return step(callText("exportAndRemove", queue, label), run, (removed) => removed > 0);
       }),
+  },
+  importMessages: {
+    weight: 0,
+    needs: ["slots"],
+    generate(choices) {
+      const label = choices.newLabel();
+      const message = { body: label, slot: label };
+      const run = async (caller: Caller) => {
+        const all = await exportAll(caller, JOBS.name);
+        const order = all.find((each) => each.message.slot === label)?.order;
+        if (order === undefined) return [];
+        const results = await caller.client.importMessages(JOBS.name, [
+          { importId: `older-${label}`, message, order: { source: order.source, sequence: 0 } },
+          { importId: `foreign-${label}`, message, order: { source: 0, sequence: 1 } },
+        ]);
+        return results.map(({ outcome }) => outcome);
+      };
+      return [send(JOBS.name, [message]), step(callText("importIntoSlot", label), run, isNotEmpty)];
+    },
+  },
+  lockExport: {
+    weight: 0,
+    generate(choices) {
+      const { name } = choices.queue();
+      const expected = choices.random.pick(["", "a"]);
+      const token = choices.random.pick(["", "a", "b"]);
+      const run = ({ client }: Caller) => client.lockExport(name, expected, token);
+      return [step(callText("lockExport", name, expected, token), run)];
+    },
   },
 } satisfies Record<string, Generator>;
 
