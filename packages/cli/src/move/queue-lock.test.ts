@@ -11,8 +11,11 @@ test("a lock that is not renewed is taken over, and its former holder cannot fre
     return Promise.resolve(current);
   };
   let isCutOff = false;
-  const newLock = (call: typeof lockExport) => new QueueLock({ client: { lockExport: call }, name: "q" }, { notify: () => undefined });
-  const stalled = newLock((...args) => isCutOff ? Promise.reject(new Error("down")) : lockExport(...args));
+  const newLock = (call: typeof lockExport) =>
+    new QueueLock({ client: { lockExport: call }, name: "q" }, { notify: () => undefined });
+  const stalled = newLock((...args) =>
+    isCutOff ? Promise.reject(new Error("down")) : lockExport(...args),
+  );
   const next = newLock(lockExport);
   await stalled.acquire();
   isCutOff = true;
