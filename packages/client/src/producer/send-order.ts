@@ -1,7 +1,7 @@
 /**
  * Orders the batches of one sender where their order decides the result: the last message of a slot replaces the
- * others, and the first message with a deduplication key is the one that is stored. Concurrent batches can overtake each
- * other when one is retried, so a batch waits for the earlier ones with which it shares a slot or a key.
+ * others, and the first message with a deduplication key is the one that is stored. Concurrent batches can overtake
+ * each other when one is retried, so a batch waits for the earlier ones with which it shares a slot or a key.
  */
 import type { OutgoingMessage } from "./outgoing-message.ts";
 

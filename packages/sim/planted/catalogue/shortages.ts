@@ -46,7 +46,7 @@ export const SHORTAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/budgets/memory-guard.ts",
-        find: "const isSend = spec.partitionBy !== undefined;",
+        find: "const isSend = spec.partitionBy !== undefined || addsKeys;",
         replace: "const isSend = false;",
       },
     ],
