@@ -309,8 +309,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       {
         file: "queue/src/apply/leases/settle.ts",
         find: "  putLeased(core, page, slot, core.now + ms);",
-        replace:
-          "  putLeased(core, page, slot, Math.min(page.visibleAt(slot), core.now + ms));",
+        replace: "  putLeased(core, page, slot, Math.min(page.visibleAt(slot), core.now + ms));",
       },
     ],
     caughtBy: ["one-lease-at-a-time", "no-early-redelivery", "counters"],

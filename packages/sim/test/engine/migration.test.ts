@@ -47,7 +47,7 @@ function isReady({ engine }: ScriptedNode): boolean {
   return engine.unreadyReason() === undefined;
 }
 
-test.each([1, 2, 3, 4, 5])("a quorum migrates level %i before it serves a call", (level) => {
+test.each([1, 2, 3, 4, 5, 6])("a quorum migrates level %i before it serves a call", (level) => {
   const { cluster, leader, followers } = oldCluster(level);
   const [node] = followers;
   for (const each of cluster.nodes) each.kill();
@@ -65,7 +65,9 @@ test.each([1, 2, 3, 4, 5])("a quorum migrates level %i before it serves a call",
   expect(levelsOf(cluster.nodes)).toEqual([LEVEL_MIN]);
   expect(node.take("info migration")).toEqual([
     `info migration.started {"from":${level},"to":${LEVEL_MIN}}`,
-    expect.stringMatching(/migration\.finished .*the right send may now cancel/),
+    expect.stringMatching(
+      `migration\\.finished .*${level < 6 ? "the right send may now cancel" : "open this data"}`,
+    ),
   ]);
 
   node.kill();

@@ -22,9 +22,7 @@ async function backOff(pinnedLevel: number) {
   return { bench, extend, id };
 }
 
-type Scenario = (
-  given: Awaited<ReturnType<typeof backOff>>,
-) => Promise<readonly ReceiptResult[]>;
+type Scenario = (given: Awaited<ReturnType<typeof backOff>>) => Promise<readonly ReceiptResult[]>;
 
 describe.each([7, 8])("at level %i, a late extension", (level) => {
   test.each<[string, Scenario]>([
