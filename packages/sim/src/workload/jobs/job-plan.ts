@@ -43,7 +43,7 @@ export interface JobRates {
   readonly owned?: number;
   /** A worker loses its lease, and then deletes the message as a slow SQS consumer does. The default is 0. */
   readonly slowDelete?: number;
-  /** A worker lets its lease expire, and then changes the visibility twice, as an SQS consumer can. The default is 0. */
+  /** A worker lets its lease expire, and then extends it twice, as an SQS consumer can. The default is 0. */
   readonly revive?: number;
 }
 
