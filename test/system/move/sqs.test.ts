@@ -59,7 +59,7 @@ test("a FIFO queue moves from SQS and back, complete and in order, while the mov
   await until(() => isEmpty(sqs, QueueUrl), { what: "an empty source", timeoutMs: 90_000 });
   inward.signal("SIGINT");
   expect((await inward.ended()).code, inward.output).toBe(0);
-  expect(inward.stdout).toContain("which already had");
+  expect(inward.stdout).toContain("as duplicates");
   expect(byGroup(await stored())).toEqual(byGroup(BODIES));
 
   // SQS has stored a part of a batch, and KQueuey still has all of it.

@@ -32,7 +32,9 @@ function describeTotals(
 ): string {
   return [
     `moved ${formatCount(moved)} ${moved === 1 ? "message" : "messages"} to ${to}`,
-    duplicates > 0 ? `, which already had ${formatCount(duplicates)} of them` : "",
+    duplicates > 0
+      ? `, which dropped ${formatCount(duplicates)} of them as duplicates of earlier messages, even if those have been processed or purged since`
+      : "",
     expired > 0 ? `; ${formatCount(expired)} more had expired` : "",
     superseded > 0
       ? `; ${formatCount(superseded)} more had been superseded by a newer message in the same slot`
