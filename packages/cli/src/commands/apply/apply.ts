@@ -86,6 +86,8 @@ async function apply(context: CliContext, path: string, options: Options): Promi
     const steps = await planApply(client, declarations, signal);
     const plan = { steps: prune ? steps.map(withoutLeftoverWarnings) : steps, deletions };
     for (const { text } of plan.steps.flatMap((step) => step.warnings ?? [])) warn(text);
+    if (dryRun && options.discard !== true && deletions?.some(({ held }) => totalOf(held) > 0))
+      warn("this plan deletes messages, so it is refused without --discard");
     if (dryRun) return plan;
     await confirmPlan(context, options, file, plan);
     return await runPlan(context, options, file, plan);

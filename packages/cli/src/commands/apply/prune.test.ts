@@ -92,6 +92,7 @@ test.each(Object.entries(FILLS))(
       code: 5,
       out: expect.stringContaining(`it holds 1 message (1 ${state})`),
     });
+    expect((await prune("--dry-run")).err).toContain("refused without --discard");
     expect(await names()).toEqual(NAMES);
     expect((await prune("--yes", "--discard")).code).toBe(0);
     expect(await names()).not.toContain("old");
