@@ -116,6 +116,14 @@ test("a hexadecimal body of the largest size is searched", () => {
   expect(search(Buffer.from("Basel".padStart(524_288)).toString("hex"), "Basel")).toBe("found");
 });
 
+test.each([
+  ["İSTANBUL", "istanbul"],
+  ["STRASSE", "straße"],
+  ["IŞIK", "ışık"],
+])("%s and %s find each other", (upper, lower) => {
+  expect([search(upper, lower), search(lower, upper)]).toEqual(["found", "found"]);
+});
+
 test("ids, hashes and class names are not reported as undecoded", () => {
   const values = [
     "3F2B8C1E-9D4A-4C6B-8E21-5A7F0C9D1B34",

@@ -40,6 +40,8 @@ const S3_POINTER = /\.(?:Payload|Message)S3Pointer"/;
 const HTML_ENTITY = /&[A-Za-z][A-Za-z\d]{1,30};/;
 /** At least eight printable characters in hexadecimal. Ids and hashes almost never match. */
 const HEX_TEXT = /\b(?:[2-7][\da-f]|0[9ad]|[c-f][\da-f](?:[89ab][\da-f]){1,3}){8,}\b/gi;
+/** The small letters that their capitals do not map back to. The Turkish forms of i are folded too. */
+const FOLDED: Readonly<Record<string, string>> = { ß: "ss", ς: "σ" };
 /** A shorter text would occur by chance in the bytes to which an id or a word decodes. */
 const UNLIKELY_LENGTH = 4;
 
@@ -75,8 +77,8 @@ export class DecodingSearch {
   #fold(text: string): string {
     // A form, and the object key in an S3 event, have a plus sign for each space.
     const lower = (this.#hasSpace ? text.replaceAll("+", " ") : text).toLowerCase();
-    // The lower case of a Greek sigma depends on its position in the word.
-    return this.#isAscii ? lower : lower.normalize().replaceAll("ς", "σ");
+    const composed = this.#isAscii ? lower : lower.normalize();
+    return composed.replace(/ß|ς|ı|i\u0307/g, (letter) => FOLDED[letter] ?? "i");
   }
 
   /** `isPayload` is false for the bytes of a word or an id that may only look like Base64. */
