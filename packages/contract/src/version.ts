@@ -116,6 +116,8 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   {
     version: 19,
     schemas: "d3c0b69067eaf32f",
-    summary: "The number of partly searched messages in a peek, importing messages, export locks.",
+    summary:
+      "The number of partly searched messages in a peek, importing messages, export locks, batch caps, " +
+      "lists of manageable queues and topics.",
   },
 ];

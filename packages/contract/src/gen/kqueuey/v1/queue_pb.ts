@@ -660,8 +660,8 @@ export type MoveTask = Message<"kqueuey.v1.MoveTask"> & {
   status: string;
 
   /**
-   * Why the task failed: `no-source` (a message has no source queue), `queue-gone` or `too-long` (over 36 hours). Empty
-   * if it did not fail.
+   * Why the task failed: `no-source` (a message has no source queue), `queue-gone`, `too-long` (over 36 hours) or
+   * `slot-conflict` (the destination's slot has a message that may be newer). Empty if it did not fail.
    */
   failure: string;
 
