@@ -1,12 +1,14 @@
 /** Tests which messages can be moved to SQS. */
 import { expect, test } from "vitest";
-import { parseLine } from "./file-format.ts";
+import { parseMessageLine } from "../args/input/message-line.ts";
+import { movedMessageOf } from "./file-format.ts";
 import { sqsContentOf, unsupportedBySqs } from "./sqs-rules.ts";
 
 const TRAITS = { isFifo: false, messageBytesMax: 1_024, delayMs: 0 };
 
 function messageWith(fields: object) {
-  return parseLine(Buffer.from(JSON.stringify({ body: "x", ...fields })), "a line", () => "key");
+  const line = parseMessageLine(JSON.stringify({ body: "x", ...fields }));
+  return movedMessageOf(line, { label: "a line", key: "key" });
 }
 
 test.each([

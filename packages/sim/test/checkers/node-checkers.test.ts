@@ -86,7 +86,7 @@ describe("log-matching", () => {
   });
 
   test("an entry that cannot be decoded is reported", () => {
-    const malformed: Entry = { ...one, data: Uint8Array.of(9, 9, 9) };
+    const malformed: Entry = { ...one, data: Uint8Array.of(99, 9, 9) };
     const checker = new LogMatching(new Auditor());
     checker.applied({ id: nodeId(1) }, malformed);
     expect(checker.violations.map((each) => each.what)).toEqual([

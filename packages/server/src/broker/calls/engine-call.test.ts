@@ -104,6 +104,8 @@ test("every rejection reason maps to the expected error code", () => {
     "wrong-group": "UNAVAILABLE",
     moved: "UNAVAILABLE",
     malformed: "INTERNAL",
+    superseded: "INVALID_ARGUMENT",
+    "slot-conflict": "INVALID_ARGUMENT",
   };
   const reasons = Object.keys(codes) as RejectionReason[];
   const found = reasons.map((reason) => [reason, rejectionError(reason, "q").code]);
