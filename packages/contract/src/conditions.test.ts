@@ -7,6 +7,7 @@ test("the set of warnings is stable, because severities decide the exit code of 
   expect(names.filter((name) => describeCondition(name).severity === "warning")).toEqual([
     "auth.open",
     "certificate.ends",
+    "clock.offset",
     "clock.set",
     "declare.incomplete",
     "log.blocked",

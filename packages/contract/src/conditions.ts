@@ -34,15 +34,25 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
     summary: "accepts unauthenticated remote clients, or receives credentials in plaintext",
     advice: "run kqueuey cluster secure, enable TLS, or restrict access with a firewall",
   },
+  "calls.refused": {
+    severity: "critical",
+    summary: "has refused calls for lack of memory or disk space",
+    advice: "kqueuey doctor names the queues: drain or purge them, or add memory or disk space",
+  },
   "certificate.ends": {
     severity: "warning",
     summary: "has a certificate that expires within two weeks",
     advice: "renew it in the same directory (kqueuey certs): the node reloads it within a minute",
   },
+  "clock.offset": {
+    severity: "warning",
+    summary: "has deadlines that were set before a large step of the wall clock",
+    advice: "check the time synchronisation; kqueuey doctor says how far the deadlines are off",
+  },
   "clock.set": {
     severity: "warning",
     summary: "detected a jump of its wall clock",
-    advice: "keep the clock synchronised with NTP; message deadlines are not affected",
+    advice: "keep the clock synchronised with NTP; existing deadlines keep their remaining time",
   },
   "clock.wrong": {
     severity: "critical",
@@ -81,6 +91,11 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
     summary: "cannot write its log output",
     advice: "free space where the log output goes, or fix the process that reads it",
   },
+  "memory.short": {
+    severity: "critical",
+    summary: "has too little memory for its queues and counts as failed",
+    advice: "restart it with more memory, or drain the largest queues: kqueuey top",
+  },
   "messages.lost": {
     severity: "critical",
     summary: "has message bodies that are corrupt on every reachable replica",
@@ -102,10 +117,21 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
     summary: "fails certificate verification with a peer",
     advice: "issue all nodes' certificates from one CA, each for its node's name: kqueuey certs",
   },
+  "replica.stopped": {
+    severity: "critical",
+    summary: "stopped a replica after an internal error",
+    advice:
+      "restart the node if the group still has a leader; otherwise stop the nodes, then run kqueuey verify and kqueuey recover",
+  },
   "schedules.ahead": {
     severity: "warning",
     summary: "found schedules that were planned by a clock that was ahead",
     advice: "synchronise the clocks with NTP; the schedules resume by themselves",
+  },
+  "storage.corrupt": {
+    severity: "critical",
+    summary: "has a corrupt file that it needs for a restart and has not rewritten yet",
+    advice: "keep the node running, check its disk and free space, then run kqueuey doctor again",
   },
 };
 

@@ -11,8 +11,10 @@ export const UNIT_FILE = `# Runs one KQueuey node, as docs/operate/install.md de
 # The user kqueuey must exist. A storageDirectory outside /var/lib/kqueuey must be listed in ReadWritePaths=.
 [Unit]
 Description=KQueuey node
-Wants=network-online.target
-After=network-online.target
+Wants=network-online.target time-sync.target
+# A node measures its downtime with the wall clock. Enable chrony-wait or systemd-time-wait-sync, which delay
+# time-sync.target until the clock is synchronised.
+After=network-online.target time-sync.target
 # Keeps restarting the node, however long the cause of a failed start lasts.
 StartLimitIntervalSec=0
 

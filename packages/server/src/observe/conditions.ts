@@ -10,7 +10,9 @@ import type { LogFields, Logger } from "./log.ts";
 export const CONDITION_NAMES = [
   "accept.failed",
   "auth.open",
+  "calls.refused",
   "certificate.ends",
+  "clock.offset",
   "clock.set",
   "clock.wrong",
   "connections.refused",
@@ -19,10 +21,13 @@ export const CONDITION_NAMES = [
   "disk.full",
   "disk.tight",
   "keys.sealed",
+  "memory.short",
   "messages.lost",
   "messages.stuck",
   "peers.untrusted",
+  "replica.stopped",
   "schedules.ahead",
+  "storage.corrupt",
 ] as const;
 
 /**
