@@ -14,6 +14,7 @@ import type { PendingRead } from "../src/leader/pending-reads.ts";
 import type { PendingCommand } from "../src/proposals/proposals.ts";
 import type { ReceiveRequest } from "../src/receives/receive-handler.ts";
 import { creationOf, ManualLog } from "../src/testing/manual-log.ts";
+import { testContext } from "../src/testing/test-context.ts";
 
 /** The queue that exists from the start. */
 export const QUEUE: QueueId = queueId(1);
@@ -61,6 +62,14 @@ export class AdmissionBench {
   proposedBytes = 0;
   read: ReadIndexResult = { ok: true };
   readonly requests: RequestAdmission;
+  readonly #context = testContext({
+    machine: () => this.log.machine,
+    append: (command, _operations, pending) => {
+      this.commands.push(command);
+      if (pending !== undefined) this.proposed.push(pending);
+    },
+    supportedLevel: () => this.supportedLevel,
+  });
 
   constructor(level = LEVEL_MIN) {
     this.log = new ManualLog(groupId(0), level);
@@ -118,15 +127,10 @@ export class AdmissionBench {
         later: (task) => task(),
         role: () => this.role,
         isReady: () => this.isReady,
-        machine: () => this.log.machine,
         proposedBytes: () => this.proposedBytes,
-        propose: (command, _operations, pending) => {
-          this.commands.push(command);
-          if (pending !== undefined) this.proposed.push(pending);
-        },
         disk: this.disk,
         clusterNow: () => this.clusterNow,
-        supportedLevel: () => this.supportedLevel,
+        ...this.#context,
       },
     );
   }

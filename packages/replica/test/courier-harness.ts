@@ -31,6 +31,7 @@ import { DroppedDuplicates } from "../src/courier/dropped-duplicates.ts";
 import type { PendingCommand } from "../src/proposals/proposals.ts";
 import type { BodyStatus } from "../src/repair/lost-bodies.ts";
 import { encoded, raiseOf } from "../src/testing/manual-log.ts";
+import { testContext } from "../src/testing/test-context.ts";
 
 /** A delivery that a courier has sent. It can be executed any number of times. */
 export interface Packet {
@@ -75,6 +76,7 @@ export class TestGroup extends Log {
   /** The commands that the courier has proposed and that are not committed yet. */
   readonly proposed: { readonly command: Uint8Array; readonly pending: PendingCommand }[] = [];
   readonly #harness: CourierHarness;
+  #term = 0;
   #courier: Courier;
 
   constructor(id: GroupId, harness: CourierHarness) {
@@ -95,7 +97,7 @@ export class TestGroup extends Log {
 
   /** Replaces the leader with one that starts from a snapshot. The old leader's proposals survive if `commits`. */
   elect(commits: boolean): void {
-    this.#courier.stop();
+    this.#term += 1;
     for (const { command, pending } of this.proposed.splice(0)) {
       pending.lost();
       if (commits) this.append(command, this.#harness.nowMs);
@@ -123,12 +125,25 @@ export class TestGroup extends Log {
   #createCourier(): Courier {
     const harness = this.#harness;
     const statusOf = (ref: BodyRef): BodyStatus => harness.lost.get(this.idAt(ref)) ?? "intact";
+    const term = this.#term;
+    const context = testContext({
+      machine: () => this.machine,
+      isStopped: () => term !== this.#term,
+      append: (command, _operations, pending) =>
+        this.proposed.push({ command, pending: must(pending, "the callbacks") }),
+      later: (task) => harness.tasks.push(task),
+      call: (to, request, done) => {
+        if (request.kind === "command")
+          harness.network.push({ to, command: request.command, done });
+        else if (request.kind === "describe")
+          done({ kind: "described", view: harness.group(to).machine.describe(request.queueId) });
+      },
+    });
     return new Courier({
+      ...context,
       clusterNow: () => 0,
       duplicates: new DroppedDuplicates(),
       group: this.id,
-      machine: () => this.machine,
-      propose: (command, _operations, pending) => this.proposed.push({ command, pending }),
       bodyStatuses: () => statusOf,
       failed: () => undefined,
       node: {
@@ -140,12 +155,6 @@ export class TestGroup extends Log {
         },
         released: () => undefined,
         later: (task) => harness.tasks.push(task),
-        call: (to, request, done) => {
-          if (request.kind === "command")
-            harness.network.push({ to, command: request.command, done });
-          else if (request.kind === "describe")
-            done({ kind: "described", view: harness.group(to).machine.describe(request.queueId) });
-        },
         metadata: () => harness.catalogueCopy,
       },
     });

@@ -14,7 +14,7 @@
  * only its other copies count towards the share at which publishes are refused.
  */
 import { ByteWriter, type GroupId } from "@kqueuey/base";
-import type { CommandSpec, MemoryLimit, MemoryMeter, QueueId, QueueMachine } from "@kqueuey/queue";
+import type { CommandSpec, MemoryLimit, MemoryMeter, QueueId } from "@kqueuey/queue";
 import {
   queueId as asQueueId,
   ENTRY_OPERATIONS_MAX,
@@ -25,8 +25,8 @@ import {
 } from "@kqueuey/queue";
 import { type Failure, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
-import type { PendingCommand } from "../proposals/proposals.ts";
 import {
   EXHAUSTED_OVERDRAFT,
   type Headroom,
@@ -72,12 +72,10 @@ const BACKLOG_FULL = failure(
 );
 
 /** The collaborators of {@link MemoryGuard}. */
-export interface MemoryGuardDeps {
+export interface MemoryGuardDeps extends Pick<LeaderContext, "machine" | "propose"> {
   group(): GroupId;
   monitor(): MemoryMonitor;
-  machine(): QueueMachine;
   proposedBytes(): number;
-  propose(command: Uint8Array, operations: number, pending: PendingCommand): void;
 }
 
 /** A refused call, whose earlier attempt may be among the sends that are still in flight. */

@@ -27,10 +27,11 @@ import {
 import type { BodyRef, StoreFailure } from "@kqueuey/storage";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { BudgetedRead } from "../budgets/response-budget.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
-import type { PendingCommand } from "../proposals/proposals.ts";
 import type { BodyStatus } from "../repair/lost-bodies.ts";
 import { Arrivals } from "./arrivals.ts";
+import type { CourierSteps } from "./courier-steps.ts";
 import { Destinations } from "./destinations.ts";
 import type { DroppedDuplicates } from "./dropped-duplicates.ts";
 import type { ExpectedMessages } from "./expected-messages.ts";
@@ -68,18 +69,16 @@ export interface CourierNode extends LaneTargetsDeps {
   readonly readResponseBodies: BudgetedRead;
   released(records: readonly Uint8Array[]): void;
   later(task: () => void): void;
-  /** Sends a request to a group's leader. `done` is called once. */
-  call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
 }
 
 /** The collaborators of {@link Courier}. */
-export interface CourierDeps {
+export interface CourierDeps
+  extends Pick<LeaderContext, "propose" | "call" | "defer" | "isStopped"> {
   readonly group: GroupId;
   readonly node: CourierNode;
   readonly duplicates: DroppedDuplicates;
   readonly followUps?: TopicFollowUps | undefined;
   machine(): Pick<QueueMachine, "transfers" | "transit" | "topics" | "appliedIndex" | "level">;
-  propose(command: Uint8Array, operations: number, pending: PendingCommand): void;
   /** Returns the cluster time. */
   clusterNow(): number;
   /** Returns a function that tells which bodies are lost now. */
@@ -113,7 +112,6 @@ export class Courier implements LeaderTask {
   /** The number of `ship` commands that are proposed but not applied, without those that only have copies. */
   #shipsPending = 0;
   #isRecalling = false;
-  #isStopped = false;
   #seenChanges = -1;
   #seenLeaderChanges = 0;
   #nextPollMs = 0;
@@ -123,21 +121,23 @@ export class Courier implements LeaderTask {
   constructor(deps: CourierDeps) {
     this.#deps = deps;
     this.followUpRuns = new FollowUpRuns(deps);
+    const steps: CourierSteps = {
+      isStopped: deps.isStopped,
+      call: (group, request, done) => this.#call(group, request, done),
+      proposeStep: (command, operations, ended) => this.#propose(command, operations, ended),
+    };
     this.#keyed = new KeyedSender({
       node: deps.node,
       duplicates: deps.duplicates,
       followUps: deps.followUps,
-      isStopped: () => this.#isStopped,
       partitionsOf: (queue) => this.#addresses.target(queue)?.partitions,
-      call: (group, request, done) => this.#call(group, request, done),
-      propose: (command, operations, ended) => this.#propose(command, operations, ended),
       pause: (queue) => this.#queuePauses.record(queue, this.#nowMs),
       failed: (failure) => deps.failed(failure),
+      ...steps,
     });
     this.#rooms = new RoomReporter({
       catalogue: () => deps.node.metadata()?.transfers,
-      call: (group, request, done) => this.#call(group, request, done),
-      propose: (command, ended) => this.#propose(command, 1, ended),
+      ...steps,
     });
     this.#subscriptions = new SubscriptionLanes({
       node: deps.node,
@@ -145,8 +145,7 @@ export class Courier implements LeaderTask {
       machine: () => deps.machine(),
       nowMs: () => this.#nowMs,
       isPaused: (laneId) => this.#queuePauses.isPaused(laneId, this.#nowMs),
-      call: (group, request, done) => this.#call(group, request, done),
-      propose: (command, operations, ended) => this.#propose(command, operations, ended),
+      ...steps,
     });
     this.#addresses = new ShipmentAddresses({
       node: deps.node,
@@ -195,11 +194,6 @@ export class Courier implements LeaderTask {
       if (!this.#busy.has(group) && !this.#groupPauses.isPaused(group, nowMs)) this.#deliver(group);
     }
     this.#serveLanes();
-  }
-
-  /** Ends the courier after a step-down. It ignores the completion of the steps that it has begun. */
-  stop(): void {
-    this.#isStopped = true;
   }
 
   #serveLanes(): void {
@@ -339,7 +333,7 @@ export class Courier implements LeaderTask {
 
   /** Reads the bodies of the shipment in flight to a group, and sends it. */
   #deliver(group: GroupId): void {
-    const { node, followUps } = this.#deps;
+    const { node, followUps, isStopped } = this.#deps;
     const { transfers } = this.#deps.machine();
     const number = transfers.lastNumber(group);
     const messages = transfers.shipment(group, this.#deps.clusterNow());
@@ -371,7 +365,7 @@ export class Courier implements LeaderTask {
     node.readResponseBodies(
       bodies.refs,
       (result) => {
-        const read = { messages: shipment, positionOf, send, isStopped: () => this.#isStopped };
+        const read = { messages: shipment, positionOf, send, isStopped };
         if (result.ok && followUps) followUps.filter({ records: result.value, ...read });
         else if (result.ok) send(result.value);
         node.later(() => {
@@ -381,7 +375,7 @@ export class Courier implements LeaderTask {
       },
       {
         // A purge releases the bodies, so a read that had to wait must not begin after one.
-        isObsolete: () => this.#isStopped || countOf(transfers.shipment(group)) < countOf(messages),
+        isObsolete: () => isStopped() || countOf(transfers.shipment(group)) < countOf(messages),
         dropped: () => this.#busy.delete(group),
       },
     );
@@ -460,14 +454,7 @@ export class Courier implements LeaderTask {
   }
 
   #call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void {
-    const { node } = this.#deps;
-    this.#later(() => node.call(group, request, (reply) => this.#later(() => done(reply))));
-  }
-
-  #later(task: () => void): void {
-    this.#deps.node.later(() => {
-      if (!this.#isStopped) task();
-    });
+    this.#deps.defer(() => this.#deps.call(group, request, done));
   }
 }
 

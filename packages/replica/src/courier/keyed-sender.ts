@@ -17,13 +17,13 @@ import {
   type StoredMessage,
 } from "@kqueuey/queue";
 import { LOST_BODY, type StoreFailure } from "@kqueuey/storage";
-import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { BudgetedRead } from "../budgets/response-budget.ts";
+import type { CourierSteps } from "./courier-steps.ts";
 import type { DroppedDuplicates } from "./dropped-duplicates.ts";
 import type { TopicFollowUps } from "./topic-follow-ups.ts";
 
 /** The collaborators of {@link KeyedSender}. */
-interface KeyedSenderDeps {
+interface KeyedSenderDeps extends CourierSteps {
   readonly node: {
     readonly readResponseBodies: BudgetedRead;
     released(records: readonly Uint8Array[]): void;
@@ -32,10 +32,7 @@ interface KeyedSenderDeps {
   };
   readonly duplicates: DroppedDuplicates;
   readonly followUps: TopicFollowUps | undefined;
-  isStopped(): boolean;
   partitionsOf(queue: number): readonly Partition[] | undefined;
-  call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
-  propose(command: Uint8Array, operations: number, ended: () => void): void;
   /** Delays the next attempt to reach a queue. */
   pause(queue: number): void;
   failed(failure: StoreFailure): void;
@@ -177,6 +174,6 @@ export class KeyedSender {
     }
     const writer = new ByteWriter();
     encodeRecall(writer, { reason: "discarded", items });
-    this.#deps.propose(writer.take(), items.length, () => this.#busy.delete(lane));
+    this.#deps.proposeStep(writer.take(), items.length, () => this.#busy.delete(lane));
   }
 }

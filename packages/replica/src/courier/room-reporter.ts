@@ -5,14 +5,12 @@
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import type { QueueView, RoomRequest, TransferView } from "@kqueuey/queue";
 import { encodeReportRoom, PARTITIONED, queueId, usablePartitions } from "@kqueuey/queue";
-import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import type { CourierSteps } from "./courier-steps.ts";
 
 /** The collaborators of {@link RoomReporter}. */
-export interface RoomReporterDeps {
+export interface RoomReporterDeps extends CourierSteps {
   /** Returns the node's copy of the catalogue, which may be stale. */
   catalogue(): Pick<TransferView, "locate" | "target"> | undefined;
-  call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
-  propose(command: Uint8Array, ended: () => void): void;
 }
 
 /** The reports of one period of leadership. */
@@ -42,7 +40,7 @@ export class RoomReporter {
         }
         const writer = new ByteWriter();
         encodeReportRoom(writer, { source, target, room: room - offered });
-        this.#deps.propose(writer.take(), () => this.#busy.delete(key));
+        this.#deps.proposeStep(writer.take(), 1, () => this.#busy.delete(key));
       });
     }
   }

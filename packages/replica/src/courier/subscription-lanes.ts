@@ -5,7 +5,6 @@
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import type { Lane, OutboxItem, OutboxMessage, Partition, QueueMachine } from "@kqueuey/queue";
 import { DELIVERY, encodeRecall, SHIPMENT_ITEMS_MAX } from "@kqueuey/queue";
-import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
 import {
   type CandidateLane,
@@ -14,6 +13,7 @@ import {
   type Partitioning,
   planCopies,
 } from "./copy-plan.ts";
+import type { CourierSteps } from "./courier-steps.ts";
 import type { Destinations, Offer } from "./destinations.ts";
 import { ExpectedMessages } from "./expected-messages.ts";
 import { FullLanes } from "./full-lanes.ts";
@@ -26,15 +26,13 @@ import {
 import { MetadataRead } from "./metadata-read.ts";
 
 /** The collaborators of {@link SubscriptionLanes}. */
-interface SubscriptionLanesDeps {
+interface SubscriptionLanesDeps extends CourierSteps {
   readonly node: LaneTargetsDeps;
   readonly destinations: Destinations;
   machine(): Pick<QueueMachine, "transfers" | "topics" | "appliedIndex">;
   nowMs(): number;
   /** Whether a lane pauses after a refusal. */
   isPaused(laneId: number): boolean;
-  call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
-  propose(command: Uint8Array, operations: number, ended: () => void): void;
 }
 
 /** Lanes with the queues to which they lead. */
@@ -280,7 +278,7 @@ export class SubscriptionLanes {
       const writer = new ByteWriter();
       encodeRecall(writer, recall);
       this.#recallsPending += 1;
-      this.#deps.propose(writer.take(), recall.items.length, () => {
+      this.#deps.proposeStep(writer.take(), recall.items.length, () => {
         this.#recallsPending -= 1;
       });
     }

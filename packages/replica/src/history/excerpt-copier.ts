@@ -4,6 +4,7 @@
  */
 import { ByteWriter, type MonotonicMs } from "@kqueuey/base";
 import { encodeStoreExcerpts, type PendingBodies } from "@kqueuey/queue";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import { type PendingReadDeps, readPending } from "./finished-reader.ts";
@@ -12,9 +13,7 @@ import { type PendingReadDeps, readPending } from "./finished-reader.ts";
 const ROUND_EVERY_MS = 50;
 
 /** The collaborators of {@link ExcerptCopier}. */
-export interface ExcerptCopierDeps extends PendingReadDeps {
-  propose(command: Uint8Array, operations: number, pending: PendingCommand): void;
-}
+export type ExcerptCopierDeps = PendingReadDeps & Pick<LeaderContext, "propose">;
 
 /** The copier of one period of leadership. */
 export class ExcerptCopier implements LeaderTask {
@@ -22,7 +21,6 @@ export class ExcerptCopier implements LeaderTask {
   /** The reads and commands of the current round that have not ended. */
   #open = 0;
   #nextRoundMs = 0;
-  #isStopped = false;
 
   constructor(deps: ExcerptCopierDeps) {
     this.#deps = deps;
@@ -39,11 +37,6 @@ export class ExcerptCopier implements LeaderTask {
       this.#open = 0;
       if (typeof records !== "string") this.#propose(batches, records, isAll);
     });
-  }
-
-  /** Ends the copier after a step-down. */
-  stop(): void {
-    this.#isStopped = true;
   }
 
   #propose(
@@ -64,7 +57,6 @@ export class ExcerptCopier implements LeaderTask {
     const { keepsMetadata } = this.#deps.machine().history;
     let at = 0;
     for (const batch of batches) {
-      if (this.#isStopped) return;
       encodeStoreExcerpts(writer, batch, records.slice(at, at + batch.refs.length), keepsMetadata);
       at += batch.refs.length;
       this.#open += 1;

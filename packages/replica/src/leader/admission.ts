@@ -7,7 +7,6 @@ import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import type { CommandKind, CommandSpec, LaneScope, PreparedBatch, QueueId } from "@kqueuey/queue";
 import {
-  commandLevel,
   commandSpec,
   isKeyedBatch,
   leasesOf,
@@ -25,6 +24,7 @@ import { scopeOfCommand } from "../courier/awaited-messages.ts";
 import type { PublishBarrier } from "../courier/publish-barrier.ts";
 import type { Reconciler } from "../metadata/reconciler.ts";
 import type { HoldCopier } from "../partitions/hold-copier.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import { expectDelivery } from "../receives/expected-delivery.ts";
 import type { GrantDelivery } from "../receives/grant-delivery.ts";
@@ -38,7 +38,9 @@ import { RevivalGuard } from "./revival-guard.ts";
 import { WaitingCompletions } from "./waiting-completions.ts";
 
 /** The collaborators of {@link RequestAdmission}. */
-export interface RequestAdmissionDeps extends QueryHandlerDeps {
+export interface RequestAdmissionDeps
+  extends QueryHandlerDeps,
+    Pick<LeaderContext, "allows" | "propose"> {
   readonly receives: Pick<ReceiveHandler, "submit" | "expectSend"> & QueryHandlerDeps["receives"];
   readonly grants: Pick<GrantDelivery, "mayUndo">;
   readonly publishes: Pick<PublishBarrier, "expect" | "expectFollowUps" | "reply" | "read">;
@@ -51,9 +53,6 @@ export interface RequestAdmissionDeps extends QueryHandlerDeps {
   isReady(): boolean;
   /** Returns the bytes of accepted commands that are not yet applied. */
   proposedBytes(): number;
-  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
-  /** Returns the highest feature level that all members support. */
-  supportedLevel(): number;
   later(task: () => void): void;
 }
 
@@ -158,11 +157,7 @@ export class RequestAdmission {
     const { operations, queueId } = valid;
     const spec = commandSpec(command);
     const isRejected = valid.kind === "undelivered" && !this.#mayUndo(queueId, command);
-    if (
-      isRejected ||
-      !this.#isSupportedByAll(spec, command) ||
-      this.#deps.holdCopier.delays(command)
-    ) {
+    if (isRejected || !this.#deps.allows(command) || this.#deps.holdCopier.delays(command)) {
       ticket.reply(WRONG_STATE);
       return;
     }
@@ -325,14 +320,6 @@ export class RequestAdmission {
     else ticket.reply(reply);
   }
 
-  /** Returns true if every member can apply this form of the command. */
-  #isSupportedByAll(spec: CommandSpec, command: Uint8Array): boolean {
-    const level = commandLevel(spec, command);
-    // The group does not have the new level yet, so the levels that its members advertise decide.
-    if (spec.kind === "raiseLevel") return level <= this.#deps.supportedLevel();
-    return level <= this.#deps.machine().level;
-  }
-
   /**
    * Returns true if an `undelivered` command, which undoes leases, is allowed. A client, which sends a request id, may
    * undo the leases that it holds. A node cannot know whether a retry of the receive delivered the same leases, so the
@@ -358,7 +345,7 @@ export class RequestAdmission {
       ticket.reply(failure("MALFORMED_REQUEST", why));
       return;
     }
-    if (!this.#isSupportedByAll(commandSpec(command), command)) {
+    if (!this.#deps.allows(command)) {
       ticket.reply(WRONG_STATE);
       return;
     }

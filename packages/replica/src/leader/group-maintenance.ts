@@ -18,7 +18,7 @@ import {
   encodeRaiseLevel,
   NO_REQUEST_ID,
 } from "@kqueuey/queue";
-import type { PendingCommand } from "../proposals/proposals.ts";
+import type { LeaderContext, LeaderContextDeps } from "../proposals/leader-context.ts";
 
 /** While any timer is pending, an entry advances the state machine's time at least this often. */
 const TIME_ENTRY_EVERY_MS = 10_000;
@@ -50,17 +50,13 @@ export interface NewClusterPeriod {
 }
 
 /** The collaborators of {@link GroupMaintenance}. */
-export interface GroupMaintenanceDeps {
+export interface GroupMaintenanceDeps
+  extends Pick<LeaderContext, "machine" | "propose">,
+    Pick<LeaderContextDeps, "supportedLevel" | "mandatoryLevel"> {
   readonly group: GroupId;
   readonly unfinishedCheck: UnfinishedCheckTimer;
   readonly newCluster: NewClusterPeriod;
-  machine(): QueueMachine;
-  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
   randomBytes(count: number): Uint8Array;
-  /** Returns the highest feature level that all members support. */
-  supportedLevel(): number;
-  /** Returns the level to which the group rises with only a quorum, because no node that lacks it can replicate. */
-  mandatoryLevel(): number;
 }
 
 /** The maintenance of one period of leadership. */

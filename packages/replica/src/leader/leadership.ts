@@ -13,7 +13,7 @@ import { MemoryGuard } from "../budgets/memory-guard.ts";
 import type { LeaderUsage } from "../budgets/shared-budgets.ts";
 import type { ClusterClock } from "../clock/cluster-clock.ts";
 import { catchUpLimit, endsOutage } from "../clock/outages.ts";
-import { Courier, type CourierDeps } from "../courier/courier.ts";
+import { Courier } from "../courier/courier.ts";
 import { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 import { PublishBarrier } from "../courier/publish-barrier.ts";
 import { TopicFollowUps } from "../courier/topic-follow-ups.ts";
@@ -26,10 +26,11 @@ import { DrainMonitor } from "../metadata/drain-monitor.ts";
 import { Reconciler } from "../metadata/reconciler.ts";
 import { HoldCopier } from "../partitions/hold-copier.ts";
 import { Freeze } from "../proposals/freeze.ts";
+import { createLeaderContext } from "../proposals/leader-context.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 import { type PendingCommand, Proposals } from "../proposals/proposals.ts";
 import { PurgeHolds } from "../receives/purge-holds.ts";
-import { ReceiveHandler, type ReceiveHandlerDeps } from "../receives/receive-handler.ts";
+import { ReceiveHandler } from "../receives/receive-handler.ts";
 import type { ReceiveRegistry } from "../receives/receive-registry.ts";
 import type { HeldLeases, LostBodies } from "../repair/lost-bodies.ts";
 import { ResultWaits } from "../results/result-waits.ts";
@@ -77,19 +78,28 @@ export class Leadership {
    */
   readonly heldLeases: HeldLeases = new Map();
   readonly receives: ReceiveHandler;
+  readonly #context = createLeaderContext({
+    machine: () => this.#deps.applier.machine,
+    isStopped: () => this.#hasSteppedDown,
+    append: (command, operations, pending) => this.#freeze.propose(command, operations, pending),
+    call: (group, request, done) => this.#deps.node.call(group, request, done),
+    later: (task) => this.#deps.node.later(task),
+    supportedLevel: () => this.#supportedLevel(),
+    mandatoryLevel: () => this.#mandatoryLevel(),
+  });
   readonly #barrier = new DeliveryBarrier({
     followUps: new TopicFollowUps({
       node: () => this.#deps.node,
-      machine: () => this.#deps.applier.machine,
+      machine: this.#context.machine,
       nowMs: () => this.#deps.nowMs(),
     }),
     courier: () => this.#courier,
-    machine: () => this.#deps.applier.machine,
+    machine: this.#context.machine,
     nowMs: () => this.#deps.nowMs(),
   });
   readonly results: ResultWaits = new ResultWaits({
     barrier: this.#barrier,
-    machine: () => this.#deps.applier.machine,
+    machine: this.#context.machine,
     isFull: () => this.#deps.node.budgets.resultWaits() >= this.#deps.limits.waitingPollsMax,
   });
   readonly admission: RequestAdmission;
@@ -105,22 +115,19 @@ export class Leadership {
     nowMs: () => this.#deps.nowMs(),
   });
   readonly #holdCopier = new HoldCopier({
-    machine: () => this.#deps.applier.machine,
     localPartitions: (queueId) => this.#deps.node.metadata()?.transfers.target(queueId)?.partitions,
-    call: (group, request, done) => this.#deps.node.call(group, request, done),
-    later: (task) => this.#deps.node.later(task),
+    ...this.#context,
   });
   readonly #memory = new MemoryGuard({
     group: () => this.#deps.group,
     monitor: () => this.#deps.node.memoryMonitor,
-    machine: () => this.#deps.applier.machine,
     proposedBytes: () => this.#usage.proposedBytes(),
-    propose: (command, operations, pending) => this.propose(command, operations, pending),
+    ...this.#context,
   });
   readonly #courier: Courier;
   readonly #publishes = new PublishBarrier({
     courier: () => this.#courier,
-    machine: () => this.#deps.applier.machine,
+    machine: this.#context.machine,
     nowMs: () => this.#deps.nowMs(),
   });
   readonly #usage: LeaderUsage = {
@@ -138,22 +145,19 @@ export class Leadership {
    * feature level that is served. Requests wait until then.
    */
   #isReady = false;
+  #hasSteppedDown = false;
 
   constructor(deps: LeadershipDeps) {
     this.#deps = deps;
-    const { applier, clock, limits, node } = deps;
+    const { clock, limits, node } = deps;
     this.proposals = new Proposals(node.buffers);
-    const machine = (): Applier["machine"] => applier.machine;
-    const propose: Leadership["propose"] = (command, operations, pending) =>
-      this.propose(command, operations, pending);
-    const supportedLevel = (): number => this.#supportedLevel();
+    const context = this.#context;
     node.budgets.add(this.#usage);
-    this.receives = this.#createReceiveHandler({ machine, propose });
-    const metadataDeps = { machine, propose, call: node.call, later: node.later };
-    const reconciler = new Reconciler(metadataDeps);
-    this.#courier = this.#createCourier({ machine, propose });
+    this.receives = this.#createReceiveHandler();
+    const reconciler = new Reconciler(context);
+    this.#courier = this.#createCourier();
     const isSuspended = (): boolean => this.#freeze.isActive || !deps.fullDisks.acceptsSends;
-    const schedules = new ScheduleTasks({ isSuspended, node, group: deps.group, ...metadataDeps });
+    const schedules = new ScheduleTasks({ isSuspended, node, group: deps.group, ...context });
     const disk = this.#createDiskGuard();
     this.#tasks = [
       disk.oversized,
@@ -161,17 +165,14 @@ export class Leadership {
       this.#publishes,
       { run: (nowMs) => this.receives.wake(nowMs) },
       reconciler,
-      new DrainMonitor(metadataDeps),
+      new DrainMonitor(context),
       this.#holdCopier,
       this.#memory,
       this.#courier,
-      new ExcerptCopier({ machine, propose, receives: this.receives }),
+      new ExcerptCopier({ receives: this.receives, ...context }),
       schedules,
     ];
     this.admission = new RequestAdmission(limits, {
-      machine,
-      propose,
-      supportedLevel,
       raft: deps.raft,
       receives: this.receives,
       grants: this.receives.grants,
@@ -190,16 +191,16 @@ export class Leadership {
       clusterNow: () => clock.now(deps.nowMs()),
       proposedBytes: () => node.budgets.bytesChargedTo(this.#usage, limits.proposedBytesMax),
       disk,
+      ...context,
     });
     this.#maintenance = new GroupMaintenance({
-      machine,
-      propose,
-      supportedLevel,
+      supportedLevel: () => this.#supportedLevel(),
       mandatoryLevel: () => this.#mandatoryLevel(),
       group: deps.group,
       unfinishedCheck: deps.unfinishedCheck,
       newCluster: deps.newCluster,
       randomBytes: (count) => node.randomBytes(count),
+      ...context,
     });
   }
 
@@ -219,31 +220,26 @@ export class Leadership {
     });
   }
 
-  #createCourier({ machine, propose }: Pick<CourierDeps, "machine" | "propose">): Courier {
+  #createCourier(): Courier {
     const deps = this.#deps;
     const { clock, node } = deps;
     return new Courier({
       clusterNow: () => clock.now(deps.nowMs()),
       duplicates: this.#barrier.duplicates,
       followUps: this.#barrier.followUps,
-      machine,
-      propose,
       node,
       group: deps.group,
       bodyStatuses: () => deps.lost.statuses(),
       failed: (failure) => deps.storeFailed(failure),
+      ...this.#context,
     });
   }
 
-  #createReceiveHandler({
-    machine,
-    propose,
-  }: Pick<ReceiveHandlerDeps, "machine" | "propose">): ReceiveHandler {
+  #createReceiveHandler(): ReceiveHandler {
     const deps = this.#deps;
     const { clock, limits, node } = deps;
+    const { machine } = this.#context;
     return new ReceiveHandler(limits.waitingPollsMax, {
-      machine,
-      propose,
       barrier: this.#barrier,
       registry: deps.receiveRegistry,
       waitingElsewhere: () => node.budgets.pollsOfOthers(this.#usage),
@@ -255,6 +251,7 @@ export class Leadership {
       lost: deps.lost,
       later: (task) => node.later(task),
       failed: (failure) => deps.storeFailed(failure),
+      ...this.#context,
     });
   }
 
@@ -292,9 +289,9 @@ export class Leadership {
     if (writes.isIdle || this.proposals.isFull) this.#flush();
   }
 
-  /** Adds a validated command to the log, or queues it during a backup's freeze. */
+  /** Proposes a command through the context, for the parts of the replica that outlive a period of leadership. */
   propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void {
-    this.#freeze.propose(command, operations, pending);
+    this.#context.propose(command, operations, pending);
   }
 
   /** Adds a command to the entry that is being batched. If that entry is full, it is proposed first. */
@@ -308,6 +305,7 @@ export class Leadership {
 
   /** Redirects every request in progress to `leader` (0 if unknown). This object must not be used afterwards. */
   stepDown(leader: NodeId | 0): void {
+    this.#hasSteppedDown = true;
     for (const task of this.#tasks) task.stop?.(leader);
     this.#deps.node.budgets.remove(this.#usage);
     this.proposals.loseAll();

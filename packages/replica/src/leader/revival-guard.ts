@@ -13,14 +13,14 @@ import {
   type QueueId,
   type QueueMachine,
 } from "@kqueuey/queue";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 
 const SAFE_LEVEL = firstLevelWith("boundsLeaseStart");
 
 /** The collaborators of {@link RevivalGuard}. */
-interface RevivalGuardDeps {
+interface RevivalGuardDeps extends Pick<LeaderContext, "propose"> {
   machine(): Pick<QueueMachine, "level" | "isRevivalNegative">;
-  propose(command: Uint8Array, operations: number, pending: PendingCommand): void;
 }
 
 /** Proposes admitted commands without their unsafe revivals. */

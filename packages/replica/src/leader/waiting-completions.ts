@@ -4,9 +4,10 @@
  * too, because a caller without a worker library does not renew a lease while it repeats the call.
  */
 import { ByteWriter, type MonotonicMs, type NodeId } from "@kqueuey/base";
-import { encodeExtend, NO_REQUEST_ID, type QueueId, type QueueMachine } from "@kqueuey/queue";
+import { encodeExtend, NO_REQUEST_ID, type QueueId } from "@kqueuey/queue";
 import type { CommandRequest } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 
 /** How long an acknowledgement waits for room. */
@@ -19,10 +20,8 @@ const WAITING_MAX = 1_024;
 const WAITING_BYTES_MAX = 16 * 1_048_576;
 
 /** The collaborators of {@link WaitingCompletions}. */
-export interface WaitingCompletionsDeps {
-  machine(): QueueMachine;
+export interface WaitingCompletionsDeps extends Pick<LeaderContext, "machine" | "propose"> {
   clusterNow(): number;
-  propose(command: Uint8Array, operations: number, pending: undefined): void;
 }
 
 type Resubmit = (ticket: Ticket, request: CommandRequest) => void;

@@ -16,9 +16,9 @@ import {
   NO_REQUEST_ID,
 } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 import { archiveTasks, type PartitionTasks, TASK_ARCHIVE_ATTRIBUTE } from "./partition-tasks.ts";
-import type { ReconcilerDeps } from "./reconciler.ts";
 import { SubscriptionRemover } from "./subscription-remover.ts";
 
 const RUN_EVERY_MS = 100;
@@ -29,7 +29,7 @@ const STARTS_MAX = 256;
 
 /** The monitor of one period of leadership. In a data group it has nothing to do. */
 export class DrainMonitor implements LeaderTask {
-  readonly #deps: ReconcilerDeps;
+  readonly #context: LeaderContext;
   readonly #subscriptions: SubscriptionRemover;
   /** When each partition's next step may begin. It is infinite while a step is in progress. */
   readonly #dueMs = new Map<QueueId, number>();
@@ -39,11 +39,10 @@ export class DrainMonitor implements LeaderTask {
   readonly #archiving = new Set<QueueId>();
   #nextRunMs = 0;
   #nowMs = 0;
-  #isStopped = false;
 
-  constructor(deps: ReconcilerDeps) {
-    this.#deps = deps;
-    this.#subscriptions = new SubscriptionRemover(deps);
+  constructor(context: LeaderContext) {
+    this.#context = context;
+    this.#subscriptions = new SubscriptionRemover(context);
   }
 
   /** Begins the steps that are due. */
@@ -52,7 +51,7 @@ export class DrainMonitor implements LeaderTask {
     if (nowMs < this.#nextRunMs) return;
     this.#nextRunMs = nowMs + RUN_EVERY_MS;
     this.#subscriptions.run(nowMs);
-    const { draining } = this.#deps.machine().remoteQueues;
+    const { draining } = this.#context.machine().remoteQueues;
     for (const id of this.#dueMs.keys()) if (!draining.has(id)) this.#dueMs.delete(id);
     for (const id of this.#archived) if (!draining.has(id)) this.#archived.delete(id);
     const dueMsOf = ({ queueId }: Partition): number => this.#dueMs.get(queueId) ?? 0;
@@ -61,44 +60,30 @@ export class DrainMonitor implements LeaderTask {
     for (const partition of due.slice(0, STARTS_MAX)) this.#step(partition);
   }
 
-  /** Ends the monitor after a step-down. */
-  stop(): void {
-    this.#isStopped = true;
-    this.#subscriptions.stop();
-  }
-
   #step(partition: Partition): void {
     const { queueId, stage } = partition;
     // Only the partition knows whether it has stored the runs of schedules that still wait for its results.
-    if (stage === "finished" && this.#deps.machine().jobs.registry.hasLane(queueId)) {
+    if (stage === "finished" && this.#context.machine().jobs.registry.hasLane(queueId)) {
       this.#pause(queueId);
       return;
     }
     this.#dueMs.set(queueId, Number.POSITIVE_INFINITY);
-    this.#ask(partition, this.#requestFor(partition), (reply) => {
+    this.#context.call(partition.group, this.#requestFor(partition), (reply) => {
       const step = stepOf(partition, reply);
       if (step === "finished" && !this.#archived.has(queueId)) this.#finish(partition);
       else this.#record(queueId, step);
     });
   }
 
-  #ask({ group }: Partition, request: EngineRequest, done: (reply: EngineReply) => void): void {
-    this.#deps.call(group, request, (reply) =>
-      this.#deps.later(() => {
-        if (!this.#isStopped) done(reply);
-      }),
-    );
-  }
-
   /** Records that a partition is finished, once its move tasks and its messages' fates are in the queue's archives. */
   #finish(partition: Partition): void {
     const { queueId } = partition;
-    const topic = this.#deps.machine().subscriptions.topicById(queueId);
+    const topic = this.#context.machine().subscriptions.topicById(queueId);
     if (topic !== undefined) {
       this.#archiveCounts(partition, topic);
       return;
     }
-    this.#ask(partition, { kind: "moveTasks", queueId }, (reply) => {
+    this.#context.call(partition.group, { kind: "moveTasks", queueId }, (reply) => {
       const tasks = reply.kind === "tasks" ? (reply.tasks ?? []) : undefined;
       if (tasks === undefined || tasks.some(({ status }) => status === "running"))
         this.#pause(queueId);
@@ -111,7 +96,7 @@ export class DrainMonitor implements LeaderTask {
     const { queueId } = partition;
     const subscriptions = [...topic.subscriptions, ...topic.draining].map(({ id }) => id);
     const query = { kind: "topics", selections: [{ queueId, subscriptions }] } as const;
-    this.#ask(partition, { kind: "inspect", query }, (reply) => {
+    this.#context.call(partition.group, { kind: "inspect", query }, (reply) => {
       if (reply.kind !== "inspected" || reply.result.kind !== "topics") {
         this.#pause(queueId);
         return;
@@ -119,7 +104,7 @@ export class DrainMonitor implements LeaderTask {
       const rows = reply.result.reports[0]?.rows ?? [];
       const writer = new ByteWriter();
       encodeArchiveCounts(writer, queueId, rows);
-      this.#deps.propose(writer.take(), Math.max(1, rows.length), {
+      this.#context.propose(writer.take(), Math.max(1, rows.length), {
         settled: () => {
           this.#archived.add(queueId);
           this.#pause(queueId);
@@ -131,15 +116,19 @@ export class DrainMonitor implements LeaderTask {
 
   #readFates(partition: Partition, part: PartitionTasks): void {
     const { queueId } = partition;
-    this.#ask(partition, { kind: "inspect", query: { kind: "fates", queueId } }, (reply) => {
-      if (reply.kind === "inspected" && reply.result.kind === "fates")
-        this.#archive(part, reply.result.fates);
-      else this.#pause(queueId);
-    });
+    this.#context.call(
+      partition.group,
+      { kind: "inspect", query: { kind: "fates", queueId } },
+      (reply) => {
+        if (reply.kind === "inspected" && reply.result.kind === "fates")
+          this.#archive(part, reply.result.fates);
+        else this.#pause(queueId);
+      },
+    );
   }
 
   #archive(part: PartitionTasks, fates: string): void {
-    const machine = this.#deps.machine();
+    const machine = this.#context.machine();
     const parent = machine.remoteQueues.parentOf(part.queueId) ?? part.queueId;
     const names = [TASK_ARCHIVE_ATTRIBUTE, FATE_ARCHIVE_ATTRIBUTE];
     const expected = new Map(names.map((name) => [name, machine.extraAttribute(parent, name)]));
@@ -171,7 +160,7 @@ export class DrainMonitor implements LeaderTask {
       this.#archiving.delete(parent);
       this.#pause(part.queueId);
     };
-    this.#deps.propose(writer.take(), 1, {
+    this.#context.propose(writer.take(), 1, {
       settled: (outcome) => {
         // An earlier leader may have changed the archives. No other rejection may keep the partition for ever.
         if (outcome.kind !== "rejected" || outcome.reason !== "not-as-expected")
@@ -187,7 +176,7 @@ export class DrainMonitor implements LeaderTask {
   }
 
   #requestFor({ queueId, stage }: Partition): EngineRequest {
-    const { remoteQueues } = this.#deps.machine();
+    const { remoteQueues } = this.#context.machine();
     const retirement = stage === "finished" ? remoteQueues.syncCommand(queueId) : undefined;
     if (retirement === undefined) return { kind: "drainStage", queueId };
     const writer = new ByteWriter();
@@ -197,14 +186,14 @@ export class DrainMonitor implements LeaderTask {
 
   #record(queueId: QueueId, step: DrainStep | undefined): void {
     const pause = (): void => this.#pause(queueId);
-    const { remoteQueues } = this.#deps.machine();
+    const { remoteQueues } = this.#context.machine();
     if (step === undefined || (step === "finished" && remoteQueues.awaitsOlderCreation(queueId))) {
       pause();
       return;
     }
     const writer = new ByteWriter();
     encodeAdvancePartition(writer, { queueId, step });
-    this.#deps.propose(writer.take(), 1, {
+    this.#context.propose(writer.take(), 1, {
       settled: (outcome) => {
         if (outcome.kind === "done" && outcome.changed) this.#dueMs.delete(queueId);
         else pause();

@@ -6,34 +6,28 @@
  * command cannot overwrite a policy that a user has set in the meantime. The reconciler then copies the definition.
  */
 import { ByteWriter } from "@kqueuey/base";
-import type { QueueId, QueueMachine } from "@kqueuey/queue";
+import type { QueueId } from "@kqueuey/queue";
 import { encodeSetQueue, NO_REQUEST_ID } from "@kqueuey/queue";
-import type { PendingCommand } from "../proposals/proposals.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 
 /** The maximum number of removals that are proposed and not yet applied. */
 export const REMOVALS_MAX = 128;
 
-/** The collaborators of {@link PolicyRemover}. */
-export interface PolicyRemoverDeps {
-  machine(): QueueMachine;
-  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
-}
-
 /** The policy remover of one period of leadership. */
 export class PolicyRemover {
-  readonly #deps: PolicyRemoverDeps;
+  readonly #context: LeaderContext;
   /** The source queues whose command is in flight. */
   readonly #busy = new Set<QueueId>();
   /** The machine's change counter at the last search, or undefined if a search is due. */
   #checkedChanges: number | undefined;
 
-  constructor(deps: PolicyRemoverDeps) {
-    this.#deps = deps;
+  constructor(context: LeaderContext) {
+    this.#context = context;
   }
 
   /** Returns the source queues of a deleted queue, each with the version that will lack the policy. */
   pendingVersions(target: QueueId): readonly { queueId: QueueId; version: number }[] {
-    const { remoteQueues } = this.#deps.machine();
+    const { remoteQueues } = this.#context.machine();
     if (!remoteQueues.isDeleted(target)) return [];
     return [...(remoteQueues.deadLetterSources.get(target) ?? [])].map((queueId) => ({
       queueId,
@@ -43,7 +37,7 @@ export class PolicyRemover {
 
   /** Proposes the next removals if the catalogue has changed. */
   run(): void {
-    const { queueChanges, remoteQueues } = this.#deps.machine();
+    const { queueChanges, remoteQueues } = this.#context.machine();
     if (queueChanges === this.#checkedChanges) return;
     this.#checkedChanges = queueChanges;
     for (const [target, sources] of remoteQueues.deadLetterSources) {
@@ -64,6 +58,6 @@ export class PolicyRemover {
       this.#checkedChanges = undefined;
     };
     this.#busy.add(queueId);
-    this.#deps.propose(writer.take(), 1, { settled: end, lost: end });
+    this.#context.propose(writer.take(), 1, { settled: end, lost: end });
   }
 }

@@ -15,6 +15,7 @@ import { expect, test } from "vitest";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { creationOf, encoded, ManualLog, raiseOf, sendOf } from "../testing/manual-log.ts";
+import { testContext } from "../testing/test-context.ts";
 import { REMOVALS_MAX } from "./policy-remover.ts";
 import { Reconciler, SOURCES_WAIT_MS, SYNC_RETRY_MS, SYNCS_PER_GROUP_MAX } from "./reconciler.ts";
 
@@ -35,6 +36,7 @@ class Bench {
   readonly inFlight: InFlight[] = [];
   /** While it is set, proposals wait here instead of being applied. */
   proposed: (() => void)[] | undefined;
+  #term = 0;
   reconciler = this.elect();
   #nowMs = 0;
   #queues = 0;
@@ -48,26 +50,29 @@ class Bench {
   }
 
   elect(): Reconciler {
-    return new Reconciler({
-      machine: () => this.log(0).machine,
-      propose: (command, _, pending) => {
-        const apply = (): void => {
-          for (const outcome of this.log(0).write(command)) pending?.settled(outcome);
-        };
-        if (this.proposed === undefined) apply();
-        else this.proposed.push(apply);
-      },
-      call: (group, request, done) => {
-        const deliver = (): void => {
-          const [outcome] =
-            request.kind === "command" ? this.log(group).write(request.command) : [];
-          if (outcome !== undefined && outcome.kind !== "granted")
-            done({ kind: "outcome", outcome });
-        };
-        this.inFlight.push({ group, deliver, fail: () => done(failure("UNAVAILABLE", "down")) });
-      },
-      later: (task) => task(),
-    });
+    const term = ++this.#term;
+    return new Reconciler(
+      testContext({
+        isStopped: () => term !== this.#term,
+        machine: () => this.log(0).machine,
+        append: (command, _, pending) => {
+          const apply = (): void => {
+            for (const outcome of this.log(0).write(command)) pending?.settled(outcome);
+          };
+          if (this.proposed === undefined) apply();
+          else this.proposed.push(apply);
+        },
+        call: (group, request, done) => {
+          const deliver = (): void => {
+            const [outcome] =
+              request.kind === "command" ? this.log(group).write(request.command) : [];
+            if (outcome !== undefined && outcome.kind !== "granted")
+              done({ kind: "outcome", outcome });
+          };
+          this.inFlight.push({ group, deliver, fail: () => done(failure("UNAVAILABLE", "down")) });
+        },
+      }),
+    );
   }
 
   create(group: number): QueueId {

@@ -7,12 +7,12 @@
  * on commands in flight, so a group without a quorum delays only its own queues.
  */
 import { ByteWriter, type GroupId, type MonotonicMs, type NodeId } from "@kqueuey/base";
-import type { QueueId, QueueMachine } from "@kqueuey/queue";
+import type { QueueId } from "@kqueuey/queue";
 import { encodeConfirmSync, encodeSyncQueue } from "@kqueuey/queue";
-import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
+import type { EngineReply } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
-import type { PendingCommand } from "../proposals/proposals.ts";
 import { PolicyRemover } from "./policy-remover.ts";
 
 /**
@@ -26,15 +26,6 @@ export const SYNC_RETRY_MS = 50;
 export const SOURCES_WAIT_MS = 2_000;
 /** How often deferred replies are checked for callers that have gone, and for the end of that wait. */
 const PRUNE_EVERY_MS = 1_000;
-
-/** The collaborators of {@link Reconciler}. */
-export interface ReconcilerDeps {
-  machine(): QueueMachine;
-  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
-  /** Sends a request to the leader of a data group. */
-  call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
-  later(task: () => void): void;
-}
 
 /** A reply that waits until the queue's data group has `version`. */
 interface DeferredReply {
@@ -56,7 +47,7 @@ interface GroupProgress {
 
 /** The reconciler of one period of leadership. In a data group it has nothing to do. */
 export class Reconciler implements LeaderTask {
-  readonly #deps: ReconcilerDeps;
+  readonly #context: LeaderContext;
   readonly #groups = new Map<GroupId, GroupProgress>();
   readonly #policies: PolicyRemover;
   #deferred: DeferredReply[] = [];
@@ -64,11 +55,10 @@ export class Reconciler implements LeaderTask {
   #checkedChanges = 0;
   #pruneAtMs = 0;
   #nowMs = 0;
-  #isStopped = false;
 
-  constructor(deps: ReconcilerDeps) {
-    this.#deps = deps;
-    this.#policies = new PolicyRemover(deps);
+  constructor(context: LeaderContext) {
+    this.#context = context;
+    this.#policies = new PolicyRemover(context);
   }
 
   /**
@@ -76,7 +66,7 @@ export class Reconciler implements LeaderTask {
    * retries and rejections, whose outcome may describe a change that is still unconfirmed.
    */
   reply(ticket: Ticket, queueId: QueueId, reply: EngineReply): void {
-    const version = this.#deps.machine().remoteQueues.get(queueId)?.version ?? 0;
+    const version = this.#context.machine().remoteQueues.get(queueId)?.version ?? 0;
     const sources = this.#policies.pendingVersions(queueId);
     const sourcesUntilMs = this.#nowMs + SOURCES_WAIT_MS;
     const deferred = { ticket, reply, queueId, version, sources, sourcesUntilMs };
@@ -89,7 +79,7 @@ export class Reconciler implements LeaderTask {
     this.#nowMs = nowMs;
     if (this.#deferred.length > 0) this.#release();
     this.#policies.run();
-    const { unconfirmed } = this.#deps.machine().remoteQueues;
+    const { unconfirmed } = this.#context.machine().remoteQueues;
     if (unconfirmed.size === 0) return;
     for (const [group, queues] of unconfirmed) {
       const progress = this.#groups.get(group) ?? { busy: new Set<QueueId>(), retryAtMs: 0 };
@@ -104,7 +94,6 @@ export class Reconciler implements LeaderTask {
 
   /** Redirects the waiting callers after a step-down. Their retries wait at the next leader. */
   stop(leader: NodeId | 0): void {
-    this.#isStopped = true;
     for (const { ticket } of this.#deferred.splice(0)) ticket.reply({ kind: "not-leader", leader });
   }
 
@@ -116,12 +105,12 @@ export class Reconciler implements LeaderTask {
 
   /** A queue without a record is either in this group or completely deleted. */
   #isConfirmed(queueId: QueueId, version: number): boolean {
-    const remote = this.#deps.machine().remoteQueues.get(queueId);
+    const remote = this.#context.machine().remoteQueues.get(queueId);
     return remote === undefined || remote.confirmed >= version;
   }
 
   #release(): void {
-    const { queueChanges } = this.#deps.machine();
+    const { queueChanges } = this.#context.machine();
     if (queueChanges === this.#checkedChanges && this.#nowMs < this.#pruneAtMs) return;
     this.#checkedChanges = queueChanges;
     this.#pruneAtMs = this.#nowMs + PRUNE_EVERY_MS;
@@ -132,7 +121,7 @@ export class Reconciler implements LeaderTask {
   }
 
   #sync(group: GroupId, queueId: QueueId, progress: GroupProgress): void {
-    const sync = this.#deps.machine().remoteQueues.syncCommand(queueId);
+    const sync = this.#context.machine().remoteQueues.syncCommand(queueId);
     if (sync === undefined) return;
     const writer = new ByteWriter();
     encodeSyncQueue(writer, sync);
@@ -142,7 +131,6 @@ export class Reconciler implements LeaderTask {
       progress.retryAtMs = this.#nowMs + SYNC_RETRY_MS;
     };
     const onReply = (reply: EngineReply): void => {
-      if (this.#isStopped) return;
       if (reply.kind !== "outcome" || reply.outcome.kind !== "done") {
         pause();
         return;
@@ -150,11 +138,8 @@ export class Reconciler implements LeaderTask {
       const confirmation = new ByteWriter();
       encodeConfirmSync(confirmation, sync);
       const settled = (): void => void progress.busy.delete(queueId);
-      this.#deps.propose(confirmation.take(), 1, { settled, lost: pause });
+      this.#context.propose(confirmation.take(), 1, { settled, lost: pause });
     };
-    // The reply may arrive while another replica of this node is running, so it is handled in the next run.
-    this.#deps.call(group, { kind: "command", command: writer.take() }, (reply) =>
-      this.#deps.later(() => onReply(reply)),
-    );
+    this.#context.call(group, { kind: "command", command: writer.take() }, onReply);
   }
 }

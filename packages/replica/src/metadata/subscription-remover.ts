@@ -13,7 +13,7 @@ import {
   usablePartitions,
 } from "@kqueuey/queue";
 import type { EngineReply } from "../api/engine-request.ts";
-import type { ReconcilerDeps } from "./reconciler.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 
 /** The pause before a topic that still has copies is checked again. */
 const ASK_EVERY_MS = 1_000;
@@ -22,31 +22,25 @@ const STARTS_MAX = 16;
 
 /** The remover of one period of leadership. In a data group it has nothing to do. */
 export class SubscriptionRemover {
-  readonly #deps: ReconcilerDeps;
+  readonly #context: LeaderContext;
   /** When each topic may be checked again. It is infinite while a check is in progress. */
   #dueMs = new Map<QueueId, number>();
   #nowMs = 0;
-  #isStopped = false;
 
-  constructor(deps: ReconcilerDeps) {
-    this.#deps = deps;
+  constructor(context: LeaderContext) {
+    this.#context = context;
   }
 
   /** Begins the checks that are due, starting with the topics that have waited longest. */
   run(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    const topics = this.#deps.machine().subscriptions.drainingTopics();
+    const topics = this.#context.machine().subscriptions.drainingTopics();
     if (topics.length + this.#dueMs.size === 0) return;
     const dueMsOf = ({ entry }: TopicEntry): number => this.#dueMs.get(entry.queueId) ?? 0;
     this.#dueMs = new Map(topics.map((topic) => [topic.entry.queueId, dueMsOf(topic)]));
     const due = topics.filter((topic) => dueMsOf(topic) <= nowMs && isReady(topic));
     due.sort((one, other) => dueMsOf(one) - dueMsOf(other));
     for (const topic of due.slice(0, STARTS_MAX)) this.#check(topic);
-  }
-
-  /** Ends the remover after a step-down. */
-  stop(): void {
-    this.#isStopped = true;
   }
 
   #check(topic: TopicEntry): void {
@@ -59,13 +53,11 @@ export class SubscriptionRemover {
     const onReply = (reply: EngineReply): void => {
       for (const id of withBacklog(reply) ?? subscriptions) drained.delete(id);
       unanswered -= 1;
-      if (unanswered === 0 && !this.#isStopped) this.#forget(topic, [...drained]);
+      if (unanswered === 0) this.#forget(topic, [...drained]);
     };
     for (const { group, queueId } of holders) {
       const query = { kind: "topics", selections: [{ queueId, subscriptions }] } as const;
-      this.#deps.call(group, { kind: "inspect", query }, (reply) =>
-        this.#deps.later(() => onReply(reply)),
-      );
+      this.#context.call(group, { kind: "inspect", query }, onReply);
     }
   }
 
@@ -78,7 +70,7 @@ export class SubscriptionRemover {
     const ids = drained.slice(0, COMMAND_OPERATIONS_MAX);
     const writer = new ByteWriter();
     encodeForgetSubscriptions(writer, entry.queueId, ids);
-    this.#deps.propose(writer.take(), Math.max(1, ids.length), { settled: pause, lost: pause });
+    this.#context.propose(writer.take(), Math.max(1, ids.length), { settled: pause, lost: pause });
   }
 }
 

@@ -28,6 +28,7 @@ import {
 } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import { isRejected } from "./partitioned-call.ts";
@@ -38,12 +39,10 @@ const COPY_WAIT_MS_MAX = 2_000;
 const RETRY_AFTER_MS = 100;
 
 /** The collaborators of {@link HoldCopier}. */
-export interface HoldCopierDeps {
+export interface HoldCopierDeps extends Pick<LeaderContext, "call" | "defer"> {
   machine(): Pick<QueueMachine, "partitions" | "queueIds">;
   /** Returns the partitions of a queue in this node's copy of group 0, which may be stale. */
   localPartitions(queueId: QueueId): readonly Partition[] | undefined;
-  call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
-  later(task: () => void): void;
 }
 
 /** The holds that wait for one step: the lookup of their source's partitions, or the delivery to one partition. */
@@ -75,7 +74,6 @@ export class HoldCopier implements LeaderTask {
   readonly #sealing = new Map<QueueId, readonly GroupHold[]>();
   #replies: DeferredReply[] = [];
   #hasStarted = false;
-  #isStopped = false;
   #nowMs = 0;
 
   constructor(deps: HoldCopierDeps) {
@@ -122,7 +120,6 @@ export class HoldCopier implements LeaderTask {
   }
 
   #advance(): void {
-    if (this.#isStopped) return;
     if (!this.#hasStarted) {
       this.#hasStarted = true;
       for (const queueId of this.#deps.machine().queueIds()) this.#copy(queueId, "all");
@@ -145,7 +142,6 @@ export class HoldCopier implements LeaderTask {
 
   /** Redirects the waiting callers after a step-down. Their retries wait at the next leader. */
   stop(): void {
-    this.#isStopped = true;
     for (const reply of this.#replies.splice(0)) reply.lost();
   }
 
@@ -162,7 +158,7 @@ export class HoldCopier implements LeaderTask {
       add(this.#lookups, { queueId: source, group: METADATA_GROUP }, holds);
     else this.#address(source, local, holds);
     // The leader may have no other reason to run again.
-    this.#deps.later(() => this.#advance());
+    this.#deps.defer(() => this.#advance());
     return holds;
   }
 
@@ -222,14 +218,12 @@ export class HoldCopier implements LeaderTask {
     handle: (reply: EngineReply) => boolean,
   ): void {
     backlog.dueAtMs = Number.POSITIVE_INFINITY;
-    this.#deps.call(backlog.group, request, (reply) =>
-      this.#deps.later(() => {
-        const isDone = handle(reply);
-        backlog.dueAtMs = isDone ? 0 : this.#nowMs + RETRY_AFTER_MS;
-        for (const hold of isDone ? holds : [])
-          if (backlog.holds.get(hold.group) === hold) backlog.holds.delete(hold.group);
-      }),
-    );
+    this.#deps.call(backlog.group, request, (reply) => {
+      const isDone = handle(reply);
+      backlog.dueAtMs = isDone ? 0 : this.#nowMs + RETRY_AFTER_MS;
+      for (const hold of isDone ? holds : [])
+        if (backlog.holds.get(hold.group) === hold) backlog.holds.delete(hold.group);
+    });
   }
 }
 

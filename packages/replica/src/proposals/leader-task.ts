@@ -7,8 +7,8 @@ export interface LeaderTask {
   /** Begins the work that is due. Once the leader is ready, it calls this after applying entries and on every tick. */
   run(nowMs: MonotonicMs, wallMs: WallTimeMs, clusterNow: ClusterTimeMs): void;
   /**
-   * Ends the task after a step-down, and redirects its waiting callers to `leader` (0 if unknown). The task's pending
-   * proposals are reported as lost afterwards.
+   * Redirects the task's waiting callers to `leader` (0 if unknown) after a step-down. The leader's context already
+   * ignores replies at that point, and the task's pending proposals are reported as lost afterwards.
    */
   stop?(leader: NodeId | 0): void;
 }

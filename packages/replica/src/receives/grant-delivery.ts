@@ -4,20 +4,14 @@
  */
 
 import type { MonotonicMs } from "@kqueuey/base";
-import {
-  fencingToken,
-  type GrantedOutcome,
-  type QueueId,
-  type QueueMachine,
-  sequence,
-} from "@kqueuey/queue";
+import { fencingToken, type GrantedOutcome, type QueueId, sequence } from "@kqueuey/queue";
 import { LOST_BODY, type StoreFailure } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { BudgetedRead } from "../budgets/response-budget.ts";
 import { awaitedByGrant } from "../courier/awaited-messages.ts";
 import type { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 import { REPEAT_REQUEST } from "../courier/reply-waits.ts";
-import type { PendingCommand } from "../proposals/proposals.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { LostBodies } from "../repair/lost-bodies.ts";
 import { bodyRangesOf } from "./body-ranges.ts";
 import { GrantOwnership } from "./grant-ownership.ts";
@@ -26,8 +20,7 @@ import { undoGrantCommand } from "./undo-grant.ts";
 import type { Waiter } from "./waiters.ts";
 
 /** The collaborators of {@link GrantDelivery}. */
-export interface GrantDeliveryDeps {
-  machine(): QueueMachine;
+export interface GrantDeliveryDeps extends Pick<LeaderContext, "machine" | "propose"> {
   readonly barrier: DeliveryBarrier;
   readonly readResponseBodies: BudgetedRead;
   /** Releases the memory that these body records occupied in the response budget. */
@@ -35,7 +28,6 @@ export interface GrantDeliveryDeps {
   /** Returns the cluster time since which only this node has made grants. */
   leaderSince(): number;
   readonly lost: Pick<LostBodies, "withholdLost">;
-  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
   later(task: () => void): void;
   failed(failure: StoreFailure): void;
 }

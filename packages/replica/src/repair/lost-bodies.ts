@@ -25,6 +25,7 @@ import {
 import type { BodyRef, GroupStore } from "@kqueuey/storage";
 import { LOST_BODY } from "@kqueuey/storage";
 import type { Granted } from "../api/engine-request.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import { type DiscardedMessages, keyOf } from "./discarded-messages.ts";
 
@@ -33,7 +34,7 @@ const POLL_INTERVAL_MS = 500;
 const KEEP_FRACTION = 0.8;
 
 /** The collaborators of {@link LostBodies}. */
-export interface LostBodiesDeps {
+export interface LostBodiesDeps extends Pick<LeaderContext, "propose"> {
   readonly store: Pick<GroupStore, "lostBodies">;
   readonly crc32: Crc32;
   /**
@@ -46,7 +47,6 @@ export interface LostBodiesDeps {
   leaderSince(): number;
   /** Returns the leases that this node holds as leader, or undefined unless it is the leader. */
   heldLeases(): HeldLeases | undefined;
-  propose(command: Uint8Array, operations: number, pending: PendingCommand | undefined): void;
 }
 
 /** Whether a body can be read. A discarded body is a lost one whose message an operator wants deleted. */

@@ -12,8 +12,8 @@ import {
   SKIPPED_SEQUENCE,
 } from "@kqueuey/queue";
 import type { EngineReply } from "../api/engine-request.ts";
-import type { ReconcilerDeps } from "../metadata/reconciler.ts";
 import { isRejected } from "../partitions/partitioned-call.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { ScheduleReplies } from "./schedule-replies.ts";
 
 /** The number of lanes of one group that are served at a time. A group without a quorum delays only its own lanes. */
@@ -33,24 +33,23 @@ interface GroupProgress {
 
 /** The dispatcher of one period of leadership. In a data group it has nothing to do. */
 export class RunDispatcher {
-  readonly #deps: ReconcilerDeps;
+  readonly #context: LeaderContext;
   readonly #replies: Pick<ScheduleReplies, "runEnded">;
   readonly #groups = new Map<GroupId, GroupProgress>();
   /** The partitions that had no room for their last offer. */
   readonly #full = new Set<QueueId>();
   #retryFullAtMs = 0;
   #nowMs = 0;
-  #isStopped = false;
 
-  constructor(deps: ReconcilerDeps, replies: Pick<ScheduleReplies, "runEnded">) {
-    this.#deps = deps;
+  constructor(context: LeaderContext, replies: Pick<ScheduleReplies, "runEnded">) {
+    this.#context = context;
     this.#replies = replies;
   }
 
   /** Starts an offer for each lane that has none in flight. */
   run(nowMs: MonotonicMs, wallMs: number): void {
     this.#nowMs = nowMs;
-    const { lanes } = this.#deps.machine().jobs.registry;
+    const { lanes } = this.#context.machine().jobs.registry;
     if (lanes.size === 0) return;
     if (this.#full.size > 0 && nowMs >= this.#retryFullAtMs) this.#full.clear();
     for (const [group, ofGroup] of lanes) {
@@ -65,21 +64,15 @@ export class RunDispatcher {
     }
   }
 
-  /** Ends the dispatcher after a step-down. */
-  stop(): void {
-    this.#isStopped = true;
-  }
-
   #offer(lane: RunLane, progress: GroupProgress, wallMs: number): void {
-    const deps = this.#deps;
+    const context = this.#context;
     const { queueId, partition, group } = lane;
-    const offers = deps.machine().jobs.registry.offers(lane, wallMs);
+    const offers = context.machine().jobs.registry.offers(lane, wallMs);
     const pause = (): void => {
       progress.busy.delete(partition);
       progress.retryAtMs = this.#nowMs + OFFER_RETRY_MS;
     };
     const onReply = (reply: EngineReply): void => {
-      if (this.#isStopped) return;
       if (reply.kind === "failed" && FULL_CODES.has(reply.code)) {
         if (this.#full.size === 0) this.#retryFullAtMs = this.#nowMs + FULL_RETRY_MS;
         this.#full.add(partition);
@@ -102,22 +95,21 @@ export class RunDispatcher {
           if (result !== MOVED_SEQUENCE) this.#replies.runEnded(id, partition, result);
         }
       };
-      deps.propose(settlement.take(), results.length, { settled, lost: pause });
+      context.propose(settlement.take(), results.length, { settled, lost: pause });
     };
     const writer = new ByteWriter();
     encodeStoreRuns(writer, partition, offers);
     progress.busy.add(partition);
-    // The reply may arrive while another replica of this node is running, so it is handled in the next run.
-    deps.call(group, { kind: "command", command: writer.take() }, (reply) =>
-      deps.later(() => onReply(reply)),
-    );
+    context.call(group, { kind: "command", command: writer.take() }, onReply);
   }
 
   /** Returns the result of one offer, or undefined if the offer must be repeated. */
   #resultOf(partition: QueueId, reply: EngineReply, position: number): number | undefined {
     // The drain monitor waits for a finished partition's lane, but the recovery of its group deletes it at once.
     if (isRejected(reply, "queue-not-found"))
-      return this.#deps.machine().jobs.registry.isFinished(partition) ? MOVED_SEQUENCE : undefined;
+      return this.#context.machine().jobs.registry.isFinished(partition)
+        ? MOVED_SEQUENCE
+        : undefined;
     if (reply.kind !== "outcome" || reply.outcome.kind !== "job") return undefined;
     // The current leader's offer is stale only if group 0 was salvaged from an older state than the partition.
     const { result, messages } = reply.outcome;

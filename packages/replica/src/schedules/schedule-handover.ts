@@ -7,7 +7,7 @@ import { ByteWriter, type GroupId, type MonotonicMs } from "@kqueuey/base";
 import { encodeAdoptSchedules, encodeDropSchedules, type QueueMachine } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
-import type { ReconcilerDeps } from "../metadata/reconciler.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 
 /** The pause after a failure, and after the final report until this node's copy of group 0 shows it. */
 const HANDOVER_RETRY_MS = 100;
@@ -15,7 +15,7 @@ const HANDOVER_RETRY_MS = 100;
 const REGISTRY_LEVEL = 6;
 
 /** The collaborators of {@link ScheduleHandover}. */
-export interface ScheduleHandoverDeps extends ReconcilerDeps {
+export interface ScheduleHandoverDeps extends LeaderContext {
   readonly group: GroupId;
   /** Returns this node's copy of group 0, which may be stale. */
   metadata(): QueueMachine | undefined;
@@ -27,7 +27,6 @@ export class ScheduleHandover {
   /** When the next batch may begin. It is infinite while a batch is in progress. */
   #dueMs = 0;
   #nowMs = 0;
-  #isStopped = false;
 
   constructor(deps: ScheduleHandoverDeps) {
     this.#deps = deps;
@@ -43,18 +42,13 @@ export class ScheduleHandover {
     if (isAwaited || jobs.registry.hasLocalSchedules) this.#sendBatch();
   }
 
-  /** Ends the handover after a step-down. */
-  stop(): void {
-    this.#isStopped = true;
-  }
-
   #sendBatch(): void {
     const deps = this.#deps;
     const schedules = deps.machine().jobs.registry.localSchedules();
     const pause = (): void => this.#continueAfter(HANDOVER_RETRY_MS);
     const onReply = (reply: EngineReply): void => {
       const isAdopted = reply.kind === "outcome" && reply.outcome.kind === "done";
-      if (this.#isStopped || !isAdopted || schedules.length === 0) {
+      if (!isAdopted || schedules.length === 0) {
         pause();
         return;
       }
@@ -67,7 +61,7 @@ export class ScheduleHandover {
     encodeAdoptSchedules(writer, deps.group, schedules);
     this.#dueMs = Number.POSITIVE_INFINITY;
     const request: EngineRequest = { kind: "command", command: writer.take() };
-    deps.call(METADATA_GROUP, request, (reply) => deps.later(() => onReply(reply)));
+    deps.call(METADATA_GROUP, request, onReply);
   }
 
   #continueAfter(pauseMs: number): void {

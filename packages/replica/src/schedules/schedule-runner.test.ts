@@ -11,9 +11,9 @@ import { describe, expect, test, vi } from "vitest";
 import { EVERY_MINUTE } from "../../test/engine-inputs.ts";
 import { jobOf, putScheduleOf } from "../../test/job-commands.ts";
 import type { Calendar } from "../api/ports.ts";
-import type { ReconcilerDeps } from "../metadata/reconciler.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import { encoded, ManualLog } from "../testing/manual-log.ts";
+import { testContext } from "../testing/test-context.ts";
 import { RunDispatcher } from "./run-dispatcher.ts";
 import { PAGE_BYTES_MAX, PAGE_SCHEDULES_MAX, readSchedules } from "./schedule-page.ts";
 import {
@@ -84,16 +84,15 @@ class Leader {
   #dispatch(): boolean {
     const { log } = this;
     const before = log.machine.appliedIndex;
-    const deps: ReconcilerDeps = {
+    const deps = testContext({
       machine: () => log.machine,
-      propose: (command) => log.write(command),
+      append: (command) => log.write(command),
       call: (_group, request, done) => {
         const [outcome] = request.kind === "command" ? log.write(request.command) : [];
         if (outcome?.kind !== "job") throw new Error("the queue has not stored the runs");
         done({ kind: "outcome", outcome });
       },
-      later: (task) => task(),
-    };
+    });
     new RunDispatcher(deps, { runEnded: () => undefined }).run(monotonic(log.nowMs), log.nowMs);
     return log.machine.appliedIndex > before;
   }

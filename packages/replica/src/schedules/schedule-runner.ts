@@ -9,7 +9,7 @@ import {
   type QueueMachine,
   type ScheduleView,
 } from "@kqueuey/queue";
-import type { PendingCommand } from "../proposals/proposals.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { TickSource } from "./tick-source.ts";
 
 /** The number of due schedules that are read at once. The next batch is read when all their commands have ended. */
@@ -20,12 +20,11 @@ export const PENDING_BYTES_MAX: number = 1024 * 1024;
 export const BATCH_RETRY_MS = 100;
 
 /** The collaborators of {@link ScheduleRunner}. */
-export interface ScheduleRunnerDeps {
+export interface ScheduleRunnerDeps extends Pick<LeaderContext, "propose"> {
   readonly ticks: Pick<TickSource, "hasBudget" | "step" | "crc32">;
   machine(): Pick<QueueMachine, "jobs">;
   /** Returns true while no tick may be proposed, because the disks are full or a backup holds the log. */
   isSuspended(): boolean;
-  propose(command: Uint8Array, operations: number, pending: PendingCommand): void;
 }
 
 /** The schedule runner of one period of leadership. */

@@ -1,7 +1,7 @@
 /** Assembles what a leader does for schedules. See docs/internals/schedules.md. */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
-import type { ReconcilerDeps } from "../metadata/reconciler.ts";
+import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 import { RunDispatcher } from "./run-dispatcher.ts";
 import { ScheduleHandover } from "./schedule-handover.ts";
@@ -11,7 +11,7 @@ import { ScheduleRunner, type ScheduleRunnerDeps } from "./schedule-runner.ts";
 import type { TickSource } from "./tick-source.ts";
 
 /** The collaborators of {@link ScheduleTasks}. */
-export interface ScheduleTasksDeps extends ReconcilerDeps, Pick<ScheduleRunnerDeps, "isSuspended"> {
+export interface ScheduleTasksDeps extends LeaderContext, Pick<ScheduleRunnerDeps, "isSuspended"> {
   readonly group: GroupId;
   readonly node: { readonly ticks: TickSource; metadata(): QueueMachine | undefined };
 }
@@ -43,10 +43,8 @@ export class ScheduleTasks implements LeaderTask {
     this.replies.run(nowMs);
   }
 
-  /** Ends the tasks after a step-down, and redirects the waiting callers to `leader`. */
+  /** Redirects the waiting callers to `leader` after a step-down. */
   stop(leader: NodeId | 0): void {
-    this.#dispatcher.stop();
-    this.#handover.stop();
     this.replies.loseAll(leader);
   }
 }

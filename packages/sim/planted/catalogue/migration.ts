@@ -49,9 +49,9 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
     promise: "nothing is written that a member cannot read",
     patches: [
       {
-        file: "replica/src/leader/admission.ts",
-        find: 'if (spec.kind === "raiseLevel") return level <= this.#deps.supportedLevel();',
-        replace: 'if (spec.kind === "raiseLevel") return true;',
+        file: "replica/src/proposals/leader-context.ts",
+        find: "return levelOf(command) <= deps.supportedLevel();",
+        replace: "return true;",
       },
     ],
     caughtBy: ["nemesis"],
