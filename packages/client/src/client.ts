@@ -19,6 +19,7 @@ import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
 import { JOB_RULES } from "./admin/job-attributes.ts";
 import { exportMessages, lockExport, removeMessages } from "./admin/message-exports.ts";
+import type { MoveCalls } from "./admin/move-calls.ts";
 import type {
   NewQueueAttributes,
   QueueAttributeChanges,
@@ -186,7 +187,7 @@ export function createClient(options: Partial<ClientOptions> = {}): ClusterClien
   );
 }
 
-class PooledClient implements ClusterClient {
+class PooledClient implements ClusterClient, MoveCalls {
   readonly #pool: Pool;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;

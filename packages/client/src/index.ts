@@ -6,6 +6,7 @@
  */
 export type { AccessKey, ErrorCode, ErrorDetails } from "@kqueuey/contract";
 export { KQueueyError } from "@kqueuey/contract";
+export { type MoveCalls, moveCallsOf } from "./admin/move-calls.ts";
 export type {
   AccessKeyInfo,
   AccessKeyLimits,

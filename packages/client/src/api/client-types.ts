@@ -7,7 +7,7 @@ import type {
   WantedQueueAttributes,
   WithDeadLetterQueue,
 } from "./attribute-types.ts";
-import type { ExportedPage, ExportOptions, ImportedMessage, ImportResult } from "./export-types.ts";
+import type { ExportedPage, ExportOptions } from "./export-types.ts";
 import type { FindOptions, FoundPage } from "./find-types.ts";
 import type {
   Explanation,
@@ -189,14 +189,6 @@ export interface ClusterClient extends AsyncDisposable {
   exportMessages(name: string, options?: ExportOptions): Promise<ExportedPage>;
   /** Deletes up to 1,000 exported messages, unless they are in flight or have been replaced in their slots. */
   removeMessages(name: string, handles: readonly string[], options?: CallOptions): Promise<void>;
-  /** Stores up to 1,000 exported messages, none of which replaces a newer one. After an error, repeat the call. */
-  importMessages(
-    name: string,
-    messages: readonly ImportedMessage[],
-    options?: CallOptions,
-  ): Promise<readonly ImportResult[]>;
-  /** Compares and sets the token of the lock that `kqueuey move` holds, and returns the result. "" means free. */
-  lockExport(name: string, expected: string, token: string, options?: CallOptions): Promise<string>;
   /**
    * Searches the messages, dead letters and history of every queue that the caller may receive from, for an id or a
    * text. A call stops after about 10,000 messages or 100 matches, and returns what it left out and a cursor.
