@@ -20,6 +20,7 @@ export type ScenarioName =
   | "corrupt-batch-read"
   | "corrupt-entry-replicated"
   | "late-repair-response"
+  | "corrupt-restart-files"
   | "unread-corruption"
   | "full-then-drained"
   | "uneven-disks"

@@ -28,6 +28,7 @@ import { recoveredTopic } from "./scenarios/recovered-topic.ts";
 import {
   corruptBatchRead,
   corruptEntryReplicated,
+  corruptRestartFiles,
   lateRepairResponse,
   unreadCorruption,
 } from "./scenarios/repair.ts";
@@ -63,6 +64,7 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "corrupt-batch-read": corruptBatchRead,
   "corrupt-entry-replicated": corruptEntryReplicated,
   "late-repair-response": lateRepairResponse,
+  "corrupt-restart-files": corruptRestartFiles,
   "unread-corruption": unreadCorruption,
   "full-then-drained": fullThenDrained,
   "uneven-disks": unevenDisks,

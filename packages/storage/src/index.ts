@@ -16,7 +16,7 @@ export type {
   RepairTarget,
 } from "./api/repair-peers.ts";
 export type { SnapshotInstaller, SnapshotSender } from "./api/snapshot-transfer.ts";
-export { SNAPSHOT_CHUNK_BYTES_MAX } from "./api/snapshot-transfer.ts";
+export { CHECKPOINT_CORRUPT, SNAPSHOT_CHUNK_BYTES_MAX } from "./api/snapshot-transfer.ts";
 export type {
   Appended,
   AppendRequest,
@@ -28,6 +28,7 @@ export type {
   Digest,
   GroupRecovered,
   LiveBodies,
+  ScrubbedFile,
   StoragePorts,
 } from "./api/store-types.ts";
 export { LOST_BODY } from "./api/store-types.ts";

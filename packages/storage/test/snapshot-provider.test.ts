@@ -443,14 +443,15 @@ describe("corrupt bodies on the sender", () => {
 });
 
 describe("corrupt page files on the sender", () => {
-  test("a corrupt page file fails the store, whether found during or after preparation", () => {
+  test("a corrupt page file only marks the checkpoint, whether found during or after preparation", () => {
     for (const isOffered of [false, true]) {
       const sender = new Sender();
       const snapshot = isOffered ? sender.created() : undefined;
       sender.disk.contents(sender.state.generation.pagePath(1)).fill(9, 100, 110);
       const result = snapshot === undefined ? sender.create() : sender.read(snapshot, 1);
-      expect(result).toMatchObject({ ok: false, failure: { code: "damaged" } });
-      expect(sender.failures).toMatchObject([{ code: "damaged" }]);
+      expect(result).toMatchObject({ ok: false, failure: { code: "closed" } });
+      expect(sender.state.generation.corruption?.code).toBe("damaged");
+      expect(sender.failures).toEqual([]);
     }
   });
 });

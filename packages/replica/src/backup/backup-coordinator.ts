@@ -21,7 +21,7 @@ import { SnapshotSupplier, type SupplyingReplica } from "./snapshot-supplier.ts"
 /** How long the first freeze may last. The time doubles whenever a freeze was too short, up to the maximum. */
 const PATIENCE_MS = 250;
 const PATIENCE_MS_MAX = 4_000;
-/** No attempt starts later than this after the first. */
+/** No attempt starts later than this after the first, except after a group's first failed snapshot. */
 const RETRY_MS_MAX = 30_000;
 const ATTEMPT_ID_BYTES = 6;
 const BUSY = failure("THROTTLED", "another backup is in progress: retry later");
@@ -167,7 +167,9 @@ export class BackupCoordinator {
 
   #attemptFailed(backup: Backup, why: AttemptFailure): void {
     const nowMs = this.#deps.nowMs();
-    if (why.kind === "busy" || nowMs >= backup.untilMs) {
+    // Preparing a large snapshot can take longer than the limit before it finds a corrupt checkpoint.
+    const isFirstOfGroup = why.kind === "snapshot" && !backup.remoteGroups.has(why.group);
+    if (why.kind === "busy" || (nowMs >= backup.untilMs && !isFirstOfGroup)) {
       this.#end(backup);
       backup.done(failureOf(why));
       return;

@@ -9,7 +9,7 @@
  */
 import type { ClusterTimeMs, Crc32, GroupId, Term, WallTimeMs } from "@kqueuey/base";
 import { ByteReader, ByteWriter, clusterTime, term, wallTime } from "@kqueuey/base";
-import type { Disk } from "@kqueuey/storage";
+import type { Disk, ScrubbedFile } from "@kqueuey/storage";
 import { readWholeFile, replicaFile, writeWholeFile } from "@kqueuey/storage";
 
 /** "KQCA". */
@@ -71,6 +71,15 @@ export function readAnchor(
     const bytes = read.ok ? read.value : undefined;
     done(bytes === undefined ? undefined : decodeAnchor(bytes, ports.crc32));
   });
+}
+
+/** Describes the group's anchor for the scrub. The file does not exist until the replica has heard from a leader. */
+export function scrubbedAnchor(group: GroupId, crc32: Crc32, rewrite: () => void): ScrubbedFile {
+  return {
+    path: pathOf(group),
+    isIntact: (bytes) => bytes === undefined || decodeAnchor(bytes, crc32) !== undefined,
+    rewrite,
+  };
 }
 
 /** Replaces the group's anchor atomically. If the write fails, the previous anchor remains. */

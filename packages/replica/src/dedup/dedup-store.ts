@@ -11,7 +11,7 @@
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { ArchivedPeriod, QueueMachine } from "@kqueuey/queue";
-import type { Disk, StepDone } from "@kqueuey/storage";
+import type { Disk, ScrubbedFile, StepDone } from "@kqueuey/storage";
 import {
   FileAppender,
   readWholeFile,
@@ -100,12 +100,26 @@ export class DedupStore {
     }
     for (const path of expired) {
       this.#isBusy = true;
+      this.#files.delete(path);
       this.#ports.disk.remove(path, () => {
-        this.#files.delete(path);
         this.#isBusy = false;
       });
       return;
     }
+  }
+
+  /** Lists the period files for the scrub. `persist` writes a corrupt one again. */
+  scrubbedFiles(): readonly ScrubbedFile[] {
+    return Array.from(this.#files.keys(), (path) => ({
+      path,
+      isIntact: (bytes) =>
+        // The period may have expired since it was listed.
+        this.#files.get(path) === undefined ||
+        (bytes !== undefined && decodePeriod(bytes, this.#ports.crc32)?.isWhole === true),
+      rewrite: () => {
+        this.#files.set(path, undefined);
+      },
+    }));
   }
 
   #write(period: ArchivedPeriod): void {

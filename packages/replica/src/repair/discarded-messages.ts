@@ -8,7 +8,7 @@
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { ByteReader, ByteWriter, logIndex, RecentMap } from "@kqueuey/base";
-import type { BodyRef, Disk } from "@kqueuey/storage";
+import type { BodyRef, Disk, ScrubbedFile } from "@kqueuey/storage";
 import { readWholeFile, replicaFile, writeWholeFile } from "@kqueuey/storage";
 
 /** "KQGU". */
@@ -69,7 +69,7 @@ export function openDiscardedMessages(
   done: (discarded: DiscardedMessages) => void,
 ): void {
   const { disk, crc32 } = ports;
-  const path = replicaFile(group, `given-up-${group}`);
+  const path = pathOf(group);
   const write: Write = (refs, written) => {
     const bytes = encodeList(refs, crc32);
     writeWholeFile(disk, { path, bytes }, (failure) => written(failure === undefined));
@@ -78,6 +78,23 @@ export function openDiscardedMessages(
     const bytes = read.ok ? read.value : undefined;
     done(new DiscardedMessages(bytes === undefined ? [] : decodeList(bytes, crc32), write));
   });
+}
+
+/** Describes the group's list for the scrub. The file does not exist until a message has been discarded. */
+export function scrubbedDiscards(
+  discarded: DiscardedMessages,
+  group: GroupId,
+  crc32: Crc32,
+): ScrubbedFile {
+  return {
+    path: pathOf(group),
+    isIntact: (bytes) => bytes === undefined || hasValidChecksum(bytes, crc32),
+    rewrite: () => discarded.add([], () => undefined),
+  };
+}
+
+function pathOf(group: GroupId): string {
+  return replicaFile(group, `given-up-${group}`);
 }
 
 function encodeList(refs: readonly BodyRef[], crc32: Crc32): Uint8Array {
@@ -93,10 +110,14 @@ function encodeList(refs: readonly BodyRef[], crc32: Crc32): Uint8Array {
   return writer.take();
 }
 
+function hasValidChecksum(bytes: Uint8Array, crc32: Crc32): boolean {
+  const end = bytes.length - 4;
+  return end > 0 && new ByteReader(bytes, end).u32() === crc32(bytes.subarray(0, end));
+}
+
 function decodeList(bytes: Uint8Array, crc32: Crc32): readonly BodyRef[] {
-  const end = Math.max(0, bytes.length - 4);
-  if (new ByteReader(bytes, end).u32() !== crc32(bytes.subarray(0, end))) return [];
-  const reader = new ByteReader(bytes, 0, end);
+  if (!hasValidChecksum(bytes, crc32)) return [];
+  const reader = new ByteReader(bytes, 0, bytes.length - 4);
   if (reader.u32() !== MAGIC || reader.u8() !== VERSION) return [];
   const refs: BodyRef[] = [];
   for (let left = reader.varint(); left > 0 && reader.ok; left--) {

@@ -13,6 +13,7 @@ import type {
   StoreDone,
   StoreFailure,
 } from "@kqueuey/storage";
+import { CHECKPOINT_CORRUPT } from "@kqueuey/storage";
 import type { DedupStore } from "../dedup/dedup-store.ts";
 import { encodeGroupMeta } from "../wire/group-meta.ts";
 
@@ -58,6 +59,11 @@ export interface CheckpointSchedulerDeps {
   readonly dedupStore: Pick<DedupStore, "persist">;
 }
 
+interface SnapshotRequest {
+  readonly from: LogIndex;
+  readonly done: StoreDone<SnapshotSender>;
+}
+
 /** Decides when to checkpoint and how much of the log to keep. */
 export class CheckpointScheduler {
   readonly #checkpointEveryBytes: number;
@@ -69,7 +75,9 @@ export class CheckpointScheduler {
   #full = new Map<NodeId, { readonly match: LogIndex; readonly sinceMs: MonotonicMs }>();
   #compactedTo: LogIndex = logIndex(0);
   /** The pending snapshot requests, each with the lowest index that it must cover. */
-  #snapshotRequests: { readonly from: LogIndex; readonly done: StoreDone<SnapshotSender> }[] = [];
+  #snapshotRequests: SnapshotRequest[] = [];
+  /** The requests that met a corrupt checkpoint. They are repeated once, after the next checkpoint. */
+  readonly #awaitingRepair: SnapshotRequest[] = [];
 
   constructor(limits: { readonly checkpointEveryBytes: number }, deps: CheckpointSchedulerDeps) {
     this.#checkpointEveryBytes = limits.checkpointEveryBytes;
@@ -80,12 +88,17 @@ export class CheckpointScheduler {
 
   /** Requests a snapshot that covers at least index `from`. */
   snapshot(from: LogIndex, done: StoreDone<SnapshotSender>): void {
-    this.#snapshotRequests.push({ from, done });
+    const retryOnce: StoreDone<SnapshotSender> = (made) => {
+      if (made.ok || made.failure !== CHECKPOINT_CORRUPT) done(made);
+      else this.#awaitingRepair.push({ from, done });
+    };
+    this.#snapshotRequests.push({ from, done: retryOnce });
   }
 
   /** Fails the pending snapshot requests, because the replica has been dropped. */
   cancelSnapshots(): void {
     const failure: StoreFailure = { code: "closed", message: "the replica was dropped" };
+    this.#snapshotRequests.push(...this.#awaitingRepair.splice(0));
     for (const { done } of this.#snapshotRequests.splice(0)) done({ ok: false, failure });
   }
 
@@ -132,8 +145,10 @@ export class CheckpointScheduler {
       { index, term: context.appliedTerm, membership },
       (result) => context.done(result.ok ? undefined : result.failure),
     );
-    if (isStarted) context.began();
-    return isStarted;
+    if (!isStarted) return false;
+    this.#snapshotRequests.push(...this.#awaitingRepair.splice(0));
+    context.began();
+    return true;
   }
 
   /**
@@ -144,6 +159,7 @@ export class CheckpointScheduler {
     const ready = this.#snapshotRequests.filter(({ from }) => from <= covered);
     this.#snapshotRequests = this.#snapshotRequests.filter(({ from }) => from > covered);
     for (const { from, done } of ready) this.#store.createSnapshot(done, from);
+    if (this.#awaitingRepair.length > 0) return true;
     return this.#snapshotRequests.some(({ from }) => from <= applied);
   }
 

@@ -6,6 +6,7 @@ import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import type { SimCluster } from "../../src/cluster/cluster.ts";
 import { CorruptibleCluster, SMALL_FILES } from "../../test/harness/corruptible-cluster.ts";
+import { SingleNode } from "../../test/harness/file-corruption.ts";
 import { followersOf, NO_VIOLATIONS, violationOf } from "./operations.ts";
 
 const NAMES = Array.from({ length: 20 }, (_, i) => `message-${i}`);
@@ -111,4 +112,13 @@ export function unreadCorruption(): readonly Violation[] {
   }
   if (fixture.drain(1_000).includes(name)) return NO_VIOLATIONS;
   return violationOf("a corrupt body that no client reads is repaired", `${name} was lost`);
+}
+
+/** The checkpoint and the WAL headers of a single node become corrupt, and the node loses power after a scrub. */
+export function corruptRestartFiles(): readonly Violation[] {
+  const node = new SingleNode();
+  node.corruptFiles(/pages-|seg$/, 9);
+  node.cluster.world.runFor(5_000);
+  if (node.namesAfterCrash().join() === node.names.join()) return NO_VIOLATIONS;
+  return violationOf("a node repairs the files that a restart needs", "messages were lost");
 }

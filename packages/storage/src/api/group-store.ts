@@ -23,6 +23,7 @@ import type {
   CheckpointUnit,
   GroupRecovered,
   LiveBodies,
+  ScrubbedFile,
 } from "./store-types.ts";
 
 /** Statistics of a group's store, used for metrics and to decide when to checkpoint. */
@@ -113,6 +114,8 @@ export interface GroupStore {
    * snapshot instead of the log.
    */
   isCheckpointWorthwhile(applied: LogIndex, isFollowerAway?: boolean): boolean;
+  /** Registers a function that lists some of the replica's own files for each pass of the scrub. */
+  addScrubbedFiles(list: () => readonly ScrubbedFile[]): void;
   /** Writes up to about `bytesMax` bytes of the running checkpoint. Returns true if more work is ready. */
   pump(bytesMax: number): boolean;
   /** The newest durable checkpoint, if any. */

@@ -1,6 +1,6 @@
 /** The interfaces through which a replica sends and installs a snapshot, which is a group's complete state. */
 
-import type { StoreDone } from "../io/store-result.ts";
+import type { StoreDone, StoreFailure } from "../io/store-result.ts";
 import type { CheckpointMeta } from "./store-types.ts";
 
 /** Maximum size of a snapshot chunk, in bytes. */
@@ -49,3 +49,9 @@ export interface SnapshotInstaller {
   /** Cancels the transfer and deletes what was received. */
   abort(): void;
 }
+
+/** The failure of a snapshot whose checkpoint is corrupt. The request can be repeated after the next checkpoint. */
+export const CHECKPOINT_CORRUPT: StoreFailure = {
+  code: "closed",
+  message: "the checkpoint is corrupt and has not been replaced yet: check the disk and try again",
+};

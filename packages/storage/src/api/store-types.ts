@@ -142,3 +142,12 @@ export interface LiveBodies {
     visit: (entry: LogIndex, offset: number) => void,
   ): void;
 }
+
+/** A file that the scrub verifies, and that its owner replaces atomically from memory. */
+export interface ScrubbedFile {
+  readonly path: string;
+  /** Validates the file's contents, which are undefined if it is missing. */
+  isIntact(bytes: Uint8Array | undefined): boolean;
+  /** Schedules the file to be written again. */
+  rewrite(): void;
+}

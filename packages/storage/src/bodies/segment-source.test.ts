@@ -82,10 +82,6 @@ describe("body segments", () => {
     ["belongs to group 4", (harness: Harness) => harness.write(1, { group: 4 })],
     ["has file number 2", (harness: Harness) => harness.write(1, { number: 2 })],
     [
-      "header is corrupt",
-      ({ fixture, source }: Harness) => fixture.disk.contents(source.path(1)).fill(9),
-    ],
-    [
       "ends at",
       ({ fixture, source }: Harness) =>
         fixture.disk.open(source.path(1), { mode: "write" }, (opened) => {

@@ -5,7 +5,12 @@
  */
 import { assert, type Crc32, type GroupId, must } from "@kqueuey/base";
 import type { Disk, FileHandle } from "../io/disk.ts";
-import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../io/file-header.ts";
+import {
+  checkFileHeader,
+  FILE_HEADER_BYTES,
+  isHeaderCorrupt,
+  numberedName,
+} from "../io/file-header.ts";
 import { FILE_CLOSED, readExactly } from "../io/files.ts";
 import {
   corruptionFailure,
@@ -285,7 +290,9 @@ export class SegmentSource {
       }
       const identity = { kind: "bodies", group, number: segment.number } as const;
       const problem = checkFileHeader(read.value, identity, crc32);
-      done(problem === undefined ? undefined : corruptionFailure(path, problem));
+      // The scrub rewrites a corrupt header. The blocks stay readable, because the entry map has their checksums.
+      const isUsable = problem === undefined || isHeaderCorrupt(read.value, crc32);
+      done(isUsable ? undefined : corruptionFailure(path, problem));
     });
   }
 

@@ -12,6 +12,8 @@
  *
  * A maintenance run writes only the entry map, at the index of the existing checkpoint. It frees space when bodies have
  * been moved but the state machine has not changed.
+ *
+ * A corrupt checkpoint is replaced by a full one, which takes every unit from memory and references no older page file.
  */
 import { assert, type Crc32, type LogIndex, must } from "@kqueuey/base";
 import type { CheckpointMeta, CheckpointSource } from "../api/store-types.ts";
@@ -118,11 +120,16 @@ export class Checkpointer {
 
   /** Starts a checkpoint of the current state of `source`. No other run may be in progress. */
   begin(source: CheckpointSource, meta: CheckpointMeta, done: StoreDone<CheckpointMeta>): void {
-    const mode = this.#deps.generation.meta === undefined ? "full" : "changed";
+    const { generation } = this.#deps;
+    const isRepair = generation.corruption !== undefined;
+    const mode = generation.meta === undefined || isRepair ? "full" : "changed";
     source.beginCheckpoint(mode);
     this.#deps.map.beginCheckpoint();
     if (mode === "full") this.#deps.map.markAllDirty();
-    this.#start(source, meta, done);
+    const run = this.#start(source, meta, done);
+    if (mode === "changed") return;
+    run.machine.removeAll(generation.machineUnits);
+    run.map.removeAll(generation.mapUnits);
   }
 
   /** Starts a run that rewrites only the entry map of the durable checkpoint. No other run may be in progress. */
@@ -191,7 +198,7 @@ export class Checkpointer {
     source: CheckpointSource | undefined,
     meta: CheckpointMeta,
     done: StoreDone<CheckpointMeta>,
-  ): void {
+  ): Run {
     assert(this.#run === undefined, "one checkpoint at a time");
     const { disk, crc32, reserve, generation } = this.#deps;
     const { folder, group } = generation;
@@ -214,6 +221,7 @@ export class Checkpointer {
       manifest: undefined,
       lastRead: 0,
     };
+    return this.#run;
   }
 
   /** Runs one disk operation and moves to `phase` if it succeeds. */
@@ -269,6 +277,12 @@ export class Checkpointer {
     stream.next(bytesMax, (read) => {
       this.#busy = false;
       if (this.#run !== run || this.#stopped) return;
+      if (!read.ok && read.failure.code === "damaged") {
+        // The remaining units stay in their files until the next checkpoint replaces them all.
+        this.#deps.generation.markCorrupt(read.failure);
+        run.phase = "finish";
+        return;
+      }
       if (!read.ok) {
         this.#abort(run, read.failure);
         return;

@@ -1,6 +1,6 @@
 /** The two records of which generation holds a group's state: the file `current`, and the WAL's snapshot marker. */
 
-import { ByteReader } from "@kqueuey/base";
+import { ByteReader, type GroupId } from "@kqueuey/base";
 import type { GroupDeps } from "../api/group-deps.ts";
 import { checkFileHeader, encodeFileHeader, numberInName } from "../io/file-header.ts";
 import { readWholeFile, type StepDone, writeWholeFile } from "../io/files.ts";
@@ -10,7 +10,7 @@ import { groupFolder } from "./generation.ts";
 
 /** Reads the current generation's number, which is 0 if there is none yet. */
 export function readCurrent(deps: GroupDeps, done: StoreDone<number>): void {
-  const path = currentPath(deps);
+  const path = currentPath(deps.group);
   readWholeFile(deps.disk, path, (read) => {
     if (!read.ok) done(read);
     else if (read.value === undefined) done({ ok: true, value: 0 });
@@ -29,7 +29,7 @@ export function writeCurrent(deps: GroupDeps, number: number, done: StepDone): v
   const identity = { kind: "current", group: deps.group, number } as const;
   const bytes = encodeFileHeader(identity, deps.crc32);
   const { disk, reserve } = deps;
-  writeWholeFile(disk, { path: currentPath(deps), bytes, reserve }, done);
+  writeWholeFile(disk, { path: currentPath(deps.group), bytes, reserve }, done);
 }
 
 /** Returns the generation that the WAL's snapshot marker names, or 0 if there is none. */
@@ -41,6 +41,6 @@ export function markerGeneration(deps: GroupDeps, log: RecoveredGroup | undefine
 }
 
 /** The file that names the current generation. */
-function currentPath(deps: GroupDeps): string {
-  return `${groupFolder(deps.group)}/current`;
+export function currentPath(group: GroupId): string {
+  return `${groupFolder(group)}/current`;
 }

@@ -7,6 +7,7 @@ import { must } from "@kqueuey/base";
 import type { CheckpointMeta } from "../api/store-types.ts";
 import type { Disk } from "../io/disk.ts";
 import { numberedName } from "../io/file-header.ts";
+import type { StoreFailure } from "../io/store-result.ts";
 import type { Manifest, ManifestFile } from "./manifest.ts";
 import { type UnitDelta, UnitTable } from "./unit-table.ts";
 
@@ -24,6 +25,11 @@ export class Generation {
   readonly folder: string;
   machineUnits: UnitTable = new UnitTable();
   mapUnits: UnitTable = new UnitTable();
+  /** The highest index at which the scrub has found a corrupt entry. A restart needs it until a checkpoint covers it. */
+  lastCorruptEntry = 0;
+  /** Called when the checkpoint is first found to be corrupt. */
+  onCorruption: ((corruption: StoreFailure) => void) | undefined;
+  #corruption: StoreFailure | undefined;
   #meta: CheckpointMeta | undefined;
   #sequence = 0;
   #pageFiles = new Map<number, PageFile>();
@@ -50,6 +56,18 @@ export class Generation {
   }
   get manifestPath(): string {
     return `${this.folder}/manifest`;
+  }
+
+  /** Why a restart could not load the checkpoint, or undefined if no corruption is known. */
+  get corruption(): StoreFailure | undefined {
+    return this.#corruption;
+  }
+
+  /** Records that the checkpoint must be replaced by one that shares no file with it. */
+  markCorrupt(corruption: StoreFailure): void {
+    if (this.#corruption !== undefined) return;
+    this.#corruption = corruption;
+    this.onCorruption?.(corruption);
   }
 
   pagePath(number: number): string {
@@ -128,6 +146,7 @@ export class Generation {
     for (const number of this.#pageFiles.keys()) {
       if (!named.has(number)) this.#garbage.push(number);
     }
+    if (!files.some(({ number }) => this.#pageFiles.has(number))) this.#corruption = undefined;
     this.#pageFiles = named;
     this.#meta = manifest.meta;
     this.#sequence = manifest.sequence;

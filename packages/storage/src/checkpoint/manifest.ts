@@ -156,20 +156,29 @@ function decodeHardState(reader: ByteReader): HardState {
   };
 }
 
+/** Verifies a manifest's header and checksum. Returns the problem, or undefined if there is none. */
+export function checkManifest(
+  bytes: Uint8Array,
+  group: GroupId,
+  crc32: Crc32,
+): DecodeProblem | undefined {
+  const problem = checkFileHeader(bytes, { kind: "manifest", group, number: 0 }, crc32);
+  if (problem !== undefined) return problem;
+  const end = bytes.length - 4;
+  if (end < FILE_HEADER_BYTES) return "is truncated";
+  const isIntact = new ByteReader(bytes, end).u32() === crc32(bytes.subarray(0, end));
+  return isIntact ? undefined : "is corrupt (checksum mismatch)";
+}
+
 /** Decodes and validates a manifest, or returns the problem with it. */
 export function decodeManifest(
   bytes: Uint8Array,
   group: GroupId,
   crc32: Crc32,
 ): Manifest | { readonly problem: DecodeProblem } {
-  const headerProblem = checkFileHeader(bytes, { kind: "manifest", group, number: 0 }, crc32);
-  if (headerProblem !== undefined) return { problem: headerProblem };
-  const end = bytes.length - 4;
-  if (end < FILE_HEADER_BYTES) return { problem: "is truncated" };
-  if (new ByteReader(bytes, end).u32() !== crc32(bytes.subarray(0, end))) {
-    return { problem: "is corrupt (checksum mismatch)" };
-  }
-  const reader = new ByteReader(bytes, FILE_HEADER_BYTES, end);
+  const fileProblem = checkManifest(bytes, group, crc32);
+  if (fileProblem !== undefined) return { problem: fileProblem };
+  const reader = new ByteReader(bytes, FILE_HEADER_BYTES, bytes.length - 4);
   const sequence = reader.u53();
   const meta = decodeMeta(reader);
   const pageFiles = decodeFiles(reader);

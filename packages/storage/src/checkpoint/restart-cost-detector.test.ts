@@ -16,6 +16,9 @@ function checkOf(...lasts: readonly number[]) {
       bytes: 64 * MIB,
       dataBytes: MIB,
       pins: 0,
+      lastGroup: 1,
+      isDetached: false,
+      isRetired: false,
       lastIndexes: new Map([[GROUP, logIndex(last)]]),
     }),
   );

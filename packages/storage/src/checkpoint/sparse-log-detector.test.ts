@@ -13,6 +13,9 @@ describe("SparseLogDetector", () => {
     bytes: 1_000,
     dataBytes: 900,
     pins: 0,
+    lastGroup: 1,
+    isDetached: false,
+    isRetired: false,
     lastIndexes: new Map([[GROUP, logIndex(20)]]),
   };
   const state = { covered: 19, applied: 20 };

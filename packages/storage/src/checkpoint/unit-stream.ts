@@ -103,7 +103,7 @@ export class UnitStream {
     else this.#closeFile(() => done(read));
   }
 
-  /** Closes the stream early, after the read in flight has finished. */
+  /** Closes the file, after the read in flight has finished. If there was no such read, `next` can reopen it. */
   close(done: () => void): void {
     if (this.#reading) this.#closing = done;
     else this.#closeFile(done);

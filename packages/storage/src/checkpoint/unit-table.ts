@@ -154,6 +154,11 @@ export class UnitDelta {
     this.removed.add(key);
   }
 
+  /** Removes every unit of `table`, so that only the units that are set afterwards remain. */
+  removeAll(table: UnitRows): void {
+    for (let row = 0; row < table.size; row++) this.remove(table.keyAt(row));
+  }
+
   /** Whether this delta replaces or removes the table's row for `key`. */
   hides(key: number): boolean {
     return this.locations.has(key) || this.removed.has(key);

@@ -45,6 +45,7 @@ interface StoreDeps {
   readonly cache: EntryCache;
   readonly live: () => LiveBodies | undefined;
   readonly isPlanningSnapshot: () => boolean;
+  readonly checkpointCorrupt: () => void;
   readonly published: (meta: CheckpointMeta) => void;
   readonly failed: (failure: StoreFailure) => void;
 }
@@ -70,6 +71,12 @@ export function createComponents(
     changed: () => reader.forget(),
     failed,
   });
+  generation.onCorruption = (corruption) => {
+    // The files of a store that has stopped or was replaced may have been deleted.
+    if (repairer.isStopped) return;
+    groupDeps.rewriting?.(corruption);
+    store.checkpointCorrupt();
+  };
   const reader: BodyReader = new BodyReader({ repairer, ...deps });
   groupDeps.peers?.serveFrom(createRepairSource(deps));
   const tail = new LogTail({ wal, group, failed, repairer: repairer.entries, ...deps }, log);

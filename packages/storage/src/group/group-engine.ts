@@ -25,11 +25,13 @@ import type {
   CheckpointUnit,
   GroupRecovered,
   LiveBodies,
+  ScrubbedFile,
 } from "../api/store-types.ts";
 import type { Compactor } from "../bodies/compactor.ts";
 import { EntryCache } from "../bodies/entry-cache.ts";
 import type { SegmentRef } from "../bodies/segment-ledger.ts";
 import { type LoadedGeneration, loadUnits } from "../checkpoint/load-generation.ts";
+import { needsRepairCheckpoint } from "../checkpoint/repair-detector.ts";
 import { RestartCostDetector } from "../checkpoint/restart-cost-detector.ts";
 import { SparseLogDetector } from "../checkpoint/sparse-log-detector.ts";
 import type { Disk } from "../io/disk.ts";
@@ -71,6 +73,7 @@ export class GroupEngine implements GroupStore {
   #live: LiveBodies | undefined;
   #neededFrom: number = Number.MAX_SAFE_INTEGER;
   #fullFollowerFrom: number = Number.MAX_SAFE_INTEGER;
+  readonly #fileLists: (() => readonly ScrubbedFile[])[] = [];
   #nowMs = 0;
   #pausedUntilMs = 0;
   #noSpace = false;
@@ -202,10 +205,15 @@ export class GroupEngine implements GroupStore {
   isCheckpointWorthwhile(applied: LogIndex, isFollowerAway = false): boolean {
     const { map, generation } = this.#components;
     const covered = generation.meta?.index ?? 0;
+    if (needsRepairCheckpoint(generation, this.#deps.wal, applied)) return true;
     if (applied > covered && this.#snapshotProvider.wantsCheckpoint(this.#components)) return true;
     const state = { covered, applied, nowMs: this.#nowMs, replayBytes: this.#uncheckpointedBytes };
     if (!isFollowerAway && this.#restartCost.isCheckpointWorthwhile(state)) return true;
     return this.#sparseLog.isCheckpointWorthwhile(map.ledger, state, this.#isSpaceLow);
+  }
+
+  addScrubbedFiles(list: () => readonly ScrubbedFile[]): void {
+    this.#fileLists.push(list);
   }
 
   pump(bytesMax: number): boolean {
@@ -370,7 +378,8 @@ export class GroupEngine implements GroupStore {
   }
 
   scrubTarget(): ScrubTarget {
-    return { failed: (failure) => this.#failIfFatal(failure), ...this.#components };
+    const failed = (failure: StoreFailure): void => this.#failIfFatal(failure);
+    return { failed, disk: this.disk, fileLists: this.#fileLists, ...this.#components };
   }
 
   get isLeading(): boolean {
@@ -449,6 +458,7 @@ export class GroupEngine implements GroupStore {
       cache: this.#cache,
       live: () => this.#live,
       isPlanningSnapshot: () => this.#snapshotProvider.planning,
+      checkpointCorrupt: () => this.#snapshotProvider.dropUnused(),
       published: (meta) => this.#published(meta),
       failed: (failure) => this.#fail(failure),
     });

@@ -52,9 +52,8 @@ export function checkFileHeader(
   const format = reader.u16();
   const group = reader.u16();
   const number = reader.u32();
-  const crc = reader.u32();
-  if (!reader.ok) return "its header is truncated";
-  if (crc32(bytes.subarray(0, FILE_HEADER_BYTES - 4)) !== crc) return "its header is corrupt";
+  if (bytes.length < FILE_HEADER_BYTES) return "its header is truncated";
+  if (isHeaderCorrupt(bytes, crc32)) return "its header is corrupt";
   if (magic !== FILE_MAGIC[identity.kind]) return `is not a ${identity.kind} file`;
   if (format > STORE_FORMAT) {
     return { what: `this ${identity.kind} file`, found: format, supported: STORE_FORMAT };
@@ -63,6 +62,12 @@ export function checkFileHeader(
   if (group !== identity.group) return `belongs to group ${group}`;
   if (number !== identity.number) return `has file number ${number}, which does not match its name`;
   return undefined;
+}
+
+/** Whether a complete header fails its checksum, as opposed to being the valid header of another file or format. */
+export function isHeaderCorrupt(bytes: Uint8Array, crc32: Crc32): boolean {
+  const end = FILE_HEADER_BYTES - 4;
+  return new ByteReader(bytes, end).u32() !== crc32(bytes.subarray(0, end));
 }
 
 /** Builds a name such as `bodies-00000007`. */

@@ -3,9 +3,12 @@
  * runs at a time, and the latest value wins.
  */
 
+import type { ScrubbedFile } from "../api/store-types.ts";
 import type { StoreFailure } from "../io/store-result.ts";
 import {
+  decodeMembers,
   type KnownMembers,
+  MEMBERS_PATH,
   type MemberAddress,
   type MemberPorts,
   sameIds,
@@ -40,6 +43,20 @@ export class MembersFileWriter {
   /** Whether the file on disk matches `known`. */
   get isWritten(): boolean {
     return this.#isWritten;
+  }
+
+  /** Lists the file for the scrub, unless it is still to be written. */
+  scrubbedFiles(): readonly ScrubbedFile[] {
+    const file: ScrubbedFile = {
+      path: MEMBERS_PATH,
+      isIntact: (bytes) =>
+        bytes !== undefined && decodeMembers(bytes, this.#ports.crc32) !== undefined,
+      rewrite: () => {
+        this.#isWritten = false;
+        this.write();
+      },
+    };
+    return this.#isWritten ? [file] : [];
   }
 
   /** Records a membership or address change from the log entry at `index`. */

@@ -20,7 +20,8 @@ import type { Disk } from "../io/disk.ts";
 import { readWholeFile, type StepDone, writeWholeFile } from "../io/files.ts";
 import type { StoreDone } from "../io/store-result.ts";
 
-const PATH = "members";
+/** The path of the file in the data directory. */
+export const MEMBERS_PATH = "members";
 /** "KQMB". */
 const MAGIC = 0x424d_514b;
 const VERSION = 1;
@@ -123,7 +124,7 @@ export function readMembers(
   ports: MemberPorts,
   done: StoreDone<KnownMembers | NewerFormat | undefined>,
 ): void {
-  readWholeFile(ports.disk, PATH, (read) => {
+  readWholeFile(ports.disk, MEMBERS_PATH, (read) => {
     if (!read.ok && read.failure.code !== "damaged") done(read);
     else {
       const bytes = read.ok ? read.value : undefined;
@@ -134,7 +135,11 @@ export function readMembers(
 
 /** Atomically replaces the `members` file. */
 export function writeMembers(ports: MemberPorts, known: KnownMembers, done: StepDone): void {
-  writeWholeFile(ports.disk, { path: PATH, bytes: encodeMembers(known, ports.crc32) }, done);
+  writeWholeFile(
+    ports.disk,
+    { path: MEMBERS_PATH, bytes: encodeMembers(known, ports.crc32) },
+    done,
+  );
 }
 
 /** Generates a random id for a data directory. */

@@ -16,6 +16,7 @@ import {
   nodeId,
   type Random,
 } from "@kqueuey/base";
+import type { ScrubbedFile } from "../api/store-types.ts";
 import type { Disk } from "../io/disk.ts";
 import { readWholeFile, type SpaceReserve, writeWholeFile } from "../io/files.ts";
 import { diskFailure, type StoreFailure } from "../io/store-result.ts";
@@ -110,6 +111,15 @@ export function decodeNodeMeta(bytes: Uint8Array, crc32: Crc32): NodeMeta | Open
     return { kind: "damaged-identity", message: `${META_PATH} is corrupt` };
   }
   return { clusterId, nodeId: nodeId(id), boot, used, format };
+}
+
+/** Describes `node.meta` for the scrub. */
+export function scrubbedNodeMeta(crc32: Crc32, rewrite: () => void): ScrubbedFile {
+  return {
+    path: META_PATH,
+    isIntact: (bytes) => bytes !== undefined && !("kind" in decodeNodeMeta(bytes, crc32)),
+    rewrite,
+  };
 }
 
 /** The I/O needed to open a directory's identity. */

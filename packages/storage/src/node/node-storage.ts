@@ -34,6 +34,7 @@ import {
   type NodeMeta,
   type OpenRejection,
   openIdentity,
+  scrubbedNodeMeta,
   writeIdentity,
 } from "./node-meta.ts";
 import { Reclaimer } from "./reclaimer.ts";
@@ -57,6 +58,8 @@ export interface NodeStorageConfig {
   readonly onMembers?: (members: KnownMembers | undefined) => void;
   /** Returns a group's peers for repairing corrupt data. Offline tools omit it, and nothing is fetched or scrubbed. */
   readonly repairPeers?: (group: GroupId) => RepairPeers;
+  /** Called for corruption that the node repairs from memory while it keeps running. */
+  readonly onRewrite?: (corruption: StoreFailure) => void;
   /**
    * Called on a fatal failure (`io` or `damaged`). The process must stop. After corruption, the node restarts in
    * probation and cannot vote until it is readmitted. Also called with `no-space` each time that background work starts
@@ -312,11 +315,16 @@ function openGroups(opening: Opening, log: OpenedLog): void {
   };
   const ids = idsOf(opening, log.groups);
   const shared = { disk, crc32, digest, framing, limits, reserve, pacer, repairPeers, failed };
-  const stores = new GroupStores({ wal: log.wal, buffers, ...shared }, opening.folders.dropped);
+  let storage: OpenStorage | undefined;
+  const rewriting = (corruption: StoreFailure): void => storage?.rewriting(corruption);
+  const stores = new GroupStores(
+    { wal: log.wal, buffers, rewriting, ...shared },
+    opening.folders.dropped,
+  );
   const next = (at: number): void => {
     const group = ids[at];
     if (group === undefined) {
-      const storage = new OpenStorage(opening, { log, stores, pacer, lifecycle, failed });
+      storage = new OpenStorage(opening, { log, stores, pacer, lifecycle, failed });
       opening.done({ ok: true, storage });
       return;
     }
@@ -332,6 +340,8 @@ class OpenStorage implements NodeStorage {
   readonly fresh: boolean;
   readonly boot: number;
   readonly corruption: StoreFailure | undefined;
+  /** Counts and reports corruption that the node repairs from memory. */
+  readonly rewriting: (corruption: StoreFailure) => void;
   readonly #ports: Opening["ports"];
   readonly #wal: Wal;
   readonly #stores: GroupStores;
@@ -347,6 +357,7 @@ class OpenStorage implements NodeStorage {
   #meta: NodeMeta;
   #format: number;
   #isWritingMeta = false;
+  #isMetaCorrupt = false;
 
   constructor(
     opening: Opening,
@@ -382,7 +393,23 @@ class OpenStorage implements NodeStorage {
     });
     this.#reclaimer = new Reclaimer(log.wal, engines, sparseObservationMs, this.#meter);
     const { ports, limits, config } = opening;
-    this.#scrubber = new Scrubber({ stores: engines, crc32: ports.crc32, limits });
+    this.rewriting = (corruption) => {
+      this.#scrubber.foundCorruption();
+      config.onRewrite?.(corruption);
+    };
+    const metaFile = scrubbedNodeMeta(ports.crc32, () => {
+      this.#isMetaCorrupt = true;
+    });
+    this.#scrubber = new Scrubber({
+      stores: engines,
+      wal: log.wal,
+      disk: ports.disk,
+      crc32: ports.crc32,
+      limits,
+      nodeFiles: () => [metaFile, ...this.#members.scrubbedFiles()],
+      isStopped: () => this.#lifecycle.isClosed,
+      rewriting: this.rewriting,
+    });
     if (config.repairPeers === undefined) this.#scrubber.stop();
     this.#failed = failed;
     this.#lifecycle = parts.lifecycle;
@@ -488,19 +515,21 @@ class OpenStorage implements NodeStorage {
 
   /**
    * Updates `node.meta` when the directory format is raised, or when the first cluster data has become durable. Once
-   * the file records that, a missing WAL is treated as data loss.
+   * the file records that, a missing WAL is treated as data loss. A corrupt file is written again too.
    */
   #updateMeta(): void {
     if (this.#isWritingMeta || this.#lifecycle.isClosed) return;
     const used = this.#meta.used || this.#holdsSomething;
     const format = this.#format;
-    if (used === this.#meta.used && format === this.#meta.format) return;
+    if (used === this.#meta.used && format === this.#meta.format && !this.#isMetaCorrupt) return;
     this.#isWritingMeta = true;
     const meta = { ...this.#meta, used, format };
     writeIdentity({ ...this.#ports, reserve: this.#reserve }, meta, (failure) => {
       this.#isWritingMeta = false;
-      if (failure === undefined) this.#meta = meta;
-      else if (failure.code !== "no-space") this.#failed(failure);
+      if (failure === undefined) {
+        this.#meta = meta;
+        this.#isMetaCorrupt = false;
+      } else if (failure.code !== "no-space") this.#failed(failure);
     });
   }
 

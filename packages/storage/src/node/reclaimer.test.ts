@@ -34,6 +34,9 @@ function setUp(observationMs: number) {
     bytes: 4_096,
     dataBytes: 1_024,
     pins: 0,
+    lastGroup: 1,
+    isDetached: false,
+    isRetired: false,
     lastIndexes: new Map([[GROUP, logIndex(9)]]),
   };
   const group = {
@@ -116,6 +119,9 @@ describe("segments shared by several groups", () => {
         bytes: 1_024,
         dataBytes: 1_000,
         pins: 0,
+        lastGroup: 1,
+        isDetached: false,
+        isRetired: false,
         lastIndexes: new Map([
           [GROUP, logIndex(id * 10)],
           [OTHER, logIndex(id * 10 + 1)],

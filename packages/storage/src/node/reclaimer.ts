@@ -7,6 +7,8 @@
  * A segment that is less than half live is compacted, unless its live data is still shrinking quickly. Without that
  * exception, a queue that is drained in order would have half of its bodies copied just before they are released.
  * While disk space is low, compaction-planner.ts decides instead.
+ *
+ * A retired segment has a corrupt header. It is not retained for followers, and is compacted however much is live.
  */
 import type { GroupId } from "@kqueuey/base";
 import type { GroupEngine } from "../group/group-engine.ts";
@@ -88,8 +90,8 @@ export class Reclaimer {
       if (bodyEntries === 0) this.#reclaim(segment.id);
       else if (isLow) candidates.push(uses);
       else if (
-        uses.liveBytes * 2 < segment.dataBytes &&
-        this.#isStable(segment, uses.liveBytes, nowMs)
+        segment.isRetired ||
+        (uses.liveBytes * 2 < segment.dataBytes && this.#isStable(segment, uses.liveBytes, nowMs))
       )
         for (const group of uses.groups) group.compact(segment.id);
     }
@@ -110,10 +112,11 @@ export class Reclaimer {
    * segment and of all later segments that checkpoints cover.
    */
   #releaseFromLogs(segment: SegmentInfo, retainedBytes: number): boolean {
+    const cost = segment.isRetired ? Number.POSITIVE_INFINITY : retainedBytes;
     let isReleasable = true;
     for (const [group, last] of segment.lastIndexes) {
       const engine = this.#groups.get(group);
-      if (engine?.mayRelease(last, retainedBytes) !== true) isReleasable = false;
+      if (engine?.mayRelease(last, cost) !== true) isReleasable = false;
     }
     if (!isReleasable) return false;
     for (const [group, last] of segment.lastIndexes) this.#groups.get(group)?.release(last);

@@ -9,25 +9,19 @@ import { type Crc32, type LogIndex, logIndex, must } from "@kqueuey/base";
 import type { EntryLocation, EntryMap } from "../bodies/entry-map.ts";
 import { CHUNK_ENTRIES } from "../bodies/map-chunk.ts";
 import { IN_MEMORY } from "../bodies/segment-ledger.ts";
-import type { SegmentSource } from "../bodies/segment-source.ts";
 import { runSteps, type StepDone } from "../io/files.ts";
 import type { StoreFailure } from "../io/store-result.ts";
 import type { BodyRepairer } from "./body-repair.ts";
+import { READ_BYTES_MAX, STEP_BYTES_MIN } from "./file-scrub.ts";
+import type { GroupFileDeps } from "./group-file-checks.ts";
 
-/** Bytes read at a time; a larger entry is read alone. */
-const READ_BYTES_MAX = 256 * 1024;
 /** Entries separated by a larger gap are read separately. */
 const GAP_BYTES_MAX = 32 * 1024;
-/** Every step counts as at least this many bytes, so that the rate limit also limits the number of small reads. */
-const STEP_BYTES_MIN = 32 * 1024;
 
 /** The parts of a group's store that the scrub uses. */
-export interface ScrubTarget {
+export interface ScrubTarget extends Omit<GroupFileDeps, "crc32" | "isStopped" | "rewriting"> {
   readonly map: EntryMap;
-  readonly source: SegmentSource;
   readonly repairer: BodyRepairer;
-  readonly generation: { readonly meta: { readonly index: LogIndex } | undefined };
-  failed(failure: StoreFailure): void;
 }
 
 /** Dependencies of `GroupScrub`. */
@@ -144,7 +138,9 @@ export class GroupScrub {
   }
 
   #repair({ index, location }: StoredEntry, done: () => void): void {
-    const { map, repairer } = this.#deps;
+    const { map, repairer, generation } = this.#deps;
+    // A checkpoint keeps the node able to restart even if no peer has the entry.
+    generation.lastCorruptEntry = Math.max(generation.lastCorruptEntry, index);
     this.#deps.foundCorruption();
     if (repairer.isStopped || !this.#isNeeded(index)) done();
     else if (map.counts(index).live > 0) repairer.repair(index, done);

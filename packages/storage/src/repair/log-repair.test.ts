@@ -94,7 +94,7 @@ function unused(): never {
 const UNUSED: Wal = {
   ...{ append: unused, tick: unused, read: unused, repair: unused, pin: unused, unpin: unused },
   ...{ has: unused, segments: unused, cover: unused, coveredSegments: unused, reclaim: unused },
-  ...{ space: unused, surrenderSegment: unused, detach: unused },
+  ...{ space: unused, surrenderSegment: unused, detach: unused, retire: unused },
   ...{ compacted: unused, headroomBytes: unused, stats: unused, close: unused, isFull: false },
 };
 

@@ -11,10 +11,10 @@ const limits = { scrubDelayMs: 2_000, scrubIntervalMs: 10_000 };
 const MARKED = Buffer.from("the data that is corrupted");
 
 /** Starts a node whose repair requests stay open until the test responds to them. */
-function setUp() {
+function setUp(scrubsFiles = true) {
   const fetch = vi.fn<RepairPeers["fetch"]>();
   const repairPeers = (): RepairPeers => ({ serveFrom: () => undefined, fetch });
-  const node = new ToyNode(crc32, { repairPeers, limits });
+  const node = new ToyNode(crc32, { repairPeers, limits: { ...limits, scrubsFiles } });
   node.start();
   return { node, fetch, stats: () => must(node.storage, "the storage").scrubStats() };
 }
@@ -43,7 +43,7 @@ test("the first pass waits for the delay after the state has loaded, and the nex
 });
 
 test("a pass over several chunks of the entry map reads all data at its rate and reports its progress", () => {
-  const { node, stats } = setUp();
+  const { node, stats } = setUp(false);
   const entries = 1_100;
   for (let at = 0; at < entries; at++) node.add([body(at, 3 * KIB)]);
   node.run(limits.scrubDelayMs);
@@ -102,22 +102,24 @@ test("a read error in the scrub is counted and does not stop the node", () => {
   );
   node.run(2 * limits.scrubDelayMs);
   expect(node.failures).toEqual([]);
-  expect(stats()).toEqual({ passes: 1, progress: 1, corruptEntries: 1 });
+  // The reads of node.meta, of the log's headers and of the entry have failed.
+  expect(stats()).toEqual({ passes: 1, progress: 1, corruptEntries: 3 });
 });
 
-test("a corrupt file header fails the store only once, because the next start resets the replica", () => {
+test("a corrupt header of a body segment is rewritten and does not fail the store", () => {
   const { node, stats } = setUp();
   const refs = Array.from({ length: 30 }, (_, at) => node.add([body(at, 6 * KIB)])).flat();
   node.add([], refs.slice(1));
   node.checkpoint();
   node.run(20_000);
   node.disk.contents("groups/00000/gen-00000001/bodies-00000001").fill(0, 0, 8);
-  for (let start = 0; start < 2; start++) {
+  for (const corruptEntries of [1, 0]) {
     node.start();
+    expect(node.call((done) => node.store.readBodies(refs.slice(0, 1), done)).ok).toBe(true);
     node.run(2 * limits.scrubDelayMs);
-    expect(node.failures).toMatchObject([{ code: "damaged" }]);
+    expect(stats()).toEqual({ passes: 1, progress: 1, corruptEntries });
   }
-  expect([node.store.recovered.corruption?.code, stats().passes]).toEqual(["damaged", 1]);
+  expect(node.failures).toEqual([]);
 });
 
 test("a directory that an offline tool has opened is not scrubbed", () => {

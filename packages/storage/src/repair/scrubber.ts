@@ -3,13 +3,18 @@
  * Recovery does not read old message bodies, so the first pass begins soon after a start. Later passes find the
  * corruption that develops while the node runs.
  *
- * A pass visits the node's Raft groups in sequence, with one read or repair in flight. It has its own rate limit, so it
- * takes nothing from the limit of checkpoints and compaction, and they cannot starve it.
+ * A pass first verifies the files that the node can write again from memory (file-scrub.ts), and then the entries of
+ * each Raft group (group-scrub.ts), with one read or repair in flight. It has its own rate limit, so it takes nothing
+ * from the limit of checkpoints and compaction, and they cannot starve it.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import type { GroupStoreLimits } from "../api/group-deps.ts";
+import type { ScrubbedFile } from "../api/store-types.ts";
 import { Pacer } from "../io/pacer.ts";
+import { type FileCheck, type FileCheckDeps, FileScrub, wholeFileCheck } from "./file-scrub.ts";
+import { groupFileChecks } from "./group-file-checks.ts";
 import { GroupScrub, type ScrubTarget } from "./group-scrub.ts";
+import { type LogHeaderDeps, logHeaderChecks } from "./log-header-checks.ts";
 
 const BYTES_PER_SECOND = 8 * 1024 * 1024;
 
@@ -19,8 +24,10 @@ export interface ScrubStats {
   readonly passes: number;
   /** The completed fraction of the current pass: 0 before the first pass, and 1 between passes. */
   readonly progress: number;
-  /** The number of corrupt entries and failed reads. An entry that cannot be repaired counts again in each pass. */
+  /** The number of corrupt entries, corrupt files and failed reads. What cannot be repaired counts again in each pass. */
   readonly corruptEntries: number;
+  /** Describes a corrupt checkpoint or WAL segment that has not been replaced yet. A restart would fail to load it. */
+  readonly unrepaired?: string | undefined;
 }
 
 /** A group's store as the scrub sees it. */
@@ -31,18 +38,21 @@ export interface ScrubbedStore {
 }
 
 /** Dependencies of `Scrubber`. */
-export interface ScrubberDeps {
+export interface ScrubberDeps extends FileCheckDeps {
+  readonly wal: LogHeaderDeps["wal"];
+  /** Lists the files that belong to no group. */
+  nodeFiles(): readonly ScrubbedFile[];
   readonly stores: ReadonlyMap<GroupId, ScrubbedStore>;
   readonly crc32: Crc32;
-  readonly limits: Pick<GroupStoreLimits, "scrubDelayMs" | "scrubIntervalMs">;
+  readonly limits: Pick<GroupStoreLimits, "scrubDelayMs" | "scrubIntervalMs" | "scrubsFiles">;
 }
 
 /** Schedules and paces the passes of one node. */
 export class Scrubber {
   readonly #deps: ScrubberDeps;
   readonly #pacer = new Pacer(BYTES_PER_SECOND);
-  /** The groups that the current pass has not finished. It is empty between passes. */
-  #pending: GroupScrub[] = [];
+  /** The parts that the current pass has not finished. It is empty between passes. */
+  #pending: (FileScrub | GroupScrub)[] = [];
   #entriesInPass = 0;
   #passes = 0;
   #corruptEntries = 0;
@@ -63,7 +73,22 @@ export class Scrubber {
     const progress = this.isRunning
       ? 1 - this.#entriesLeft() / this.#entriesInPass
       : Math.min(1, passes);
-    return { passes, progress, corruptEntries: this.#corruptEntries };
+    return {
+      passes,
+      progress,
+      corruptEntries: this.#corruptEntries,
+      unrepaired: this.#unrepaired(),
+    };
+  }
+
+  #unrepaired(): string | undefined {
+    if (this.#corruptEntries === 0) return undefined;
+    for (const store of this.#deps.stores.values()) {
+      const { corruption } = store.scrubTarget().generation;
+      if (corruption !== undefined) return corruption.message;
+    }
+    const segment = this.#deps.wal.segments().find((each) => each.isRetired && !each.isDetached);
+    return segment && `WAL segment ${segment.id} has a corrupt header or directory`;
   }
 
   tick(nowMs: number): void {
@@ -81,21 +106,34 @@ export class Scrubber {
     this.#dueMs = Number.POSITIVE_INFINITY;
   }
 
+  /** Counts a corrupt entry or file, whoever has found it. */
+  readonly foundCorruption = (): void => {
+    this.#corruptEntries += 1;
+  };
+
   #beginPass(): void {
-    for (const store of this.#deps.stores.values()) {
-      const scrub = new GroupScrub({
-        crc32: this.#deps.crc32,
-        spend: (bytes) => this.#pacer.spend(bytes),
-        foundCorruption: () => {
-          this.#corruptEntries += 1;
-        },
-        // An idle node ticks too rarely for one read per tick.
-        stepped: () => this.#advance(),
-        ...store.scrubTarget(),
-      });
-      this.#pending.push(scrub);
-    }
+    const deps = {
+      crc32: this.#deps.crc32,
+      spend: (bytes: number) => this.#pacer.spend(bytes),
+      foundCorruption: this.foundCorruption,
+      // An idle node ticks too rarely for one read per tick.
+      stepped: () => this.#advance(),
+    };
+    if (this.#deps.limits.scrubsFiles) this.#pending.push(new FileScrub(this.#fileChecks(), deps));
+    for (const store of this.#deps.stores.values())
+      this.#pending.push(new GroupScrub({ ...deps, ...store.scrubTarget() }));
     this.#entriesInPass = this.#entriesLeft();
+  }
+
+  *#fileChecks(): Generator<FileCheck, void> {
+    const deps = this.#deps;
+    for (const file of deps.nodeFiles()) yield wholeFileCheck(deps, file);
+    for (const store of deps.stores.values()) {
+      const target = store.scrubTarget();
+      const isStopped = (): boolean => target.repairer.isStopped || !store.isLoaded;
+      yield* groupFileChecks({ ...deps, ...target, isStopped });
+    }
+    yield* logHeaderChecks({ ...deps, unreadable: this.foundCorruption });
   }
 
   #advance(): void {

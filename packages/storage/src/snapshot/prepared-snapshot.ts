@@ -6,10 +6,11 @@
  * has a digest before the first chunk is sent. The checksums of the records (units) in the page files are verified
  * after the digests of those files are computed. The checksums then catch earlier corruption, and the digests catch
  * later corruption. Corrupt entries are reported to the caller, which repairs them and prepares the snapshot again.
+ * A corrupt page file ends the snapshot and marks the checkpoint, which the replica then replaces.
  */
 import { assert, equalBytes, must } from "@kqueuey/base";
 import type { GroupDeps } from "../api/group-deps.ts";
-import { SNAPSHOT_CHUNK_BYTES_MAX } from "../api/snapshot-transfer.ts";
+import { CHECKPOINT_CORRUPT, SNAPSHOT_CHUNK_BYTES_MAX } from "../api/snapshot-transfer.ts";
 import type { CheckpointMeta } from "../api/store-types.ts";
 import type { EntryLocation, EntryMap } from "../bodies/entry-map.ts";
 import type { SegmentRef } from "../bodies/segment-ledger.ts";
@@ -175,7 +176,7 @@ export class PreparedSnapshot {
       const message = `chunk ${number} changed on disk after the snapshot was prepared`;
       if (equalBytes(this.#digest(read.value), list.digest(number))) done(read);
       else if (file.kind === "bodies") done({ ok: false, failure: { code: "closed", message } });
-      else done({ ok: false, failure: corruptionFailure("snapshot", message) });
+      else done({ ok: false, failure: this.#pageFailure(corruptionFailure("snapshot", message)) });
     });
   }
 
@@ -219,7 +220,7 @@ export class PreparedSnapshot {
       this.#busy = false;
       if (this.#phase === "released") return;
       if (!read.ok) {
-        this.#fail(read.failure);
+        this.#fail(this.#pageFailure(read.failure));
         return;
       }
       for (const unit of read.value) this.#deps.pacer.spend(unit.record.length);
@@ -394,8 +395,19 @@ export class PreparedSnapshot {
       done({ ok: true, value: this.#map.read(header("pages"), { from, upTo }) });
     } else {
       const path = this.#state.generation.pagePath(file.number);
-      readFileRange(disk, { path, position: from, length: upTo - from }, done);
+      readFileRange(disk, { path, position: from, length: upTo - from }, (read) =>
+        done(read.ok ? read : { ok: false, failure: this.#pageFailure(read.failure) }),
+      );
     }
+  }
+
+  /** Marks the checkpoint if a page file is corrupt, and returns the failure to report. */
+  #pageFailure(failure: StoreFailure): StoreFailure {
+    if (failure.code !== "damaged") return failure;
+    // The files of a released snapshot may have been deleted.
+    if (this.#phase === "released") return SNAPSHOT_RELEASED;
+    this.#state.generation.markCorrupt(failure);
+    return CHECKPOINT_CORRUPT;
   }
 
   /** Stops a multi-part read once the snapshot is released, because its segments may have been reclaimed. */

@@ -5,7 +5,7 @@
  */
 import { type LogIndex, logIndex, must } from "@kqueuey/base";
 import type { GroupDeps } from "../api/group-deps.ts";
-import type { SnapshotSender } from "../api/snapshot-transfer.ts";
+import { CHECKPOINT_CORRUPT, type SnapshotSender } from "../api/snapshot-transfer.ts";
 import type { StoreDone, StoreFailure } from "../io/store-result.ts";
 import type { BodyRepairer } from "../repair/body-repair.ts";
 import { PreparedSnapshot, SNAPSHOT_RELEASED, type SnapshotState } from "./prepared-snapshot.ts";
@@ -100,6 +100,10 @@ export class SnapshotProvider {
       done({ ok: false, failure: { code: "closed", message } });
       return;
     }
+    if (state.generation.corruption !== undefined) {
+      done({ ok: false, failure: CHECKPOINT_CORRUPT });
+      return;
+    }
     this.#usedAtMs = this.#nowMs;
     const isReplaceable = this.#holders === 0 && this.#isMostlyDead(state);
     const from = isReplaceable ? Math.max(least, meta.index) : least;
@@ -141,6 +145,11 @@ export class SnapshotProvider {
   wantsCheckpoint(state: SnapshotState): boolean {
     const isNewest = this.#prepared?.meta.index === state.generation.meta?.index;
     return this.#isForFollower && isNewest && this.#isMostlyDead(state);
+  }
+
+  /** Releases a snapshot that is only kept for reuse, because its checkpoint is corrupt. */
+  dropUnused(): void {
+    if (this.#prepared?.ready === true && this.#holders === 0) this.#drop();
   }
 
   /** Releases the current snapshot. */
@@ -219,7 +228,7 @@ export class SnapshotProvider {
     if (result !== "ready") {
       this.#prepared = undefined;
       for (const done of waiting) done({ ok: false, failure: result });
-      this.#failed(result);
+      if (result !== CHECKPOINT_CORRUPT) this.#failed(result);
       return;
     }
     for (const done of waiting) done({ ok: true, value: this.#sender(prepared) });

@@ -17,6 +17,7 @@ export class Segment {
   pins = 0;
   /** True once the segment is recorded as holding no part of any Raft log. */
   isDetached = false;
+  isRetired = false;
   /** For each Raft group, the highest index in this segment that is still part of the group's log. */
   readonly lastIndexes: Map<GroupId, LogIndex> = new Map();
 
@@ -32,6 +33,9 @@ export class Segment {
       bytes: this.bytes,
       dataBytes: this.dataBytes,
       pins: this.pins,
+      lastGroup: this.lastGroup,
+      isDetached: this.isDetached,
+      isRetired: this.isRetired,
       lastIndexes: new Map(this.lastIndexes),
     };
   }

@@ -150,6 +150,12 @@ export interface SegmentInfo {
   readonly dataBytes: number;
   /** Number of pins that keep the segment's file in place. */
   readonly pins: number;
+  /** The number of its last durable write group, or 0 if it has none. */
+  readonly lastGroup: number;
+  /** True once recovery skips the segment (see `Wal.detach`). */
+  readonly isDetached: boolean;
+  /** True if recovery could not read the segment (see `Wal.retire`). */
+  readonly isRetired: boolean;
   /** For each Raft group, the highest index in this segment that is still part of the group's log. */
   readonly lastIndexes: ReadonlyMap<GroupId, LogIndex>;
 }
@@ -238,6 +244,11 @@ export interface Wal {
    * recorded this, recovery skips the segment, so durable checkpoints must have the locations of all its live bodies.
    */
   detach(segment: SegmentId): void;
+  /**
+   * Marks a segment with a corrupt write group, which must be detached before the next restart. An active segment is
+   * sealed as soon as another one is ready.
+   */
+  retire(segment: SegmentId): void;
 
   /**
    * The point after which the group's log starts, initially (0, 0). Older entries may remain on disk because their

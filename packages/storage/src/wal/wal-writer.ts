@@ -165,7 +165,7 @@ export class WalWriter implements Wal {
     this.#allocator.tick(nowMs, { writtenBytes: this.#active?.position ?? 0, isQuiet });
     // Detaching only shortens the next start, so it gets no write of its own while the WAL is short of space.
     const isDetachDue = this.#detaches.size > 0 && this.#allocator.ready > 0 && !this.isFull;
-    if (!isQuiet || !(this.#unconfirmed || isDetachDue)) return;
+    if (!isQuiet || !(this.#unconfirmed || isDetachDue || this.#isSealDue)) return;
     this.#confirmDue = () => undefined;
     this.#pump();
   }
@@ -255,6 +255,14 @@ export class WalWriter implements Wal {
     if (!segment.isDetached) this.#detaches.add(segment);
   }
 
+  retire(id: SegmentId): void {
+    this.#segments.get(id).isRetired = true;
+  }
+
+  get #isSealDue(): boolean {
+    return this.#active?.segment.isRetired === true && this.#allocator.ready > 0;
+  }
+
   compacted(group: GroupId): LogPoint {
     return this.#logs.get(group)?.compacted ?? LOG_START;
   }
@@ -341,7 +349,11 @@ export class WalWriter implements Wal {
       return;
     }
     const active = this.#active;
-    if (active === undefined || active.position + BLOCK_BYTES > active.segment.bytes) {
+    if (
+      active === undefined ||
+      this.#isSealDue ||
+      active.position + BLOCK_BYTES > active.segment.bytes
+    ) {
       this.#switchSegment();
       return;
     }
