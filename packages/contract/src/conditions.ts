@@ -36,7 +36,7 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
   },
   "calls.refused": {
     severity: "critical",
-    summary: "has refused calls for lack of memory or disk space",
+    summary: "refuses calls for lack of memory or disk space",
     advice: "kqueuey doctor names the queues: drain or purge them, or add memory or disk space",
   },
   "certificate.ends": {

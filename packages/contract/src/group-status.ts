@@ -19,7 +19,11 @@ export interface GroupSummary {
 
 /** The part of a cluster status that describes placement. Older servers report no groups. */
 export interface PlacementSummary {
-  readonly nodes: readonly { readonly id: number; readonly healthy: boolean }[];
+  readonly nodes: readonly {
+    readonly id: number;
+    readonly healthy: boolean;
+    readonly conditions?: readonly string[];
+  }[];
   readonly groups?: readonly GroupSummary[] | undefined;
 }
 
@@ -73,17 +77,32 @@ export function groupProblems(status: PlacementSummary): readonly GroupProblem[]
   const lost = groups.filter(({ leader, hasQuorum }) => leader === undefined && !hasQuorum);
   const led = groups.filter(({ leader }) => leader !== undefined);
   const needed = down.filter((id) => lost.some(({ replicas }) => replicas.includes(id)));
+  const stopped = lost.filter(({ replicas }) =>
+    status.nodes.some(
+      ({ id, conditions = [] }) => replicas.includes(id) && conditions.includes("replica.stopped"),
+    ),
+  );
   return [
-    ...problemOf(lost, "critical", {
-      summary: "quorum lost, queues unavailable",
-      advice: `${needed.length > 0 ? `start ${listOf("node", needed)}` : "check /readyz on the nodes with these replicas"}; the queues of other groups keep working; if the nodes are permanently lost, run kqueuey recover --group ${lost[0]?.id}`,
+    ...problemOf(stopped, "critical", {
+      summary: "quorum lost while replicas are stopped, queues unavailable",
+      advice:
+        "start any nodes that are down; if no leader is elected, stop the nodes, then run kqueuey verify DIR and kqueuey recover DIR... --to FILE",
     }),
+    ...problemOf(
+      lost.filter((group) => !stopped.includes(group)),
+      "critical",
+      {
+        summary: "quorum lost, queues unavailable",
+        advice: `${needed.length > 0 ? `start ${listOf("node", needed)}` : "check /readyz on the nodes with these replicas"}; the queues of other groups keep working; if the nodes are permanently lost, run kqueuey recover --group ${lost.find((group) => !stopped.includes(group))?.id}`,
+      },
+    ),
     ...problemOf(
       groups.filter(({ leader, hasQuorum }) => leader === undefined && hasQuorum),
       "warning",
       {
         summary: "leader election in progress",
-        advice: "it takes about a second; if it persists, check the network between the nodes",
+        advice:
+          "calls wait meanwhile; if it lasts more than a few seconds, check /readyz on the nodes and the network between them",
       },
     ),
     ...problemOf(

@@ -66,6 +66,13 @@ export { describeCondition, NODE_CONDITIONS } from "./conditions.ts";
 export { accessKeyFromText, contextsFileSegments, splitEndpoints } from "./connection-settings.ts";
 export { decodeMessage } from "./decode-message.ts";
 export { fromDelayFields, toDelayFields } from "./delay-fields.ts";
+export {
+  type Diagnosis,
+  formatDiagnoses,
+  MEMORY_LOW_PART,
+  parseDiagnoses,
+  toDiagnosis,
+} from "./diagnosis.ts";
 export { escapeDisplayControls } from "./display-controls.ts";
 export { editDistance } from "./edit-distance.ts";
 export { decodeErrorPayload, encodeErrorPayload, errorToDetail } from "./error-detail.ts";

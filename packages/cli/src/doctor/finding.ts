@@ -1,5 +1,5 @@
 /** The result of one check of `kqueuey doctor`: its severity, where it applies, and the recommended fix. */
-import { type ConditionSeverity, describeCondition } from "@kqueuey/contract";
+import type { ConditionSeverity } from "@kqueuey/contract";
 
 /** `ok`, or the severity of a problem. */
 export type Severity = "ok" | ConditionSeverity;
@@ -25,12 +25,6 @@ const LEGACY_LEVELS = { ok: "fine", warning: "look", critical: "act" } as const;
 /** Returns the highest severity among the findings. */
 export function worstOf(findings: readonly Finding[]): Severity {
   return SEVERITIES.find((each) => findings.some(({ severity }) => severity === each)) ?? "ok";
-}
-
-/** Converts a condition that a node reports into a finding. */
-export function findingOf(condition: string, where: string): Finding {
-  const { severity, summary, advice } = describeCondition(condition);
-  return { severity, where, what: summary, next: advice };
 }
 
 /**

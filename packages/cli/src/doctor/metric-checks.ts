@@ -2,6 +2,7 @@
  * The checks of `kqueuey doctor` that evaluate a node's Prometheus metrics: memory use, round-trip times to peers,
  * messages in transit and the scrub.
  */
+import { MEMORY_LOW_PART } from "@kqueuey/contract";
 import { formatShortDuration } from "../render/progress.ts";
 import { formatCount } from "../render/table.ts";
 import type { Finding } from "./finding.ts";
@@ -37,6 +38,13 @@ export function checkMemory(value: MetricLookup, where: string): Finding | undef
     const what = `uses ${mib(resident)} of memory and will be killed above its limit of ${mib(limit)}`;
     const next = "raise its memory limit or drain queues: every stored message uses memory";
     return { severity: "critical", where, what, next };
+  }
+  const stored = value("kqueuey_job_memory_bytes") ?? 0;
+  const storedMax = value("kqueuey_job_memory_limit_bytes") ?? Number.POSITIVE_INFINITY;
+  if (stored > MEMORY_LOW_PART * storedMax) {
+    const what = `its queues use ${mib(stored)} of their memory budget of ${mib(storedMax)}, and the largest ones refuse sends first`;
+    const next = "drain or purge the largest queues (kqueuey top), or give the nodes more memory";
+    return { severity: "warning", where, what, next };
   }
   if (heap > limit) {
     const what = `the Node.js heap may grow to ${mib(heap)}, but the process is killed above ${mib(limit)}`;

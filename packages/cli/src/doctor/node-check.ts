@@ -2,8 +2,9 @@
 import { errorMessage } from "@kqueuey/contract";
 import type { NodeHttp } from "../cluster/node-http.ts";
 import { formatShortDuration } from "../render/progress.ts";
+import { checkConditions } from "./condition-checks.ts";
 import { checkDiskSpace } from "./disk-check.ts";
-import { type Finding, findingOf } from "./finding.ts";
+import type { Finding } from "./finding.ts";
 import {
   checkLinks,
   checkMemory,
@@ -49,7 +50,12 @@ const METRICS_PATH = "/metrics?queues=0";
 /** Checks a node. An unreachable node is a finding, not an error. */
 export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
   const where = `node ${node.id}`;
-  const conditionFindings = node.conditions.map((condition) => findingOf(condition, where));
+  const check = await probeNode(node, where);
+  const conditions = checkConditions(node.conditions, check.metrics ?? "", where);
+  return { ...check, findings: [...conditions, ...check.findings] };
+}
+
+async function probeNode(node: NodeToCheck, where: string): Promise<NodeCheck> {
   try {
     const { tookMs, clockMs: clockOffsetMs } = await measureLatency(node);
     const latencyText = `responds in ${tookMs.toFixed(0)} ms`;
@@ -67,22 +73,20 @@ export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
       signal: node.signal,
     });
     const { findings, ...facts } = checkMetrics(response.status, await response.text(), where);
-    return { findings: [...conditionFindings, speed, ...findings], clockOffsetMs, ...facts };
+    return { findings: [speed, ...findings], clockOffsetMs, ...facts };
   } catch (error) {
     // The cluster-wide checks already report a node that is down.
     if (!node.healthy) {
-      return { findings: conditionFindings, clockOffsetMs: undefined, version: undefined };
+      return { findings: [], clockOffsetMs: undefined, version: undefined };
     }
     const why = errorMessage(error);
     const what = `${node.clientUrl} is unreachable from this machine: ${why}`;
     const forwarded = await checkThroughEndpoint(node, where, why);
-    if (forwarded !== undefined) {
-      return { ...forwarded, findings: [...conditionFindings, ...forwarded.findings] };
-    }
+    if (forwarded !== undefined) return forwarded;
     const next = "check that the node is running and that no firewall blocks it";
     const finding: Finding = { severity: "critical", where, what, next };
     return {
-      findings: [...conditionFindings, finding],
+      findings: [finding],
       clockOffsetMs: undefined,
       version: undefined,
     };

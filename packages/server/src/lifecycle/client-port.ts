@@ -4,7 +4,7 @@
  * descriptor limit. If the node has edges, they serve the connections and pass on what needs the engine.
  */
 
-import { NODE_HEADER, STREAM_PATH } from "@kqueuey/contract";
+import { formatDiagnoses, NODE_HEADER, STREAM_PATH } from "@kqueuey/contract";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { ACCESS_PATH_PREFIX, createAccessHandler } from "../api/admin/access-handler.ts";
 import {
@@ -48,7 +48,9 @@ import type { NodeHandler, NodeRequest } from "../http/node-types.ts";
 import { Origins } from "../http/origin.ts";
 import { exactPath, type PlainRoute, type RawRoute, type Routes } from "../http/router.ts";
 import type { Members } from "../members/members.ts";
+import type { CallLog } from "../observe/call-log.ts";
 import { type Conditions, DESCRIPTOR_LIMIT_ADVICE } from "../observe/conditions.ts";
+import { diagnose } from "../observe/diagnoses.ts";
 import { EDGE_BYTES, memoryBudgetOf } from "../observe/metrics/memory-budget.ts";
 import { type MetricSources, renderNodeMetrics } from "../observe/metrics/node-metrics.ts";
 import { NodeBackend, type NodeBackendDeps } from "./node-backend.ts";
@@ -66,6 +68,7 @@ export interface ClientPortDeps extends NodeBackendDeps {
   readonly members: Members;
   readonly relay: PeerRelay;
   readonly conditions: Conditions;
+  readonly callLog: CallLog;
   readonly certificate: Certificate | undefined;
   /** Without it, this process serves all connections. */
   readonly edges?: EdgeOptions | undefined;
@@ -143,7 +146,7 @@ export class ClientPort {
   }
 
   async #exposeMetrics(queuesMax: number, names: readonly string[]): Promise<Buffer> {
-    const { engine, facts, health } = this.#deps;
+    const { callLog, conditions, engine, facts, health } = this.#deps;
     const { nodeId } = this.#config;
     const all: MetricSources = {
       ...facts,
@@ -158,7 +161,13 @@ export class ClientPort {
       longestIterationMs: () => health.longestIteration().wallMs,
       memoryBudgetBytes: memoryBudgetOf(this.#config) + (this.#deps.edges?.count ?? 0) * EDGE_BYTES,
     };
-    return renderNodeMetrics(all, queuesMax, names);
+    const metrics = await renderNodeMetrics(all, queuesMax, names);
+    const diagnoses = diagnose(
+      { engine, conditions, refusals: callLog.refusals },
+      all.monotonicMs(),
+    );
+    if (diagnoses.length === 0) return metrics;
+    return Buffer.concat([metrics, Buffer.from(formatDiagnoses(diagnoses))]);
   }
 
   /** Creates the listener, which passes its connections to the edges if there are any. */

@@ -10,6 +10,7 @@ import type { CallContext } from "../broker/call-context.ts";
 import { isServerFault } from "../broker/call-id.ts";
 import type { Operation } from "../broker/operations.ts";
 import type { LogFields, Logger } from "./log.ts";
+import { RecentRefusals } from "./recent-refusals.ts";
 
 /** A call that takes this long is logged. Receives are exempt, because they wait for messages by design. */
 const SLOW_MS = 1_000;
@@ -40,10 +41,14 @@ export interface CompletedCall {
   readonly tookMs: number;
   /** The error code, if the call failed. */
   readonly code?: string;
+  /** The error message, if the call was valid but the cluster refused it. */
+  readonly refusal?: string | undefined;
 }
 
 /** Decides which calls to log and applies the rate limit. */
 export class CallLog {
+  /** Includes the calls that were not logged. */
+  readonly refusals: RecentRefusals;
   readonly #options: CallLogOptions;
   #windowEndsMs = 0;
   #lines = 0;
@@ -53,6 +58,7 @@ export class CallLog {
 
   constructor(options: CallLogOptions) {
     this.#options = options;
+    this.refusals = new RecentRefusals(options.monotonicMs);
   }
 
   /** Returns whether a successful call would be logged. It runs for every call, so it must be cheap. */
@@ -60,8 +66,10 @@ export class CallLog {
     return this.#options.all || isSlowCall(operation, tookMs);
   }
 
-  completed({ operation, on = "queue", args, tookMs, code }: CompletedCall): void {
+  completed({ operation, on = "queue", args, tookMs, code, refusal }: CompletedCall): void {
     const [{ signal, principal, from }, name] = args;
+    if (code !== undefined && refusal !== undefined)
+      this.refusals.record(typeof name === "string" ? name : "", code, refusal);
     const isSlow = code === undefined && isSlowCall(operation, tookMs);
     const isProblem = isSlow || hasFailed(code);
     if (!isProblem && !this.#options.all) return;

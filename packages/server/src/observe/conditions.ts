@@ -39,7 +39,7 @@ export const LOG_BLOCKED = "log.blocked";
 /** The log fields of the `disk.full` condition. */
 export const DISK_FULL: LogFields = {
   advice:
-    "free disk space or drain queues: sends are rejected while no quorum has free space; receives and acknowledgements still work",
+    "free disk space or drain queues (see kqueuey top): sends are rejected while no quorum has free space; receives and acknowledgements still work",
 };
 
 /** Advice for a process that ran out of descriptors. */
@@ -78,6 +78,11 @@ export class Conditions {
   /** The active conditions, in the order in which they began. */
   get names(): readonly ConditionName[] {
     return [...this.#active.keys()];
+  }
+
+  /** Returns the latest fields of a condition. `kqueuey doctor` shows `why`, `advice`, and `queues` or `groups`. */
+  fieldsOf(name: ConditionName): LogFields {
+    return this.#active.get(name)?.fields ?? {};
   }
 
   /** Sets whether a continuous condition is active. A change of its `advice` field is logged as a new beginning. */

@@ -9,6 +9,7 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import { NodeHttp } from "../../cluster/node-http.ts";
+import { checkFailingCalls } from "../../doctor/condition-checks.ts";
 import { type Finding, findingsToJson, SEVERITIES, worstOf } from "../../doctor/finding.ts";
 import { checkGroups } from "../../doctor/group-checks.ts";
 import { checkNode, type NodeCheck, readMetrics } from "../../doctor/node-check.ts";
@@ -74,16 +75,14 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
   );
   // After Ctrl-C, the cancelled checks would be reported as unreachable nodes.
   context.signal.throwIfAborted();
+  const allMetrics = checks.map(({ metrics = "" }) => metrics).join("\n");
   const findings = [
     ...checkCluster(status, checks),
     ...checkGroups(status),
+    ...checkFailingCalls(allMetrics),
     ...checkBackup(checks),
     ...queueFindings,
-    ...checkDeletedTopics(
-      checks.map(({ metrics = "" }) => metrics).join("\n"),
-      queueFindings,
-      Date.now(),
-    ),
+    ...checkDeletedTopics(allMetrics, queueFindings, Date.now()),
     ...checks.flatMap((check) => check.findings),
   ];
   const worst = worstOf(findings);

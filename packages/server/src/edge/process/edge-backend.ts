@@ -30,6 +30,8 @@ import { RequestProxy } from "./request-proxy.ts";
 const NODE_SILENCE_MS_MAX = 3_000;
 /** The limit while a backup is being downloaded, which would have to start again. */
 const NODE_SILENCE_MS_MAX_DURING_BACKUP = 30_000;
+/** The node needs only a sample of the refusals that it does not log, and it may be overloaded. */
+const REFUSAL_SAMPLE_EVERY_MS = 10;
 
 /** Dependencies of `EdgeBackend`. */
 export interface EdgeBackendDeps {
@@ -50,6 +52,7 @@ export class EdgeBackend {
   readonly #deps: EdgeBackendDeps;
   readonly #watchdog: NodeWatchdog;
   readonly #stopping = new AbortController();
+  #nextRefusalSampleMs = Number.NEGATIVE_INFINITY;
 
   constructor({ config, state }: Pick<EdgeSetup, "config" | "state">, deps: EdgeBackendDeps) {
     const { host, machine, channel, rpc } = deps;
@@ -125,7 +128,11 @@ export class EdgeBackend {
   /** Passes a call to the node's call log, which applies one rate limit to the lines of all edges. */
   #logCall({ args: [caller, queue], ...call }: CompletedCall, logsAll: boolean): void {
     const { code } = call;
-    if (!logsAll && code !== undefined && !(isErrorCode(code) && isServerFault(code))) return;
+    if (!logsAll && code !== undefined && !(isErrorCode(code) && isServerFault(code))) {
+      const nowMs = this.#deps.host.monotonicMs();
+      if (call.refusal === undefined || nowMs < this.#nextRefusalSampleMs) return;
+      this.#nextRefusalSampleMs = nowMs + REFUSAL_SAMPLE_EVERY_MS;
+    }
     const { principal, from, signal } = caller;
     const logged = { principal, from, signal: { callId: signal.callId } };
     const name = typeof queue === "string" ? queue : undefined;

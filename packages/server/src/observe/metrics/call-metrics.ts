@@ -10,6 +10,7 @@ import type {
 import { callOperation, mapControlOperations } from "../../broker/operation-mapping.ts";
 import { MESSAGE_OPERATIONS, OPERATIONS, type Operation } from "../../broker/operations.ts";
 import type { CallLog, CompletedCall } from "../call-log.ts";
+import { refusalOf } from "../recent-refusals.ts";
 import type { Exposition } from "./exposition.ts";
 import { Histogram, type HistogramCounts } from "./histogram.ts";
 
@@ -146,8 +147,9 @@ export class CallMetrics {
       (error: unknown) => {
         const tookMs = this.#monotonicMs() - beganMs;
         operation?.times.observe(tookMs);
-        const { code } = KQueueyError.from(error);
-        log?.completed({ ...callInfo, tookMs, code });
+        const failure = KQueueyError.from(error);
+        const { code } = failure;
+        log?.completed({ ...callInfo, tookMs, code, refusal: refusalOf(failure) });
         operation?.failures.set(code, (operation.failures.get(code) ?? 0) + 1);
       },
     );

@@ -1,0 +1,47 @@
+/**
+ * The details of a node's problems, for `kqueuey doctor`. A node appends them to its metrics as comment lines. They
+ * therefore need the same right and take the same route as the metrics, and their free text creates no time series.
+ */
+import { isRecord } from "./unknown-values.ts";
+
+/** The cause of one problem, what it affects, and the next step. */
+export interface Diagnosis {
+  /** The node condition that this explains. Without one, the problem is a warning about queues, and not about a node. */
+  readonly condition?: string | undefined;
+  readonly why?: string | undefined;
+  /** The affected queues and topics, as a short list for display. */
+  readonly queues?: string | undefined;
+  readonly advice?: string | undefined;
+}
+
+/** Memory is low above this part of the budget. A single queue refuses sends at four fifths. */
+export const MEMORY_LOW_PART = 0.75;
+
+const PREFIX = "# diagnosis ";
+
+/** Returns one comment line for each diagnosis. */
+export function formatDiagnoses(diagnoses: readonly Diagnosis[]): string {
+  return diagnoses.map((diagnosis) => `${PREFIX}${JSON.stringify(diagnosis)}\n`).join("");
+}
+
+/** Extracts the diagnoses from a node's metrics. Older nodes report none, and malformed lines are skipped. */
+export function parseDiagnoses(metrics: string): readonly Diagnosis[] {
+  return metrics.split("\n").flatMap((line) => {
+    if (!line.startsWith(PREFIX)) return [];
+    try {
+      const fields: unknown = JSON.parse(line.slice(PREFIX.length));
+      return isRecord(fields) ? [toDiagnosis(fields)] : [];
+    } catch {
+      return [];
+    }
+  });
+}
+
+/** Picks the fields of a diagnosis that are non-empty strings. */
+export function toDiagnosis(fields: Readonly<Record<string, unknown>>): Diagnosis {
+  const [condition, why, queues, advice] = ["condition", "why", "queues", "advice"].map((name) => {
+    const value = fields[name];
+    return typeof value === "string" && value !== "" ? value : undefined;
+  });
+  return { condition, why, queues, advice };
+}
