@@ -47,6 +47,7 @@ export {
   type TopicRow,
   type TopicSelection,
 } from "./api/topic-report.ts";
+export { describeFault, type ReplicaFault } from "./apply/replica-fault.ts";
 export type { Instant } from "./backup/backup-coordinator.ts";
 export { type GroupSnapshot, groupSnapshotOf } from "./backup/group-snapshot.ts";
 export { LARGE_RESPONSE_BYTES } from "./budgets/response-budget.ts";
@@ -77,6 +78,7 @@ export type { PausedQueues } from "./receives/paused-queues.ts";
 export { undoGrantCommand } from "./receives/undo-grant.ts";
 export type { Recovery } from "./recovery/group-recovery.ts";
 export { isRetryTime, stepOf } from "./schedules/ticks.ts";
+export { BODY_FRAMING } from "./startup/body-framing.ts";
 export { highestLevel } from "./wire/features.ts";
 export type { NodeRole } from "./wire/frame.ts";
 export { decodeReply, encodeReply, writeReply } from "./wire/reply.ts";

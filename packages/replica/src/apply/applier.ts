@@ -67,6 +67,9 @@ export class Applier {
   #lastTerm: Term;
   /** True once an entry in a newer format was found, which stops applying permanently. */
   #isHalted = false;
+  #unfinishedEntry: LogIndex | undefined;
+  /** The callers of the entry that is being applied. */
+  #pending: ReturnType<Proposals["take"]>;
   /** The time, index limit and counters of the current event-loop iteration. */
   #nowMs: MonotonicMs;
   #upTo = 0;
@@ -104,6 +107,19 @@ export class Applier {
   /** The term of the last applied entry. */
   get lastTerm(): Term {
     return this.#lastTerm;
+  }
+
+  /** The entry whose effects are incomplete. Outside `run`, it is defined only if applying that entry has thrown. */
+  get unfinishedEntry(): LogIndex | undefined {
+    return this.#unfinishedEntry;
+  }
+
+  /** Tells the callers whom an exception has left without an outcome that their commands may have taken effect. */
+  loseOutcomes(): void {
+    const applied = this.#outcomes.splice(0).map(({ pending }) => pending);
+    const callers = new Set([...applied, ...(this.#pending ?? [])]);
+    this.#pending = undefined;
+    for (const caller of callers) caller?.lost();
   }
 
   /** Switches to the state machine of an installed snapshot, carrying over the archived deduplication records. */
@@ -164,11 +180,16 @@ export class Applier {
       this.#caughtUpAtMs = this.#nowMs;
       this.#batchBytes = 0;
     }
+    this.#unfinishedEntry = last;
     this.#machine.drainAddedBodies((entry, count, areShared) =>
       this.#store.bodiesAdded(entry, count, areShared),
     );
+    // The callers run code that all groups share, so their exceptions are not this replica's alone.
+    this.#unfinishedEntry = undefined;
     for (const { pending, outcome } of this.#outcomes.splice(0)) pending.settled(outcome);
+    this.#unfinishedEntry = last;
     this.#machine.drainReleasedBodies((entry, count) => this.#store.bodiesReleased(entry, count));
+    this.#unfinishedEntry = undefined;
     this.#raft.applied(last);
     return last;
   }
@@ -185,8 +206,12 @@ export class Applier {
   #apply(entry: Entry): void {
     const { proposals, consistency } = this.#observers;
     const pending = proposals.take(entry.index, entry.term);
+    this.#unfinishedEntry = entry.index;
+    this.#pending = pending;
     if (entry.kind === "commands") this.#applyCommands(entry, pending);
     else this.#machine.skip(entry.index);
+    this.#unfinishedEntry = undefined;
+    this.#pending = undefined;
     this.#lastTerm = entry.term;
     this.#bytes += entry.data.length;
     this.#deps.applied(entry, this.#machine);

@@ -134,7 +134,11 @@ export class Replica {
       heldLeases: () => this.#leadership?.heldLeases,
       propose: (...proposal) => this.#leadership?.propose(...proposal),
     });
-    this.#fullDisks = new FullDiskPolicy(recovered, deps, deps.budgets);
+    this.#fullDisks = new FullDiskPolicy(
+      { raft: this.#raft, store: this.#store },
+      deps,
+      deps.budgets,
+    );
     this.#snapshots = new ReplicaSnapshots(new CheckpointScheduler(limits, recovered), {
       node: deps,
       store: recovered.store,
@@ -196,6 +200,11 @@ export class Replica {
   /** The queue state machine. Installing a snapshot replaces it, so callers must not cache it. */
   get machine(): QueueMachine {
     return this.#applier.machine;
+  }
+
+  /** After `run` has thrown, the entry that could not be applied, or undefined if the exception had another cause. */
+  get failedEntry(): LogIndex | undefined {
+    return this.#applier.unfinishedEntry;
   }
 
   get storeStats(): ReturnType<GroupStore["stats"]> {
@@ -402,9 +411,10 @@ export class Replica {
     return this.#snapshots.isRefounding;
   }
 
-  /** Ends all requests, because the replica is dropped or superseded. It may run again only after `refound`. */
+  /** Ends all requests, because the replica is dropped, stopped or superseded. Only `refound` resumes it. */
   close(): void {
     this.#roleChanged({ role: "follower", leader: 0, term: this.#role.term });
+    this.#applier.loseOutcomes();
     this.#snapshots.close();
   }
 

@@ -28,6 +28,10 @@ export interface GroupReadinessReplica {
 export interface GroupReadinessDeps {
   readonly id: NodeId;
   replica(group: GroupId): GroupReadinessReplica | undefined;
+  /** Returns true if a bug has stopped so many replicas of the group that it cannot elect a leader. */
+  isGroupStopped?(group: GroupId): boolean;
+  /** Returns true if a bug has stopped this node's replica of the group. */
+  isReplicaStopped?(group: GroupId): boolean;
   layout(): Layout | undefined;
   /** Returns the committed membership that the group's leader reports, if there is one. */
   readonly membershipOf: (group: GroupId) => Membership | undefined;
@@ -106,6 +110,10 @@ export class GroupReadiness {
     const { id } = this.#deps;
     const isListed = placement.nodes.includes(id);
     if (!isListed && !placement.leaving.includes(id)) return undefined;
+    // Waiting for a stopped group would take all its nodes, and thus their other groups, out of the load balancer.
+    if (this.#deps.isGroupStopped?.(placement.id) === true) return undefined;
+    if (this.#deps.isReplicaStopped?.(placement.id) === true)
+      return "the replica has stopped after an internal error: run kqueuey doctor";
     const replica = this.#deps.replica(placement.id);
     if (replica === undefined) return isListed ? "opening the replica" : LEAVING_WITHOUT_DATA;
     const status = replica.raft.status();

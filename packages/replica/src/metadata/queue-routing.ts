@@ -5,16 +5,21 @@ import { type Layout, METADATA_GROUP } from "../layout/layout.ts";
 
 /**
  * Returns the candidates for a `reserveQueue`: the active groups with a known leader or, if no leader is known, all
- * active groups. The list is empty in a cluster without data groups.
+ * active groups that are not stopped. The list is empty in a cluster without data groups.
  */
 export function candidateGroups(node: {
   readonly layout: Layout | undefined;
-  readonly groups: { leaderOf(group: GroupId): object | undefined };
+  readonly groups: {
+    leaderOf(group: GroupId): object | undefined;
+    isStopped(group: GroupId, layout: Layout | undefined): boolean;
+  };
 }): readonly GroupId[] {
   const placements = node.layout?.groups ?? [];
   const active = placements.filter(({ state }) => state === "active").map(({ id }) => id);
   const led = active.filter((group) => node.groups.leaderOf(group) !== undefined);
-  return led.length > 0 ? led : active;
+  return led.length > 0
+    ? led
+    : active.filter((group) => !node.groups.isStopped(group, node.layout));
 }
 
 /** What a node knows about the founding of its cluster's first data groups. */

@@ -30,7 +30,7 @@ interface NodePeersDeps extends Pick<NodeAddressBookDeps, "metadata" | "storage"
   readonly idle: Pick<IdleDetector, "recordFrame" | "endQuiescence">;
   /** The lowest feature level that this node serves. */
   readonly levelMin: number;
-  replicas(): Pick<ReplicaSet, "values" | "superseded">;
+  replicas(): Pick<ReplicaSet, "values" | "superseded" | "stopped">;
   /** Passes on a frame that has passed the filters. */
   dispatch(source: { readonly from: NodeId; readonly channel: Channel }, frame: Frame): void;
   isGreeting(): boolean;
@@ -166,6 +166,7 @@ export class NodePeers {
       table: this.#deps.groups,
       metadata: () => this.#deps.metadata(),
       replicas: () => this.#deps.replicas().values(),
+      stopped: () => this.#deps.replicas().stopped(),
       superseded: () => this.#deps.replicas().superseded(),
       boot: () => this.#deps.storage()?.boot,
       others: () => this.addressBook.others,

@@ -1,6 +1,7 @@
 /** Combines the checks that decide whether a node is ready: its startup, group 0 and its data groups. */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { MemberAddress } from "@kqueuey/storage";
+import type { ReplicaFault } from "../apply/replica-fault.ts";
 import type { Replica } from "../group/replica.ts";
 import { GroupReadiness } from "../health/group-readiness.ts";
 import type { NodeReport } from "../health/peer-status.ts";
@@ -15,7 +16,8 @@ export interface ReadinessNode {
   readonly members: readonly MemberAddress[];
   readonly areAllConnected: boolean;
   readonly isMetadataCurrent: boolean;
-  readonly groups: Pick<GroupTable, "leaderOf">;
+  readonly groups: Pick<GroupTable, "leaderOf" | "isStopped">;
+  stoppedReplicas(): readonly ReplicaFault[];
   replica(group: GroupId): Replica | undefined;
 }
 
@@ -46,6 +48,8 @@ export class NodeReadiness {
     this.#groups = new GroupReadiness({
       id,
       replica: (group) => node.replica(group),
+      isGroupStopped: (group) => node.groups.isStopped(group, node.layout),
+      isReplicaStopped: (group) => node.stoppedReplicas().some((each) => each.group === group),
       layout: () => node.layout,
       membershipOf: (group) => node.groups.leaderOf(group)?.membership,
       areAllConnected: () => node.areAllConnected,

@@ -66,6 +66,7 @@ export function createNodeRouting(
       replica: (group) => replicas.get(group),
       isMetadataCurrent: () => node.isMetadataCurrent,
       isCutOffFrom: (group) => node.health.isolation.isCutOffFrom(node.leaderOf(group)),
+      isStopped: (group) => node.groups.isStopped(group, replicas.layout),
       mustWait: (request) => migration.delays(request),
       reportedLeader: (group) => node.groups.leaderOf(group),
       send: (to, frame, urgency) => ports.net.send(to, "main", frame, urgency),

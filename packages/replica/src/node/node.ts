@@ -19,6 +19,7 @@ import type { EngineReply, Failure, RequestHandle, TracedRequest } from "../api/
 import { failure } from "../api/engine-request.ts";
 import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
 import type { Channel, EnginePorts } from "../api/ports.ts";
+import type { ReplicaFault } from "../apply/replica-fault.ts";
 import { BackupCoordinator } from "../backup/backup-coordinator.ts";
 import { ResponseBudget } from "../budgets/response-budget.ts";
 import type { Replica } from "../group/replica.ts";
@@ -285,6 +286,11 @@ export class NodeEngine {
     return this.#replicas.values();
   }
 
+  /** Returns the faults of the data replicas that a bug has stopped. `replica` does not return those replicas. */
+  stoppedReplicas(): readonly ReplicaFault[] {
+    return [...this.#replicas.stopped()];
+  }
+
   /** The placement of the data groups according to this node's replica of group 0, once there is one. */
   get layout(): Layout | undefined {
     return this.#replicas.layout;
@@ -357,7 +363,11 @@ export class NodeEngine {
   }
 
   /** The node's memory budget, and the use that eviction cannot reduce. */
-  get memory(): { readonly budgetBytes: number; readonly retainedBytes: number } {
+  get memory(): {
+    readonly budgetBytes: number;
+    readonly retainedBytes: number;
+    readonly shortage?: string | undefined;
+  } {
     return this.#replicas.memoryMonitor;
   }
 
@@ -498,6 +508,7 @@ export class NodeEngine {
         later: (task) => this.#later(task),
         term: () => this.#replicas.get(METADATA_GROUP)?.raft.status().term,
         loaded: (store, recovered) => this.#replicas.add(store, recovered),
+        loadFaultHandler: (store) => this.#replicas.loadFaultHandler(store),
         loadFailed: (what) => this.#errors.loadFailed(what),
         storeFailed: (what) => this.#errors.storeFailed(what),
         reject: (rejection) => this.#errors.rejectDirectory(rejection),

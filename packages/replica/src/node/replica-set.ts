@@ -2,17 +2,26 @@
  * The open replicas of one node, at most one for each group. The set constructs each replica together with the
  * callbacks (`ReplicaDeps`) that connect it to the rest of the engine, and drives all of them.
  */
-import { type GroupId, type MonotonicMs, must, type NodeId, type WallTimeMs } from "@kqueuey/base";
+import {
+  type GroupId,
+  type MonotonicMs,
+  must,
+  type NodeId,
+  type Term,
+  type WallTimeMs,
+} from "@kqueuey/base";
 import { raftConfig, type SoftState } from "@kqueuey/raft";
 import type { GroupStore, OpenRejection, StoreFailure } from "@kqueuey/storage";
 import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
 import type { EnginePorts, Net } from "../api/ports.ts";
+import { faultOf, type ReplicaFault } from "../apply/replica-fault.ts";
 import { MemoryMonitor } from "../budgets/memory-monitor.ts";
 import type { ResponseBudget } from "../budgets/response-budget.ts";
 import { SharedBudgets } from "../budgets/shared-budgets.ts";
 import { writeAnchor } from "../clock/clock-anchor.ts";
 import { Replica } from "../group/replica.ts";
 import type { ReplicaDeps } from "../group/replica-deps.ts";
+import { type StoppedReplica, stoppedReplicaOf } from "../group/stopped-replica.ts";
 import { LostEntriesDetector } from "../health/lost-entries.ts";
 import type { PeerStatusTracker } from "../health/peer-status.ts";
 import { SlowDiskLog } from "../health/write-monitor.ts";
@@ -67,6 +76,7 @@ export class ReplicaSet {
   readonly #scheduler = new ReplicaScheduler(this.#replicas);
   /** The replicas of an earlier era than the layout's. They do not run, and are kept until the new era has copies. */
   readonly #superseded = new Map<GroupId, Replica>();
+  readonly #stopped = new Map<GroupId, StoppedReplica>();
   /** The last era that this process has begun in each group. It must not begin one twice. */
   readonly #foundedEras = new Map<GroupId, number>();
   /** The placements of the groups that have been recovered, and the layout from which they were taken. */
@@ -127,6 +137,16 @@ export class ReplicaSet {
     return this.#superseded.values();
   }
 
+  stopped(): Iterable<StoppedReplica> {
+    return this.#stopped.values();
+  }
+
+  /** Returns the function that stops a replica whose state cannot be loaded, or undefined if the node must stop. */
+  loadFaultHandler(store: GroupStore): ((caught: unknown) => void) | undefined {
+    if (!this.#containsFaultsOf(store.group)) return undefined;
+    return (caught) => this.#stop(store, faultOf(store.group, undefined, caught));
+  }
+
   voterCount(group: GroupId): number {
     const members = this.#deps.groups.leaderOf(group)?.membership?.members ?? [];
     return members.filter(({ role }) => role === "voter").length;
@@ -150,6 +170,7 @@ export class ReplicaSet {
 
   /** Ends the requests of a data group's replica and stops running it. */
   remove(group: GroupId): void {
+    this.#stopped.delete(group);
     const replica = this.#find(group);
     if (replica === undefined) return;
     const before = this.#droppedIncarnations.get(group) ?? 0;
@@ -258,9 +279,68 @@ export class ReplicaSet {
   run(nowMs: MonotonicMs, wallMs: WallTimeMs, isQuiescent: boolean): boolean {
     this.#ticks.beginRun();
     this.heartbeats.begin(nowMs, isQuiescent);
-    const more = this.#scheduler.run(nowMs, wallMs, isQuiescent);
+    const more = this.#runReplicas(nowMs, wallMs, isQuiescent);
     this.heartbeats.flush();
     return more;
+  }
+
+  /** Runs the replicas, and stops one that cannot apply an entry. Any other exception may have left shared state invalid. */
+  #runReplicas(nowMs: MonotonicMs, wallMs: WallTimeMs, isQuiescent: boolean): boolean {
+    try {
+      return this.#scheduler.run(nowMs, wallMs, isQuiescent);
+    } catch (caught) {
+      const failed = [...this.values()].find(({ failedEntry }) => failedEntry !== undefined);
+      if (failed === undefined || !this.#containsFaultsOf(failed.group)) throw caught;
+      const store = must(this.#stores.get(failed.group), "a running replica has a store");
+      this.#stop(store, faultOf(failed.group, failed.failedEntry, caught));
+      return true;
+    }
+  }
+
+  /** A node cannot resolve or authorize any call without group 0. */
+  #containsFaultsOf(group: GroupId): boolean {
+    return this.#config.containsFaults === true && group !== METADATA_GROUP;
+  }
+
+  #stop(store: GroupStore, fault: ReplicaFault): void {
+    const { group, entry, error, stack } = fault;
+    this.#deps.events.log("error", "replica.failed", {
+      group,
+      entry: entry ?? "checkpoint",
+      error,
+      stack,
+    });
+    const stopped = stoppedReplicaOf(fault, store, this.#find(group)?.raft);
+    this.remove(group);
+    store.halt();
+    this.#stopped.set(group, stopped);
+    // The replica may have failed before it was added to the set.
+    this.#droppedIncarnations.set(
+      group,
+      Math.max(this.#droppedIncarnations.get(group) ?? 0, stopped.incarnation),
+    );
+    this.#deps.removed(group);
+  }
+
+  /** Loads the state of an installed snapshot. */
+  #reload(store: GroupStore, appliedTerm: Term, isOpen: () => boolean): void {
+    const node = this.#deps;
+    const later = (task: () => void): void =>
+      node.later(() => {
+        if (isOpen()) task();
+      });
+    const stop = this.loadFaultHandler(store);
+    loadMachine(
+      store,
+      (result) =>
+        later(() => {
+          const replica = this.#find(store.group);
+          if ("machine" in result) replica?.replaceMachine(result.machine, appliedTerm);
+          else node.loadFailed(result);
+          node.stateLoaded();
+        }),
+      stop && ((caught) => later(() => stop(caught))),
+    );
   }
 
   #find(group: GroupId): Replica | undefined {
@@ -349,16 +429,7 @@ export class ReplicaSet {
       },
       newer: (newer) => node.reject({ kind: "newer-format", ...newer }),
       reload: (meta) => {
-        if (!isOpen()) return;
-        loadMachine(store, (result) =>
-          node.later(() => {
-            if (!isOpen()) return;
-            const replica = this.#find(group);
-            if ("machine" in result) replica?.replaceMachine(result.machine, meta.term);
-            else node.loadFailed(result);
-            node.stateLoaded();
-          }),
-        );
+        if (isOpen()) this.#reload(store, meta.term, isOpen);
       },
     };
   }

@@ -52,11 +52,21 @@ export function assess(group: GroupId, known: Knowledge): Assessment | Failure {
     );
   const era = eraOfPlacement(placement);
   const listed = [...placement.nodes, ...placement.leaving];
+  let stoppedOn: NodeId | undefined;
   const logs = new Map<NodeId, LeaderlessReport & Pick<ReplicaReport, "term">>();
   for (const [node, report] of known.reports) {
     const replica = report?.replicas.find((each) => each.group === group);
     if (replica?.leader !== undefined && eraOfTerm(replica.term) >= era)
       return failure("UNSAFE", `group ${group} has a leader, node ${node}, and needs no recovery`);
+    if (replica?.isStopped) stoppedOn ??= node;
+  }
+  // A survivor would apply the same entry again, and the new era would delete the stopped replicas.
+  if (stoppedOn !== undefined) {
+    const text = `an internal error has stopped the replica of group ${group} on node ${stoppedOn}, which still has its data`;
+    return failure(
+      "UNSAFE",
+      `${text}: stop the nodes, and export the messages with kqueuey recover DIRECTORY... --to FILE`,
+    );
   }
   for (const [node, report] of known.reports) {
     const replica = report?.replicas.find((each) => each.group === group);

@@ -6,6 +6,7 @@ import type { MonotonicMs, NodeId } from "@kqueuey/base";
 import { isJoint } from "@kqueuey/raft";
 import type { Net } from "../api/ports.ts";
 import type { Replica } from "../group/replica.ts";
+import type { StoppedReplica } from "../group/stopped-replica.ts";
 import { whyNotCounted } from "../health/voter-readiness.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
 import type { PeerFeatures } from "../wire/features.ts";
@@ -25,6 +26,7 @@ export interface GroupReporterDeps {
   replicas(): Iterable<Replica>;
   /** Returns the replicas that no longer run, because their groups have been recovered without them. */
   superseded?(): Iterable<Replica>;
+  stopped?(): Iterable<StoppedReplica>;
   /** Returns the boot number of this process, once the data directory is open. */
   boot(): number | undefined;
   others(): readonly NodeId[];
@@ -151,6 +153,8 @@ export class GroupReporter {
       replicas.push(reportOn(replica, boot, this.#deps.nowMs()));
     }
     for (const replica of this.#deps.superseded?.() ?? []) replicas.push(leaderlessReport(replica));
+    for (const { group, term, applied } of this.#deps.stopped?.() ?? [])
+      replicas.push({ group, term, applied, isCounted: false, leader: undefined, isStopped: true });
     replicas.sort((one, other) => one.group - other.group);
     return { boot, metadataIndex: machine.appliedIndex, replicas };
   }
@@ -188,10 +192,11 @@ function leaderlessReport({ group, raft }: Replica): ReplicaReport {
 /** Returns true if two reports differ only in their indexes and times. */
 function isEquivalent(one: GroupsReport, other: GroupsReport): boolean {
   if (one.replicas.length !== other.replicas.length) return false;
-  return one.replicas.every(({ group, term, isCounted, leader, leaderless }, at) => {
+  return one.replicas.every(({ group, term, isCounted, isStopped, leader, leaderless }, at) => {
     const before = other.replicas[at];
     return (
       before?.group === group &&
+      before.isStopped === isStopped &&
       before.term === term &&
       before.isCounted === isCounted &&
       before.leaderless?.lastIndex === leaderless?.lastIndex &&

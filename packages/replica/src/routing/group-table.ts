@@ -3,8 +3,10 @@
  * calls: a node that is wrongly listed as a leader refuses them. See docs/internals/groups/routing.md.
  */
 import type { ClusterTimeMs, GroupId, MonotonicMs, NodeId, Term } from "@kqueuey/base";
+import { majoritySize } from "@kqueuey/raft";
 import { ClusterClock } from "../clock/cluster-clock.ts";
 import { STATUS_EVERY_MS } from "../health/peer-status.ts";
+import type { Layout } from "../layout/layout.ts";
 import type { GroupsReport, LeaderReport } from "../wire/group-report.ts";
 
 /** A node that has not reported for this long may be paused or partitioned, and is no longer listed as a leader. */
@@ -78,6 +80,23 @@ export class GroupTable {
   leaderOf(group: GroupId): GroupLeader | undefined {
     this.#leaders ??= this.#findLeaders();
     return this.#leaders.get(group);
+  }
+
+  /** Returns true if a bug has stopped replicas of a data group, and its other reachable replicas are no majority. */
+  isStopped(group: GroupId, layout: Layout | undefined): boolean {
+    if (this.leaderOf(group) !== undefined) return false;
+    const placement = layout?.groups.find(({ id }) => id === group);
+    if (placement === undefined) return false;
+    const listed = [...placement.nodes, ...placement.leaving];
+    let stopped = 0;
+    let running = 0;
+    for (const node of listed) {
+      const replica = this.reportOf(node)?.replicas.find((each) => each.group === group);
+      if (replica === undefined || replica.term < (this.#firstTerms.get(group) ?? 0)) continue;
+      if (replica.isStopped) stopped += 1;
+      else if (replica.leaderless?.canVote !== false) running += 1;
+    }
+    return stopped > 0 && running < majoritySize(listed.length);
   }
 
   /** Returns a lower bound of a group's cluster time, or undefined if no leader has reported it. */

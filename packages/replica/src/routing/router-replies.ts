@@ -1,4 +1,5 @@
 /** The replies that the router makes itself, and its rules for requests and for the replies of leaders. */
+import type { GroupId } from "@kqueuey/base";
 import { COMMAND } from "@kqueuey/queue";
 import { type EngineReply, type EngineRequest, failure } from "../api/engine-request.ts";
 import type { Urgency } from "../api/ports.ts";
@@ -22,6 +23,11 @@ export const METADATA_BEHIND: EngineReply = failure(
   "UNAVAILABLE",
   "this node has not caught up with the cluster's metadata: retry shortly or on another node",
 );
+
+/** Explains why a call to a stopped group fails. */
+export function whyStopped(group: GroupId): string {
+  return `data group ${group}, which stores this queue, has stopped after an internal error and needs an operator: run kqueuey doctor`;
+}
 
 /** Returns the priority of the frame of a request or a reply. */
 export function urgencyOf(frame: readonly Uint8Array[]): Urgency {

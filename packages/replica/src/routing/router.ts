@@ -30,6 +30,7 @@ import {
   METADATA_BEHIND,
   URGENT_BYTES_MAX,
   urgencyOf,
+  whyStopped,
 } from "./router-replies.ts";
 
 /** The range of the random delay before retrying a request that found no leader or the wrong one. */
@@ -55,6 +56,8 @@ export interface RouterDeps extends ForwardedRequestsDeps {
   isMetadataCurrent?(): boolean;
   /** Returns true if calls to the group should leave this node. See isolation.ts. */
   isCutOffFrom?(group: GroupId): boolean;
+  /** Returns true if a bug has stopped so many replicas of the group that it cannot elect a leader. */
+  isStopped?(group: GroupId): boolean;
   /** Returns true if the request must wait for the migration of older data. See migration.ts. */
   mustWait?(request: TracedRequest): boolean;
 }
@@ -225,6 +228,7 @@ export class Router {
     this.#nextExpiryMs = nowMs + 50;
     for (const call of this.#calls.values()) {
       if (call.deadlineMs <= nowMs && !this.#isTransferring(call)) this.#expire(call);
+      else if (this.#deps.isStopped?.(call.group) === true) this.#end(call, whyStopped(call.group));
       else if (this.#isCutOff(call)) this.#end(call, CUT_OFF);
       else if (this.#isAtFormerLeader(call)) this.#retryLater(call);
     }

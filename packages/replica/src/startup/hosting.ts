@@ -5,9 +5,10 @@
  * The copy may be arbitrarily old, for example while the node replays group 0's log after a restart. Every decision
  * here must therefore be safe for any layout that was ever committed.
  */
-import type { GroupId, Incarnation, MonotonicMs, NodeId } from "@kqueuey/base";
+import type { GroupId, Incarnation, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import type { GroupStore, NodeStorage, StoreFailure } from "@kqueuey/storage";
 import type { NodeEvents } from "../api/node-config.ts";
+import { eraOfPlacement, eraOfTerm } from "../layout/era.ts";
 import { type GroupPlacement, type Layout, METADATA_GROUP } from "../layout/layout.ts";
 
 /** The pause after the disk was too full to create a group's files. */
@@ -21,6 +22,12 @@ export interface HostedReplicas {
   }>;
   /** Returns the replicas that no longer run, because their groups have been recovered without them. */
   superseded(): Iterable<{ readonly group: GroupId }>;
+  /** Returns the replicas that a bug has stopped. */
+  stopped(): Iterable<{
+    readonly group: GroupId;
+    readonly term: Term;
+    readonly incarnation: Incarnation;
+  }>;
   /** Returns the number of voters that the leader of a group's current era reports, or 0 if there is no leader. */
   voterCount(group: GroupId): number;
   /** Stops a replica and ends its requests. */
@@ -55,9 +62,15 @@ export class Hosting {
       if (!mayDrop(layout, { group, node: id }, () => raft.status().incarnation)) continue;
       this.#drop(storage, group);
     }
+    const superseded = [...replicas.superseded()];
+    // A stopped replica keeps its data for as long as a running one would.
+    for (const { group, term, incarnation } of replicas.stopped()) {
+      if (isOfEarlierEra(layout, group, term)) superseded.push({ group });
+      else if (mayDrop(layout, { group, node: id }, () => incarnation)) this.#drop(storage, group);
+    }
     // If the recovery fails, a superseded replica may be the last copy. It stays until the new era has two, unless
     // this node is to hold one of them.
-    for (const { group } of replicas.superseded()) {
+    for (const { group } of superseded) {
       const isListed = layout.groups.some((each) => each.id === group && each.nodes.includes(id));
       if (replicas.voterCount(group) >= (isListed ? 1 : 2)) this.#drop(storage, group);
     }
@@ -99,6 +112,10 @@ export class Hosting {
 export function isAbandoned(layout: Layout | undefined, group: GroupId): boolean {
   if (layout === undefined || group === METADATA_GROUP) return false;
   return group < layout.nextGroup && !layout.groups.some(({ id }) => id === group);
+}
+
+function isOfEarlierEra(layout: Layout, group: GroupId, term: Term): boolean {
+  return layout.groups.some((each) => each.id === group && eraOfTerm(term) < eraOfPlacement(each));
 }
 
 /** Returns true if the layout proves that the group no longer needs this replica. */

@@ -34,6 +34,9 @@ export type OpenReplicaResult =
   /** The data belongs to a cluster with these other members. */
   | { readonly ok: false; readonly others: readonly NodeId[] };
 
+/** Receives an exception, or the description of a violated invariant. */
+type FaultHandler = (caught: unknown) => void;
+
 /** The inputs of {@link openReplica}. */
 export interface OpenReplicaOptions {
   readonly store: GroupStore;
@@ -50,12 +53,15 @@ export interface OpenReplicaOptions {
   readonly isMembershipPersisted: boolean;
   /** The I/O for the clock anchor, the discarded messages and the deduplication files. */
   readonly anchors: AnchorPorts;
+  /** See {@link loadMachine}. */
+  readonly onFault?: FaultHandler | undefined;
   nowMs(): MonotonicMs;
 }
 
 /**
  * Loads the store's checkpoint, if there is one, into a new state machine, and tells the store which bodies are still
- * in use.
+ * in use. If `onFault` is given, it is called instead of `done` when the state machine rejects an intact checkpoint or
+ * throws. Otherwise a rejection is a failure, and an exception is not caught.
  */
 export function loadMachine(
   store: Pick<
@@ -65,8 +71,19 @@ export function loadMachine(
   done: (
     result: { machine: QueueMachine; meta: CheckpointMeta | undefined } | StoreFailure,
   ) => void,
+  onFault?: FaultHandler,
 ): void {
   const machine = new QueueMachine({ group: store.group });
+  let exception: unknown;
+  const attempt = (step: () => string | undefined): string | undefined => {
+    try {
+      return step();
+    } catch (caught) {
+      if (onFault === undefined) throw caught;
+      exception = caught;
+      return String(caught);
+    }
+  };
   const finish = (meta: CheckpointMeta | undefined): void => {
     machine.forEachLiveBody((entry, count) => store.setLive(entry, count));
     store.finishRestore({
@@ -83,7 +100,7 @@ export function loadMachine(
   store.loadCheckpoint(
     (unit) => {
       newer ??= newerUnit(unit.key, unit.bytes);
-      if (newer === undefined) problem ??= machine.loadUnit(unit.key, unit.bytes);
+      if (newer === undefined) problem ??= attempt(() => machine.loadUnit(unit.key, unit.bytes));
     },
     (result) => {
       if (!result.ok) {
@@ -95,9 +112,10 @@ export function loadMachine(
         done(newerFailure(newer));
         return;
       }
-      problem ??= machine.finishLoad();
+      problem ??= attempt(() => machine.finishLoad());
       if (problem === undefined) finish(result.value);
-      else done(unreadable(store, problem));
+      else if (onFault === undefined) done(unreadable(store, problem));
+      else onFault(exception ?? problem);
     },
   );
 }
@@ -116,7 +134,7 @@ export function openReplica(
   done: (result: OpenReplicaResult) => void,
 ): void {
   const { store } = options;
-  loadMachine(store, (loaded) => {
+  const onLoaded: Parameters<typeof loadMachine>[1] = (loaded) => {
     if (!("machine" in loaded)) {
       done({ ok: false, failure: loaded });
       return;
@@ -155,7 +173,8 @@ export function openReplica(
         else done({ ok: false, others });
       });
     }
-  });
+  };
+  loadMachine(store, onLoaded, options.onFault);
 }
 
 /**

@@ -61,6 +61,7 @@ export interface StartupDeps {
   /** Returns the term of group 0's replica, once it is loaded. */
   readonly term: () => Term | undefined;
   readonly loaded: (store: GroupStore, recovered: RecoveredReplica) => void;
+  readonly loadFaultHandler: (store: GroupStore) => OpenReplicaOptions["onFault"];
   readonly loadFailed: (what: StoreFailure) => void;
   readonly storeFailed: (what: StoreFailure) => void;
   readonly reject: (rejection: OpenRejection) => void;
@@ -278,6 +279,12 @@ export class Startup {
     const isDataGroup = store.group !== METADATA_GROUP;
     // A data replica without a hard state may have replaced one that voted, so only the leader can make it a voter.
     const isEmpty = isDataGroup && hardState === undefined;
+    const stop = this.#deps.loadFaultHandler(store);
+    const continueWithout = (caught: unknown): void =>
+      later(() => {
+        stop?.(caught);
+        done?.();
+      });
     openReplica(
       {
         store,
@@ -290,6 +297,7 @@ export class Startup {
         isMembershipPersisted:
           isDataGroup || this.#config.addresses === undefined || storage.isMembershipPersisted,
         anchors: filePortsOf(store, this.#ports),
+        onFault: stop && continueWithout,
         nowMs,
       },
       (result) =>

@@ -4,7 +4,7 @@
  *     report   u53 boot · u53 metadata index · u16 count · replicas
  *     replica  u16 group · u53 term · u53 applied index · u8 flags · leader, if flag 2 is set ·
  *              log, if flag 4 is set
- *                flags: 1 if the replica is counted, 2 if it is the leader, 4 if it knows no leader
+ *                flags: 1 if the replica is counted, 2 if it is the leader, 4 if it knows no leader, 8 if it is stopped
  *     leader   u48 cluster time · u32 epoch · u16 length · membership, which is empty if there is none
  *     log      u53 last term · u53 last index · u8 can vote · u16 length · membership
  */
@@ -42,6 +42,8 @@ export interface ReplicaReport {
   /** Defined if this replica is the leader and has begun to serve requests. */
   readonly leader: LeaderReport | undefined;
   readonly leaderless?: LeaderlessReport;
+  /** Set if a bug has stopped the replica. Release 1.0 ignores this flag. */
+  readonly isStopped?: true;
 }
 
 /** A node's report. */
@@ -57,18 +59,20 @@ export interface GroupsReport {
 const IS_COUNTED = 1;
 const IS_LEADER = 2;
 const IS_LEADERLESS = 4;
+const IS_STOPPED = 8;
 
 /** Encodes a report. */
 export function writeGroupsReport(writer: ByteWriter, report: GroupsReport): void {
   writer.u53(report.boot);
   writer.u53(report.metadataIndex);
   writer.u16(report.replicas.length);
-  for (const { group, term: at, applied, isCounted, leader, leaderless } of report.replicas) {
+  for (const replica of report.replicas) {
+    const { group, term: at, applied, isCounted, isStopped, leader, leaderless } = replica;
     writer.u16(group);
     writer.u53(at);
     writer.u53(applied);
     const role = (leader ? IS_LEADER : 0) | (leaderless ? IS_LEADERLESS : 0);
-    writer.u8((isCounted ? IS_COUNTED : 0) | role);
+    writer.u8((isCounted ? IS_COUNTED : 0) | (isStopped ? IS_STOPPED : 0) | role);
     if (leader !== undefined) {
       writer.u48(leader.clusterTime);
       writer.u32(leader.epoch);
@@ -101,8 +105,9 @@ export function readGroupsReport(reader: ByteReader): GroupsReport {
     const flags = reader.u8();
     const leader = (flags & IS_LEADER) === 0 ? undefined : readLeader(reader);
     const replica = { group, term: at, applied, isCounted: (flags & IS_COUNTED) !== 0, leader };
-    if ((flags & IS_LEADERLESS) === 0) replicas.push(replica);
-    else replicas.push({ leaderless: readLeaderless(reader), ...replica });
+    if ((flags & IS_LEADERLESS) !== 0)
+      replicas.push({ leaderless: readLeaderless(reader), ...replica });
+    else replicas.push((flags & IS_STOPPED) === 0 ? replica : { isStopped: true, ...replica });
   }
   return { boot, metadataIndex, replicas };
 }

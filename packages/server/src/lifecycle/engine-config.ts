@@ -29,6 +29,7 @@ export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): Node
       address: formatAddress(peer.peerAddress),
     })),
     bootstrap: config.bootstrap,
+    containsFaults: true,
     electsEarly: true,
     raft: {
       electionTimeoutMinMs: config.electionTimeoutMs,

@@ -2,7 +2,7 @@
  * Runs a node's periodic checks once a second: event-loop delay, clock anomalies, disk space, and lost and expired
  * messages. It also ticks the components that need periodic work.
  */
-import { METADATA_GROUP, type NodeEngine, type Replica } from "@kqueuey/replica";
+import { describeFault, METADATA_GROUP, type NodeEngine, type Replica } from "@kqueuey/replica";
 import type { NodeAccess } from "../auth/node-access.ts";
 import { nodeClock } from "../host/clock.ts";
 import type { StartReserve } from "../host/start-reserve.ts";
@@ -31,6 +31,11 @@ const STUCK_AFTER_MS = 60_000;
 
 const LOST_MESSAGES_ADVICE =
   "start any nodes that are down, because they may still have these messages; see kqueuey cluster lost";
+
+const STOPPED_GROUP_ADVICE =
+  "stop the nodes, and export the messages with kqueuey recover DIRECTORY... --to FILE";
+const STOPPED_REPLICA_ADVICE =
+  "restart this node; if only its replica stops again, use kqueuey cluster replace";
 
 /** Dependencies of `NodeMonitor`. */
 export interface NodeMonitorDeps {
@@ -91,11 +96,25 @@ export class NodeMonitor {
     const { conditions, draining, engine, replacements, zone } = this.#deps;
     this.#skips = 0;
     conditions.set("disk.full", engine.isStorageFull, DISK_FULL);
+    this.#checkStoppedReplicas();
     this.#checkMessages();
     this.#checkCopies();
     draining.check();
     zone.check();
     void replacements.check();
+  }
+
+  #checkStoppedReplicas(): void {
+    const { conditions, engine } = this.#deps;
+    const faults = engine.stoppedReplicas();
+    const isGroupStopped = faults.some(({ group }) =>
+      engine.groups.isStopped(group, engine.layout),
+    );
+    conditions.set("replica.stopped", faults.length > 0, {
+      why: faults.map(describeFault).join("; "),
+      groups: faults.map(({ group }) => group).join(","),
+      advice: isGroupStopped ? STOPPED_GROUP_ADVICE : STOPPED_REPLICA_ADVICE,
+    });
   }
 
   /** Reports the expired, lost and stuck messages of every replica. */

@@ -145,5 +145,11 @@ export interface GroupStore {
   /** Starts or resumes receiving the snapshot that `manifest` describes. */
   beginInstall(manifest: Uint8Array, done: StoreDone<SnapshotInstaller>): void;
 
+  /**
+   * Ends all work until the next start, because the state machine can no longer be trusted. The checkpoint, the log and
+   * the bodies stay on disk. WAL segments that hold none of them are still reclaimed, even without `finishRestore`.
+   */
+  halt(): void;
+
   stats(): GroupStoreStats;
 }

@@ -85,6 +85,7 @@ export class GroupEngine implements GroupStore {
   #bytesToCover = 0;
   #isLeading = false;
   #stopped = false;
+  #isHalted = false;
 
   constructor(deps: GroupDeps, opened: OpenedGroup) {
     this.#deps = deps;
@@ -276,6 +277,13 @@ export class GroupEngine implements GroupStore {
     this.#snapshotReceiver.begin(manifest, done);
   }
 
+  halt(): void {
+    this.stop();
+    this.#isHalted = true;
+    this.#compactor = undefined;
+    this.#live = undefined;
+  }
+
   stats(): GroupStoreStats {
     const { tail, map, source, generation, checkpointer, reader } = this.#components;
     return {
@@ -337,10 +345,10 @@ export class GroupEngine implements GroupStore {
   usesOf(
     ref: SegmentRef,
   ): { readonly bodyEntries: number; readonly liveBytes: number } | undefined {
-    if (this.#compactor === undefined || this.#snapshotReceiver.switching) return undefined;
+    if (!this.isLoaded) return undefined;
     const { map, source, generation } = this.#components;
-    const held = source.isHeld(ref, generation.sequence) || this.#compactor.reading === ref;
-    if (held) return undefined;
+    const held = source.isHeld(ref, generation.sequence) || this.#compactor?.reading === ref;
+    if (held || (this.#isHalted && map.ledger.bodyEntries(ref) > 0)) return undefined;
     return { bodyEntries: map.ledger.bodyEntries(ref), liveBytes: map.ledger.liveBytes(ref) };
   }
 
@@ -373,8 +381,9 @@ export class GroupEngine implements GroupStore {
     this.#components.source.forgetLogSegment(ref);
   }
 
+  /** False while the reclaimer and the scrub must wait for this store to load. They do not wait for a halted one. */
   get isLoaded(): boolean {
-    return this.#compactor !== undefined && !this.#snapshotReceiver.switching;
+    return this.#isHalted || (this.#compactor !== undefined && !this.#snapshotReceiver.switching);
   }
 
   scrubTarget(): ScrubTarget {

@@ -104,7 +104,9 @@ function dataGroup(placement: GroupPlacement, known: GroupKnowledge): GroupStatu
   const listed = [...wanted, ...leaving];
   const voters = leader?.membership === undefined ? listed : votersOf(leader.membership);
   const ready = voters.filter((node) => reportOf(node)?.isCounted === true);
-  const present = voters.filter((node) => reportOf(node) !== undefined);
+  const present = voters.filter(
+    (node) => reportOf(node) !== undefined && reportOf(node)?.isStopped !== true,
+  );
   const isJoining = (node: NodeId): boolean =>
     leader?.membership === undefined
       ? leaving.length > 0 && healthy.has(node) && !ready.includes(node)
