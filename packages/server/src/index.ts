@@ -1,6 +1,6 @@
 /** Public API of the server package: configuration, logging, backups, and starting a node (used by `kqueuey serve`). */
 
-export type { Salvage, VerifiedQueue } from "@kqueuey/replica";
+export { describeFault, type Salvage, type VerifiedQueue } from "@kqueuey/replica";
 export { attributesDigest, isBinary } from "./api/sqs/protocol/message-digest.ts";
 export { type BackupHead, BackupReader } from "./backup/backup-file.ts";
 export type { BackupStore, StoredFile } from "./backup/backup-store.ts";

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { KQueueyError } from "@kqueuey/contract";
-import { checkDirectory, rejectionText, type VerifiedQueue } from "@kqueuey/server";
+import { checkDirectory, describeFault, rejectionText, type VerifiedQueue } from "@kqueuey/server";
 import { print } from "../cluster/cluster-command.ts";
 import type { CliContext } from "../environment.ts";
 import { CommandExit, EXIT_CODE } from "../errors/exit-code.ts";
@@ -44,12 +44,15 @@ export async function verifyDataDirectory(
   const result = await readDataDirectory(context, path, "verify");
   if (result.kind === "read") {
     const corrupt = result.queues.filter((queue) => queue.damaged > 0);
-    const lines =
-      corrupt.length === 0 ? [intactLine(path, result)] : corruptionLines(path, corrupt);
-    const { node, queues } = result;
-    const json = { directory: path, node, isWhole: corrupt.length === 0, queues };
+    const { node, queues, faults } = result;
+    const isWhole = corrupt.length === 0 && faults.length === 0;
+    const lines = isWhole ? [intactLine(path, result)] : [];
+    for (const fault of faults) lines.push(`${path}: ${describeFault(fault)}`);
+    if (faults.length > 0) lines.push(...FAULT_ADVICE);
+    if (corrupt.length > 0) lines.push(...corruptionLines(path, corrupt));
+    const json = { directory: path, node, isWhole, queues, ...(faults.length > 0 && { faults }) };
     print(context, options, { json, text: `${lines.join("\n")}\n` });
-    if (corrupt.length === 0) return;
+    if (isWhole) return;
   } else {
     const problem =
       result.kind === "refused" ? rejectionText(result.rejection) : result.failure.message;
@@ -80,6 +83,11 @@ function corruptionLines(path: string, queues: readonly VerifiedQueue[]): readon
     "lists the messages that no node has. Without other nodes, these messages can only be restored from a backup.",
   ];
 }
+
+const FAULT_ADVICE = [
+  "The checksums are valid, so this is a bug in KQueuey. Please report it with the output of `--json`.",
+  "`kqueuey recover DIRECTORY... --to FILE` exports the data that can be loaded, and says what is missing.",
+];
 
 const LOST_STATE_ADVICE = [
   "Leave the directory as it is and start the node while a quorum of the others is running: it reports that it lost",

@@ -1,6 +1,7 @@
 /**
  * Creates a snapshot of everything on the disks of stopped nodes, from which a cluster that has permanently lost its
  * quorum can be rebuilt. The snapshot includes the whole Raft log, even entries that were never known to be committed.
+ * It ends early only at an entry that cannot be applied.
  *
  * With data groups there is one snapshot per group, from its most advanced replica. They are not one instant, because
  * one replica may have been further behind than another. See docs/internals/groups/backup.md for the consequences.
@@ -30,6 +31,7 @@ import type {
   StoragePorts,
   StoreDone,
 } from "@kqueuey/storage";
+import { describeFault, type ReplicaFault } from "../apply/replica-fault.ts";
 import { readAnchor } from "../clock/clock-anchor.ts";
 import { decodeLayout, type Layout, METADATA_GROUP } from "../layout/layout.ts";
 import { initialMembership } from "../membership/bootstrap.ts";
@@ -65,8 +67,15 @@ export interface SalvagedReplica {
   };
   readonly store: GroupStore;
   readonly machine: QueueMachine;
+  /** The last entry that `machine` has applied. */
   readonly last: LogPosition;
   readonly queues: readonly VerifiedQueue[];
+}
+
+/** A replica that could not be loaded up to the end of its log, which is `last`. */
+export interface FaultyReplica {
+  readonly fault: ReplicaFault;
+  readonly last: LogPosition;
 }
 
 /** Exports the state of verified data directories as snapshots. */
@@ -77,15 +86,17 @@ export class Salvage {
   readonly groups: readonly GroupId[];
   /** The active data groups of which no directory has any data. */
   readonly missing: readonly GroupId[];
+  /** For each group whose export lacks entries because of a fault, the faulty replica with the most advanced log. */
+  readonly incomplete: readonly FaultyReplica[];
+  readonly #faulty: readonly FaultyReplica[];
   readonly #all: readonly SalvagedReplica[];
   /** The most advanced replica of each group: the one with the highest term and, among those, the highest index. */
   readonly #best = new Map<GroupId, SalvagedReplica>();
 
-  constructor(replicas: readonly SalvagedReplica[]) {
+  constructor(replicas: readonly SalvagedReplica[], faulty: readonly FaultyReplica[]) {
+    this.#faulty = faulty;
     this.#all = replicas;
-    const ascending = replicas.toSorted(
-      ({ last: a }, { last: b }) => a.term - b.term || a.index - b.index,
-    );
+    const ascending = replicas.toSorted((a, b) => compareLogs(a, b) || damagedIn(b) - damagedIn(a));
     for (const replica of ascending) {
       const { group } = replica.store;
       // A data replica that has not applied its placement has none of its group's data yet.
@@ -96,11 +107,17 @@ export class Salvage {
     const active = this.layout?.groups.filter(({ state }) => state === "active") ?? [];
     this.groups = [METADATA_GROUP, ...active.map(({ id }) => id)];
     this.missing = this.groups.filter((id) => !this.#best.has(id));
+    this.incomplete = this.groups.flatMap((id) => {
+      const best = this.#best.get(id);
+      const ofGroup = faulty.filter(({ fault }) => fault.group === id);
+      const ahead = ofGroup.filter((each) => best === undefined || compareLogs(each, best) > 0);
+      return ahead.sort(compareLogs).slice(-1);
+    });
   }
 
   /** Returns the salvage of this directory and another one together. */
   with(other: Salvage): Salvage {
-    return new Salvage([...this.#all, ...other.#all]);
+    return new Salvage([...this.#all, ...other.#all], [...this.#faulty, ...other.#faulty]);
   }
 
   /** The node whose replica of group 0 is exported. */
@@ -150,8 +167,11 @@ export class Salvage {
       )
         return `the data of nodes ${directory.node} and ${other.node} belongs to different clusters`;
     }
-    if (this.missing.length > 0 && !acceptsMissing)
-      return `it has no replica of data group ${this.missing.join(", ")}`;
+    if (this.missing.length > 0 && !acceptsMissing) {
+      const faults = this.incomplete.map(({ fault }) => fault);
+      const causes = faults.filter(({ group }) => this.missing.includes(group)).map(describeFault);
+      return [`it has no replica of data group ${this.missing.join(", ")}`, ...causes].join("; ");
+    }
     for (const group of this.groups.slice(1)) {
       const machine = this.#best.get(group)?.machine;
       const queue = machine && metadata.queueMismatch(machine);
@@ -261,4 +281,15 @@ export class Salvage {
   #replica(group: GroupId): SalvagedReplica {
     return must(this.#best.get(group), "a directory has the group");
   }
+}
+
+function compareLogs(
+  { last: a }: { readonly last: LogPosition },
+  { last: b }: { readonly last: LogPosition },
+): number {
+  return a.term - b.term || a.index - b.index;
+}
+
+function damagedIn({ queues }: SalvagedReplica): number {
+  return queues.reduce((sum, { damaged }) => sum + damaged, 0);
 }

@@ -2,16 +2,19 @@
  * Verifies the data directory of a stopped node: for each group, its checkpoint, the log after the checkpoint, and
  * every message body. The verifier opens the directory as a starting node does, but skips no WAL segment.
  * Opening involves writes, so the host must supply a disk that does not pass writes on to the directory.
+ *
+ * An entry that throws leaves its state machine partly updated. The run then fails with the faults of all groups, and
+ * the host may pass those to a second run, which stops before each faulty entry.
  */
-import { logIndex, type MonotonicMs, must, nodeId } from "@kqueuey/base";
+import { type GroupId, logIndex, type MonotonicMs, must, nodeId } from "@kqueuey/base";
 import {
   displayName,
   ENTRY_BYTES_MAX,
   newerEntry,
   type QueueId,
-  type QueueMachine,
   SETTING_PREFIX,
 } from "@kqueuey/queue";
+import type { Entry } from "@kqueuey/raft";
 import {
   decodeNodeMeta,
   type GroupStore,
@@ -25,11 +28,17 @@ import {
   type StoragePorts,
   type StoreFailure,
 } from "@kqueuey/storage";
+import { describeFault, faultOf, type ReplicaFault } from "../apply/replica-fault.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
 import { BODY_FRAMING } from "../startup/body-framing.ts";
 import { loadMachine } from "../startup/open-replica.ts";
 import { type BodyBatch, bodyBatches } from "./body-batches.ts";
-import { Salvage, type SalvagedReplica, type VerifiedQueue } from "./salvage.ts";
+import {
+  type FaultyReplica,
+  Salvage,
+  type SalvagedReplica,
+  type VerifiedQueue,
+} from "./salvage.ts";
 
 /** The result of verifying a data directory. */
 export type VerifyResult =
@@ -37,12 +46,23 @@ export type VerifyResult =
       readonly kind: "read";
       readonly node: number;
       readonly queues: readonly VerifiedQueue[];
+      /** The known faults of this run. The queues have nothing from a faulty entry onwards. */
+      readonly faults: readonly ReplicaFault[];
       readonly salvage: Salvage;
     }
   /** The directory could not be opened. */
   | { readonly kind: "refused"; readonly rejection: OpenRejection }
   /** The data is corrupt or unreadable, so the node could not start from it. */
-  | { readonly kind: "failed"; readonly node: number; readonly failure: StoreFailure };
+  | {
+      readonly kind: "failed";
+      readonly node: number;
+      readonly failure: StoreFailure;
+      /** Set if a further run that knows these faults can read the rest of the data. */
+      readonly faults?: readonly ReplicaFault[];
+    };
+
+/** A replica whose log is being applied, with the position that it has reached. */
+type Replay = Pick<SalvagedReplica, "store" | "machine" | "last">;
 
 /** One verification run over a data directory. */
 export class DirectoryVerifier {
@@ -52,6 +72,14 @@ export class DirectoryVerifier {
   #storage: NodeStorage | undefined;
   /** The replicas that have been verified. */
   readonly #replicas: SalvagedReplica[] = [];
+  readonly #faulty: FaultyReplica[] = [];
+  /** The earliest fault of each group, from this run or an earlier one. */
+  readonly #faults = new Map<GroupId, ReplicaFault>();
+  #hasNewFault = false;
+  #groups: readonly GroupId[] = [];
+  #groupsBegun = 0;
+  /** The group whose unusable store is being dropped, so that a salvage can give it an empty one. */
+  #dropping: GroupId | undefined;
   #clusterId: Uint8Array = new Uint8Array(0);
   #nodeId = 0;
   #isDone = false;
@@ -70,13 +98,17 @@ export class DirectoryVerifier {
   /** Drives the storage layer. Call it about every 10 ms until the verification is done. */
   tick(nowMs: MonotonicMs): void {
     this.#storage?.tick(nowMs);
+    if (this.#dropping === undefined || this.#storage?.canAddGroup(this.#dropping) !== true) return;
+    this.#dropping = undefined;
+    this.#verifyNextGroup();
   }
 
   /**
    * Starts the verification by reading the node's identity. A salvage reads only the live bodies of detached WAL
    * segments, as a node does, so that corruption of data that nothing needs cannot prevent it.
    */
-  begin(purpose: "verify" | "salvage" = "verify"): void {
+  begin(purpose: "verify" | "salvage" = "verify", knownFaults: readonly ReplicaFault[] = []): void {
+    for (const fault of knownFaults) this.#faults.set(fault.group, fault);
     const { disk, crc32 } = this.#ports;
     readWholeFile(disk, "node.meta", (read) => {
       const found =
@@ -106,34 +138,62 @@ export class DirectoryVerifier {
         return;
       }
       this.#storage = opened.storage;
-      this.#verifyNextGroup(opened.storage);
+      this.#groups = opened.storage.groups;
+      this.#verifyNextGroup();
     });
   }
 
-  #verifyNextGroup(storage: NodeStorage): void {
-    const group = storage.groups[this.#replicas.length];
+  #verifyNextGroup(): void {
+    const storage = must(this.#storage, "the storage is open");
+    const group = this.#groups[this.#groupsBegun];
     if (group === undefined) {
-      const queues = this.#replicas.flatMap((replica) => replica.queues);
-      this.#end({ kind: "read", node: this.#nodeId, queues, salvage: new Salvage(this.#replicas) });
+      this.#finish();
       return;
     }
+    this.#groupsBegun += 1;
     const store = storage.group(group);
+    const fault = this.#faults.get(group);
+    if (fault !== undefined) this.#faulty.push({ fault, last: store.recovered.last });
     const corruption = storage.corruption ?? store.recovered.corruption;
     if (corruption !== undefined) this.#fail(corruption);
+    else if (fault === undefined || fault.entry !== undefined) this.#load(store);
+    else if (group === METADATA_GROUP) this.#fail({ code: "io", message: describeFault(fault) });
     else {
-      loadMachine(store, (loaded) => {
-        if ("machine" in loaded) this.#apply(store, loaded.machine);
-        else this.#fail(loaded);
-      });
+      this.#dropping = group;
+      storage.dropGroup(group);
     }
   }
 
-  /** Applies all log entries after the checkpoint. */
-  #apply(store: GroupStore, machine: QueueMachine): void {
+  #load(store: GroupStore): void {
+    loadMachine(
+      store,
+      (loaded) => {
+        if ("machine" in loaded) {
+          const { index, term } = loaded.meta ?? store.recovered.base;
+          this.#apply({ store, machine: loaded.machine, last: { index, term } });
+        } else this.#fail(loaded);
+      },
+      (caught) => this.#onFault(store, faultOf(store.group, undefined, caught)),
+    );
+  }
+
+  /** Continues with the other groups, so that one further run suffices however many groups have a fault. */
+  #onFault(store: GroupStore, fault: ReplicaFault): void {
+    store.halt();
+    this.#faults.set(fault.group, fault);
+    this.#hasNewFault = true;
+    this.#verifyNextGroup();
+  }
+
+  /** Applies the log entries after the checkpoint, up to a known fault. */
+  #apply(replay: Replay): void {
+    const { store, machine } = replay;
     const from = logIndex(machine.appliedIndex + 1);
-    const upTo = store.recovered.last.index;
+    const faultyEntry = this.#faults.get(store.group)?.entry;
+    const upTo = faultyEntry === undefined ? store.recovered.last.index : logIndex(faultyEntry - 1);
     if (from > upTo) {
-      this.#verifyBodies(store, machine);
+      if (this.#hasNewFault) this.#verifyNextGroup();
+      else this.#verifyBodies(replay);
       return;
     }
     store.readEntries({ from, upTo, bytesMax: ENTRY_BYTES_MAX }, (read) => {
@@ -149,23 +209,24 @@ export class DirectoryVerifier {
           this.#fail(newerFailure(newer));
           return;
         }
-        if (kind === "commands") machine.apply(index, data, undefined);
-        else machine.skip(index);
+        try {
+          applyEntry(replay, entry);
+        } catch (caught) {
+          this.#onFault(store, faultOf(store.group, index, caught));
+          return;
+        }
       }
-      machine.drainAddedBodies((entry, count, areShared) =>
-        store.bodiesAdded(entry, count, areShared),
-      );
-      machine.drainReleasedBodies((entry, count) => store.bodiesReleased(entry, count));
-      this.#apply(store, machine);
+      const { index, term } = must(read.value.at(-1), "a read returns an entry");
+      this.#apply({ store, machine, last: { index, term } });
     });
   }
 
   /** Reads and verifies every message body. */
-  #verifyBodies(store: GroupStore, machine: QueueMachine): void {
+  #verifyBodies(replay: Replay): void {
+    const { store, machine, last } = replay;
     const damaged: CorruptCounts = new Map();
-    const { groups } = must(this.#storage, "the storage is open");
-    const batches = bodyBatches(machine, store.recovered.last.index, (part) =>
-      this.#progress((this.#replicas.length + part) / groups.length),
+    const batches = bodyBatches(machine, last.index, (part) =>
+      this.#progress((this.#groupsBegun - 1 + part) / this.#groups.length),
     );
     // A cached read completes synchronously and re-enters this function. Let the loop continue, to avoid recursion.
     let isReading = false;
@@ -177,7 +238,7 @@ export class DirectoryVerifier {
       while (!isReading && !this.#isDone) {
         const next = batches.next();
         if (next.done === true) {
-          this.#finishGroup(store, machine, damaged);
+          this.#finishGroup(replay, damaged);
           return;
         }
         const { queueId } = next.value;
@@ -199,7 +260,7 @@ export class DirectoryVerifier {
     });
   }
 
-  #finishGroup(store: GroupStore, machine: QueueMachine, damaged: CorruptCounts): void {
+  #finishGroup({ store, machine, last }: Replay, damaged: CorruptCounts): void {
     const storage = must(this.#storage, "the storage is open");
     const queues = machine.queueIds().map((id): VerifiedQueue => {
       const queue = must(machine.describe(id), "an existing queue");
@@ -222,10 +283,23 @@ export class DirectoryVerifier {
       },
       store,
       machine,
-      last: store.recovered.last,
+      last,
       queues: queues.filter(({ name }) => !name.startsWith(SETTING_PREFIX)),
     });
-    this.#verifyNextGroup(storage);
+    this.#verifyNextGroup();
+  }
+
+  #finish(): void {
+    const node = this.#nodeId;
+    const faults = [...this.#faults.values()];
+    if (this.#hasNewFault) {
+      const message = faults.map(describeFault).join("; ");
+      this.#end({ kind: "failed", node, failure: { code: "io", message }, faults });
+      return;
+    }
+    const queues = this.#replicas.flatMap((replica) => replica.queues);
+    const salvage = new Salvage(this.#replicas, this.#faulty);
+    this.#end({ kind: "read", node, queues, faults, salvage });
   }
 
   #fail(failure: StoreFailure): void {
@@ -237,6 +311,13 @@ export class DirectoryVerifier {
     this.#isDone = true;
     this.#done(found);
   }
+}
+
+function applyEntry({ store, machine }: Replay, { index, kind, data }: Entry): void {
+  if (kind === "commands") machine.apply(index, data, undefined);
+  else machine.skip(index);
+  machine.drainAddedBodies((entry, count, areShared) => store.bodiesAdded(entry, count, areShared));
+  machine.drainReleasedBodies((entry, count) => store.bodiesReleased(entry, count));
 }
 
 type CorruptCounts = Map<QueueId, number>;

@@ -6,6 +6,7 @@ import {
   DirectoryVerifier,
   type GroupSnapshot,
   groupSnapshotOf,
+  type ReplicaFault,
   type Salvage,
   type VerifiedQueue,
   type VerifyResult,
@@ -31,20 +32,24 @@ export async function checkDirectory(
   purpose: "verify" | "salvage" = "verify",
 ): Promise<VerifyResult> {
   await assertUnused(directory, "stop the node first, or query it with kqueuey cluster status");
-  const found = await new Promise<VerifyResult>((resolve) => {
-    const ports = {
-      disk: new OverlayDisk(directory),
-      crc32: nodeCrc32,
-      digest: (bytes: Uint8Array) => createHash("sha256").update(bytes).digest(),
-      random: nodeRandom,
-    };
-    const inspection = new DirectoryVerifier(ports, progress, (result) => {
-      clearInterval(ticking);
-      resolve(result);
+  const read = (knownFaults: readonly ReplicaFault[]): Promise<VerifyResult> =>
+    new Promise((resolve) => {
+      const ports = {
+        disk: new OverlayDisk(directory),
+        crc32: nodeCrc32,
+        digest: (bytes: Uint8Array) => createHash("sha256").update(bytes).digest(),
+        random: nodeRandom,
+      };
+      const inspection = new DirectoryVerifier(ports, progress, (result) => {
+        clearInterval(ticking);
+        resolve(result);
+      });
+      const ticking = setInterval(() => inspection.tick(nodeClock.monotonicMs()), TICK_MS);
+      inspection.begin(purpose, knownFaults);
     });
-    const ticking = setInterval(() => inspection.tick(nodeClock.monotonicMs()), TICK_MS);
-    inspection.begin(purpose);
-  });
+  let found = await read([]);
+  // Each further run stops earlier in some group's log, so the loop ends.
+  while (found.kind === "failed" && found.faults !== undefined) found = await read(found.faults);
   await assertUnused(directory, "a node was started during the check, so the result is not valid");
   return found.kind === "read" ? { ...found, queues: sumPartitions(found.queues) } : found;
 }

@@ -12,10 +12,12 @@ import { countParser } from "../../args/values.ts";
 import { abortable, saveBackupFile } from "../../backups/backup-file.ts";
 import { isDataDirectory, readDataDirectory } from "../../backups/data-directory.ts";
 import { describeHead } from "../../backups/format.ts";
+import { type Omission, omissionsOf } from "../../backups/omissions.ts";
 import { describeContents } from "../../backups/stored-contents.ts";
 import { TransferProgress } from "../../backups/transfer-progress.ts";
 import { addClusterOptions, announceTarget, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
+import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { formatCount, formatMessages, formatTime } from "../../render/table.ts";
 import { describeQueues, type RecoverGroupOptions, recoverGroup } from "./recover-group.ts";
 
@@ -97,6 +99,7 @@ async function recover(
       return { id, term: last.term, entry: last.index, node: salvage.nodeOf(id) };
     });
   const emptied = missing.map((id) => ({ id, queues: [...new Set(salvage.queueNamesOf(id))] }));
+  const omitted = omissionsOf(salvage);
   const lines = [
     `node ${node}: term ${term}, entry ${formatCount(index)}${writtenAt === undefined ? "" : `, written ${writtenAt}`}`,
     ...groups.map(
@@ -111,14 +114,10 @@ async function recover(
   ];
   if (damaged > 0)
     lines.push(`${formatMessages(damaged)} of them cannot be read because of corruption`);
+  lines.push(...omitted.map(describeOmission));
   const { to, json } = options;
   if (to === undefined) lines.push(isCombined ? "`--to FILE` exports this data." : COMPARE_ADVICE);
-  else {
-    const progress = new TransferProgress(context, "copied", json);
-    const source = abortable(salvageBackup(salvage), context.signal);
-    const head = await saveBackupFile(source, to, progress).finally(() => progress.end());
-    lines.push(`copied ${describeHead(head)} to ${to}`, ...RESTORE_ADVICE);
-  }
+  else lines.push(...(await exportTo(context, salvage, { to, json })));
   const [directory] = directories;
   const summary = { directory, node, term, entry: index, writtenAt, messages, damaged, queues };
   const file = to === undefined ? {} : { file: to };
@@ -130,11 +129,34 @@ async function recover(
         ...summary,
         ...(groups.length > 0 && { groups }),
         ...(emptied.length > 0 && { emptied }),
+        ...(omitted.length > 0 && { omitted }),
         ...file,
       },
       text: `${lines.join("\n")}\n`,
     },
   );
+  if (to !== undefined && (damaged > 0 || omitted.length > 0))
+    throw new CommandExit(EXIT_CODE.refused);
+}
+
+/** Writes the backup file, and returns the lines that report it. */
+async function exportTo(
+  context: CliContext,
+  salvage: Salvage,
+  { to, json }: { readonly to: string; readonly json: boolean | undefined },
+): Promise<readonly string[]> {
+  const progress = new TransferProgress(context, "copied", json);
+  const source = abortable(salvageBackup(salvage), context.signal);
+  const head = await saveBackupFile(source, to, progress).finally(() => progress.end());
+  return [`copied ${describeHead(head)} to ${to}`, ...RESTORE_ADVICE];
+}
+
+function describeOmission({ group, problem, firstEntry, lastEntry, queues }: Omission): string {
+  const entries =
+    firstEntry === lastEntry ? `entry ${firstEntry}` : `entries ${firstEntry} to ${lastEntry}`;
+  const subject =
+    group === 0 ? "the cluster's metadata and the queues of group 0" : describeQueues(queues);
+  return `${problem}\n  missing: the sends, acknowledgements and other changes of ${entries}, for ${subject}`;
 }
 
 async function readAll(
