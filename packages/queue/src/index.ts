@@ -404,6 +404,7 @@ export { OUTAGE_MS_MIN } from "./state/retention-clock.ts";
 export type { RunLane } from "./state/schedules/schedule-registry.ts";
 export { PAUSE_SETTING_PREFIX, SETTING_TEXT } from "./state/settings.ts";
 export { archiveFates, FATE_ARCHIVE_ATTRIBUTE } from "./state/statistics/fates.ts";
+export type { Flow, FlowTally } from "./state/statistics/flow-tally.ts";
 export { JOB_EVENTS, type JobEvent, type JobEventCounts } from "./state/statistics/job-events.ts";
 export type { UndeliverableCopies } from "./state/topics/undeliverable-tally.ts";
 export type { CheckpointPart, CheckpointUnit } from "./state/units/units.ts";

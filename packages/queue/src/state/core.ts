@@ -20,6 +20,7 @@ import type { QueuePage, QueueState } from "./queue.ts";
 import { GroupJobs } from "./queue-jobs.ts";
 import { RetentionClock } from "./retention-clock.ts";
 import { ScheduleRegistry } from "./schedules/schedule-registry.ts";
+import type { FlowTally } from "./statistics/flow-tally.ts";
 import { DueQueues } from "./timers/due-queues.ts";
 import type { BacklogMemory } from "./topics/topic-state.ts";
 import { UndeliverableTally } from "./topics/undeliverable-tally.ts";
@@ -163,6 +164,8 @@ export class Core {
   queueChanges = 0;
   /** The queues that commands have named since the memory meter last ran, if it runs at all. Not replicated. */
   unmeasured: Set<QueueId> | undefined = undefined;
+  /** The tallies that the leader has attached. Not replicated. */
+  readonly flowTallies: Set<FlowTally> = new Set();
 
   constructor(group: GroupId, { sparseSlots, usesRanges = true }: MachineTuning = {}) {
     this.group = group;

@@ -19,6 +19,7 @@ import {
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { completeOf, jobOf, sendJobsOf, setJobsOf } from "../../test/job-commands.ts";
+import { RestrictedQueues } from "../health/restricted-queues.ts";
 import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
 import { archivedBytes } from "./archive-evictor.ts";
 import { MemoryGuard } from "./memory-guard.ts";
@@ -33,6 +34,8 @@ const BATCH = Array.from({ length: 200 }, () => "a");
 class Node {
   readonly logs = [0, 1, 2].map((group) => new ManualLog(groupId(group), LEVEL_MAX));
   readonly monitor: MemoryMonitor;
+  readonly restricted = new RestrictedQueues();
+  hasOlderPeers = false;
   readonly #guards: readonly MemoryGuard[];
 
   constructor(bytesMax = BUDGET, heapBytesMax?: number) {
@@ -46,6 +49,9 @@ class Node {
           group: () => groupId(at),
           monitor: () => this.monitor,
           machine: () => log.machine,
+          restricted: this.restricted,
+          metadata: () => undefined,
+          hasOlderPeers: () => this.hasOlderPeers,
           proposedBytes: () => 0,
           propose: (command, _operations, pending) => {
             log.write(command);
@@ -117,9 +123,39 @@ test("a small heap limits slots, but not the index of plain messages", () => {
   expect(node.monitor.usedBytes).toBeLessThan(BUDGET / 4);
 });
 
-test("a node that starts far above its budget refuses all sends, but completes jobs with follow-ups", () => {
+test("charges follow a pipeline across Raft groups, and a cycle does not outlast its cause", () => {
+  const node = new Node();
+  node.logOf(C).write(creationOf(C, "first"));
+  node.restricted.onReport(nodeId(4), {
+    oversized: new Map([[A, 100_000]]),
+    overcharged: new Map(),
+  });
+  node.pass();
+  const passOn = (source: QueueId, target: QueueId): void => {
+    const log = node.logOf(source);
+    const followUps = BATCH.slice(0, 30).map((text) => ({ target, isFifo: false, ...jobOf(text) }));
+    log.write(sendOf(source, ["a"]));
+    log.write(completeOf(log.receive(source, 1), "", followUps));
+    node.pass();
+  };
+  const accepted = () => [B, C].map((id) => node.accepts(sendOf(id, ["a"])));
+  passOn(B, A);
+  expect(accepted()).toEqual([false, true]);
+  passOn(C, B);
+  passOn(B, C);
+  expect([B, C].map((id) => node.restricted.causeOf(id))).toEqual([A, A]);
+  node.restricted.onReport(nodeId(4), undefined);
+  expect(accepted()).toEqual([true, true]);
+  expect(node.restricted.isEmpty).toBe(true);
+});
+
+test("a node that starts far above its budget serves small queues, and completes jobs with follow-ups", () => {
   const node = new Node();
   for (let i = 0; i < 100; i++) node.logOf(A).write(sendOf(A, BATCH));
+  const sends = [sendOf(A, ["a"]), sendOf(B, BATCH), sendOf(B, ["a"])];
+  expect(sends.map((send) => node.accepts(send))).toEqual([false, false, true]);
+  node.accepts(purgeOf(B));
+  node.hasOlderPeers = true;
   expect(node.accepts(sendOf(B, ["a"]))).toBe(false);
   const followUp = { target: A, isFifo: false, ...jobOf("next") };
   expect(node.accepts(completeOf(node.logOf(A).receive(A, 1), "", [followUp]))).toBe(true);
@@ -174,13 +210,13 @@ test("a fan-out waits while a node is exhausted, unless it drains a queue of tha
   });
 });
 
-test("an overdrawn node of other Raft groups stops sends only while it reports", () => {
+test("an overdrawn node of other Raft groups stops large batches only while it reports", () => {
   const node = new Node();
   node.pass();
   node.monitor.onReport(nodeId(4), { budgetBytes: BUDGET, usedBytes: 2 * BUDGET });
-  expect(node.accepts(sendOf(A, ["a"]))).toBe(false);
+  expect(node.accepts(sendOf(A, BATCH))).toBe(false);
   node.pass(10_000);
-  expect(node.accepts(sendOf(A, ["a"]))).toBe(true);
+  expect(node.accepts(sendOf(A, BATCH))).toBe(true);
 });
 
 test("a member that was full when it stopped does not keep a drained cluster full", () => {

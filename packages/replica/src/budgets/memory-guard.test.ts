@@ -9,6 +9,7 @@ import {
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { GROUP, QUEUE } from "../../test/engine-inputs.ts";
+import { RestrictedQueues } from "../health/restricted-queues.ts";
 import { creationOf, ManualLog } from "../testing/manual-log.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
@@ -43,6 +44,9 @@ test("a topic whose waiting copies exceed its share is throttled", () => {
     group: () => GROUP,
     monitor: () => monitor,
     machine: () => log.machine,
+    restricted: new RestrictedQueues(),
+    metadata: () => undefined,
+    hasOlderPeers: () => false,
     proposedBytes: () => 0,
     propose: () => undefined,
   });

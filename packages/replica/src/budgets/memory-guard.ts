@@ -2,8 +2,8 @@
  * Keeps the queues of one Raft group within the memory budget of its nodes (see memory-monitor.ts), in stages:
  *
  * 1. The queues with the most results and history lose some.
- * 2. A queue whose backlog is above its share refuses sends, new schedules and the runs of its schedules. Definitions
- *    have one share together.
+ * 2. A queue whose backlog is above its share refuses sends, new schedules and the runs of its schedules. So do the
+ *    queues that keep filling it (see charge-ledger.ts). Definitions have one share together.
  * 3. If a queue grows further, it is capped. It drops the details that receives and releases would add, and copies
  *    from topics wait.
  *
@@ -22,11 +22,13 @@ import {
   isKeyedBatch,
   partsOf,
   storesBodies,
+  validateCommand,
 } from "@kqueuey/queue";
 import { type Failure, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
+import { ChargeLedger, type ChargeLedgerDeps } from "./charge-ledger.ts";
 import {
   EXHAUSTED_OVERDRAFT,
   type Headroom,
@@ -57,6 +59,10 @@ const PROPOSED_BYTES_MIN = 4 * MIB;
 const RUNS_BACKLOG_MIN = 1_024;
 /** The share of an exhausted node is almost zero, so a fan-out treats its target as full at this part of the budget. */
 const FULL_TARGET_PART = 1 / 16;
+/** The assumed memory of a message that is not measured. It lies between that of a plain and a failed message. */
+const MESSAGE_BYTES = 256;
+/** While a node is overdrawn, the sends to one queue may add at most this part of the budget per measurement. */
+const BURST_PART = 1 / 32;
 const RETRY = failure("THROTTLED", "a node's memory is almost full: retry shortly");
 const DEFINITIONS_FULL = failure(
   "LIMIT_REACHED",
@@ -70,12 +76,22 @@ const BACKLOG_FULL = failure(
   "THROTTLED",
   "the backlog of the topic has reached its share of a node's memory: publish again once its queues have caught up, discard a backlog, or give the nodes more memory",
 );
+const OVERCHARGED =
+  "the copies, follow-up messages or dead letters of this queue or topic are filling a queue that has exceeded its share of a node's memory: drain or purge the largest queue that kqueuey doctor names, or give the nodes more memory";
+const BATCH_TOO_LARGE =
+  "a node has no memory left for a batch of this size: send fewer messages at once, drain the largest queue that kqueuey doctor names, or give the nodes more memory";
+const NO_MEMORY =
+  "a node has no memory left: let workers catch up, remove messages or schedules, or give the nodes more memory";
 
 /** The collaborators of {@link MemoryGuard}. */
-export interface MemoryGuardDeps extends Pick<LeaderContext, "machine" | "propose"> {
+export interface MemoryGuardDeps
+  extends Pick<LeaderContext, "machine" | "propose">,
+    Pick<ChargeLedgerDeps, "restricted" | "metadata"> {
   group(): GroupId;
   monitor(): MemoryMonitor;
   proposedBytes(): number;
+  /** Returns true if a node may run a release whose leaders do not charge for memory. */
+  hasOlderPeers(): boolean;
 }
 
 /** A refused call, whose earlier attempt may be among the sends that are still in flight. */
@@ -88,6 +104,9 @@ interface Refusal {
 /** The memory limits of one period of leadership. */
 export class MemoryGuard implements LeaderTask {
   readonly #deps: MemoryGuardDeps;
+  readonly #charges: ChargeLedger;
+  /** The assumed memory of each queue's sends since the last measurement. It is kept while a node is overdrawn. */
+  readonly #bursts = new Map<QueueId, number>();
   /** The monitor's last measurement that this guard has acted on or has to ignore. */
   #measurement = 0;
   #headroom: Headroom = { budget: Infinity, free: Infinity, share: Infinity };
@@ -101,15 +120,43 @@ export class MemoryGuard implements LeaderTask {
 
   constructor(deps: MemoryGuardDeps) {
     this.#deps = deps;
+    const isLocal = (queue: number): boolean =>
+      queue !== 0 && deps.machine().meter.bytesOf(asQueueId(queue), "backlog") > 0;
+    this.#charges = new ChargeLedger({
+      restricted: deps.restricted,
+      machine: deps.machine,
+      metadata: () => deps.metadata(),
+      isShort: () => this.#isShort,
+      shareBytes: () => this.#headroom.share,
+      // Schedules alone must not keep a queue oversized, because draining it would not release its sources.
+      heldBytes: (queue) => (isLocal(queue) ? this.#backlogOf(asQueueId(queue)) : 0),
+      isLocal,
+      costOf: (flow) => flow.messages * MESSAGE_BYTES,
+    });
   }
 
-  /** Acts on a new measurement: evicts records, and caps or uncaps queues. */
   run(): void {
+    this.#actOnMeasurement();
+    this.#charges.run(this.#deps.monitor().nowMs);
+  }
+
+  stop(): void {
+    this.#charges.stop();
+  }
+
+  /** Whether a queue can be above its share. */
+  get #isShort(): boolean {
+    return this.#deps.monitor().usedBytes > this.#headroom.share;
+  }
+
+  /** Acts on a new measurement: finds the oversized queues, evicts records, and caps or uncaps queues. */
+  #actOnMeasurement(): void {
     const monitor = this.#deps.monitor();
     const group = this.#deps.group();
     if (monitor.measurements === this.#measurement) return;
     this.#measurement = monitor.measurements;
     this.#headroom = monitor.headroomOf(group);
+    this.#bursts.clear();
     if (this.#limitsInFlight > 0 || this.#measurement < this.#reviewAt) return;
     const { meter } = this.#deps.machine();
     this.#reviewAt = this.#measurement + meter.holders.size / REVIEWED_QUEUES;
@@ -131,27 +178,18 @@ export class MemoryGuard implements LeaderTask {
     const isSend = spec.partitionBy !== undefined || addsKeys;
     const addsSchedule =
       spec.kind === "putSchedule" && machine.jobs.growsSchedules(queueId, command);
-    const addsRuns =
-      spec.kind === "storeRuns" &&
-      machine.meter.messagesOf(queueId) >= RUNS_BACKLOG_MIN &&
-      storesBodies(spec, command);
+    const addsRuns = spec.kind === "storeRuns" && storesBodies(spec, command);
     if (!isSend && !addsSchedule && !addsRuns)
       return spec.target === "catalogue"
         ? this.#checkDefinition(spec, queueId, command)
         : undefined;
-    const { free, share } = this.#headroom;
-    if (monitor.isOverdrawn || monitor.usedBytes > share) {
-      const publicId = machine.partitions.parentOf(queueId) ?? queueId;
-      const bytes = monitor.bytesOf(publicId, "backlog") - monitor.bytesOf(publicId, "fullLanes");
-      if (bytes > share || monitor.isOverdrawn) {
-        if (machine.isKnownRequest(command)) return undefined;
-        if (machine.topics.has(queueId)) return bytes > share ? BACKLOG_FULL : RETRY;
-        return limitReached(bytes, bytes > share);
-      }
+    if (monitor.isOverdrawn || this.#isShort || !this.#deps.restricted.isEmpty) {
+      const refusal = this.#checkShare(spec, queueId, command);
+      if (refusal !== undefined) return machine.isKnownRequest(command) ? undefined : refusal;
     }
     const addsJobs =
       addsSchedule || addsKeys || spec.kind === "sendJobs" || spec.kind === "sendFifoJobs";
-    const proposedMax = Math.max(PROPOSED_BYTES_MIN, free / EXPANSION);
+    const proposedMax = Math.max(PROPOSED_BYTES_MIN, this.#headroom.free / EXPANSION);
     return addsJobs && this.#deps.proposedBytes() > proposedMax ? RETRY : undefined;
   }
 
@@ -182,6 +220,45 @@ export class MemoryGuard implements LeaderTask {
     const uncertain = [...this.#refusals.values()].flat();
     this.#refusals.clear();
     for (const { ticket } of uncertain) ticket.reply(RETRY);
+  }
+
+  #checkShare({ kind }: CommandSpec, queueId: QueueId, command: Uint8Array): Failure | undefined {
+    const deps = this.#deps;
+    const machine = deps.machine();
+    const publicId = machine.partitions.parentOf(queueId) ?? queueId;
+    const isTopic = machine.topics.has(queueId);
+    const code = isTopic ? "THROTTLED" : "LIMIT_REACHED";
+    if (this.#charges.isOvercharged(publicId, kind, command)) return failure(code, OVERCHARGED);
+    if (kind === "storeRuns" && machine.meter.messagesOf(queueId) < RUNS_BACKLOG_MIN)
+      return undefined;
+    const bytes = this.#backlogOf(publicId);
+    if (bytes > this.#headroom.share) return isTopic ? BACKLOG_FULL : shareReached(bytes);
+    if (!deps.monitor().isOverdrawn) return undefined;
+    // Without the restrictions of all leaders, any queue could be the one that is filling the node.
+    if (deps.hasOlderPeers() || deps.restricted.isIncomplete) return failure(code, NO_MEMORY);
+    return this.#checkBurst(publicId, command, code);
+  }
+
+  /**
+   * Shares and charges take effect only after a measurement, and thousands of queues that each sent a large burst until
+   * then would exhaust an overdrawn node. The allowed burst therefore shrinks as more queues fill up.
+   */
+  #checkBurst(publicId: QueueId, command: Uint8Array, code: Failure["code"]): Failure | undefined {
+    const { budget, share } = this.#headroom;
+    const divided = (BURST_PART * budget) / Math.max(1, this.#deps.restricted.overchargedCount);
+    const bytesMax = Math.max(MESSAGE_BYTES, Math.min(share, divided));
+    const valid = validateCommand(command);
+    const bytes = MESSAGE_BYTES * (valid.ok ? valid.operations : 1);
+    if (bytes > bytesMax) return failure(code, BATCH_TOO_LARGE);
+    const burstBytes = (this.#bursts.get(publicId) ?? 0) + bytes;
+    if (burstBytes > bytesMax) return RETRY;
+    this.#bursts.set(publicId, burstBytes);
+    return undefined;
+  }
+
+  #backlogOf(publicId: QueueId): number {
+    const monitor = this.#deps.monitor();
+    return monitor.bytesOf(publicId, "backlog") - monitor.bytesOf(publicId, "fullLanes");
   }
 
   #checkDefinition(
@@ -229,6 +306,7 @@ export class MemoryGuard implements LeaderTask {
     const limits: (MemoryLimit & { readonly queueId: QueueId })[] = [];
     for (const { queueId, publicId, isTopic, isCapped: wasCapped } of holders.values()) {
       if (wasCapped === undefined) continue;
+      if (this.#isShort) this.#charges.review(publicId);
       const factor = wasCapped ? CAP_FACTOR / 2 : CAP_FACTOR;
       const capAt = isTopic ? share / SHARE_FACTOR : share * factor;
       const isCapped =
@@ -257,12 +335,9 @@ export class MemoryGuard implements LeaderTask {
   }
 }
 
-function limitReached(bytes: number, isAboveShare: boolean): Failure {
-  const cause = isAboveShare
-    ? `the queue has reached its share of a node's memory, at ${Math.ceil(bytes / MIB)} MiB`
-    : "a node has no memory left";
+function shareReached(bytes: number): Failure {
   return failure(
     "LIMIT_REACHED",
-    `${cause}: let workers catch up, remove messages or schedules, or give the nodes more memory`,
+    `the queue has reached its share of a node's memory, at ${Math.ceil(bytes / MIB)} MiB: let workers catch up, remove messages or schedules, or give the nodes more memory`,
   );
 }

@@ -1,14 +1,13 @@
 /**
- * What a node knows about the disk space of the cluster: its own room, the room of its peers, and the *oversized*
- * queues, which hold more than their share. Only a node whose space is low has a report, and nothing here visits all
- * queues, because a leader marks a queue as oversized when a command addresses it.
+ * What a node knows about the disk space of the cluster: its own room, the room of its peers, and the queues that
+ * leaders restrict. The restrictions for memory travel in the same report. A node with ample space whose leaders
+ * restrict no queue has no report.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { DiskRoom } from "@kqueuey/storage";
-import type { SpaceReport } from "../wire/space-report.ts";
+import { NO_RESTRICTIONS, type SpaceReport } from "../wire/space-report.ts";
+import { RestrictedQueues } from "./restricted-queues.ts";
 
-/** The maximum number of oversized queues in a report. */
-const REPORTED_QUEUES_MAX = 256;
 /** The node notifies its peers at once when its available space has changed by this fraction. */
 const URGENT_CHANGE = 1 / 64;
 
@@ -29,11 +28,13 @@ const NO_STORAGE: DiskSpaceDeps = {
 
 /** The disk space of the cluster, as one node sees it. */
 export class DiskSpace {
-  /** For each leader on this node, the shares that its oversized queues have exceeded. */
-  readonly leaders: Set<ReadonlyMap<number, number>> = new Set();
+  readonly restricted: Readonly<Record<"disk" | "memory", RestrictedQueues>> = {
+    disk: new RestrictedQueues(),
+    memory: new RestrictedQueues(),
+  };
   readonly #deps: DiskSpaceDeps;
-  readonly #peers = new Map<NodeId, SpaceReport>();
-  #reported: SpaceReport | undefined;
+  readonly #peers = new Map<NodeId, DiskRoom>();
+  #reportedRoom: DiskRoom | undefined;
 
   constructor(deps: DiskSpaceDeps = NO_STORAGE) {
     this.#deps = deps;
@@ -41,13 +42,15 @@ export class DiskSpace {
 
   /** Records a peer's report, or that it has none. */
   onReport(from: NodeId, report: SpaceReport | undefined): void {
-    if (report === undefined) this.#peers.delete(from);
+    this.restricted.disk.onReport(from, report?.disk);
+    this.restricted.memory.onReport(from, report?.memory);
+    if (report === undefined || report.roomBytes === AMPLE_ROOM.roomBytes) this.#peers.delete(from);
     else this.#peers.set(from, report);
   }
 
   /** True if no node is known to be low on space. It is cheap enough for every request. */
   get isAmple(): boolean {
-    return this.#peers.size === 0 && this.ownRoom === undefined;
+    return this.#peers.size === 0 && this.restricted.disk.isEmpty && this.ownRoom === undefined;
   }
 
   get ownRoom(): DiskRoom | undefined {
@@ -67,39 +70,27 @@ export class DiskSpace {
     return bytes;
   }
 
-  /** Returns the share that a queue has exceeded according to any leader, or undefined if it is not oversized. */
-  exceededShareOf(queue: number): number | undefined {
-    for (const oversized of this.leaders) if (oversized.has(queue)) return oversized.get(queue);
-    for (const { oversized } of this.#peers.values())
-      if (oversized.has(queue)) return oversized.get(queue);
-    return undefined;
-  }
-
   /** True if the peers must not wait for the next periodic report. */
   get hasUrgentChange(): boolean {
-    const [now, before] = [this.#build(), this.#reported];
+    if (this.restricted.disk.hasChanged || this.restricted.memory.hasChanged) return true;
+    const [now, before] = [this.ownRoom, this.#reportedRoom];
     if (now === undefined || before === undefined) return now !== before;
     const step = URGENT_CHANGE * Math.max(before.roomBytes, before.segmentBytes);
-    if (Math.abs(now.roomBytes - before.roomBytes) > step) return true;
-    if (now.oversized.size !== before.oversized.size) return true;
-    return [...now.oversized.keys()].some((queue) => !before.oversized.has(queue));
+    return Math.abs(now.roomBytes - before.roomBytes) > step;
   }
 
   /** Returns the report to send to the peers, if there is anything to report. */
   takeReport(): SpaceReport | undefined {
-    this.#reported = this.#build();
-    return this.#reported;
-  }
-
-  #build(): SpaceReport | undefined {
-    if (this.isAmple) return undefined;
-    const oversized = new Map<number, number>();
-    for (const ofLeader of this.leaders)
-      for (const [queue, shareBytes] of ofLeader)
-        if (oversized.size < REPORTED_QUEUES_MAX) oversized.set(queue, shareBytes);
-    // A leader with ample space has oversized queues if its followers are low.
-    const room = this.ownRoom ?? (oversized.size > 0 ? AMPLE_ROOM : undefined);
-    return room && { oversized, ...room };
+    const room = this.ownRoom;
+    const disk = this.restricted.disk.takeReport();
+    const memory = this.restricted.memory.takeReport();
+    this.#reportedRoom = room && { ...room };
+    if ((room ?? disk ?? memory) === undefined) return undefined;
+    return {
+      disk: disk ?? NO_RESTRICTIONS,
+      memory: memory ?? NO_RESTRICTIONS,
+      ...(room ?? AMPLE_ROOM),
+    };
   }
 }
 

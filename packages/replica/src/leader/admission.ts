@@ -31,7 +31,7 @@ import type { GrantDelivery } from "../receives/grant-delivery.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import { isScheduleCommand, type ScheduleReplies } from "../schedules/schedule-replies.ts";
 import { violatesPrecondition } from "./attribute-precondition.ts";
-import { DISKS_BUSY, DISKS_FULL, type DiskGuard, type StoringCommand } from "./disk-guard.ts";
+import { DISKS_BUSY, DISKS_FULL, type DiskGuard } from "./disk-guard.ts";
 import { QueryHandler, type QueryHandlerDeps } from "./query-handler.ts";
 import { isCollision, markerFor } from "./retry-marker.ts";
 import { RevivalGuard } from "./revival-guard.ts";
@@ -252,7 +252,7 @@ export class RequestAdmission {
   #lacksDiskSpace(
     ticket: Ticket,
     request: CommandRequest,
-    { queueId, operations }: Pick<StoringCommand, "queueId" | "operations">,
+    { queueId }: AdmittedCommand,
     stores: boolean,
   ): boolean {
     const { disk, memory } = this.#deps;
@@ -261,7 +261,7 @@ export class RequestAdmission {
     const { kind } = commandSpec(command);
     const isCompletion = kind === "complete" && !this.#deps.machine().isKnownRequest(command);
     if (!stores && !isCompletion) return false;
-    const reply = disk.check({ kind, queueId, command, operations, isTransfer });
+    const reply = disk.check({ kind, queueId, command, isTransfer });
     if (reply === undefined) return false;
     const wait =
       isCompletion && queueId !== 0 ? this.completions.hold(ticket, request, queueId) : "expired";

@@ -12,9 +12,9 @@ import type { CommandKind, QueueId, QueueMachine } from "@kqueuey/queue";
 import { queueId } from "@kqueuey/queue";
 import { diskShareOf, WAL_SEGMENTS } from "@kqueuey/storage";
 import { type Failure, failure } from "../api/engine-request.ts";
+import { ChargeLedger } from "../budgets/charge-ledger.ts";
 import type { DiskSpace } from "../health/disk-space.ts";
 import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
-import { OversizedQueues } from "./oversized-queues.ts";
 
 /**
  * The room, in WAL segments, that each kind of transfer must leave on full disks. With two segments, a node can always
@@ -60,7 +60,6 @@ export interface StoringCommand {
   readonly kind: CommandKind;
   readonly queueId: QueueId | 0;
   readonly command: Uint8Array;
-  readonly operations: number;
   /** True for a send that delivers a message from an outbox. */
   readonly isTransfer: boolean;
 }
@@ -78,12 +77,21 @@ export interface DiskGuardDeps {
 
 /** The disk limits of one period of leadership. */
 export class DiskGuard {
-  readonly oversized: OversizedQueues;
+  readonly charges: ChargeLedger;
   readonly #deps: DiskGuardDeps;
 
   constructor(deps: DiskGuardDeps) {
     this.#deps = deps;
-    this.oversized = new OversizedQueues(deps.space, () => diskShareOf(deps.disks.quorumRoom));
+    this.charges = new ChargeLedger({
+      restricted: deps.space.restricted.disk,
+      machine: () => deps.machine(),
+      metadata: () => deps.metadata(),
+      isShort: () => !deps.space.isAmple,
+      shareBytes: () => diskShareOf(deps.disks.quorumRoom),
+      heldBytes: (queue) => deps.space.bytesOf(queue),
+      isLocal: (queue) => deps.machine().disk.bytesOf(queue) > 0,
+      costOf: (flow) => flow.bodyBytes,
+    });
   }
 
   /** True if no command needs to be checked. */
@@ -114,38 +122,14 @@ export class DiskGuard {
     const { disks, space } = this.#deps;
     const queue = this.#publicId(send.queueId);
     const heldBytes = space.bytesOf(queue);
-    if (this.oversized.review(queue, heldBytes)) return shareReached(heldBytes);
-    this.#chargeDeadLetters(queue, send);
-    const copies = this.#copiesOf(send);
-    if (this.oversized.isOvercharged(queue, copies?.keys())) return TARGET_OVERSIZED;
+    if (this.charges.review(queue, heldBytes)) return shareReached(heldBytes);
+    if (this.charges.isOvercharged(queue, send.kind, send.command)) return TARGET_OVERSIZED;
     // A burst must not take the room of the other queues before the share reflects it.
     const { roomBytes, segmentBytes } = disks.quorumRoom;
     const inFlight = this.#deps.proposedBytes();
     const share = diskShareOf({ roomBytes: roomBytes - inFlight, segmentBytes });
     if (inFlight > IN_FLIGHT_MAX * segmentBytes && heldBytes + inFlight > share) return DISKS_BUSY;
-    for (const [target, bytes] of copies ?? []) this.oversized.charge(queue, target, bytes);
     return undefined;
-  }
-
-  /** The dead letters since the previous send are assumed to be as large as the messages of this one. */
-  #chargeDeadLetters(queue: number, { queueId: id, command, operations }: StoringCommand): void {
-    const deadLetters = this.#deps.machine().disk.deadLettersOf(id);
-    if (deadLetters === undefined) return;
-    this.#reviewIfLocal(deadLetters.target);
-    this.oversized.chargeDeadLetters(queue, deadLetters, command.length / operations);
-  }
-
-  /** Returns the bytes that a publish adds to each queue, or undefined for any other send. */
-  #copiesOf({ kind, command }: StoringCommand): ReadonlyMap<number, number> | undefined {
-    if (kind !== "publish" && kind !== "publishFifo" && kind !== "publishKeyed") return undefined;
-    const metadata = this.#deps.metadata();
-    const copies = new Map<number, number>();
-    for (const [subscription, bytes] of this.#deps.machine().disk.measurePublish(command)) {
-      const lane = metadata?.subscriptions.lane(subscription);
-      const target = lane && metadata?.findQueue(lane.queue);
-      if (target !== undefined) copies.set(target.queueId, bytes);
-    }
-    return copies;
   }
 
   #checkCompletion(storing: StoringCommand, size: CompletionSize): Failure | undefined {
@@ -156,7 +140,7 @@ export class DiskGuard {
     for (const bytes of size.targets.values()) storedBytes += bytes;
     const isGrowing = storedBytes > size.freedBytes;
     if (size.targets.size === 0 && !isGrowing) return undefined;
-    for (const [target] of others) this.#reviewIfLocal(target);
+    for (const [target] of others) this.charges.reviewIfLocal(target);
     if (!disks.acceptsSends) {
       const floor = this.#floorOf(size, storedBytes);
       if (!this.#fits(storing.command, floor)) return NO_ROOM_FOR_OUTPUTS;
@@ -164,10 +148,12 @@ export class DiskGuard {
       // Larger follow-up messages must not make an oversized queue fill the disks for the others.
       const { roomBytes, segmentBytes } = disks.quorumRoom;
       const isAlmostFull = roomBytes - this.#deps.proposedBytes() < OVERSIZED_FLOOR * segmentBytes;
-      if (isAlmostFull && others.some(([target]) => space.exceededShareOf(target) !== undefined))
+      if (
+        isAlmostFull &&
+        others.some(([target]) => space.restricted.disk.exceededShareOf(target) !== undefined)
+      )
         return NO_ROOM_FOR_OUTPUTS;
     }
-    for (const [target, bytes] of others) this.oversized.charge(source, target, bytes);
     return undefined;
   }
 
@@ -184,7 +170,7 @@ export class DiskGuard {
   /** A shipment is stored whole, so one target that waits for it decides for all. */
   #checkDelivery(command: Uint8Array, targets: readonly number[]): Failure | undefined {
     const queues = targets.map((target) => this.#publicId(target));
-    for (const queue of queues) this.oversized.review(queue);
+    for (const queue of queues) this.charges.review(queue);
     if (this.#deps.disks.acceptsSends) return undefined;
     const isAwaited = queues.length === 0 || queues.some((queue) => this.#isAlmostEmpty(queue, 0));
     const floor = isAwaited ? FLOOR.draining : FLOOR.neutral;
@@ -201,11 +187,6 @@ export class DiskGuard {
   #isAlmostEmpty(queue: number, waitingBytes: number): boolean {
     const { disks, space } = this.#deps;
     return space.bytesOf(queue) + waitingBytes < ALMOST_EMPTY * disks.leaderRoom.segmentBytes;
-  }
-
-  /** A queue of another group is reviewed by its own leader, when that leader gets the delivery. */
-  #reviewIfLocal(queue: number): void {
-    if (this.#deps.machine().disk.bytesOf(queue) > 0) this.oversized.review(queue);
   }
 
   #publicId(id: number): number {

@@ -46,6 +46,9 @@ import {
 import type { LeaderNode } from "./leader-node.ts";
 import { PendingReads } from "./pending-reads.ts";
 
+/** The releases that support this feature level charge for memory, whatever the level of their cluster is. */
+const MEMORY_CHARGES_LEVEL = 8;
+
 /** The parts of the replica that a leader uses. All of them outlive a period of leadership. */
 export interface LeadershipDeps {
   readonly group: GroupId;
@@ -118,12 +121,7 @@ export class Leadership {
     localPartitions: (queueId) => this.#deps.node.metadata()?.transfers.target(queueId)?.partitions,
     ...this.#context,
   });
-  readonly #memory = new MemoryGuard({
-    group: () => this.#deps.group,
-    monitor: () => this.#deps.node.memoryMonitor,
-    proposedBytes: () => this.#usage.proposedBytes(),
-    ...this.#context,
-  });
+  readonly #memory: MemoryGuard;
   readonly #courier: Courier;
   readonly #publishes = new PublishBarrier({
     courier: () => this.#courier,
@@ -158,9 +156,10 @@ export class Leadership {
     this.#courier = this.#createCourier();
     const isSuspended = (): boolean => this.#freeze.isActive || !deps.fullDisks.acceptsSends;
     const schedules = new ScheduleTasks({ isSuspended, node, group: deps.group, ...context });
+    this.#memory = this.#createMemoryGuard();
     const disk = this.#createDiskGuard();
     this.#tasks = [
-      disk.oversized,
+      disk.charges,
       this.#barrier,
       this.#publishes,
       { run: (nowMs) => this.receives.wake(nowMs) },
@@ -207,6 +206,20 @@ export class Leadership {
   /** True once this leader serves requests. */
   get isReady(): boolean {
     return this.#isReady;
+  }
+
+  #createMemoryGuard(): MemoryGuard {
+    const { applier, group, node } = this.#deps;
+    return new MemoryGuard({
+      restricted: node.diskSpace.restricted.memory,
+      group: () => group,
+      monitor: () => node.memoryMonitor,
+      metadata: () => node.metadata(),
+      proposedBytes: () => this.#usage.proposedBytes(),
+      hasOlderPeers: () =>
+        Math.max(applier.machine.level, this.#supportedLevel()) < MEMORY_CHARGES_LEVEL,
+      ...this.#context,
+    });
   }
 
   #createDiskGuard(): DiskGuard {

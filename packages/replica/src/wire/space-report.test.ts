@@ -2,10 +2,12 @@
 import { expect, test } from "vitest";
 import { controlFrame, decodeFrame } from "./frame.ts";
 import { decodeRequest, encodeRequest } from "./request.ts";
+import { NO_RESTRICTIONS } from "./space-report.ts";
 
 test("a space report follows the fields of a features frame that earlier releases read", () => {
   const plain = { kind: "features", names: [], members: [], nodeInfo: "", lineage: "a" } as const;
-  const space = { roomBytes: 1, segmentBytes: 2, oversized: new Map([[3, 4]]) };
+  const disk = { ...NO_RESTRICTIONS, oversized: new Map([[3, 4]]) };
+  const space = { roomBytes: 1, segmentBytes: 2, disk, memory: NO_RESTRICTIONS };
   const bytes = Buffer.concat(controlFrame({ space, ...plain }));
   const report = ["0100000000000000", "02000000", "0100", "030000000000", "0400000000000000"];
   expect(bytes.toString("hex")).toBe(
@@ -13,6 +15,11 @@ test("a space report follows the fields of a features frame that earlier release
   );
   expect(decodeFrame(bytes)).toEqual({ space, ...plain });
   expect(decodeFrame(bytes.subarray(0, -1))).toEqual(plain);
+  const memory = { oversized: new Map([[5, 6]]), overcharged: new Map([[7, 5]]) };
+  const extended = { space: { ...space, memory }, ...plain };
+  const longer = Buffer.concat(controlFrame(extended));
+  expect(longer.subarray(0, bytes.length)).toEqual(bytes);
+  expect(decodeFrame(longer)).toEqual(extended);
 });
 
 test("a forwarded command keeps its mark as a transfer", () => {

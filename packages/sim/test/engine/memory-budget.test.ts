@@ -181,7 +181,7 @@ test("a subscriber without workers throttles its topic instead of filling the no
   let sent = 0;
   for (; sent < 5_000 && cluster.publish(numbered(100)).kind === "outcome"; sent += 100)
     cluster.pass(250);
-  expect(cluster.depths(stalled)[0]).toBeLessThan(sent);
+  expect(cluster.depths(stalled)[0]).toBe(sent);
   expect(sent).toBeLessThan(5_000);
   const drained = cluster.drain(stalled).length;
   cluster.until(() => drained + (cluster.depths(stalled)[0] ?? 0) === sent);

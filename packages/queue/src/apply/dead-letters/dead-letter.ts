@@ -13,6 +13,7 @@ import type { Key } from "../../format/keys.ts";
 import { KEY_WORDS } from "../../format/keys.ts";
 import { FIFO_GROUPS_MAX } from "../../format/limits.ts";
 import type { Job } from "../../format/messages/job-record.ts";
+import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { DeadLetter } from "../../format/queues/attributes.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
@@ -21,6 +22,7 @@ import type { Origin } from "../../state/pages/origin.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { successorOf } from "../../state/slots/slot-order.ts";
 import { ExpiryRecord } from "../../state/statistics/expiry-record.ts";
+import { countFlow } from "../../state/statistics/flow-tally.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { isManagedQueue } from "../catalogue/managed-queues.ts";
 import { arrivingJob, storeFailure } from "../limits/memory-cap.ts";
@@ -197,6 +199,7 @@ export function relocate(
     sizeClass: page.sizeClass(slot),
   };
   const job = suspendedJob(core, page.job(slot));
+  countFlow(core.flowTallies, page.queue, target.publicId, sizeOfClass(body.sizeClass));
   removeMessage(core, page, slot);
   appendMovedMessage(core, target, body, { job, ...arrival });
 }

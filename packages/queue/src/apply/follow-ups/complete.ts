@@ -19,6 +19,7 @@ import type { Located } from "../../state/message-location.ts";
 import { locate } from "../../state/message-location.ts";
 import { jobsOf, type QueueState } from "../../state/queue.ts";
 import { recordFollowUp } from "../../state/statistics/fates.ts";
+import { countFlow } from "../../state/statistics/flow-tally.ts";
 import { type Call, finishJob, queueOf, reject, rejectAsFull } from "../call.ts";
 import { checkLease, hasLeaseEnded, settle } from "../leases/settle.ts";
 import { attachJob, isCancelled } from "../messages/job-index.ts";
@@ -74,7 +75,7 @@ export function applyComplete(core: Core, call: Call): void {
   detach(core, page, slot);
   storeResult(core, found, "done", completion.result);
   deleteMessage(core, page, slot);
-  const stored = messages.flatMap((message, i) => shipped[i] ?? storeLocally(core, message));
+  const stored = messages.flatMap((message, i) => shipped[i] ?? storeLocally(core, queue, message));
   finishJob(core, call, "completed", stored);
 }
 
@@ -152,12 +153,13 @@ function addToOutbox(core: Core, acknowledged: Located, message: FollowUp): Stor
   return { queueId: queue.id, sequence: sequence(page.firstSequence + slot) };
 }
 
-function storeLocally(core: Core, message: Routed): StoredMessage[] {
+function storeLocally(core: Core, source: QueueState, message: Routed): StoredMessage[] {
   const target = message.local;
   if (target === undefined) return [];
   core.touch(target);
   const original = findOriginalId(core, target, message.options);
   if (original !== undefined) return [original];
+  countFlow(core.flowTallies, source, target.publicId, message.length);
   const stored = storeMessage(core, target, message);
   return [{ queueId: queueId(message.target), sequence: sequence(stored) }];
 }

@@ -10,6 +10,7 @@ import type { Located } from "../../state/message-location.ts";
 import { isShipped, movesIn, positionIn, purposeOf } from "../../state/outbox-messages.ts";
 import { FLAG_LEASE, STATE } from "../../state/pages/page-layout.ts";
 import type { QueueState } from "../../state/queue.ts";
+import { countFlow } from "../../state/statistics/flow-tally.ts";
 import { OutboxLane } from "../../state/transfers/outbox-lane.ts";
 import { PURPOSES, type Purpose } from "../../state/transfers/transfer-state.ts";
 import { attachJob } from "../messages/job-index.ts";
@@ -36,6 +37,7 @@ export function putOutbox(
   if (job !== undefined) attachJob(core, page, slot, job);
   if (queue.fifo !== undefined) unlink(core, page, slot);
   page.setVisibleAt(slot, core.now);
+  countFlow(core.flowTallies, queue, target, sizeOfClass(page.sizeClass(slot)));
   enterLane(core, { page, slot }, target, PURPOSES.indexOf(purpose) * 2);
 }
 

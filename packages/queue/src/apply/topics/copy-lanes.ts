@@ -13,6 +13,7 @@ import { type Core, STEP } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
 import { isShipped, messagesOf, setShipped } from "../../state/outbox-messages.ts";
 import type { QueueState } from "../../state/queue.ts";
+import { countFlow } from "../../state/statistics/flow-tally.ts";
 import { causeOf, subscriptionOf, withCause } from "../../state/topics/copy-tag.ts";
 import type { CopyTotals, TopicState } from "../../state/topics/topic-state.ts";
 import type { OutboxLane } from "../../state/transfers/outbox-lane.ts";
@@ -55,7 +56,10 @@ export class CopyDepartures {
   /** Acts on the `DELIVERY` result for a shipped copy. */
   settle(copy: Located, result: number): void {
     if (result === DELIVERY.stored) {
-      this.#depart(copy).isFull ??= false;
+      const change = this.#depart(copy);
+      const bodyBytes = sizeOfClass(copy.page.sizeClass(copy.slot));
+      countFlow(this.#core.flowTallies, change.queue, change.lane.target, bodyBytes);
+      change.isFull ??= false;
       this.#delete(copy, true, causeOf(copy));
     } else if (result === DELIVERY.unsuitable) this.giveUp(copy, "unsuitable", true);
     else {

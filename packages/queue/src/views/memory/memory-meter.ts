@@ -13,6 +13,7 @@ import { queueId as asQueueId, type QueueId } from "../../format/ids.ts";
 import { isTopicName } from "../../format/queues/topic-names.ts";
 import type { Core } from "../../state/core.ts";
 import type { PeriodStore } from "../../state/dedup/period-store.ts";
+import type { FlowTally } from "../../state/statistics/flow-tally.ts";
 import { growsDefinitions } from "./definition-sizes.ts";
 import { MemoryUsage, QueueMemory } from "./queue-memory.ts";
 
@@ -43,6 +44,11 @@ export class MemoryMeter {
   /** The archived request ids and deduplication ids, which each node evicts on its own. */
   get archives(): readonly PeriodStore[] {
     return this.#core.requests.archive.stores;
+  }
+
+  /** The state machine counts the messages that queues pass on in each tally that the caller adds to this set. */
+  get flowTallies(): Set<FlowTally> {
+    return this.#core.flowTallies;
   }
 
   /** The memory of the request ids of the last two minutes, which are replicated state. */

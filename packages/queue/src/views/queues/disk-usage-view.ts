@@ -55,13 +55,6 @@ export class DiskUsageView {
       for (const { name, bodyBytes } of queues.values()) if (bodyBytes > 0) each(name, bodyBytes);
   }
 
-  /** Returns a queue's dead-letter queue, and the number of dead letters since this replica loaded its state. */
-  deadLettersOf(id: number): { readonly target: number; readonly count: number } | undefined {
-    const queue = this.#core.queues.get(id);
-    const policy = queue?.attributes.deadLetter;
-    return policy && { target: policy.queueId, count: queue?.events?.deadLettered ?? 0 };
-  }
-
   /** Measures a validated `complete` for a queue or partition. */
   measureCompletion(id: number, command: Uint8Array): CompletionSize {
     const { sequence, token, result, messages } = readComplete(fieldsOf(command));
@@ -88,14 +81,16 @@ export class DiskUsageView {
     };
   }
 
-  /** Returns the bytes of a validated publish by the id of each subscription that it matches. */
-  measurePublish(command: Uint8Array): ReadonlyMap<number, number> {
-    const subscriptions = new Map<number, number>();
+  /** Returns the lanes that the copies of a validated publish can enter, including the dead-letter lanes. */
+  lanesOfPublish(command: Uint8Array): ReadonlySet<number> {
+    const lanes = new Set<number>();
     const messages = partsOf(command).flatMap((part) => readPublish(fieldsOf(part)));
-    for (const { matches, length } of messages)
-      for (let at = 0; at < matches.length; at += MATCH_BYTES)
-        add(subscriptions, subscriptionAt(matches, at), length);
-    return subscriptions;
+    for (const { matches } of messages)
+      for (let at = 0; at < matches.length; at += MATCH_BYTES) {
+        const subscription = subscriptionAt(matches, at);
+        lanes.add(subscription).add(subscription + 1);
+      }
+    return lanes;
   }
 
   /** Returns the queues, topics and partitions for which a validated `deliver` has messages. */

@@ -1,0 +1,150 @@
+/**
+ * Makes a queue pay for what it adds to other queues. A leader has one ledger for memory and one for disk space.
+ *
+ * A queue that holds more than its share of the resource is *oversized*, and refuses sends. It can still grow through
+ * dead letters, follow-up messages, redrives and copies, which must not be refused. These are *charged* to their
+ * source. A source whose charge exceeds a small part of the share is *overcharged*, and refuses sends too. Messages for
+ * an overcharged queue are charged in turn, so the refusal reaches the start of a pipeline of any length.
+ *
+ * Every charge has an oversized queue as its *cause*, and ends when that queue is within its share. The queues of a
+ * cycle therefore cannot keep each other overcharged.
+ */
+import type { CommandKind, Flow, FlowTally, QueueMachine } from "@kqueuey/queue";
+import type { RestrictedQueues } from "../health/restricted-queues.ts";
+import type { LeaderTask } from "../proposals/leader-task.ts";
+
+const REVIEW_EVERY_MS = 100;
+/** The part of the share that a source may be charged. It leaves most of what is free to the other queues. */
+const CHARGE_MAX = 1 / 32;
+
+/** The resource that a {@link ChargeLedger} accounts for, and its other collaborators. */
+export interface ChargeLedgerDeps {
+  readonly restricted: RestrictedQueues;
+  machine(): QueueMachine;
+  /** Returns this node's copy of group 0. */
+  metadata(): QueueMachine | undefined;
+  /** Returns true if messages must be counted although no queue is restricted yet. */
+  isShort(): boolean;
+  shareBytes(): number;
+  /** Returns what a queue holds on this node, in all of its partitions. */
+  heldBytes(queue: number): number;
+  /** Whether a queue holds any of the resource in this leader's Raft group. */
+  isLocal(queue: number): boolean;
+  costOf(flow: Flow): number;
+}
+
+/** What one source has added to one restricted target. */
+interface Charge {
+  bytes: number;
+  cause: number;
+}
+
+/** The oversized queues and the charges of one period of leadership. */
+export class ChargeLedger implements LeaderTask {
+  readonly #deps: ChargeLedgerDeps;
+  readonly #own = { oversized: new Map<number, number>(), overcharged: new Map<number, number>() };
+  /** The charges by source, and then by target. */
+  readonly #charges = new Map<number, Map<number, Charge>>();
+  readonly #tally: FlowTally = new Map();
+  #nextReviewMs = 0;
+
+  constructor(deps: ChargeLedgerDeps) {
+    this.#deps = deps;
+  }
+
+  /** Charges for the messages that were passed on, and releases the queues whose restriction has ended. */
+  run(nowMs: number): void {
+    const deps = this.#deps;
+    const { flowTallies } = deps.machine().meter;
+    if (deps.restricted.isEmpty && !deps.isShort()) flowTallies.delete(this.#tally);
+    else flowTallies.add(this.#tally);
+    if (this.#tally.size > 0) {
+      for (const flows of this.#tally.values())
+        for (const flow of flows.values()) this.#charge(flow);
+      this.#tally.clear();
+    }
+    if (this.#own.oversized.size + this.#charges.size === 0 || nowMs < this.#nextReviewMs) return;
+    this.#nextReviewMs = nowMs + REVIEW_EVERY_MS;
+    for (const queue of this.#own.oversized.keys()) this.review(queue);
+    for (const [source, charges] of this.#charges) this.#reviewCharges(source, charges);
+  }
+
+  stop(): void {
+    const { oversized, overcharged } = this.#own;
+    this.#deps.machine().meter.flowTallies.delete(this.#tally);
+    for (const table of [oversized, overcharged])
+      for (const queue of table.keys()) this.#record(table, queue, undefined);
+  }
+
+  /** Records and returns whether a queue of this leader is oversized. */
+  review(queue: number, heldBytes: number = this.#deps.heldBytes(queue)): boolean {
+    const shareBytes = this.#deps.shareBytes();
+    const isOversized = heldBytes > shareBytes;
+    this.#record(this.#own.oversized, queue, isOversized ? Math.floor(shareBytes) : undefined);
+    return isOversized;
+  }
+
+  /** A queue of another Raft group is reviewed by its own leader. */
+  reviewIfLocal(queue: number): void {
+    if (this.#deps.isLocal(queue)) this.review(queue);
+  }
+
+  /** Whether a validated send must be refused. A topic refuses only the publishes that match a target that it fills. */
+  isOvercharged(source: number, kind: CommandKind, command: Uint8Array): boolean {
+    const { restricted } = this.#deps;
+    if (restricted.isEmpty || restricted.causeOf(source) === undefined) return false;
+    if (kind !== "publish" && kind !== "publishFifo" && kind !== "publishKeyed") return true;
+    const charges = this.#charges.get(source);
+    return [...this.#deps.machine().disk.lanesOfPublish(command)].some((lane) => {
+      const charge = charges?.get(this.#targetOfLane(lane));
+      return charge !== undefined && this.#isExcessive(charge);
+    });
+  }
+
+  #charge(flow: Flow): void {
+    const { source } = flow;
+    const target = flow.isLane ? this.#targetOfLane(flow.target) : flow.target;
+    this.reviewIfLocal(target);
+    const cause = this.#causeAt(target);
+    if (cause === undefined || cause === source || target === source) return;
+    const charges = this.#charges.get(source) ?? new Map<number, Charge>();
+    const charge = { bytes: (charges.get(target)?.bytes ?? 0) + this.#deps.costOf(flow), cause };
+    this.#charges.set(source, charges.set(target, charge));
+    if (this.#isExcessive(charge)) this.#record(this.#own.overcharged, source, cause);
+  }
+
+  #reviewCharges(source: number, charges: Map<number, Charge>): void {
+    for (const [target, charge] of charges) {
+      const cause = this.#causeAt(target);
+      if (cause === undefined) charges.delete(target);
+      else charge.cause = cause;
+    }
+    if (charges.size === 0) this.#charges.delete(source);
+    const excessive = [...charges.values()].find((charge) => this.#isExcessive(charge));
+    this.#record(this.#own.overcharged, source, excessive?.cause);
+  }
+
+  /** Returns the oversized queue that a target's messages are filling, which may be the target itself. */
+  #causeAt(target: number): number | undefined {
+    const { restricted } = this.#deps;
+    return restricted.exceededShareOf(target) === undefined ? restricted.causeOf(target) : target;
+  }
+
+  #isExcessive({ bytes, cause }: Charge): boolean {
+    return bytes > CHARGE_MAX * (this.#deps.restricted.exceededShareOf(cause) ?? Infinity);
+  }
+
+  /** Returns 0, which is no queue's id, if the subscription or its queue no longer exists. */
+  #targetOfLane(id: number): number {
+    const metadata = this.#deps.metadata();
+    const lane = metadata?.subscriptions.lane(id);
+    return (lane && metadata?.findQueue(lane.queue)?.queueId) ?? 0;
+  }
+
+  #record(table: Map<number, number>, queue: number, value: number | undefined): void {
+    const sizeBefore = table.size;
+    if (value === undefined) table.delete(queue);
+    else table.set(queue, value);
+    if (table.size !== sizeBefore) this.#deps.restricted.onChange(this.#own);
+  }
+}
