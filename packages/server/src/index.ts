@@ -2,8 +2,14 @@
 
 export { describeFault, type Salvage, type VerifiedQueue } from "@kqueuey/replica";
 export { attributesDigest, isBinary } from "./api/sqs/protocol/message-digest.ts";
-export { type BackupHead, BackupReader } from "./backup/backup-file.ts";
+export {
+  type BackupHead,
+  BackupReader,
+  type CheckedBackup,
+  checkBackup,
+} from "./backup/backup-file.ts";
 export type { BackupStore, StoredFile } from "./backup/backup-store.ts";
+export { type BackupDamage, isDamaged } from "./backup/damage-scan.ts";
 export {
   checkDirectory,
   lastWriteOf,

@@ -60,6 +60,7 @@ export { decodeNodeMeta, type NodeMeta, type OpenRejection } from "./node/node-m
 export type { NodeStorage, NodeStorageConfig, OpenNodeResult } from "./node/node-storage.ts";
 export { openNodeStorage } from "./node/node-storage.ts";
 export type { ScrubStats } from "./repair/scrubber.ts";
+export { ReadableBodies } from "./snapshot/readable-bodies.ts";
 export {
   DIGEST_BYTES,
   decodeRoot,

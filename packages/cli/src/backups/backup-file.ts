@@ -14,7 +14,7 @@ import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { KQueueyError } from "@kqueuey/contract";
-import { type BackupHead, BackupReader } from "@kqueuey/server";
+import { type CheckedBackup, checkBackup, isDamaged } from "@kqueuey/server";
 import { syncFolder } from "./folder-store.ts";
 import type { TransferProgress } from "./transfer-progress.ts";
 
@@ -23,6 +23,12 @@ export const STANDARD_STREAM = "-";
 const STDOUT_FD = 1;
 /** The pause before the next write to a full non-blocking pipe. */
 const PIPE_RETRY_MS = 2;
+
+/** A backup that has been written to a file. */
+interface SavedBackup extends CheckedBackup {
+  /** The new name of the undamaged backup that this damaged one would have replaced. */
+  readonly keptUndamaged?: string;
+}
 
 /** Opens a backup file as a byte stream. `-` is standard input, unless a file has that name. */
 export function openBackupFile(path: string): AsyncIterable<Uint8Array> {
@@ -49,7 +55,7 @@ export function resolveBackupFile(path: string): string {
 export async function streamBackupToOutput(
   source: AsyncIterable<Uint8Array>,
   progress: TransferProgress,
-): Promise<BackupHead> {
+): Promise<CheckedBackup> {
   const head = await verifyBackupStream(teeTo(source, { write: writeToOutput }), progress);
   if (fstatSync(STDOUT_FD).isFile()) fsyncSync(STDOUT_FD);
   return head;
@@ -68,12 +74,15 @@ async function writeToOutput(
   }
 }
 
-/** Writes and verifies a backup. An existing file is replaced only after the new backup is complete. */
+/**
+ * Writes and verifies a backup. An existing file is replaced only after the new backup is complete. If only the new
+ * backup is damaged, the existing one is kept as `FILE.undamaged`.
+ */
 export async function saveBackupFile(
   source: AsyncIterable<Uint8Array>,
   file: string,
   progress: TransferProgress,
-): Promise<BackupHead> {
+): Promise<SavedBackup> {
   const temporaryPath = `${file}.part`;
   // Remove the temporary file that a killed backup may have left. If another backup is still writing to that file, it
   // notices the removal when it finishes, and fails.
@@ -82,19 +91,35 @@ export async function saveBackupFile(
   try {
     const head = await verifyBackupStream(teeTo(source, target), progress);
     await target.sync();
+    const mustKeep = isDamaged(head.damage) && (await isUndamagedBackup(file));
     if (!(await isSameFile(target, temporaryPath))) {
       const text = `another backup to ${file} was started concurrently: use a separate file for each backup`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
     await target.close();
+    const keptUndamaged = `${file}.undamaged`;
+    if (mustKeep) await rename(file, keptUndamaged);
     await rename(temporaryPath, file);
     await syncFolder(dirname(file));
-    return head;
+    return mustKeep ? { ...head, keptUndamaged } : head;
   } catch (error) {
     const isOwn = await isSameFile(target, temporaryPath).catch(() => false);
     await target.close().catch(() => undefined);
     if (isOwn) await rm(temporaryPath, { force: true });
     throw error;
+  }
+}
+
+async function isUndamagedBackup(file: string): Promise<boolean> {
+  if (statSync(file, { throwIfNoEntry: false })?.isFile() !== true) return false;
+  const source = createReadStream(file);
+  try {
+    return !isDamaged((await checkBackup(source)).damage);
+  } catch (error) {
+    if (KQueueyError.is(error) && error.code === "MALFORMED_REQUEST") return false;
+    throw error;
+  } finally {
+    source.destroy();
   }
 }
 
@@ -118,23 +143,12 @@ export async function* teeTo(
   }
 }
 
-/** Reads a backup to its end, which verifies its checksums, and returns its header. */
-export async function verifyBackupStream(
+/** Reads a backup to its end, which verifies its checksums, and returns its header and its damage. */
+export function verifyBackupStream(
   source: AsyncIterable<Uint8Array>,
   progress: TransferProgress,
-): Promise<BackupHead> {
-  const reader = new BackupReader(source);
-  const head = await reader.head();
-  let bytes = 0;
-  for (const snapshot of head.snapshots) {
-    for await (const chunk of reader.chunks(snapshot)) {
-      bytes += chunk.bytes.length;
-      progress.show(bytes, head.bytes);
-    }
-    const keys = reader.keys();
-    while ((await keys.next()).done !== true);
-  }
-  return head;
+): Promise<CheckedBackup> {
+  return checkBackup(source, (bytes, all) => progress.show(bytes, all));
 }
 
 /** Passes a stream through and throws CANCELLED once `signal` is aborted. */

@@ -1,4 +1,5 @@
-/** Tests how a backup is retried when its repository fails. */
+/** Tests how a backup is retried when its repository fails or when it is damaged. */
+import { readFileSync } from "node:fs";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
 import { cliContext } from "../testing/command-line.ts";
@@ -31,4 +32,18 @@ test("after a repository failure the stream is closed, so that the only node can
     if (attempts === 1) throw new KQueueyError("UNAVAILABLE", "the store can't be used now");
   });
   expect(warnings).toEqual(["kqueuey: the store can't be used now; trying again\n"]);
+});
+
+test("a damaged backup from the only follower is taken again from the leader, which has all bodies", async () => {
+  const file = new URL("../../../server/testdata/backup-version-1.kq", import.meta.url);
+  const stub = await startAdminNode((_request, response) => response.end(readFileSync(file)), 2);
+  onTestFinished(stub.close);
+  const context = cliContext({ env: { KQUEUEY_ENDPOINT: stub.url } });
+  const options = { endpoint: undefined, context: undefined, timeout: undefined, json: true };
+  const used: number[] = [];
+  const best = await new BackupSource(context, options).withBestStream(async ({ node }) => {
+    used.push(node);
+    return { node, damage: { lostMessages: node === 1 ? 0 : 3 } };
+  });
+  expect([used, best.node]).toEqual([[2, 1], 1]);
 });

@@ -1,7 +1,8 @@
 /** Streams a backup of a running cluster from one of its nodes, and fails over to another node if the stream breaks. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { BackupStream, ClusterAdmin } from "@kqueuey/client";
+import type { BackupStream, ClusterAdmin, ClusterStatus } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
+import { type BackupDamage, checkBackup, isDamaged } from "@kqueuey/server";
 import { adminFor } from "../cluster/admin-command.ts";
 import { type ClusterOptions, withClient } from "../cluster/cluster-command.ts";
 import type { CliContext } from "../environment.ts";
@@ -33,11 +34,12 @@ export class BackupSource {
 
   /** Returns the cluster id. */
   async clusterId(): Promise<string> {
+    return (await this.#status()).clusterId;
+  }
+
+  #status(): Promise<ClusterStatus> {
     const { signal } = this.#context;
-    const status = await withClient(this.#context, this.#options, (client) =>
-      client.clusterStatus({ signal }),
-    );
-    return status.clusterId;
+    return withClient(this.#context, this.#options, (client) => client.clusterStatus({ signal }));
   }
 
   /**
@@ -46,11 +48,13 @@ export class BackupSource {
    * that have failed equally often, the node `preferred` is tried first.
    */
   async withStream<T>(run: (stream: BackupStream) => Promise<T>, preferred?: number): Promise<T> {
+    const rank = (id: number): number =>
+      (this.#failures.get(id) ?? 0) * 2 - (id === preferred ? 1 : 0);
     for (let attempt = 1; ; attempt++) {
       let failure: KQueueyError | undefined;
       const reading = new AbortController();
       try {
-        const { node, source: body } = await this.#open(preferred, reading.signal);
+        const { node, source: body } = await this.#open(rank, reading.signal);
         const source = reportingFailure(body, (error) => {
           this.#countFailure(node);
           failure = unavailable(`node ${node} aborted the backup stream: ${reasonOf(error)}`);
@@ -70,20 +74,60 @@ export class BackupSource {
   }
 
   /**
-   * Tells the cluster when and where a backup was completed. Failures are ignored, because the backup is valid
-   * regardless.
+   * Like `withStream`, but if the backup has lost messages, it reads a backup from each other healthy node and calls
+   * `run` again for a node that has lost fewer. A node repairs the corruption that it finds during a backup, but it may
+   * still lack a body that no peer could supply at an earlier time.
    */
-  async recordBackup(location: string, madeAtMs: number): Promise<void> {
+  async withBestStream<T extends { readonly node: number; readonly damage: BackupDamage }>(
+    run: (stream: BackupStream) => Promise<T>,
+    preferred?: number,
+  ): Promise<T> {
+    let best = await this.withStream(run, preferred);
+    if (!isDamaged(best.damage)) return best;
+    const status = await this.#status().catch(() => this.#throwIfCancelled());
+    const others = status?.nodes.filter(({ id, healthy }) => healthy && id !== best.node) ?? [];
+    for (const { id } of others) {
+      if (!isDamaged(best.damage)) break;
+      this.#warn(`the backup from node ${best.node} is damaged: checking node ${id}`);
+      const found = await this.#tryNode(id, ({ source }) => checkBackup(source));
+      if (found !== undefined && lossOf(found.damage) < lossOf(best.damage))
+        best = (await this.#tryNode(id, run)) ?? best;
+    }
+    return best;
+  }
+
+  /** Calls `run` once with a stream from the given node. Returns undefined if that fails. */
+  async #tryNode<T>(
+    node: number,
+    run: (stream: BackupStream) => Promise<T>,
+  ): Promise<T | undefined> {
+    const reading = new AbortController();
+    try {
+      const stream = await this.#open((id) => (id === node ? 0 : Infinity), reading.signal);
+      if (stream.node !== node) throw unavailable("it is busy or cannot be reached");
+      return await run(stream);
+    } catch (error) {
+      this.#throwIfCancelled();
+      reading.abort();
+      this.#warn(`node ${node} did not provide a backup: ${reasonOf(error)}`);
+      return undefined;
+    }
+  }
+
+  /**
+   * Tells the cluster when and where a backup was completed. Failures are ignored, because the backup is valid
+   * regardless. A damaged backup is not recorded, so that it does not silence the alert about the last backup's age.
+   */
+  async recordBackup(location: string, madeAtMs: number, damage: BackupDamage): Promise<void> {
+    if (isDamaged(damage)) return;
     const options = { signal: this.#context.signal, timeoutMs: RECORD_TIMEOUT_MS };
     await this.#admin
       .recordBackup(location, madeAtMs, options)
       .catch(() => this.#throwIfCancelled());
   }
 
-  async #open(preferred: number | undefined, reading: AbortSignal): Promise<BackupStream> {
+  async #open(rank: (node: number) => number, reading: AbortSignal): Promise<BackupStream> {
     const signal = AbortSignal.any([this.#context.signal, reading]);
-    const rank = (id: number): number =>
-      (this.#failures.get(id) ?? 0) * 2 - (id === preferred ? 1 : 0);
     for (let waitedMs = 0; ; waitedMs += RETRY_DELAY_MS) {
       try {
         return await this.#admin.openBackup({ signal, rank });
@@ -132,6 +176,10 @@ async function* reportingFailure(
     failed(error);
     throw error;
   }
+}
+
+function lossOf({ lostMessages, problem }: BackupDamage): number {
+  return problem === undefined ? (lostMessages ?? Infinity) : Infinity;
 }
 
 function isUnavailable(error: unknown): boolean {

@@ -1,13 +1,18 @@
 /** Formats backup headers, summaries and sizes for output. */
-import type { BackupHead, BackupSummary } from "@kqueuey/server";
+import type { BackupHead, BackupSummary, CheckedBackup } from "@kqueuey/server";
 import { formatCount, formatMessages, formatTime } from "../render/table.ts";
 
 /** Bytes per mebibyte. */
 export const MIB = 1_048_576;
 
-/** The `--json` fields of a backup header. */
-export function headToJson({ madeAtMs, bytes, index }: BackupHead): Record<string, unknown> {
-  return { madeAt: formatTime(madeAtMs), bytes, index };
+/** The `--json` fields of a backup's header and damage. */
+export function headToJson({
+  madeAtMs,
+  bytes,
+  index,
+  damage,
+}: CheckedBackup): Record<string, unknown> {
+  return { madeAt: formatTime(madeAtMs), bytes, index, ...damage };
 }
 
 /** The time and size of a backup, as a phrase. */

@@ -95,7 +95,7 @@ export interface ClusterAdmin {
    * Starts to stream a backup file that includes every write confirmed before the call. Followers are used before
    * the leader, in ascending order of `rank`. Rejects with `THROTTLED` while they all serve other backups, and with the
    * node's id in `details.node` if a node fails. The timeout covers only finding the cluster. Abort `signal` to close a
-   * stream that is not read to its end.
+   * stream that is not read to its end. The leader is also a candidate if every follower has the rank `Infinity`.
    */
   openBackup(
     options?: CallOptions & { readonly rank?: (node: number) => number },

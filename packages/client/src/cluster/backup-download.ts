@@ -51,14 +51,16 @@ export async function downloadBackup(
   throw new KQueueyError("UNAVAILABLE", reasons.join("; "));
 }
 
-/** Returns the healthy followers, or the leader if there are none. */
+/** Returns the healthy followers, or all healthy nodes if no follower has a finite rank. */
 function candidates(
   { nodes, leader }: StatusResponse,
   rank: (node: number) => number,
 ): readonly NodeStatus[] {
   const healthy = nodes.filter((node) => node.healthy);
   const followers = healthy.filter(({ id }) => id !== leader);
-  return (followers.length === 0 ? healthy : followers).sort((a, b) => rank(a.id) - rank(b.id));
+  return (followers.some(({ id }) => rank(id) < Infinity) ? followers : healthy).sort(
+    (a, b) => rank(a.id) - rank(b.id),
+  );
 }
 
 function rejection(node: number, status: number, text: string): KQueueyError {

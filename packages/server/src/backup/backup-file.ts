@@ -31,6 +31,7 @@ import {
   SnapshotChunkList,
 } from "@kqueuey/storage";
 import { nodeCrc32 } from "../host/crc32.ts";
+import { type BackupDamage, DamageScan } from "./damage-scan.ts";
 import { isValidKeyFrame, KEYS_BYTES_MAX, KEYS_HEAD_BYTES, keysLength } from "./dedup-frames.ts";
 
 const MAGIC = 0x4b42_514b;
@@ -53,6 +54,11 @@ export interface BackupHead {
   readonly bytes: number;
   /** The index of the last entry of group 0's Raft log that the backup includes. */
   readonly index: number;
+}
+
+/** A backup that has been read to its end. */
+export interface CheckedBackup extends BackupHead {
+  readonly damage: BackupDamage;
 }
 
 /** One group's snapshot within a backup. */
@@ -106,14 +112,39 @@ export function encodeChunkLength(length: number): Uint8Array {
   return writer.take();
 }
 
+/** Reads a backup to its end, which verifies its checksums and finds its lost messages. */
+export async function checkBackup(
+  source: AsyncIterable<Uint8Array>,
+  progress: (bytes: number, all: number) => void = () => undefined,
+): Promise<CheckedBackup> {
+  const reader = new BackupReader(source);
+  const head = await reader.head();
+  let bytes = 0;
+  for (const snapshot of head.snapshots) {
+    for await (const chunk of reader.chunks(snapshot)) {
+      bytes += chunk.bytes.length;
+      progress(bytes, head.bytes);
+    }
+    const keys = reader.keys();
+    while ((await keys.next()).done !== true);
+  }
+  return { ...head, damage: reader.damage };
+}
+
 /** Reads and verifies a backup sequentially. Throws MALFORMED_REQUEST if it is truncated or corrupt. */
 export class BackupReader {
   readonly #source: AsyncIterator<Uint8Array>;
+  readonly #scan = new DamageScan();
   #buffered: Uint8Array = new Uint8Array(0);
   #mayLackKeys = false;
 
   constructor(source: AsyncIterable<Uint8Array>) {
     this.#source = source[Symbol.asyncIterator]();
+  }
+
+  /** The damage in the snapshots that have been read completely. */
+  get damage(): BackupDamage {
+    return this.#scan.damage;
   }
 
   async head(): Promise<BackupHead> {
@@ -145,14 +176,17 @@ export class BackupReader {
   async *chunks({ group, list }: SnapshotHead): AsyncGenerator<BackupChunk, void> {
     const corrupt = (number: number): KQueueyError =>
       invalidBackup(`chunk ${number + 1}${group === 0 ? "" : ` of group ${group}`} is corrupt`);
+    const scan = this.#scan.begin(group);
     for (let number = 0; number < list.count; number++) {
       const length = new ByteReader(await this.#take(4, TRUNCATED)).u32();
       if (length > SNAPSHOT_CHUNK_BYTES_MAX) throw corrupt(number);
       const bytes = await this.#take(length, TRUNCATED);
       const digest = createHash("sha256").update(bytes).digest().subarray(0, DIGEST_BYTES);
       if (!equalBytes(digest, list.digest(number))) throw corrupt(number);
+      scan.feed(list.locate(number), bytes);
       yield { number, bytes };
     }
+    scan.finish();
   }
 
   /**

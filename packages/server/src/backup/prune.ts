@@ -7,6 +7,7 @@
  */
 
 import type { BackupStore } from "./backup-store.ts";
+import { isDamaged } from "./damage-scan.ts";
 import {
   type BackupSummary,
   type DatedBackup,
@@ -15,8 +16,9 @@ import {
   readSummaries,
 } from "./repository-format.ts";
 import { RepositoryLock } from "./repository-lock.ts";
+import { newestOf, readDamage } from "./repository-reader.ts";
 
-/** Which backups of a cluster are retained. The newest one is always kept. */
+/** Which backups of a cluster are retained. The newest one and the newest undamaged one are always kept. */
 export type RetentionRule = { readonly count: number } | { readonly ageMs: number };
 
 /** What a prune removed. `pieces` and `bytes` count chunk files. The field names appear in the CLI's JSON output. */
@@ -27,6 +29,8 @@ export interface PruneResult {
   readonly bytes: number;
   /** True if a concurrent operation or an incomplete listing prevented the removal of chunk files. */
   readonly isPartial: boolean;
+  /** The id of the newest undamaged backup, if the newest backup is damaged. */
+  readonly keptUndamaged?: string;
 }
 
 /** Applies the retention rule to the backups of `newest`'s cluster. */
@@ -42,14 +46,38 @@ export async function pruneBackups(
     const latest = own.find(({ summary }) => summary.id === newest.id);
     // Either the listing is incomplete, or the newest backup was removed or corrupted concurrently.
     if (latest === undefined) return { backups: [], pieces: 0, bytes: 0, isPartial: true };
-    const backups = selectExpired(own, rule, latest).map(({ summary }) => summary.id);
+    const { spared, ...kept } = await findUndamaged(store, isDamaged(newest) ? own : []);
+    const backups = selectExpired(own, rule, latest)
+      .map(({ summary }) => summary.id)
+      .filter((id) => !spared.has(id));
     for (const id of backups) await store.remove(`backups/${id}.json`);
-    if (await lock.hasOthers()) return { backups, pieces: 0, bytes: 0, isPartial: true };
+    if (await lock.hasOthers()) return { backups, ...kept, pieces: 0, bytes: 0, isPartial: true };
     await lock.removeExpired();
     const retained = all.map(({ summary }) => summary.id).filter((id) => !backups.includes(id));
-    return { backups, ...(await removeUnreferenced(store, lock, retained)) };
+    return { backups, ...kept, ...(await removeUnreferenced(store, lock, retained)) };
   } finally {
     await lock.release().catch(() => undefined);
+  }
+}
+
+/**
+ * Finds the newest undamaged backup. Each candidate is read, because its summary may not record its damage and its
+ * files may have become corrupt. A newer one that cannot be checked is spared too, since the fault may be temporary.
+ */
+async function findUndamaged(
+  store: BackupStore,
+  backups: readonly DatedBackup[],
+): Promise<Pick<PruneResult, "keptUndamaged"> & { readonly spared: ReadonlySet<string> }> {
+  const spared = new Set<string>();
+  let candidates = backups.filter(({ summary }) => !isDamaged(summary));
+  for (;;) {
+    const id = (await newestOf(store, candidates))?.id;
+    if (id === undefined) return { spared };
+    candidates = candidates.filter(({ summary }) => summary.id !== id);
+    const damage = (await readDamage(store, id)) ?? {};
+    if (isDamaged(damage)) continue;
+    spared.add(id);
+    if (damage.lostMessages === 0) return { spared, keptUndamaged: id };
   }
 }
 

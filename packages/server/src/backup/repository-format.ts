@@ -8,14 +8,15 @@ import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { DIGEST_BYTES } from "@kqueuey/storage";
 import type { BackupStore } from "./backup-store.ts";
+import type { BackupDamage } from "./damage-scan.ts";
 
 const FORMAT = 1;
 const MARKER_FILE = "kqueuey-backups.json";
 const CHUNK_ROW_BYTES = 36;
 const PART_ROW_BYTES = 12 + DIGEST_BYTES;
 
-/** The content of `backups/ID.json`. */
-export interface BackupSummary {
+/** The content of `backups/ID.json`. Releases up to 1.0.0 did not record the damage. */
+export interface BackupSummary extends BackupDamage {
   readonly id: string;
   readonly madeAt: string;
   readonly clusterId: string;
@@ -246,7 +247,19 @@ function summaryIn(found: Readonly<Record<string, unknown>>): BackupSummary | un
     return undefined;
   }
   if (typeof bytes !== "number" || typeof addedBytes !== "number") return undefined;
-  return { id, madeAt, clusterId, node, queues, messages, bytes, addedBytes };
+  return { id, madeAt, clusterId, node, queues, messages, bytes, addedBytes, ...damageIn(body) };
+}
+
+function damageIn(body: Readonly<Record<string, unknown>>): BackupDamage {
+  const { lostMessages, lostByQueue, problem } = body;
+  const counts = Object.entries(lostByQueue ?? {}).map(
+    ([name, count]) => [name, Number(count)] as const,
+  );
+  return {
+    ...(typeof lostMessages === "number" && { lostMessages }),
+    ...(counts.length > 0 && { lostByQueue: Object.fromEntries(counts) }),
+    ...(typeof problem === "string" && { problem }),
+  };
 }
 
 function toBytes(value: Readonly<Record<string, unknown>>): Uint8Array {

@@ -5,8 +5,9 @@
 import { RecentMap } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { SnapshotChunkList } from "@kqueuey/storage";
-import { BackupReader, encodeChunkLength } from "./backup-file.ts";
+import { BackupReader, checkBackup, encodeChunkLength } from "./backup-file.ts";
 import type { BackupStore } from "./backup-store.ts";
+import { type BackupDamage, isDamaged } from "./damage-scan.ts";
 import { keysLength } from "./dedup-frames.ts";
 import {
   type BackupSummary,
@@ -80,6 +81,20 @@ async function indexOf(store: BackupStore, { id }: BackupSummary): Promise<numbe
     return (await new BackupReader(readBackup(store, id)).head()).index;
   } catch (error) {
     if (KQueueyError.is(error) && error.code === "MALFORMED_REQUEST") return 0;
+    throw error;
+  }
+}
+
+/** Reads a whole backup and returns its damage, or undefined if one of its files is corrupt or missing. */
+export async function readDamage(
+  store: BackupStore,
+  id: string,
+  progress?: (bytes: number, all: number) => void,
+): Promise<BackupDamage | undefined> {
+  try {
+    return (await checkBackup(readBackup(store, id), progress)).damage;
+  } catch (error) {
+    if (KQueueyError.is(error) && error.code === "MALFORMED_REQUEST") return undefined;
     throw error;
   }
 }
@@ -164,6 +179,8 @@ function corruptError(store: BackupStore, what: string): KQueueyError {
 /** The result of verifying a repository. `whole` lists the intact backups. */
 export interface RepositoryCheck {
   readonly whole: readonly BackupSummary[];
+  /** The backups whose files are intact, but whose contents were already damaged on the node. */
+  readonly incomplete: readonly BackupSummary[];
   /** The ids of the backups that cannot be restored. */
   readonly damaged: readonly string[];
   /** The digests of the corrupt or missing chunk files. */
@@ -172,7 +189,7 @@ export interface RepositoryCheck {
 
 /**
  * Reads and verifies every referenced chunk file once. Backups that are pruned meanwhile are reported neither as intact
- * nor as corrupt.
+ * nor as corrupt. A backup whose summary does not record its damage is also read as a whole.
  */
 export async function checkRepository(
   store: BackupStore,
@@ -203,10 +220,19 @@ export async function checkRepository(
     read += piece.length;
     progress(read, all);
   }
+  const checked: BackupSummary[] = [];
+  for (const { summary } of backups) {
+    const { id, lostMessages } = summary;
+    if (lost.has(id)) continue;
+    const damage = lostMessages === undefined ? await readDamage(store, id, progress) : summary;
+    if (damage === undefined) lost.add(id);
+    else checked.push({ ...summary, ...damage });
+  }
   const existing = await listBackupIds(store);
-  const isIntact = ({ id }: BackupSummary): boolean => existing.has(id) && !lost.has(id);
+  const readable = checked.filter(({ id }) => existing.has(id));
   return {
-    whole: backups.map(({ summary }) => summary).filter(isIntact),
+    whole: readable.filter((summary) => !isDamaged(summary)),
+    incomplete: readable.filter(isDamaged),
     damaged: [...lost].filter((id) => existing.has(id)).sort(),
     pieces: [...corruptChunks]
       .filter(([, ids]) => ids.some((id) => existing.has(id)))

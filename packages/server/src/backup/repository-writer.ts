@@ -11,6 +11,7 @@ import { type BackupHead, BackupReader } from "./backup-file.ts";
 import type { BackupStore } from "./backup-store.ts";
 import { ChunkWriter } from "./chunk-writer.ts";
 import { Chunker } from "./chunker.ts";
+import type { BackupDamage } from "./damage-scan.ts";
 import { KnownParts } from "./known-parts.ts";
 import { QueueCounter } from "./queue-counter.ts";
 import {
@@ -34,8 +35,8 @@ export interface BackupSource {
 /** Where a backup's data comes from, and how it is cancelled and reports progress. */
 export interface BackupPlan {
   readonly clusterId: string;
-  /** Calls `run` with a backup stream, preferably from node `preferred`, and calls it again if the stream fails. */
-  readonly withSource: <T>(
+  /** Calls `run` with a backup stream, preferably from node `preferred`, and may call it again with another one. */
+  readonly withSource: <T extends { readonly node: number; readonly damage: BackupDamage }>(
     run: (stream: BackupSource) => Promise<T>,
     preferred: number | undefined,
   ) => Promise<T>;
@@ -49,6 +50,7 @@ export interface BackupPlan {
 interface Written {
   readonly head: BackupHead;
   readonly node: number;
+  readonly damage: BackupDamage;
   readonly counter: QueueCounter;
   readonly recipe: Recipe;
 }
@@ -139,7 +141,7 @@ async function writeChunks(
     }
     const recipe = await pieces.finish();
     for (const digest of pieces.corruptChunks) plan.onCorruptChunk?.(digest);
-    return { head, node: stream.node, counter, recipe };
+    return { head, node: stream.node, counter, recipe, damage: reader.damage };
   } catch (error) {
     await pieces.stop();
     throw error;
@@ -159,6 +161,7 @@ function summaryOf(written: Written, before: RepositoryState, clusterId: string)
     messages: counter.messages,
     bytes: head.bytes,
     addedBytes: added.reduce((sum, { length }) => sum + length, 0),
+    ...written.damage,
   };
 }
 

@@ -43,7 +43,7 @@ async function add(
     });
   }
   const madeAt = new Date(Date.UTC(2026, 0, 31, hour)).toISOString();
-  const counts = { node: 1, queues: 1, messages: 1, bytes: 1, addedBytes: 1 };
+  const counts = { node: 1, queues: 1, messages: 1, bytes: 1, addedBytes: 1, lostMessages: 0 };
   const summary = { id: `${madeAt.slice(0, 13)}-${clusterId}`, madeAt, clusterId, ...counts };
   await writeBackup(store, summary, { pieces, parts: new PartList(parts.take()) });
   return summary;
@@ -179,7 +179,7 @@ test("a backup pruned during verification is not reported as corrupt", async () 
   const checked = await checkRepository(store, () => {
     for (const name of [`backups/${id}.json`, `pieces/${later}`]) store.files.delete(name);
   });
-  expect(checked).toEqual({ whole: [newest], damaged: [], pieces: [] });
+  expect(checked).toEqual({ whole: [newest], incomplete: [], damaged: [], pieces: [] });
 });
 
 test("a backup is found by an id prefix, which must select a single cluster", async () => {

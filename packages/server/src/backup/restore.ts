@@ -18,7 +18,12 @@ import { NodeDisk } from "../host/disk.ts";
 import { nodeRandom } from "../host/random.ts";
 import { StagedDirectory } from "../host/staged-directory.ts";
 import { markRestored } from "../members/after-restore.ts";
-import { type BackupChunk, type BackupHead, BackupReader } from "./backup-file.ts";
+import {
+  type BackupChunk,
+  type BackupHead,
+  BackupReader,
+  type CheckedBackup,
+} from "./backup-file.ts";
 import { KeyFrameCollector } from "./dedup-frames.ts";
 
 const TICK_MS = 5;
@@ -39,7 +44,7 @@ export async function restoreBackup(
   source: AsyncIterable<Uint8Array>,
   config: RestoreConfig,
   progress: (bytes: number, head: BackupHead) => void,
-): Promise<BackupHead> {
+): Promise<CheckedBackup> {
   const { storageDirectory } = config;
   // Without the lock, a concurrent restore would mistake the files of this restore for an interrupted attempt and
   // delete them.
@@ -72,7 +77,7 @@ export async function restoreOnto(
   { disk, ...identity }: RestoreTarget,
   source: AsyncIterable<Uint8Array>,
   progress: (bytes: number, head: BackupHead) => void,
-): Promise<BackupHead> {
+): Promise<CheckedBackup> {
   const reader = new BackupReader(source);
   const head = await reader.head();
   const { replicas } = head;
@@ -104,7 +109,7 @@ export async function restoreOnto(
         await settled((done) => writeWholeFile(disk, { path, bytes }, done));
       }
     }
-    return head;
+    return { ...head, damage: reader.damage };
   } finally {
     clearInterval(ticking);
   }

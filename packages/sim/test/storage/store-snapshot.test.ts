@@ -1,13 +1,18 @@
 /** Tests the transfer of a snapshot between two stores in chunks, with interruptions on either side. */
+import { crc32 } from "node:zlib";
 import { assert, incarnation, logIndex, nodeId, Prng, term } from "@kqueuey/base";
 import {
   type Appended,
   type CheckpointMeta,
+  decodeRoot,
   LOST_BODY,
+  ReadableBodies,
+  SnapshotChunkList,
   type SnapshotInstaller,
   type SnapshotSender,
   type StoreResult,
 } from "@kqueuey/storage";
+import { TOY_FRAMING } from "@kqueuey/storage/testing";
 import { describe, expect, test, vi } from "vitest";
 import { StoreHarness } from "../harness/store-harness.ts";
 
@@ -59,6 +64,17 @@ function readChunk(sender: StoreHarness, snapshot: SnapshotSender, number: numbe
   const read = sender.call<Uint8Array>((done) => snapshot.readChunk(number, done));
   assert(read.ok, `reading a chunk must succeed: ${JSON.stringify(read)}`);
   return read.value;
+}
+
+function scanBodies(sender: StoreHarness, snapshot: SnapshotSender): ReadableBodies {
+  const { group } = sender.store;
+  const root = decodeRoot(snapshot.manifest, group, crc32);
+  assert(!("problem" in root), "the snapshot's root must be valid");
+  const list = new SnapshotChunkList(root);
+  const bodies = new ReadableBodies({ framing: TOY_FRAMING, crc32 }, group);
+  for (let number = 0; number < list.count; number++)
+    bodies.feed(list.locate(number), readChunk(sender, snapshot, number));
+  return bodies;
 }
 
 /** Reads all chunks and returns the code of the first failure, if any. */
@@ -352,6 +368,11 @@ describe("snapshot transfer", () => {
       const lost = read.ok ? read.value.filter((record) => record === LOST_BODY).length : 0;
       expect(lost).toBeGreaterThan(0);
       expect(lost).toBeLessThan(refs.length);
+      // A scan of the snapshot predicts exactly which bodies the receiver can read.
+      const bodies = scanBodies(sender, snapshot);
+      expect(refs.map(({ entry, offset }) => bodies.has(entry, offset))).toEqual(
+        read.ok && read.value.map((record) => record !== LOST_BODY),
+      );
     }
     expect([sender.failure, receiver.failure]).toEqual([undefined, undefined]);
   });

@@ -5,13 +5,14 @@
 import { type Crc32, type GroupId, groupId } from "@kqueuey/base";
 import type { CheckpointUnit } from "../api/store-types.ts";
 import { decodeManifest } from "../checkpoint/manifest.ts";
-import { checkUnitRecord } from "../checkpoint/page-format.ts";
+import { checkUnitRecord, type UnitKind } from "../checkpoint/page-format.ts";
 import type { UnitLocation } from "../checkpoint/unit-table.ts";
 import type { SnapshotChunkLocation } from "./snapshot-root.ts";
 
 interface PartialUnit extends UnitLocation {
   readonly key: number;
-  readonly record: Uint8Array;
+  /** Allocated when the first bytes of the unit arrive. */
+  record: Uint8Array | undefined;
 }
 
 /** Reassembles and verifies the wanted units without storing the snapshot. */
@@ -19,16 +20,19 @@ export class UnitExtractor {
   readonly #crc32: Crc32;
   readonly #isWanted: (key: number) => boolean;
   readonly #take: (unit: CheckpointUnit) => void;
+  readonly #kind: UnitKind;
   #manifest: Uint8Array = new Uint8Array(0);
   /** The incomplete wanted units, by page file number. */
   readonly #wanted = new Map<number, PartialUnit[]>();
 
-  /** `take` receives each unit whose key `isWanted` accepts. */
+  /** `take` receives each unit of the given kind whose key `isWanted` accepts. */
   constructor(
     crc32: Crc32,
     isWanted: (key: number) => boolean,
     take: (unit: CheckpointUnit) => void,
+    kind: UnitKind = "machine",
   ) {
+    this.#kind = kind;
     this.#crc32 = crc32;
     this.#isWanted = isWanted;
     this.#take = take;
@@ -47,13 +51,15 @@ export class UnitExtractor {
     }
     if (file.kind !== "pages") return;
     const rest = (this.#wanted.get(file.number) ?? []).filter((unit) => {
+      if (unit.position >= position + length) return true;
+      unit.record ??= new Uint8Array(unit.length);
       const from = Math.max(position, unit.position);
       const end = Math.min(position + length, unit.position + unit.length);
       if (from < end) {
         unit.record.set(bytes.subarray(from - position, end - position), from - unit.position);
       }
       if (unit.position + unit.length > position + length) return true;
-      const found = checkUnitRecord(unit.record, { ...unit, kind: "machine" }, this.#crc32);
+      const found = checkUnitRecord(unit.record, { ...unit, kind: this.#kind }, this.#crc32);
       if (found !== undefined) this.#take({ key: unit.key, bytes: found });
       return false;
     });
@@ -64,12 +70,12 @@ export class UnitExtractor {
     const manifest = decodeManifest(this.#manifest, group, this.#crc32);
     this.#manifest = new Uint8Array(0);
     if ("problem" in manifest) return;
-    const table = manifest.machineUnits;
+    const table = this.#kind === "machine" ? manifest.machineUnits : manifest.mapUnits;
     for (let row = 0; row < table.size; row++) {
       const key = table.keyAt(row);
       if (!this.#isWanted(key)) continue;
       const location = table.locationAt(row);
-      const wanted = { ...location, key, record: new Uint8Array(location.length) };
+      const wanted = { ...location, key, record: undefined };
       const others = this.#wanted.get(location.file);
       if (others === undefined) this.#wanted.set(location.file, [wanted]);
       else others.push(wanted);

@@ -3,8 +3,10 @@ import { constants, setPriority } from "node:os";
 import { resolve } from "node:path";
 import { errorMessage, KQueueyError } from "@kqueuey/contract";
 import {
+  type BackupDamage,
   type BackupStore,
   backUpTo,
+  isDamaged,
   type PruneResult,
   pruneBackups,
   type RetentionRule,
@@ -19,6 +21,7 @@ import {
   streamBackupToOutput,
 } from "../../backups/backup-file.ts";
 import { BackupSource } from "../../backups/backup-source.ts";
+import { describeDamage, exitIfDamaged } from "../../backups/damage-report.ts";
 import { FolderStore } from "../../backups/folder-store.ts";
 import {
   describeHead,
@@ -146,25 +149,30 @@ async function backUpToOutput(context: CliContext, options: Options): Promise<vo
     throw new KQueueyError("UNAVAILABLE", text, { details: { place: STANDARD_STREAM } });
   }
   const { head, node } = result;
-  await cluster.recordBackup("standard output", head.madeAtMs);
+  await cluster.recordBackup("standard output", head.madeAtMs, head.damage);
   const json = { ...headToJson(head), file: STANDARD_STREAM, node };
-  const text = `copied ${describeHead(head)} to standard output\n`;
+  const text = `copied ${describeHead(head)} to standard output\n${describeLoss(head.damage)}`;
   print({ ...context, out: context.err }, options, { json, text });
+  exitIfDamaged(head.damage);
 }
 
 async function backUpToFile(context: CliContext, file: string, options: Options): Promise<void> {
   const target = resolveBackupFile(file);
   const cluster = new BackupSource(context, options);
   const progress = new TransferProgress(context, "copied", options.json);
-  const { head, node } = await cluster
-    .withStream(async ({ node, source }) => ({
-      node,
-      head: await saveBackupFile(source, target, progress),
-    }))
+  let keptUndamaged: string | undefined;
+  const { node, ...head } = await cluster
+    .withBestStream(async ({ node, source }) => {
+      const saved = await saveBackupFile(source, target, progress);
+      keptUndamaged ??= saved.keptUndamaged;
+      return { node, ...saved };
+    })
     .finally(() => progress.end());
-  await cluster.recordBackup(resolve(file), head.madeAtMs);
-  const json = { ...headToJson(head), file, node };
-  print(context, options, { json, text: `copied ${describeHead(head)} to ${file}\n` });
+  await cluster.recordBackup(resolve(file), head.madeAtMs, head.damage);
+  const json = { ...headToJson(head), file, node, keptUndamaged };
+  const text = `copied ${describeHead(head)} to ${file}\n${describeLoss(head.damage, keptUndamaged)}`;
+  print(context, options, { json, text });
+  exitIfDamaged(head.damage);
 }
 
 async function backUpToRepository(
@@ -179,11 +187,11 @@ async function backUpToRepository(
   const summary = await backUpTo(repository, {
     onCorruptChunk: (digest) => corruptPieces.push(digest),
     clusterId,
-    withSource: (run, preferred) => cluster.withStream(run, preferred),
+    withSource: (run, preferred) => cluster.withBestStream(run, preferred),
     signal: context.signal,
     progress: (bytes, all) => progress.show(bytes, all),
   }).finally(() => progress.end());
-  await cluster.recordBackup(repository.where, Date.parse(summary.madeAt));
+  await cluster.recordBackup(repository.where, Date.parse(summary.madeAt), summary);
   if (corruptPieces.length > 0 && options.json !== true) {
     const found = pluralize(corruptPieces.length, "corrupt chunk");
     context.err(
@@ -194,7 +202,8 @@ async function backUpToRepository(
   const removed =
     retain === undefined ? undefined : await pruneBackups(repository, retain, summary);
   const summaryLine = `backup ${summary.id}: ${describeSummary(summary)}\n`;
-  const text = `${summaryLine}${removed === undefined ? "" : describeRemoval(removed)}`;
+  const loss = describeLoss(summary, removed?.keptUndamaged);
+  const text = `${summaryLine}${loss}${removed === undefined ? "" : describeRemoval(removed)}`;
   const json = {
     ...summary,
     place: repository.where,
@@ -202,6 +211,16 @@ async function backUpToRepository(
     ...(removed === undefined ? {} : { removed }),
   };
   print(context, options, { json, text });
+  exitIfDamaged(summary);
+}
+
+function describeLoss(damage: BackupDamage, keptUndamaged?: string): string {
+  const advice = isDamaged(damage)
+    ? "All readable messages were saved. Run `kqueuey cluster lost` and `kqueuey doctor` next.\n"
+    : "";
+  const kept =
+    keptUndamaged === undefined ? "" : `kept the earlier undamaged backup ${keptUndamaged}\n`;
+  return `${describeDamage("the backup", damage)}${advice}${kept}`;
 }
 
 function describeRemoval({ backups, pieces, bytes, isPartial }: PruneResult): string {

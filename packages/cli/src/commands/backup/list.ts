@@ -1,7 +1,8 @@
 /** `kqueuey backups`: lists the backups in a repository. */
 import { KQueueyError } from "@kqueuey/contract";
-import { type BackupSummary, listBackups } from "@kqueuey/server";
+import { type BackupSummary, isDamaged, listBackups } from "@kqueuey/server";
 import type { Command } from "commander";
+import { describeDamage } from "../../backups/damage-report.ts";
 import { formatMib } from "../../backups/format.ts";
 import {
   addRepositoryOptions,
@@ -39,7 +40,7 @@ export function addBackups(program: Command, context: CliContext): void {
 }
 
 function renderBackups(backups: readonly BackupSummary[]): string {
-  return renderTable(
+  const table = renderTable(
     [
       { title: "backup" },
       { title: "created" },
@@ -48,8 +49,9 @@ function renderBackups(backups: readonly BackupSummary[]): string {
       { title: "messages", align: "right" },
       { title: "size", align: "right" },
       { title: "added", align: "right" },
+      { title: "lost", align: "right" },
     ],
-    backups.map(({ id, madeAt, clusterId, queues, messages, bytes, addedBytes }) => [
+    backups.map(({ id, madeAt, clusterId, queues, messages, bytes, addedBytes, lostMessages }) => [
       id,
       madeAt.slice(0, 19).replace("T", " "),
       clusterId,
@@ -57,6 +59,11 @@ function renderBackups(backups: readonly BackupSummary[]): string {
       formatCount(messages),
       formatMib(bytes),
       formatMib(addedBytes),
+      lostMessages === undefined ? "unknown" : formatCount(lostMessages),
     ]),
   );
+  const notes = backups.filter(isDamaged).map((each) => describeDamage(`backup ${each.id}`, each));
+  if (backups.some(({ lostMessages }) => lostMessages === undefined))
+    notes.push("Run `kqueuey verify` to count the lost messages where their number is unknown.\n");
+  return table + notes.join("");
 }

@@ -1,9 +1,17 @@
 /** `kqueuey restore`: initialises the data directory of a new cluster's node from a backup. */
 import { KQueueyError } from "@kqueuey/contract";
-import { findBackup, listBackups, loadConfig, readBackup, restoreBackup } from "@kqueuey/server";
+import {
+  findBackup,
+  isDamaged,
+  listBackups,
+  loadConfig,
+  readBackup,
+  restoreBackup,
+} from "@kqueuey/server";
 import { type Command, Option } from "commander";
 import { readText } from "../../args/input/text-file.ts";
 import { abortable, openBackupFile } from "../../backups/backup-file.ts";
+import { describeDamage, exitIfDamaged } from "../../backups/damage-report.ts";
 import { describeHead, headToJson } from "../../backups/format.ts";
 import {
   addRepositoryOptions,
@@ -31,6 +39,8 @@ interface OpenedBackup {
   readonly warnings?: readonly string[];
 }
 
+const DAMAGE_WARNING =
+  "all readable messages were restored, but an earlier backup may still have the lost ones: check it with `kqueuey verify`";
 const REVOKED_KEYS_WARNING =
   "access keys that were revoked or rotated after the backup work again with their old secrets: check `kqueuey key list` and revoke them before clients can connect";
 
@@ -77,9 +87,15 @@ export function addRestore(program: Command, context: CliContext): void {
     const from = id === undefined ? "" : `backup ${id}, `;
     const text = `restored ${where} for node ${config.nodeId}: ${from}${describeHead(head)}\n`;
     const about = { ...headToJson(head), directory: where, ...(id === undefined ? {} : { id }) };
-    const notes = [...warnings, REVOKED_KEYS_WARNING];
+    const damage = describeDamage("the backup", head.damage);
+    const notes = [
+      ...warnings,
+      ...(isDamaged(head.damage) ? [DAMAGE_WARNING] : []),
+      REVOKED_KEYS_WARNING,
+    ];
     const lines = notes.map((note) => `warning: ${note}\n`).join("");
-    print(context, { json }, { json: { ...about, warnings: notes }, text: text + lines });
+    print(context, { json }, { json: { ...about, warnings: notes }, text: text + damage + lines });
+    exitIfDamaged(head.damage);
   });
 }
 

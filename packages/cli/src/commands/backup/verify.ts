@@ -1,8 +1,9 @@
 /** `kqueuey verify`: checks backups or a stopped node's data directory for corruption. */
 import { KQueueyError } from "@kqueuey/contract";
-import { type BackupStore, checkRepository } from "@kqueuey/server";
+import { type BackupStore, checkRepository, isDamaged } from "@kqueuey/server";
 import type { Command } from "commander";
 import { abortable, openBackupFile, verifyBackupStream } from "../../backups/backup-file.ts";
+import { describeDamage } from "../../backups/damage-report.ts";
 import { isDataDirectory, verifyDataDirectory } from "../../backups/data-directory.ts";
 import { describeHead, headToJson, pluralize } from "../../backups/format.ts";
 import {
@@ -54,8 +55,10 @@ export function addVerify(program: Command, context: CliContext): void {
     const progress = new TransferProgress(context, "checked", options.json);
     const source = abortable(openBackupFile(path), context.signal);
     const head = await verifyBackupStream(source, progress).finally(() => progress.end());
-    const text = `${path} is intact: ${describeHead(head)}\n`;
+    const verdict = isDamaged(head.damage) ? "holds" : "is intact:";
+    const text = `${path} ${verdict} ${describeHead(head)}\n${describeDamage(path, head.damage)}`;
     print(context, options, { json: headToJson(head), text });
+    if (isDamaged(head.damage)) throw new CommandExit(EXIT_CODE.usage);
   });
 }
 
@@ -65,7 +68,7 @@ async function verifyRepository(
   options: Options,
 ): Promise<void> {
   const progress = new TransferProgress(context, "checked", options.json);
-  const { whole, damaged, pieces } = await checkRepository(repository, (bytes, all) => {
+  const { whole, incomplete, damaged, pieces } = await checkRepository(repository, (bytes, all) => {
     if (context.signal.aborted) throw new KQueueyError("CANCELLED", "interrupted");
     progress.show(bytes, all);
   }).finally(() => progress.end());
@@ -76,9 +79,10 @@ async function verifyRepository(
     for (const chunk of pieces) lines.push(`  corrupt or missing: pieces/${chunk}`);
     lines.push("Take a new backup now. `kqueuey backup` never reuses corrupt files.");
   }
+  const losses = [...whole, ...incomplete].map((each) => describeDamage(`backup ${each.id}`, each));
   print(context, options, {
-    json: { whole: ids, damaged, damagedPieces: pieces },
-    text: `${lines.join("\n")}\n`,
+    json: { whole: ids, incomplete, damaged, damagedPieces: pieces },
+    text: `${lines.join("\n")}\n${losses.join("")}`,
   });
-  if (damaged.length > 0) throw new CommandExit(EXIT_CODE.usage);
+  if (damaged.length + incomplete.length > 0) throw new CommandExit(EXIT_CODE.usage);
 }
