@@ -11,7 +11,7 @@ import { ENTRY_BYTES_FULL, EntryBuilder, workOf } from "@kqueuey/queue";
 /** The callbacks of a caller that waits for a command's outcome. Exactly one of them is called, once. */
 export interface PendingCommand {
   settled(outcome: Outcome): void;
-  /** Called if the proposal was refused, or if leadership was lost first. In the latter case it may still take effect. */
+  /** Called if the command was refused, or if leadership was lost before it was applied. It may still take effect. */
   lost(): void;
 }
 

@@ -47,7 +47,7 @@ class Leader {
     ticks: this.#ticks,
     machine: () => this.log.machine,
     isSuspended: () => this.isSuspended,
-    propose: (command, _operations, pending) => this.proposed.push({ command, pending }),
+    propose: (command, _operations, pending) => pending && this.proposed.push({ command, pending }),
   });
 
   constructor(
