@@ -50,7 +50,7 @@ export {
 export { describeFault, type ReplicaFault } from "./apply/replica-fault.ts";
 export type { Instant } from "./backup/backup-coordinator.ts";
 export { type GroupSnapshot, groupSnapshotOf } from "./backup/group-snapshot.ts";
-export { LARGE_RESPONSE_BYTES } from "./budgets/response-budget.ts";
+export { LARGE_RESPONSE_BYTES, responseBytesOf } from "./budgets/response-budget.ts";
 export { encodePeriod, periodPath } from "./dedup/dedup-store.ts";
 export type { Replica } from "./group/replica.ts";
 export type { NodeReport } from "./health/peer-status.ts";

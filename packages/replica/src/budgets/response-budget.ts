@@ -4,7 +4,8 @@
  * need no more memory than a few, and all of them are served. Small responses are not counted.
  *
  * The consumer of a response calls `release` when it no longer needs the bodies. Unreleased bodies stop counting after
- * a timeout, so a slow client or a missed release cannot block other responses forever.
+ * a timeout, so a missed release cannot block other responses forever. The server's write-budget.ts counts the encoded
+ * response until it has been written to its client.
  */
 
 import type { MonotonicMs } from "@kqueuey/base";
@@ -41,6 +42,14 @@ const HELD_FOR_MAX_MS = 10_000;
 interface Held {
   readonly bytes: number;
   readonly untilMs: number;
+}
+
+/** Returns the memory that these body records occupy in a response. */
+export function responseBytesOf(records: Records): number {
+  let bytes = 0;
+  // An envelope is rendered beside its record, and escaping can make it six times as large.
+  for (const record of records) bytes += record.length + storedEnvelopeBytes(record);
+  return bytes;
 }
 
 /** One node's memory budget for response bodies, with a FIFO queue of waiting reads. */
@@ -97,9 +106,7 @@ export class ResponseBudget {
   }
 
   #charge(records: Records): void {
-    let bytes = 0;
-    // An envelope is rendered beside its record, and escaping can make it six times as large.
-    for (const record of records) bytes += record.length + storedEnvelopeBytes(record);
+    const bytes = responseBytesOf(records);
     if (bytes < LARGE_RESPONSE_BYTES) return;
     this.#heldBytes += bytes;
     this.#held.set(records, { bytes, untilMs: this.#nowMs + HELD_FOR_MAX_MS });

@@ -15,11 +15,13 @@ import {
   type ListenerOptions,
 } from "../http/listener.ts";
 import { type PlainRoute, pathPrefix, type Routes } from "../http/router.ts";
+import { WriteBudget } from "../http/write-budget.ts";
 import { type AdminRouteHandler, registerAdminService } from "./admin/admin-service.ts";
 import { isConsoleRequest } from "./admin/console-handler.ts";
 import { wrongClusterRoute } from "./admin/wrong-cluster-route.ts";
 import { type ApiBackend, awsApiOf, nativeOptionsOf } from "./api-backend.ts";
 import { withAwsRoutes } from "./aws-routes.ts";
+import { budgetedBroker } from "./budgeted-broker.ts";
 import {
   type ConnectOptions,
   createConnectHandler,
@@ -51,11 +53,13 @@ export class ClientApis {
   readonly #config: ServerConfig;
   readonly #backend: ApiBackend;
   readonly #processes: number;
+  readonly #writeBudget: WriteBudget;
 
   /** `processes` is the number of processes that share the node's memory limits for requests. */
   constructor(backend: ApiBackend, processes = 1) {
     this.#config = backend.config;
-    this.#backend = backend;
+    this.#backend = { ...backend, broker: budgetedBroker(backend.broker) };
+    this.#writeBudget = new WriteBudget(backend.host);
     this.#processes = processes;
   }
 
@@ -63,6 +67,7 @@ export class ClientApis {
   stream(): StreamEndpoint {
     return new StreamEndpoint(this.#backend.broker, {
       ...nativeOptionsOf(this.#backend),
+      writeBudget: this.#writeBudget,
       limits: { partialMessageBytesMax: this.#shareOf(STREAM_LIMITS.partialMessageBytesMax) },
     });
   }
@@ -73,6 +78,7 @@ export class ClientApis {
     const { identity, stopping } = this.#backend;
     const rpc = createConnectHandler(this.#backend.broker, {
       ...nativeOptionsOf(this.#backend),
+      writeBudget: this.#writeBudget,
       bodyBytesMax: this.#config.requestBodyBytesMax,
       bodyBytesInFlightMax: this.#shareOf(RPC_BODY_BYTES_MAX),
       stopping,
@@ -95,6 +101,7 @@ export class ClientApis {
       {
         ...clientListen,
         trustedProxies,
+        writeBudget: this.#writeBudget,
         crossOrigin: this.#crossOriginPolicy(),
         ...(certificate === undefined ? {} : { certificate }),
         allowsPlaintext: this.#config.tlsOptional,

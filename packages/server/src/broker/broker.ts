@@ -279,6 +279,8 @@ export interface LeaseRelease {
 export interface Delivery {
   /** Number of messages. */
   readonly count: number;
+  /** The size of the messages in memory, if they count against the response budget. */
+  readonly bytes?: number;
   /** Set if the queue's limits or priorities restrict how much a worker should prefetch. */
   readonly pacing?: Pacing | undefined;
   /** The indexes of the messages that are dead-lettered if this attempt fails. */
@@ -296,6 +298,8 @@ export interface Delivery {
    * cannot be undone, so only the caller can still use or release them.
    */
   stillFresh(statesRemainingTime?: boolean): boolean;
+  /** Reports that the bodies were copied into the response, so that their memory may be reused. */
+  releaseBodies?(): void;
   /** Reports that the response was written to the socket. The memory of the bodies may then be reused. */
   written(): void;
   /**

@@ -30,8 +30,9 @@ import { PendingConnections } from "./pending-connections.ts";
 import { PipelinedResponses } from "./pipelined-responses.ts";
 import { type ProtocolHandlers, routeConnection } from "./protocol-detection.ts";
 import { RequestCoalescer } from "./request-coalescer.ts";
-import { isGone, rejectUpgrade, respond } from "./respond.ts";
+import { chargeFor, isGone, rejectUpgrade, respond } from "./respond.ts";
 import { findRoute, type PlainRoute, type Routes } from "./router.ts";
+import type { ResponseCharge, WriteBudget } from "./write-budget.ts";
 
 /** Options for `createListener`. */
 export interface ListenerOptions {
@@ -39,6 +40,8 @@ export interface ListenerOptions {
   /** 0 picks a free port. */
   readonly port: number;
   readonly limits?: Partial<HttpLimits>;
+  /** Counts the large responses of plain routes. */
+  readonly writeBudget?: WriteBudget;
   /** The proxies whose forwarding headers are trusted. None by default. */
   readonly trustedProxies?: readonly AddressRange[];
   /** Screens requests from browsers. Without it, every request reaches its handler. */
@@ -354,11 +357,15 @@ class HttpListener implements AdoptingListener {
       return;
     }
     const signal = new CallAborter();
+    const { writeBudget } = this.#options;
+    const charge = writeBudget && chargeFor(response, writeBudget);
+    signal.response = charge;
     let hasResponded = false;
     response.once("close", () => {
       this.#bodyLimits.budget.release(bytes.length);
       releasePermit?.();
       if (!hasResponded) signal.abort();
+      charge?.release();
     });
     const { method, path, query, header } = head;
     const origin = this.#origins.of(request);
@@ -379,7 +386,7 @@ class HttpListener implements AdoptingListener {
     };
     const result = await handler.handle(plain);
     hasResponded = true;
-    this.#respond(response, result);
+    this.#respond(response, result, charge);
   }
 
   #fail(response: NodeResponse, error: unknown, head: RequestHead): void {
@@ -393,11 +400,11 @@ class HttpListener implements AdoptingListener {
     else this.#respond(response, FAILED);
   }
 
-  #respond(response: NodeResponse, result: PlainResponse): void {
+  #respond(response: NodeResponse, result: PlainResponse, charge?: ResponseCharge): void {
     const { writeTimeoutMs } = this.#limits;
     // A retry on the same connection would reach this node again, whereas a load balancer may choose another one.
     const lastOnConnection = this.#draining || result.status === 503;
-    respond(response, result, { lastOnConnection, writeTimeoutMs });
+    respond(response, result, { lastOnConnection, writeTimeoutMs, charge });
   }
 
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {

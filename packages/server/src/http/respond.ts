@@ -4,9 +4,13 @@
  */
 
 import { STATUS_CODES } from "node:http";
-import type { Duplex } from "node:stream";
+import type { Duplex, Writable } from "node:stream";
 import type { PlainResponse } from "./exchange.ts";
 import type { NodeResponse } from "./node-types.ts";
+import { ResponseCharge, type ResponseSink, type WriteBudget } from "./write-budget.ts";
+
+/** A large response is written in slices of this size, because only a completed write shows that the client reads. */
+const SLICE_BYTES = 131_072;
 
 /** Options for `respond`. */
 export interface RespondOptions {
@@ -14,6 +18,7 @@ export interface RespondOptions {
   readonly lastOnConnection: boolean;
   /** A client that reads nothing for this long is disconnected. */
   readonly writeTimeoutMs: number;
+  readonly charge?: ResponseCharge | undefined;
 }
 
 /**
@@ -35,6 +40,7 @@ export function respond(
   } else if (isQueued(response)) {
     // Responses to earlier pipelined requests go first. This response's leases may expire in the meantime, so check
     // them only when it gets the socket.
+    options.charge?.beginWrite(Buffer.byteLength(result.body));
     whenSocketAssigned(response, () => respond(response, result, options));
   } else if (deliveryHooks.stillFresh()) {
     trackDelivery(response, deliveryHooks);
@@ -87,10 +93,60 @@ function write(response: NodeResponse, result: PlainResponse, options: RespondOp
   if (options.lastOnConnection && response.req.httpVersionMajor === 1)
     headers["Connection"] = "close";
   response.writeHead(result.status, headers);
+  const { charge } = options;
+  if (charge?.beginWrite(length) === true) {
+    setWriteTimeout(response, options.writeTimeoutMs);
+    writeSlices(response, typeof body === "string" ? Buffer.from(body) : body, charge);
+    return;
+  }
   if (length === 0) response.end();
   else response.end(body);
   // A response that the operating system accepted completely needs no write timeout.
   if (bufferedBytes(response) > 0) setWriteTimeout(response, options.writeTimeoutMs);
+}
+
+/** The last slice ends the response, because a client that has all bytes may disconnect before a separate end. */
+function writeSlices(response: Writable, bytes: Uint8Array, charge: ResponseCharge): void {
+  if (bytes.length <= SLICE_BYTES) {
+    response.end(bytes);
+    return;
+  }
+  response.write(bytes.subarray(0, SLICE_BYTES), (error) => {
+    if (error !== undefined && error !== null) return;
+    charge.onProgress();
+    writeSlices(response, bytes.subarray(SLICE_BYTES), charge);
+  });
+}
+
+/** Creates the charge for a response. Each HTTP/2 stream has its own flow control, so it counts as a connection. */
+export function chargeFor(response: NodeResponse, budget: WriteBudget): ResponseCharge {
+  return new ResponseCharge(
+    budget,
+    "stream" in response ? sinkOf(response.stream) : response.req.socket,
+  );
+}
+
+/** Without an error, the stream would be reset with the code of a normal end. */
+function sinkOf(stream: Duplex): ResponseSink {
+  return { destroy: () => stream.destroy(new Error("the client did not read its response")) };
+}
+
+/** Counts the large chunks of a body. The caller must take each slice only when the previous one has been written. */
+export async function* chargedBody(
+  body: AsyncIterable<Uint8Array>,
+  charge: ResponseCharge,
+): AsyncGenerator<Uint8Array> {
+  for await (const chunk of body) {
+    if (!charge.beginWrite(chunk.length)) {
+      yield chunk;
+      continue;
+    }
+    for (let start = 0; start < chunk.length; start += SLICE_BYTES) {
+      yield chunk.subarray(start, start + SLICE_BYTES);
+      charge.onProgress();
+    }
+    charge.endWrite();
+  }
 }
 
 /** Disconnects a client that leaves a pending response unread for `timeoutMs`. */

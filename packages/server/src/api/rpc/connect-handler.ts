@@ -26,7 +26,8 @@ import { decodeBody } from "../../http/body-text.ts";
 import { CHALLENGE } from "../../http/guard.ts";
 import { HTTP_LIMITS } from "../../http/limits.ts";
 import type { NodeHandler, NodeRequest, NodeResponse } from "../../http/node-types.ts";
-import { isGone, setWriteTimeout } from "../../http/respond.ts";
+import { chargedBody, chargeFor, isGone, setWriteTimeout } from "../../http/respond.ts";
+import { type ResponseCharge, WriteBudget } from "../../http/write-budget.ts";
 import type { Caller } from "./caller.ts";
 import { addErrorDetail, connectErrorJson } from "./connect-errors.ts";
 import { capTimeout, checkedBody } from "./connect-request.ts";
@@ -35,6 +36,7 @@ import {
   CALLER,
   DELIVERY_TRACKER,
   type OnFault,
+  RESPONSE_MEMORY,
   type RegisterService,
   registerServices,
 } from "./connect-services.ts";
@@ -53,6 +55,8 @@ export interface ConnectOptions {
   readonly bodyBytesInFlightMax: number;
   /** How long a client may leave a pending response unread. Defaults to the listener's limit. */
   readonly writeTimeoutMs?: number;
+  /** The budget that the process's transports share. Without it, the handler has its own. */
+  readonly writeBudget?: WriteBudget;
   readonly onFault: OnFault;
   /** Ends streaming responses when aborted. Without it, the server never ends them. */
   readonly stopping?: AbortSignal;
@@ -67,12 +71,15 @@ export function createConnectHandler(broker: Broker, options: ConnectOptions): N
   const handlerOf = createMethodTable(broker, options);
   const newCallId = createUuidSource(options.host);
   const budget = new BodyBudget(options.bodyBytesInFlightMax, options.host.monotonicMs);
+  const { writeBudget = new WriteBudget(options.host) } = options;
   return (request, response) => {
     const path = request.url?.split("?", 1)[0] ?? "";
     const handler = handlerOf(path);
     const { bodyBytesMax, identify, writeTimeoutMs = HTTP_LIMITS.writeTimeoutMs } = options;
     const limits = { bodyBytesMax, writeTimeoutMs };
-    serve({ request, response, handler, budget, limits, identify, newCallId }).catch(
+    const charge = chargeFor(response, writeBudget);
+    response.once("close", () => charge.release());
+    serve({ request, response, handler, budget, charge, limits, identify, newCallId }).catch(
       (error: unknown) => {
         // The client disconnected or the connection broke, so no error response can be sent.
         if (!response.writableEnded) response.destroy(error instanceof Error ? error : undefined);
@@ -112,18 +119,20 @@ interface Exchange {
   readonly response: NodeResponse;
   readonly handler: UniversalHandler | UniversalHandlerFn;
   readonly budget: BodyBudget;
+  readonly charge: ResponseCharge;
   readonly limits: { readonly bodyBytesMax: number; readonly writeTimeoutMs: number };
   readonly identify: ConnectOptions["identify"];
   readonly newCallId: () => string;
 }
 
 async function serve(exchange: Exchange): Promise<void> {
-  const { request, response, handler, identify, limits } = exchange;
+  const { request, response, handler, identify, limits, charge } = exchange;
   const given = request.headers[CALL_ID_HEADER];
   const callId = callIdOf(typeof given === "string" ? given : undefined, exchange.newCallId);
   response.setHeader(CALL_ID_HEADER, callId);
   const values = createContextValues()
     .set(DELIVERY_TRACKER, (delivery) => trackDelivery(response, delivery))
+    .set(RESPONSE_MEMORY, charge)
     .set(CALL_ID, callId);
   let reply: UniversalServerResponse;
   try {
@@ -142,6 +151,7 @@ async function serve(exchange: Exchange): Promise<void> {
   }
   await drainBody(request, limits.bodyBytesMax);
   setWriteTimeout(response, limits.writeTimeoutMs);
+  if (reply.body !== undefined) reply = { ...reply, body: chargedBody(reply.body, charge) };
   await universalResponseToNodeResponse(reply, response);
 }
 

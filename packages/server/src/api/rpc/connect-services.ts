@@ -11,7 +11,7 @@ import type { ConnectRouter, ContextKey, HandlerContext } from "@connectrpc/conn
 import { createContextKey } from "@connectrpc/connect";
 import { ClusterService, InspectService, LookService, RPC, summarizeSend } from "@kqueuey/contract";
 import type { Broker, Delivery } from "../../broker/broker.ts";
-import { IdentifiedSignal } from "../../broker/call-signal.ts";
+import { IdentifiedSignal, type ResponseMemory } from "../../broker/call-signal.ts";
 import type { Host } from "../../host/host-port.ts";
 import type { Caller } from "./caller.ts";
 import { toConnectError } from "./connect-errors.ts";
@@ -47,6 +47,11 @@ export const CALLER: ContextKey<Omit<Caller, "signal">> = createContextKey<Omit<
 /** Context key for the call's request id. */
 export const CALL_ID: ContextKey<string> = createContextKey<string>("");
 
+/** Context key for the call's part of the response budget. A call that is made in memory has none. */
+export const RESPONSE_MEMORY: ContextKey<ResponseMemory | undefined> = createContextKey<
+  ResponseMemory | undefined
+>(undefined);
+
 /** Runs a call and converts any error that it throws into a `ConnectError`. */
 export type Run = <T>(context: HandlerContext, call: (caller: Caller) => Promise<T>) => Promise<T>;
 
@@ -77,6 +82,7 @@ export function registerServices(
     setMaxListeners(0, context.signal);
     try {
       const signal = new IdentifiedSignal(context.signal, callId);
+      signal.response = context.values.get(RESPONSE_MEMORY);
       return await call({ ...context.values.get(CALLER), signal });
     } catch (error) {
       const converted = toConnectError(error, context.signal, callId);

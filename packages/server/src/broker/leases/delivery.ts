@@ -20,7 +20,7 @@ import {
   withEnvelope,
   writeMessageId,
 } from "@kqueuey/queue";
-import { type Granted, isFreshGrant } from "@kqueuey/replica";
+import { type Granted, isFreshGrant, responseBytesOf } from "@kqueuey/replica";
 import type { Delivery, PackedMessages, ReceivedMessage } from "../broker.ts";
 import type { Receipts } from "../calls/receipts.ts";
 import { RecordColumns } from "./record-columns.ts";
@@ -54,7 +54,7 @@ export function makeDelivery(granted: Granted, context: DeliveryContext): Delive
 }
 
 class GrantDelivery implements Delivery {
-  readonly #granted: Granted;
+  #granted: Granted;
   readonly #context: DeliveryContext;
   #messages: readonly ReceivedMessage[] | undefined;
   #settled = false;
@@ -66,6 +66,10 @@ class GrantDelivery implements Delivery {
 
   get count(): number {
     return this.#granted.grant.count;
+  }
+
+  get bytes(): number {
+    return responseBytesOf(this.#granted.records);
   }
 
   get pacing(): Delivery["pacing"] {
@@ -103,6 +107,13 @@ class GrantDelivery implements Delivery {
     if (isFreshGrant(grant, now)) return true;
     if (!statesRemainingTime || !grant.replayed || now === undefined) return false;
     return earliestDeadline(grant) - now >= REPLAYED_LEASE_MS_MIN;
+  }
+
+  releaseBodies(): void {
+    const { records } = this.#granted;
+    this.#granted = { ...this.#granted, records: [] };
+    this.#messages = undefined;
+    this.#context.released(records);
   }
 
   written(): void {

@@ -6,7 +6,7 @@
 import type { ByteReader, GroupId, MonotonicMs } from "@kqueuey/base";
 import { RecentMap, TransientMap } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
-import { type QueueId, queueId, requestIdBytes, storedEnvelopeBytes } from "@kqueuey/queue";
+import { type QueueId, queueId, requestIdBytes } from "@kqueuey/queue";
 import {
   type EngineReply,
   encodeReply,
@@ -15,6 +15,7 @@ import {
   LARGE_RESPONSE_BYTES,
   METADATA_GROUP,
   type RequestHandle,
+  responseBytesOf,
   type TracedRequest,
 } from "@kqueuey/replica";
 import type { CallContext } from "../../broker/broker.ts";
@@ -53,7 +54,7 @@ export class CallServer {
   readonly #deps: CallServerDeps;
   /** The requests in flight by serial. The engine limits their number. */
   readonly #handles = new TransientMap<number, { readonly handle: RequestHandle }>();
-  /** The bodies of the large responses that the edge has not written to their clients yet. */
+  /** The bodies of the large responses that the edge has not encoded yet. */
   readonly #held = new Map<number, Granted["records"]>();
   readonly #refusals = new RecentMap<number, KQueueyError>(REFUSALS_MAX);
   /** The batch in which the clocks were last sent. */
@@ -160,9 +161,7 @@ export class CallServer {
     const { grant, records } = granted;
     if (grant.sourceQueues !== undefined) this.#sendSourceQueues(grant.sourceQueues);
     if (grant.count > 0) this.#sendClocks();
-    let bytes = 0;
-    for (const record of records) bytes += record.length + storedEnvelopeBytes(record);
-    const isHeld = bytes >= LARGE_RESPONSE_BYTES;
+    const isHeld = responseBytesOf(records) >= LARGE_RESPONSE_BYTES;
     if (isHeld) this.#held.set(serial, records);
     this.#reply(serial, granted, isHeld);
   }

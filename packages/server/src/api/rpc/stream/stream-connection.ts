@@ -32,6 +32,7 @@ import {
 import type { Delivery } from "../../../broker/broker.ts";
 import { withCallId } from "../../../broker/call-id.ts";
 import { CallAborter, IdentifiedSignal } from "../../../broker/call-signal.ts";
+import { ResponseCharge, type ResponseSink } from "../../../http/write-budget.ts";
 import type { Caller } from "../caller.ts";
 import type { StreamResponse } from "./stream-calls.ts";
 import type { StreamContext } from "./stream-context.ts";
@@ -56,18 +57,20 @@ const ANONYMOUS_CALLER = { principal: "anonymous" };
 type SendDone = (error?: Error | null) => void;
 
 /** A WebSocket, or an in-memory equivalent. */
-export type FrameSocket = Pick<StreamSocket, keyof StreamSocket>;
+export type FrameSocket = Omit<StreamSocket, "pendingBytes"> & { readonly pendingBytes?: number };
 
 interface Call {
   readonly bytes: number;
   /** Cancels only this call. Undefined for calls that never wait long. */
   readonly hangUp: CallAborter | undefined;
+  readonly charge: ResponseCharge;
 }
 
 /** Runs the stream protocol on one socket. */
 export class StreamConnection {
   readonly #context: StreamContext;
   readonly #socket: FrameSocket;
+  readonly #sink: ResponseSink;
   readonly #caller: Omit<Caller, "signal">;
   readonly #calls = new TransientMap<number, Call>();
   /** The prefix of the request ids of this connection's calls. */
@@ -92,6 +95,10 @@ export class StreamConnection {
   ) {
     this.#context = context;
     this.#socket = socket;
+    this.#sink = {
+      destroy: () => socket.terminate(),
+      pendingBytes: () => socket.pendingBytes ?? 0,
+    };
     this.#caller = caller;
     this.#idPrefix = Buffer.from(context.host.randomBytes(4)).toString("hex");
     this.#lastActivityMs = context.host.monotonicMs();
@@ -148,7 +155,10 @@ export class StreamConnection {
     if (this.#state === "closed") return;
     this.#state = "closed";
     this.#hangUp.abort();
-    for (const call of this.#calls.values()) call.hangUp?.abort();
+    for (const call of this.#calls.values()) {
+      call.hangUp?.abort();
+      call.charge.release();
+    }
   }
 
   /** Enforces timeouts, sends pings and announces changes of the cluster. Called about once a second. */
@@ -254,15 +264,18 @@ export class StreamConnection {
     const isLongPoll = method === METHOD.receive || method === METHOD.getResult;
     const hangUp = isLongPoll ? new CallAborter() : undefined;
     const signal = new IdentifiedSignal(hangUp ?? this.#hangUp, this.#idPrefix, requestId);
-    const call: Call = { bytes: frame.bytes.length, hangUp };
+    const charge = new ResponseCharge(this.#context.writeBudget, this.#sink);
+    signal.response = charge;
+    const call: Call = { bytes: frame.bytes.length, hangUp, charge };
     this.#calls.set(requestId, call);
     this.#requestBytes += call.bytes;
     this.#applyBackpressure();
     const { principal, currentPrincipal, from, isEncrypted } = this.#caller;
     calls[name]({ principal, currentPrincipal, from, isEncrypted, signal }, frame)
-      .then((response) => this.#onResponse(requestId, METHOD[name], response))
+      .then((response) => this.#onResponse(requestId, METHOD[name], response, call))
       .catch((error: unknown) => {
         this.#endCall(requestId);
+        charge.release();
         const known = KQueueyError.from(error);
         const { callId } = signal;
         if (known.code === "INTERNAL") this.#context.onFault(error, name, callId);
@@ -271,34 +284,41 @@ export class StreamConnection {
       });
   }
 
-  #onResponse(requestId: number, method: Method, response: StreamResponse): void {
-    const call = this.#calls.get(requestId);
-    const unwanted = call?.hangUp?.aborted ?? false;
+  #onResponse(
+    requestId: number,
+    method: Method,
+    response: StreamResponse,
+    { hangUp, charge }: Call,
+  ): void {
+    const unwanted = hangUp?.aborted ?? false;
     this.#endCall(requestId);
     const { delivery } = response;
     if (delivery !== undefined) {
-      this.#deliver({ requestId, method, unwanted }, response, delivery);
+      if (!this.#deliver({ requestId, method, unwanted }, response, delivery, charge))
+        charge.release();
     } else if (this.#state === "open") {
-      this.#respond({ requestId, kind: FRAME_KIND.response, method }, response);
+      this.#respond({ requestId, kind: FRAME_KIND.response, method }, response, charge);
     }
   }
 
+  /** Returns false if the messages were withheld. */
   #deliver(
     request: { readonly requestId: number; readonly method: Method; readonly unwanted: boolean },
     response: StreamResponse,
     delivery: Delivery,
-  ): void {
+    charge: ResponseCharge,
+  ): boolean {
     const { requestId, method } = request;
     if (this.#state !== "open" || !this.#socket.open) {
       delivery.undelivered();
-      return;
+      return false;
     }
     if (request.unwanted) {
       delivery.undelivered();
       // The client cancelled the receive after its messages were leased. Send the same error as for an earlier cancel,
       // so that the client knows at once that no messages are coming.
       this.#fail(requestId, CANCELLED, method);
-      return;
+      return false;
     }
     if (delivery.count > 0) {
       if (this.#socket.bufferedBytes > this.#context.limits.sendBufferBytesMax) {
@@ -306,15 +326,16 @@ export class StreamConnection {
         const text = "too many responses are unread on this connection; read them faster";
         const details = { retryAfterMs: 100 };
         this.#fail(requestId, new KQueueyError("THROTTLED", text, { details }), method);
-        return;
+        return false;
       }
       if (!delivery.stillFresh(true)) {
         delivery.undelivered();
         this.#respond(
           { requestId, kind: FRAME_KIND.response, method },
           { ...EMPTY_RESPONSE, queue: response.queue, key: response.key },
+          charge,
         );
-        return;
+        return false;
       }
     }
     const done: SendDone = (error) => {
@@ -322,24 +343,30 @@ export class StreamConnection {
       else delivery.undelivered();
     };
     try {
-      this.#respond({ requestId, kind: FRAME_KIND.response, method }, response, done);
+      this.#respond({ requestId, kind: FRAME_KIND.response, method }, response, charge, done);
     } catch (error) {
       delivery.undelivered();
       throw error;
     }
+    return true;
   }
 
-  #respond(header: FrameHeader, response: StreamResponse, done?: SendDone): void {
+  #respond(
+    header: FrameHeader,
+    response: StreamResponse,
+    charge: ResponseCharge,
+    done?: SendDone,
+  ): void {
     const { node } = this.#context;
     const { queue, key, encode } = response;
     const leaderUrl = node.leaderUrl(queue, key);
     // The leader hint saves the next call a forwarding hop. A client that is connected to the leader does not need it.
     if (leaderUrl === undefined || leaderUrl === node.clientUrl()) {
-      this.#send(header, encode, done);
+      this.#send(header, encode, done, charge);
       return;
     }
     const partitions = queue === undefined ? 0 : (node.partitionsOf?.(queue) ?? 0);
-    this.#send({ leaderUrl, partitions, ...header }, encode, done);
+    this.#send({ leaderUrl, partitions, ...header }, encode, done, charge);
   }
 
   #endCall(requestId: number): void {
@@ -371,7 +398,12 @@ export class StreamConnection {
     this.onClose();
   }
 
-  #send(header: FrameHeader, encode: (writer: WireWriter) => void, done?: SendDone): void {
+  #send(
+    header: FrameHeader,
+    encode: (writer: WireWriter) => void,
+    done?: SendDone,
+    charge?: ResponseCharge,
+  ): void {
     const { writer } = this.#context;
     try {
       beginFrame(writer, header);
@@ -381,9 +413,11 @@ export class StreamConnection {
       throw error;
     }
     const bytes = writer.take();
+    const onSent =
+      charge?.beginWrite(bytes.length) === true ? releaseAfterWrite(charge, done) : done;
     this.#socket.send(
       bytes,
-      bytes.length < LARGE_FRAME_BYTES ? done : recycleAfterWrite(writer, bytes, done),
+      bytes.length < LARGE_FRAME_BYTES ? onSent : recycleAfterWrite(writer, bytes, onSent),
     );
     this.#applyBackpressure();
   }
@@ -415,6 +449,14 @@ function recycleAfterWrite(
 ): SendDone {
   return (error) => {
     if (error === undefined || error === null) writer.giveBack(bytes);
+    done?.(error);
+  };
+}
+
+function releaseAfterWrite(charge: ResponseCharge, done: SendDone | undefined): SendDone {
+  return (error) => {
+    charge.onProgress();
+    charge.release();
     done?.(error);
   };
 }

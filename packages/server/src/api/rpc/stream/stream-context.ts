@@ -8,6 +8,7 @@ import {
 } from "@kqueuey/contract";
 import type { Broker } from "../../../broker/broker.ts";
 import type { Host } from "../../../host/host-port.ts";
+import { WriteBudget } from "../../../http/write-budget.ts";
 import type { ClusterDirectory } from "../../../members/cluster-directory.ts";
 import type { OnFault } from "../connect-services.ts";
 import { createStreamCalls, type StreamCall } from "./stream-calls.ts";
@@ -75,6 +76,7 @@ export interface StreamContext {
   readonly calls: Readonly<Record<keyof typeof METHOD, StreamCall>>;
   /** Frames are encoded synchronously, so all connections can share one writer. */
   readonly writer: WireWriter;
+  readonly writeBudget: WriteBudget;
   readonly host: Host;
   readonly onFault: OnFault;
 }
@@ -82,17 +84,20 @@ export interface StreamContext {
 /** What a `StreamContext` is made from, besides the broker. */
 export interface StreamOptions extends Pick<StreamContext, "host" | "node" | "onFault"> {
   readonly limits?: Partial<StreamLimits>;
+  /** The budget that the process's transports share. Without it, the stream has its own. */
+  readonly writeBudget?: WriteBudget;
 }
 
 /** Creates the context for the connections of one process. */
 export function createStreamContext(broker: Broker, options: StreamOptions): StreamContext {
-  const { host, node, onFault } = options;
+  const { host, node, onFault, writeBudget = new WriteBudget(host) } = options;
   const limits = { ...STREAM_LIMITS, ...options.limits };
   return {
     host,
     node,
     onFault,
     limits,
+    writeBudget,
     calls: createStreamCalls(broker),
     writer: new WireWriter(),
   };

@@ -30,6 +30,16 @@ export class StreamSocket {
   }
 
   /**
+   * The unwritten part of the current write. Unlike `bufferedBytes`, it changes while a large frame is being written.
+   * Node has no public property for it. The handle of a TLS socket has the TCP handle as its parent.
+   */
+  get pendingBytes(): number {
+    const handle = propertyOf(this.#socket, "_handle");
+    const bytes = propertyOf(propertyOf(handle, "_parent") ?? handle, "writeQueueSize");
+    return typeof bytes === "number" ? bytes : 0;
+  }
+
+  /**
    * Sends a binary frame. `done` is called once the frame has been handed to the operating system, or with an error.
    */
   send(bytes: Uint8Array, done?: (error?: Error | null) => void): void {
@@ -72,6 +82,10 @@ export class StreamSocket {
   terminate(): void {
     this.#webSocket.terminate();
   }
+}
+
+function propertyOf(value: unknown, name: string): unknown {
+  return typeof value === "object" && value !== null ? Reflect.get(value, name) : undefined;
 }
 
 const SEND_OPTIONS = { binary: true, compress: false, fin: true } as const;

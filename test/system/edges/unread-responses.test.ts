@@ -1,0 +1,45 @@
+/** Tests that callers that do not read their large responses keep no other caller from being served. */
+import { connect, type Socket } from "node:net";
+import { createClient } from "@kqueuey/client";
+import { expect, onTestFinished, test } from "vitest";
+import { createCluster } from "../harness/cluster.ts";
+import { until } from "../harness/until.ts";
+
+const CALLERS = 40;
+const BODY = "x".repeat(1_000_000);
+
+/** Starts an export whose response is read only until the socket's buffer is full. */
+function stalledExport(port: number): Socket {
+  const body = JSON.stringify({ queue: "large" });
+  const head = [
+    "POST /kqueuey.v1.JobService/ExportMessages HTTP/1.1",
+    "Host: 127.0.0.1",
+    "Content-Type: application/json",
+    `Content-Length: ${body.length}`,
+  ];
+  const socket = connect(port, "127.0.0.1").on("error", () => undefined);
+  socket.write(`${head.join("\r\n")}\r\n\r\n${body}`);
+  onTestFinished(() => void socket.destroy());
+  return socket;
+}
+
+test.each([0, 1])("with %i edges, unread exports wait while receives are served", async (edges) => {
+  const cluster = await createCluster({ nodes: 1, flags: ["--edges", String(edges)] });
+  onTestFinished(() => cluster.stop());
+  cluster.start(1);
+  await cluster.leader();
+  const client = createClient({ endpoints: cluster.endpoints });
+  onTestFinished(() => client.close());
+  for (const name of ["large", "bystander"]) {
+    await client.ensureQueue(name);
+    for (let sent = 0; sent < 5; sent++) await client.queue(name).send(BODY);
+  }
+  const sockets = Array.from({ length: CALLERS }, () => stalledExport(cluster.node(1).clientPort));
+  const begun = (): number => sockets.filter(({ bytesRead }) => bytesRead > 4_096).length;
+  await until(() => begun() >= 3, { what: "the exports to fill their share" });
+  expect(await client.queue("bystander").receive({ maxMessages: 1 })).toHaveLength(1);
+  // This worker has the address and the queue of the exports, so it needs the memory of a stalled connection.
+  const worker = client.queue("large").work(() => undefined);
+  await until(() => worker.stats().completed > 0, { what: "a message of the exported queue" });
+  expect(begun()).toBeLessThan(CALLERS);
+});
