@@ -48,6 +48,7 @@ export const EXTENDED_TESTS: readonly string[] = [
   "packages/sim/src/cluster/cluster.property.test.ts",
   "packages/sim/test/disks/uneven-disks.test.ts",
   "packages/sim/test/recovery/batch-corruption.test.ts",
+  "packages/sim/test/recovery/file-repair.test.ts",
   "packages/sim/test/recovery/lost-state-startup.test.ts",
   "packages/sim/test/recovery/restore.test.ts",
   "packages/sim/test/recovery/scrub.test.ts",

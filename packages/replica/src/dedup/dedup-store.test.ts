@@ -3,7 +3,7 @@
  * deduplication keys of one span of time.
  */
 import { crc32 } from "node:zlib";
-import { groupId, toHex } from "@kqueuey/base";
+import { groupId, must, toHex } from "@kqueuey/base";
 import { type ArchivedPeriod, encodePurgeQueue, QueueMachine, queueId } from "@kqueuey/queue";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import { describe, expect, test } from "vitest";
@@ -71,6 +71,19 @@ function put(disk: MemoryDisk, path: string, ...chunks: readonly Uint8Array[]): 
 
 describe("DedupStore", () => {
   const [one, two, keys] = [periodOf(1, 2), periodOf(2, 1), periodOf(1, 1, "keys")];
+
+  test("a file that the scrub finds corrupt is written again", () => {
+    const disk = new MemoryDisk();
+    const machine = machineWith(one);
+    const { store } = restart(disk);
+    persistAll(store, disk, machine);
+    const file = must(store.scrubbedFiles()[0], "the period's file");
+    expect(file.isIntact(disk.contents(file.path))).toBe(true);
+    expect(file.isIntact(disk.contents(file.path).fill(0, -1))).toBe(false);
+    file.rewrite();
+    persistAll(store, disk, machine);
+    expect(file.isIntact(disk.contents(file.path))).toBe(true);
+  });
 
   test("periods are loaded after a restart and are written only once", () => {
     const disk = new MemoryDisk();

@@ -94,6 +94,36 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     seedsMax: 1,
   },
   {
+    name: "corrupt-checkpoint-replaced-incrementally",
+    promise: "a node repairs the files that a restart needs",
+    patches: [
+      {
+        file: "storage/src/checkpoint/checkpointer.ts",
+        find: "generation.meta === undefined || isRepair",
+        replace: "generation.meta === undefined",
+      },
+    ],
+    caughtBy: ["scenario"],
+    plan: (plan) => faultFree(plan),
+    scenario: "corrupt-restart-files",
+    seedsMax: 1,
+  },
+  {
+    name: "retired-segment-stays-active",
+    promise: "a node repairs the files that a restart needs",
+    patches: [
+      {
+        file: "storage/src/wal/wal-writer.ts",
+        find: "this.#active?.segment.isRetired === true &&",
+        replace: "false &&",
+      },
+    ],
+    caughtBy: ["scenario"],
+    plan: (plan) => faultFree(plan),
+    scenario: "corrupt-restart-files",
+    seedsMax: 1,
+  },
+  {
     name: "a-full-disk-stays-full",
     promise: "a full disk accepts sends again once space is freed",
     patches: [

@@ -12,7 +12,7 @@ export class SingleNode extends CorruptibleCluster {
 
   constructor(options: Partial<ClusterOptions> = {}) {
     const scrub = { delayMs: 0, intervalMs: 1_000, files: true };
-    super({ nodes: 1, scrub, sleeps: true, ...SMALL_FILES, ...options });
+    super({ nodes: 1, namesMembers: true, scrub, sleeps: true, ...SMALL_FILES, ...options });
     this.names = [...this.compactOutOfWal(2), ...this.sendCoveredBacklog(), "late", "last"];
     this.cluster.world.runFor(6_000);
     this.send(this.names.slice(-2));

@@ -407,7 +407,8 @@ describe("snapshot transfer", () => {
       }
       while (made === undefined) sender.run(10);
       const found = made.ok ? readAll(sender, made.value) : made.failure.code;
-      expect(found, `after ${events} events`).toBe("damaged");
+      expect(found, `after ${events} events`).toBe("closed");
+      expect(sender.storage?.scrubStats().unrepaired).toBeDefined();
     }
   });
 

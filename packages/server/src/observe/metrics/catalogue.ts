@@ -241,7 +241,7 @@ export const METRICS = {
   },
   kqueuey_scrub_corrupt_entries_total: {
     type: "counter",
-    help: "Number of corrupt Raft log entries that the scrub has found, plus its failed reads. An entry that cannot be repaired counts again in each pass.",
+    help: "Number of corrupt Raft log entries and files found, plus the failed reads of the scrub. What cannot be repaired counts again in each pass.",
   },
   kqueuey_largest_stored_bytes: {
     type: "gauge",
