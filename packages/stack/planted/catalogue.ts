@@ -7,7 +7,9 @@ import type { WorkloadPlan } from "../src/workload/workload-plan.ts";
 /** A bug with the run that exposes it. */
 export interface StackBug extends Bug {
   /** The changes to a small run on one node. Without them, the ordinary seeds must find the bug. */
-  readonly tuning: Partial<WorkloadPlan & Pick<StackPlan, "faults" | "secured">> | undefined;
+  readonly tuning:
+    | Partial<WorkloadPlan & Pick<StackPlan, "faults" | "secured" | "flood">>
+    | undefined;
 }
 
 const SPLITS: StackBug["tuning"] = {
@@ -166,6 +168,18 @@ export const STACK_BUGS: readonly StackBug[] = [
     tuning: {
       faults: [{ kind: "worker-action", atMs: 300, action: { kind: "pause", worker: 0, ms: 500 } }],
     },
+  }),
+  bug("dead-letters-are-not-charged", "bystander", {
+    file: "queue/src/apply/dead-letters/dead-letter.ts",
+    find: "countFlow(core.flowTallies, page.queue,",
+    replace: "countFlow(new Set(), page.queue,",
+    tuning: { flood: { resource: "disk", hops: ["deadLetters"] } },
+  }),
+  bug("charges-reach-only-the-previous-stage", "charges", {
+    file: "replica/src/budgets/charge-ledger.ts",
+    find: "? restricted.causeOf(target) : target;",
+    replace: "? undefined : target;",
+    tuning: { flood: { resource: "memory", hops: ["copies", "deadLetters"] } },
   }),
 ];
 

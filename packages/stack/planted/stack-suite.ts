@@ -3,7 +3,7 @@ import { shrink } from "@kqueuey/sim/campaign";
 import type { Suite } from "../../sim/planted/suite.ts";
 import { PLAIN_CLUSTER } from "../src/cluster/cluster-plan.ts";
 import { STACK_SIMULATOR } from "../src/run/simulator.ts";
-import { planOfSeed, type StackPlan } from "../src/run/stack-plan.ts";
+import { planOfSeed, type StackPlan, withFlood } from "../src/run/stack-plan.ts";
 import { PLAIN_WORKLOAD, type WorkloadPlan } from "../src/workload/workload-plan.ts";
 import { STACK_BUGS, type StackBug } from "./catalogue.ts";
 
@@ -26,9 +26,10 @@ export const STACK_SUITE: Suite<StackBug, StackPlan> = {
   workerFile: new URL("trial-worker.ts", import.meta.url),
   planOf({ tuning }, seed) {
     if (tuning === undefined) return planOfSeed(seed, { cluster: false });
-    const { faults = [], secured = false, ...changes } = tuning;
+    const { faults = [], secured = false, flood, ...changes } = tuning;
     const workload = { ...SMALL_WORKLOAD, seed, ...changes };
-    return { ...PLAIN_CLUSTER, seed, secured, workload, faults, faultyMs: 2_000 };
+    const plan = { ...PLAIN_CLUSTER, seed, secured, workload, faults, faultyMs: 2_000 };
+    return flood === undefined ? plan : withFlood(plan, flood);
   },
   shrink: (plan, firstFailing) => shrink(plan, firstFailing, STACK_SIMULATOR.simplifications),
 };

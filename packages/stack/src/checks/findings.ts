@@ -19,6 +19,8 @@ export const PROMISES = {
   schedules: "each run of a schedule sends at most one message",
   "access-keys": "a call succeeds only if its access key is valid and has the right",
   "valid-calls": "a valid call succeeds or fails with a transient error",
+  bystander: "a small, unrelated queue keeps working through every fault that is not its own",
+  charges: "a producer that fills another queue is refused until that queue is within its share",
   drains: "after the faults have ended, all queues drain and all workers stop",
 } as const;
 

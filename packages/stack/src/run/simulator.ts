@@ -3,13 +3,13 @@ import { isDeepStrictEqual } from "node:util";
 import type { Simulator } from "@kqueuey/sim/campaign";
 import { PLAIN_CLUSTER, simplerClusters } from "../cluster/cluster-plan.ts";
 import { FEATURES, PLAIN_WORKLOAD, type WorkloadPlan } from "../workload/workload-plan.ts";
-import { planOfSeed, type StackPlan } from "./stack-plan.ts";
+import { planOfSeed, type StackPlan, withBystander } from "./stack-plan.ts";
 import { runStack } from "./stack-run.ts";
 
 /** The simulator of the whole stack. */
 export const STACK_SIMULATOR: Simulator<StackPlan> = {
   parts: { cluster: "three nodes and the nemesis", edges: "edge processes on every node" },
-  planOfSeed,
+  planOfSeed: (...draw) => withBystander(planOfSeed(...draw)),
   sample: { ...PLAIN_CLUSTER, workload: PLAIN_WORKLOAD, faultyMs: 0 },
   execute: runStack,
   simplifications: [shorterRuns, simplerClusters, simplerWorkloads],
@@ -17,6 +17,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     `${nodes} nodes, ${faults.length} faults, ${workers.length} workers, ${features.length} features`,
   features: [
     ...FEATURES,
+    ...["bystander", "memoryFlood", "diskFlood"],
     "ownAcknowledgements",
     ...["singleHandlers", "batchHandlers", "sqsConsumers", "sqsSenders", "snsSenders"],
     ...["cluster", "edges", "secured", "key-change", "partitions", "repartition", "deadLetters"],

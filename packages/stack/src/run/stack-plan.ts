@@ -13,6 +13,7 @@ import type {
 import type { WorkerAction } from "../workload/job-workload.ts";
 import { allowsPartitions, drawWorkload, type WorkloadPlan } from "../workload/workload-plan.ts";
 import type { KeyChange } from "./access-keys.ts";
+import { FLOOD_MEMORY_BYTES, FLOOD_SEGMENT_BYTES, type FloodPlan, type Hop } from "./flood.ts";
 
 /** A fault of the connections of a worker or, without `worker`, of any process. */
 export type ConnectionFault = (LostResponse | LateFrame | Omit<Unreachable, "process">) & {
@@ -38,6 +39,9 @@ export interface StackPlan extends ClusterPlan {
   /** How long the senders and the faults run. */
   readonly faultyMs: number;
   readonly faults: readonly PlannedFault[];
+  readonly hasBystander?: boolean;
+  /** A flood follows once the workload has drained. */
+  readonly flood?: FloodPlan;
 }
 
 const FAULTY_MS = 4_000;
@@ -47,6 +51,7 @@ const CLOCK_ERROR_MS_MAX = 30_000;
 const KIB = 1_024;
 /** With small segments and large bodies, a short run uses up the space that the WAL has preallocated. */
 const SEGMENT_BYTES = 256 * KIB;
+const BYSTANDER_MEMORY_BYTES = 24 * KIB;
 const ACTIONS = ["kill", "freeze", "pause", "stop"] as const;
 const METHODS = [
   "any",
@@ -103,6 +108,36 @@ export function planOfSeed(seed: number, choices: Choices = {}, faultyMs = FAULT
     });
   const drawn = { ...plan, faults: faults.sort((a, b) => a.atMs - b.atMs) };
   return plan.workload.features.includes("schedule") ? withCloseClocks(drawn) : drawn;
+}
+
+/** Adds the bystander to the plan of a seed, and a flood to every fifth. These seeds have no other shortage. */
+export function withBystander(plan: StackPlan): StackPlan {
+  const { seed, memoryBytes } = plan;
+  if (seed % 5 !== 2) {
+    const memory = memoryBytes !== undefined && {
+      memoryBytes: memoryBytes + BYSTANDER_MEMORY_BYTES,
+    };
+    return { ...plan, ...memory, hasBystander: true };
+  }
+  const random = stream(seed, "flood");
+  const hops = Array.from(
+    { length: random.between(1, 3) },
+    (_, at): Hop =>
+      at === 0 && random.chance(1, 3)
+        ? "copies"
+        : random.pick(["deadLetters", "followUps"] as const),
+  );
+  return withFlood(plan, { resource: seed % 10 === 2 ? "memory" : "disk", hops });
+}
+
+/** Adds a flood and the bystander to a plan, and makes the nodes small enough for the flood. */
+export function withFlood(plan: StackPlan, flood: FloodPlan): StackPlan {
+  const segments = { walSegmentBytes: FLOOD_SEGMENT_BYTES, reserveBytes: FLOOD_SEGMENT_BYTES };
+  const limits =
+    flood.resource === "memory"
+      ? { memoryBytes: FLOOD_MEMORY_BYTES, workload: { ...plan.workload, mayEvict: true } }
+      : { sizes: { ...plan.sizes, ...segments } };
+  return { ...plan, ...limits, flood, hasBystander: true };
 }
 
 /** The runs of a schedule may repeat if the leader's wall clock goes back by more than 15 minutes. */

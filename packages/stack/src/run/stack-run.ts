@@ -13,6 +13,8 @@ import { JobWorkload } from "../workload/job-workload.ts";
 import type { Application } from "../workload/ports.ts";
 import { changeKey, setUpKeys } from "./access-keys.ts";
 import { awsPortsOf } from "./aws-ports.ts";
+import { Bystander } from "./bystander.ts";
+import { runFlood } from "./flood.ts";
 import { LeaseTap } from "./lease-tap.ts";
 import type { ConnectionFault, PlannedFault, StackPlan } from "./stack-plan.ts";
 
@@ -73,7 +75,7 @@ class StackRun {
 
   async #run(): Promise<void> {
     const stack = this.#stack;
-    const { workload, secured, faults, faultyMs } = this.#plan;
+    const { workload, secured, faults, faultyMs, hasBystander, flood } = this.#plan;
     if (secured) this.#keys = await setUpKeys(stack, workload.name);
     const load = new JobWorkload(workload, {
       nowMs: () => stack.nowMs,
@@ -85,6 +87,10 @@ class StackRun {
       leases: this.#tap,
     });
     this.#load = load;
+    const mayLackSpace = faults.some(({ kind }) => kind === "full-disk" || kind === "full-disks");
+    const bystander =
+      hasBystander === true ? new Bystander(stack, load.findings, mayLackSpace) : undefined;
+    if (bystander !== undefined) await bystander.start();
     await load.start();
     void this.#tap.watchNodes();
     for (const fault of faults) if (fault.atMs < faultyMs) void this.#inject(load, fault);
@@ -94,6 +100,8 @@ class StackRun {
     await stack.until(() => stack.nowMs >= this.#refusedUntilMs);
     await stack.heal();
     await load.drain(DRAIN_MS);
+    if (flood !== undefined) await runFlood(stack, flood, load.findings);
+    await bystander?.stop();
   }
 
   #startApplication(name: string): Application {

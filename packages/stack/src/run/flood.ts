@@ -1,0 +1,97 @@
+/**
+ * A flood fills the memory or the disks through a pipeline, whose last queue has no worker and gets no sends of its
+ * own. The producer at the start must be refused before the resource runs out, and be served again after a purge.
+ */
+import { type ClusterClient, DeadLetter, KQueueyError } from "@kqueuey/client";
+import type { Findings } from "../checks/findings.ts";
+import type { StackCluster } from "../cluster/stack-cluster.ts";
+
+/** The way in which a stage passes its messages on to the next. A stage with `copies` is a topic. */
+export type Hop = "deadLetters" | "followUps" | "copies";
+
+/** The resource that a flood fills, and the stages of its pipeline. */
+export interface FloodPlan {
+  readonly resource: "memory" | "disk";
+  readonly hops: readonly Hop[];
+}
+
+const KIB = 1_024;
+/** The memory budget of the nodes in a flood of memory. */
+export const FLOOD_MEMORY_BYTES: number = 384 * KIB;
+/** The size of a WAL segment in a flood of the disks. */
+export const FLOOD_SEGMENT_BYTES: number = 256 * KIB;
+const FREE_SEGMENTS = 12;
+/** Either kind of batch would use up its resource long before the last round. */
+const BATCHES = {
+  memory: Array.from({ length: 40 }, () => "job"),
+  disk: Array.from({ length: 4 }, () => "x".repeat(4 * KIB)),
+};
+const ROUNDS_MAX = 500;
+/** The producer persists for this many refusals in a row, during which the bystander sends several messages. */
+const REFUSALS = 15;
+const PAUSE_MS = 120;
+const SEND_OPTIONS = { timeoutMs: 500 };
+const FAILURE = new DeadLetter("this job is meant to fail");
+
+/** Runs a flood on a healthy cluster. */
+export async function runFlood(
+  stack: StackCluster,
+  { resource, hops }: FloodPlan,
+  findings: Findings,
+): Promise<void> {
+  const { sim } = stack;
+  const client = stack.spawn("flood").client();
+  await startPipeline(client, hops);
+  if (resource === "disk")
+    for (const id of sim.ids) sim.disk(id).leaveFree(FREE_SEGMENTS * FLOOD_SEGMENT_BYTES);
+  const send = (): Promise<string> =>
+    (hops[0] === "copies"
+      ? client.topic(stageName(0)).publishBatch(BATCHES[resource], SEND_OPTIONS)
+      : client.queue(stageName(0)).sendBatch(BATCHES[resource], SEND_OPTIONS)
+    ).then(
+      () => "sent",
+      (error: unknown) => {
+        if (!KQueueyError.is(error)) throw error;
+        return error.message;
+      },
+    );
+  let refusals = 0;
+  for (let round = 0; round < ROUNDS_MAX && refusals < REFUSALS; round++) {
+    const outcome = await send();
+    stack.log(`flood round ${round}: ${outcome}`);
+    refusals = outcome === "sent" ? 0 : refusals + 1;
+    await stack.sleep(PAUSE_MS);
+  }
+  if (refusals < REFUSALS)
+    findings.report("charges", `a flood of ${resource} through ${hops.join(", ")} was not refused`);
+  await client.purgeQueue(stageName(hops.length));
+  if (await stack.until(async () => (await send()) === "sent")) findings.add(`${resource}Flood`);
+  else findings.report("charges", `the producer is still refused after a purge: ${await send()}`);
+  await client.close();
+}
+
+/** Creates the stages from the last to the first. Their workers stop when the client is closed. */
+async function startPipeline(client: ClusterClient, hops: readonly Hop[]): Promise<void> {
+  await client.createQueue(stageName(hops.length));
+  for (const [at, hop] of [...hops.entries()].reverse()) {
+    const [name, next] = [stageName(at), stageName(at + 1)];
+    if (hop === "copies") {
+      await client.topic(name).subscribe(next);
+      continue;
+    }
+    const deadLetter = { queue: next, maximumReceives: 1 };
+    await client.createQueue(name, { attributes: hop === "deadLetters" ? { deadLetter } : {} });
+    client.queue(name).work(
+      (message, job) => {
+        if (hop === "deadLetters") throw FAILURE;
+        // A slot makes a message take much memory, so that few messages fill the budget.
+        job.send(next, { body: message.text, slot: message.id });
+      },
+      { concurrency: BATCHES.memory.length, onError: () => undefined },
+    );
+  }
+}
+
+function stageName(position: number): string {
+  return `flood-${position}`;
+}
