@@ -424,7 +424,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
       {
         file: "queue/src/apply/follow-ups/complete.ts",
         find: '    finishJob(core, call, "gone");',
-        replace: `    for (const message of route(core, queue, completion.messages)) storeLocally(core, message);
+        replace: `    for (const message of route(core, queue, completion.messages)) storeLocally(core, queue, message);
     finishJob(core, call, "gone");`,
       },
     ],
