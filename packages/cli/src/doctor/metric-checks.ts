@@ -118,9 +118,9 @@ export function checkScrub(value: MetricLookup, where: string): Finding | undefi
       : "its last scrub checked all of its stored messages";
   const corrupt = value("kqueuey_scrub_corrupt_entries_total") ?? 0;
   if (corrupt === 0) return { severity: "ok", where, what };
-  const found = `corrupt or unreadable entries found since it started: ${formatCount(corrupt)}`;
+  const found = `corrupt or unreadable entries or files found since it started: ${formatCount(corrupt)}`;
   const next =
-    "check the disk: the node repairs corrupt data from its peers, but not unreadable data";
+    "check the disk: the node repairs corrupt data from memory or its peers, but not unreadable data; kqueuey cluster lost lists any affected queues";
   return { severity: "ok", where, what: `${what} (${found})`, next };
 }
 
