@@ -406,6 +406,8 @@ export { PAUSE_SETTING_PREFIX, SETTING_TEXT } from "./state/settings.ts";
 export { archiveFates, FATE_ARCHIVE_ATTRIBUTE } from "./state/statistics/fates.ts";
 export type { Flow, FlowTally } from "./state/statistics/flow-tally.ts";
 export { JOB_EVENTS, type JobEvent, type JobEventCounts } from "./state/statistics/job-events.ts";
+export { CLOCK_JUMP_MS_MIN, type ClockStep } from "./state/statistics/clock-journal.ts";
+export type { DeadlineSurvey, ShiftedDeadlines } from "./views/messages/deadline-survey.ts";
 export type { UndeliverableCopies } from "./state/topics/undeliverable-tally.ts";
 export type { CheckpointPart, CheckpointUnit } from "./state/units/units.ts";
 export type { SettingPage, SettingView } from "./views/catalogue/settings-view.ts";

@@ -21,6 +21,7 @@ import { GroupJobs } from "./queue-jobs.ts";
 import { RetentionClock } from "./retention-clock.ts";
 import { ScheduleRegistry } from "./schedules/schedule-registry.ts";
 import type { FlowTally } from "./statistics/flow-tally.ts";
+import { ClockJournal } from "./statistics/clock-journal.ts";
 import { DueQueues } from "./timers/due-queues.ts";
 import type { BacklogMemory } from "./topics/topic-state.ts";
 import { UndeliverableTally } from "./topics/undeliverable-tally.ts";
@@ -147,6 +148,7 @@ export class Core {
   /** The estimated memory of the copies that wait in all topics. Derived from the pages. */
   readonly backlogMemory: BacklogMemory = { all: 0, full: 0 };
   readonly undeliverable: UndeliverableTally = new UndeliverableTally();
+  readonly clockJournal: ClockJournal = new ClockJournal();
   readonly budget: EntryBudget = new EntryBudget();
   readonly jobs: GroupJobs = new GroupJobs();
   readonly schedules: ScheduleRegistry = new ScheduleRegistry(this, this.jobs.ticks);

@@ -20,12 +20,14 @@ import type { CatalogueEntry, Creation } from "../state/catalogue/catalogue.ts";
 import type { Core } from "../state/core.ts";
 import type { ArchivedPeriod } from "../state/dedup/archived-period.ts";
 import { findSetting } from "../state/settings.ts";
+import type { ClockEvents, ClockStep } from "../state/statistics/clock-journal.ts";
 import { findQueueMismatch } from "./catalogue/queue-mismatch.ts";
 import { RemoteQueuesView } from "./catalogue/remote-view.ts";
 import type { SettingPage, SettingView } from "./catalogue/settings-view.ts";
 import { listSettings } from "./catalogue/settings-view.ts";
 import { findViolation } from "./invariants/invariants.ts";
 import { JobsView } from "./job-view.ts";
+import { type DeadlineSurvey, surveyDeadlines } from "./messages/deadline-survey.ts";
 import type { ExplainView } from "./messages/explain-view.ts";
 import { explain } from "./messages/explain-view.ts";
 import type { GrantOfRequest } from "./messages/grant-view.ts";
@@ -312,6 +314,16 @@ export class MachineQueries {
   /** Lists the queues in which messages have expired since this machine was created or loaded, most recent first. */
   expiries(): readonly QueueExpiries[] {
     return viewExpiries(this.#core);
+  }
+
+  /** Returns the outages and wall-clock steps that the entries since the previous call have revealed, if any. */
+  takeClockEvents(): ClockEvents | undefined {
+    return this.#core.clockJournal.take();
+  }
+
+  /** Starts a search for the deadlines that these steps of the wall clock have made early or late. */
+  surveyDeadlines(steps: readonly ClockStep[]): DeadlineSurvey {
+    return surveyDeadlines(this.#core, steps);
   }
 
   /** Returns the sequence number that the queue's next message gets, or undefined if the queue does not exist. */

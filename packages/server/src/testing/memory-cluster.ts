@@ -88,6 +88,8 @@ export class MemoryCluster {
   peerNetwork: PeerNetwork | undefined;
   /** The ids of the nodes whose engines do not run. Their connections stay open, as those of a paused process do. */
   readonly frozen: Set<number> = new Set();
+  /** The error of every node's wall clock. A change steps the clocks while no time passes. */
+  wallOffsetMs = 0;
   readonly #nodes: MemoryNode[];
   readonly #options: MemoryClusterOptions;
   readonly #random: Prng;
@@ -356,7 +358,7 @@ export class MemoryCluster {
   }
 
   #wallMs(): WallTimeMs {
-    return wallTime(this.#startMs + this.time.nowMs);
+    return wallTime(this.#startMs + this.time.nowMs + this.wallOffsetMs);
   }
 
   #makeNode(number: number, count: number, joins: boolean): MemoryNode {

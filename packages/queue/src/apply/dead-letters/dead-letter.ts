@@ -123,6 +123,7 @@ export function expireMessage(core: Core, page: QueuePage, slot: number): void {
     return;
   }
   countEvent(queue, "ttlExpired");
+  core.clockJournal.addExpiry(queue.name);
   if (queue.attributes.jobs?.deadLetterExpired === true && hasDeadLetterQueue(core, queue)) {
     page.setFailure(slot, EXPIRED);
     moveToDeadLetterQueue(core, page, slot, "expired");

@@ -10,10 +10,16 @@ import {
 } from "../../format/entries/entry.ts";
 import { CLUSTER_TIME_END, ENTRY_INDEX_END } from "../../format/limits.ts";
 import { type Core, STEP } from "../../state/core.ts";
+import { CLOCK_JUMP_MS_MIN } from "../../state/statistics/clock-journal.ts";
 import type { Call } from "../call.ts";
 import { completeRestore } from "../cluster/after-restore.ts";
 import { applyCommands } from "./apply-commands.ts";
-import { runHousekeeping, sweepPurgedPages } from "./housekeeping.ts";
+import {
+  isHousekeepingPending,
+  nextDueTime,
+  runHousekeeping,
+  sweepPurgedPages,
+} from "./housekeeping.ts";
 
 /** The number of purged pages that are freed after each entry. */
 const SWEEP_PAGES_PER_ENTRY = 4;
@@ -40,16 +46,30 @@ export function applyEntry(core: Core, call: Call, sink: OutcomeSink | undefined
   if (((data[1] ?? 0) & FLAG_ENDS_OUTAGE) !== 0 && core.rules.retentionSkipsOutages)
     core.retentionClock.skip(previousMs, core.now);
   if (core.restoredFrom !== undefined) completeRestore(core, core.restoredFrom, header.wallTimeMs);
+  else recordClockJumps(core, previousMs, header.wallTimeMs);
   core.wall = header.wallTimeMs;
   core.chain.mix(STEP.entry);
   core.chain.number(index);
   core.chain.number(core.now);
   core.requests.advance(core.now);
   runHousekeeping(core);
+  if (core.clockJournal.isCatchingUp && !isHousekeepingPending(core))
+    core.clockJournal.endCatchUp();
   const operations = applyCommands(core, call, header.commands, sink);
   const vector = readMatchVector(data);
   if (vector !== undefined) core.matchVector = vector;
   if (core.purgedPages.length > 0) sweepPurgedPages(core, SWEEP_PAGES_PER_ENTRY);
   core.pool.packSparse();
   return operations;
+}
+
+/** Compares an entry's times with those of the previous entry. A group without timers may be silent for any time. */
+function recordClockJumps(core: Core, previousMs: number, wallMs: number): void {
+  const countedMs = core.now - previousMs;
+  const steppedMs = wallMs - core.wall - countedMs;
+  const isOutage = countedMs >= CLOCK_JUMP_MS_MIN;
+  const isStep = Math.abs(steppedMs) >= CLOCK_JUMP_MS_MIN;
+  if (!(isOutage || isStep) || nextDueTime(core) === undefined) return;
+  if (isOutage) core.clockJournal.addOutage(countedMs, wallMs);
+  if (isStep) core.clockJournal.addStep({ afterMs: previousMs, steppedMs });
 }

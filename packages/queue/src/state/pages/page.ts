@@ -263,6 +263,11 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
       const high = ((this.origin[at + 4] ?? 0) >>> 16) & SECOND_HIGH_MASK;
       return (this.origin[at + 5] ?? 0) + high * HIGH - SECOND_BIAS;
     }
+    return this.storedSecond(slot);
+  }
+
+  /** Returns the cluster second in which the slot was filled. */
+  storedSecond(slot: number): number {
     return this.baseSecond + ((this.base[this.row(slot) * BASE_WORDS + 5] ?? 0) & 0xffff);
   }
 

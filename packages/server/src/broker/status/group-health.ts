@@ -104,9 +104,11 @@ function dataGroup(placement: GroupPlacement, known: GroupKnowledge): GroupStatu
   const listed = [...wanted, ...leaving];
   const voters = leader?.membership === undefined ? listed : votersOf(leader.membership);
   const ready = voters.filter((node) => reportOf(node)?.isCounted === true);
-  const present = voters.filter(
-    (node) => reportOf(node) !== undefined && reportOf(node)?.isStopped !== true,
-  );
+  // A replica in probation runs, but it cannot help to elect a leader.
+  const present = voters.filter((node) => {
+    const report = reportOf(node);
+    return report !== undefined && report.isStopped !== true && report.leaderless?.canVote !== false;
+  });
   const isJoining = (node: NodeId): boolean =>
     leader?.membership === undefined
       ? leaving.length > 0 && healthy.has(node) && !ready.includes(node)
