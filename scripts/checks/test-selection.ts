@@ -52,6 +52,7 @@ export const EXTENDED_TESTS: readonly string[] = [
   "packages/sim/test/recovery/lost-state-startup.test.ts",
   "packages/sim/test/recovery/restore.test.ts",
   "packages/sim/test/recovery/scrub.test.ts",
+  "packages/sim/test/recovery/stopped-group.test.ts",
   "packages/sim/test/storage/store-snapshot.test.ts",
   "packages/sim/test/storage/store.property.test.ts",
   "scripts/flags.test.ts",

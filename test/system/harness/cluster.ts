@@ -105,6 +105,8 @@ export class Cluster {
   readonly #ca: Buffer | undefined;
   readonly #callOptions: CallOptions;
   readonly #programs = new Map<number, Program>();
+  /** The faults that processes logged before they were replaced. */
+  readonly #earlierFaults: string[] = [];
   /** The entry file of each node that runs a version other than the current one. */
   readonly #versions = new Map<number, string>();
 
@@ -179,6 +181,7 @@ export class Cluster {
       enter: [...(this.links?.enter(id) ?? []), ...enter],
       program: this.#versions.get(id),
     });
+    this.#earlierFaults.push(...unplantedFaults(this.#programs.get(id)));
     this.#programs.set(id, program);
     return program;
   }
@@ -323,6 +326,12 @@ export class Cluster {
     await Promise.all([...this.#programs.values()].map((program) => program.kill()));
     await this.links?.close();
     rmSync(this.folder, { recursive: true, force: true });
+    // A node survives a bug in a data group's state machine, which must still fail the test.
+    const [fault] = [
+      ...this.#earlierFaults,
+      ...[...this.#programs.values()].flatMap(unplantedFaults),
+    ];
+    if (fault !== undefined) throw new Error(`a bug has stopped a replica: ${fault}`);
   }
 
   /** Returns the last lines of every node's output, for diagnosing a failed test. */
@@ -331,6 +340,12 @@ export class Cluster {
       .map(([id, program]) => `--- node ${id} (pid ${program.pid})\n${lastLines(program.output)}`)
       .join("\n");
   }
+}
+
+/** Returns the log lines about stopped replicas, except those whose error a test has marked with the word "planted". */
+function unplantedFaults(program: Program | undefined): string[] {
+  const lines = program?.output.match(/replica\.failed\b.*/g) ?? [];
+  return lines.filter((line) => !line.includes("planted"));
 }
 
 /** Allocates the ports and folder of a cluster without starting any node. The caller must call `stop`. */
