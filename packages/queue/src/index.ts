@@ -403,11 +403,10 @@ export {
 export { OUTAGE_MS_MIN } from "./state/retention-clock.ts";
 export type { RunLane } from "./state/schedules/schedule-registry.ts";
 export { PAUSE_SETTING_PREFIX, SETTING_TEXT } from "./state/settings.ts";
+export { CLOCK_JUMP_MS_MIN, type ClockStep } from "./state/statistics/clock-journal.ts";
 export { archiveFates, FATE_ARCHIVE_ATTRIBUTE } from "./state/statistics/fates.ts";
 export type { Flow, FlowTally } from "./state/statistics/flow-tally.ts";
 export { JOB_EVENTS, type JobEvent, type JobEventCounts } from "./state/statistics/job-events.ts";
-export { CLOCK_JUMP_MS_MIN, type ClockStep } from "./state/statistics/clock-journal.ts";
-export type { DeadlineSurvey, ShiftedDeadlines } from "./views/messages/deadline-survey.ts";
 export type { UndeliverableCopies } from "./state/topics/undeliverable-tally.ts";
 export type { CheckpointPart, CheckpointUnit } from "./state/units/units.ts";
 export type { SettingPage, SettingView } from "./views/catalogue/settings-view.ts";
@@ -420,6 +419,7 @@ export {
 export type { ResendOptions } from "./views/job-view.ts";
 export { type JobCounts, NO_JOB_COUNTS } from "./views/job-view.ts";
 export type { MemoryMeter } from "./views/memory/memory-meter.ts";
+export type { DeadlineSurvey, ShiftedDeadlines } from "./views/messages/deadline-survey.ts";
 export type { ExplainView } from "./views/messages/explain-view.ts";
 export type { GrantOfRequest } from "./views/messages/grant-view.ts";
 export {

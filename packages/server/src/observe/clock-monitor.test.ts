@@ -24,7 +24,11 @@ async function setUp(nodes: number) {
     },
   );
   const send = (options: Partial<NewMessage>, length = 1) =>
-    cluster.broker.send(call, "orders", Array.from({ length }, () => ({ body: encodeUtf8("x"), attributes: [], ...options })));
+    cluster.broker.send(
+      call,
+      "orders",
+      Array.from({ length }, () => ({ body: encodeUtf8("x"), attributes: [], ...options })),
+    );
   /** Waits for the next periodic entry, and returns the fields of the condition. */
   const check = (): LogFields | undefined => {
     for (let step = 0; step < 24; step++) cluster.step(Number.POSITIVE_INFINITY, 500);
@@ -47,7 +51,10 @@ test("an outage is logged with the messages that it expired, but not with those 
   restartWithClock(40 * DAY_MS);
   await send({ job: { ttlMs: 1_000 } });
   expect(check()).toBeUndefined();
-  expect(lines).toMatchObject([{ event: "outage.counted" }, { event: "outage.expired", queue: "orders", count: 3 }]);
+  expect(lines).toMatchObject([
+    { event: "outage.counted" },
+    { event: "outage.expired", queue: "orders", count: 3 },
+  ]);
   expect(Number(lines[0]?.["countedMs"]) / DAY_MS).toBeCloseTo(40);
 });
 

@@ -107,7 +107,9 @@ function dataGroup(placement: GroupPlacement, known: GroupKnowledge): GroupStatu
   // A replica in probation runs, but it cannot help to elect a leader.
   const present = voters.filter((node) => {
     const report = reportOf(node);
-    return report !== undefined && report.isStopped !== true && report.leaderless?.canVote !== false;
+    return (
+      report !== undefined && report.isStopped !== true && report.leaderless?.canVote !== false
+    );
   });
   const isJoining = (node: NodeId): boolean =>
     leader?.membership === undefined
