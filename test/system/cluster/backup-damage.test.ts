@@ -33,7 +33,11 @@ test("every backup command reports a lost message, and the undamaged backups are
   const repository = `${join(source.folder, "backups")}/`;
   const locations = [[file], [repository, "--retain", "1"]];
   for (const location of locations) await run(["backup", ...location, ...at]);
-  const { lastBackup } = await client.clusterStatus();
+  const recordedTime = async (): Promise<string | undefined> => {
+    const metrics = await (await fetch(`${source.url(1)}/metrics`)).text();
+    return /^kqueuey_last_backup_timestamp_seconds.*/m.exec(metrics)?.[0];
+  };
+  const lastBackup = await recordedTime();
   expect(lastBackup).toBeDefined();
 
   await corrupt(source.node(1), "precious");
@@ -44,7 +48,7 @@ test("every backup command reports a lost message, and the undamaged backups are
   }
   await run(["backup", file, ...at], "", 5);
   expect((await run(["backup", "-", ...at], "", 5)).output).toMatch(REPORT);
-  expect((await client.clusterStatus()).lastBackup).toEqual(lastBackup);
+  expect(await recordedTime()).toEqual(lastBackup);
   await run(["verify", `${file}.undamaged`]);
   expect((await run(["verify", file], "", 2)).stdout).toMatch(REPORT);
   expect((await run(["verify", repository], "", 2)).stdout).toMatch(

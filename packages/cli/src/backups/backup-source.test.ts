@@ -1,7 +1,9 @@
 /** Tests how a backup is retried when its repository fails or when it is damaged. */
 import { readFileSync } from "node:fs";
+import { createClient } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
+import { ClientSpy } from "../testing/client-spy.ts";
 import { cliContext } from "../testing/command-line.ts";
 import { startAdminNode } from "../testing/http-node.ts";
 import { BackupSource } from "./backup-source.ts";
@@ -38,7 +40,12 @@ test("a damaged backup from the only follower is taken again from the leader, wh
   const file = new URL("../../../server/testdata/backup-version-1.kq", import.meta.url);
   const stub = await startAdminNode((_request, response) => response.end(readFileSync(file)), 2);
   onTestFinished(stub.close);
-  const context = cliContext({ env: { KQUEUEY_ENDPOINT: stub.url } });
+  const spy = new ClientSpy();
+  spy.stubStatus([{}, {}]);
+  const context = cliContext({
+    env: { KQUEUEY_ENDPOINT: stub.url },
+    connect: (endpoints) => spy.wrap(createClient({ endpoints })),
+  });
   const options = { endpoint: undefined, context: undefined, timeout: undefined, json: true };
   const used: number[] = [];
   const best = await new BackupSource(context, options).withBestStream(async ({ node }) => {

@@ -148,7 +148,10 @@ async function exportTo(
   const progress = new TransferProgress(context, "copied", json);
   const source = abortable(salvageBackup(salvage), context.signal);
   const head = await saveBackupFile(source, to, progress).finally(() => progress.end());
-  return [`copied ${describeHead(head)} to ${to}`, ...RESTORE_ADVICE];
+  const { keptUndamaged } = head;
+  const kept =
+    keptUndamaged === undefined ? [] : [`kept the earlier undamaged backup ${keptUndamaged}`];
+  return [`copied ${describeHead(head)} to ${to}`, ...kept, ...RESTORE_ADVICE];
 }
 
 function describeOmission({ group, problem, firstEntry, lastEntry, queues }: Omission): string {
