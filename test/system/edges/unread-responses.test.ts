@@ -10,11 +10,12 @@ const BODY = "x".repeat(1_000_000);
 
 /** Starts an export whose response is read only until the socket's buffer is full. */
 function stalledExport(port: number): Socket {
-  const body = JSON.stringify({ queue: "large" });
+  // In protobuf, this sets field 1, the queue, to a string of five bytes.
+  const body = "\x0a\x05large";
   const head = [
     "POST /kqueuey.v1.JobService/ExportMessages HTTP/1.1",
     "Host: 127.0.0.1",
-    "Content-Type: application/json",
+    "Content-Type: application/proto",
     `Content-Length: ${body.length}`,
   ];
   const socket = connect(port, "127.0.0.1").on("error", () => undefined);
