@@ -20,6 +20,7 @@ import type { ArchivedPeriod } from "./state/dedup/archived-period.ts";
 import type { CheckpointPart } from "./state/units/units.ts";
 import { CheckpointLoader } from "./views/checkpoints/checkpoint-loader.ts";
 import { HeaderUnit } from "./views/checkpoints/header-unit.ts";
+import { unitMemory } from "./views/checkpoints/unit-memory.ts";
 import { MachineQueries } from "./views/machine-queries.ts";
 import { MemoryMeter } from "./views/memory/memory-meter.ts";
 
@@ -164,6 +165,11 @@ export class QueueMachine extends MachineQueries {
     assert(this.#core.appliedIndex === 0, "units can only be loaded into a new machine");
     this.#loader ??= new CheckpointLoader(this.#core);
     return this.#loader.unit(key, bytes);
+  }
+
+  /** Estimates the memory that `loadUnit` would add. */
+  memoryOfUnit(key: number, bytes: Uint8Array): ReturnType<typeof unitMemory> {
+    return unitMemory(key, bytes);
   }
 
   /** Completes loading. Returns an error message if the units are inconsistent; the machine must then be discarded. */

@@ -22,7 +22,7 @@ export type TransferResult =
     };
 
 /** The reason why a leader should step down. */
-export type StepDownReason = "slow-disk" | "loop-delay" | "shutdown";
+export type StepDownReason = "slow-disk" | "loop-delay" | "low-memory" | "shutdown";
 
 /** One step of a membership change. Changing several voters at once uses joint consensus. */
 export type MemberChange =

@@ -4,12 +4,18 @@
  * The share is a multiple of the memory that is still free. One queue can therefore use most of the budget but never
  * all of it, and as memory fills up, the share falls below the largest queues first. Followers store the same state as
  * their leader, so the nodes report their use to each other, and the fullest member of a Raft group decides.
+ *
+ * Two kinds of member do not decide: one that is down, and a *small* one, which has clearly less memory than a quorum
+ * of running voters. A small node suspends its replicas when it is full (see suspended-replicas.ts).
  * docs/internals/budgets.md describes the classes of memory.
  */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import { bytesToEvict, type MemoryMeter, type QueueId } from "@kqueuey/queue";
+import { majoritySize } from "@kqueuey/raft";
 import { STATUS_EVERY_MS } from "../health/peer-status.ts";
+import { METADATA_GROUP } from "../layout/layout.ts";
 import { ArchiveEvictor, archivedBytes } from "./archive-evictor.ts";
+import { isLarger, type StateSize } from "./state-size.ts";
 
 const MEASURE_EVERY_MS = 100;
 /** The ratio of the share to the free memory. A single queue gets four fifths of the budget. */
@@ -28,22 +34,31 @@ const PART = {
   archivedMin: 1 / 8,
   /** State that draining cannot free counts as at most this much, so that a drained node accepts sends. */
   fixedMax: 3 / 4,
-  /** The other Raft groups of a silent peer count as at most this much, because they may have been drained. */
-  silentExtraMax: 1 / 2,
+  /** A small node cannot suspend group 0, so it limits that group once the group alone uses this much. */
+  metadata: 1 / 2,
   /** Above this much, the request ledgers are limited to their smaller size. */
   ledgers: 1 / 4,
-  /** Once a node has exceeded its budget by this much, all queues refuse sends. */
+  /** Once a node has exceeded its budget by this much, a send must fit into its queue's share, and fan-outs may wait. */
   overdraft: 1 / 4,
 } as const;
 /** Archives below this size are not worth the loss of any id. */
 const ARCHIVED_BYTES_MIN = 1_048_576;
-/** A peer that has not reported for this long limits only the Raft groups of which it is a member. */
+/** A peer that has not reported for this long counts as down. */
 const REPORT_VALID_MS = 10_000;
 
 /** The memory budget of one node, and what counts against it. */
 export interface NodeUsage {
   readonly budgetBytes: number;
   readonly usedBytes: number;
+  /** The configured budget. Only a node that can suspend its replicas reports it. */
+  readonly capacity?: StateSize;
+}
+
+/** The voters of a Raft group. */
+export interface Voters {
+  readonly others: readonly NodeId[];
+  /** It includes this node if this node votes. */
+  readonly count: number;
 }
 
 /** The collaborators of {@link MemoryMonitor}. */
@@ -51,6 +66,9 @@ export interface MemoryMonitorDeps {
   /** Updates and returns the meter of each replica on this node. */
   measure(): ReadonlyMap<GroupId, MemoryMeter>;
   otherMembers(group: GroupId): readonly NodeId[];
+  /** Returns undefined if the group's membership is not known yet. */
+  voters?(group: GroupId): Voters | undefined;
+  isConnected?(peer: NodeId): boolean;
   /** Sends this node's budget and use to its peers. */
   report(usage: NodeUsage): void;
 }
@@ -66,7 +84,7 @@ export interface Headroom {
   readonly peer?: NodeId | undefined;
 }
 
-/** The last report of a peer. It is kept while the peer is down, because that peer will catch up. */
+/** The last report of a peer. While the peer is down, only its capacity is used. */
 interface PeerReport extends NodeUsage {
   /** How much more the peer used than this node. The difference stays valid while both apply the same entries. */
   readonly extraBytes: number;
@@ -83,14 +101,14 @@ export class MemoryMonitor {
   definitionBytes = 0;
   /** Whether the leaders on this node must keep fewer recent request ids. */
   hasLargeLedgers = false;
-  /** Whether any node is far above its budget. Small queues can cause that through dead letters and follow-ups. */
+  /** Whether a node that is not small is far above its budget, which dead letters and follow-ups can cause. */
   isOverdrawn = false;
-  /** Whether any node is exhausted. */
+  /** Whether a node that is not small is exhausted. */
   isExhausted = false;
   /** The number of measurements so far. */
   measurements = 0;
-  readonly #bytesMax: number;
-  readonly #heapBytesMax: number;
+  /** The configured budget. */
+  readonly capacity: StateSize;
   readonly #deps: MemoryMonitorDeps;
   readonly #evictor = new ArchiveEvictor();
   readonly #peers = new Map<NodeId, PeerReport>();
@@ -100,15 +118,15 @@ export class MemoryMonitor {
   #reportAtMs = 0;
 
   constructor(bytesMax: number | undefined, deps: MemoryMonitorDeps, heapBytesMax?: number) {
-    this.#bytesMax = bytesMax ?? Number.POSITIVE_INFINITY;
-    this.#heapBytesMax = heapBytesMax ?? this.#bytesMax;
-    this.budgetBytes = this.#bytesMax;
+    const bytes = bytesMax ?? Number.POSITIVE_INFINITY;
+    this.capacity = { bytes, heapBytes: heapBytesMax ?? bytes };
+    this.budgetBytes = bytes;
     this.#deps = deps;
   }
 
   /** Measures, evicts archived ids and reports, as far as each is due. A node without a budget does none of that. */
   tick(nowMs: number): void {
-    if (!Number.isFinite(this.#bytesMax)) return;
+    if (!Number.isFinite(this.capacity.bytes)) return;
     this.#nowMs = nowMs;
     if (nowMs >= this.#measureAtMs) {
       this.#measureAtMs = nowMs + MEASURE_EVERY_MS;
@@ -117,7 +135,8 @@ export class MemoryMonitor {
     this.#evictor.tick();
     if (nowMs < this.#reportAtMs) return;
     this.#reportAtMs = nowMs + STATUS_EVERY_MS;
-    this.#deps.report({ budgetBytes: this.budgetBytes, usedBytes: this.usedBytes });
+    const { budgetBytes, usedBytes, capacity } = this;
+    this.#deps.report({ budgetBytes, usedBytes, capacity });
   }
 
   /** The monotonic time of the last tick. */
@@ -130,10 +149,10 @@ export class MemoryMonitor {
     this.#measureAtMs = 0;
   }
 
-  onReport(from: NodeId, { budgetBytes, usedBytes }: NodeUsage): void {
+  onReport(from: NodeId, usage: NodeUsage): void {
     if (this.measurements === 0) return;
-    const extraBytes = usedBytes - this.usedBytes;
-    this.#peers.set(from, { budgetBytes, usedBytes, extraBytes, atMs: this.#nowMs });
+    const extraBytes = usage.usedBytes - this.usedBytes;
+    this.#peers.set(from, { ...usage, extraBytes, atMs: this.#nowMs });
   }
 
   /** Returns one figure of a queue, summed over its partitions and schedules on this node. */
@@ -147,16 +166,34 @@ export class MemoryMonitor {
     return [...this.#meters.values()].some((meter) => meter.listsTopic(publicId));
   }
 
+  /** Whether a quorum of the group's voters is running and has clearly more memory than `node`. */
+  isSmallIn(group: GroupId, node: NodeUsage = this): boolean {
+    const voters = this.#deps.voters?.(group);
+    if (voters === undefined) return false;
+    const capacities = voters.others.map((id) => this.#currentReport(id)?.capacity);
+    if (voters.count > voters.others.length) capacities.push(this.capacity);
+    const larger = capacities.filter((capacity) => isLarger(capacity, node.capacity));
+    return larger.length >= majoritySize(voters.count);
+  }
+
+  /** Whether this node could be small if all voters were running. It is true until enough of them have reported. */
+  mayBeSmallIn(group: GroupId): boolean {
+    const voters = this.#deps.voters?.(group);
+    if (voters === undefined) return true;
+    const larger = voters.others
+      .map((id) => this.#peers.get(id))
+      .filter((report) => report === undefined || isLarger(report.capacity, this.capacity));
+    return larger.length >= majoritySize(voters.count);
+  }
+
   headroomOf(group: GroupId): Headroom {
     let budget = this.budgetBytes;
-    let free = budget - this.usedBytes;
+    let free = this.#freeBytes(group, this, 0);
     let peer: NodeId | undefined;
     for (const member of this.#deps.otherMembers(group)) {
-      const report = this.#peers.get(member);
+      const report = this.#currentReport(member);
       if (report === undefined) continue;
-      const isSilent = this.#nowMs - report.atMs >= REPORT_VALID_MS;
-      const extraMax = isSilent ? report.budgetBytes * PART.silentExtraMax : Infinity;
-      const left = report.budgetBytes - this.usedBytes - Math.min(report.extraBytes, extraMax);
+      const left = this.#freeBytes(group, report, report.extraBytes);
       if (left < free) [budget, free, peer] = [report.budgetBytes, left, member];
     }
     const holders = this.#sum((meter) => meter.holders.size);
@@ -181,6 +218,19 @@ export class MemoryMonitor {
     return bytesToEvict(sizes, excess);
   }
 
+  #currentReport(peer: NodeId): PeerReport | undefined {
+    const report = this.#peers.get(peer);
+    const isRecent = report !== undefined && this.#nowMs - report.atMs < REPORT_VALID_MS;
+    return isRecent && this.#deps.isConnected?.(peer) !== false ? report : undefined;
+  }
+
+  /** Returns the memory that a node leaves to a group, which is infinite if the node does not limit that group. */
+  #freeBytes(group: GroupId, node: NodeUsage, extraBytes: number): number {
+    if (!this.isSmallIn(group, node)) return node.budgetBytes - this.usedBytes - extraBytes;
+    const metadata = group === METADATA_GROUP ? (this.#meters.get(group)?.totals.total ?? 0) : 0;
+    return metadata > node.budgetBytes * PART.metadata ? node.budgetBytes - metadata : Infinity;
+  }
+
   #measure(): void {
     this.measurements += 1;
     this.#meters = this.#deps.measure();
@@ -201,11 +251,12 @@ export class MemoryMonitor {
     const kept = Math.min(evictable, budget * PART.evictableMin) + Math.min(archived, archivedMin);
     this.retainedBytes = Math.ceil(backlog + fixed + kept);
     this.hasLargeLedgers = ledgers > budget * PART.ledgers;
-    const peers = [...this.#peers.values()].filter(
-      ({ atMs }) => this.#nowMs - atMs < REPORT_VALID_MS,
-    );
+    const peers = [...this.#peers.keys()].flatMap((id) => this.#currentReport(id) ?? []);
     const isAnyOverBy = (part: number): boolean =>
-      [this, ...peers].some(({ usedBytes, budgetBytes }) => usedBytes > budgetBytes * (1 + part));
+      [this, ...peers].some(
+        (node) =>
+          node.usedBytes > node.budgetBytes * (1 + part) && !this.isSmallIn(METADATA_GROUP, node),
+      );
     this.isOverdrawn = isAnyOverBy(PART.overdraft);
     this.isExhausted = isAnyOverBy(EXHAUSTED_OVERDRAFT);
     const unused = budget - backlog - fixed - evictable;
@@ -216,7 +267,7 @@ export class MemoryMonitor {
   #budgetFor(totalBytes: number): number {
     const heap = this.#sum(({ totals }) => totals.heap);
     const ratio = heap === 0 ? 1 : totalBytes / heap;
-    return Math.floor(Math.min(this.#bytesMax, this.#heapBytesMax * ratio));
+    return Math.floor(Math.min(this.capacity.bytes, this.capacity.heapBytes * ratio));
   }
 
   #sum(figure: (meter: MemoryMeter) => number): number {

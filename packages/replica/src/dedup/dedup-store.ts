@@ -11,7 +11,7 @@
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { ArchivedPeriod, QueueMachine } from "@kqueuey/queue";
-import type { Disk, ScrubbedFile, StepDone } from "@kqueuey/storage";
+import type { DirectoryEntry, Disk, ScrubbedFile, StepDone } from "@kqueuey/storage";
 import {
   FileAppender,
   readWholeFile,
@@ -41,9 +41,12 @@ export class DedupStore {
   readonly #group: GroupId;
   /** The files on disk, each with the size of its records, or undefined if it is corrupt. */
   readonly #files = new Map<string, number | undefined>();
+  readonly #admits: (bytes: number) => boolean;
   #isBusy = false;
 
-  constructor(ports: Ports, group: GroupId) {
+  /** `admits` decides whether there is memory to load a file. */
+  constructor(ports: Ports, group: GroupId, admits: (bytes: number) => boolean = () => true) {
+    this.#admits = admits;
     this.#ports = ports;
     this.#group = group;
   }
@@ -52,7 +55,7 @@ export class DedupStore {
   load(machine: QueueMachine, done: () => void): void {
     const { disk, crc32 } = this.#ports;
     disk.list(replicaFolder(this.#group), (listed) => {
-      const names = listed.ok ? listed.value.map(({ name }) => name) : [];
+      const names = listed.ok ? this.#evictOldest(listed.value) : [];
       const own = names.filter((name) => {
         const whole = name.endsWith(TEMP_SUFFIX) ? name.slice(0, -TEMP_SUFFIX.length) : name;
         return this.#kindOf(whole) !== undefined;
@@ -120,6 +123,19 @@ export class DedupStore {
         this.#files.set(path, undefined);
       },
     }));
+  }
+
+  /** Returns the names of the files, except for the oldest periods if memory is short. `persist` removes those. */
+  #evictOldest(files: readonly DirectoryEntry[]): readonly string[] {
+    const startOf = ({ name }: DirectoryEntry): number => Number(name.split("-")[2]);
+    const evicted = new Set<string>();
+    const periods = files.filter(({ name }) => this.#kindOf(name) !== undefined);
+    for (const { name, bytes } of periods.sort((a, b) => startOf(b) - startOf(a))) {
+      if (evicted.size === 0 && this.#admits(bytes)) continue;
+      evicted.add(name);
+      this.#files.set(replicaFile(this.#group, name), undefined);
+    }
+    return files.map(({ name }) => name).filter((name) => !evicted.has(name));
   }
 
   #write(period: ArchivedPeriod): void {

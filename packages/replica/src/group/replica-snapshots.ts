@@ -3,7 +3,8 @@
  * installed, no entry is applied and no checkpoint begins.
  */
 
-import { type LogIndex, logIndex, type MonotonicMs, type NodeId } from "@kqueuey/base";
+import { type LogIndex, logIndex, type MonotonicMs, monotonic, type NodeId } from "@kqueuey/base";
+import { QueueMachine } from "@kqueuey/queue";
 import type { Raft } from "@kqueuey/raft";
 import type {
   CheckpointMeta,
@@ -13,6 +14,8 @@ import type {
   StoreFailure,
 } from "@kqueuey/storage";
 import type { Applier } from "../apply/applier.ts";
+import { HARMLESS_BYTES, sizeOf } from "../budgets/state-size.ts";
+import { METADATA_GROUP } from "../layout/layout.ts";
 import type { CheckpointScheduler, MaintenanceContext } from "../snapshot/checkpoint-scheduler.ts";
 import { FreezeSnapshot } from "../snapshot/freeze-snapshot.ts";
 import { IncomingSnapshot } from "../snapshot/incoming-snapshot.ts";
@@ -29,7 +32,7 @@ interface ReplicaSnapshotsDeps {
   >;
   readonly store: GroupStore;
   readonly raft: Raft;
-  readonly applier: Pick<Applier, "machine" | "lastTerm" | "isInstalling">;
+  readonly applier: Pick<Applier, "machine" | "lastTerm" | "isInstalling" | "replaceMachine">;
   isLeader(): boolean;
   readonly failed: (what: StoreFailure) => void;
 }
@@ -45,6 +48,10 @@ export class ReplicaSnapshots {
   isRefounding = false;
   readonly #checkpoints: CheckpointScheduler;
   readonly #deps: ReplicaSnapshotsDeps;
+  /** True while a new snapshot is being created for a suspended peer. */
+  #isPreparing = false;
+  #isLoadingCheckpoint = false;
+  #nowMs = monotonic(0);
 
   constructor(checkpoints: CheckpointScheduler, deps: ReplicaSnapshotsDeps) {
     this.#checkpoints = checkpoints;
@@ -66,7 +73,10 @@ export class ReplicaSnapshots {
       failed,
       begin: (meta) => this.#beginInstall(meta),
       isPast: (index) => raft.status().commit >= index,
-      installed: (meta) => node.reload(meta),
+      installed: (meta) => {
+        this.#releaseMachine();
+        node.reload(meta);
+      },
       aborted: () => this.#abortInstall(),
     });
     this.freeze = new FreezeSnapshot({
@@ -79,6 +89,7 @@ export class ReplicaSnapshots {
 
   /** Fires the timers of the snapshot transfers. */
   tick(nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
     this.outgoing.tick(nowMs);
     this.#incoming.tick(nowMs);
   }
@@ -87,10 +98,29 @@ export class ReplicaSnapshots {
   onMessage(from: NodeId, message: SnapshotMessage, nowMs: MonotonicMs): void {
     if (message.kind === "want" || message.kind === "done") {
       this.outgoing.onMessage(from, message, nowMs);
+    } else if (message.kind === "query") {
+      this.#onQuery(from, message);
     } else {
       const { term, applied } = this.#deps.raft.status();
       this.#incoming.onMessage(from, message, { ms: nowMs, term, applied });
     }
+  }
+
+  /** Asks a peer for the size of its state, and optionally for a snapshot that replaces this replica's whole log. */
+  query(peer: NodeId, wantsSnapshot: boolean): void {
+    const { node, raft, applier } = this.#deps;
+    if (applier.isInstalling) return;
+    node.sendSnapshot(peer, { kind: "query", lastIndex: raft.lastIndex, wantsSnapshot });
+  }
+
+  /** Loads the checkpoint of a replica that was opened without it, unless a load is already in progress. */
+  loadCheckpoint(): void {
+    const { node, store, applier } = this.#deps;
+    const meta = store.latestCheckpoint();
+    if (meta === undefined || applier.isInstalling) return;
+    applier.isInstalling = true;
+    this.#isLoadingCheckpoint = true;
+    node.reload(meta);
   }
 
   /** Begins a checkpoint if one is due, unless a snapshot is being installed. */
@@ -111,7 +141,8 @@ export class ReplicaSnapshots {
   onLoaded(): void {
     this.freeze.abort();
     this.#deps.node.checkpointing(false);
-    this.#deps.raft.snapshotInstalled();
+    if (!this.#isLoadingCheckpoint) this.#deps.raft.snapshotInstalled();
+    this.#isLoadingCheckpoint = false;
     this.#incoming.loaded();
   }
 
@@ -121,9 +152,39 @@ export class ReplicaSnapshots {
     this.#deps.node.checkpointing(false);
   }
 
+  #onQuery(peer: NodeId, query: Extract<SnapshotMessage, { kind: "query" }>): void {
+    const { node, raft, applier, failed } = this.#deps;
+    if (applier.isInstalling) return;
+    const { meter, appliedIndex } = applier.machine;
+    node.sendSnapshot(peer, { kind: "size", ...sizeOf(meter) });
+    if (!query.wantsSnapshot || appliedIndex <= query.lastIndex) return;
+    // The store has one snapshot at a time, so a new one would end the transfer to another peer.
+    if (this.#isPreparing || this.outgoing.isSending) return;
+    this.#isPreparing = true;
+    // The latest checkpoint may still contain the backlog. The transfer shares the snapshot that is created here.
+    this.create(appliedIndex, (result) =>
+      node.later(() => {
+        this.#isPreparing = false;
+        if (result.ok) {
+          this.outgoing.start(peer, raft.term, this.#nowMs);
+          result.value.release();
+        } else failed(result.failure);
+      }),
+    );
+  }
+
+  /** Frees the old state, because a full node has no room for two. Group 0 must keep its state to authorize calls. */
+  #releaseMachine(): void {
+    const { store, applier } = this.#deps;
+    const { group } = store;
+    if (group === METADATA_GROUP || sizeOf(applier.machine.meter).bytes <= HARMLESS_BYTES) return;
+    applier.replaceMachine(new QueueMachine({ group }), applier.lastTerm);
+    applier.isInstalling = true;
+  }
+
   #beginInstall(meta: CheckpointMeta): boolean {
     const group = decodeGroupMeta(meta.membership);
-    if (group === undefined || this.isRefounding) return false;
+    if (group === undefined || this.isRefounding || this.#isLoadingCheckpoint) return false;
     const { index, term } = meta;
     const begun = this.#deps.raft.beginSnapshotInstall({ index, term, ...group });
     // A rejected snapshot must not clear the flag, because an earlier one may still be loading.

@@ -211,6 +211,11 @@ export class Replica {
     return this.#store.stats();
   }
 
+  /** The part of the snapshot transfers that the node drives while this replica is suspended. */
+  get snapshots(): Pick<ReplicaSnapshots, "tick" | "query" | "loadCheckpoint"> {
+    return this.#snapshots;
+  }
+
   get raft(): Raft {
     return this.#raft;
   }

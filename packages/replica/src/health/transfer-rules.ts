@@ -6,3 +6,5 @@ export const TRANSFER_INTERVAL_MS = 5_000;
 export const SUCCESSOR_LAG_MAX = 256;
 /** The condition of a node whose WAL has no free space. */
 export const DISK_FULL = "disk.full";
+/** The condition of a node that has suspended replicas for lack of memory. */
+export const MEMORY_SHORT = "memory.short";

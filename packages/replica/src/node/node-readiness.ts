@@ -16,6 +16,7 @@ export interface ReadinessNode {
   readonly members: readonly MemberAddress[];
   readonly areAllConnected: boolean;
   readonly isMetadataCurrent: boolean;
+  readonly memoryShortage: string | undefined;
   readonly groups: Pick<GroupTable, "leaderOf" | "isStopped">;
   stoppedReplicas(): readonly ReplicaFault[];
   replica(group: GroupId): Replica | undefined;
@@ -60,7 +61,7 @@ export class NodeReadiness {
   whyUnready(): string | undefined {
     const node = this.#node;
     const phase = this.#deps.phase();
-    const why = this.whyNotMember();
+    const why = node.memoryShortage ?? this.whyNotMember();
     if (why !== undefined || phase.kind !== "running") return why;
     if (node.layout !== undefined && !node.isMetadataCurrent) {
       return "catching up: this node's copy of the cluster's metadata is out of date";

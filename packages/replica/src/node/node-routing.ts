@@ -87,6 +87,7 @@ export function createNodeRouting(
     addressBook: peers.addressBook,
     repair: deps.repair,
     replica: (group) => replicas.get(group),
+    suspended: replicas.suspended,
     isOfOtherEra: (peer, group) => replicas.isOfOtherEra(peer, group),
     onBackupMessage: (from, group, message) => node.backups.onFrame(from, group, message),
     greeted: (from, frame) => deps.startup().greeted(from, frame),

@@ -366,9 +366,13 @@ export class NodeEngine {
   get memory(): {
     readonly budgetBytes: number;
     readonly retainedBytes: number;
-    readonly shortage?: string | undefined;
   } {
     return this.#replicas.memoryMonitor;
+  }
+
+  /** Why this node counts as failed for lack of memory, if it does. */
+  get memoryShortage(): string | undefined {
+    return this.#replicas.suspended.shortage;
   }
 
   /** Runs `task` in the engine's next run. Replicas may only be accessed from within a run. */
@@ -467,6 +471,7 @@ export class NodeEngine {
       responseBudget: this.#responseBudget,
       peers: this.#peers.statuses,
       groups: this.groups,
+      isConnected: (peer) => this.#peers.features.hasReported(peer),
       otherNodes: () => this.#peers.addressBook.others,
       understands: (peer, feature) => this.#peers.features.understands(peer, feature),
       nowMs: () => this.#nowMs,

@@ -10,12 +10,12 @@ import {
   type Term,
   type WallTimeMs,
 } from "@kqueuey/base";
-import { raftConfig, type SoftState } from "@kqueuey/raft";
+import { type Membership, raftConfig, type SoftState } from "@kqueuey/raft";
 import type { GroupStore, OpenRejection, StoreFailure } from "@kqueuey/storage";
 import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
 import type { EnginePorts, Net } from "../api/ports.ts";
 import { faultOf, type ReplicaFault } from "../apply/replica-fault.ts";
-import { MemoryMonitor } from "../budgets/memory-monitor.ts";
+import { MemoryMonitor, type Voters } from "../budgets/memory-monitor.ts";
 import type { ResponseBudget } from "../budgets/response-budget.ts";
 import { SharedBudgets } from "../budgets/shared-budgets.ts";
 import { writeAnchor } from "../clock/clock-anchor.ts";
@@ -33,9 +33,15 @@ import { createGroupSenders } from "../routing/group-senders.ts";
 import type { GroupTable } from "../routing/group-table.ts";
 import { HeartbeatCoalescer } from "../routing/heartbeat-coalescer.ts";
 import { TickSource } from "../schedules/tick-source.ts";
-import { filePortsOf, loadMachine, type RecoveredReplica } from "../startup/open-replica.ts";
+import {
+  filePortsOf,
+  type LoadLimit,
+  loadMachine,
+  type RecoveredReplica,
+} from "../startup/open-replica.ts";
 import { controlFrame } from "../wire/frame.ts";
 import { ReplicaScheduler } from "./replica-scheduler.ts";
+import { SuspendedReplicas } from "./suspended-replicas.ts";
 
 /** The parts of the engine that all replicas share. */
 export interface ReplicaSetDeps {
@@ -48,6 +54,8 @@ export interface ReplicaSetDeps {
   /** Returns the other nodes of the cluster. */
   otherNodes(): readonly NodeId[];
   understands(peer: NodeId, feature: string): boolean;
+  /** Returns true once the peer has reported its features on the current connection. */
+  readonly isConnected: (peer: NodeId) => boolean;
   nowMs(): MonotonicMs;
   wallMs(): WallTimeMs;
   /** Schedules a task for the engine's next run. */
@@ -69,6 +77,7 @@ export interface ReplicaSetDeps {
 export class ReplicaSet {
   readonly budgets: SharedBudgets = new SharedBudgets();
   readonly memoryMonitor: MemoryMonitor;
+  readonly suspended: SuspendedReplicas;
   readonly heartbeats: HeartbeatCoalescer;
   readonly #config: NodeConfig;
   readonly #deps: ReplicaSetDeps;
@@ -107,13 +116,27 @@ export class ReplicaSet {
           return new Map(replicas.map(({ group, machine }) => [group, machine.meter.update()]));
         },
         otherMembers: (group) => this.otherMembers(group),
+        voters: (group) => this.#votersOf(group),
+        isConnected: deps.isConnected,
         report: (usage) => {
-          const frame = controlFrame({ kind: "memory", ...usage });
-          for (const peer of deps.otherNodes()) ports.net.send(peer, "main", frame);
+          const { budgetBytes, usedBytes } = usage;
+          for (const peer of deps.otherNodes().filter(deps.isConnected)) {
+            const fields = deps.understands(peer, "suspension")
+              ? usage
+              : { budgetBytes, usedBytes };
+            ports.net.send(peer, "main", controlFrame({ kind: "memory", ...fields }));
+          }
         },
       },
       config.limits.heapBytesMax,
     );
+    this.suspended = new SuspendedReplicas({
+      running: this.#replicas,
+      monitor: this.memoryMonitor,
+      sourceOf: (group) => this.#snapshotSourceOf(group),
+      call: deps.call,
+      log: events.log,
+    });
     this.#ticks = new TickSource({
       calendar: ports.calendar,
       crc32: ports.crc32,
@@ -147,6 +170,17 @@ export class ReplicaSet {
     return (caught) => this.#stop(store, faultOf(store.group, undefined, caught));
   }
 
+  /** Returns the stopped and the suspended replicas. */
+  *inactive(): Iterable<Pick<StoppedReplica, "group" | "term" | "incarnation">> {
+    yield* this.#stopped.values();
+    for (const { group, raft } of this.suspended.values())
+      yield { group, term: raft.term, incarnation: raft.status().incarnation };
+  }
+
+  loadLimitOf(group: GroupId): LoadLimit {
+    return this.suspended.limitOf(group);
+  }
+
   voterCount(group: GroupId): number {
     const members = this.#deps.groups.leaderOf(group)?.membership?.members ?? [];
     return members.filter(({ role }) => role === "voter").length;
@@ -165,6 +199,7 @@ export class ReplicaSet {
     const deps = this.#replicaDeps(store, () => this.#stores.get(group) === store);
     const replica = new Replica(this.#config.limits, { store, ...recovered }, deps, now);
     this.#replicas.set(group, replica);
+    this.#onLoaded(store, recovered.isUnloaded);
     this.#deps.stateLoaded();
   }
 
@@ -172,6 +207,7 @@ export class ReplicaSet {
   remove(group: GroupId): void {
     this.#stopped.delete(group);
     const replica = this.#find(group);
+    this.suspended.delete(group);
     if (replica === undefined) return;
     const before = this.#droppedIncarnations.get(group) ?? 0;
     this.#droppedIncarnations.set(group, Math.max(before, replica.raft.status().incarnation));
@@ -202,6 +238,8 @@ export class ReplicaSet {
       const era = eraOfPlacement(placement);
       const replica = this.#find(group);
       if (replica === undefined || eraOfTerm(replica.raft.term) >= era) continue;
+      // Its state machine may be a placeholder, so a suspended replica can only be dropped.
+      if (this.suspended.get(group) !== undefined) continue;
       const isFounder = founder.node === this.#config.id && founder.boot === boot;
       if (
         isFounder &&
@@ -233,9 +271,7 @@ export class ReplicaSet {
   otherMembers(group: GroupId): readonly NodeId[] {
     const node = this.#deps;
     if (group === METADATA_GROUP) return node.otherNodes();
-    const membership =
-      node.groups.leaderOf(group)?.membership ??
-      this.#replicas.get(group)?.raft.membership.membership;
+    const membership = this.#membershipOf(group);
     if (membership === undefined) return node.otherNodes();
     const ids = new Set([...membership.members, ...membership.outgoing].map(({ id }) => id));
     ids.delete(this.#config.id);
@@ -267,6 +303,7 @@ export class ReplicaSet {
 
   /** Fires the replicas' timers and advances their checkpoints. */
   tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    this.suspended.tick(nowMs);
     this.#scheduler.tick(nowMs, wallMs);
   }
 
@@ -335,16 +372,53 @@ export class ReplicaSet {
       (result) =>
         later(() => {
           const replica = this.#find(store.group);
-          if ("machine" in result) replica?.replaceMachine(result.machine, appliedTerm);
-          else node.loadFailed(result);
+          if ("machine" in result) {
+            replica?.replaceMachine(result.machine, appliedTerm);
+            this.#onLoaded(store, result.isUnloaded);
+          } else node.loadFailed(result);
           node.stateLoaded();
         }),
       stop && ((caught) => later(() => stop(caught))),
+      this.loadLimitOf(store.group),
     );
   }
 
+  #onLoaded(store: GroupStore, isUnloaded = false): void {
+    const replica = this.#find(store.group);
+    if (replica === undefined) return;
+    if (isUnloaded) {
+      store.deferRestore();
+      this.#superseded.delete(store.group);
+    }
+    this.suspended.onLoaded(replica, isUnloaded);
+  }
+
+  #membershipOf(group: GroupId): Membership | undefined {
+    const own = this.#replicas.get(group) ?? this.suspended.get(group);
+    return this.#deps.groups.leaderOf(group)?.membership ?? own?.raft.membership.membership;
+  }
+
+  #votersOf(group: GroupId): Voters | undefined {
+    if (this.#deps.otherNodes().length === 0) return { others: [], count: 1 };
+    const members = this.#membershipOf(group)?.members ?? [];
+    const ids = members.filter(({ role }) => role === "voter").map(({ id }) => id);
+    if (ids.length === 0) return undefined;
+    return { others: ids.filter((id) => id !== this.#config.id), count: ids.length };
+  }
+
+  /** A group that needs this node for its quorum has no leader, but any running replica has committed state. */
+  #snapshotSourceOf(group: GroupId): NodeId | undefined {
+    const node = this.#deps;
+    const sources = this.otherMembers(group).flatMap((peer) => {
+      const report = node.groups.reportOf(peer)?.replicas.find((each) => each.group === group);
+      const isUsable = report !== undefined && node.understands(peer, "suspension");
+      return isUsable ? [{ peer, isLeader: report.leader !== undefined }] : [];
+    });
+    return (sources.find(({ isLeader }) => isLeader) ?? sources[0])?.peer;
+  }
+
   #find(group: GroupId): Replica | undefined {
-    return this.#replicas.get(group) ?? this.#superseded.get(group);
+    return this.#replicas.get(group) ?? this.#superseded.get(group) ?? this.suspended.get(group);
   }
 
   #refound(replica: Replica, placement: GroupPlacement, layout: Layout): boolean {

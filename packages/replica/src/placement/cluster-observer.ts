@@ -8,13 +8,14 @@ import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import type { MemberAddress } from "@kqueuey/storage";
 import type { Replica } from "../group/replica.ts";
 import type { NodeReport } from "../health/peer-status.ts";
+import { MEMORY_SHORT } from "../health/transfer-rules.ts";
 import type { ClusterView, GroupView, NodeView } from "../layout/cluster-view.ts";
 import type { Layout } from "../layout/layout.ts";
 import { DRAINED, LEAVING, ZONES } from "../layout/node-settings.ts";
 import type { GroupTable } from "../routing/group-table.ts";
 
-/** The conditions with which a node reports that its disk is full or nearly full. */
-const DISK_CONDITIONS: readonly string[] = ["disk.full", "disk.tight"];
+/** The conditions with which a node reports that its disk or its memory has no room for another replica. */
+const FULL_CONDITIONS: readonly string[] = ["disk.full", "disk.tight", MEMORY_SHORT];
 /** A longer interval between two observations means that this process was paused. */
 const INTERVAL_MS_MAX = 1_000;
 
@@ -64,7 +65,7 @@ export class ClusterObserver {
     for (const { id, role: memberRole } of raft.membership.membership.members) {
       const report = reports.get(id);
       const boot = isAdmitted(report) ? this.#deps.groups.reportOf(id)?.boot : undefined;
-      if (report?.conditions?.some((name) => DISK_CONDITIONS.includes(name)) === true) {
+      if (report?.conditions?.some((name) => FULL_CONDITIONS.includes(name)) === true) {
         this.#fullUntilMs.set(id, nowMs + this.#deadAfterMs);
       }
       nodes.set(id, {
@@ -92,6 +93,7 @@ export class ClusterObserver {
 }
 
 function isAdmitted(report: NodeReport | undefined): boolean {
+  if (report?.conditions?.includes(MEMORY_SHORT) === true) return false;
   return report?.healthy === true && report.role !== "unknown" && report.role !== "probation";
 }
 

@@ -11,7 +11,12 @@ import type { NodeEvents } from "../api/node-config.ts";
 import type { Replica } from "../group/replica.ts";
 import type { ClusterHealth } from "../health/cluster-health.ts";
 import type { NodeReport } from "../health/peer-status.ts";
-import { DISK_FULL, SUCCESSOR_LAG_MAX, TRANSFER_INTERVAL_MS } from "../health/transfer-rules.ts";
+import {
+  DISK_FULL,
+  MEMORY_SHORT,
+  SUCCESSOR_LAG_MAX,
+  TRANSFER_INTERVAL_MS,
+} from "../health/transfer-rules.ts";
 import { cheapest } from "../layout/cluster-view.ts";
 import { type Layout, METADATA_GROUP } from "../layout/layout.ts";
 import { DRAINED } from "../layout/node-settings.ts";
@@ -63,11 +68,14 @@ export class LeaderHealthPolicy {
       .filter(({ role, active, state }) => role === "voter" && active && state === "replicate")
       .filter(({ match }) => lastIndex - match <= SUCCESSOR_LAG_MAX)
       .map(({ id }) => id);
-    // A node that is leaving the group or has a full disk would pass leadership on.
+    // A node that is leaving the group or has a full disk or too little memory would pass leadership on.
     const placed = layout?.groups.find(({ id }) => id === group)?.nodes ?? voters;
     const candidates = this.#deps
       .peerReports(nowMs)
-      .filter(({ conditions }) => conditions?.includes(DISK_FULL) !== true)
+      .filter(
+        ({ conditions = [] }) =>
+          !conditions.includes(DISK_FULL) && !conditions.includes(MEMORY_SHORT),
+      )
       .map(({ id }) => id)
       .filter((id) => voters.includes(id) && placed.includes(id) && this.#isHealthier(id));
     return cheapest(candidates, (id) => [

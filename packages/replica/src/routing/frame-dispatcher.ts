@@ -11,7 +11,11 @@ import type { PeerFeatures } from "../wire/features.ts";
 import type { Frame } from "../wire/frame.ts";
 import { decodeRaftMessage, newerRaftTag } from "../wire/raft-message.ts";
 import { decodeRepairMessage } from "../wire/repair-message.ts";
-import { decodeSnapshotMessage, newerSnapshotKind } from "../wire/snapshot-message.ts";
+import {
+  decodeSnapshotMessage,
+  newerSnapshotKind,
+  type SnapshotMessage,
+} from "../wire/snapshot-message.ts";
 import type { ForwardedRequests } from "./forwarded-requests.ts";
 import type { Router } from "./router.ts";
 
@@ -36,6 +40,14 @@ export interface FrameDispatcherDeps {
   readonly buffers?: BufferPool | undefined;
   repair(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
   replica(group: GroupId): GroupHandlers | undefined;
+  /** Takes the snapshot messages of the groups that have no running replica. */
+  readonly suspended?: {
+    onSnapshotMessage(
+      source: { readonly from: NodeId; readonly group: GroupId },
+      message: SnapshotMessage,
+      nowMs: MonotonicMs,
+    ): void;
+  };
   /** Returns true if the peer's replica may be from before a recovery of the group, or this node's replica is. */
   isOfOtherEra?(peer: NodeId, group: GroupId): boolean;
   onBackupMessage(from: NodeId, group: GroupId, message: Uint8Array): void;
@@ -81,14 +93,9 @@ export class FrameDispatcher {
       case "greet":
         this.#deps.greeted(from, frame);
         return;
-      case "snapshot": {
-        const message =
-          source.channel === "bulk" ? decodeSnapshotMessage(frame.message) : undefined;
-        if (message !== undefined) replica(frame.group)?.onSnapshotMessage(from, message, nowMs);
-        else
-          this.#deps.reportUnknownKind(from, "snapshot messages", newerSnapshotKind(frame.message));
+      case "snapshot":
+        this.#dispatchSnapshot(source, frame, nowMs);
         return;
-      }
       case "repair": {
         const message = decodeRepairMessage(frame.message);
         if (message !== undefined) this.#deps.repair().onMessage(from, frame.group, message);
@@ -146,6 +153,21 @@ export class FrameDispatcher {
     }
     // This is the frame's own reference. Frames of other kinds keep theirs, so their handlers may keep views of them.
     if (packets[0] !== undefined) buffers?.release(packets[0].message);
+  }
+
+  #dispatchSnapshot(
+    { from, channel }: { readonly from: NodeId; readonly channel: Channel },
+    { group, message: bytes }: { readonly group: GroupId; readonly message: Uint8Array },
+    nowMs: MonotonicMs,
+  ): void {
+    const deps = this.#deps;
+    const message = channel === "bulk" ? decodeSnapshotMessage(bytes) : undefined;
+    const replica = deps.replica(group);
+    if (message === undefined)
+      deps.reportUnknownKind(from, "snapshot messages", newerSnapshotKind(bytes));
+    else if (replica === undefined)
+      deps.suspended?.onSnapshotMessage({ from, group }, message, nowMs);
+    else replica.onSnapshotMessage(from, message, nowMs);
   }
 
   #dispatchFeatures(from: NodeId, frame: Extract<Frame, { kind: "features" }>): void {

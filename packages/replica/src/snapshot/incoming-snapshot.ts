@@ -83,6 +83,8 @@ export class IncomingSnapshot {
         return;
       case "want":
       case "done":
+      case "query":
+      case "size":
         return;
     }
   }

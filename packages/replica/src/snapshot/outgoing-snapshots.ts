@@ -51,6 +51,10 @@ export class OutgoingSnapshots {
     this.#deps = deps;
   }
 
+  get isSending(): boolean {
+    return this.#transfers.size > 0;
+  }
+
   /** Starts a transfer to `to`. If there is no checkpoint yet, it fails and Raft requests it again. */
   start(to: NodeId, term: Term, nowMs: MonotonicMs): void {
     if (this.#transfers.has(to)) return;

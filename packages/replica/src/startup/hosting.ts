@@ -22,8 +22,8 @@ export interface HostedReplicas {
   }>;
   /** Returns the replicas that no longer run, because their groups have been recovered without them. */
   superseded(): Iterable<{ readonly group: GroupId }>;
-  /** Returns the replicas that a bug has stopped. */
-  stopped(): Iterable<{
+  /** Returns the replicas that a bug has stopped, or that are suspended for lack of memory. */
+  inactive(): Iterable<{
     readonly group: GroupId;
     readonly term: Term;
     readonly incarnation: Incarnation;
@@ -63,8 +63,8 @@ export class Hosting {
       this.#drop(storage, group);
     }
     const superseded = [...replicas.superseded()];
-    // A stopped replica keeps its data for as long as a running one would.
-    for (const { group, term, incarnation } of replicas.stopped()) {
+    // An inactive replica keeps its data for as long as a running one would.
+    for (const { group, term, incarnation } of replicas.inactive()) {
       if (isOfEarlierEra(layout, group, term)) superseded.push({ group });
       else if (mayDrop(layout, { group, node: id }, () => incarnation)) this.#drop(storage, group);
     }

@@ -9,6 +9,7 @@ import type { HardState, Membership, MembershipAt, RaftConfig } from "@kqueuey/r
 import { Raft } from "@kqueuey/raft";
 import type { CheckpointMeta, GroupRecovered, GroupStore, StoreFailure } from "@kqueuey/storage";
 import { newerFailure } from "@kqueuey/storage";
+import type { StateSize } from "../budgets/state-size.ts";
 import { type AnchorPorts, type ClockAnchor, readAnchor } from "../clock/clock-anchor.ts";
 import { DedupStore } from "../dedup/dedup-store.ts";
 import { findMembershipMismatch } from "../membership/membership-check.ts";
@@ -25,6 +26,16 @@ export interface RecoveredReplica {
   readonly anchor: ClockAnchor | undefined;
   readonly discarded: DiscardedMessages;
   readonly dedupStore: DedupStore;
+  /** True if the checkpoint exceeded the {@link LoadLimit}. The machine is then empty, and the replica must not run. */
+  readonly isUnloaded?: boolean;
+}
+
+/** Decides how much of a replica's files may be loaded into memory. */
+export interface LoadLimit {
+  /** Returns false if the checkpoint is too large with this further unit. */
+  admitsUnit(unit: StateSize): boolean;
+  /** Returns false if there is no room for a file of archived ids. */
+  readonly admitsArchive: (bytes: number) => boolean;
 }
 
 /** The recovered state, or the reason why the replica cannot be opened. */
@@ -55,6 +66,7 @@ export interface OpenReplicaOptions {
   readonly anchors: AnchorPorts;
   /** See {@link loadMachine}. */
   readonly onFault?: FaultHandler | undefined;
+  readonly limit?: LoadLimit;
   nowMs(): MonotonicMs;
 }
 
@@ -69,11 +81,15 @@ export function loadMachine(
     "finishRestore" | "group" | "latestCheckpoint" | "loadCheckpoint" | "setLive"
   >,
   done: (
-    result: { machine: QueueMachine; meta: CheckpointMeta | undefined } | StoreFailure,
+    result:
+      | { machine: QueueMachine; meta: CheckpointMeta | undefined; isUnloaded?: true }
+      | StoreFailure,
   ) => void,
   onFault?: FaultHandler,
+  limit?: LoadLimit,
 ): void {
-  const machine = new QueueMachine({ group: store.group });
+  let machine = new QueueMachine({ group: store.group });
+  let isUnloaded = false;
   let exception: unknown;
   const attempt = (step: () => string | undefined): string | undefined => {
     try {
@@ -100,7 +116,10 @@ export function loadMachine(
   store.loadCheckpoint(
     (unit) => {
       newer ??= newerUnit(unit.key, unit.bytes);
-      if (newer === undefined) problem ??= attempt(() => machine.loadUnit(unit.key, unit.bytes));
+      if (newer !== undefined || isUnloaded) return;
+      isUnloaded = limit?.admitsUnit(machine.memoryOfUnit(unit.key, unit.bytes)) === false;
+      if (isUnloaded) machine = new QueueMachine({ group: store.group });
+      else problem ??= attempt(() => machine.loadUnit(unit.key, unit.bytes));
     },
     (result) => {
       if (!result.ok) {
@@ -110,6 +129,10 @@ export function loadMachine(
       if (newer !== undefined) {
         // A newer format is not corruption, so the data is left for a newer version.
         done(newerFailure(newer));
+        return;
+      }
+      if (isUnloaded) {
+        done({ machine, meta: result.value, isUnloaded });
         return;
       }
       problem ??= attempt(() => machine.finishLoad());
@@ -139,7 +162,7 @@ export function openReplica(
       done({ ok: false, failure: loaded });
       return;
     }
-    const { machine, meta } = loaded;
+    const { machine, meta, isUnloaded = false } = loaded;
     const newer = meta === undefined ? undefined : newerGroupMeta(meta.membership);
     if (newer !== undefined) {
       done({ ok: false, failure: newerFailure(newer) });
@@ -154,13 +177,25 @@ export function openReplica(
     const finish = (): void =>
       readAnchor(options.anchors, store.group, (anchor) => {
         openDiscardedMessages(options.anchors, store.group, (discarded) => {
-          const dedupStore = new DedupStore(options.anchors, store.group);
+          const dedupStore = new DedupStore(
+            options.anchors,
+            store.group,
+            options.limit?.admitsArchive,
+          );
           dedupStore.load(machine, () => {
             const { base, last } = store.recovered;
             const after = meta?.index ?? base.index;
             findNewestVector(store, { after, last: last.index }, (newestVector) => {
               const raft = createRaft(options, { meta, group, newestVector });
-              const recovered = { raft, machine, appliedTerm, anchor, discarded, dedupStore };
+              const recovered = {
+                raft,
+                machine,
+                appliedTerm,
+                anchor,
+                discarded,
+                dedupStore,
+                isUnloaded,
+              };
               done({ ok: true, recovered });
             });
           });
@@ -174,7 +209,7 @@ export function openReplica(
       });
     }
   };
-  loadMachine(store, onLoaded, options.onFault);
+  loadMachine(store, onLoaded, options.onFault, options.limit);
 }
 
 /**

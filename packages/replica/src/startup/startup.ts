@@ -2,7 +2,7 @@
  * The startup sequence of a node: it opens the data directory, consults its peers if the directory is empty, and loads
  * its replica of each group. Nothing blocks: disk and peer responses arrive in later runs of the engine.
  */
-import type { MonotonicMs, NodeId, Term } from "@kqueuey/base";
+import type { GroupId, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { term } from "@kqueuey/base";
 import { type RaftConfig, raftConfig } from "@kqueuey/raft";
 import type {
@@ -28,6 +28,7 @@ import { foundGroup, NO_MEMBERS } from "./found-group.ts";
 import { type HostedReplicas, Hosting } from "./hosting.ts";
 import {
   filePortsOf,
+  type LoadLimit,
   type OpenReplicaOptions,
   openReplica,
   type RecoveredReplica,
@@ -54,7 +55,7 @@ export type Phase =
 export interface StartupDeps {
   readonly addressBook: Pick<AddressBook, "members" | "others" | "restore">;
   readonly repair: Required<NodeStorageConfig>["repairPeers"];
-  readonly replicas: HostedReplicas;
+  readonly replicas: HostedReplicas & { loadLimitOf(group: GroupId): LoadLimit };
   readonly nowMs: () => MonotonicMs;
   /** Schedules a task for the engine's next run. */
   readonly later: (task: () => void) => void;
@@ -297,6 +298,7 @@ export class Startup {
         isMembershipPersisted:
           isDataGroup || this.#config.addresses === undefined || storage.isMembershipPersisted,
         anchors: filePortsOf(store, this.#ports),
+        limit: this.#deps.replicas.loadLimitOf(store.group),
         onFault: stop && continueWithout,
         nowMs,
       },

@@ -35,6 +35,7 @@ export const FEATURES: readonly string[] = [
   "wide-window",
   "lineage",
   "fragments",
+  "suspension",
   ...LEVELS,
 ];
 

@@ -24,7 +24,7 @@
  *                   see group-report.ts and routing/metadata-lag.ts
  *     backup      u8 15 · u16 group · backup message     on the bulk channel
  *     health      u8 16 · report                         see health-report.ts
- *     memory      u8 17 · u53 budget · u53 used          the bytes of job state
+ *     memory      u8 17 · u53 budget · u53 used · with the feature `suspension`: u53 capacity · u53 heap capacity
  *
  * Kinds 64 and 65 are reserved for the server's peer-relay.ts, which takes them before they reach the engine.
  * Kind 66 carries other frames over a slow link; see link-message.ts.
@@ -117,7 +117,12 @@ export type Frame =
       readonly space?: SpaceReport;
     }
   | { readonly kind: "health"; readonly report: HealthReport }
-  | { readonly kind: "memory"; readonly budgetBytes: number; readonly usedBytes: number }
+  | {
+      readonly kind: "memory";
+      readonly budgetBytes: number;
+      readonly usedBytes: number;
+      readonly capacity?: { readonly bytes: number; readonly heapBytes: number };
+    }
   | { readonly kind: "conditions"; readonly names: readonly string[] }
   | {
       readonly kind: "groups";
@@ -247,9 +252,7 @@ export function controlFrame(frame: Exclude<Frame, { kind: "raft" }>): Uint8Arra
       head.text(frame.names.join(","));
       return [head.take()];
     case "memory":
-      head.u8(MEMORY);
-      head.u53(frame.budgetBytes);
-      head.u53(frame.usedBytes);
+      writeMemory(head, frame);
       return [head.take()];
     case "health":
       head.u8(HEALTH);
@@ -412,8 +415,21 @@ function decodeCarrier(reader: ByteReader, kind: keyof typeof CARRIERS): Frame |
   return reader.ok ? { kind, group: groupId(group), message } : undefined;
 }
 
+function writeMemory(head: ByteWriter, frame: Extract<Frame, { kind: "memory" }>): void {
+  head.u8(MEMORY);
+  head.u53(frame.budgetBytes);
+  head.u53(frame.usedBytes);
+  if (frame.capacity === undefined) return;
+  head.u53(frame.capacity.bytes);
+  head.u53(frame.capacity.heapBytes);
+}
+
 function decodeMemory(reader: ByteReader): Frame | undefined {
-  const frame = { kind: "memory", budgetBytes: reader.u53(), usedBytes: reader.u53() } as const;
+  const usage = { kind: "memory", budgetBytes: reader.u53(), usedBytes: reader.u53() } as const;
+  const frame =
+    reader.remaining === 0
+      ? usage
+      : { ...usage, capacity: { bytes: reader.u53(), heapBytes: reader.u53() } };
   return reader.ok && reader.remaining === 0 ? frame : undefined;
 }
 

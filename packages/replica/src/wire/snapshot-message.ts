@@ -27,11 +27,13 @@ export type SnapshotMessage =
       readonly bytes: Uint8Array;
     }
   | { readonly kind: "done"; readonly id: Uint8Array; readonly installed: boolean }
-  | { readonly kind: "gone"; readonly id: Uint8Array };
+  | { readonly kind: "gone"; readonly id: Uint8Array }
+  | { readonly kind: "query"; readonly lastIndex: number; readonly wantsSnapshot: boolean }
+  | { readonly kind: "size"; readonly bytes: number; readonly heapBytes: number };
 
 const SNAPSHOT_ID = raw(16);
 /** The highest tag that this version knows. */
-const TAG_MAX = 5;
+const TAG_MAX = 7;
 
 const MESSAGE = union<SnapshotMessage>({
   // The leader offers a snapshot.
@@ -43,6 +45,9 @@ const MESSAGE = union<SnapshotMessage>({
   done: [4, { id: SNAPSHOT_ID, installed: bool }],
   // The leader no longer has this snapshot.
   gone: [5, { id: SNAPSHOT_ID }],
+  // A suspended replica asks how much memory the state needs. The receiver must have the feature `suspension`.
+  query: [6, { lastIndex: u53, wantsSnapshot: bool }],
+  size: [7, { bytes: u53, heapBytes: u53 }],
 });
 
 /** Encodes a snapshot message. */

@@ -114,7 +114,7 @@ test("a refusal waits for the sends in flight, one of which could be an earlier 
   expect(replies).toMatchObject([REFUSED, SENT]);
 });
 
-test("the follower with the least memory sets the limit", () => {
+test("a small follower limits the queues of group 0, which it cannot suspend", () => {
   const bench = new Bench();
   const { cluster, followers } = bench.nodes;
   bench.limits.memoryBytesMax = BUDGET / 2;

@@ -93,6 +93,8 @@ export interface GroupStore {
   setLive(entry: LogIndex, count: number): void;
   /** Signals that every live body has been reported. Nothing is reclaimed before this call. Compaction uses `live`. */
   finishRestore(live: LiveBodies): void;
+  /** Signals that the checkpoint stays unloaded for now. WAL segments without this group's data are then reclaimed. */
+  deferRestore(): void;
   /** Reports that applying `entry` made `count` of its bodies live. Shared ones are further references to them. */
   bodiesAdded(entry: LogIndex, count: number, areShared?: boolean): void;
   /** Reports that `count` bodies of `entry` will never be read again. */

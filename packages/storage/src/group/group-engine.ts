@@ -85,7 +85,8 @@ export class GroupEngine implements GroupStore {
   #bytesToCover = 0;
   #isLeading = false;
   #stopped = false;
-  #isHalted = false;
+  /** True while no state machine is expected to report which bodies are live. */
+  #isUnloaded = false;
 
   constructor(deps: GroupDeps, opened: OpenedGroup) {
     this.#deps = deps;
@@ -158,10 +159,15 @@ export class GroupEngine implements GroupStore {
   finishRestore(live: LiveBodies): void {
     assert(this.#compactor === undefined, "finishRestore is called once");
     this.#components.map.markUnreportedDead();
+    this.#isUnloaded = false;
     this.#live = live;
     this.#compactor = createCompactor(this.#deps, this.#components, live, (failure) =>
       this.#fail(failure),
     );
+  }
+
+  deferRestore(): void {
+    this.#isUnloaded = true;
   }
 
   bodiesAdded(entry: LogIndex, count: number, areShared?: boolean): void {
@@ -279,7 +285,7 @@ export class GroupEngine implements GroupStore {
 
   halt(): void {
     this.stop();
-    this.#isHalted = true;
+    this.#isUnloaded = true;
     this.#compactor = undefined;
     this.#live = undefined;
   }
@@ -348,7 +354,7 @@ export class GroupEngine implements GroupStore {
     if (!this.isLoaded) return undefined;
     const { map, source, generation } = this.#components;
     const held = source.isHeld(ref, generation.sequence) || this.#compactor?.reading === ref;
-    if (held || (this.#isHalted && map.ledger.bodyEntries(ref) > 0)) return undefined;
+    if (held || (this.#isUnloaded && map.ledger.bodyEntries(ref) > 0)) return undefined;
     return { bodyEntries: map.ledger.bodyEntries(ref), liveBytes: map.ledger.liveBytes(ref) };
   }
 
@@ -381,9 +387,10 @@ export class GroupEngine implements GroupStore {
     this.#components.source.forgetLogSegment(ref);
   }
 
-  /** False while the reclaimer and the scrub must wait for this store to load. They do not wait for a halted one. */
+  /** False while the reclaimer and the scrub must wait for this store to load. They do not wait for an unloaded one. */
   get isLoaded(): boolean {
-    return this.#isHalted || (this.#compactor !== undefined && !this.#snapshotReceiver.switching);
+    if (this.#isUnloaded && this.#stopped) return true;
+    return (this.#isUnloaded || this.#compactor !== undefined) && !this.#snapshotReceiver.switching;
   }
 
   scrubTarget(): ScrubTarget {
