@@ -321,7 +321,7 @@ export class ReplicaSet {
     return more;
   }
 
-  /** Runs the replicas, and stops one that cannot apply an entry. Any other exception may have left shared state invalid. */
+  /** Runs the replicas, and stops one that cannot apply an entry. Other exceptions may have broken shared state. */
   #runReplicas(nowMs: MonotonicMs, wallMs: WallTimeMs, isQuiescent: boolean): boolean {
     try {
       return this.#scheduler.run(nowMs, wallMs, isQuiescent);

@@ -351,7 +351,8 @@ export class GroupEngine implements GroupStore {
   usesOf(
     ref: SegmentRef,
   ): { readonly bodyEntries: number; readonly liveBytes: number } | undefined {
-    if (!this.isLoaded) return undefined;
+    const isDeferred = this.#isUnloaded && !this.#snapshotReceiver.switching;
+    if (!this.isLoaded && !isDeferred) return undefined;
     const { map, source, generation } = this.#components;
     const held = source.isHeld(ref, generation.sequence) || this.#compactor?.reading === ref;
     if (held || (this.#isUnloaded && map.ledger.bodyEntries(ref) > 0)) return undefined;
@@ -387,10 +388,10 @@ export class GroupEngine implements GroupStore {
     this.#components.source.forgetLogSegment(ref);
   }
 
-  /** False while the reclaimer and the scrub must wait for this store to load. They do not wait for an unloaded one. */
+  /** False while the scrub must wait, because the live bodies are unknown. It does not wait for a halted store. */
   get isLoaded(): boolean {
     if (this.#isUnloaded && this.#stopped) return true;
-    return (this.#isUnloaded || this.#compactor !== undefined) && !this.#snapshotReceiver.switching;
+    return this.#compactor !== undefined && !this.#snapshotReceiver.switching;
   }
 
   scrubTarget(): ScrubTarget {
