@@ -1,12 +1,14 @@
 /**
  * One run of the capacity test: it fills a new cluster of three nodes until every chosen kind of state is refused or
- * evicted, reads what monitoring and the console read, restarts all nodes, and drains the state.
+ * evicted, reads what monitoring and the console read, restarts all nodes, sends snapshots to a full node, and
+ * drains the state.
  */
 import { createClient } from "@kqueuey/client";
 import { type Cluster, createCluster } from "../harness/cluster.ts";
 import { httpRequest } from "../harness/http-request.ts";
 import { call, listAt, textAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
+import { createLogFiller, forceSnapshots } from "./forced-snapshot.ts";
 import { LimitedCluster, type MemoryOptions, type Stall } from "./limited-cluster.ts";
 import { isRefusal, STATE_KINDS, type StateKind, type Target } from "./state-kinds.ts";
 
@@ -27,6 +29,10 @@ export interface CapacityOptions extends MemoryOptions {
   readonly drainPercent: number;
   /** Limits the batches, because a node with little CPU time seems unresponsive during a large one. */
   readonly batchSizeMax?: number;
+  /** The number of edge processes of each node, which share its memory. The default is none. */
+  readonly edges?: number;
+  /** Whether a full node must install snapshots. This writes about 500 MB to each of the other nodes. */
+  readonly hasSnapshots?: boolean;
   /** Stops the nodes at once. */
   readonly signal?: AbortSignal;
   onFull(kind: string, items: number, reason: string): void;
@@ -35,7 +41,7 @@ export interface CapacityOptions extends MemoryOptions {
 
 /** The measurements of one phase, over all nodes. */
 export interface PhaseReport {
-  readonly name: "start" | "fill" | "inspect" | "restart" | "drain";
+  readonly name: "start" | "fill" | "inspect" | "restart" | "snapshot" | "drain";
   readonly peakMiB: number;
   readonly stalls: readonly Stall[];
 }
@@ -49,7 +55,7 @@ interface Load extends Target {
 
 /** Performs a run. It rejects if a node dies or exceeds its memory, or if draining does not restore service. */
 export async function runCapacityTest(options: CapacityOptions): Promise<void> {
-  const cluster = await createCluster({ flags: FLAGS });
+  const cluster = await createCluster({ flags: [...FLAGS, "--edges", String(options.edges ?? 0)] });
   const nodes = new LimitedCluster(cluster, options);
   options.signal?.addEventListener("abort", () => void cluster.stop());
   const client = createClient({ endpoints: cluster.endpoints, timeoutMs: CALL_TIMEOUT_MS });
@@ -66,6 +72,7 @@ export async function runCapacityTest(options: CapacityOptions): Promise<void> {
     );
     await nodes.restart();
     for (const load of loads) await load.kind.setUp(load);
+    if (options.hasSnapshots === true) await createLogFiller(cluster, client);
     endPhase("start");
     // The kinds take turns, so that their shares do not depend on the speed of the machine.
     for (const open = new Set(loads); open.size > 0; checkNodes()) {
@@ -81,6 +88,10 @@ export async function runCapacityTest(options: CapacityOptions): Promise<void> {
     endPhase("inspect");
     await nodes.restart();
     endPhase("restart");
+    if (options.hasSnapshots === true) {
+      await forceSnapshots(cluster, nodes, client);
+      endPhase("snapshot");
+    }
     for (const load of loads) await drain(load, options.drainPercent);
     for (const load of loads) await untilAccepted(load);
     endPhase("drain");

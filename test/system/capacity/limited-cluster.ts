@@ -42,7 +42,13 @@ export class LimitedCluster {
   async restart(): Promise<void> {
     const cluster = this.#cluster;
     await Promise.all(cluster.running.map((id) => cluster.kill(id)));
-    for (const { id } of cluster.nodes) this.#start(id);
+    await this.startStopped();
+  }
+
+  /** Starts the nodes that are not running, and waits until all nodes are ready. */
+  async startStopped(): Promise<void> {
+    const cluster = this.#cluster;
+    for (const { id } of cluster.nodes) if (!cluster.running.includes(id)) this.#start(id);
     for (const { id } of cluster.nodes) {
       await until(() => cluster.running.length < cluster.nodes.length || cluster.ready(id), {
         what: `node ${id} to be ready`,

@@ -5,14 +5,20 @@ import { STATE_KINDS } from "./state-kinds.ts";
 
 const LONG_STALL_MS = 50;
 const KINDS = Object.keys(STATE_KINDS);
+const EDGES = 2;
+/** The words of a run that are not kinds of state. */
+const VARIANTS = ["edges", "snapshot"];
+const RUNS = [...KINDS, "all", "all+edges", "messages+snapshot", "jobs+snapshot"];
 
 const HELP = `npm run capacity -- [flags]
 
 Fills three real nodes until each kind of state is refused or evicted. Checks that no node dies or exceeds its memory,
 that all restart, and that draining restores service. Reports the peak memory and the stalls of each phase.
 
-  --kinds LIST      the runs, separated by commas; "+" joins kinds, and "all" joins every kind (default: each, then all)
+  --kinds LIST      the runs, separated by commas; "+" joins kinds, and "all" joins every kind
                     ${KINDS.join(", ")}
+                    "+edges" gives each node ${EDGES} edge processes, and "+snapshot" makes a full node install snapshots
+                    (default: each kind, then ${RUNS.slice(KINDS.length).join(", ")})
   --memory MIB      the memory of each node (default 1024)
   --drain PERCENT   how much of the state is drained (default 100)
   --cgroup FOLDER   a writable memory cgroup, under which each node gets its own; without it, the nodes are told
@@ -24,7 +30,7 @@ Examples:
 
 const { values } = readFlags(HELP, {
   options: {
-    kinds: { type: "string", default: [...KINDS, "all"].join() },
+    kinds: { type: "string", default: RUNS.join() },
     memory: { type: "string", default: "1024" },
     drain: { type: "string", default: "100" },
     cgroup: { type: "string" },
@@ -51,8 +57,11 @@ function printPhase({ name, peakMiB, stalls }: PhaseReport): void {
 
 for (const run of values.kinds.split(",")) {
   print(`${run}, with ${memoryMiB} MiB per node`);
+  const words = run.split("+");
   await runCapacityTest({
-    kinds: run === "all" ? KINDS : run.split("+"),
+    kinds: words.includes("all") ? KINDS : words.filter((word) => !VARIANTS.includes(word)),
+    edges: words.includes("edges") ? EDGES : 0,
+    hasSnapshots: words.includes("snapshot"),
     memoryMiB,
     drainPercent,
     cgroup: values.cgroup,

@@ -4,12 +4,14 @@ import {
   KQueueyError,
   type MessageOptions,
   type NewQueueAttributes,
+  type Receipt,
 } from "@kqueuey/client";
 
 const DAY_MS = 86_400_000;
 const LEASE_MS = 600_000;
 const RECEIVE_MAX = 1_000;
 const SUBSCRIBERS = 100;
+const FAILURE = "x".repeat(256);
 
 /** What a kind of state works with. */
 export interface Target {
@@ -35,6 +37,26 @@ export const STATE_KINDS: Readonly<Record<string, StateKind>> = {
   groups: backlog((item) => ({ groupId: `group-${item}` })),
   "ordered.fifo": backlog((item) => ({ groupId: `group-${item}`, key: `key-${item}` })),
   jobs: backlog((item) => ({ slot: `slot-${item}`, ttlMs: DAY_MS })),
+  "dead-letters": {
+    batchSize: 5_000,
+    async setUp(target) {
+      const deadLetters = deadLettersOf(target);
+      await queueWith({})(deadLetters);
+      await target.client.createQueue(target.name, {
+        attributes: {
+          visibilityTimeoutMs: LEASE_MS,
+          attempts: 1,
+          deadLetter: { queue: deadLetters.name },
+        },
+      });
+    },
+    async add(target, items) {
+      await send(target, items, () => ({}));
+      const queue = target.client.queue(target.name);
+      await receiveAll(target, items, (messages) => queue.release(messages, { error: FAILURE }));
+    },
+    drain: (target, items) => acknowledge(deadLettersOf(target), items),
+  },
   keys: {
     batchSize: 1_000,
     evictions: earlyEvictions("deduplication"),
@@ -150,7 +172,20 @@ async function send(
   if (failures[0] !== undefined) throw failures[0].error;
 }
 
-async function acknowledge({ client, name }: Target, items: readonly number[]): Promise<void> {
+function deadLettersOf({ client, name }: Target): Target {
+  return { client, name: `${name}-failed` };
+}
+
+function acknowledge(target: Target, items: readonly number[]): Promise<void> {
+  const queue = target.client.queue(target.name);
+  return receiveAll(target, items, (messages) => queue.tombstone(messages));
+}
+
+async function receiveAll(
+  { client, name }: Target,
+  items: readonly number[],
+  settle: (messages: readonly Receipt[]) => Promise<unknown>,
+): Promise<void> {
   const queue = client.queue(name);
   for (let left = items.length; left > 0; ) {
     const messages = await queue.receive({
@@ -158,7 +193,7 @@ async function acknowledge({ client, name }: Target, items: readonly number[]): 
       waitMs: 20_000,
     });
     if (messages.length === 0) throw new Error(`${left} confirmed messages of ${name} are missing`);
-    await queue.tombstone(messages);
+    await settle(messages);
     left -= messages.length;
   }
 }
