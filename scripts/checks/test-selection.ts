@@ -76,6 +76,7 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/server/src/backup/",
   "packages/server/src/broker/",
   "packages/server/src/members/",
+  "packages/server/src/observe/clock-monitor.test.ts",
   "packages/server/test/",
   "packages/sim/test/",
   "packages/stack/test/",

@@ -360,6 +360,7 @@ class ServerNode implements RunningServer {
       engine: this.#engine,
       driver: this.#driver,
       conditions: this.#conditions,
+      refusals: this.#callLog.refusals,
       draining: this.#draining,
       zone: new ZoneRegistrar(
         { id: config.nodeId, zone: config.zone },

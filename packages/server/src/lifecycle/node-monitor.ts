@@ -2,6 +2,8 @@
  * Runs a node's periodic checks once a second: event-loop delay, clock anomalies, disk space, and lost and expired
  * messages. It also ticks the components that need periodic work.
  */
+
+import { CLOCK_JUMP_MS_MIN } from "@kqueuey/queue";
 import { describeFault, METADATA_GROUP, type NodeEngine, type Replica } from "@kqueuey/replica";
 import type { NodeAccess } from "../auth/node-access.ts";
 import { nodeClock } from "../host/clock.ts";
@@ -9,10 +11,12 @@ import type { StartReserve } from "../host/start-reserve.ts";
 import type { DrainController } from "../members/drain-controller.ts";
 import type { Replacements } from "../members/replacements.ts";
 import type { ZoneRegistrar } from "../members/zones.ts";
+import { ClockMonitor } from "../observe/clock-monitor.ts";
 import { type Conditions, DISK_FULL } from "../observe/conditions.ts";
 import { ExpiryLog } from "../observe/expiry-log.ts";
 import type { Logger } from "../observe/log.ts";
 import { findMessagesInTransit } from "../observe/messages-in-transit.ts";
+import type { RecentRefusals } from "../observe/recent-refusals.ts";
 import { UndeliverableLog } from "../observe/undeliverable-log.ts";
 import type { Driver } from "./driver.ts";
 import type { NodeTls } from "./node-tls.ts";
@@ -42,6 +46,7 @@ export interface NodeMonitorDeps {
   readonly engine: NodeEngine;
   readonly driver: Driver;
   readonly conditions: Conditions;
+  readonly refusals: RecentRefusals;
   readonly draining: DrainController;
   readonly zone: ZoneRegistrar;
   readonly replacements: Pick<Replacements, "check">;
@@ -57,12 +62,14 @@ export class NodeMonitor {
   readonly #deps: NodeMonitorDeps;
   readonly #expiryLogs = new WeakMap<Replica, ExpiryLog>();
   readonly #undeliverable: UndeliverableLog;
+  readonly #clocks: ClockMonitor;
   #timer: NodeJS.Timeout | undefined;
   #skips = 0;
 
   constructor(deps: NodeMonitorDeps) {
     this.#deps = deps;
     this.#undeliverable = new UndeliverableLog(deps.logger);
+    this.#clocks = new ClockMonitor(deps.logger, deps.conditions);
   }
 
   start(): void {
@@ -74,10 +81,11 @@ export class NodeMonitor {
     clearInterval(this.#timer);
   }
 
-  /** Logs the undeliverable copies that have not been reported yet. A node calls it before it stops. */
+  /** Logs the undeliverable copies and outages that have not been reported yet. A node calls it before it stops. */
   flush(): void {
     this.#checkCopies();
     this.#undeliverable.flush();
+    this.#clocks.check(this.#deps.engine.replicas());
   }
 
   #check(): void {
@@ -99,6 +107,12 @@ export class NodeMonitor {
     const why = engine.memoryShortage;
     conditions.set("memory.short", why !== undefined, { why: why ?? "" });
     this.#checkStoppedReplicas();
+    const [shortage] = this.#deps.refusals.shortages();
+    conditions.set("calls.refused", shortage !== undefined, {
+      why: shortage?.why,
+      queues: shortage?.queues,
+    });
+    this.#clocks.check(engine.replicas());
     this.#checkMessages();
     this.#checkCopies();
     draining.check();
@@ -155,6 +169,8 @@ export class NodeMonitor {
     const { suspendedMs, steppedMs } = nodeClock.takeAnomalies();
     if (suspendedMs > 0) logger.warn("clock.suspended", { suspendedMs });
     if (steppedMs !== 0) conditions.record("clock.set", { steppedMs });
+    // The condition logs only the first of several steps.
+    if (Math.abs(steppedMs) >= CLOCK_JUMP_MS_MIN) logger.warn("clock.stepped", { steppedMs });
     const isWrong = wallMs < WALL_MIN_MS || wallMs > WALL_MAX_MS;
     conditions.set("clock.wrong", isWrong, { now: new Date(wallMs).toISOString() });
   }
