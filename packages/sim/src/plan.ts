@@ -100,7 +100,7 @@ export interface Plan {
   readonly bootstrap?: boolean;
   /** Whether idle nodes sleep, as servers do. The nodes of in-process test clusters do not. */
   readonly sleeps: boolean;
-  /** If set, each node scrubs its data this long after a start, and then at this interval. `files` adds its other files. */
+  /** If set, each node scrubs its data this long after a start, and then at this interval. See also `scrubsFiles`. */
   readonly scrub?: {
     readonly delayMs: number;
     readonly intervalMs: number;

@@ -55,6 +55,7 @@ import type { RaftPacket } from "../wire/frame.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
 import type { ReplicaDeps } from "./replica-deps.ts";
 import { ReplicaSnapshots } from "./replica-snapshots.ts";
+import { scrubReplicaFiles } from "./scrubbed-files.ts";
 
 /** The messages that a follower sends once it knows its leader. */
 const FOLLOWER_RESPONSES: ReadonlySet<RaftMessage["kind"]> = new Set([
@@ -114,6 +115,7 @@ export class Replica {
     this.#consistency = new ConsistencyChecker({ group: this.group, raft: recovered.raft }, deps);
     this.#applier = this.#createApplier(recovered, now.ms);
     this.#anchorWriter = new AnchorWriter(this.#clock, deps);
+    scrubReplicaFiles(recovered.store, recovered, this.#clock, deps.crc32);
     this.dedupSync = new DedupSync(() => this.machine, deps);
     this.#activeAtMs = now.ms;
     this.#nowMs = now.ms;

@@ -34,6 +34,8 @@ import {
   type RecoveredReplica,
 } from "./open-replica.ts";
 
+const REWRITE_ADVICE =
+  "keep the node running while it replaces the data from memory, and check its disk";
 const RESYNC_ADVICE =
   "the corrupt data was set aside; this node does not vote or count towards a quorum until it has resynced from the other nodes";
 
@@ -129,6 +131,8 @@ export class Startup {
         // A node that bootstrapped alone has no peers in its configuration, so repair needs the stored members.
         onMembers: (members) => later(() => addressBook.restore(members)),
         repairPeers,
+        onRewrite: ({ message: what }) =>
+          this.#events.log("warn", "storage.rewriting", { what, next: REWRITE_ADVICE }),
         onFailure: (what) => later(() => storeFailed(what)),
       },
       this.#ports,

@@ -104,6 +104,8 @@ export class NodeMonitor {
     const { conditions, draining, engine, replacements, zone } = this.#deps;
     this.#skips = 0;
     conditions.set("disk.full", engine.isStorageFull, DISK_FULL);
+    const unrepaired = engine.scrub?.unrepaired;
+    conditions.set("storage.corrupt", unrepaired !== undefined, { why: unrepaired ?? "" });
     const why = engine.memoryShortage;
     conditions.set("memory.short", why !== undefined, { why: why ?? "" });
     this.#checkStoppedReplicas();

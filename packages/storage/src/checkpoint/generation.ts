@@ -25,7 +25,7 @@ export class Generation {
   readonly folder: string;
   machineUnits: UnitTable = new UnitTable();
   mapUnits: UnitTable = new UnitTable();
-  /** The highest index at which the scrub has found a corrupt entry. A restart needs it until a checkpoint covers it. */
+  /** The index of the last corrupt entry that the scrub has found. A restart needs it until a checkpoint covers it. */
   lastCorruptEntry = 0;
   /** Called when the checkpoint is first found to be corrupt. */
   onCorruption: ((corruption: StoreFailure) => void) | undefined;

@@ -26,7 +26,7 @@ export interface ScrubStats {
   readonly progress: number;
   /** The number of corrupt entries, corrupt files and failed reads. What cannot be repaired counts again in each pass. */
   readonly corruptEntries: number;
-  /** Describes a corrupt checkpoint or WAL segment that has not been replaced yet. A restart would fail to load it. */
+  /** Describes a corrupt checkpoint or WAL segment that has not been replaced yet. A restart could not load it. */
   readonly unrepaired?: string | undefined;
 }
 
