@@ -24,7 +24,7 @@ export interface ScrubStats {
   readonly passes: number;
   /** The completed fraction of the current pass: 0 before the first pass, and 1 between passes. */
   readonly progress: number;
-  /** The number of corrupt entries, corrupt files and failed reads. What cannot be repaired counts again in each pass. */
+  /** Names a corrupt checkpoint or WAL segment that a restart would still have to read. */
   readonly corruptEntries: number;
   /** Describes a corrupt checkpoint or WAL segment that has not been replaced yet. A restart could not load it. */
   readonly unrepaired?: string | undefined;
