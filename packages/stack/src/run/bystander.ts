@@ -6,6 +6,7 @@
  * - A call may be refused only if a fault has taken away disk space. No other queue may cause a refusal.
  */
 import { type ClusterClient, KQueueyError } from "@kqueuey/client";
+import { decodeErrorPayload, decodeFrame, FRAME_KIND } from "@kqueuey/contract";
 import type { Findings } from "../checks/findings.ts";
 import type { StackCluster } from "../cluster/stack-cluster.ts";
 
@@ -29,7 +30,15 @@ export class Bystander {
   constructor(stack: StackCluster, findings: Findings, mayLackSpace: boolean) {
     this.#stack = stack;
     this.#findings = findings;
-    this.#client = stack.spawn(QUEUE).client();
+    const app = stack.spawn(QUEUE);
+    // The client retries STORAGE_FULL, which would hide a refusal that ends before the call's deadline.
+    app.onFrame = (bytes) => {
+      const { kind, payloadStart } = decodeFrame(bytes);
+      if (kind !== FRAME_KIND.error || mayLackSpace) return;
+      const { code, message } = decodeErrorPayload(bytes, payloadStart);
+      if (code === "STORAGE_FULL") findings.report("bystander", `a call was refused: ${message}`);
+    };
+    this.#client = app.client();
     this.#mayLackSpace = mayLackSpace;
   }
 

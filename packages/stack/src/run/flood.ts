@@ -44,10 +44,10 @@ export async function runFlood(
   await startPipeline(client, hops);
   if (resource === "disk")
     for (const id of sim.ids) sim.disk(id).leaveFree(FREE_SEGMENTS * FLOOD_SEGMENT_BYTES);
-  const send = (): Promise<string> =>
+  const send = (batch = BATCHES[resource]): Promise<string> =>
     (hops[0] === "copies"
-      ? client.topic(stageName(0)).publishBatch(BATCHES[resource], SEND_OPTIONS)
-      : client.queue(stageName(0)).sendBatch(BATCHES[resource], SEND_OPTIONS)
+      ? client.topic(stageName(0)).publishBatch(batch, SEND_OPTIONS)
+      : client.queue(stageName(0)).sendBatch(batch, SEND_OPTIONS)
     ).then(
       () => "sent",
       (error: unknown) => {
@@ -57,7 +57,8 @@ export async function runFlood(
     );
   let refusals = 0;
   for (let round = 0; round < ROUNDS_MAX && refusals < REFUSALS; round++) {
-    const outcome = await send();
+    // A limit on the size of batches must not pass for a refusal, so a refused producer tries single messages.
+    const outcome = await send(refusals === 0 ? undefined : BATCHES[resource].slice(0, 1));
     stack.log(`flood round ${round}: ${outcome}`);
     refusals = outcome === "sent" ? 0 : refusals + 1;
     await stack.sleep(PAUSE_MS);
