@@ -55,7 +55,7 @@ class Node {
           proposedBytes: () => 0,
           propose: (command, _operations, pending) => {
             log.write(command);
-            pending.lost();
+            pending?.lost();
           },
         }),
     );
