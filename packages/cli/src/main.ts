@@ -1,6 +1,8 @@
 /** The entry point of the `kqueuey` process. It configures V8 before it loads the rest of the program. */
+import { provideBase64 } from "./process/base64.ts";
 import { keepCompiledCode } from "./process/compiled-code.ts";
 
 if (process.argv.includes("serve")) keepCompiledCode();
+provideBase64();
 const { runProcess } = await import("./run-process.ts");
 await runProcess();

@@ -9,13 +9,13 @@ const CALLERS = 40;
 const BODY = "x".repeat(1_000_000);
 
 /** Starts an export whose response is read only until the socket's buffer is full. */
-function stalledExport(port: number): Socket {
+function stalledExport(port: number, format: string): Socket {
   // In protobuf, this sets field 1, the queue, to a string of five bytes.
-  const body = "\x0a\x05large";
+  const body = format === "json" ? '{"queue":"large"}' : "\x0a\x05large";
   const head = [
     "POST /kqueuey.v1.JobService/ExportMessages HTTP/1.1",
     "Host: 127.0.0.1",
-    "Content-Type: application/proto",
+    `Content-Type: application/${format}`,
     `Content-Length: ${body.length}`,
   ];
   const socket = connect(port, "127.0.0.1").on("error", () => undefined);
@@ -24,7 +24,11 @@ function stalledExport(port: number): Socket {
   return socket;
 }
 
-test.each([0, 1])("with %i edges, unread exports wait while receives are served", async (edges) => {
+test.each([
+  [0, "proto"],
+  [0, "json"],
+  [1, "json"],
+])("with %i edges, unread %s exports wait while receives are served", async (edges, format) => {
   const cluster = await createCluster({ nodes: 1, flags: ["--edges", String(edges)] });
   onTestFinished(() => cluster.stop());
   cluster.start(1);
@@ -35,7 +39,9 @@ test.each([0, 1])("with %i edges, unread exports wait while receives are served"
     await client.ensureQueue(name);
     for (let sent = 0; sent < 5; sent++) await client.queue(name).send(BODY);
   }
-  const sockets = Array.from({ length: CALLERS }, () => stalledExport(cluster.node(1).clientPort));
+  const sockets = Array.from({ length: CALLERS }, () =>
+    stalledExport(cluster.node(1).clientPort, format),
+  );
   const begun = (): number => sockets.filter(({ bytesRead }) => bytesRead > 4_096).length;
   await until(() => begun() >= 3, { what: "the exports to fill their share" });
   expect(await client.queue("bystander").receive({ maxMessages: 1 })).toHaveLength(1);
