@@ -17,7 +17,7 @@ that all restart, and that draining restores service. Reports the peak memory an
 
   --kinds LIST      the runs, separated by commas; "+" joins kinds, and "all" joins every kind
                     ${KINDS.join(", ")}
-                    "+edges" gives each node ${EDGES} edge processes, and "+snapshot" makes a full node install snapshots
+                    "+edges" gives each node ${EDGES} edges, and "+snapshot" makes a full node install snapshots
                     (default: each kind, then ${RUNS.slice(KINDS.length).join(", ")})
   --memory MIB      the memory of each node (default 1024)
   --drain PERCENT   how much of the state is drained (default 100)

@@ -35,7 +35,7 @@ test.runIf(process.platform === "linux")(
       what: "node 3 to report its shortage",
       timeoutMs: TIMEOUT_MS,
     });
-    expect((await httpRequest(`${cluster.url(3)}/readyz`)).text).toContain("too little memory");
+    expect((await httpRequest(`${cluster.url(3)}/readyz`, {})).text).toContain("too little memory");
     await queue.send("accepted");
 
     await client.purgeQueue("large");

@@ -38,7 +38,7 @@ const PART = {
   metadata: 1 / 2,
   /** Above this much, the request ledgers are limited to their smaller size. */
   ledgers: 1 / 4,
-  /** Once a node has exceeded its budget by this much, a send must fit into its queue's share, and fan-outs may wait. */
+  /** Once a node is this far above its budget, a send must fit into its queue's share, and fan-outs may wait. */
   overdraft: 1 / 4,
 } as const;
 /** Archives below this size are not worth the loss of any id. */

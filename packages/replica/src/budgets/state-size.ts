@@ -31,7 +31,7 @@ export function partOf(size: StateSize, capacity: StateSize): number {
   return Math.max(size.bytes / capacity.bytes, size.heapBytes / capacity.heapBytes);
 }
 
-/** Whether one node has clearly more of one kind of memory than another node, and not clearly less of the other kind. */
+/** Whether one node has clearly more of one kind of memory than another node, and not clearly less of the other. */
 export function isLarger(one: StateSize | undefined, other: StateSize | undefined): boolean {
   if (one === undefined || other === undefined) return false;
   return partOf(one, other) > LARGER_FACTOR && partOf(other, one) <= LARGER_FACTOR;

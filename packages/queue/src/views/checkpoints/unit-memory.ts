@@ -1,4 +1,4 @@
-/** Estimates the memory of a checkpoint unit without loading it, so that a node can refuse a state that is too large. */
+/** Estimates the memory of a checkpoint unit without loading it, so that a node can refuse a large state. */
 import { ByteReader } from "@kqueuey/base";
 import { PAGE_UNIT_VERSION, RUN_PAGE_UNIT_VERSION } from "../../state/pages/page-encoding.ts";
 import { BASE_WORDS } from "../../state/pages/page-layout.ts";
