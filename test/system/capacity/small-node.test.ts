@@ -13,7 +13,7 @@ const TIMEOUT_MS = 60_000;
 
 test.runIf(process.platform === "linux")(
   "a small node counts as failed without blocking sends, and recovers after a drain",
-  async () => {
+  async ({ signal }) => {
     const cluster = await createCluster({ flags: STABLE_LEADERS });
     const client = createClient({ endpoints: [cluster.url(1)], timeoutMs: TIMEOUT_MS });
     onTestFinished(() => client.close().finally(() => cluster.stop()));
@@ -35,7 +35,9 @@ test.runIf(process.platform === "linux")(
       what: "node 3 to report its shortage",
       timeoutMs: TIMEOUT_MS,
     });
-    expect((await httpRequest(`${cluster.url(3)}/readyz`, {})).text).toContain("too little memory");
+    expect((await httpRequest(`${cluster.url(3)}/readyz`, { signal })).text).toContain(
+      "too little memory",
+    );
     await queue.send("accepted");
 
     await client.purgeQueue("large");
