@@ -6,7 +6,7 @@ import { isRecord } from "./unknown-values.ts";
 
 /** The cause of one problem, what it affects, and the next step. */
 export interface Diagnosis {
-  /** The node condition that this explains. Without one, the problem is a warning about queues, and not about a node. */
+  /** The node condition that this explains. Without one, the problem is a warning about queues. */
   readonly condition?: string | undefined;
   readonly why?: string | undefined;
   /** The affected queues and topics, as a short list for display. */

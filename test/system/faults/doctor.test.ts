@@ -9,7 +9,7 @@ import { Program } from "../harness/node-process.ts";
 import { CallFailure, call, callWithRetries } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { disksUnavailable } from "../lab/capabilities.ts";
-import { filesOf, flipBit, removeDirectory } from "../nemesis/corruption.ts";
+import { filesOf, flipBit } from "../nemesis/corruption.ts";
 import { Testbed } from "../nemesis/testbed.ts";
 
 const DAY_MS = 86_400_000;
@@ -85,6 +85,18 @@ async function backUp(cluster: Cluster): Promise<void> {
   await new Program(["backup", file, "--endpoint", cluster.url(1)]).ended();
 }
 
+async function startWithCheckpoint(): Promise<Cluster> {
+  const cluster = await start();
+  await sendJobs(cluster);
+  await backUp(cluster);
+  return cluster;
+}
+
+function corruptCheckpoint(cluster: Cluster): void {
+  const { directory } = cluster.node(1);
+  for (const path of filesOf(directory, "pages", FIRST_DATA_GROUP)) flipBit(path, 0.5);
+}
+
 const ROWS: readonly Row[] = [
   {
     fault: "a full memory budget, behind an edge",
@@ -142,11 +154,8 @@ const ROWS: readonly Row[] = [
   {
     fault: "a corrupt checkpoint, which the node repairs",
     inject: async () => {
-      const cluster = await start();
-      await sendJobs(cluster);
-      await backUp(cluster);
-      for (const path of filesOf(cluster.node(1).directory, "pages", FIRST_DATA_GROUP))
-        flipBit(path, 0.5);
+      const cluster = await startWithCheckpoint();
+      corruptCheckpoint(cluster);
       await backUp(cluster);
       return cluster;
     },
@@ -184,12 +193,12 @@ const ROWS: readonly Row[] = [
   {
     fault: "a group whose running nodes have no quorum",
     inject: async () => {
-      const cluster = await start({ nodes: 3 });
-      await Promise.all([2, 3].map((id) => cluster.kill(id)));
-      for (const id of [2, 3]) {
-        removeDirectory(join(cluster.node(id).directory, "groups", String(FIRST_DATA_GROUP)));
-        cluster.start(id);
-      }
+      const cluster = await startWithCheckpoint();
+      await cluster.kill(1);
+      corruptCheckpoint(cluster);
+      // The first start finds the corruption and exits. After the second, the replica is in probation.
+      await cluster.start(1).ended();
+      cluster.start(1);
       return cluster;
     },
     findings: [
