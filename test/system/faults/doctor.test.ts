@@ -210,10 +210,11 @@ const ROWS: readonly Row[] = [
     fault: "a clock that was 40 days ahead at startup",
     inject: async () => {
       const cluster = await start();
-      await send(cluster, [
+      const outcome = await send(cluster, [
         { text: "x", job: { ttlMs: DAY_MS } },
-        { text: "x", delayMs: 50 * DAY_MS },
+        { text: "x", delayMs: 45 * DAY_MS },
       ]);
+      expect(outcome).toBe("stored");
       cluster.program(1).signal("SIGTERM");
       await cluster.program(1).ended();
       setClock(cluster, 40 * DAY_MS);
