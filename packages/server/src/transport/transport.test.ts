@@ -144,7 +144,9 @@ test("a frame that arrives slowly is reported before it is complete", async () =
   const [left, right] = await startPair({ silentAfterMs: 60_000 });
   left.wire.isStuck = true;
   left.transport.send(two, "main", [new Uint8Array(15 * MIB)]);
-  await until(() => {
+  await until(async () => {
+    // Without a pause between its chunks, the whole frame can arrive before a report is due.
+    await pause(20);
     left.wire.flow();
     left.wire.isStuck = true;
     return right.partialFrames.length > 0;
