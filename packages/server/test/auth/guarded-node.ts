@@ -17,6 +17,7 @@ import { nodeClock } from "../../src/host/clock.ts";
 import { nodeHost } from "../../src/host/node-host.ts";
 import { ClientPort } from "../../src/lifecycle/client-port.ts";
 import { Members } from "../../src/members/members.ts";
+import { CallLog } from "../../src/observe/call-log.ts";
 import { Conditions } from "../../src/observe/conditions.ts";
 import { createLogger } from "../../src/observe/log.ts";
 import { Histogram } from "../../src/observe/metrics/histogram.ts";
@@ -84,6 +85,7 @@ export async function startGuardedNode(
     members,
     conditions,
     access,
+    callLog: new CallLog({ logger, all: false, monotonicMs: nodeHost.monotonicMs }),
     certificate: undefined,
     relay: new PeerRelay({ isAvailable: () => false, send: () => false, onFault: () => undefined }),
     logger,
