@@ -224,7 +224,7 @@ class ServerNode implements RunningServer {
     if (await this.#startReserve.releaseIfFull())
       this.#conditions.set("disk.full", true, DISK_FULL);
     this.#releaseLock = await lockDirectory(storageDirectory, () =>
-      this.#fatal("another process took over the data directory"),
+      this.#fatal("another process took over the data directory, or it was deleted"),
     );
     this.#syncMode = await measureDisk(this.#config, {
       disk: this.#disk,

@@ -29,7 +29,7 @@ export function startupError(rejection: OpenRejection, config: ServerConfig): KQ
       return configInvalid(`${where}: ${describeNewer(rejection)}`);
     case "damaged-identity":
       return configInvalid(
-        `${where} has a corrupt identity file (${rejection.message}): move the directory away and start the node again; it then starts empty and the cluster readmits it`,
+        `${where} has a corrupt identity file (${rejection.message}): if other nodes have the data, move the directory away and start the node again; it then starts empty and the cluster readmits it. A single node would stay empty, so keep its directory and restore a backup`,
       );
     case "disk":
       return configInvalid(`${where} cannot be opened: ${rejection.failure.message}`);
