@@ -1,4 +1,4 @@
-/** Tests that a running node replaces the corrupt files that a restart needs, whoever finds the corruption. */
+/** Tests that a running node replaces the corrupt files that a restart needs after any read finds the corruption. */
 import { must } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
 import { backupOf, backupOfAllGroups, restartFromBackup } from "../harness/backups.ts";

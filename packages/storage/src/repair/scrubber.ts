@@ -106,7 +106,7 @@ export class Scrubber {
     this.#dueMs = Number.POSITIVE_INFINITY;
   }
 
-  /** Counts a corrupt entry or file, whoever has found it. */
+  /** Counts a corrupt entry or file that the scrub or another read has found. */
   readonly foundCorruption = (): void => {
     this.#corruptEntries += 1;
   };
