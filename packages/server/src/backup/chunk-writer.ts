@@ -38,6 +38,7 @@ export class ChunkWriter {
   readonly #writes = new Set<Promise<void>>();
   readonly #written = new Set<string>();
   #open = { row: -1, chunks: [] as Uint8Array[], length: 0 };
+  #bytes = 0;
   #failure: { readonly error: unknown } | undefined;
 
   constructor(store: BackupStore, known: KnownParts) {
@@ -50,9 +51,15 @@ export class ChunkWriter {
     return [...this.#corrupt];
   }
 
+  /** The total size of the parts, whether they are new or reused. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   async add(bytes: Uint8Array): Promise<void> {
     const digest = createHash("sha256").update(bytes).digest().subarray(0, DIGEST_BYTES);
     const { length } = bytes;
+    this.#bytes += length;
     const known = this.#known.find(digest);
     if (known !== undefined) {
       const row = this.#rows.get(known.piece.digest) ?? (await this.#reuse(known.piece));

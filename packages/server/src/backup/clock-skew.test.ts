@@ -66,7 +66,8 @@ test.each<[string, RetentionRule]>([
     const ahead = await backUp(3, { node: 40 * DAY_MS });
     expect(await pruneBackups(store, rule, ahead)).toMatchObject({ backups: [] });
     const after = [await backUp(4), await backUp(5)];
-    await pruneBackups(store, rule, await backUp(6));
+    const { keptFuture } = await pruneBackups(store, rule, await backUp(6));
+    expect(keptFuture).toEqual([ahead.id]);
     const kept = (await listBackups(store)).map(({ id }) => id);
     expect(kept).toEqual(expect.arrayContaining(after.map(({ id }) => id)));
   },

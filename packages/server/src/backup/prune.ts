@@ -31,6 +31,8 @@ export interface PruneResult {
   readonly isPartial: boolean;
   /** The id of the newest undamaged backup, if the newest backup is damaged. */
   readonly keptUndamaged?: string;
+  /** The ids of the kept backups that either clock dates after the newest one. It is absent if there are none. */
+  readonly keptFuture?: readonly string[];
 }
 
 /** Applies the retention rule to the backups of `newest`'s cluster. */
@@ -46,10 +48,15 @@ export async function pruneBackups(
     const latest = own.find(({ summary }) => summary.id === newest.id);
     // Either the listing is incomplete, or the newest backup was removed or corrupted concurrently.
     if (latest === undefined) return { backups: [], pieces: 0, bytes: 0, isPartial: true };
-    const { spared, ...kept } = await findUndamaged(store, isDamaged(newest) ? own : []);
+    const { spared, ...undamaged } = await findUndamaged(store, isDamaged(newest) ? own : []);
     const backups = selectExpired(own, rule, latest)
       .map(({ summary }) => summary.id)
       .filter((id) => !spared.has(id));
+    const keptFuture = own
+      .filter(({ nodeMs, storedMs }) => nodeMs > latest.nodeMs || storedMs > latest.storedMs)
+      .map(({ summary }) => summary.id)
+      .filter((id) => !backups.includes(id));
+    const kept = { ...undamaged, ...(keptFuture.length > 0 && { keptFuture }) };
     for (const id of backups) await store.remove(`backups/${id}.json`);
     if (await lock.hasOthers()) return { backups, ...kept, pieces: 0, bytes: 0, isPartial: true };
     await lock.removeExpired();

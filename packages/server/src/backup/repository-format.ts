@@ -27,7 +27,7 @@ export interface BackupSummary extends BackupDamage {
   readonly node: number;
   readonly queues: number;
   readonly messages: number;
-  /** The size of the whole state. `addedBytes` is the amount that the repository did not already have. */
+  /** The size of the whole backup. `addedBytes` is the amount that the repository did not already have. */
   readonly bytes: number;
   readonly addedBytes: number;
 }

@@ -51,6 +51,8 @@ interface Written {
   readonly head: BackupHead;
   readonly node: number;
   readonly damage: BackupDamage;
+  /** The size of the snapshots, the header and the deduplication keys together. */
+  readonly bytes: number;
   readonly counter: QueueCounter;
   readonly recipe: Recipe;
 }
@@ -141,7 +143,7 @@ async function writeChunks(
     }
     const recipe = await pieces.finish();
     for (const digest of pieces.corruptChunks) plan.onCorruptChunk?.(digest);
-    return { head, node: stream.node, counter, recipe, damage: reader.damage };
+    return { head, node: stream.node, bytes: pieces.bytes, counter, recipe, damage: reader.damage };
   } catch (error) {
     await pieces.stop();
     throw error;
@@ -149,8 +151,9 @@ async function writeChunks(
 }
 
 function summaryOf(written: Written, before: RepositoryState, clusterId: string): BackupSummary {
-  const { head, node, counter, recipe } = written;
+  const { head, node, bytes, counter, recipe } = written;
   const added = recipe.pieces.filter(({ digest }) => !before.pieces.has(digest));
+  const addedBytes = added.reduce((sum, { length }) => sum + length, 0);
   const madeAt = new Date(head.madeAtMs).toISOString();
   return {
     id: `${madeAt.slice(0, 19).replaceAll(":", "-")}-${randomBytes(3).toString("hex")}`,
@@ -159,8 +162,9 @@ function summaryOf(written: Written, before: RepositoryState, clusterId: string)
     node,
     queues: counter.queueCount,
     messages: counter.messages,
-    bytes: head.bytes,
-    addedBytes: added.reduce((sum, { length }) => sum + length, 0),
+    bytes,
+    // A chunk file of a failed attempt may also hold parts that are not in this backup.
+    addedBytes: Math.min(addedBytes, bytes),
     ...written.damage,
   };
 }

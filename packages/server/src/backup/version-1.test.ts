@@ -130,6 +130,7 @@ test.each([
     const first = await backUpTo(store, plan);
     expect(first).toMatchObject({ node: 3, queues: 3, messages: 184 });
     const second = await backUpTo(store, plan);
+    expect(first.addedBytes).toBe(first.bytes);
     expect(second.addedBytes).toBe(0);
     expect(preferredNodes).toEqual([undefined, 3]);
     const parts: Uint8Array[] = [];

@@ -203,7 +203,8 @@ async function backUpToRepository(
     retain === undefined ? undefined : await pruneBackups(repository, retain, summary);
   const summaryLine = `backup ${summary.id}: ${describeSummary(summary)}\n`;
   const loss = describeLoss(summary, removed?.keptUndamaged);
-  const text = `${summaryLine}${loss}${removed === undefined ? "" : describeRemoval(removed)}`;
+  const retention = removed === undefined ? "" : describeRemoval(removed) + describeFuture(removed);
+  const text = `${summaryLine}${loss}${retention}`;
   const json = {
     ...summary,
     place: repository.where,
@@ -228,4 +229,10 @@ function describeRemoval({ backups, pieces, bytes, isPartial }: PruneResult): st
   const later = isPartial ? "; a later backup will free their space" : "";
   const freed = isPartial ? "" : `, freed ${formatMib(bytes)}`;
   return `removed ${pluralize(backups.length, "older backup")}${freed}${later}\n`;
+}
+
+function describeFuture({ keptFuture }: PruneResult): string {
+  if (keptFuture === undefined) return "";
+  const kept = `kept ${pluralize(keptFuture.length, "backup")} dated after this one: ${keptFuture.join(", ")}`;
+  return `${kept}\n--retain does not remove a backup from the future. Check the clocks of the nodes and of the repository.\n`;
 }
