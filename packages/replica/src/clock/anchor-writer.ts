@@ -23,10 +23,21 @@ export class AnchorWriter {
   #nextMs = 0;
   #nowMs = 0;
   #isWriting = false;
+  #hasWritten = false;
 
   constructor(clock: ClusterClock, deps: AnchorWriterDeps) {
     this.#clock = clock;
     this.#deps = deps;
+  }
+
+  /** Whether this process has stored an anchor. */
+  get hasWritten(): boolean {
+    return this.#hasWritten;
+  }
+
+  /** Makes a later tick write the anchor even if it has not changed. */
+  rewrite(): void {
+    this.#clock.anchorFailed();
   }
 
   /** Starts a write if the anchor has changed and none is in flight. */
@@ -41,7 +52,8 @@ export class AnchorWriter {
       this.#deps.later(() => {
         this.#isWriting = false;
         this.#nextMs = this.#nowMs + WRITE_INTERVAL_MS;
-        if (!ok) this.#clock.anchorFailed();
+        if (ok) this.#hasWritten = true;
+        else this.rewrite();
       }),
     );
   }

@@ -74,11 +74,17 @@ export function readAnchor(
 }
 
 /** Describes the group's anchor for the scrub. The file does not exist until the replica has heard from a leader. */
-export function scrubbedAnchor(group: GroupId, crc32: Crc32, rewrite: () => void): ScrubbedFile {
+export function scrubbedAnchor(
+  group: GroupId,
+  crc32: Crc32,
+  writer: { readonly hasWritten: boolean; rewrite(): void },
+): ScrubbedFile {
+  const mayBeMissing = !writer.hasWritten;
   return {
     path: pathOf(group),
-    isIntact: (bytes) => bytes === undefined || decodeAnchor(bytes, crc32) !== undefined,
-    rewrite,
+    isIntact: (bytes) =>
+      bytes === undefined ? mayBeMissing : decodeAnchor(bytes, crc32) !== undefined,
+    rewrite: () => writer.rewrite(),
   };
 }
 

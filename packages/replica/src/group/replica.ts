@@ -115,7 +115,7 @@ export class Replica {
     this.#consistency = new ConsistencyChecker({ group: this.group, raft: recovered.raft }, deps);
     this.#applier = this.#createApplier(recovered, now.ms);
     this.#anchorWriter = new AnchorWriter(this.#clock, deps);
-    scrubReplicaFiles(recovered.store, recovered, this.#clock, deps.crc32);
+    scrubReplicaFiles(recovered.store, recovered, this.#anchorWriter, deps.crc32);
     this.dedupSync = new DedupSync(() => this.machine, deps);
     this.#activeAtMs = now.ms;
     this.#nowMs = now.ms;

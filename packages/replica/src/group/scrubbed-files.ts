@@ -1,8 +1,8 @@
 /** Lists the files that a replica keeps outside its store, so that the scrub verifies them too. */
 import type { Crc32 } from "@kqueuey/base";
 import type { GroupStore } from "@kqueuey/storage";
+import type { AnchorWriter } from "../clock/anchor-writer.ts";
 import { scrubbedAnchor } from "../clock/clock-anchor.ts";
-import type { ClusterClock } from "../clock/cluster-clock.ts";
 import { scrubbedDiscards } from "../repair/discarded-messages.ts";
 import type { RecoveredReplica } from "../startup/open-replica.ts";
 
@@ -10,11 +10,11 @@ import type { RecoveredReplica } from "../startup/open-replica.ts";
 export function scrubReplicaFiles(
   store: GroupStore,
   { discarded, dedupStore }: RecoveredReplica,
-  clock: ClusterClock,
+  anchorWriter: AnchorWriter,
   crc32: Crc32,
 ): void {
   store.addScrubbedFiles(() => [
-    scrubbedAnchor(store.group, crc32, () => clock.anchorFailed()),
+    scrubbedAnchor(store.group, crc32, anchorWriter),
     scrubbedDiscards(discarded, store.group, crc32),
     ...dedupStore.scrubbedFiles(),
   ]);

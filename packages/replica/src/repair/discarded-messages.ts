@@ -30,12 +30,19 @@ export class DiscardedMessages {
   readonly #refs = new RecentMap<string, BodyRef>(DISCARDED_MAX);
   readonly #write: Write;
   #isWriting = false;
+  #isStored: boolean;
   /** The callbacks that wait for the write after the one in flight. */
   #waiting: ((ok: boolean) => void)[] = [];
 
   constructor(refs: readonly BodyRef[], write: Write) {
     this.#write = write;
+    this.#isStored = refs.length > 0;
     for (const ref of refs) this.#refs.set(keyOf(ref), ref);
+  }
+
+  /** Whether the list has a file. */
+  get isStored(): boolean {
+    return this.#isStored;
   }
 
   has(ref: BodyRef): boolean {
@@ -56,6 +63,7 @@ export class DiscardedMessages {
     this.#waiting = [];
     this.#write([...this.#refs.values()], (ok) => {
       this.#isWriting = false;
+      this.#isStored ||= ok;
       for (const callback of callbacks) callback(ok);
       this.#persist();
     });
@@ -86,9 +94,10 @@ export function scrubbedDiscards(
   group: GroupId,
   crc32: Crc32,
 ): ScrubbedFile {
+  const mayBeMissing = !discarded.isStored;
   return {
     path: pathOf(group),
-    isIntact: (bytes) => bytes === undefined || hasValidChecksum(bytes, crc32),
+    isIntact: (bytes) => (bytes === undefined ? mayBeMissing : hasValidChecksum(bytes, crc32)),
     rewrite: () => discarded.add([], () => undefined),
   };
 }

@@ -169,6 +169,14 @@ export class SimulatedDisk {
     this.#names.replace(this.#names.root);
   }
 
+  /** Durably deletes a file under a running process. Unlike `loseFile`, it leaves the open handles connected. */
+  unlink(path: string): void {
+    const folder = this.#names.folder(path.split("/").slice(0, -1).join("/"));
+    assert(folder !== undefined, "no such directory");
+    this.#names.unlink(path);
+    this.#names.sync(folder);
+  }
+
   #file(path: string): SimulatedFile {
     const file = this.#names.file(path);
     assert(file !== undefined, "no such file");

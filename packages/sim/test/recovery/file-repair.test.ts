@@ -40,6 +40,32 @@ test.each([
   expectRepaired(node);
 });
 
+test.each(["missing", "truncated"])("the scrub writes %s metadata files again", (damage) => {
+  const node = new SingleNode();
+  const disk = node.cluster.disk(NODE);
+  const matching = (pattern: RegExp) => disk.files().filter(({ path }) => pattern.test(path));
+  const smallFiles = /(node\.meta|members|current)$|clock|anchor/;
+  const before = matching(smallFiles);
+  expect(before).toHaveLength(4);
+  for (const pattern of [smallFiles, /manifest$/, /pages-/]) {
+    for (const { path } of matching(pattern)) {
+      if (damage === "missing") disk.unlink(path);
+      else disk.cutFile(path, 7);
+    }
+    node.cluster.world.runFor(5_000);
+  }
+  expect(matching(smallFiles)).toEqual(expect.arrayContaining(before));
+  expectRepaired(node);
+});
+
+test("the bodies of a deleted body segment are copied while the node still has the file open", () => {
+  const node = new SingleNode();
+  const disk = node.cluster.disk(NODE);
+  for (const { path } of disk.files()) if (path.includes("bodies-")) disk.unlink(path);
+  node.cluster.world.runFor(15_000);
+  expectRepaired(node);
+});
+
 test("a WAL segment with a corrupt header is compacted and freed", () => {
   const node = new SingleNode();
   const disk = node.cluster.disk(NODE);

@@ -65,6 +65,7 @@ export class SegmentSource {
   readonly #walHeld = new Map<SegmentRef, number>();
   /** The sequence number of the first manifest that is certain to reflect every move so far. */
   #movedUntil = 0;
+  readonly #retired = new Set<number>();
   #nextNumber: number;
   #closed = false;
 
@@ -103,6 +104,20 @@ export class SegmentSource {
 
   bodySegments(): readonly { readonly number: number; readonly bytes: number }[] {
     return [...this.#bodies.values()].map(({ number, bytes }) => ({ number, bytes }));
+  }
+
+  /**
+   * Marks a body segment whose file has been lost. A deleted file stays readable while it is open, so compaction may
+   * still save its bodies. Returns false if the segment is no longer in use.
+   */
+  retire(number: number): boolean {
+    if (this.#bodies.has(number)) this.#retired.add(number);
+    return this.#retired.has(number);
+  }
+
+  /** The numbers of the body segments that must be compacted however much of them is live. */
+  get retired(): ReadonlySet<number> {
+    return this.#retired;
   }
 
   get bodyBytes(): number {
@@ -171,6 +186,7 @@ export class SegmentSource {
     const segment = this.#body(ref);
     if (segment.pins > 0 || segment.opening !== undefined) return false;
     this.#bodies.delete(segment.number);
+    this.#retired.delete(segment.number);
     const { disk } = this.#deps;
     const remove = (): void => disk.remove(this.path(segment.number), () => undefined);
     // Errors are ignored: no manifest references the file, so the next start deletes it.
@@ -303,6 +319,7 @@ export class SegmentSource {
     for (const segment of this.#bodies.values()) {
       if (open < OPEN_FILES_MAX) return;
       if (segment.handle === undefined || segment.pins > 0) continue;
+      if (this.#retired.has(segment.number)) continue;
       this.#closeFile(segment);
       open -= 1;
     }

@@ -29,7 +29,7 @@ import type {
 } from "../api/store-types.ts";
 import type { Compactor } from "../bodies/compactor.ts";
 import { EntryCache } from "../bodies/entry-cache.ts";
-import type { SegmentRef } from "../bodies/segment-ledger.ts";
+import { type SegmentRef, segmentNumber } from "../bodies/segment-ledger.ts";
 import { type LoadedGeneration, loadUnits } from "../checkpoint/load-generation.ts";
 import { needsRepairCheckpoint } from "../checkpoint/repair-detector.ts";
 import { RestartCostDetector } from "../checkpoint/restart-cost-detector.ts";
@@ -396,7 +396,9 @@ export class GroupEngine implements GroupStore {
 
   scrubTarget(): ScrubTarget {
     const failed = (failure: StoreFailure): void => this.#failIfFatal(failure);
-    return { failed, disk: this.disk, fileLists: this.#fileLists, ...this.#components };
+    const rewriteCurrent = (): void => this.#snapshotReceiver.rewriteCurrent();
+    const fileLists = this.#fileLists;
+    return { failed, rewriteCurrent, disk: this.disk, fileLists, ...this.#components };
   }
 
   get isLeading(): boolean {
@@ -463,9 +465,10 @@ export class GroupEngine implements GroupStore {
   /** Deletes unreferenced body segments. Unless the node plans compactions, it compacts those less than half live. */
   #reclaimBodySegments(): void {
     const { map, source } = this.#components;
-    if (this.#isSpaceLow) this.#compactor?.closeTarget();
+    if (this.#isSpaceLow || source.retired.size > 0) this.#compactor?.closeTarget();
     for (const { ref, bytes } of this.idleBodySegments()) {
       if (map.ledger.bodyEntries(ref) === 0) source.removeBodySegment(ref);
+      else if (source.retired.has(segmentNumber(ref))) this.compact(ref);
       else if (map.ledger.liveBytes(ref) * 2 < bytes && !this.#isSpaceLow) this.compact(ref);
     }
   }

@@ -33,6 +33,8 @@ export interface GroupFileDeps extends FileCheckDeps {
   readonly generation: Generation;
   readonly source: SegmentSource;
   readonly fileLists: readonly (() => readonly ScrubbedFile[])[];
+  /** Atomically replaces the file `current`. */
+  rewriteCurrent(): void;
   failed(failure: StoreFailure): void;
 }
 
@@ -66,8 +68,20 @@ function headerCheck(deps: GroupFileDeps, path: string, identity: FileIdentity):
       if (read.ok && !deps.isStopped() && isHeaderCorrupt(read.value, deps.crc32)) {
         deps.rewriting(corruptionFailure(path, "its header is corrupt"));
         rewriteHeader(deps, path, encodeFileHeader(identity, deps.crc32), finish);
-      } else finish();
+        return;
+      }
+      if (!read.ok && read.failure.code === "damaged" && !deps.isStopped())
+        replaceFile(deps, identity, read.failure);
+      finish();
     });
+}
+
+/** Replaces a file that is missing or shorter than its header, unless compaction has just deleted it. */
+function replaceFile(deps: GroupFileDeps, identity: FileIdentity, failure: StoreFailure): void {
+  if (identity.kind === "current") {
+    deps.rewriting(failure);
+    deps.rewriteCurrent();
+  } else if (deps.source.retire(identity.number)) deps.rewriting(failure);
 }
 
 /** Rewrites a header in place. It lies within one sector, so the write is atomic and needs no free space. */

@@ -62,6 +62,8 @@ export class SnapshotReceiver {
   #activation: Activation | undefined;
   /** The highest generation number ever seen on disk. Its directory may still be in the middle of being deleted. */
   #newest = 0;
+  /** Set while `rewriteCurrent` runs. An install must write `current` afterwards, so its write waits here. */
+  #rewrite: { next?: () => void } | undefined;
   #stopped = false;
 
   constructor(deps: GroupDeps, store: SnapshotReceiverDeps) {
@@ -371,8 +373,23 @@ export class SnapshotReceiver {
     });
   }
 
+  /** Replaces a lost file `current`, unless an install is about to do so. */
+  rewriteCurrent(): void {
+    if (this.#activation !== undefined || this.#rewrite !== undefined) return;
+    this.#rewrite = {};
+    writeCurrent(this.#deps, this.#store.generationNumber(), (failure) => {
+      const next = this.#rewrite?.next;
+      this.#rewrite = undefined;
+      // After a full disk, the next pass of the scrub tries again.
+      if (failure !== undefined && failure.code !== "no-space") this.#store.failed(failure);
+      next?.();
+    });
+  }
+
   #writeCurrent(activation: Activation, done: StepDone): void {
-    if (!this.#stopped) writeCurrent(this.#deps, activation.incoming.generation, done);
+    if (this.#rewrite !== undefined)
+      this.#rewrite.next = () => this.#writeCurrent(activation, done);
+    else if (!this.#stopped) writeCurrent(this.#deps, activation.incoming.generation, done);
   }
 
   #onCurrentWritten(activation: Activation, failure: StoreFailure | undefined): void {
