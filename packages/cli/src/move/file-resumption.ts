@@ -1,7 +1,8 @@
 /**
  * Decides where a move from a file starts. If the file still begins with the lines that the target has, the move
- * continues after them. If it has none of those lines, it is a new file. In between, an edited file cannot be told from
- * a new one that repeats some jobs, so the move is refused: either guess would duplicate or lose messages.
+ * continues after them. If it has none of those lines, it is a new file. If it has only some of them, it could be an
+ * edited file or a new file that repeats some jobs. The move is then refused, because a wrong guess would duplicate or
+ * lose messages.
  */
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import { isBlankLine } from "../args/input/json-message.ts";

@@ -58,12 +58,12 @@ test.each<[string, ...[number, Partial<Run>, boolean?][]]>([
   expect(finish()).toContain(text);
 });
 
-test("a message that nobody sent and a second id of a job are reported", () => {
+test("a message that was never sent and a second id of a job are reported", () => {
   const { ledger, job, finish } = oneJob();
   ledger.find("7|");
   ledger.identify(job, "first");
   ledger.identify(job, "second");
-  expect(finish()).toMatch(/nobody sent.*\n.*stored twice/);
+  expect(finish()).toMatch(/was never sent.*\n.*stored twice/);
 });
 
 test("a send or an acknowledgement with an unknown outcome is no violation", () => {

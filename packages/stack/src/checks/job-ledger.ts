@@ -36,7 +36,7 @@ export class JobLedger {
     const job = this.#jobs.get(number);
     if (job !== undefined) return job;
     if (number < this.#next) this.#findings.report("ends-once", `job ${number} has reappeared`);
-    else this.#findings.report("intact-messages", `nobody sent "${body.slice(0, 40)}"`);
+    else this.#findings.report("intact-messages", `message "${body.slice(0, 40)}" was never sent`);
     return undefined;
   }
 

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { runScenario, type Scenario } from "./scenario.ts";
 
 const LEASE_MS = 6_000;
-/** The allowed delay of a redelivery. The election is over long before the lease ends. */
+/** The allowed delay of a redelivery. A new leader is elected long before the lease expires. */
 const LATE_MS = 1_000;
 const TEXTS = Array.from({ length: 10 }, (_, at) => `m${at}`);
 

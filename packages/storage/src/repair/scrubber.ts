@@ -24,7 +24,7 @@ export interface ScrubStats {
   readonly passes: number;
   /** The completed fraction of the current pass: 0 before the first pass, and 1 between passes. */
   readonly progress: number;
-  /** Names a corrupt checkpoint or WAL segment that a restart would still have to read. */
+  /** The number of corrupt entries and files that have been found. */
   readonly corruptEntries: number;
   /** Describes a corrupt checkpoint or WAL segment that has not been replaced yet. A restart could not load it. */
   readonly unrepaired?: string | undefined;

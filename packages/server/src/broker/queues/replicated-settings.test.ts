@@ -111,7 +111,7 @@ test("concurrent writes on a follower resolve without a heartbeat, although one 
 test("a write on a follower resolves once it is applied locally, or after 5 s at most", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   const cluster = new MemoryCluster({ nodes: 3 });
-  // The timeout must pass while the cluster stands still.
+  // The timeout uses the fake timers, so that it can expire without advancing the cluster's virtual time.
   vi.spyOn(cluster.host, "after").mockImplementation(nodeHost.after);
   const { leader, follower } = cluster;
   // The follower's requests to catch up get no reply, so it learns of commits only from heartbeats.

@@ -1,8 +1,8 @@
 /**
- * Decides which messages of a send were dropped as duplicates. A message is reported only if that is certain: the retry
- * of a call must not be told that it duplicates its own earlier attempt. Only the command of a keyed batch records
- * which messages preceded the first attempt. Without that command, a retry reports only the repeats within its own
- * batch.
+ * Decides which messages of a send were dropped as duplicates. A message is reported only if that is certain,
+ * because a retried call must not report the messages of its own earlier attempt as duplicates. Only the command of a
+ * keyed batch records which messages preceded the first attempt. Without that command, a retry reports only the
+ * repeats within its own batch.
  */
 
 import { assert, ByteWriter, RecentMap } from "@kqueuey/base";
