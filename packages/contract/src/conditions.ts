@@ -130,7 +130,7 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
   },
   "storage.corrupt": {
     severity: "critical",
-    summary: "has a corrupt file that it needs for a restart and has not rewritten yet",
+    summary: "has a corrupt file that it has not repaired",
     advice: "keep the node running, check its disk and free space, then run kqueuey doctor again",
   },
 };

@@ -52,3 +52,13 @@ test("groups with the same problem share one entry, and a lost quorum names the 
     { severity: "warning", summary: expect.stringMatching(/^group 4: .* unreachable$/) },
   ]);
 });
+
+test("corruption replaces the lost quorum as the problem only on a single node", () => {
+  const adviceFor = (size: number) => {
+    const { nodes, groups } = statusOf(size, [], LOST);
+    const corrupt = nodes.map((node) => ({ ...node, conditions: ["storage.corrupt"] }));
+    return groupProblems({ nodes: corrupt, groups })[0]?.advice;
+  };
+  expect(adviceFor(1)).toContain("kqueuey restore");
+  expect(adviceFor(3)).toMatch(/^check \/readyz.*kqueuey recover --group 1/);
+});

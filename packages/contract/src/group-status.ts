@@ -91,7 +91,7 @@ export function groupProblems(status: PlacementSummary): readonly GroupProblem[]
     ...problemOf(
       lost.filter((group) => !stopped.includes(group)),
       "critical",
-      {
+      corruptSingleNode(status) ?? {
         summary: "quorum lost, queues unavailable",
         advice: `${needed.length > 0 ? `start ${listOf("node", needed)}` : "check /readyz on the nodes with these replicas"}; the queues of other groups keep working; if the nodes are permanently lost, run kqueuey recover --group ${lost.find((group) => !stopped.includes(group))?.id}`,
       },
@@ -123,6 +123,18 @@ export function groupProblems(status: PlacementSummary): readonly GroupProblem[]
       },
     ),
   ];
+}
+
+/** Explains a missing leader if the cluster's only node has corrupt data. Returns undefined for any other cluster. */
+export function corruptSingleNode({
+  nodes,
+}: PlacementSummary): Omit<GroupProblem, "severity"> | undefined {
+  if (nodes.length !== 1 || nodes[0]?.conditions?.includes("storage.corrupt") !== true)
+    return undefined;
+  return {
+    summary: "the data of the only node is corrupt, queues unavailable",
+    advice: "keep its data directory, and restore a backup into an empty one with kqueuey restore",
+  };
 }
 
 /** Says how many more nodes may fail, as in "tolerates 1 node failure". */

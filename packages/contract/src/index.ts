@@ -95,6 +95,7 @@ export * from "./gen/kqueuey/v1/stream_pb.ts";
 export * from "./gen/kqueuey/v1/topics_pb.ts";
 export type { GroupProblem, GroupSummary } from "./group-status.ts";
 export {
+  corruptSingleNode,
   dataGroupsOf,
   describeGroup,
   describeTolerance,

@@ -50,10 +50,12 @@ export {
 export { describeFault, type ReplicaFault } from "./apply/replica-fault.ts";
 export type { Instant } from "./backup/backup-coordinator.ts";
 export { type GroupSnapshot, groupSnapshotOf } from "./backup/group-snapshot.ts";
+export { isMemoryFailure } from "./budgets/memory-failure.ts";
 export { LARGE_RESPONSE_BYTES, responseBytesOf } from "./budgets/response-budget.ts";
 export { encodePeriod, periodPath } from "./dedup/dedup-store.ts";
 export type { Replica } from "./group/replica.ts";
 export type { NodeReport } from "./health/peer-status.ts";
+export { SINGLE_NODE_ADVICE } from "./health/readiness.ts";
 export type { GroupPlacement, Layout } from "./layout/layout.ts";
 export { METADATA_GROUP } from "./layout/layout.ts";
 export { DRAINED, LEAVING, ZONES } from "./layout/node-settings.ts";

@@ -13,6 +13,7 @@
  * A topic is capped once its copies for full queues use more memory than is still free. Those lanes then overflow, so
  * only its other copies count towards the share at which publishes are refused.
  */
+
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import type { CommandSpec, MemoryLimit, MemoryMeter, QueueId } from "@kqueuey/queue";
 import {
@@ -24,11 +25,12 @@ import {
   storesBodies,
   validateCommand,
 } from "@kqueuey/queue";
-import { type Failure, failure } from "../api/engine-request.ts";
+import type { Failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 import { ChargeLedger, type ChargeLedgerDeps } from "./charge-ledger.ts";
+import { memoryFailure } from "./memory-failure.ts";
 import {
   EXHAUSTED_OVERDRAFT,
   type Headroom,
@@ -63,16 +65,16 @@ const FULL_TARGET_PART = 1 / 16;
 const MESSAGE_BYTES = 256;
 /** While a node is overdrawn, the sends to one queue may add at most this part of the budget per measurement. */
 const BURST_PART = 1 / 32;
-const RETRY = failure("THROTTLED", "a node's memory is almost full: retry shortly");
-const DEFINITIONS_FULL = failure(
+const RETRY = memoryFailure("THROTTLED", "a node's memory is almost full: retry shortly");
+const DEFINITIONS_FULL = memoryFailure(
   "LIMIT_REACHED",
   "a node has no memory for more queues, topics or subscriptions: delete unused ones, let workers catch up, or give the nodes more memory",
 );
-const NO_ROOM_FOR_FOLLOW_UPS = failure(
+const NO_ROOM_FOR_FOLLOW_UPS = memoryFailure(
   "LIMIT_REACHED",
   "a node has no memory yet for the follow-up messages: keep the lease and repeat this call, while workers drain the target queues",
 );
-const BACKLOG_FULL = failure(
+const BACKLOG_FULL = memoryFailure(
   "THROTTLED",
   "the backlog of the topic has reached its share of a node's memory: publish again once its queues have caught up, discard a backlog, or give the nodes more memory",
 );
@@ -228,14 +230,15 @@ export class MemoryGuard implements LeaderTask {
     const publicId = machine.partitions.parentOf(queueId) ?? queueId;
     const isTopic = machine.topics.has(queueId);
     const code = isTopic ? "THROTTLED" : "LIMIT_REACHED";
-    if (this.#charges.isOvercharged(publicId, kind, command)) return failure(code, OVERCHARGED);
+    if (this.#charges.isOvercharged(publicId, kind, command))
+      return memoryFailure(code, OVERCHARGED);
     if (kind === "storeRuns" && machine.meter.messagesOf(queueId) < RUNS_BACKLOG_MIN)
       return undefined;
     const bytes = this.#backlogOf(publicId);
     if (bytes > this.#headroom.share) return isTopic ? BACKLOG_FULL : shareReached(bytes);
     if (!deps.monitor().isOverdrawn) return undefined;
     // Without the restrictions of all leaders, any queue could be the one that is filling the node.
-    if (deps.hasOlderPeers() || deps.restricted.isIncomplete) return failure(code, NO_MEMORY);
+    if (deps.hasOlderPeers() || deps.restricted.isIncomplete) return memoryFailure(code, NO_MEMORY);
     return this.#checkBurst(publicId, command, code);
   }
 
@@ -249,7 +252,7 @@ export class MemoryGuard implements LeaderTask {
     const bytesMax = Math.max(MESSAGE_BYTES, Math.min(share, divided));
     const valid = validateCommand(command);
     const bytes = MESSAGE_BYTES * (valid.ok ? valid.operations : 1);
-    if (bytes > bytesMax) return failure(code, BATCH_TOO_LARGE);
+    if (bytes > bytesMax) return memoryFailure(code, BATCH_TOO_LARGE);
     const burstBytes = (this.#bursts.get(publicId) ?? 0) + bytes;
     if (burstBytes > bytesMax) return RETRY;
     this.#bursts.set(publicId, burstBytes);
@@ -336,7 +339,7 @@ export class MemoryGuard implements LeaderTask {
 }
 
 function shareReached(bytes: number): Failure {
-  return failure(
+  return memoryFailure(
     "LIMIT_REACHED",
     `the queue has reached its share of a node's memory, at ${Math.ceil(bytes / MIB)} MiB: let workers catch up, remove messages or schedules, or give the nodes more memory`,
   );

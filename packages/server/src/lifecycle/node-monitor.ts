@@ -3,8 +3,15 @@
  * messages. It also ticks the components that need periodic work.
  */
 
+import { listOf } from "@kqueuey/contract";
 import { CLOCK_JUMP_MS_MIN } from "@kqueuey/queue";
-import { describeFault, METADATA_GROUP, type NodeEngine, type Replica } from "@kqueuey/replica";
+import {
+  describeFault,
+  METADATA_GROUP,
+  type NodeEngine,
+  type Replica,
+  SINGLE_NODE_ADVICE,
+} from "@kqueuey/replica";
 import type { NodeAccess } from "../auth/node-access.ts";
 import { nodeClock } from "../host/clock.ts";
 import type { StartReserve } from "../host/start-reserve.ts";
@@ -104,8 +111,7 @@ export class NodeMonitor {
     const { conditions, draining, engine, replacements, zone } = this.#deps;
     this.#skips = 0;
     conditions.set("disk.full", engine.isStorageFull, DISK_FULL);
-    const unrepaired = engine.scrub?.unrepaired;
-    conditions.set("storage.corrupt", unrepaired !== undefined, { why: unrepaired ?? "" });
+    this.#checkCorruption();
     const why = engine.memoryShortage;
     conditions.set("memory.short", why !== undefined, { why: why ?? "" });
     this.#checkStoppedReplicas();
@@ -120,6 +126,25 @@ export class NodeMonitor {
     draining.check();
     zone.check();
     void replacements.check();
+  }
+
+  #checkCorruption(): void {
+    const { conditions, engine } = this.#deps;
+    // A replica whose files are corrupt starts empty, in probation. A single node has no leader that could restore it.
+    const groups = (engine.members.length === 1 ? [...engine.replicas()] : [])
+      .filter(({ raft }) => raft.status().probation)
+      .map(({ group }) => group);
+    if (groups.length > 0) {
+      const why = `the checkpoint or Raft log of ${listOf("group", groups)} could not be loaded`;
+      conditions.set("storage.corrupt", true, {
+        why,
+        groups: groups.join(","),
+        advice: SINGLE_NODE_ADVICE,
+      });
+      return;
+    }
+    const unrepaired = engine.scrub?.unrepaired;
+    conditions.set("storage.corrupt", unrepaired !== undefined, { why: unrepaired ?? "" });
   }
 
   #checkStoppedReplicas(): void {

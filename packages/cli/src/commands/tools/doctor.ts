@@ -1,6 +1,6 @@
 /** `kqueuey doctor`: runs health checks against every node and recommends a fix for each problem. */
 import type { ClusterStatus } from "@kqueuey/client";
-import { dataGroupsOf } from "@kqueuey/contract";
+import { corruptSingleNode, dataGroupsOf } from "@kqueuey/contract";
 import type { Command } from "commander";
 import {
   addClusterOptions,
@@ -100,7 +100,15 @@ function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): read
   const where = "cluster";
   const down = nodes.filter(({ healthy }) => !healthy).map(({ id }) => id);
   const findings: Finding[] = [];
-  if (leader === undefined) {
+  const corruption = corruptSingleNode(status);
+  if (leader === undefined && corruption !== undefined) {
+    findings.push({
+      severity: "critical",
+      where,
+      what: corruption.summary,
+      next: corruption.advice,
+    });
+  } else if (leader === undefined) {
     const next = "start the nodes that are down: a quorum needs more than half of the voters";
     const hasWorkingQueues = dataGroupsOf(status).some((group) => group.leader !== undefined);
     const effect = hasWorkingQueues ? "queues cannot be created or changed" : "writes are rejected";
