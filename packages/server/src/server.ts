@@ -171,6 +171,7 @@ class ServerNode implements RunningServer {
     this.#engine = this.#makeEngine();
     this.#settings = new ReplicatedSettings(this.#engine, nodeHost);
     this.#access = new NodeAccess(config, {
+      onRefusal: this.#callLog.refusals.onRefusal,
       loadAuthenticator,
       host: nodeHost,
       engine: this.#engine,

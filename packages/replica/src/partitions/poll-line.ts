@@ -27,7 +27,10 @@ const NO_LEADER = failure(
   "UNAVAILABLE",
   "no partition of the queue has a leader: an election is in progress or too many nodes are down; retry the request",
 );
-const TOO_MANY = failure("THROTTLED", "too many receives are waiting: retry shortly");
+const TOO_MANY = failure(
+  "THROTTLED",
+  "too many receives are waiting: retry shortly, or raise waitingPollsMax",
+);
 
 /** What a line needs from its router. */
 export interface PollLineDeps {

@@ -171,7 +171,12 @@ export class ReceiveHandler {
     } else if (request.waitMs === 0) {
       this.#deps.barrier.reply(ticket, this.#emptyGrant(queue), queue, "dead-letters");
     } else if (this.#waiters.full) {
-      ticket.reply(failure("THROTTLED", "too many receives are waiting: retry shortly"));
+      ticket.reply(
+        failure(
+          "THROTTLED",
+          "too many receives are waiting: retry shortly, or raise waitingPollsMax",
+        ),
+      );
     } else {
       this.#register(receive);
       this.#waiters.wait(waiter);

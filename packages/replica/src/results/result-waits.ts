@@ -57,7 +57,9 @@ export class ResultWaits {
       return;
     }
     if (this.#deps.isFull()) {
-      ticket.reply(failure("THROTTLED", "too many calls are waiting: retry shortly"));
+      ticket.reply(
+        failure("THROTTLED", "too many calls are waiting: retry shortly, or raise waitingPollsMax"),
+      );
       return;
     }
     const { sequence } = result;

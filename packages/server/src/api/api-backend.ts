@@ -2,6 +2,7 @@
  * What the client APIs of one process call. A node and an edge each provide a backend. `ClientApis` serves it on
  * sockets, and tests and simulations serve it in memory.
  */
+
 import type { AccessControl } from "../auth/access-control.ts";
 import type { Broker } from "../broker/broker.ts";
 import { createUuidSource } from "../broker/uuids.ts";
@@ -11,6 +12,7 @@ import type { Host } from "../host/host-port.ts";
 import type { PlainHandler } from "../http/exchange.ts";
 import type { RequestCredentials } from "../http/guard.ts";
 import type { LogFields } from "../observe/log.ts";
+import type { OnRefusal } from "../observe/recent-refusals.ts";
 import { createAwsApi } from "./aws-api.ts";
 import type { Caller } from "./rpc/caller.ts";
 import type { StreamNode, StreamOptions } from "./rpc/stream/stream-context.ts";
@@ -33,14 +35,23 @@ export interface ApiBackend {
   readonly identify: (credentials: RequestCredentials) => Identity | Promise<Identity>;
   /** Returns the cluster's identity, if the node knows it. */
   readonly identity: () => string | undefined;
+  /** Reports a call that a transport has refused. `broker` reports its own refusals. */
+  readonly onRefusal?: OnRefusal | undefined;
   /** Logs an internal error. */
   readonly onFault: (event: string, fields: LogFields) => void;
 }
 
 /** Returns the options that the native API's stream and its HTTP calls have in common. */
-export function nativeOptionsOf({ config, host, node, onFault }: ApiBackend): StreamOptions {
+export function nativeOptionsOf({
+  config,
+  host,
+  node,
+  onFault,
+  onRefusal,
+}: ApiBackend): StreamOptions {
   return {
     host,
+    onRefusal,
     node: { clusterId: config.clusterId, nodeId: config.nodeId, ...node },
     onFault: (error, method, requestId) => onFault("rpc.fault", { requestId, method, error }),
   };

@@ -3,11 +3,13 @@
  * asks for many bodies waits before it reads them. Other calls, such as long polls, learn their size from their result,
  * and wait only if it is large. Apart from a receive, which is undone, no call that changes anything is refused here.
  */
+
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import { LARGE_RESPONSE_BYTES } from "@kqueuey/replica";
 import type { Broker, CallContext, Delivery } from "../broker/broker.ts";
 import type { ResponseRequest } from "../broker/call-signal.ts";
 import { callOperation, mapControlOperations, operationsOf } from "../broker/operation-mapping.ts";
+import type { OnRefusal } from "../observe/recent-refusals.ts";
 
 /** Matches the names of the operations that only read, and whose results can be large. */
 const LARGE_READ = /^(export|find|get|list|peek)/;
@@ -19,13 +21,22 @@ const RECEIVE_WAIT_MS = 5_000;
 const SCALAR_BYTES = 8;
 
 /** Returns a broker that reserves the memory of large responses, for calls whose signal has a `response`. */
-export function budgetedBroker(broker: Broker): Broker {
+export function budgetedBroker(broker: Broker, onRefusal?: OnRefusal): Broker {
+  const reported = <T>(queue: string, admission: Promise<T>): Promise<T> =>
+    admission.catch((error: unknown) => {
+      onRefusal?.(KQueueyError.from(error), queue);
+      throw error;
+    });
   const control = mapControlOperations((name) => {
     const isLargeRead = LARGE_READ.test(name);
     return async (context, ...args: unknown[]) => {
       const result = await callOperation(broker, name, context, args);
       const queue = typeof args[0] === "string" ? args[0] : "";
-      if (isLargeRead) await admitRead(context, { queue, bytes: sizeOf(result), keeps: "result" });
+      if (isLargeRead)
+        await reported(
+          queue,
+          admitRead(context, { queue, bytes: sizeOf(result), keeps: "result" }),
+        );
       return result;
     };
   });
@@ -35,23 +46,25 @@ export function budgetedBroker(broker: Broker): Broker {
       .then((delivery) =>
         (delivery.bytes ?? 0) < LARGE_RESPONSE_BYTES
           ? delivery
-          : admitDelivery(context, queue, delivery),
+          : reported(queue, admitDelivery(context, queue, delivery)),
       );
   return {
     ...operationsOf(broker),
     ...control,
     async exportMessages(context, queue, query) {
-      await admitRead(context, { queue, bytes: PAGE_BYTES_MAX, keeps: "nothing" });
+      await reported(queue, admitRead(context, { queue, bytes: PAGE_BYTES_MAX, keeps: "nothing" }));
       return control.exportMessages(context, queue, query);
     },
     async peekMessages(context, queue, query) {
       const bytes = Math.min(PAGE_BYTES_MAX, query.limit * query.bodyBytes);
-      await admitRead(context, { queue, bytes, keeps: "nothing" });
+      await reported(queue, admitRead(context, { queue, bytes, keeps: "nothing" }));
       return control.peekMessages(context, queue, query);
     },
     receive(context, queue, options) {
       if (context.signal.response?.isContended !== true) return receive(context, queue, options);
-      return waitForRoom(context, queue).then(() => receive(context, queue, options));
+      return reported(queue, waitForRoom(context, queue)).then(() =>
+        receive(context, queue, options),
+      );
     },
   };
 }

@@ -58,7 +58,7 @@ export class ClientApis {
   /** `processes` is the number of processes that share the node's memory limits for requests. */
   constructor(backend: ApiBackend, processes = 1) {
     this.#config = backend.config;
-    this.#backend = { ...backend, broker: budgetedBroker(backend.broker) };
+    this.#backend = { ...backend, broker: budgetedBroker(backend.broker, backend.onRefusal) };
     this.#writeBudget = new WriteBudget(backend.host);
     this.#processes = processes;
   }
@@ -107,6 +107,7 @@ export class ClientApis {
         allowsPlaintext: this.#config.tlsOptional,
         limits: { connectionsMax, bodyBytesMax, bodyBytesInFlightMax },
         onFailure: (error, head) => this.#backend.onFault("http.fault", { path: head.path, error }),
+        onRefusal: this.#backend.onRefusal,
         ...callbacks,
       },
       routes,

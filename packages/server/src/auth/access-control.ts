@@ -3,6 +3,7 @@
  * signature, all other endpoints by the access key in the `Authorization` header. Every broker call is then checked
  * here against the caller's rights, the queue's policy and the access key's limits.
  */
+
 import { KQueueyError } from "@kqueuey/contract";
 import { isTopicName, topicNameOf } from "@kqueuey/queue";
 import type { Broker, CallContext } from "../broker/broker.ts";
@@ -18,6 +19,7 @@ import type { AuthMode } from "../config/spec.ts";
 import type { Host } from "../host/host-port.ts";
 import type { Connection } from "../http/exchange.ts";
 import type { Guard, RequestCredentials } from "../http/guard.ts";
+import type { OnRefusal } from "../observe/recent-refusals.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { type CatchUpGate, notCaughtUpError } from "./catch-up-gate.ts";
@@ -64,6 +66,8 @@ export interface AccessControlDeps {
   readonly catchUp: CatchUpGate;
   readonly host: Host;
   readonly loadAuthenticator: LoadAuthenticator;
+  /** Reports a call that exceeds the connection limit of its access key. */
+  readonly onRefusal?: OnRefusal | undefined;
 }
 
 interface KeyLookup {
@@ -342,7 +346,9 @@ export class AccessControl implements Authorizer {
     const max = this.#deps.keys.get(id)?.limits?.connections;
     if (max === undefined) this.#connections.keep(connection);
     const rejection = max === undefined ? undefined : this.#connections.admit(id, max, connection);
-    if (rejection !== undefined) throw rejection;
+    if (rejection === undefined) return;
+    this.#deps.onRefusal?.(rejection);
+    throw rejection;
   }
 
   /** The principal's rights, or undefined if an access key is required and the principal has no valid key. */

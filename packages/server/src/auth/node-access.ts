@@ -27,7 +27,8 @@ import { QueuePolicies } from "./policy/queue-policies.ts";
 import { cacheUntilChanged, createChangeCounter } from "./setting-changes.ts";
 
 /** The dependencies of `NodeAccess`. */
-export interface NodeAccessDeps extends Pick<AccessControlDeps, "host" | "loadAuthenticator"> {
+export interface NodeAccessDeps
+  extends Pick<AccessControlDeps, "host" | "loadAuthenticator" | "onRefusal"> {
   readonly engine: Pick<NodeEngine, "call" | "cancel" | "replica" | "peerReports">;
   readonly settings: ClusterSettings;
   readonly conditions: Conditions;
@@ -82,6 +83,7 @@ export class NodeAccess {
       catchUp: new CatchUpGate(host, isCaughtUp, config.requestTimeoutMs),
       host,
       loadAuthenticator: deps.loadAuthenticator,
+      onRefusal: deps.onRefusal,
     });
   }
 

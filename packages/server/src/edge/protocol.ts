@@ -15,6 +15,7 @@ import type { ClusterDirectory } from "../members/cluster-directory.ts";
 import type { CompletedCall } from "../observe/call-log.ts";
 import type { LogFields } from "../observe/log.ts";
 import type { OperationCounts } from "../observe/metrics/call-metrics.ts";
+import type { Refusal } from "../observe/recent-refusals.ts";
 import type { PlainError } from "./rpc.ts";
 
 /** The file descriptor of the pipe in an edge process. */
@@ -165,6 +166,7 @@ export interface NodeCalls {
   readonly connectionClosed: Command<number>;
   readonly logFault: Command<{ readonly event: string; readonly fields: LogFields }>;
   readonly logCall: Command<CompletedCall>;
+  readonly recordRefusal: Command<Refusal>;
 }
 
 /** What an edge needs to start. */

@@ -6,6 +6,7 @@
  * During a graceful shutdown it accepts no new connections, closes idle connections and sends "Connection: close" with
  * each response. Connections that remain after the grace period are destroyed.
  */
+
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createHttp2Server, type Http2Server, type Http2Session } from "node:http2";
 import type { AddressInfo, Socket } from "node:net";
@@ -14,6 +15,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import { KQueueyError } from "@kqueuey/contract";
 import { CallAborter } from "../broker/call-signal.ts";
 import type { AddressRange } from "../config/parse.ts";
+import type { OnRefusal } from "../observe/recent-refusals.ts";
 import { readBody, type SharedBodyLimits } from "./body.ts";
 import { BodyBudget } from "./body-budget.ts";
 import { BodySemaphore } from "./body-semaphore.ts";
@@ -52,6 +54,8 @@ export interface ListenerOptions {
   readonly allowsPlaintext?: boolean;
   /** Called when a handler throws, which the client sees as a 500. The callback should log it. */
   readonly onFailure?: (error: unknown, head: RequestHead) => void;
+  /** Called when a request is refused because too many request bytes are in flight. */
+  readonly onRefusal?: OnRefusal | undefined;
   /** Called when a connection is dropped because of the connection limit. */
   readonly onConnectionRefused?: () => void;
   /** Called when accepting a connection fails, for example for lack of file descriptors. The listener keeps running. */
@@ -344,6 +348,7 @@ class HttpListener implements AdoptingListener {
     const body = await readBody(request, this.#limits, this.#bodyLimits);
     if (body.kind === "gone") return;
     if (body.kind === "rejected") {
+      if (body.rejection.reason === "busy") this.#options.onRefusal?.(BUSY);
       const rejection =
         handler.formatRejection?.(head, body.rejection) ?? plainRejection(body.rejection);
       this.#respond(response, rejection);
@@ -423,6 +428,7 @@ class HttpListener implements AdoptingListener {
 
 const TEXT = { "Content-Type": "text/plain; charset=utf-8" };
 const NOT_FOUND: PlainResponse = { status: 404, headers: TEXT, body: "Not found.\n" };
+const BUSY = { code: "THROTTLED", message: "too many request bytes are in flight" } as const;
 const STOPPING: PlainResponse = { status: 503, headers: TEXT, body: "The node is stopping.\n" };
 const FAILED: PlainResponse = { status: 500, headers: TEXT, body: "Internal server error.\n" };
 const CANCELLED: PlainResponse = { status: 499, headers: TEXT, body: "The call was cancelled.\n" };

@@ -64,7 +64,8 @@ export class NodeBackend {
       access.audit.sink = new AuditQueue(auditQueue, this.internalBroker, logger, host).enqueue;
     }
     const broker = guardBroker(this.internalBroker, access);
-    const calls = new CallMetrics(host.monotonicMs, callLog);
+    const onRefusal = callLog?.refusals.onRefusal;
+    const calls = new CallMetrics(host.monotonicMs, callLog, onRefusal);
     this.directory = new DirectoryTracker({ host, engine, settings });
     const directory: NodeServices["directory"] = () => this.directory.current;
     this.services = {
@@ -80,7 +81,7 @@ export class NodeBackend {
       directory,
     };
     this.api = {
-      ...{ config, host, access, stopping },
+      ...{ config, host, access, stopping, onRefusal },
       broker: calls.measure(broker),
       digests: nodeDigests,
       node: {

@@ -41,8 +41,6 @@ export interface CompletedCall {
   readonly tookMs: number;
   /** The error code, if the call failed. */
   readonly code?: string;
-  /** The error message, if the call was valid but the cluster refused it. */
-  readonly refusal?: string | undefined;
 }
 
 /** Decides which calls to log and applies the rate limit. */
@@ -66,10 +64,8 @@ export class CallLog {
     return this.#options.all || isSlowCall(operation, tookMs);
   }
 
-  completed({ operation, on = "queue", args, tookMs, code, refusal }: CompletedCall): void {
+  completed({ operation, on = "queue", args, tookMs, code }: CompletedCall): void {
     const [{ signal, principal, from }, name] = args;
-    if (code !== undefined && refusal !== undefined)
-      this.refusals.record(typeof name === "string" ? name : "", code, refusal);
     const isSlow = code === undefined && isSlowCall(operation, tookMs);
     const isProblem = isSlow || hasFailed(code);
     if (!isProblem && !this.#options.all) return;

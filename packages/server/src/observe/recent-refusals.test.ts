@@ -1,7 +1,7 @@
 /** Tests which refused calls a node reports, and for how long. */
 import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
-import { expect, test } from "vitest";
-import { RecentRefusals, refusalOf } from "./recent-refusals.ts";
+import { expect, test, vi } from "vitest";
+import { RecentRefusals, reportRefusalsTo } from "./recent-refusals.ts";
 
 test.each<[ErrorCode, string, number]>([
   ["STORAGE_FULL", "the disk is full", 1],
@@ -13,11 +13,10 @@ test.each<[ErrorCode, string, number]>([
   let nowMs = 0;
   const refusals = new RecentRefusals(() => nowMs);
   const counts = () => [refusals.shortages().length, refusals.others().length];
-  expect(refusalOf(new KQueueyError(code, message))).toBe(message);
-  refusals.record("orders", code, message);
+  refusals.onRefusal(new KQueueyError(code, message), "orders");
   expect(counts()).toEqual([shortages, 0]);
   nowMs += 2_000;
-  refusals.record("orders", code, message);
+  refusals.onRefusal(new KQueueyError(code, message), "orders");
   nowMs += 9_999;
   expect(counts()).toEqual([shortages, 1 - shortages]);
   nowMs += 1;
@@ -25,14 +24,17 @@ test.each<[ErrorCode, string, number]>([
 });
 
 test("a caller's mistake is not a refusal", () => {
-  expect(refusalOf(new KQueueyError("QUEUE_NOT_FOUND", "no such queue"))).toBeUndefined();
+  const record = vi.fn();
+  reportRefusalsTo(record)(new KQueueyError("REQUEST_TOO_LARGE", "the body is too large"));
+  expect(record).not.toHaveBeenCalled();
 });
 
 test("the refusals of many queues take limited memory, and do not hide a shortage", () => {
   let nowMs = 0;
   const refusals = new RecentRefusals(() => nowMs);
-  for (; nowMs < 3_000; nowMs++) refusals.record(`q${nowMs % 100}`, "THROTTLED", "rate limit");
-  refusals.record("orders", "STORAGE_FULL", "the disk is full");
+  for (; nowMs < 3_000; nowMs++)
+    refusals.onRefusal(new KQueueyError("THROTTLED", "rate limit"), `q${nowMs % 100}`);
+  refusals.onRefusal(new KQueueyError("STORAGE_FULL", "the disk is full"), "orders");
   expect(refusals.others()).toHaveLength(20);
   expect(refusals.shortages()).toMatchObject([{ queues: "orders" }]);
 });

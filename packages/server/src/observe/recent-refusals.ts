@@ -3,7 +3,9 @@
  * cause. A shortage of memory or disk space is reported at once. Other refusals are reported only when they persist,
  * because clients retry them, and an election or a burst causes a few.
  */
+
 import type { Diagnosis, ErrorCode, KQueueyError } from "@kqueuey/contract";
+import { isMemoryFailure } from "@kqueuey/replica";
 
 /** A refusal is forgotten when it has not recurred for this long. */
 const QUIET_MS = 10_000;
@@ -12,11 +14,9 @@ const PERSISTENT_MS = 2_000;
 const TRACKED_MAX = 20;
 /** Names and messages may contain a caller's text, so they are cut to this length. */
 const TEXT_LENGTH_MAX = 400;
-/** The memory budget shares its error codes with the limits that users configure. A queue name has no space. */
-const MEMORY_SHORTAGE = /(?:node's|no|more) memory/;
 
 /** The errors that valid calls get, each with the command that shows more. */
-const NEXT_COMMANDS: ReadonlyMap<string, string> = new Map<ErrorCode, string>([
+const NEXT_COMMANDS: ReadonlyMap<ErrorCode, string> = new Map([
   ["STORAGE_FULL", "kqueuey top"],
   ["LIMIT_REACHED", "kqueuey top"],
   ["QUEUE_FULL", "kqueuey top"],
@@ -25,17 +25,38 @@ const NEXT_COMMANDS: ReadonlyMap<string, string> = new Map<ErrorCode, string>([
   ["INTERNAL", "kqueuey cluster status"],
 ]);
 
-/** The refusals of one queue or topic. */
+/** A valid call that was refused. It is plain data, so that an edge can pass it to its node. */
+export interface Refusal {
+  /** The queue or topic, or "" if the call names none or was refused before it was decoded. */
+  readonly target: string;
+  readonly code: ErrorCode;
+  readonly message: string;
+  readonly cause: "memory" | "disk" | "other";
+}
+
+/** Reports the error of a call or of a batch entry. An error that is the caller's mistake is ignored. */
+export type OnRefusal = (error: CallError, target?: string) => void;
+
+type CallError = Pick<KQueueyError, "code" | "message">;
+
+/** The latest refusal of one queue or topic, and the period in which its calls were refused. */
 interface Refusals {
-  readonly why: string;
-  readonly advice: string | undefined;
+  readonly latest: Refusal;
   readonly firstMs: number;
   readonly lastMs: number;
 }
 
-/** Returns the message of an error that refuses a valid call, or undefined for any other error. */
-export function refusalOf({ code, message }: KQueueyError): string | undefined {
-  return NEXT_COMMANDS.has(code) ? message.slice(0, TEXT_LENGTH_MAX) : undefined;
+/** Returns a callback that classifies errors, and passes those that refuse a valid call to `record`. */
+export function reportRefusalsTo(record: (refusal: Refusal) => void): OnRefusal {
+  return (error, target = "") => {
+    if (!NEXT_COMMANDS.has(error.code)) return;
+    record({
+      target: target.slice(0, TEXT_LENGTH_MAX),
+      code: error.code,
+      message: error.message.slice(0, TEXT_LENGTH_MAX),
+      cause: causeOf(error),
+    });
+  };
 }
 
 /** The refusals of the last ten seconds, by queue or topic. */
@@ -48,34 +69,34 @@ export class RecentRefusals {
     this.#monotonicMs = monotonicMs;
   }
 
-  /** Records a refusal. `target` is "" if the call names no queue or topic. */
-  record(target: string, code: string, message: string): void {
+  /** Records the refusals of this process. */
+  readonly onRefusal: OnRefusal = reportRefusalsTo((refusal) => this.record(refusal));
+
+  record(latest: Refusal): void {
     const lastMs = this.#forgetOld();
-    const name = target.slice(0, TEXT_LENGTH_MAX);
-    const isShortage = code === "STORAGE_FULL" || MEMORY_SHORTAGE.test(message);
-    const tracked = isShortage ? this.#shortages : this.#others;
-    if (tracked.size >= TRACKED_MAX && !tracked.has(name)) return;
-    const firstMs = tracked.get(name)?.firstMs ?? lastMs;
-    const why = `calls fail with ${code} (${message})`;
-    tracked.set(name, { why, advice: NEXT_COMMANDS.get(code), firstMs, lastMs });
+    const { target, cause } = latest;
+    const tracked = cause === "other" ? this.#others : this.#shortages;
+    if (tracked.size >= TRACKED_MAX && !tracked.has(target)) return;
+    tracked.set(target, { latest, firstMs: tracked.get(target)?.firstMs ?? lastMs, lastMs });
   }
 
   /** Returns the refusals for lack of memory or disk space. */
   shortages(): readonly Diagnosis[] {
     this.#forgetOld();
-    return [...this.#shortages].map(describe);
+    return [...this.#shortages.values()].map(describe);
   }
 
   /** Whether any of the shortages is one of memory. */
   get isMemoryShort(): boolean {
-    return this.shortages().some(({ why = "" }) => MEMORY_SHORTAGE.test(why));
+    this.#forgetOld();
+    return [...this.#shortages.values()].some(({ latest }) => latest.cause === "memory");
   }
 
   /** Returns the other refusals that have persisted. */
   others(): readonly Diagnosis[] {
     this.#forgetOld();
-    return [...this.#others]
-      .filter(([, { firstMs, lastMs }]) => lastMs - firstMs >= PERSISTENT_MS)
+    return [...this.#others.values()]
+      .filter(({ firstMs, lastMs }) => lastMs - firstMs >= PERSISTENT_MS)
       .map(describe);
   }
 
@@ -89,6 +110,12 @@ export class RecentRefusals {
   }
 }
 
-function describe([queues, { why, advice }]: readonly [string, Refusals]): Diagnosis {
-  return { why, queues, advice };
+function causeOf(error: CallError): Refusal["cause"] {
+  if (error.code === "STORAGE_FULL") return "disk";
+  return isMemoryFailure(error) ? "memory" : "other";
+}
+
+function describe({ latest: { target, code, message } }: Refusals): Diagnosis {
+  const why = `calls fail with ${code} (${message})`;
+  return { why, queues: target, advice: NEXT_COMMANDS.get(code) };
 }

@@ -9,6 +9,7 @@ import type { Broker } from "../../src/broker/broker.ts";
 import { nodeHost } from "../../src/host/node-host.ts";
 import { createListener } from "../../src/http/listener.ts";
 import { pathPrefix } from "../../src/http/router.ts";
+import type { OnRefusal } from "../../src/observe/recent-refusals.ts";
 
 export interface RpcServer extends AsyncDisposable {
   readonly host: string;
@@ -17,6 +18,8 @@ export interface RpcServer extends AsyncDisposable {
   readonly stream: StreamEndpoint;
   /** The internal errors that the handlers reported. */
   readonly faults: unknown[];
+  /** The messages of the refusals that the transports reported. */
+  readonly refusals: string[];
   /** The leader URL that the stream reports to clients. */
   leaderUrl: string | undefined;
   /** The feature level that the stream reports to clients. */
@@ -41,6 +44,8 @@ export async function startRpcServer(
   const onFault = (error: unknown): void => {
     faults.push(error);
   };
+  const refusals: string[] = [];
+  const onRefusal: OnRefusal = ({ message }) => refusals.push(message);
   const node = {
     clusterId: "memory",
     nodeId: 1,
@@ -55,12 +60,14 @@ export async function startRpcServer(
     host: { ...nodeHost, monotonicMs: () => monotonic(monotonicMs()) },
     node,
     onFault,
+    onRefusal,
   });
   const rpc = createConnectHandler(broker, {
     host: nodeHost,
     bodyBytesMax: 8 * 1_048_576,
     bodyBytesInFlightMax: options.bodyBytesInFlightMax ?? 64 * 1_048_576,
     onFault,
+    onRefusal,
   });
   const listener = createListener(
     { host: "127.0.0.1", port: 0 },
@@ -81,6 +88,7 @@ export async function startRpcServer(
     url: `http://${host}:${port}`,
     stream,
     faults,
+    refusals,
     leaderUrl: undefined,
     featureLevel: 6,
     async [Symbol.asyncDispose]() {

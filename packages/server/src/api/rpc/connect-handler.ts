@@ -4,6 +4,7 @@
  * leases are undone), request bodies must share one memory budget across all calls, and every error must carry an
  * `ErrorDetail` that says how to fix the request.
  */
+
 import { gunzipSync } from "node:zlib";
 import { createConnectRouter, createContextValues } from "@connectrpc/connect";
 import type {
@@ -28,6 +29,7 @@ import { HTTP_LIMITS } from "../../http/limits.ts";
 import type { NodeHandler, NodeRequest, NodeResponse } from "../../http/node-types.ts";
 import { chargedBody, chargeFor, isGone, setWriteTimeout } from "../../http/respond.ts";
 import { type ResponseCharge, WriteBudget } from "../../http/write-budget.ts";
+import type { OnRefusal } from "../../observe/recent-refusals.ts";
 import type { Caller } from "./caller.ts";
 import { addErrorDetail, connectErrorJson } from "./connect-errors.ts";
 import { capTimeout, checkedBody } from "./connect-request.ts";
@@ -58,6 +60,8 @@ export interface ConnectOptions {
   /** The budget that the process's transports share. Without it, the handler has its own. */
   readonly writeBudget?: WriteBudget;
   readonly onFault: OnFault;
+  /** Reports a call that exceeds `bodyBytesInFlightMax`. */
+  readonly onRefusal?: OnRefusal | undefined;
   /** Ends streaming responses when aborted. Without it, the server never ends them. */
   readonly stopping?: AbortSignal;
   /** Adds a service to those of the broker. */
@@ -71,7 +75,7 @@ export function createConnectHandler(broker: Broker, options: ConnectOptions): N
   const handlerOf = createMethodTable(broker, options);
   const newCallId = createUuidSource(options.host);
   const budget = new BodyBudget(options.bodyBytesInFlightMax, options.host.monotonicMs);
-  const { writeBudget = new WriteBudget(options.host) } = options;
+  const { onRefusal, writeBudget = new WriteBudget(options.host) } = options;
   return (request, response) => {
     const path = request.url?.split("?", 1)[0] ?? "";
     const handler = handlerOf(path);
@@ -79,12 +83,20 @@ export function createConnectHandler(broker: Broker, options: ConnectOptions): N
     const limits = { bodyBytesMax, writeTimeoutMs };
     const charge = chargeFor(response, writeBudget);
     response.once("close", () => charge.release());
-    serve({ request, response, handler, budget, charge, limits, identify, newCallId }).catch(
-      (error: unknown) => {
-        // The client disconnected or the connection broke, so no error response can be sent.
-        if (!response.writableEnded) response.destroy(error instanceof Error ? error : undefined);
-      },
-    );
+    serve({
+      request,
+      response,
+      handler,
+      budget,
+      charge,
+      limits,
+      identify,
+      newCallId,
+      onRefusal,
+    }).catch((error: unknown) => {
+      // The client disconnected or the connection broke, so no error response can be sent.
+      if (!response.writableEnded) response.destroy(error instanceof Error ? error : undefined);
+    });
   };
 }
 
@@ -122,6 +134,7 @@ interface Exchange {
   readonly charge: ResponseCharge;
   readonly limits: { readonly bodyBytesMax: number; readonly writeTimeoutMs: number };
   readonly identify: ConnectOptions["identify"];
+  readonly onRefusal: OnRefusal | undefined;
   readonly newCallId: () => string;
 }
 
@@ -157,14 +170,15 @@ async function serve(exchange: Exchange): Promise<void> {
 
 /** The request's checked body, which is charged to the budget until the response closes. */
 function bodyOf(
-  { request, response, budget, limits }: Exchange,
+  { request, response, budget, limits, onRefusal }: Exchange,
   { method }: UniversalHandler,
   header: Headers,
 ): AsyncIterable<Uint8Array> {
   const upload = new Upload(budget, Number(request.headers["content-length"]));
   if (isGone(response)) upload.release();
   else response.once("close", () => upload.release());
-  return checkedBody({ request, method, upload, bodyBytesMax: limits.bodyBytesMax }, header);
+  const { bodyBytesMax } = limits;
+  return checkedBody({ request, method, upload, bodyBytesMax, onRefusal }, header);
 }
 
 /** Returns the response to a request that failed before it reached its method. */

@@ -281,6 +281,7 @@ describe("native API over plain JSON", () => {
     expect(huge.status).toBe(413);
     const fine = await t.post("Send", { queue: "q", messages: [{ text: "x".repeat(900_000) }] });
     expect(fine.status).toBe(200);
+    expect(t.server.refusals).toEqual(["too many request bytes are in flight; retry later"]);
   });
 
   it("the server keeps serving after malformed request headers", async () => {

@@ -4,6 +4,7 @@
  * uncompressed message of bounded complexity. Errors are thrown while the library reads the body, so that it reports
  * them in the caller's protocol.
  */
+
 import { gunzipSync } from "node:zlib";
 import type { DescMethod } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -17,6 +18,7 @@ import {
 import type { Upload } from "../../http/body-budget.ts";
 import { hasTooManyValues, JSON_VALUES_MAX } from "../../http/json-size.ts";
 import type { NodeRequest } from "../../http/node-types.ts";
+import type { OnRefusal } from "../../observe/recent-refusals.ts";
 import { toConnectError } from "./connect-errors.ts";
 
 /** A request whose body has not been read yet. */
@@ -25,6 +27,7 @@ export interface UnreadRequest {
   readonly method: DescMethod;
   readonly upload: Upload;
   readonly bodyBytesMax: number;
+  readonly onRefusal?: OnRefusal | undefined;
 }
 
 /** In gRPC and in Connect streams, a message is preceded by one byte of flags and four bytes of length. */
@@ -113,10 +116,10 @@ async function readAll(unread: UnreadRequest, overheadBytes: number): Promise<Ui
     if (!(chunk instanceof Uint8Array)) continue;
     bytes += chunk.length;
     if (bytes > bodyBytesMax + overheadBytes) throw tooLarge(bodyBytesMax);
-    if (!upload.add(chunk)) throw throttled();
+    if (!upload.add(chunk)) throw throttle(unread);
   }
   const body = upload.finish();
-  if (body === undefined) throw throttled();
+  if (body === undefined) throw throttle(unread);
   return body;
 }
 
@@ -140,7 +143,8 @@ function openEnvelope(unread: UnreadRequest, body: Uint8Array, format: BodyForma
  * Decompresses synchronously, so that only one result at a time is not yet charged to the budget, and the thread pool
  * stays free for the write-ahead log.
  */
-function decompress({ upload, bodyBytesMax }: UnreadRequest, bytes: Uint8Array): Uint8Array {
+function decompress(unread: UnreadRequest, bytes: Uint8Array): Uint8Array {
+  const { upload, bodyBytesMax } = unread;
   if (bytes.length === 0) return bytes;
   let message: Uint8Array;
   try {
@@ -149,7 +153,7 @@ function decompress({ upload, bodyBytesMax }: UnreadRequest, bytes: Uint8Array):
     if (error instanceof RangeError) throw tooLarge(bodyBytesMax);
     throw malformed("the request body is not a complete gzip stream");
   }
-  if (!upload.charge(message.length)) throw throttled();
+  if (!upload.charge(message.length)) throw throttle(unread);
   return message;
 }
 
@@ -175,8 +179,11 @@ function malformed(reason: string): KQueueyError {
   return new KQueueyError("MALFORMED_REQUEST", reason);
 }
 
-function throttled(): KQueueyError {
-  return new KQueueyError("THROTTLED", "too many request bytes are in flight; retry later", {
+/** Reports that the budget has no room for the request, and returns the error for the caller. */
+function throttle({ onRefusal }: UnreadRequest): KQueueyError {
+  const error = new KQueueyError("THROTTLED", "too many request bytes are in flight; retry later", {
     details: { retryAfterMs: 100 },
   });
+  onRefusal?.(error);
+  return error;
 }

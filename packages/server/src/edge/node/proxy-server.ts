@@ -108,6 +108,7 @@ export class ProxyServer {
       connectionClosed: (id) => this.#onConnectionClosed(id),
       logFault: ({ event, fields }) => logger.error(event, fields),
       logCall: (call) => callLog?.completed(call),
+      recordRefusal: (refusal) => callLog?.refusals.record(refusal),
     };
   }
 

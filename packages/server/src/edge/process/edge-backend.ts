@@ -15,6 +15,7 @@ import { type Host, repeat } from "../../host/host-port.ts";
 import { Origins } from "../../http/origin.ts";
 import { type CompletedCall, isSlowCall } from "../../observe/call-log.ts";
 import { CallMetrics } from "../../observe/metrics/call-metrics.ts";
+import { type Refusal, reportRefusalsTo } from "../../observe/recent-refusals.ts";
 import type { MachineClocks } from "../call-frames.ts";
 import { type Channel, MESSAGE } from "../channel.ts";
 import type { EdgeCalls, EdgeSetup, NodeCalls } from "../protocol.ts";
@@ -30,7 +31,7 @@ import { RequestProxy } from "./request-proxy.ts";
 const NODE_SILENCE_MS_MAX = 3_000;
 /** The limit while a backup is being downloaded, which would have to start again. */
 const NODE_SILENCE_MS_MAX_DURING_BACKUP = 30_000;
-/** The node needs only a sample of the refusals that it does not log, and it may be overloaded. */
+/** The node needs only a sample of the refusals, and it may be overloaded. */
 const REFUSAL_SAMPLE_EVERY_MS = 10;
 
 /** Dependencies of `EdgeBackend`. */
@@ -65,10 +66,15 @@ export class EdgeBackend {
     [this.#deps, this.view, this.engine, this.proxy] = [deps, view, engine, proxy];
     this.#watchdog = new NodeWatchdog({ monotonicMs, probe: () => rpc.call("probe", undefined) });
     const logsAll = config.logLevel === "debug";
-    this.calls = new CallMetrics(monotonicMs, {
-      shouldLog: (operation, tookMs) => logsAll || isSlowCall(operation, tookMs),
-      completed: (call) => this.#logCall(call, logsAll),
-    });
+    const onRefusal = reportRefusalsTo((refusal) => this.#sampleRefusal(refusal));
+    this.calls = new CallMetrics(
+      monotonicMs,
+      {
+        shouldLog: (operation, tookMs) => logsAll || isSlowCall(operation, tookMs),
+        completed: (call) => this.#logCall(call, logsAll),
+      },
+      onRefusal,
+    );
     const broker = createEdgeBroker({
       ...{ host, engine, view, rpc, authenticator },
       crc32: nodeCrc32,
@@ -80,7 +86,7 @@ export class EdgeBackend {
       isStopping: () => stopping.aborted,
     });
     this.api = {
-      ...{ config, host, stopping },
+      ...{ config, host, stopping, onRefusal },
       broker: this.calls.measure(broker),
       access: authenticator,
       digests: nodeDigests,
@@ -125,14 +131,17 @@ export class EdgeBackend {
     this.#stopping.abort();
   }
 
+  #sampleRefusal(refusal: Refusal): void {
+    const nowMs = this.#deps.host.monotonicMs();
+    if (nowMs < this.#nextRefusalSampleMs) return;
+    this.#nextRefusalSampleMs = nowMs + REFUSAL_SAMPLE_EVERY_MS;
+    this.#deps.rpc.notify("recordRefusal", refusal);
+  }
+
   /** Passes a call to the node's call log, which applies one rate limit to the lines of all edges. */
   #logCall({ args: [caller, queue], ...call }: CompletedCall, logsAll: boolean): void {
     const { code } = call;
-    if (!logsAll && code !== undefined && !(isErrorCode(code) && isServerFault(code))) {
-      const nowMs = this.#deps.host.monotonicMs();
-      if (call.refusal === undefined || nowMs < this.#nextRefusalSampleMs) return;
-      this.#nextRefusalSampleMs = nowMs + REFUSAL_SAMPLE_EVERY_MS;
-    }
+    if (!logsAll && code !== undefined && !(isErrorCode(code) && isServerFault(code))) return;
     const { principal, from, signal } = caller;
     const logged = { principal, from, signal: { callId: signal.callId } };
     const name = typeof queue === "string" ? queue : undefined;

@@ -10,7 +10,7 @@ import type {
 import { callOperation, mapControlOperations } from "../../broker/operation-mapping.ts";
 import { MESSAGE_OPERATIONS, OPERATIONS, type Operation } from "../../broker/operations.ts";
 import type { CallLog, CompletedCall } from "../call-log.ts";
-import { refusalOf } from "../recent-refusals.ts";
+import type { OnRefusal } from "../recent-refusals.ts";
 import type { Exposition } from "./exposition.ts";
 import { Histogram, type HistogramCounts } from "./histogram.ts";
 
@@ -45,14 +45,16 @@ type CompletedCallLog = Pick<CallLog, "shouldLog" | "completed">;
 export class CallMetrics {
   readonly #monotonicMs: () => number;
   readonly #log: CompletedCallLog | undefined;
+  readonly #onRefusal: OnRefusal | undefined;
   readonly #operations = new Map<string, OperationMetrics>(
     [...LABELS].map((label) => [label, new OperationMetrics()]),
   );
 
   /** `log` receives the calls that may need to be logged. */
-  constructor(monotonicMs: () => number, log?: CompletedCallLog) {
+  constructor(monotonicMs: () => number, log?: CompletedCallLog, onRefusal?: OnRefusal) {
     this.#monotonicMs = monotonicMs;
     this.#log = log;
+    this.#onRefusal = onRefusal;
   }
 
   /** Returns a broker that delegates to `broker` and records metrics for every call. */
@@ -63,7 +65,7 @@ export class CallMetrics {
       { metric, on }: Operation,
       args: CallArgs,
       call: Promise<T>,
-      messages?: (result: T) => number,
+      messages?: (result: T, args: CallArgs) => number,
     ) => (metric === undefined ? call : this.#run({ operation: metric, on, args }, call, messages));
     return {
       ...mapControlOperations(
@@ -71,10 +73,11 @@ export class CallMetrics {
           (context, ...args) =>
             run(OPERATIONS[name], [context, ...args], callOperation(broker, name, context, args)),
       ),
-      send: (...args) => run(OPERATIONS.send, args, broker.send(...args), stored),
+      send: (...args) => run(OPERATIONS.send, args, broker.send(...args), this.#countStored),
       sendPacked: (...args) =>
-        run(OPERATIONS.sendPacked, args, broker.sendPacked(...args), storedOfPacked),
-      publish: (...args) => run(OPERATIONS.publish, args, broker.publish(...args), stored),
+        run(OPERATIONS.sendPacked, args, broker.sendPacked(...args), this.#countStored),
+      publish: (...args) =>
+        run(OPERATIONS.publish, args, broker.publish(...args), this.#countStored),
       receive: (...args) =>
         run(OPERATIONS.receive, args, broker.receive(...args), (got: Delivery) => got.count),
       tombstone: (...args) => run(OPERATIONS.tombstone, args, broker.tombstone(...args), settled),
@@ -131,7 +134,7 @@ export class CallMetrics {
   #run<T>(
     callInfo: Pick<CompletedCall, "operation" | "on" | "args">,
     call: Promise<T>,
-    messages: ((result: T) => number) | undefined,
+    messages: ((result: T, args: CallArgs) => number) | undefined,
   ): Promise<T> {
     const beganMs = this.#monotonicMs();
     const operation = this.#operations.get(callInfo.operation);
@@ -142,25 +145,37 @@ export class CallMetrics {
         operation?.times.observe(tookMs);
         if (log?.shouldLog(callInfo.operation, tookMs) === true)
           log.completed({ ...callInfo, tookMs });
-        if (operation !== undefined) operation.messages += messages?.(result) ?? 0;
+        if (operation !== undefined) operation.messages += messages?.(result, callInfo.args) ?? 0;
       },
       (error: unknown) => {
         const tookMs = this.#monotonicMs() - beganMs;
         operation?.times.observe(tookMs);
         const failure = KQueueyError.from(error);
         const { code } = failure;
-        log?.completed({ ...callInfo, tookMs, code, refusal: refusalOf(failure) });
+        log?.completed({ ...callInfo, tookMs, code });
+        this.#reportRefusal(failure, callInfo.args);
         operation?.failures.set(code, (operation.failures.get(code) ?? 0) + 1);
       },
     );
     return call;
   }
-}
 
-function stored(results: readonly SendResult[]): number {
-  return results.reduce((sum, { ok }) => sum + (ok ? 1 : 0), 0);
-}
+  /** Returns the number of stored messages. It also reports the failed entries, because their call has succeeded. */
+  readonly #countStored = (result: PackedSent | readonly SendResult[], args: CallArgs): number => {
+    if ("count" in result) return result.count;
+    let stored = 0;
+    let reported: ErrorCode | undefined;
+    for (const entry of result) {
+      if (entry.ok) stored += 1;
+      else if (entry.error.code !== reported) {
+        reported = entry.error.code;
+        this.#reportRefusal(entry.error, args);
+      }
+    }
+    return stored;
+  };
 
-function storedOfPacked(result: PackedSent | readonly SendResult[]): number {
-  return "count" in result ? result.count : stored(result);
+  #reportRefusal(error: KQueueyError, [, name]: CallArgs): void {
+    this.#onRefusal?.(error, typeof name === "string" ? name : undefined);
+  }
 }

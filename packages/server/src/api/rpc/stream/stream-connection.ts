@@ -257,7 +257,7 @@ export class StreamConnection {
     if (this.#calls.size >= limits.requestsInFlightMax) {
       const text = `this connection has reached its limit of ${limits.requestsInFlightMax} calls in flight`;
       const details = { retryAfterMs: 10 };
-      this.#fail(requestId, new KQueueyError("THROTTLED", text, { details }), METHOD[name]);
+      this.#refuse(requestId, new KQueueyError("THROTTLED", text, { details }), METHOD[name]);
       return;
     }
     // A cancelled long poll must end at once, because it counts against the connection's calls in flight.
@@ -325,7 +325,7 @@ export class StreamConnection {
         delivery.undelivered();
         const text = "too many responses are unread on this connection; read them faster";
         const details = { retryAfterMs: 100 };
-        this.#fail(requestId, new KQueueyError("THROTTLED", text, { details }), method);
+        this.#refuse(requestId, new KQueueyError("THROTTLED", text, { details }), method);
         return false;
       }
       if (!delivery.stillFresh(true)) {
@@ -380,6 +380,12 @@ export class StreamConnection {
   }
 
   /** Sends an error response for one call. */
+  /** Fails a call that exceeds a limit of this connection. */
+  #refuse(requestId: number, error: KQueueyError, method: Method): void {
+    this.#context.onRefusal?.(error);
+    this.#fail(requestId, error, method);
+  }
+
   #fail(requestId: number, error: KQueueyError, method?: Method): void {
     if (this.#state === "closed") return;
     const header = {

@@ -1,4 +1,5 @@
 /** What the stream connections of a node share: their limits, their calls and the facts that they report. */
+
 import type { PartitionKey } from "@kqueuey/contract";
 import {
   HANDSHAKE_TIMEOUT_MS,
@@ -10,6 +11,7 @@ import type { Broker } from "../../../broker/broker.ts";
 import type { Host } from "../../../host/host-port.ts";
 import { WriteBudget } from "../../../http/write-budget.ts";
 import type { ClusterDirectory } from "../../../members/cluster-directory.ts";
+import type { OnRefusal } from "../../../observe/recent-refusals.ts";
 import type { OnFault } from "../connect-services.ts";
 import { createStreamCalls, type StreamCall } from "./stream-calls.ts";
 
@@ -79,10 +81,13 @@ export interface StreamContext {
   readonly writeBudget: WriteBudget;
   readonly host: Host;
   readonly onFault: OnFault;
+  /** Reports a call that exceeds a limit of its connection. */
+  readonly onRefusal?: OnRefusal | undefined;
 }
 
 /** What a `StreamContext` is made from, besides the broker. */
-export interface StreamOptions extends Pick<StreamContext, "host" | "node" | "onFault"> {
+export interface StreamOptions
+  extends Pick<StreamContext, "host" | "node" | "onFault" | "onRefusal"> {
   readonly limits?: Partial<StreamLimits>;
   /** The budget that the process's transports share. Without it, the stream has its own. */
   readonly writeBudget?: WriteBudget;
@@ -90,12 +95,13 @@ export interface StreamOptions extends Pick<StreamContext, "host" | "node" | "on
 
 /** Creates the context for the connections of one process. */
 export function createStreamContext(broker: Broker, options: StreamOptions): StreamContext {
-  const { host, node, onFault, writeBudget = new WriteBudget(host) } = options;
+  const { host, node, onFault, onRefusal, writeBudget = new WriteBudget(host) } = options;
   const limits = { ...STREAM_LIMITS, ...options.limits };
   return {
     host,
     node,
     onFault,
+    onRefusal,
     limits,
     writeBudget,
     calls: createStreamCalls(broker),

@@ -221,12 +221,13 @@ describe("stream calls", () => {
   });
 
   it("calls beyond the in-flight limit are throttled", async () => {
-    const { client, node } = await setUp({ requestsInFlightMax: 2 });
+    const { client, node, server } = await setUp({ requestsInFlightMax: 2 });
     await client.hello();
     for (const id of [1, 2, 3]) client.receive(id, { waitMs: 20_000 });
     const frame = await client.next();
     expect(frame.requestId).toBe(3);
     expect(errorOf(frame)).toMatchObject({ code: "THROTTLED", retryable: true });
+    expect(server.refusals).toEqual([errorOf(frame).message]);
     expect(node.waiting).toBe(2);
     node.endPolls();
     expect(await client.received()).toEqual([]);
