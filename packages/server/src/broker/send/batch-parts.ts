@@ -1,7 +1,7 @@
 /**
  * Divides a batch with deduplication keys for a standard queue or topic into *parts*, each of which has one request id.
  * A message with a key is a part of its own, and its request id is derived from the key alone. Consecutive messages
- * without a key form a *run*. The division depends only on the call, so all of its attempts have the same parts.
+ * without a key form a *run*. All attempts of a call must have the same parts (see run-ids.ts).
  */
 import { must } from "@kqueuey/base";
 import type { NewMessage } from "../broker.ts";

@@ -114,9 +114,7 @@ test.for(CASES)(
           const expected = must((await single.send([each]))[0], "a result");
           expect(results[at]).toMatchObject({
             stored: expected.stored,
-            ...(isExact && { duplicate: expected.duplicate }),
-            // A batch key stores its messages at once, so another of the replaced ones may come first.
-            ...(isExact && !hasBatchKey && { replaced: expected.replaced }),
+            ...(isExact && { duplicate: expected.duplicate, replaced: expected.replaced }),
           });
         }
         if (cancels && !isTopic) for (const each of [batched, single]) await each.cancelLast();

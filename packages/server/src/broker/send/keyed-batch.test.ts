@@ -1,8 +1,12 @@
 /** Tests the commands of keyed batches, and the retries that take another way than their first attempt. */
+import { must } from "@kqueuey/base";
 import { COMMAND, isKeyedBatch } from "@kqueuey/queue";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { METADATA_GROUP } from "@kqueuey/replica";
+import { describe, expect, test, vi } from "vitest";
+import { migrate } from "../../../test/old-data.ts";
 import { bodiesOf, context, intercept, message, numbered } from "../../../test/partition-bench.ts";
 import { PublishBench } from "../../../test/publish-bench.ts";
+import type { NewMessage } from "../broker.ts";
 import { RequestIds } from "../calls/request-ids.ts";
 
 const keyed = (key: string, body = key) => message(body, { deduplicationId: key });
@@ -25,6 +29,18 @@ function separately<T>({ cluster }: PublishBench, call: () => Promise<T>): Promi
       : undefined,
   );
   return call().finally(refusal.end);
+}
+
+/** Makes a call whose request id does not depend on its messages. */
+function asAttempt<T>(call: () => Promise<T>): Promise<T> {
+  const id = { kind: "hash", hash: new Uint8Array(16).fill(7) } as const;
+  const sameCall = vi.spyOn(RequestIds.prototype, "make").mockReturnValue(id);
+  return call().finally(() => sameCall.mockRestore());
+}
+
+/** Returns the messages that release 1.0.0 sends with the request id of the call. */
+function withoutKeys(messages: readonly NewMessage[]): NewMessage[] {
+  return messages.filter(({ deduplicationId }) => deduplicationId === undefined);
 }
 
 describe.for(["send", "publish"] as const)("a %s with keys", (verb) => {
@@ -57,16 +73,8 @@ describe.for(["send", "publish"] as const)("a %s with keys", (verb) => {
 
   test("recognises an attempt that stored all messages without a key as one command", async () => {
     const bench = await open();
-    const id = { kind: "hash", hash: new Uint8Array(16).fill(7) } as const;
-    const sameCall = vi.spyOn(RequestIds.prototype, "make").mockReturnValue(id);
-    onTestFinished(() => sameCall.mockRestore());
-    const first = await bench[verb](
-      "q",
-      [..."ace"].map((body) => message(body)),
-      "call",
-    );
-    const retry = await bench[verb]("q", MIXED, "call");
-    sameCall.mockRestore();
+    const first = await asAttempt(() => bench[verb]("q", withoutKeys(MIXED), "call"));
+    const retry = await asAttempt(() => bench[verb]("q", MIXED, "call"));
     expect([retry[0], retry[2], retry[4]]).toEqual(first);
     expect(bodiesOf(await bench.drain("q")).join("")).toBe("acebd");
   });
@@ -84,4 +92,52 @@ test("a message that a full queue has refused is not overtaken in its slot", asy
   ];
   const results = await bench.run((broker) => broker.send(context("call"), "q", batch));
   expect(results.map(({ ok }) => ok)).toEqual([false, false, false, true]);
+});
+
+describe.for(["slots", "limited groups"])("a mixed batch whose %s span partitions", (kind) => {
+  const routed = (name: string) =>
+    message(name, kind === "slots" ? { job: { slot: name } } : { groupId: name });
+  // Of four partitions, this name selects another one than "a".
+  const last = kind === "slots" ? "c" : "d";
+  const batch = [routed("a"), keyed("b"), routed(last)];
+
+  test.for([
+    "1.0.0, current",
+    "current, 1.0.0",
+    "1.0.0, upgrade, current",
+    "current, upgrade, current",
+    "upgrade, current, lagging",
+  ])("is stored once in the sequence %s", async (steps) => {
+    const bench = new PublishBench({ nodes: 1, pinnedLevel: 7 });
+    const limits = kind !== "slots" && { jobs: { groupLimit: { inFlight: 5 } } };
+    await bench.create("q", { partitions: 4, ...limits });
+    const ids: unknown[] = [];
+    for (const step of steps.split(", ")) {
+      if (step === "upgrade") {
+        migrate(bench.cluster);
+        continue;
+      }
+      // A lagging node has not yet applied the entry that raises the feature level.
+      const metadata = must(bench.cluster.node.engine.replica(METADATA_GROUP), "group 0");
+      const level = vi.spyOn(metadata.machine, "level", "get");
+      if (step === "lagging") level.mockReturnValue(7);
+      const messages = step === "1.0.0" ? withoutKeys(batch) : batch;
+      const results = await asAttempt(() => bench.send("q", messages, "call")).finally(() =>
+        level.mockRestore(),
+      );
+      ids.push([results[0]?.messageId, results.at(-1)?.messageId]);
+    }
+    expect(ids[1]).toEqual(ids[0]);
+    expect(bodiesOf(await bench.drain("q")).toSorted()).toEqual(["a", "b", last]);
+  });
+});
+
+test("a retry recognises an attempt of release 1.0.0 whose first run was invalid", async () => {
+  const bench = await open();
+  const batch = [message("a", { job: { slot: "too long".repeat(200) } }), keyed("b"), message("c")];
+  const attempt = (messages: readonly NewMessage[]) =>
+    asAttempt(() => bench.run((broker) => broker.send(context("call"), "q", messages)));
+  const first = await attempt(withoutKeys(batch));
+  expect(await attempt(batch)).toMatchObject([{ ok: false }, { ok: true }, first[1]]);
+  expect(bodiesOf(await bench.drain("q"))).toEqual(["c", "b"]);
 });

@@ -30,6 +30,8 @@ export type KeyReader = (reply: SentReply) => Promise<Stored>;
 
 /** What differs between a queue and a topic. */
 export interface KeyedTarget<Message extends NewMessage> {
+  /** Whether the messages without a key form one run. By default, they do so only under a batch key. */
+  readonly hasOneRun?: boolean;
   /** How many separate parts may be in flight. */
   readonly partsInFlightMax: number;
   /** Set if starting a part takes so long that the batch must yield to the event loop. */
@@ -81,7 +83,7 @@ export class KeyedBatch<Message extends NewMessage> {
     this.#context = call.context;
     this.#messages = messages;
     this.#target = target;
-    const hasOneRun = isBatchKey(call.context.requestId);
+    const hasOneRun = target.hasOneRun ?? isBatchKey(call.context.requestId);
     const parts = divideBatch(messages, hasOneRun);
     this.#results = messages.map(() => undefined);
     const firstWithKey = new Map<string, number>();
@@ -114,6 +116,7 @@ export class KeyedBatch<Message extends NewMessage> {
     const [head] = results;
     if (head?.ok === false && results.every((each) => !each.ok && isQueueFull(each.error)))
       throw head.error;
+    if (this.#target.hasOneRun === true) reportReplacementsInOrder(this.#messages, results);
     return results;
   }
 
@@ -275,6 +278,25 @@ export class KeyedBatch<Message extends NewMessage> {
         this.#refusedSlots.set(messages[at]?.job?.slot ?? "", result.error);
     });
   }
+}
+
+/**
+ * A keyed message that has gone ahead of the only run may have found its slot empty. In the order of the batch, the
+ * slot's first message would have found it empty, and the keyed message would have replaced one.
+ */
+function reportReplacementsInOrder(messages: readonly NewMessage[], results: SendResult[]): void {
+  const firstInSlot = new Map<string, number>();
+  results.forEach((result, position) => {
+    const slot = messages[position]?.job?.slot ?? "";
+    if (slot === "" || !result.ok || result.duplicate === true) return;
+    const at = firstInSlot.get(slot) ?? position;
+    firstInSlot.set(slot, at);
+    const first = results[at];
+    if (result.replaced === true || first?.ok !== true || first.replaced !== true) return;
+    const { replaced, ...unmarked } = first;
+    results[at] = unmarked;
+    results[position] = { replaced, ...result };
+  });
 }
 
 function isQueueFull({ code }: KQueueyError): boolean {

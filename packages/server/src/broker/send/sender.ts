@@ -7,16 +7,12 @@
 import type { Crc32 } from "@kqueuey/base";
 import { failWholeBatch, isBatchKey, KQueueyError } from "@kqueuey/contract";
 import type { QueueAttributes } from "@kqueuey/queue";
-import { messageId, messageIdRange, sequenceNumberOf, withContent } from "@kqueuey/queue";
+import { messageId, messageIdRange, sequenceNumberOf } from "@kqueuey/queue";
 import { sendPrecondition } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
 import { unpackBodies } from "../broker.ts";
 import type { MessageCalls } from "../calls/queue-calls.ts";
-import {
-  contentOfBodies,
-  contentOfMessages,
-  deduplicationRequestId,
-} from "../calls/request-ids.ts";
+import { contentOfBodies, contentOfMessages } from "../calls/request-ids.ts";
 import {
   type Validation,
   validateBatch,
@@ -29,11 +25,11 @@ import { delayWarning, hasLongDelay } from "../messages/message-limits.ts";
 import { sendCommandOf } from "../messages/message-records.ts";
 import { resultOwnerOf } from "../messages/ownership.ts";
 import { batchRequestId, withBatchKey } from "./batch-keys.ts";
-import type { Part } from "./batch-parts.ts";
 import { CommandWriterPool } from "./command-writer-pool.ts";
 import { DuplicateDetector, markRepeats, type SendCall } from "./duplicates.ts";
 import { KeyedBatch, type KeyReader } from "./keyed-batch.ts";
 import { packedBytes, packedEncoderFor } from "./packed-send.ts";
+import { callOfPart, needsOneRun } from "./run-ids.ts";
 import { partiallyStoredError, type Stored, storedByCall } from "./stored-messages.ts";
 
 /** The checksum and clock that `Sender` uses. */
@@ -43,8 +39,6 @@ export interface SenderDeps {
 
 /** Maximum number of validations per call. Each repeat means that the queue's attributes changed concurrently. */
 const VALIDATIONS_MAX = 100;
-/** Distinguishes the request ids of a batch's later runs. It must never change. */
-const RUN_CONTENT = 0x7572_0000;
 
 /** Serves the broker's send calls. */
 export class Sender {
@@ -141,14 +135,17 @@ export class Sender {
   }
 
   /** Stores a batch that has deduplication keys in a standard queue, where a key deduplicates for 24 hours. */
-  #storeKeyed(
+  async #storeKeyed(
     sent: SendCall,
     messages: readonly NewMessage[],
     validation: Validation,
   ): Promise<readonly SendResult[]> {
     const { attributes } = validation;
     const deps = { calls: this.#calls, duplicates: this.#duplicates };
+    const hasOneRun = needsOneRun(this.#calls, sent, messages, validation.messageErrors);
     return new KeyedBatch(deps, sent, messages, {
+      // An `await` would let the next call of the same connection overtake this one.
+      hasOneRun: hasOneRun instanceof Promise ? await hasOneRun : hasOneRun,
       partsInFlightMax: messages.length,
       invalid: validation.messageErrors,
       encode: (parts) => ({
@@ -307,16 +304,4 @@ function acceptedOf(
 ): readonly NewMessage[] {
   if (errors === undefined) return messages;
   return isBatchKey(context.requestId) ? [] : messages.filter((_, at) => !errors.has(at));
-}
-
-/** Returns the call with the request id of one of its parts. The first run has that of the call itself. */
-function callOfPart(call: SendCall, { key, offset }: Part): SendCall {
-  const { requestId, location } = call;
-  if (key !== undefined)
-    return { ...call, requestId: deduplicationRequestId(location.queueId, key) };
-  if (offset === 0 || requestId.kind !== "hash") return call;
-  return {
-    ...call,
-    requestId: { kind: "hash", hash: withContent(requestId.hash, RUN_CONTENT + offset) },
-  };
 }
