@@ -115,9 +115,9 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 19,
-    schemas: "d3c0b69067eaf32f",
+    schemas: "59c038860324954d",
     summary:
       "The number of partly searched messages in a peek, importing messages, export locks, batch caps, " +
-      "lists of manageable queues and topics.",
+      "lists of manageable queues and topics, messages that a move task has skipped.",
   },
 ];

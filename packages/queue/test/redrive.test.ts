@@ -1,10 +1,12 @@
 /** Tests the options of redriven messages, move tasks for one source, and late renewals, across checkpoints. */
 
-import { groupId } from "@kqueuey/base";
+import { ByteWriter, groupId } from "@kqueuey/base";
 import { expect, test } from "vitest";
+import { DELIVERY, encodeReportRoom } from "../src/format/transfers/transfer-commands.ts";
 import { type QueueAttributeChanges, queueId } from "../src/index.ts";
-import { resumed } from "./driver.ts";
+import { entryOf, resumed } from "./driver.ts";
 import { Level5Driver, type TestJob } from "./job-driver.ts";
+import { itemsOf, settle, ship } from "./transfer-commands.ts";
 
 const DEAD = 3;
 const SOURCE = { deadLetter: { queueId: queueId(DEAD), group: groupId(0), maximumReceives: 1 } };
@@ -83,6 +85,32 @@ test("a task for one source passes the messages of others over several entries",
     { status: "completed", moved: 3, toMove: 3 },
   ]);
 });
+
+test.for([{}, { source: 1 }])(
+  "a task with %o repeats the messages that found no room, but not a skipped one between them",
+  (filter) => {
+    const remote = 99;
+    const driver = new RedriveDriver(8);
+    driver.deadLetter([{}, IN_SLOT, {}]);
+    driver.run([{ op: "startMove", queue: DEAD, task: 1, destination: remote, ...filter }]);
+    const report = new ByteWriter();
+    encodeReportRoom(report, { source: DEAD, target: remote, room: 10 });
+    const transfer = (number: number, sequences: number[], results: number[]): void => {
+      driver.advance(1_000);
+      driver.apply(entryOf(report.view(), driver.timeMs));
+      driver.advance(1_000);
+      driver.run([ship(number, itemsOf(DEAD, remote, ...sequences)), settle(number, ...results)]);
+      driver.reload();
+    };
+    transfer(1, [1, 2, 3], [DELIVERY.queueFull, DELIVERY.slotConflict, DELIVERY.queueFull]);
+    transfer(2, [1, 3], [DELIVERY.stored, DELIVERY.stored]);
+    driver.advance(1_000);
+    expect(driver.depth(DEAD)).toEqual([1, 0, 0]);
+    expect(driver.machine.moveTasks(queueId(DEAD))).toMatchObject([
+      { status: "completed", moved: 2, skipped: 1 },
+    ]);
+  },
+);
 
 test("a managed dead-letter queue counts retention from the arrival", () => {
   const driver = new RedriveDriver(6, {

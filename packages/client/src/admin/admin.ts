@@ -285,6 +285,7 @@ function moveTaskOf(message: MoveTaskMessage): MoveTask {
     destination,
     messagesPerSecond,
     moved: Number(message.moved),
+    ...(message.skipped > 0n && { skipped: Number(message.skipped) }),
     toMove: Number(message.toMove),
     startedAtMs: Number(message.startedAtMs),
   };

@@ -28,8 +28,7 @@ export interface MoveTask {
   readonly status: MoveTaskStatus;
   /**
    * Why the task failed, or `undefined` if it did not: `"no-source"` (a message has no source queue to return to),
-   * `"queue-gone"` (a queue was deleted), `"too-long"` (the task ran for 36 hours) or `"slot-conflict"` (the
-   * destination has a message of unknown age in the slot of a message, so cancel one of the two).
+   * `"queue-gone"` (a queue was deleted) or `"too-long"` (the task ran for 36 hours).
    */
   readonly failure: string | undefined;
   /**
@@ -41,6 +40,8 @@ export interface MoveTask {
   readonly messagesPerSecond: number | undefined;
   /** The number of messages moved so far. */
   readonly moved: number;
+  /** How many messages, if any, stayed in the source because their slots in the destination were occupied. */
+  readonly skipped?: number;
   /** The number of messages that were available when the task started. */
   readonly toMove: number;
   /** When the task started, as a Unix timestamp in milliseconds. */

@@ -79,8 +79,10 @@ function mergeTasks(lists: readonly (readonly MoveTaskView[])[]): readonly MoveT
 
 function combine(one: MoveTaskView, other: MoveTaskView): MoveTaskView {
   const isFirst = STATUS_ORDER.indexOf(one.status) <= STATUS_ORDER.indexOf(other.status);
+  const skipped = (one.skipped ?? 0) + (other.skipped ?? 0);
   return {
     ...(isFirst ? one : other),
+    ...(skipped > 0 && { skipped }),
     moved: one.moved + other.moved,
     toMove: one.toMove + other.toMove,
     startedAtMs: Math.min(one.startedAtMs, other.startedAtMs),

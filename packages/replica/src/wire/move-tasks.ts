@@ -10,16 +10,35 @@ import {
   TASK_ID_BYTES,
 } from "@kqueuey/queue";
 
-const TASK = struct<MoveTaskView>({
+/** This bit of the failure byte says that the number of skipped messages follows the task. It needs feature level 8. */
+const HAS_SKIPPED = 0x40;
+
+const FIELDS = struct<Omit<MoveTaskView, "failure" | "skipped"> & { readonly failure: number }>({
   taskId: copied(raw(TASK_ID_BYTES)),
   status: oneOf(MOVE_STATUSES),
-  failure: oneOf(MOVE_FAILURES),
+  failure: u8,
   destination: zeroAs(undefined, u48, queueId),
   perSecond: zeroAs(undefined, u32, Number),
   moved: u48,
   toMove: u48,
   startedAtMs: u48,
 });
+
+const TASK: Codec<MoveTaskView> = {
+  write(writer, { skipped, ...task }) {
+    const failure = MOVE_FAILURES.indexOf(task.failure) | (skipped === undefined ? 0 : HAS_SKIPPED);
+    FIELDS.write(writer, { ...task, failure });
+    if (skipped !== undefined) writer.u48(skipped);
+  },
+  read(reader) {
+    const fields = FIELDS.read(reader);
+    if (fields === undefined) return undefined;
+    const failure = MOVE_FAILURES[fields.failure & ~HAS_SKIPPED];
+    if (failure === undefined) reader.fail();
+    const task = { ...fields, failure: failure ?? "none" };
+    return (fields.failure & HAS_SKIPPED) === 0 ? task : { skipped: reader.u48(), ...task };
+  },
+};
 
 /** The move tasks of one queue. */
 export const MOVE_TASKS: Codec<readonly MoveTaskView[]> = list(u8, TASK, MOVE_TASKS_MAX);

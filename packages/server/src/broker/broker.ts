@@ -325,12 +325,14 @@ export interface MoveTask {
   readonly taskId: string;
   readonly status: "running" | "completed" | "cancelled" | "failed";
   /** Why the task failed: a message has no source queue, a queue was deleted, or the task exceeded its time limit. */
-  readonly failure: "no-source" | "queue-gone" | "too-long" | "slot-conflict" | undefined;
+  readonly failure: "no-source" | "queue-gone" | "too-long" | undefined;
   /** Undefined if each message returns to its source queue, or if the destination no longer exists. */
   readonly destination: string | undefined;
   /** Undefined if the task runs at the default rate. */
   readonly messagesPerSecond: number | undefined;
   readonly moved: number;
+  /** The number of messages that stayed in the source because of a slot conflict. It is absent if none did. */
+  readonly skipped?: number;
   /** Number of messages that were available when the task started. */
   readonly toMove: number;
   /** Wall clock, ms. */

@@ -1,7 +1,12 @@
 /** Shrunk programs that once had different results on a cluster, and that need a slow node or a failure to show it. */
 import { EventEmitter, once } from "node:events";
 import { expect, test } from "vitest";
-import { lateRenewal, redriveOneSource, retryIntoSlot } from "./generators/dead-letters.ts";
+import {
+  lateRenewal,
+  redriveIntoSlots,
+  redriveOneSource,
+  retryIntoSlot,
+} from "./generators/dead-letters.ts";
 import { pausedQueues } from "./generators/inspection.ts";
 import { receiveAll, release, send } from "./generators/messages.ts";
 import { checkOnClusters, recordProgram } from "./program.ts";
@@ -75,8 +80,9 @@ test("redrives and late renewals follow their rules on every layout", async () =
     redriveOneSource(""),
     redriveOneSource(".fifo"),
     lateRenewal(),
+    redriveIntoSlots([..."acbde"]),
   ];
-  const lines = steps.map((each, at) => ({ step: each, node: at + 1, slowNode: 2 }));
+  const lines = steps.map((each, at) => ({ step: each, node: (at % 5) + 1, slowNode: 2 }));
   const finding = await checkOnClusters(await recordProgram({ seed: 1, without: [] }, lines));
   expect(finding && formatFinding(finding)).toBeUndefined();
 });

@@ -13,10 +13,12 @@ import { formatMessages } from "../../render/table.ts";
 
 const POLL_INTERVAL_MS = 500;
 
+const SKIPPED_ADVICE =
+  " because of occupied slots in the destination: redrive again when those slots are free";
 const NO_SOURCE_ADVICE =
   ": a message that was sent directly, or whose subscription no longer leads to a queue that you may send to, has no queue to return to, so name one with --to";
 
-/** Polls a task until it ends and prints the result. Exits with code 5 unless the task completed. */
+/** Polls a task until it ends and prints the result. Exits with code 5 if it was incomplete or skipped messages. */
 export async function followTask(
   context: CliContext,
   client: ClusterClient,
@@ -33,7 +35,9 @@ export async function followTask(
   try {
     const task = await untilEnded(context, client, { queue, taskId, progress });
     progress.end();
-    const { status, failure, moved, toMove } = task;
+    const { status, failure, moved, skipped, toMove } = task;
+    const left =
+      skipped === undefined ? "" : `; left ${formatMessages(skipped)} in ${queue}${SKIPPED_ADVICE}`;
     const why = failure === undefined ? "" : ` (${failure})`;
     const advice = failure === "no-source" ? NO_SOURCE_ADVICE : "";
     const how = status === "completed" ? "" : `; the task is ${status}${why}${advice}`;
@@ -41,11 +45,11 @@ export async function followTask(
       context,
       { json },
       {
-        json: { queue, taskId, status, failure, moved, toMove },
-        text: `moved ${formatMessages(moved)}${how}\n`,
+        json: { queue, taskId, status, failure, moved, skipped, toMove },
+        text: `moved ${formatMessages(moved)}${left}${how}\n`,
       },
     );
-    if (status !== "completed") throw new CommandExit(EXIT_CODE.refused);
+    if (status !== "completed" || skipped !== undefined) throw new CommandExit(EXIT_CODE.refused);
   } catch (error) {
     progress.end();
     if (!context.signal.aborted) throw error;
@@ -69,7 +73,8 @@ async function untilEnded(
       throw new KQueueyError("UNAVAILABLE", `the cluster no longer lists task ${call.taskId}`);
     }
     if (task.status !== "running") return task;
-    const fraction = task.toMove === 0 ? undefined : Math.min(1, task.moved / task.toMove);
+    const handled = task.moved + (task.skipped ?? 0);
+    const fraction = task.toMove === 0 ? undefined : Math.min(1, handled / task.toMove);
     call.progress.show({ done: task.moved, fraction });
     await sleep(POLL_INTERVAL_MS, undefined, { signal });
   }

@@ -115,7 +115,8 @@ function renderTasks(tasks: readonly MoveTask[]): string {
       task.failure === undefined ? task.status : `${task.status}: ${task.failure}`,
       task.destination ?? "back",
       task.messagesPerSecond === undefined ? "" : formatCount(task.messagesPerSecond),
-      formatCount(task.moved),
+      formatCount(task.moved) +
+        (task.skipped === undefined ? "" : ` (${formatCount(task.skipped)} skipped)`),
       formatCount(task.toMove),
       formatTime(task.startedAtMs),
     ]),

@@ -76,3 +76,19 @@ test("dlq redrive --list refuses --follow, which would not wait", async () => {
   const { code, err } = await setUp().run("dlq", "redrive", "q", "--list", "--follow");
   expect([code, err]).toEqual([2, expect.stringContaining("--follow waits only")]);
 });
+
+test("dlq redrive reports the messages that it has left because of occupied slots", async () => {
+  const t = setUp();
+  const client = await t.client("dead");
+  await client.createQueue("q", { attributes: { deadLetter } });
+  const cluster = await t.cluster();
+  t.spy.beforeCall = (method) => method === "listMoveTasks" && cluster.advance("5s");
+  for (const queue of ["q", "dead"]) await client.queue(queue).send({ body: queue, slot: "s" });
+  await client.queue("dead").send("has no slot");
+  const { code, out } = await t.run("dlq", "redrive", "dead", "--to", "q", "--follow");
+  expect([code, out]).toEqual([
+    5,
+    expect.stringContaining("moved 1 message; left 1 message in dead"),
+  ]);
+  expect((await t.run("dlq", "redrive", "dead", "--list")).out).toContain("1 (1 skipped)");
+});

@@ -174,7 +174,6 @@ const FAILURES: Readonly<Record<string, string>> = {
   "no-source": "a message has no source queue",
   "queue-gone": "a queue was deleted",
   "too-long": "it took longer than 36 hours",
-  "slot-conflict": "a slot in the destination has a message that may be newer",
 };
 
 interface TasksProps {
@@ -190,6 +189,7 @@ function Tasks({ tasks, where, onChange }: TasksProps): ReactNode {
   if (task === undefined) return null;
   const { status, failure, taskId, startedAtMs } = task;
   const moved = Number(task.moved);
+  const skipped = Number(task.skipped);
   const toMove = Math.max(moved, Number(task.toMove));
   const cancel = async (): Promise<void> => {
     try {
@@ -208,7 +208,8 @@ function Tasks({ tasks, where, onChange }: TasksProps): ReactNode {
   return (
     <div className="task">
       <p>
-        {statusTexts[status] ?? status}{" "}
+        {statusTexts[status] ?? status}
+        {skipped > 0 && `; ${count(skipped)} skipped because of occupied slots in the destination`}{" "}
         <span className="quiet">started {timestamp(Number(startedAtMs))}</span>
       </p>
       {status === "running" && (

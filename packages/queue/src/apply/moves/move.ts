@@ -47,7 +47,8 @@ import { refreshReadyHeads } from "../order/fifo.ts";
 import { markDestination } from "../outbox/moved-jobs.ts";
 import { putOutbox, returnWaitingMoves } from "../outbox/outbox.ts";
 import { takeRoom } from "./destination-room.ts";
-import { countSelected, nextSelected, sourceOf } from "./source-filter.ts";
+import { nextReturned, skipMessage } from "./skipped-messages.ts";
+import { countSelected, nextSelected, type StepBudget, sourceOf } from "./source-filter.ts";
 
 /** Applies `startMove`. */
 export function applyStartMove(core: Core, call: Call): void {
@@ -178,9 +179,7 @@ function stepTask(
   if (fifo !== undefined && !mayHaveParked) refreshReadyHeads(core.pool, fifo, source.nextSequence);
   const cursor = fifo?.readyHeads ?? { from: 0 };
   for (const budget = { left: steps }; ; budget.left--) {
-    const next = task.filter
-      ? nextSelected(source, task, task.filter, budget)
-      : nextMovable(source, cursor, task.horizon);
+    const next = nextMessage(source, task, cursor, budget);
     const { left } = budget;
     if (next === undefined) {
       endOnceArrived(core, { tasks, task, source }, "none");
@@ -203,6 +202,24 @@ function stepTask(
     }
     task.credit -= CREDIT_PER_MESSAGE;
   }
+}
+
+function nextMessage(
+  source: QueueState,
+  task: MoveTask,
+  cursor: Cursor,
+  budget: StepBudget,
+): ReturnType<typeof nextSelected> {
+  const { skips, filter } = task;
+  if (skips !== undefined) {
+    const returned = nextReturned(source, skips);
+    if (returned !== undefined) return returned;
+    cursor.from = Math.max(cursor.from, skips.end);
+    if (filter !== undefined) filter.next = Math.max(filter.next, skips.end);
+  }
+  return filter
+    ? nextSelected(source, task, filter, budget)
+    : nextMovable(source, cursor, task.horizon);
 }
 
 /** Ends a task that can take no more messages, unless some are still in transit. The next step then tries again. */
@@ -229,12 +246,20 @@ export function countArrivedMove(core: Core, item: ShippedItem): void {
   found.task.moved += 1;
 }
 
+/** Counts a message that has collided with one in another Raft group, even if its task has been cancelled since. */
+export function countSkippedMove(core: Core, item: ShippedItem): void {
+  const found = taskOf(core, item);
+  if (found === undefined) return;
+  core.moves.touch(found.tasks);
+  skipMessage(found.task, item.sequence);
+}
+
 /** Fails the task of a message whose destination in another Raft group has refused it. */
-export function failRefusedMove(core: Core, item: ShippedItem, failure: MoveFailure): void {
+export function failRefusedMove(core: Core, item: ShippedItem): void {
   const found = taskOf(core, item);
   if (found?.task.status !== "running") return;
   core.moves.touch(found.tasks);
-  endTask(core, found.tasks, "failed", failure);
+  endTask(core, found.tasks, "failed", "queue-gone");
 }
 
 /** Finds the task that put a message in the outbox. A task's first step is always later than its start. */
@@ -329,7 +354,7 @@ function isDestinationFull(core: Core, task: MoveTask, message: Found): boolean 
   return destination !== undefined && core.roomIn(destination) <= 0;
 }
 
-/** Moves one message, or puts it in the outbox. Returns the reason if it cannot be moved. */
+/** Moves one message, puts it in the outbox or skips it. Returns the reason if the task must fail. */
 function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure | undefined {
   const destination = destinationOf(task, { page, slot });
   if (destination === 0) return "no-source";
@@ -339,8 +364,11 @@ function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure
   // A destination of the wrong type is treated like a deleted one.
   if (target === undefined ? !mayBeRemote : !canTakeFrom(target, page.queue)) return "queue-gone";
   const changesQueue = core.rules.importsMessages && destination !== sourceOf(task, page, slot);
-  if (changesQueue && target !== undefined && hasSlotConflict(target, { page, slot }))
-    return "slot-conflict";
+  if (changesQueue && target !== undefined && hasSlotConflict(target, { page, slot })) {
+    core.chain.number(page.firstSequence + slot);
+    skipMessage(task, page.firstSequence + slot);
+    return undefined;
+  }
   core.touch(page.queue);
   core.touch(page);
   core.chain.mix(STEP.redrive);

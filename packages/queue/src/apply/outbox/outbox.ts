@@ -15,8 +15,9 @@ import { OutboxLane } from "../../state/transfers/outbox-lane.ts";
 import { PURPOSES, type Purpose } from "../../state/transfers/transfer-state.ts";
 import { attachJob } from "../messages/job-index.ts";
 import { deleteMessage, releaseJob } from "../messages/state-transitions.ts";
+import { rememberReturned } from "../moves/skipped-messages.ts";
 import { rejoinGroup, unlink } from "../order/fifo.ts";
-import { resumeJob, suspendedJob } from "./moved-jobs.ts";
+import { markDestination, resumeJob, suspendedJob } from "./moved-jobs.ts";
 
 /** The lease words of a message that enters a lane. The object is reused, because a publish has many copies. */
 const entering = { token: 0, leaseMs: 0, firstReceived: 0, count: 0 };
@@ -88,6 +89,7 @@ export function deleteFromOutbox(core: Core, message: Located): void {
 /** Makes an outbox message ready again, at its original position in the queue. */
 export function returnToQueue(core: Core, message: Located, returned: Returned): void {
   const { page, slot } = message;
+  rewindTask(core, message);
   leaveOutbox(core, message);
   const count = page.receiveCount(slot);
   page.setLease(slot, { token: 0, leaseMs: 0, firstReceived: page.firstReceived(slot), count });
@@ -96,7 +98,7 @@ export function returnToQueue(core: Core, message: Located, returned: Returned):
   const ofQueue = returned.get(page.queue.id) ?? new Map<number, number>();
   returned.set(page.queue.id, ofQueue);
   rejoinGroup(core, page, slot, ofQueue);
-  rewindFilter(core, message);
+  markDestination(core, message, false);
   resumeJob(core, message);
 }
 
@@ -139,11 +141,15 @@ function leaveOutbox(core: Core, message: Located): void {
   if (lane.length === 0) closeLane(core, queue, lane);
 }
 
-/** Makes the queue's task find a message again that has returned from the outbox. */
-function rewindFilter(core: Core, { page, slot }: Located): void {
+/** Makes the queue's task find a message again that is about to return from the outbox. */
+function rewindTask(core: Core, message: Located): void {
+  const { page, slot } = message;
   const tasks = core.moves.of(page.queue.id);
-  const filter = tasks?.running?.filter;
-  if (tasks === undefined || filter === undefined) return;
-  core.moves.touch(tasks);
-  filter.next = Math.min(filter.next, page.firstSequence + slot);
+  const task = tasks?.running;
+  if (tasks === undefined || task === undefined) return;
+  const { filter } = task;
+  const isListed = core.rules.importsMessages && purposeOf(message) === "move";
+  if (isListed || filter !== undefined) core.moves.touch(tasks);
+  if (isListed) rememberReturned(task, message);
+  if (filter !== undefined) filter.next = Math.min(filter.next, page.firstSequence + slot);
 }

@@ -27,7 +27,7 @@ import type { ShippedItem } from "../../state/transfers/transfer-state.ts";
 import { type Call, finish, reject } from "../call.ts";
 import { recordFinished } from "../history/recording.ts";
 import { forgetRooms } from "../moves/destination-room.ts";
-import { countArrivedMove, failRefusedMove } from "../moves/move.ts";
+import { countArrivedMove, countSkippedMove, failRefusedMove } from "../moves/move.ts";
 import {
   deleteFromOutbox,
   type Returned,
@@ -173,10 +173,10 @@ function settle(core: Core, item: ShippedItem, result: number, returned: Returne
     return;
   }
   returnToQueue(core, message, returned);
-  // Without one of these two steps, the message would go straight back into the outbox.
+  // Without one of these steps, the message would go straight back into the outbox.
   if (item.purpose === "dead-letter") core.transfers.goneTargets.set(item.queue, item.target);
-  else if (item.purpose === "move" && !isPostponed(result))
-    failRefusedMove(core, item, result === DELIVERY.slotConflict ? "slot-conflict" : "queue-gone");
+  else if (result === DELIVERY.slotConflict) countSkippedMove(core, item);
+  else if (item.purpose === "move" && !isPostponed(result)) failRefusedMove(core, item);
 }
 
 function remove(core: Core, message: Located): void {

@@ -31,6 +31,8 @@ const ROOMS_UNIT_VERSION = 3;
 const FILTER_UNIT_VERSION = 4;
 /** The unit version in which each task also has its subscribed queues. */
 const SUBSCRIPTIONS_UNIT_VERSION = 5;
+/** The unit version in which each task also has its skips. It needs feature level 8. */
+const SKIPS_UNIT_VERSION = 6;
 /** The number of destinations whose room a task remembers. It asks again about one that it has forgotten. */
 export const ROOMS_MAX = 1_024;
 /**
@@ -54,8 +56,6 @@ export const MOVE_FAILURES = [
   "queue-gone",
   /** The task exceeded `MOVE_DURATION_MS_MAX`. */
   "too-long",
-  /** The slot of a message has a message of unknown age in the destination. It needs feature level 8. */
-  "slot-conflict",
 ] as const;
 /** One of `MOVE_FAILURES`. */
 export type MoveFailure = (typeof MOVE_FAILURES)[number];
@@ -67,6 +67,15 @@ export interface SourceFilter {
   counted: number;
   /** The sequence number at which moving continues. */
   next: number;
+}
+
+/** What a task needs to skip each colliding message exactly once. See skipped-messages.ts. */
+export interface Skips {
+  count: number;
+  /** The sequence number after the highest one that was skipped, or 0. */
+  end: number;
+  /** The ascending sequence numbers of the messages that have returned from the outbox and need another attempt. */
+  returned: number[];
 }
 
 /** The settings and progress of one move task. */
@@ -90,6 +99,7 @@ export interface MoveTask {
   /** In wall-clock ms. */
   readonly startedWall: number;
   moved: number;
+  skips?: Skips | undefined;
   status: MoveStatus;
   failure: MoveFailure;
   /** The cluster time of the last step, or of the start. */
@@ -127,6 +137,7 @@ export class MoveTasks extends TrackedUnit {
 
   /** The oldest unit version that can hold the tasks. */
   get unitVersion(): number {
+    if (this.tasks.some(({ skips }) => skips !== undefined)) return SKIPS_UNIT_VERSION;
     if (this.tasks.some((task) => task.subscribedQueues !== undefined))
       return SUBSCRIPTIONS_UNIT_VERSION;
     if (this.tasks.some(({ filter }) => filter !== undefined)) return FILTER_UNIT_VERSION;
@@ -157,6 +168,7 @@ export class MoveTasks extends TrackedUnit {
       if (version >= FILTER_UNIT_VERSION) encodeFilter(writer, task.filter);
       if (version >= SUBSCRIPTIONS_UNIT_VERSION)
         writeSubscribedQueues(writer, task.subscribedQueues);
+      if (version >= SKIPS_UNIT_VERSION) encodeSkips(writer, task.skips);
     }
   }
 }
@@ -214,6 +226,22 @@ function decodeFilter(reader: ByteReader, version: number): SourceFilter | undef
   return source === 0 ? undefined : { source, counted: reader.u48(), next: reader.u48() };
 }
 
+function encodeSkips(writer: ByteWriter, skips: Skips | undefined): void {
+  writer.u8(skips === undefined ? 0 : 1);
+  if (skips === undefined) return;
+  writer.u48(skips.count);
+  writer.u48(skips.end);
+  writer.u32(skips.returned.length);
+  for (const sequence of skips.returned) writer.u48(sequence);
+}
+
+function decodeSkips(reader: ByteReader): Skips | undefined {
+  if (reader.u8() === 0) return undefined;
+  const skips: Skips = { count: reader.u48(), end: reader.u48(), returned: [] };
+  for (let left = reader.u32(); left > 0 && reader.ok; left--) skips.returned.push(reader.u48());
+  return skips;
+}
+
 function decodeTask(reader: ByteReader, version: number): MoveTask | undefined {
   const id = reader.raw(TASK_ID_BYTES).slice();
   const destination = reader.u48();
@@ -232,6 +260,7 @@ function decodeTask(reader: ByteReader, version: number): MoveTask | undefined {
   const filter = decodeFilter(reader, version);
   const subscribedQueues =
     version >= SUBSCRIPTIONS_UNIT_VERSION ? decodeSubscribedQueues(reader) : undefined;
+  const skips = version >= SKIPS_UNIT_VERSION ? decodeSkips(reader) : undefined;
   if (!reader.ok || status === undefined || failure === undefined) return undefined;
   const settings = { id, destination, perSecond, shares, horizon, toMove, startedAt, startedWall };
   const task = { ...settings, moved, status, failure, steppedAt, credit, awaited, rooms, filter };
@@ -244,7 +273,7 @@ function decodeTask(reader: ByteReader, version: number): MoveTask | undefined {
     steppedAt < CLUSTER_TIME_END &&
     credit <= creditMax(task) &&
     (status === "failed") === (failure !== "none");
-  return isValid ? { subscribedQueues, ...task } : undefined;
+  return isValid ? { subscribedQueues, skips, ...task } : undefined;
 }
 
 /** The move tasks of all queues. */
@@ -298,6 +327,7 @@ export class MoveTaskTable {
     task.failure = failure;
     task.awaited = 0;
     task.rooms.clear();
+    if (task.skips !== undefined) task.skips.returned = [];
     task.subscribedQueues = undefined;
     this.#running = this.#running.filter((other) => other !== tasks);
   }

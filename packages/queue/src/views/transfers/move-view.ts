@@ -13,6 +13,8 @@ export interface MoveTaskView {
   /** Undefined if the task uses the default rate. */
   readonly perSecond: number | undefined;
   readonly moved: number;
+  /** The number of messages that stayed in the source because of a slot conflict. It is absent if none did. */
+  readonly skipped?: number;
   /** The number of messages that were available when the task started. */
   readonly toMove: number;
   /** In wall-clock ms. */
@@ -29,6 +31,7 @@ export function viewTasks(tasks: MoveTasks | undefined): MoveTaskView[] {
     destination: task.destination === 0 ? undefined : (task.destination as QueueId),
     perSecond: task.perSecond === 0 ? undefined : task.perSecond,
     moved: task.moved,
+    ...(task.skips !== undefined && task.skips.count > 0 && { skipped: task.skips.count }),
     toMove: task.toMove,
     startedAtMs: task.startedWall,
   }));

@@ -333,6 +333,7 @@ export function toMoveTask(task: MoveTask): MessageInitShape<typeof MoveTaskSche
     destination,
     messagesPerSecond,
     moved: BigInt(task.moved),
+    skipped: BigInt(task.skipped ?? 0),
     toMove: BigInt(task.toMove),
     startedAtMs: BigInt(task.startedAtMs),
   };

@@ -1,7 +1,7 @@
 /** Tests how slots and keys survive imports and move tasks, through every node of a cluster. */
 import { describe, expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
-import { context, message } from "../../../test/partition-bench.ts";
+import { context, message, numbered } from "../../../test/partition-bench.ts";
 
 const SLOT = { job: { slot: "s" } };
 
@@ -90,7 +90,7 @@ test.each([1, 3])(
       bench.cluster.advance(3_000);
       return (await bench.run((broker) => broker.listMoveTasks(context(), "other")))[0];
     };
-    expect(await runTask()).toMatchObject({ status: "failed", failure: "slot-conflict", moved: 0 });
+    expect(await runTask()).toMatchObject({ status: "completed", moved: 0, skipped: 1 });
     expect(await bench.texts("q")).toEqual(["new"]);
     expect(await runTask()).toMatchObject({ status: "completed", moved: 1 });
     await bench.sendOne("other", "newest", SLOT);
@@ -98,6 +98,32 @@ test.each([1, 3])(
     expect(await bench.texts("q")).toEqual(["newest"]);
   },
 );
+
+test.for([
+  { nodes: 1, partitions: 1, deadLetters: false },
+  { nodes: 1, partitions: 1, deadLetters: true },
+  { nodes: 3, partitions: 3, deadLetters: false },
+  { nodes: 3, partitions: 3, deadLetters: true },
+])("a redrive skips each conflict once and moves the other messages: %o", async (options) => {
+  const { nodes, partitions, deadLetters } = options;
+  const bench = new JobBench({ nodes });
+  await bench.createWithDeadLetters();
+  await bench.create("other", { partitions });
+  const taken = ["s0", "s2", "s5"];
+  for (const slot of numbered("s", 6)) await bench.deadLetter("q", slot, { job: { slot } });
+  for (const slot of taken) await bench.sendOne("other", "kept", { job: { slot } });
+  const task = { destination: "other", messagesPerSecond: 4, ...(deadLetters && { source: "q" }) };
+  await bench.run((broker) => broker.startMoveTask(context(), "dead", task));
+  bench.cluster.advance(1_000);
+  if (nodes > 1) bench.failOver("dead");
+  bench.cluster.advance(5_000);
+  for (let node = 0; node < nodes; node++)
+    expect(await bench.run((broker) => broker.listMoveTasks(context(), "dead"))).toMatchObject([
+      { status: "completed", moved: 3, skipped: 3, toMove: 6 },
+    ]);
+  expect((await bench.texts("dead")).toSorted()).toEqual(taken);
+  expect((await bench.texts("other")).toSorted().join(" ")).toBe("kept kept kept s1 s3 s4");
+});
 
 test("at feature level 7, an import is refused but the lock works", async () => {
   const bench = new JobBench({ pinnedLevel: 7 });

@@ -298,6 +298,7 @@ export class MoveTasks {
             (await this.#calls.directory.nameAtLeader({ group, queueId }, context.signal))),
       messagesPerSecond: task.perSecond,
       moved,
+      ...(task.skipped !== undefined && { skipped: task.skipped }),
       toMove,
       startedAtMs,
     };

@@ -25,6 +25,11 @@ export const DEAD_LETTER_GENERATORS = {
     needs: ["dead-letters", "moves"],
     generate: ({ random }) => [redriveOneSource(random.pick(["", ".fifo"]))],
   },
+  redriveIntoSlots: {
+    weight: 1,
+    needs: ["dead-letters", "moves", "slots"],
+    generate: ({ random }) => [redriveIntoSlots(random.shuffle([..."abcde"]))],
+  },
   lateRenewal: { weight: 1, needs: ["sqs", "delays"], generate: () => [lateRenewal()] },
 } satisfies Record<string, Generator>;
 
@@ -93,6 +98,32 @@ export function redriveOneSource(suffix: string): Step {
     assert.deepEqual(await textsIn(ours, "all"), ["d1", "d3"]);
     assert.deepEqual(await textsIn(shared, "all"), ["d0", "d2"]);
     for (const name of [ours, theirs, shared]) await client.deleteQueue(name);
+  });
+}
+
+/** A step that redrives one dead letter of each slot to another queue, in which the slots "a" and "b" are occupied. */
+export function redriveIntoSlots(slots: readonly string[]): Step {
+  return infallible(callText("redriveIntoSlots", slots), async (caller) => {
+    const { client } = caller;
+    const [dead, source, destination] = ["slots-dead", "slots-source", "slots-destination"];
+    await caller.sleepUntil(ROUND_MS);
+    for (const name of [dead, destination]) await create(caller, name, {});
+    await create(caller, source, { deadLetter: { queue: dead, maximumReceives: 1 } });
+    await client.queue(source).sendBatch(slots.map((slot) => ({ body: slot, slot })));
+    await client.queue(destination).sendBatch(["a", "b"].map((slot) => ({ body: "kept", slot })));
+    await failAll(caller, source);
+    const [task] = await inOwnRound(
+      caller,
+      () => client.startMoveTask(dead, { destination }),
+      () => client.listMoveTasks(dead),
+    );
+    assert.deepEqual(
+      [task?.status, task?.moved, task?.skipped],
+      ["completed", slots.length - 2, 2],
+    );
+    const { messages } = await client.peekMessages(dead, { state: "all" });
+    assert.deepEqual(messages.map(({ text }) => text).sort(), ["a", "b"]);
+    for (const name of [source, destination, dead]) await client.deleteQueue(name);
   });
 }
 

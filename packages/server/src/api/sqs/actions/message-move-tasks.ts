@@ -90,12 +90,11 @@ const FAILURES = {
   "no-source": "CouldNotDetermineMessageSource",
   "queue-gone": "AWS.SimpleQueueService.NonExistentQueue",
   "too-long": "TimedOut",
-  "slot-conflict": "SlotConflict",
 } as const;
 
 /** Formats a task for ListMessageMoveTasks. As in AWS, its destination has the region and account of its source. */
 export function formatTask(identity: SqsIdentity, sourceArn: string, task: MoveTask): Members {
-  const { status, failure, destination, messagesPerSecond, taskId } = task;
+  const { status, failure, destination, messagesPerSecond, taskId, skipped } = task;
   return {
     ...(status === "running" ? { TaskHandle: writeTaskHandle(taskId, sourceArn) } : {}),
     Status: STATUSES[status],
@@ -106,6 +105,8 @@ export function formatTask(identity: SqsIdentity, sourceArn: string, task: MoveT
     ...(messagesPerSecond === undefined ? {} : { MaxNumberOfMessagesPerSecond: messagesPerSecond }),
     ApproximateNumberOfMessagesMoved: task.moved,
     ApproximateNumberOfMessagesToMove: task.toMove,
+    // SQS has no member for this count, and its SDKs drop the members that they do not know.
+    ...(skipped === undefined ? {} : { FailureReason: `SlotConflict: ${skipped} skipped` }),
     ...(failure === undefined ? {} : { FailureReason: FAILURES[failure] }),
     StartedTimestamp: task.startedAtMs,
   };
