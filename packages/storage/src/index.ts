@@ -56,7 +56,12 @@ export type { StoreDone, StoreFailure, StoreResult } from "./io/store-result.ts"
 export { newerFailure } from "./io/store-result.ts";
 export { type DiskRoom, diskShareOf, WAL_SEGMENTS } from "./node/disk-room.ts";
 export type { KnownMembers, MemberAddress } from "./node/members-file.ts";
-export { decodeNodeMeta, type NodeMeta, type OpenRejection } from "./node/node-meta.ts";
+export {
+  decodeNodeMeta,
+  type NodeMeta,
+  type OpenRejection,
+  substituteNodeMeta,
+} from "./node/node-meta.ts";
 export type { NodeStorage, NodeStorageConfig, OpenNodeResult } from "./node/node-storage.ts";
 export { openNodeStorage } from "./node/node-storage.ts";
 export type { ScrubStats } from "./repair/scrubber.ts";

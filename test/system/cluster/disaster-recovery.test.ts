@@ -1,8 +1,6 @@
-/**
- * Follows docs/operate/disaster-recovery.md through the command line, after two of three nodes have lost their disks.
- */
+/** Follows docs/operate/disaster-recovery.md through the command line, for clusters that can no longer start. */
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { identityFlags, run } from "../harness/commands.ts";
@@ -55,4 +53,32 @@ test("all messages of the last surviving node can be recovered into a new cluste
   // The recovered cluster accepts new messages.
   await run(["send", "orders", "new", ...targetFlags]);
   expect((await run(["receive", "orders", "--json", ...targetFlags])).stdout).toContain('"new"');
+});
+
+test("the messages of a single node can be recovered without a readable node.meta", async () => {
+  const cluster = await startCluster({ nodes: 1 });
+  const flags = ["--endpoint", cluster.url(1)];
+  await run(["queue", "create", "orders", ...flags]);
+  await run(["send", "orders", "confirmed", ...flags]);
+  await cluster.kill(1);
+  const { directory } = cluster.node(1);
+  truncateSync(join(directory, "node.meta"), 20);
+  cluster.start(1);
+  await cluster.program(1).ended();
+  expect(cluster.program(1).output).toContain("kqueuey recover");
+  expect((await run(["verify", directory], "", 2)).stdout).toContain("kqueuey recover");
+
+  rmSync(join(directory, "node.meta"));
+  const before = digestOf(directory);
+  const file = join(cluster.folder, "saved.kq");
+  expect((await run(["recover", directory, "--to", file])).output).toContain(
+    "node.meta is missing",
+  );
+  expect(digestOf(directory)).toBe(before);
+
+  rmSync(directory, { recursive: true });
+  await run(["restore", file, ...identityFlags(cluster, 1)]);
+  cluster.start(1);
+  await cluster.leader();
+  expect((await run(["receive", "orders", ...flags])).stdout).toContain("confirmed");
 });

@@ -5,7 +5,7 @@ import { identityFlags, run } from "../harness/commands.ts";
 import { prepareCluster, startCluster } from "../harness/fixture.ts";
 import { until } from "../harness/until.ts";
 
-/** Makes this test's processes throw when they store the slot "faulty" within the named function. */
+/** Makes this test's processes throw when they store the slot or queue "faulty" within the named function. */
 function plantBug(within: string): void {
   const bug = `
   Error.stackTraceLimit = 50;
@@ -72,4 +72,55 @@ test("a single node runs without a group whose checkpoint throws, which is expor
   const recover = ["recover", cluster.node(1).directory, "--to", join(cluster.folder, "saved.kq")];
   expect((await run(recover, "", 2)).output).toContain("cannot load its checkpoint");
   expect((await run([...recover, "--empty"], "", 5)).stdout).toContain("1 message in 1 queue");
+});
+
+test("the tools export every message after an exception in group 0 has stopped the node", async () => {
+  plantBug("applyEntry");
+  const source = await startCluster({ nodes: 1 });
+  const flags = ["--endpoint", source.url(1)];
+  await run(["queue", "create", "orders", ...flags]);
+  await run(["send", "orders", "confirmed", ...flags]);
+  await run(["queue", "create", "faulty", "--timeout", "5s", ...flags], "", 4);
+  await source.program(1).ended();
+
+  const { directory } = source.node(1);
+  const file = join(source.folder, "saved.kq");
+  await run(["backup", file, "--timeout", "1s", ...flags], "", 4);
+  expect((await run(["verify", directory], "", 2)).stdout).toMatch(
+    /group 0 cannot apply entry \d+/,
+  );
+  const exported = await run(["recover", directory, "--to", file], "", 5);
+  expect(exported.stdout).toMatch(/missing: .*the cluster's metadata/);
+
+  const target = await prepareCluster({ nodes: 1 });
+  await run(["restore", file, ...identityFlags(target, 1)]);
+  target.start(1);
+  await target.leader();
+  expect((await run(["receive", "orders", "--endpoint", target.url(1)])).stdout).toContain(
+    "confirmed",
+  );
+});
+
+test("no tool reports success for a state of group 0 that cannot be loaded", async () => {
+  plantBug("loadUnit");
+  const source = await startCluster({ nodes: 1 });
+  const flags = ["--endpoint", source.url(1)];
+  const { directory } = source.node(1);
+  const file = join(source.folder, "saved.kq");
+  await run(["queue", "create", "faulty", ...flags]);
+  await source.kill(1);
+  // The queue is only in the log, so the directory loads but its export does not.
+  expect((await run(["recover", directory, "--to", file], "", 2)).output).toContain(
+    "cannot restore it",
+  );
+
+  source.start(1);
+  await source.leader();
+  expect((await run(["backup", file, ...flags], "", 5)).stdout).toContain(
+    "group 0 cannot be loaded",
+  );
+  await source.kill(1);
+  const restore = ["restore", file, ...identityFlags(await prepareCluster({ nodes: 1 }), 1)];
+  for (const command of [["verify", directory], ["recover", directory, "--empty"], restore])
+    expect((await run(command, "", 2)).output).toContain("group 0 cannot load its checkpoint");
 });

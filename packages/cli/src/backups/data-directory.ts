@@ -44,13 +44,21 @@ export async function verifyDataDirectory(
   const result = await readDataDirectory(context, path, "verify");
   if (result.kind === "read") {
     const corrupt = result.queues.filter((queue) => queue.damaged > 0);
-    const { node, queues, faults } = result;
-    const isWhole = corrupt.length === 0 && faults.length === 0;
+    const { node, queues, faults, identityProblem: problem } = result;
+    const isWhole = corrupt.length === 0 && faults.length === 0 && problem === undefined;
     const lines = isWhole ? [intactLine(path, result)] : [];
+    if (problem !== undefined) lines.push(`${path} cannot be used: ${problem}`, ...IDENTITY_ADVICE);
     for (const fault of faults) lines.push(`${path}: ${describeFault(fault)}`);
     if (faults.length > 0) lines.push(...FAULT_ADVICE);
     if (corrupt.length > 0) lines.push(...corruptionLines(path, corrupt));
-    const json = { directory: path, node, isWhole, queues, ...(faults.length > 0 && { faults }) };
+    const json = {
+      directory: path,
+      node,
+      isWhole,
+      problem,
+      queues,
+      ...(faults.length > 0 && { faults }),
+    };
     print(context, options, { json, text: `${lines.join("\n")}\n` });
     if (isWhole) return;
   } else {
@@ -83,6 +91,11 @@ function corruptionLines(path: string, queues: readonly VerifiedQueue[]): readon
     "lists the messages that no node has. Without other nodes, these messages can only be restored from a backup.",
   ];
 }
+
+const IDENTITY_ADVICE = [
+  "If other nodes have the data, move the directory away and start the node empty. Otherwise, export its messages with",
+  "`kqueuey recover DIRECTORY --to FILE`, and restore that file into an empty directory.",
+];
 
 const FAULT_ADVICE = [
   "The checksums are valid, so this is a bug in KQueuey. Please report it with the output of `--json`.",

@@ -19,6 +19,7 @@ import type {
   StoreFailure,
 } from "@kqueuey/storage";
 import { openNodeStorage } from "@kqueuey/storage";
+import { describeFault, faultOf } from "../apply/replica-fault.ts";
 import { writeAnchor } from "../clock/clock-anchor.ts";
 import { eraOfPlacement, startOfEra } from "../layout/era.ts";
 import {
@@ -174,11 +175,21 @@ export class DirectoryRestorer {
         done(installed.failure);
         return;
       }
-      loadMachine(store, (loaded) => {
-        if (!("machine" in loaded)) done(loaded);
-        else if (!this.#replaceLayout(store.group, loaded.machine)) done(GROUPS_MISMATCH);
-        else this.#initializeGroup(store, loaded.machine, installed.value, done);
-      });
+      loadMachine(
+        store,
+        (loaded) => {
+          if (!("machine" in loaded)) done(loaded);
+          else if (!this.#replaceLayout(store.group, loaded.machine)) done(GROUPS_MISMATCH);
+          else this.#initializeGroup(store, loaded.machine, installed.value, done);
+        },
+        (caught) => {
+          const fault = describeFault(faultOf(store.group, undefined, caught));
+          done({
+            code: "io",
+            message: `${fault}; use the release that wrote this backup, or an earlier backup`,
+          });
+        },
+      );
     });
   }
 

@@ -84,7 +84,7 @@ export class Salvage {
   readonly layout: Layout | undefined;
   /** Group 0 and the active data groups, which together are all of the cluster's data. */
   readonly groups: readonly GroupId[];
-  /** The active data groups of which no directory has any data. */
+  /** The groups of which no directory has any data that can be loaded. */
   readonly missing: readonly GroupId[];
   /** For each group whose export lacks entries because of a fault, the faulty replica with the most advanced log. */
   readonly incomplete: readonly FaultyReplica[];
@@ -103,7 +103,7 @@ export class Salvage {
       if (group === METADATA_GROUP || replica.machine.layout !== undefined)
         this.#best.set(group, replica);
     }
-    this.layout = decodeLayout(this.#replica(METADATA_GROUP).machine.layout);
+    this.layout = decodeLayout(this.#best.get(METADATA_GROUP)?.machine.layout);
     const active = this.layout?.groups.filter(({ state }) => state === "active") ?? [];
     this.groups = [METADATA_GROUP, ...active.map(({ id }) => id)];
     this.missing = this.groups.filter((id) => !this.#best.has(id));
@@ -151,12 +151,18 @@ export class Salvage {
     return entries.flatMap(({ name, state }) => (state === "active" ? [displayName(name)] : []));
   }
 
-  /** Returns why no cluster can be rebuilt, or undefined if one can. A missing group counts unless accepted. */
+  /** Returns why no cluster can be rebuilt, or undefined if one can. Only a data group may be missing. */
   whyUnusable({
     acceptsMissing = false,
   }: {
     readonly acceptsMissing?: boolean;
   } = {}): string | undefined {
+    const faults = this.incomplete.map(({ fault }) => fault);
+    const causes = faults.filter(({ group }) => this.missing.includes(group)).map(describeFault);
+    if (!this.#best.has(METADATA_GROUP))
+      return ["it has no usable replica of group 0, which defines the queues", ...causes].join(
+        "; ",
+      );
     const { directory, machine: metadata } = this.#replica(METADATA_GROUP);
     for (const { directory: other, store, machine } of this.#all) {
       // A node that had received nothing yet has no lineage.
@@ -168,8 +174,6 @@ export class Salvage {
         return `the data of nodes ${directory.node} and ${other.node} belongs to different clusters`;
     }
     if (this.missing.length > 0 && !acceptsMissing) {
-      const faults = this.incomplete.map(({ fault }) => fault);
-      const causes = faults.filter(({ group }) => this.missing.includes(group)).map(describeFault);
       return [`it has no replica of data group ${this.missing.join(", ")}`, ...causes].join("; ");
     }
     for (const group of this.groups.slice(1)) {

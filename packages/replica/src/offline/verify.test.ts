@@ -289,7 +289,7 @@ describe("DirectoryVerifier", () => {
     expect(node.verify().found).toMatchObject(unnamed);
     node.run([]);
     const meta = node.disk.contents("node.meta");
-    meta[4] = 99;
+    meta.fill(0, 44)[4] = 99;
     expect(node.verify().found).toMatchObject({
       kind: "refused",
       rejection: { kind: "newer-format", found: 99 },

@@ -27,6 +27,7 @@ import {
   readWholeFile,
   type StoragePorts,
   type StoreFailure,
+  substituteNodeMeta,
 } from "@kqueuey/storage";
 import { describeFault, faultOf, type ReplicaFault } from "../apply/replica-fault.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
@@ -48,6 +49,8 @@ export type VerifyResult =
       readonly queues: readonly VerifiedQueue[];
       /** The known faults of this run. The queues have nothing from a faulty entry onwards. */
       readonly faults: readonly ReplicaFault[];
+      /** Why `node.meta` cannot be used. The node cannot start, but no message is lost. */
+      readonly identityProblem: string | undefined;
       readonly salvage: Salvage;
     }
   /** The directory could not be opened. */
@@ -82,6 +85,7 @@ export class DirectoryVerifier {
   #dropping: GroupId | undefined;
   #clusterId: Uint8Array = new Uint8Array(0);
   #nodeId = 0;
+  #identityProblem: string | undefined;
   #isDone = false;
 
   /** `done` is called once. `progress` receives the verified fraction of the logs, from 0 to 1. */
@@ -113,11 +117,19 @@ export class DirectoryVerifier {
     readWholeFile(disk, "node.meta", (read) => {
       const found =
         read.ok && read.value !== undefined ? decodeNodeMeta(read.value, crc32) : undefined;
-      if (found === undefined) {
-        const message = "node.meta is missing or unreadable";
-        this.#end({ kind: "refused", rejection: { kind: "damaged-identity", message } });
-      } else if ("kind" in found) this.#end({ kind: "refused", rejection: found });
-      else this.#open(found, purpose);
+      if (found === undefined) this.#openWithoutMeta("node.meta is missing or unreadable", purpose);
+      else if (!("kind" in found)) this.#open(found, purpose);
+      else if (found.kind === "damaged-identity") this.#openWithoutMeta(found.message, purpose);
+      else this.#end({ kind: "refused", rejection: found });
+    });
+  }
+
+  #openWithoutMeta(problem: string, purpose: "verify" | "salvage"): void {
+    this.#identityProblem = problem;
+    substituteNodeMeta(this.#ports, (meta) => {
+      const message = `${problem}, and the file members cannot be read either`;
+      if (meta !== undefined) this.#open(meta, purpose);
+      else this.#end({ kind: "refused", rejection: { kind: "damaged-identity", message } });
     });
   }
 
@@ -157,8 +169,10 @@ export class DirectoryVerifier {
     const corruption = storage.corruption ?? store.recovered.corruption;
     if (corruption !== undefined) this.#fail(corruption);
     else if (fault === undefined || fault.entry !== undefined) this.#load(store);
-    else if (group === METADATA_GROUP) this.#fail({ code: "io", message: describeFault(fault) });
-    else {
+    else if (group === METADATA_GROUP) {
+      store.halt();
+      this.#verifyNextGroup();
+    } else {
       this.#dropping = group;
       storage.dropGroup(group);
     }
@@ -299,7 +313,8 @@ export class DirectoryVerifier {
     }
     const queues = this.#replicas.flatMap((replica) => replica.queues);
     const salvage = new Salvage(this.#replicas, this.#faulty);
-    this.#end({ kind: "read", node, queues, faults, salvage });
+    const identityProblem = this.#identityProblem;
+    this.#end({ kind: "read", node, queues, faults, identityProblem, salvage });
   }
 
   #fail(failure: StoreFailure): void {

@@ -135,7 +135,7 @@ export function rejectionText(rejection: OpenRejection): string {
     case "newer-format":
       return describeNewer(rejection);
     case "damaged-identity":
-      return `${rejection.message}: this file identifies the node and cluster that own the data`;
+      return `${rejection.message}: these files identify the node and cluster that own the data`;
     case "disk":
       return rejection.failure.message;
     case "other-cluster":

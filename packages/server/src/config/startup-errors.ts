@@ -29,7 +29,7 @@ export function startupError(rejection: OpenRejection, config: ServerConfig): KQ
       return configInvalid(`${where}: ${describeNewer(rejection)}`);
     case "damaged-identity":
       return configInvalid(
-        `${where} has a corrupt identity file (${rejection.message}): if other nodes have the data, move the directory away and start the node again; it then starts empty and the cluster readmits it. A single node would stay empty, so keep its directory and restore a backup`,
+        `${where} has a corrupt identity file (${rejection.message}): if other nodes have the data, move the directory away and start the node again; it then starts empty and the cluster readmits it. A single node would stay empty, so export its messages with kqueuey recover DIRECTORY --to FILE, and restore that file into an empty directory`,
       );
     case "disk":
       return configInvalid(`${where} cannot be opened: ${rejection.failure.message}`);

@@ -6,6 +6,7 @@ import {
   DirectoryVerifier,
   type EngineReply,
   type ReplicaFault,
+  type Salvage,
   type VerifyResult,
 } from "@kqueuey/replica";
 import { afterEach, expect, test, vi } from "vitest";
@@ -36,13 +37,17 @@ class Scenario extends TopicCluster {
   constructor(containsFaults = true) {
     super({}, { limits: LIMITS, ...(containsFaults && { containsFaults }) });
     this.call(this.node, sendOf(this.orders, 100 * KIB), this.group);
-    const { appliedIndex } = this.machine(this.group);
+    this.checkpoint(this.group);
+    this.call(this.node, sendOf(this.orders), this.group);
+  }
+
+  checkpoint(group: GroupId): void {
+    const { appliedIndex } = this.machine(group);
     for (const { engine } of this.nodes) {
-      const replica = must(engine.replica(this.group), "a replica");
+      const replica = must(engine.replica(group), "a replica");
       replica.snapshot((made) => made.ok && made.value.release(), appliedIndex);
       this.until(() => replica.storeStats.checkpointIndex >= appliedIndex);
     }
-    this.call(this.node, sendOf(this.orders), this.group);
   }
 
   /** Sends a message whose entry throws after it has changed the state, on all replicas or on one. */
@@ -98,6 +103,18 @@ class Scenario extends TopicCluster {
       this.pass(200);
     }
     return walBytes() - before;
+  }
+
+  /** Waits until the salvage has created a snapshot of the group of `orders`. */
+  export(salvage: Salvage): void {
+    let isCreated = false;
+    salvage.createSnapshot(({ ok }) => {
+      isCreated = ok;
+    }, this.group);
+    this.until(() => {
+      salvage.tick(monotonic(this.cluster.world.nowMs));
+      return isCreated;
+    });
   }
 
   /** Stops a node and verifies its directory in two runs, as `kqueuey verify` does. */
@@ -193,14 +210,26 @@ test("a salvage treats a group whose checkpoint cannot be loaded as missing", ()
   const { salvage } = cluster.verify(cluster.node);
   expect(salvage.whyUnusable()).toContain("cannot load its checkpoint (a planted violation)");
   expect(salvage.whyUnusable({ acceptsMissing: true })).toBeUndefined();
-  let isCreated = false;
-  salvage.createSnapshot(({ ok }) => {
-    isCreated = ok;
-  }, cluster.group);
-  cluster.until(() => {
-    salvage.tick(monotonic(cluster.cluster.world.nowMs));
-    return isCreated;
-  });
+  cluster.export(salvage);
+});
+
+test("a salvage uses the data groups of a directory whose checkpoint of group 0 cannot be loaded", () => {
+  const cluster = new Scenario();
+  cluster.checkpoint(GROUP);
+  const node = cluster.leaderOf(cluster.group);
+  vi.spyOn(QueueMachine.prototype, "finishLoad").mockReturnValueOnce("a planted violation");
+  const { salvage } = cluster.verify(node);
+  expect(salvage.whyUnusable({ acceptsMissing: true })).toContain("group 0 cannot load");
+  vi.restoreAllMocks();
+  cluster.breakLoading();
+  const other = must(
+    cluster.nodes.find((each) => each !== node),
+    "another node",
+  );
+  const both = salvage.with(cluster.verify(other).salvage);
+  expect(both.whyUnusable()).toBeUndefined();
+  expect(both.queues).toContainEqual({ name: "orders", messages: 2, damaged: 0 });
+  cluster.export(both);
 });
 
 test("an exception in group 0 is not contained", () => {

@@ -40,6 +40,7 @@ export const DIRECTORY_FORMAT = 8;
 /** The first format in which groups are added and dropped. */
 export const GROUPS_FORMAT = 3;
 const FIRST_FORMAT = 1;
+const FORMAT_OFFSET = 4;
 const META_BYTES = 48;
 const META_PATH = "node.meta";
 /**
@@ -97,7 +98,7 @@ export function decodeNodeMeta(bytes: Uint8Array, crc32: Crc32): NodeMeta | Open
   const reader = new ByteReader(bytes);
   const magic = reader.u32();
   const format = reader.u16();
-  if (magic === MAGIC && reader.ok && format > DIRECTORY_FORMAT) {
+  if (magic === MAGIC && reader.ok && format > DIRECTORY_FORMAT && !isFormatCorrupt(bytes, crc32)) {
     const what = "the directory";
     return { kind: "newer-format", what, found: format, supported: DIRECTORY_FORMAT };
   }
@@ -111,6 +112,42 @@ export function decodeNodeMeta(bytes: Uint8Array, crc32: Crc32): NodeMeta | Open
     return { kind: "damaged-identity", message: `${META_PATH} is corrupt` };
   }
   return { clusterId, nodeId: nodeId(id), boot, used, format };
+}
+
+/** Whether the checksum is that of a known format. A newer format may have another checksum, but not this one. */
+function isFormatCorrupt(bytes: Uint8Array, crc32: Crc32): boolean {
+  if (bytes.length !== META_BYTES) return false;
+  const body = Uint8Array.from(bytes.subarray(0, META_BYTES - 4));
+  const checksum = new ByteReader(bytes, body.length).u32();
+  for (let format = FIRST_FORMAT; format <= DIRECTORY_FORMAT; format++) {
+    new DataView(body.buffer).setUint16(FORMAT_OFFSET, format, true);
+    if (crc32(body) === checksum) return true;
+  }
+  return false;
+}
+
+/**
+ * Replaces an unreadable `node.meta` with the identity in the `members` file, and returns undefined if that fails. The
+ * boot number and the format are unknown, so no node may start from the result: the disk must keep its writes in
+ * memory. Data of a newer release is still rejected, because every file and log entry has a version of its own.
+ */
+export function substituteNodeMeta(
+  ports: Pick<IdentityPorts, "disk" | "crc32">,
+  done: (meta: NodeMeta | undefined) => void,
+): void {
+  readMembers(ports, (read) => {
+    const known = read.ok ? read.value : undefined;
+    if (known === undefined || "supported" in known) {
+      done(undefined);
+      return;
+    }
+    const meta = {
+      ...emptyMeta(known.clusterId, known.nodeId),
+      used: true,
+      format: DIRECTORY_FORMAT,
+    };
+    writeIdentity(ports, meta, (failure) => done(failure === undefined ? meta : undefined));
+  });
 }
 
 /** Describes `node.meta` for the scrub. */

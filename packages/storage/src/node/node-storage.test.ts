@@ -174,6 +174,7 @@ describe("opening a data directory", () => {
     disk.crash();
     const bytes = disk.contents("node.meta");
     bytes[4] = DIRECTORY_FORMAT + 1;
+    bytes.fill(0, 44);
     expect(open(disk)).toEqual({
       ok: false,
       rejection: {
@@ -225,7 +226,7 @@ describe("the node.meta format", () => {
     for (let bit = 0; bit < bytes.length * 8; bit++) {
       const flipped = bytes.slice();
       flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7));
-      expect(decodeNodeMeta(flipped, crc32)).toHaveProperty("kind");
+      expect(decodeNodeMeta(flipped, crc32)).toHaveProperty("kind", "damaged-identity");
     }
   });
 
@@ -234,8 +235,7 @@ describe("the node.meta format", () => {
     const bytes = encodeNodeMeta(meta, crc32);
     const body = `4b514e4402000102${"01".repeat(16)}070000000000000001${"00".repeat(11)}`;
     expect(Buffer.from(bytes).toString("hex", 0, 44)).toBe(body);
-    const later = bytes.slice();
-    later[4] = 9;
+    const later = encodeNodeMeta({ ...meta, format: 9 }, crc32);
     expect(decodeNodeMeta(later, crc32)).toMatchObject({ kind: "newer-format", supported: 8 });
     const longer = Uint8Array.of(...bytes, 0);
     const other = bytes.slice();

@@ -148,9 +148,14 @@ async function exportTo(
   const progress = new TransferProgress(context, "copied", json);
   const source = abortable(salvageBackup(salvage), context.signal);
   const head = await saveBackupFile(source, to, progress).finally(() => progress.end());
-  const { keptUndamaged } = head;
+  const { keptUndamaged, damage } = head;
   const kept =
     keptUndamaged === undefined ? [] : [`kept the earlier undamaged backup ${keptUndamaged}`];
+  if (damage.problem !== undefined) {
+    const problem = `${to} was written, but this release cannot restore it: ${damage.problem}`;
+    const advice = "keep the directories, and use another node's directory or the latest backup";
+    throw new KQueueyError("CONFIG_INVALID", [problem, ...kept, advice].join("; "));
+  }
   return [`copied ${describeHead(head)} to ${to}`, ...kept, ...RESTORE_ADVICE];
 }
 
@@ -173,7 +178,7 @@ async function readAll(
   const why = salvage.whyUnusable({ acceptsMissing: empty === true });
   if (why === undefined) return salvage;
   const advice =
-    salvage.missing.length > 0 && empty !== true
+    salvage.missing.some((group) => group !== 0) && empty !== true
       ? "pass the directories of more nodes in the same command, restore the latest backup, or add --empty to lose the messages of those groups"
       : "use another node's directory or the latest backup";
   const text = `a cluster cannot be rebuilt from ${directories.join(", ")}: ${why}; ${advice}`;
@@ -186,7 +191,11 @@ async function readOrThrow(context: CliContext, directory: string): Promise<Salv
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   const result = await readDataDirectory(context, directory, "salvage");
-  if (result.kind === "read") return result.salvage;
+  if (result.kind === "read") {
+    if (result.identityProblem !== undefined)
+      context.err(`kqueuey: ${directory}: ${result.identityProblem}, which affects no message\n`);
+    return result.salvage;
+  }
   const problem =
     result.kind === "refused" ? rejectionText(result.rejection) : result.failure.message;
   const text = `${directory} cannot be read: ${problem}; use another node's directory or the latest backup`;
