@@ -62,6 +62,8 @@ test("the bodies of a deleted body segment are copied while the node still has t
   const node = new SingleNode();
   const disk = node.cluster.disk(NODE);
   for (const { path } of disk.files()) if (path.includes("bodies-")) disk.unlink(path);
+  node.cluster.world.runUntil(() => scrubOf(node).corruptEntries > 0, 5_000);
+  expect(scrubOf(node).unrepaired).toContain("is missing");
   node.cluster.world.runFor(15_000);
   expectRepaired(node);
 });

@@ -26,7 +26,7 @@ export interface ScrubStats {
   readonly progress: number;
   /** The number of corrupt entries and files that have been found. */
   readonly corruptEntries: number;
-  /** Describes a corrupt checkpoint or WAL segment that has not been replaced yet. A restart could not load it. */
+  /** Describes a corrupt checkpoint or segment that has not been replaced yet. A restart could not load it. */
   readonly unrepaired?: string | undefined;
 }
 
@@ -84,8 +84,10 @@ export class Scrubber {
   #unrepaired(): string | undefined {
     if (this.#corruptEntries === 0) return undefined;
     for (const store of this.#deps.stores.values()) {
-      const { corruption } = store.scrubTarget().generation;
-      if (corruption !== undefined) return corruption.message;
+      const { generation, source } = store.scrubTarget();
+      if (generation.corruption !== undefined) return generation.corruption.message;
+      const [lost] = source.retired;
+      if (lost !== undefined) return `${source.path(lost)} is missing or truncated`;
     }
     const segment = this.#deps.wal.segments().find((each) => each.isRetired && !each.isDetached);
     return segment && `WAL segment ${segment.id} has a corrupt header or directory`;
