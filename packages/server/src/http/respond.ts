@@ -143,6 +143,8 @@ export async function* chargedBody(
     }
     for (let start = 0; start < chunk.length; start += SLICE_BYTES) {
       yield chunk.subarray(start, start + SLICE_BYTES);
+      // Node.js 20 reports an interrupted write as successful, so the response could end as if it had been delivered.
+      if (charge.isInterrupted) throw new Error("the client did not read its response");
       charge.onProgress();
     }
     charge.endWrite();

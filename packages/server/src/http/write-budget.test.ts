@@ -1,7 +1,9 @@
 /** Tests the shares, the waits and the stall detection of the write budget in virtual time. */
+import { Readable } from "node:stream";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { ResponseRequest } from "../broker/call-signal.ts";
 import { nodeHost } from "../host/node-host.ts";
+import { chargedBody } from "./respond.ts";
 import { ResponseCharge, type ResponseSink, WriteBudget } from "./write-budget.ts";
 
 const MIB = 1_048_576;
@@ -76,6 +78,15 @@ test("stalled connections are closed, and the newest call takes their place", as
   expect([0, 50, 99].map((at) => all[at]?.state)).toEqual(["closed", "waiting", "writing"]);
   await vi.advanceTimersByTimeAsync(15_000);
   expect(all[50]?.state).toBe("refused");
+});
+
+test("a body whose last slice was stalled fails when its connection is closed", async () => {
+  const { charge } = await call();
+  const body = chargedBody(Readable.from([new Uint8Array(MIB)]), charge);
+  for (let slice = 0; slice < 8; slice++) await body.next();
+  await calls(100);
+  await vi.advanceTimersByTimeAsync(5_000);
+  await expect(body.next()).rejects.toThrow("did not read");
 });
 
 test("a blocked worker stays connected while no other connection needs its memory", async () => {

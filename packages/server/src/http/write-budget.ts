@@ -71,6 +71,8 @@ interface Writer {
 /** The memory of one call's response. The transport creates it, and must release it when the call ends. */
 export class ResponseCharge implements ResponseMemory {
   readonly sink: ResponseSink;
+  /** Whether the budget has closed the connection before this response was written. */
+  isInterrupted = false;
   readonly #budget: WriteBudget;
   #isCounted = false;
   #isClosed = false;
@@ -292,7 +294,10 @@ export class WriteBudget {
         this.#isStalled(sink) && (isOverdrawn || [...charges].some(isNeeded)),
     );
     for (const [sink, { charges }] of stalled) {
-      for (const charge of charges) this.#remove(charge);
+      for (const charge of charges) {
+        charge.isInterrupted = true;
+        this.#remove(charge);
+      }
       sink.destroy();
     }
     return stalled.length > 0;

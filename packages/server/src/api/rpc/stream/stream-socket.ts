@@ -8,11 +8,18 @@ import type { WebSocket, WebSocketServer } from "ws";
 /** The socket underneath a WebSocket, as provided by the listener's upgrade event. */
 export type UpgradedSocket = Parameters<WebSocketServer["handleUpgrade"]>[1];
 
+/** At most this part of the unwritten bytes belongs to TLS records and pings. A doubtful frame counts as written. */
+const OVERHEAD_MAX = 1 / 512;
+
 /** The WebSocket operations that `StreamConnection` uses. */
 export class StreamSocket {
   readonly #webSocket: WebSocket;
   readonly #socket: UpgradedSocket;
   #corked = false;
+  /** The total size of the frames that were passed to `send`, including their headers. */
+  #sentBytes = 0;
+  /** How many of those bytes the operating system had accepted when `terminate` interrupted a write. */
+  #acceptedBytes: number | undefined;
 
   constructor(webSocket: WebSocket, socket: UpgradedSocket) {
     this.#webSocket = webSocket;
@@ -52,7 +59,21 @@ export class StreamSocket {
         this.#socket.uncork();
       });
     }
-    this.#webSocket.send(bytes, SEND_OPTIONS, done);
+    this.#sentBytes += headerBytesOf(bytes.length) + bytes.length;
+    this.#webSocket.send(bytes, SEND_OPTIONS, done && this.#withOwnOutcome(done));
+  }
+
+  /**
+   * Node reports one outcome for all frames of an interrupted write: success in version 20, and failure in version 24.
+   * The first of these frames can still reach the client, so only the leases in the others may be undone.
+   */
+  #withOwnOutcome(done: (error?: Error | null) => void): typeof done {
+    const end = this.#sentBytes;
+    return (error) => {
+      if (this.#acceptedBytes === undefined) done(error);
+      else if (end <= this.#acceptedBytes) done();
+      else done(error ?? new Error("the connection was closed before the frame was written"));
+    };
   }
 
   /** Stops reading until `resume` is called. */
@@ -80,8 +101,25 @@ export class StreamSocket {
 
   /** Destroys the connection immediately. */
   terminate(): void {
+    const { pendingBytes } = this;
+    if (pendingBytes > 0) {
+      // The socket counts the bytes that wait behind the current write, and its handle does not.
+      const waitingBytes =
+        bytesWrittenOf(this.#socket) - bytesWrittenOf(propertyOf(this.#socket, "_handle"));
+      this.#acceptedBytes ??= this.#sentBytes - (waitingBytes + pendingBytes) * (1 - OVERHEAD_MAX);
+    }
     this.#webSocket.terminate();
   }
+}
+
+/** Returns the size of an unmasked frame's header (RFC 6455, section 5.2). */
+function headerBytesOf(payloadBytes: number): number {
+  if (payloadBytes < 126) return 2;
+  return payloadBytes < 65_536 ? 4 : 10;
+}
+
+function bytesWrittenOf(stream: unknown): number {
+  return Number(propertyOf(stream, "bytesWritten"));
 }
 
 function propertyOf(value: unknown, name: string): unknown {
