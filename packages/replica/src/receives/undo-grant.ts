@@ -8,18 +8,22 @@ import {
   encodeUndelivered,
   fencingToken,
   NO_REQUEST_ID,
+  type RequestId,
   requestIdBytes,
   sequence,
   validateCommand,
 } from "@kqueuey/queue";
 
-/** Encodes the command that undoes `grant`. The leader decides whether the undo is still allowed. */
-export function undoGrantCommand({ queueId, sequences, tokens }: GrantedOutcome): Uint8Array {
+/** Encodes the command that undoes `grant`. Without a request id, the leader decides whether that is still allowed. */
+export function undoGrantCommand(
+  { queueId, sequences, tokens }: GrantedOutcome,
+  requestId: RequestId = NO_REQUEST_ID,
+): Uint8Array {
   const leases = Array.from(sequences, (at, i) => {
     return { sequence: sequence(at), token: fencingToken(must(tokens[i], "a token")) };
   });
   const writer = new ByteWriter();
-  encodeUndelivered(writer, { requestId: NO_REQUEST_ID, queueId, leases });
+  encodeUndelivered(writer, { requestId, queueId, leases });
   return writer.take();
 }
 

@@ -35,6 +35,8 @@ export interface DeliveryContext {
   readonly secret: Uint8Array;
   readonly receipts: Receipts;
   readonly usesSqsHandles?: boolean;
+  /** True if the caller gave no id with which a retry could get the same leases. */
+  readonly isSoleAttempt?: boolean;
   readonly crc32: Crc32;
   /** The best available estimate of the group's cluster time, or undefined before the group is open. */
   clusterNow(): ClusterTimeMs | undefined;
@@ -126,7 +128,8 @@ class GrantDelivery implements Delivery {
     this.#context.released(records);
     // A grant that is returned again for a retry is not undone, because an earlier attempt may have delivered it. Its
     // leases are left to expire.
-    if (this.#settled || grant.count === 0 || grant.replayed) return;
+    const mayBeDelivered = grant.replayed && this.#context.isSoleAttempt !== true;
+    if (this.#settled || grant.count === 0 || mayBeDelivered) return;
     this.#settled = true;
     this.#context.undo(grant);
   }

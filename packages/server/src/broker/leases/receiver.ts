@@ -98,8 +98,10 @@ export class Receiver {
         throw error;
       }
       const { group = location.group } = granted;
+      const isSoleAttempt = context.requestId === undefined && options.attemptId === undefined;
       return makeDelivery(granted, {
         group,
+        isSoleAttempt,
         isFifo: queue.endsWith(".fifo"),
         secret,
         receipts,
@@ -108,7 +110,7 @@ export class Receiver {
         clusterNow: () => this.#calls.engine.clusterNow(group, this.#calls.host.monotonicMs()),
         nameOf: (id) => this.#calls.directory.nameOf(id),
         released: (records) => this.#calls.engine.released(records),
-        undo: (grant) => this.#undo(group, grant),
+        undo: (grant) => this.#undo(group, grant, isSoleAttempt ? context : undefined),
       });
     });
   }
@@ -196,10 +198,20 @@ export class Receiver {
     return sleep(this.#calls.host, ms);
   }
 
-  /** Undoes the leases of an undelivered response. If this node cannot reach the leader, the leases simply expire. */
-  #undo(group: GroupId, grant: GrantedOutcome): void {
-    const command = undoGrantCommand(grant);
-    this.#calls.engine.call(group, { kind: "command", command }, () => undefined);
+  /**
+   * Undoes the leases of an undelivered response. If this node cannot reach the leader, the leases simply expire.
+   *
+   * A new leader refuses, because its predecessor may have given the leases to a retry. If the call cannot have a retry,
+   * this node then returns them in the name of their `soleHolder`, as a client would.
+   */
+  #undo(group: GroupId, grant: GrantedOutcome, soleHolder: CallContext | undefined): void {
+    const { engine, ids } = this.#calls;
+    engine.call(group, { kind: "command", command: undoGrantCommand(grant) }, (reply) => {
+      const isRefused = reply.kind === "outcome" && reply.outcome.kind === "rejected";
+      if (!isRefused || soleHolder === undefined) return;
+      const command = undoGrantCommand(grant, ids.make(soleHolder, "undelivered", ""));
+      engine.call(group, { kind: "command", command }, () => undefined);
+    });
   }
 }
 
