@@ -25,6 +25,8 @@ const MIB = 1_048_576;
 const DISPENSABLE = { suspend: 1, resume: 3 / 4 } as const;
 /** The same while some of those nodes are down, so that the group may need this replica. */
 const NEEDED = { suspend: 1 + EXHAUSTED_OVERDRAFT, resume: 1 + EXHAUSTED_OVERDRAFT / 2 } as const;
+const METADATA_ADVICE =
+  "the definitions of the queues, topics and schedules may exhaust this node's memory: give it as much memory as the other nodes";
 const QUERY_EVERY_MS = 500;
 /** No queue has this id, so a command for it only advances the log and cluster time. */
 const NO_QUEUE = queueId(2 ** 48 - 1);
@@ -91,11 +93,23 @@ export class SuspendedReplicas {
     const { monitor, log } = this.#deps;
     // Without a quorum of larger nodes, the queues can be drained only if this node loads them.
     const isExempt = group === METADATA_GROUP || !monitor.mayBeSmallIn(group);
+    let metadata = sumOf([]);
+    let archiveBytes = 0;
     return {
-      admitsUnit: (unit) => isExempt || this.#admitsUnit(group, unit),
+      admitsUnit: (unit) => {
+        if (group === METADATA_GROUP && !this.#isDangerous(metadata)) {
+          metadata = sumOf([metadata, unit]);
+          if (this.#isDangerous(metadata))
+            log("warn", "memory.metadata_too_large", { advice: METADATA_ADVICE });
+        }
+        return isExempt || this.#admitsUnit(group, unit);
+      },
       admitsArchive: (bytes) => {
         const total = this.#loadedArchiveBytes + bytes;
-        const fits = total <= monitor.capacity.bytes + HARMLESS_BYTES;
+        archiveBytes += bytes;
+        // A group keeps a small archive even if the groups that were loaded before it have used up the budget.
+        const fits =
+          archiveBytes <= HARMLESS_BYTES || total <= monitor.capacity.bytes + HARMLESS_BYTES;
         if (fits) this.#loadedArchiveBytes = total;
         else log("warn", "memory.ids_evicted", { group });
         return fits;
