@@ -11,6 +11,13 @@ export class SimulatedFolder {
   readonly kind = "directory";
   readonly current: Map<string, SimulatedFile | SimulatedFolder> = new Map();
   readonly durable: Map<string, SimulatedFile | SimulatedFolder> = new Map();
+
+  /** The total size of the files below this directory. */
+  get bytes(): number {
+    let bytes = 0;
+    for (const node of this.current.values()) bytes += node.bytes;
+    return bytes;
+  }
 }
 
 /** A file or a directory. */

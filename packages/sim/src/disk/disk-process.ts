@@ -295,7 +295,7 @@ export class DiskProcess implements Disk {
       latencyMs: 0,
       perform: () => ({
         ok: true,
-        value: Math.max(0, this.#faults.capacityBytes - this.#usedBytes()),
+        value: Math.max(0, this.#faults.capacityBytes - this.#names.root.bytes),
       }),
     });
   }
@@ -367,15 +367,9 @@ export class DiskProcess implements Disk {
 
   #fits(more: number): boolean {
     if (more <= 0 || this.#faults.capacityBytes === Number.MAX_SAFE_INTEGER) return true;
-    if (this.#usedBytes() + more <= this.#faults.capacityBytes) return true;
+    if (this.#names.root.bytes + more <= this.#faults.capacityBytes) return true;
     this.#injected.count += 1;
     return false;
-  }
-
-  #usedBytes(): number {
-    let used = 0;
-    for (const [, node] of this.#names.walk()) if (node.kind === "file") used += node.bytes;
-    return used;
   }
 
   #draw(chance: Chance): boolean {

@@ -1,6 +1,6 @@
 /**
- * A flood fills the memory or the disks through a pipeline, whose last queue has no worker and gets no sends of its
- * own. The producer at the start must be refused before the resource runs out, and be served again after a purge.
+ * A flood fills the memory or the disks through a pipeline, whose last queue has no worker and gets no sends during
+ * the shortage. The producer at the start must be refused before the resource runs out, and be served after a purge.
  */
 import { type ClusterClient, DeadLetter, KQueueyError } from "@kqueuey/client";
 import type { Findings } from "../checks/findings.ts";
@@ -20,15 +20,20 @@ const KIB = 1_024;
 export const FLOOD_MEMORY_BYTES: number = 384 * KIB;
 /** The size of a WAL segment in a flood of the disks. */
 export const FLOOD_SEGMENT_BYTES: number = 256 * KIB;
-const FREE_SEGMENTS = 12;
+/** The last queue starts with this backlog, because nothing is charged until it has grown beyond that. */
+const BACKLOG_SEGMENTS = 8;
+const BACKLOG_BODY = "x".repeat(32 * KIB);
+const FREE_SEGMENTS = 4;
 /** Either kind of batch would use up its resource long before the last round. */
 const BATCHES = {
   memory: Array.from({ length: 40 }, () => "job"),
   disk: Array.from({ length: 4 }, () => "x".repeat(4 * KIB)),
 };
 const ROUNDS_MAX = 500;
-/** The producer persists for this many refusals in a row, during which the bystander sends several messages. */
-const REFUSALS = 15;
+/** The producer persists until it has been refused for this long, while the bystander sends several messages. */
+const REFUSED_MS = 2_000;
+/** A send that has only timed out is not a refusal. */
+const REFUSAL = /memory|disk/;
 const PAUSE_MS = 120;
 const SEND_OPTIONS = { timeoutMs: 500 };
 const FAILURE = new DeadLetter("this job is meant to fail");
@@ -42,8 +47,12 @@ export async function runFlood(
   const { sim } = stack;
   const client = stack.spawn("flood").client();
   await startPipeline(client, hops);
-  if (resource === "disk")
+  if (resource === "disk") {
+    const count = (BACKLOG_SEGMENTS * FLOOD_SEGMENT_BYTES) / BACKLOG_BODY.length;
+    for (let sent = 0; sent < count; sent++)
+      await client.queue(stageName(hops.length)).send(BACKLOG_BODY);
     for (const id of sim.ids) sim.disk(id).leaveFree(FREE_SEGMENTS * FLOOD_SEGMENT_BYTES);
+  }
   const send = (batch = BATCHES[resource]): Promise<string> =>
     (hops[0] === "copies"
       ? client.topic(stageName(0)).publishBatch(batch, SEND_OPTIONS)
@@ -55,15 +64,17 @@ export async function runFlood(
         return error.message;
       },
     );
-  let refusals = 0;
-  for (let round = 0; round < ROUNDS_MAX && refusals < REFUSALS; round++) {
+  let refusedMs = 0;
+  for (let round = 0; round < ROUNDS_MAX && refusedMs < REFUSED_MS; round++) {
+    const startMs = stack.nowMs;
     // A limit on the size of batches must not pass for a refusal, so a refused producer tries single messages.
-    const outcome = await send(refusals === 0 ? undefined : BATCHES[resource].slice(0, 1));
+    const outcome = await send(refusedMs === 0 ? undefined : BATCHES[resource].slice(0, 1));
     stack.log(`flood round ${round}: ${outcome}`);
-    refusals = outcome === "sent" ? 0 : refusals + 1;
     await stack.sleep(PAUSE_MS);
+    if (outcome === "sent") refusedMs = 0;
+    else if (REFUSAL.test(outcome)) refusedMs += stack.nowMs - startMs;
   }
-  if (refusals < REFUSALS)
+  if (refusedMs < REFUSED_MS)
     findings.report("charges", `a flood of ${resource} through ${hops.join(", ")} was not refused`);
   await client.purgeQueue(stageName(hops.length));
   if (await stack.until(async () => (await send()) === "sent")) findings.add(`${resource}Flood`);
