@@ -73,6 +73,8 @@ const RULES = {
   boundsFifoExpiry: [0, 0, 0, 0, 0, 1, 1, 1],
   /** The move tasks that are due divide the steps of an entry among them. */
   movesShareSteps: [0, 0, 0, 0, 0, 1, 1, 1],
+  /** A move task waits while its destination is capped and has messages. */
+  movesWaitForMemory: [0, 0, 0, 0, 0, 0, 0, 1],
 
   // Messages that go to another queue
   /** A group can store the copies of published messages. */

@@ -2,7 +2,7 @@
  * Makes a queue pay for what it adds to other queues. A leader has one ledger for memory and one for disk space.
  *
  * A queue that holds more than its share of the resource is *oversized*, and refuses sends. It can still grow through
- * dead letters, follow-up messages, redrives and copies, which must not be refused. These are *charged* to their
+ * dead letters, follow-up messages and copies, which must not be refused. These are *charged* to their
  * source. A source whose charge exceeds a small part of the share is *overcharged*, and refuses sends too. Messages for
  * an overcharged queue are charged in turn, so the refusal reaches the start of a pipeline of any length.
  *

@@ -81,6 +81,8 @@ export interface CourierDeps
   machine(): Pick<QueueMachine, "transfers" | "transit" | "topics" | "appliedIndex" | "level">;
   /** Returns the cluster time. */
   clusterNow(): number;
+  /** Returns true if a queue holds more than its share of memory or disk space. */
+  isOversized(queue: number): boolean;
   /** Returns a function that tells which bodies are lost now. */
   bodyStatuses(): (ref: BodyRef) => BodyStatus;
   failed(failure: StoreFailure): void;
@@ -243,6 +245,12 @@ export class Courier implements LeaderTask {
     const sorted = new Map<QueueWhereabouts, Lane[]>();
     for (const lane of all) {
       if (this.#keyed.isBusy(lane) || this.#queuePauses.isPaused(lane.target, this.#nowMs))
+        continue;
+      // A move task has no producer that could be refused, so it waits until its destination has been drained.
+      if (
+        this.#deps.isOversized(lane.target) &&
+        this.#deps.machine().transfers.startsWithMove(lane)
+      )
         continue;
       const located = catalogue?.locate(lane.target) ?? "unknown";
       for (const where of located === PARTITIONED ? this.#addresses.groupsFor(lane) : [located]) {

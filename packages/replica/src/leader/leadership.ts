@@ -242,6 +242,7 @@ export class Leadership {
       followUps: this.#barrier.followUps,
       node,
       group: deps.group,
+      isOversized: (queue) => node.diskSpace.isOversized(queue),
       bodyStatuses: () => deps.lost.statuses(),
       failed: (failure) => deps.storeFailed(failure),
       ...this.#context,

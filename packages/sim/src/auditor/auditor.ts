@@ -71,6 +71,7 @@ const GROUPS_LEVEL = 3;
 const PARTITIONS_LEVEL = 4;
 const UNIFORM_LEVEL = 6;
 const PURGE_CANCELS_LEVEL = 8;
+const MOVES_WAIT_LEVEL = 8;
 
 /** Commands that operate on an existing queue. */
 type QueueCommand = Extract<
@@ -325,6 +326,7 @@ export class Auditor {
     this.rules.hasPartitions = level >= PARTITIONS_LEVEL;
     this.rules.isUniform = level >= UNIFORM_LEVEL;
     this.rules.purgeCancels = level >= PURGE_CANCELS_LEVEL;
+    this.rules.movesWaitForMemory = level >= MOVES_WAIT_LEVEL;
     return true;
   }
 

@@ -169,7 +169,9 @@ export class MoveTasks {
   #mustWait({ source, destination }: Task, message: Message): boolean {
     if (source.offered.size >= OFFERED_MAX) return true;
     const here = this.#rules.queues.get(destination === 0 ? message.source : destination);
-    return here !== undefined && this.#rules.roomIn(here) <= 0;
+    if (here === undefined) return false;
+    const lacksMemory = here.jobs.isCapped && here.live.size > 0;
+    return (lacksMemory && this.#rules.movesWaitForMemory) || this.#rules.roomIn(here) <= 0;
   }
 
   /** Moves the message, puts it in the outbox or asks for room. Otherwise returns the task's final status. */

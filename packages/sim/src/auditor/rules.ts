@@ -88,6 +88,8 @@ export class Rules {
   isUniform = false;
   /** Whether a purge cancels the leases that occupy a slot or count towards a concurrency limit. */
   purgeCancels = false;
+  /** Whether a move task waits while its destination is capped. */
+  movesWaitForMemory = false;
   /** The leader's wall clock in the current entry. */
   wallMs = 0;
   /** The ids of the topics and their partitions. The models of all groups share one set. */

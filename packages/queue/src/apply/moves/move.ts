@@ -348,10 +348,13 @@ function destinationOf(task: MoveTask, { page, slot }: Found): number {
   return task.destination === 0 ? sourceOf(task, page, slot) : task.destination;
 }
 
-/** Whether the message's destination is in this Raft group and has reached its maximum length. */
+/** Whether the message's destination is in this Raft group and has reached its maximum length or is capped. */
 function isDestinationFull(core: Core, task: MoveTask, message: Found): boolean {
   const destination = core.queues.get(destinationOf(task, message));
-  return destination !== undefined && core.roomIn(destination) <= 0;
+  if (destination === undefined) return false;
+  // Schedules can keep an empty queue capped, and its workers could then never end the wait.
+  const lacksMemory = destination.isCapped && destination.stored > 0;
+  return (lacksMemory && core.rules.movesWaitForMemory) || core.roomIn(destination) <= 0;
 }
 
 /** Moves one message, puts it in the outbox or skips it. Returns the reason if the task must fail. */

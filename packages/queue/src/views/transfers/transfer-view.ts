@@ -89,6 +89,13 @@ export class TransferView {
     for (const message of messagesOf(this.#core, lane)) yield this.#view(message, nowMs);
   }
 
+  /** Whether the first message of a lane belongs to a move task. */
+  startsWithMove({ source, target }: Lane): boolean {
+    const lane = this.#core.outboxOwner(source)?.lanes?.get(target);
+    const [first] = lane === undefined ? [] : messagesOf(this.#core, lane);
+    return first !== undefined && purposeOf(first) === "move";
+  }
+
   /** Returns a lane unless it is empty. It is the same object until the lane has been emptied. */
   lane(source: number, target: number): Lane | undefined {
     return this.#core.outboxOwner(source)?.lanes?.get(target);
