@@ -201,7 +201,7 @@ export class Receiver {
   /**
    * Undoes the leases of an undelivered response. If this node cannot reach the leader, the leases simply expire.
    *
-   * A new leader refuses, because its predecessor may have given the leases to a retry. If the call cannot have a retry,
+   * A new leader refuses, because its predecessor may have given the leases to a retry. If the call can have none,
    * this node then returns them in the name of their `soleHolder`, as a client would.
    */
   #undo(group: GroupId, grant: GrantedOutcome, soleHolder: CallContext | undefined): void {
