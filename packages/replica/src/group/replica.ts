@@ -72,6 +72,8 @@ const ROUNDS_MAX = 64;
 /** The replica of one group on this node. */
 export class Replica {
   readonly group: GroupId;
+  /** The last entry that the Raft log had when this replica was opened. */
+  readonly recoveredIndex: LogIndex;
   /** Exchanges archived deduplication records with the other replicas. */
   readonly dedupSync: DedupSync;
   /** Takes this replica's snapshot for a backup of several groups. */
@@ -121,6 +123,7 @@ export class Replica {
     this.#nowMs = now.ms;
     this.#wallMs = now.wallMs;
     const status = recovered.raft.status();
+    this.recoveredIndex = status.lastIndex;
     this.#role = { role: status.role, leader: status.leader, term: status.term };
     // A node that joins a cluster or has lost its data starts in probation, so only a founding member passes this test.
     const isFounder = status.term === 0 && !status.probation;

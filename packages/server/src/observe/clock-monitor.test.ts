@@ -83,6 +83,28 @@ test("the condition ends when a step is undone, and when the older deadlines hav
   expect(reported).toEqual([true, false, true, false]);
 });
 
+test("a restart does not report an old step again, but reports a new one", async () => {
+  const { cluster, lines, send, check, restartWithClock } = await setUp(1);
+  await send({ delayMs: 5 * DAY_MS });
+  cluster.wallOffsetMs = DAY_MS;
+  restartWithClock(DAY_MS);
+  expect(check()).toBeUndefined();
+  expect(lines).toMatchObject([{ event: "clock.diverged" }]);
+  cluster.wallOffsetMs = 3 * DAY_MS;
+  expect(check()?.["why"]).toContain("3 d late");
+  expect(lines).toHaveLength(2);
+});
+
+test("a step that is undone after a restart shifts no deadline", async () => {
+  const { cluster, send, check, restartWithClock } = await setUp(1);
+  await send({ delayMs: 5 * DAY_MS });
+  cluster.wallOffsetMs = DAY_MS;
+  restartWithClock(DAY_MS);
+  check();
+  cluster.wallOffsetMs = 0;
+  expect(check()).toBeUndefined();
+});
+
 test("the idle time of an empty queue is not an outage", async () => {
   const { cluster, lines, send, check } = await setUp(1);
   cluster.jump(DAY_MS);

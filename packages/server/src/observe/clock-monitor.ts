@@ -2,6 +2,9 @@
  * Reports the effects of wrong clocks. It logs the outages that each Raft group has counted, the messages that expired
  * in them, and the steps of the leader's wall clock. A step changes no deadline, so the condition `clock.offset` lasts
  * while messages have deadlines that were set before it.
+ *
+ * A restart applies old entries again. Their steps start no report, because a replayed step may only undo one that
+ * precedes the checkpoint. They still count toward the offset after a new step, which may in turn undo them.
  */
 import type { ClockStep, DeadlineSurvey, ShiftedDeadlines } from "@kqueuey/queue";
 import type { Replica } from "@kqueuey/replica";
@@ -63,7 +66,8 @@ export class ClockMonitor {
     for (const [queue, count] of events.expired)
       this.#logger.warn("outage.expired", { group, ...(queue !== "" && { queue }), count });
     for (const step of events.steps) {
-      this.#logger.warn("clock.diverged", { group, steppedMs: step.steppedMs });
+      if (step.index > replica.recoveredIndex)
+        this.#logger.warn("clock.diverged", { group, steppedMs: step.steppedMs });
       const { steps = [], found } = this.#shifts.get(replica) ?? {};
       this.#shifts.set(replica, { steps: limitSteps([...steps, step]), found });
     }
@@ -72,6 +76,7 @@ export class ClockMonitor {
   #continueSurvey(replica: Replica): ShiftedDeadlines | undefined {
     const shift = this.#shifts.get(replica);
     if (shift === undefined) return undefined;
+    if (shift.steps.every(({ index }) => index <= replica.recoveredIndex)) return undefined;
     shift.survey ??= replica.machine.surveyDeadlines(shift.steps);
     let progress = shift.survey.next();
     for (let visits = 0; progress.done !== true; progress = shift.survey.next()) {
@@ -89,7 +94,7 @@ export class ClockMonitor {
 function limitSteps(steps: readonly ClockStep[]): readonly ClockStep[] {
   const [oldest, next, ...others] = steps;
   if (steps.length <= STEPS_MAX || oldest === undefined || next === undefined) return steps;
-  return [{ afterMs: next.afterMs, steppedMs: oldest.steppedMs + next.steppedMs }, ...others];
+  return [{ ...next, steppedMs: oldest.steppedMs + next.steppedMs }, ...others];
 }
 
 function describeOffsets(found: readonly ShiftedDeadlines[]): string {

@@ -71,5 +71,6 @@ function recordClockJumps(core: Core, previousMs: number, wallMs: number): void 
   const isStep = Math.abs(steppedMs) >= CLOCK_JUMP_MS_MIN;
   if (!(isOutage || isStep) || nextDueTime(core) === undefined) return;
   if (isOutage) core.clockJournal.addOutage(countedMs, wallMs);
-  if (isStep) core.clockJournal.addStep({ afterMs: previousMs, steppedMs });
+  if (isStep)
+    core.clockJournal.addStep({ index: core.appliedIndex, afterMs: previousMs, steppedMs });
 }

@@ -10,6 +10,8 @@ const RECORDS_MAX = 1_024;
 
 /** A change of the leader's wall clock relative to cluster time. */
 export interface ClockStep {
+  /** The index of the first entry after the step. */
+  readonly index: number;
   /** The cluster time of the last entry before the step. */
   readonly afterMs: number;
   /** It is positive if the wall clock moved forward, which makes the existing deadlines late. */
