@@ -1,28 +1,13 @@
 /** Tests that callers that do not read their large responses keep no other caller from being served. */
-import { connect, type Socket } from "node:net";
+
 import { createClient } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
 import { createCluster } from "../harness/cluster.ts";
+import { stalledExport } from "../harness/stalled-export.ts";
 import { until } from "../harness/until.ts";
 
 const CALLERS = 40;
 const BODY = "x".repeat(1_000_000);
-
-/** Starts an export whose response is read only until the socket's buffer is full. */
-function stalledExport(port: number, format: string): Socket {
-  // In protobuf, this sets field 1, the queue, to a string of five bytes.
-  const body = format === "json" ? '{"queue":"large"}' : "\x0a\x05large";
-  const head = [
-    "POST /kqueuey.v1.JobService/ExportMessages HTTP/1.1",
-    "Host: 127.0.0.1",
-    `Content-Type: application/${format}`,
-    `Content-Length: ${body.length}`,
-  ];
-  const socket = connect(port, "127.0.0.1").on("error", () => undefined);
-  socket.write(`${head.join("\r\n")}\r\n\r\n${body}`);
-  onTestFinished(() => void socket.destroy());
-  return socket;
-}
 
 test.each([
   [0, "proto"],
@@ -40,7 +25,7 @@ test.each([
     for (let sent = 0; sent < 5; sent++) await client.queue(name).send(BODY);
   }
   const sockets = Array.from({ length: CALLERS }, () =>
-    stalledExport(cluster.node(1).clientPort, format),
+    stalledExport(cluster.node(1).clientPort, "large", format),
   );
   const begun = (): number => sockets.filter(({ bytesRead }) => bytesRead > 4_096).length;
   await until(() => begun() >= 3, { what: "the exports to fill their share" });

@@ -1,12 +1,15 @@
 /** Injects each fault into real nodes, and checks that `kqueuey doctor` names its cause, its queues and a command. */
+
 import { randomUUID } from "node:crypto";
 import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from "node:fs";
-import { join } from "node:path";
+import { connect, type Socket } from "node:net";
+import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { type Cluster, type ClusterOptions, FIRST_DATA_GROUP } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { CallFailure, call, callWithRetries } from "../harness/rpc.ts";
+import { stalledExport } from "../harness/stalled-export.ts";
 import { until } from "../harness/until.ts";
 import { disksUnavailable } from "../lab/capabilities.ts";
 import { filesOf, flipBit } from "../nemesis/corruption.ts";
@@ -92,9 +95,44 @@ async function startWithCheckpoint(): Promise<Cluster> {
   return cluster;
 }
 
-function corruptCheckpoint(cluster: Cluster): void {
+function corruptCheckpoint(cluster: Cluster, group: number = FIRST_DATA_GROUP): void {
   const { directory } = cluster.node(1);
-  for (const path of filesOf(directory, "pages", FIRST_DATA_GROUP)) flipBit(path, 0.5);
+  for (const path of filesOf(directory, "pages", group)) flipBit(path, 0.5);
+}
+
+async function restartWithCorruptCheckpoint(group: number): Promise<Cluster> {
+  const cluster = await startWithCheckpoint();
+  await cluster.kill(1);
+  corruptCheckpoint(cluster, group);
+  // The first start finds the corruption and exits. After the second, the replica is in probation.
+  await cluster.start(1).ended();
+  cluster.start(1);
+  return cluster;
+}
+
+/** Starts unread exports until the response budget has refused several, which takes 20 seconds. */
+async function stallResponses(cluster: Cluster): Promise<Cluster> {
+  for (let sends = 0; sends < 20; sends++) await sendLarge(cluster);
+  const sockets = Array.from({ length: 10 }, () => exportUnread(cluster));
+  const areRefused = (): boolean => {
+    sockets.push(exportUnread(cluster));
+    // Only an error response is this short.
+    return sockets.filter(({ bytesRead }) => bytesRead > 0 && bytesRead < 4_096).length > 10;
+  };
+  await until(areRefused, { what: "exports to be refused", intervalMsMin: 250 });
+  return cluster;
+}
+
+/** The export uses JSON, because a page in protobuf can fit into the socket buffers. */
+function exportUnread(cluster: Cluster): Socket {
+  return stalledExport(cluster.node(1).clientPort, queue, "json");
+}
+
+/** Opens a connection that stays open until the test ends. */
+function openConnection(cluster: Cluster): Socket {
+  const socket = connect(cluster.node(1).clientPort, "127.0.0.1").on("error", () => undefined);
+  onTestFinished(() => void socket.destroy());
+  return socket;
 }
 
 const ROWS: readonly Row[] = [
@@ -152,6 +190,83 @@ const ROWS: readonly Row[] = [
     findings: [/^WARN.*QUEUE_FULL.*affects orders next: kqueuey top/m],
   },
   {
+    fault: "batch entries that a full queue refuses",
+    inject: () => start({}, {}, { jobs: { maxMessages: 1 } }),
+    traffic: async (cluster) => {
+      const keyed = ["first", randomUUID()].map((key) => ({ text: "x", deduplicationId: key }));
+      expect(await send(cluster, keyed)).toBe("stored");
+    },
+    findings: [/^WARN.*QUEUE_FULL.*affects orders next: kqueuey top/m],
+  },
+  {
+    fault: "too many waiting receives",
+    inject: () => start({ flags: ["--waiting-polls-max", "1"] }),
+    traffic: (cluster) => {
+      const receive = () => call(cluster.url(1), "QueueService/Receive", { queue, waitMs: 500 });
+      return Promise.allSettled([receive(), receive()]);
+    },
+    findings: [/^WARN.*THROTTLED.*raise waitingPollsMax.*affects orders next: kqueuey top/m],
+  },
+  {
+    fault: "the connection limit of a node",
+    inject: async () => {
+      const cluster = await start({ flags: ["--connections-max", "20"] });
+      const sockets = Array.from({ length: 21 }, () => openConnection(cluster));
+      await waitForLog(cluster, /connections\.refused/);
+      for (const socket of sockets) socket.destroy();
+      return cluster;
+    },
+    findings: [/^FAIL.*connection limit next: raise connectionsMax/m],
+  },
+  {
+    fault: "the connection limit of an access key",
+    inject: async () => {
+      const cluster = await start({
+        env: (folder) => {
+          const file = join(folder, "keys.yaml");
+          writeFileSync(file, "AKIDEXAMPLE: a-secret-for-this-test-only\n");
+          return { KQUEUEY_AUTH: "keys", KQUEUEY_ACCESS_KEYS_FILE: file };
+        },
+      });
+      const args = "key create shop --allow all --connections 1 --json --endpoint".split(" ");
+      const creation = new Program([...args, cluster.url(1)], {
+        env: { KQUEUEY_ACCESS_KEY: "AKIDEXAMPLE:a-secret-for-this-test-only" },
+      });
+      await creation.ended();
+      const secret = /"secret\w*": ?"([^"]+)"/.exec(creation.output)?.[1];
+      writeFileSync(join(cluster.folder, "key"), `shop:${secret ?? expect.fail(creation.output)}`);
+      return cluster;
+    },
+    traffic: async (cluster) => {
+      const key = readFileSync(join(cluster.folder, "key"), "base64");
+      openConnection(cluster).write(
+        `GET /kqueuey.v1.QueueService/ListQueues HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Basic ${key}\r\n\r\n`,
+      );
+    },
+    findings: [/^WARN.*THROTTLED.*access key shop .*limit of 1 connections.* next: kqueuey top/m],
+  },
+  {
+    fault: "stalled responses, behind an edge",
+    inject: async () => stallResponses(await start({ flags: ["--edges", "1"] })),
+    traffic: async (cluster) => exportUnread(cluster),
+    findings: [/^WARN.*THROTTLED.*responses are unread.*affects orders next: kqueuey top/m],
+  },
+  {
+    fault: "a corrupt checkpoint that the node cannot rewrite",
+    inject: async () => {
+      const cluster = await startWithCheckpoint();
+      await cluster.kill(1);
+      const [pages = ""] = filesOf(cluster.node(1).directory, "pages", FIRST_DATA_GROUP);
+      cluster.start(1, { SYSTEM_TEST_FULL_FOLDER: dirname(pages) });
+      await callWithRetries(cluster.url(1), "QueueService/Receive", { queue });
+      // The checkpoint is loaded by now, and the scrub reads it again ten seconds later.
+      corruptCheckpoint(cluster);
+      await waitForLog(cluster, /storage\.corrupt /);
+      return cluster;
+    },
+    findings: [/^FAIL.*corrupt file.*affects orders next: keep the node running.*kqueuey doctor/m],
+  },
+  {
     fault: "a corrupt checkpoint, which the node repairs",
     inject: async () => {
       const cluster = await startWithCheckpoint();
@@ -191,18 +306,16 @@ const ROWS: readonly Row[] = [
     ],
   },
   {
-    fault: "a group whose running nodes have no quorum",
-    inject: async () => {
-      const cluster = await startWithCheckpoint();
-      await cluster.kill(1);
-      corruptCheckpoint(cluster);
-      // The first start finds the corruption and exits. After the second, the replica is in probation.
-      await cluster.start(1).ended();
-      cluster.start(1);
-      return cluster;
-    },
+    fault: "a single node that starts with corrupt metadata",
+    inject: () => restartWithCorruptCheckpoint(0),
+    findings: [/^FAIL +cluster +the data of the only node is corrupt.* next: .*kqueuey restore/m],
+  },
+  {
+    fault: "a single node that starts with a corrupt checkpoint",
+    inject: () => restartWithCorruptCheckpoint(FIRST_DATA_GROUP),
     findings: [
-      /^FAIL.*group 1: quorum lost.* next: check \/readyz.*kqueuey recover --group 1/m,
+      /^FAIL.*group 1: the data of the only node is corrupt.* next: .*kqueuey restore/m,
+      /^FAIL.*corrupt file.*checkpoint.*affects orders next: .*kqueuey restore/m,
       /^WARN.*without a leader in group 1; affects orders next: kqueuey cluster status/m,
     ],
   },
