@@ -20,9 +20,7 @@ export const ENGINE_SUITE: Suite<PlantedBug, ScriptedPlan> = {
   pinFile: new URL("pins.jsonl", import.meta.url),
   workerFile: new URL("trial-worker.ts", import.meta.url),
   planOf(bug, seed) {
-    const drawn = planOf(seed, { faultyMs: FAULTY_MS });
-    // Scenarios cover the scrub of files. Its reads would shift the disk latencies on which the pins depend.
-    const plan = { ...drawn, ...(drawn.scrub && { scrub: { ...drawn.scrub, files: false } }) };
+    const plan = planOf(seed, { faultyMs: FAULTY_MS });
     return { ...(bug.plan?.(plan) ?? plan), scenario: bug.scenario };
   },
   async shrink(plan, firstFailing) {

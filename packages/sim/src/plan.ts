@@ -100,12 +100,8 @@ export interface Plan {
   readonly bootstrap?: boolean;
   /** Whether idle nodes sleep, as servers do. The nodes of in-process test clusters do not. */
   readonly sleeps: boolean;
-  /** If set, each node scrubs its data this long after a start, and then at this interval. See also `scrubsFiles`. */
-  readonly scrub?: {
-    readonly delayMs: number;
-    readonly intervalMs: number;
-    readonly files?: boolean;
-  };
+  /** If set, each node scrubs its data this long after a start, and then at this interval. */
+  readonly scrub?: { readonly delayMs: number; readonly intervalMs: number };
   /** If set, the fault phase begins with a migration to the lowest served level. */
   readonly oldData?: OldDataPlan;
   /** If set, a cluster without old data starts on the previous release. Otherwise it starts at the highest level. */

@@ -35,9 +35,7 @@ export interface ClusterOptions {
   readonly pooling?: { readonly tailBytesMax: number };
   readonly reserveBytes?: number;
   /** The schedule of the scrub. By default there is no scrub, so that scripts control which read finds corruption. */
-  readonly scrub?:
-    | { readonly delayMs: number; readonly intervalMs: number; readonly files?: boolean }
-    | undefined;
+  readonly scrub?: { readonly delayMs: number; readonly intervalMs: number } | undefined;
   /** The memory budget of each node. By default there is none. */
   readonly memoryBytes?: number;
   readonly requestTimeoutMs?: number;
@@ -424,7 +422,6 @@ export class SimCluster {
         // Allow compaction immediately, so that it happens in short runs.
         sparseObservationMs: 0,
         scrubDelayMs: options.scrub?.delayMs ?? Number.POSITIVE_INFINITY,
-        scrubsFiles: options.scrub?.files === true,
         scrubIntervalMs: options.scrub?.intervalMs ?? Number.POSITIVE_INFINITY,
       },
       walSegmentBytes: options.walSegmentBytes ?? 256 * 1024,

@@ -73,7 +73,6 @@ function withScrub(plan: Plan): Plan {
   const scrub = {
     delayMs: random.pick([0, 200, 1_000]),
     intervalMs: random.pick([200, 1_000, 5_000]),
-    files: true,
   };
   return { ...plan, scrub };
 }

@@ -11,7 +11,7 @@ export class SingleNode extends CorruptibleCluster {
   readonly names: readonly string[];
 
   constructor(options: Partial<ClusterOptions> = {}) {
-    const scrub = { delayMs: 0, intervalMs: 1_000, files: true };
+    const scrub = { delayMs: 0, intervalMs: 1_000 };
     super({ nodes: 1, namesMembers: true, scrub, sleeps: true, ...SMALL_FILES, ...options });
     this.names = [...this.compactOutOfWal(2), ...this.sendCoveredBacklog(), "late", "last"];
     this.cluster.world.runFor(6_000);

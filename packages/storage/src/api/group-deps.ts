@@ -41,8 +41,6 @@ export interface GroupStoreLimits {
   readonly scrubDelayMs: number;
   /** The pause between two passes of the scrub. Default one day. */
   readonly scrubIntervalMs: number;
-  /** If false, the scrub verifies only entries, as it did in the recorded runs of the simulator. Default true. */
-  readonly scrubsFiles: boolean;
 }
 
 const MIB = 1024 * 1024;
@@ -58,7 +56,6 @@ export const DEFAULT_LIMITS: GroupStoreLimits = {
   sparseObservationMs: 2_000,
   scrubDelayMs: 10_000,
   scrubIntervalMs: 86_400_000,
-  scrubsFiles: true,
 };
 
 /** Dependencies of a group's store. */

@@ -11,10 +11,10 @@ const limits = { scrubDelayMs: 2_000, scrubIntervalMs: 10_000 };
 const MARKED = Buffer.from("the data that is corrupted");
 
 /** Starts a node whose repair requests stay open until the test responds to them. */
-function setUp(scrubsFiles = true) {
+function setUp() {
   const fetch = vi.fn<RepairPeers["fetch"]>();
   const repairPeers = (): RepairPeers => ({ serveFrom: () => undefined, fetch });
-  const node = new ToyNode(crc32, { repairPeers, limits: { ...limits, scrubsFiles } });
+  const node = new ToyNode(crc32, { repairPeers, limits });
   node.start();
   return { node, fetch, stats: () => must(node.storage, "the storage").scrubStats() };
 }
@@ -43,20 +43,26 @@ test("the first pass waits for the delay after the state has loaded, and the nex
 });
 
 test("a pass over several chunks of the entry map reads all data at its rate and reports its progress", () => {
-  const { node, stats } = setUp(false);
+  const { node, stats } = setUp();
   const entries = 1_100;
   for (let at = 0; at < entries; at++) node.add([body(at, 3 * KIB)]);
   node.run(limits.scrubDelayMs);
-  const read = vi.spyOn(node.disk, "read");
-  const readBytes = (): number => read.mock.calls.reduce((sum, call) => sum + call[2], 0);
+  const read = node.disk.read.bind(node.disk);
+  let readBytes = 0;
+  vi.spyOn(node.disk, "read").mockImplementation((file, position, length, done) => {
+    if (stats().progress > 0) readBytes += length;
+    read(file, position, length, done);
+  });
+  // The pass verifies the files first. Their reads are not counted, and the progress stays at 0 until they end.
+  for (let tick = 0; tick < 100 && stats().progress === 0; tick++) node.run(50);
   node.run(200);
-  expect(readBytes()).toBeLessThan(2_200 * KIB);
+  expect(readBytes).toBeLessThan(2_200 * KIB);
   expect(stats().progress).toBeCloseTo(0.47, 1);
   expect(node.storage?.hasBackgroundWork).toBe(true);
   node.run(500);
   expect(stats()).toEqual({ passes: 1, progress: 1, corruptEntries: 0 });
-  expect(readBytes()).toBeGreaterThan(entries * 3 * KIB);
-  expect(readBytes()).toBeLessThan(entries * 4 * KIB);
+  expect(readBytes).toBeGreaterThan(entries * 3 * KIB);
+  expect(readBytes).toBeLessThan(entries * 4 * KIB);
 });
 
 test.each([true, false])(

@@ -44,7 +44,7 @@ export interface ScrubberDeps extends FileCheckDeps {
   nodeFiles(): readonly ScrubbedFile[];
   readonly stores: ReadonlyMap<GroupId, ScrubbedStore>;
   readonly crc32: Crc32;
-  readonly limits: Pick<GroupStoreLimits, "scrubDelayMs" | "scrubIntervalMs" | "scrubsFiles">;
+  readonly limits: Pick<GroupStoreLimits, "scrubDelayMs" | "scrubIntervalMs">;
 }
 
 /** Schedules and paces the passes of one node. */
@@ -121,7 +121,7 @@ export class Scrubber {
       // An idle node ticks too rarely for one read per tick.
       stepped: () => this.#advance(),
     };
-    if (this.#deps.limits.scrubsFiles) this.#pending.push(new FileScrub(this.#fileChecks(), deps));
+    this.#pending.push(new FileScrub(this.#fileChecks(), deps));
     for (const store of this.#deps.stores.values())
       this.#pending.push(new GroupScrub({ ...deps, ...store.scrubTarget() }));
     this.#entriesInPass = this.#entriesLeft();
