@@ -135,6 +135,19 @@ describe("retried receives", () => {
     expect(bench.proposed).toEqual(["receive", "undelivered"]);
     expect(bench.inFlight).toBe(0);
   });
+
+  test("the retry of an undone long poll is empty, and the next receive gets the message", () => {
+    bench.cancel(bench.receive(first, { waitMs: 20_000 }));
+    bench.commit();
+    bench.commit();
+    bench.receive(second, { waitMs: 20_000 });
+    bench.commit();
+    expect(grantIn(second)?.count).toBe(0);
+    bench.receive(second, { requestId: NO_REQUEST_ID });
+    bench.commit();
+    bench.read();
+    expect(grantIn(second)?.count).toBe(1);
+  });
 });
 
 describe("long polls and sends", () => {
