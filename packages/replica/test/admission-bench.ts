@@ -102,6 +102,7 @@ export class AdmissionBench {
             this.expected += 1;
             return pending;
           },
+          expectLeaseEnds: (_queue, _leases, pending) => pending,
           watch: () => undefined,
           knows: () => false,
           readBodies: (_refs, done) => done([]),

@@ -75,6 +75,8 @@ interface GroupBatchers {
 
 /** Batches the receipt operations of one queue. */
 export class Receipts {
+  /** Whether the queue is near a limit. No entry is deferred then, because the next messages may be waiting for it. */
+  isLimited = false;
   readonly #queue: string;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
@@ -94,7 +96,8 @@ export class Receipts {
   /** Adds `entry` to the next batch for its action. A deferrable entry may wait for others to join it. */
   add(action: ReceiptAction, entry: ReceiptEntry, isDeferrable = false): void {
     const batcher = this.#batchersOf(entry).unawaited[action];
-    if (!batcher.add(entry, RECEIPT_BYTES, isDeferrable)) this.#rejectEntry(entry);
+    if (!batcher.add(entry, RECEIPT_BYTES, isDeferrable && !this.isLimited))
+      this.#rejectEntry(entry);
   }
 
   /** Like `add`, for a caller that awaits the result for up to `timeoutMs`. */

@@ -170,6 +170,7 @@ export class Receiver {
     const all = packed === undefined ? messages : unpackMessages(packed);
     if (pacing === "limited" || pacing === "prioritized") this.#pacing = pacing;
     else if (all.length > 0) this.#pacing = "free";
+    this.#context.receipts.isLimited = this.#pacing === "limited";
     const delivered = all.map((hot) => new DeliveredMessage(hot, this.#context, respondedMs));
     if (lastAttempts !== undefined) markLastAttempts(delivered, lastAttempts);
     return delivered;

@@ -2,7 +2,7 @@
 
 import { messagesOfKey, wasCancelledBefore } from "../apply/dedup/cancelled-keys.ts";
 import { importsOfKey } from "../apply/dedup/imported-keys.ts";
-import { isNearLimit } from "../apply/limits/delivery-limits.ts";
+import { isNearLimit, queueAllowance } from "../apply/limits/delivery-limits.ts";
 import { resultKeyOf } from "../apply/results/results.ts";
 import type { StoredMessage } from "../format/commands/outcome.ts";
 import type { QueueId } from "../format/ids.ts";
@@ -11,6 +11,7 @@ import type { SendOrder } from "../format/messages/send-order.ts";
 import { hasLimits } from "../format/queues/job-attributes.ts";
 import type { Core } from "../state/core.ts";
 import { idOfMoved, locate } from "../state/message-location.ts";
+import type { QueueState } from "../state/queue.ts";
 import type { EndedMessage } from "../state/queue-jobs.ts";
 import type { JobEventCounts } from "../state/statistics/job-events.ts";
 import { growsSchedules, type JobMemory, measureJobMemory } from "./queues/job-memory.ts";
@@ -92,11 +93,22 @@ export class JobsView {
   mayLimitGroups(queueId: QueueId): boolean {
     const queue = this.#core.queues.get(queueId);
     if ((queue?.jobs?.buckets.size ?? 0) > 0) return true;
-    if (queue?.inFlight === 0) return false;
-    const { groupLimit, groupOverrides = [] } = queue?.attributes.jobs ?? {};
-    return (
-      (groupLimit?.inFlight ?? 0) > 0 || groupOverrides.some(({ limit }) => limit.inFlight > 0)
-    );
+    return queue !== undefined && queue.inFlight > 0 && limitsGroupConcurrency(queue);
+  }
+
+  /**
+   * Estimates how many messages the concurrency limits will stop withholding when `leases` leases end. The estimate is
+   * too high if those leases belong to message groups that are not at their limit.
+   */
+  freedByEnding(queueId: QueueId, leases: number): number {
+    const queue = this.#core.queues.get(queueId);
+    if (queue?.jobs === undefined) return 0;
+    const ending = Math.min(leases, queue.inFlight);
+    const parked = queue.fair?.parkedReady ?? 0;
+    const ready = queue.fifo?.groups.inRound ?? queue.available - parked;
+    const unparked = parked > 0 && limitsGroupConcurrency(queue) ? Math.min(parked, ending) : 0;
+    const allowed = queueAllowance(this.#core, queue, queue.inFlight - ending);
+    return Math.min(allowed, ready + unparked) - Math.min(queueAllowance(this.#core, queue), ready);
   }
 
   /** Whether workers must not prefetch from the queue, because a limit could soon take effect. */
@@ -216,4 +228,9 @@ export class JobsView {
   dueSchedules(wallMs: number, limit: number): readonly ScheduleView[] {
     return dueSchedules(this.#core, wallMs, limit);
   }
+}
+
+function limitsGroupConcurrency({ attributes }: QueueState): boolean {
+  const { groupLimit, groupOverrides = [] } = attributes.jobs ?? {};
+  return (groupLimit?.inFlight ?? 0) > 0 || groupOverrides.some(({ limit }) => limit.inFlight > 0);
 }

@@ -41,7 +41,8 @@ import { WaitingCompletions } from "./waiting-completions.ts";
 export interface RequestAdmissionDeps
   extends QueryHandlerDeps,
     Pick<LeaderContext, "allows" | "propose"> {
-  readonly receives: Pick<ReceiveHandler, "submit" | "expectSend"> & QueryHandlerDeps["receives"];
+  readonly receives: Pick<ReceiveHandler, "submit" | "expectSend" | "expectLeaseEnds"> &
+    QueryHandlerDeps["receives"];
   readonly grants: Pick<GrantDelivery, "mayUndo">;
   readonly publishes: Pick<PublishBarrier, "expect" | "expectFollowUps" | "reply" | "read">;
   readonly reconciler: Pick<Reconciler, "reply">;
@@ -63,6 +64,15 @@ const WRONG_STATE: EngineReply = {
 };
 /** The approximate memory that a waiting request uses in addition to its command. */
 const REQUEST_BYTES = 200;
+/** The commands with which workers end their leases. */
+const ENDS_LEASES: ReadonlySet<CommandKind> = new Set([
+  "tombstone",
+  "tombstoneRanges",
+  "release",
+  "releaseJobs",
+  "fail",
+  "complete",
+]);
 
 /** What the reply to a command depends on. */
 interface AdmittedCommand {
@@ -217,7 +227,9 @@ export class RequestAdmission {
         ticket.reply({ kind: "not-leader", leader: this.#deps.role().leader });
       },
     };
-    const announced = this.#announce(command, queueId, stores, pending);
+    let announced = this.#announce(command, queueId, stores, pending);
+    if (queueId !== 0 && ENDS_LEASES.has(spec.kind))
+      announced = this.#deps.receives.expectLeaseEnds(queueId, operations, announced);
     if (batch === undefined) {
       this.#revivals.propose(queueId, command, operations, announced);
       return;

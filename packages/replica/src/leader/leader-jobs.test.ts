@@ -77,4 +77,32 @@ describe("job control at a single leader", () => {
     harness.submit(commandOf(completeOf(grant)));
     expect(textsOf(replies[0])).toEqual(["next"]);
   });
+
+  const ONE = { inFlight: 1, rate: undefined };
+  const ofTenant = (text: string) => jobOf(text, { groupKey: new Uint8Array(16).fill(1) });
+
+  test.each([
+    ["queue", { limit: ONE }],
+    ["message group", { groupLimit: ONE }],
+  ])(
+    "at the limit of a %s, an acknowledgement shares its entry with the receive that it permits",
+    (_, jobs) => {
+      const send = sendJobsOf(QUEUE, ofTenant("first"), ofTenant("second"), ofTenant("third"));
+      const harness = leaderWith(setJobsOf(QUEUE, jobs), send);
+      const grant = grantOf(harness.submit(receiveOf(QUEUE)).replies[0]);
+      const { replies } = harness.submit(receiveOf(QUEUE, 5_000));
+      const { lastIndex } = harness;
+      harness.submit(commandOf(completeOf(grant)));
+      expect(textsOf(replies[0])).toEqual(["second"]);
+      expect(harness.lastIndex).toBe(lastIndex + 1);
+
+      // A repeated acknowledgement ends no lease, so the receive that was proposed with it continues to wait.
+      const next = harness.submit(receiveOf(QUEUE, 5_000)).replies;
+      harness.submit(commandOf(completeOf(grant)));
+      expect(next).toEqual([]);
+      expect(harness.lastIndex).toBe(lastIndex + 2);
+      harness.submit(commandOf(completeOf(grantOf(replies[0]))));
+      expect(textsOf(next[0])).toEqual(["third"]);
+    },
+  );
 });

@@ -265,7 +265,22 @@ export class ReceiveHandler {
     if (attributes === undefined) return pending;
     const count =
       typeof send === "number" ? send : countUndelayedMessages(send, attributes.delayMs);
-    if (count === 0) return pending;
+    return this.#expect(queue, count, pending);
+  }
+
+  /**
+   * Like `expectSend`, for a command that ends leases. Under a concurrency limit, the receives that it permits then
+   * share its entry. The state machine still enforces the limit, so a wrong estimate only causes an empty receive.
+   */
+  expectLeaseEnds(queue: QueueId, leases: number, pending: PendingCommand): PendingCommand {
+    const incoming = this.#waiters.incoming(queue);
+    const freed = this.#deps.machine().jobs.freedByEnding(queue, incoming + leases);
+    return this.#expect(queue, freed - incoming, pending);
+  }
+
+  /** Counts `count` messages as incoming until their command is applied or lost. */
+  #expect(queue: QueueId, count: number, pending: PendingCommand): PendingCommand {
+    if (count <= 0) return pending;
     this.#waiters.expectSend(queue, count);
     this.#woken.add(queue);
     return {

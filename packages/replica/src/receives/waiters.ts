@@ -3,8 +3,8 @@
  * when messages are available for it, so ten thousand idle workers cost nothing.
  *
  * A queue's *reserved* messages are those that proposed receives will take, and its *incoming* messages are those that
- * proposed sends will add. Waiters are dispatched in FIFO order, and only for unreserved messages. A waiter that is
- * proposed but gets no messages returns to the front of its wait queue.
+ * proposed commands will add or free from a limit. Waiters are dispatched in FIFO order, and only for unreserved
+ * messages. A waiter that is proposed but gets no messages returns to the front of its wait queue.
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import { assert, Heap } from "@kqueuey/base";
@@ -79,7 +79,7 @@ export class Waiters {
     return stored > (this.#queues.get(queue)?.proposed ?? 0);
   }
 
-  /** Returns the number of messages that proposed sends will add to the queue. */
+  /** Returns the number of messages that proposed commands will make receivable. */
   incoming(queue: QueueId): number {
     return this.#queues.get(queue)?.incoming ?? 0;
   }

@@ -37,11 +37,15 @@ export const RESTRICTIONS = [
   "group-held",
 ] as const;
 
-/** Returns how many leases the queue's own limit allows now. */
-export function queueAllowance(core: Pick<Core, "now">, queue: QueueState): number {
+/** Returns how many leases the queue's own limit allows now, while `inFlight` messages are leased. */
+export function queueAllowance(
+  core: Pick<Core, "now">,
+  queue: QueueState,
+  inFlight: number = queue.inFlight,
+): number {
   const limit = queue.attributes.jobs?.limit;
   if (limit === undefined || queue.jobs === undefined) return Number.POSITIVE_INFINITY;
-  const free = limit.inFlight === 0 ? Number.POSITIVE_INFINITY : limit.inFlight - queue.inFlight;
+  const free = limit.inFlight === 0 ? Number.POSITIVE_INFINITY : limit.inFlight - inFlight;
   const tokens = limit.rate && tokensIn(queue.jobs.bucket, limit.rate, core.now);
   return Math.max(0, Math.min(free, tokens ?? free));
 }
