@@ -115,9 +115,9 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 19,
-    schemas: "59c038860324954d",
+    schemas: "0da7f88d0a54b9a1",
     summary:
       "The number of partly searched messages in a peek, importing messages, export locks, batch caps, " +
-      "lists of manageable queues and topics, messages that a move task has skipped.",
+      "lists of manageable queues and topics, messages that a move task has skipped, sequence numbers in cancellations.",
   },
 ];

@@ -84,7 +84,11 @@ test("purging more than a page of dead letters keeps the other messages of a sha
   await client.queue("other").send("live");
   await deadLetter(cluster, "second", ["of second"]);
   await deadLetter(cluster, "q", Array(101).fill("of q"));
+  const exchange = vi.spyOn(Admin.prototype, "exchange");
+  onTestFinished(() => exchange.mockRestore());
   expect(await client.purgeDeadLetters("q")).toEqual({ deleted: 101 });
+  // Without the sequence number, the node would scan the other dead letters for each id.
+  expect(exchange.mock.lastCall?.slice(0, 2)).toMatchObject(["cancelMessage", { sequence: 103n }]);
   expect(await textsIn(client, "other")).toEqual(["live", "of second"]);
 });
 

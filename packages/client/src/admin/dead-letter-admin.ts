@@ -82,10 +82,10 @@ export async function purgeDeadLetters(
     const page = await admin.exchange("peekMessages", { after, ...query }, options);
     const cancellations = page.messages
       .filter(({ deadLetterSource }) => deadLetterSource === source)
-      .map(({ messageId }) => {
+      .map(({ messageId, sequence }) => {
         // A cancellation on the source queue would also delete a message that has just been redriven.
         const target = { case: "messageId", value: messageId } as const;
-        const request = { queue, target, requestId: ids.next() };
+        const request = { queue, target, sequence, requestId: ids.next() };
         return admin.exchange("cancelMessage", request, options, { requirement });
       });
     const responses = await Promise.all(cancellations);

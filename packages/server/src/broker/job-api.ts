@@ -11,7 +11,11 @@ export type MessageTarget =
   | { readonly key: string; readonly checkSender?: SenderCheck };
 
 /** The message to cancel. With `includesRunning`, it may be in flight. */
-export type CancelTarget = MessageTarget & { readonly includesRunning?: true };
+export type CancelTarget = MessageTarget & {
+  readonly includesRunning?: true;
+  /** The sequence number at which a peek has shown the message. It only saves the search for the id. */
+  readonly sequence?: number;
+};
 
 /** Why a call did not change a message. `ChangeMessageResponse` in jobs.proto describes the values. */
 export type UnchangedReason = "in_flight" | "moving" | "gone" | "not_dead_letter" | "dead_letter";

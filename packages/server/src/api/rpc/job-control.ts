@@ -44,9 +44,14 @@ const ORDER_RANGE = { min: 0, max: 2 ** 48 - 1 };
 
 /** The handlers of JobService. */
 export const JOB_HANDLERS: Handlers<keyof typeof JobService.method> = {
-  async cancelMessage(broker, caller, { queue, target, running, requestId }) {
+  async cancelMessage(broker, caller, { queue, target, running, sequence, requestId }) {
     const context = contextFor(caller, queue, requestId);
-    const which = { ...(running && { includesRunning: running }), ...fromTarget(target) };
+    checkRange("sequence", Number(sequence), ORDER_RANGE);
+    const which = {
+      ...(running && { includesRunning: running }),
+      ...(sequence > 0n && target.case === "messageId" && { sequence: Number(sequence) }),
+      ...fromTarget(target),
+    };
     return { outcome: await broker.cancelMessage(context, queue, which) };
   },
   async rescheduleMessage(broker, caller, { queue, target, requestId, ...delay }) {

@@ -1,8 +1,8 @@
 /** Finds a message by its id, in any partition of its queue or of that queue's dead-letter queue. */
-import { must } from "@kqueuey/base";
+import { equalBytes, must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { type CatalogueEntry, messageIdBytes } from "@kqueuey/queue";
-import type { InspectQuery, InspectResult } from "@kqueuey/replica";
+import { type CatalogueEntry, messageId, messageIdBytes } from "@kqueuey/queue";
+import type { InspectedMessage, InspectQuery, InspectResult } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
 import { callEngine, ignoreNotFound, queueNotFound, unexpectedReply } from "./engine-call.ts";
 import { type Holder, holdersOf } from "./holders.ts";
@@ -58,6 +58,28 @@ export async function findMessage(
     return here;
   const why = { ...response.why, deadLetterQueue: target.queueId };
   return { response: { ...response, why, message }, where: there.where };
+}
+
+/**
+ * Returns the message if a partition of the queue has it at `sequence`. Unlike `findMessage`, this needs no scan for a
+ * message that was moved into the queue. It ignores errors, because the caller continues with `findMessage`.
+ */
+export function findAtSequence(
+  calls: QueueCalls,
+  { context, location }: QueueCall,
+  id: Uint8Array,
+  sequence: number,
+): Promise<{ readonly message: InspectedMessage; readonly where: Holder } | undefined> {
+  const peek = { kind: "peek", order: "all", after: sequence - 1, limit: 1, bodyBytes: 0 } as const;
+  const responses = holdersOf(location).map(async (where) => {
+    const page = await inspect(calls, context, where, { queueId: where.queueId, ...peek });
+    const message = page.kind === "peeked" ? page.messages[0] : undefined;
+    if (message === undefined) return undefined;
+    const { originQueue, originSequence } = message.view;
+    const actual = messageId(calls.secret.get().bytes, originQueue, originSequence);
+    return equalBytes(parseMessageId(actual), id) ? { message, where } : undefined;
+  });
+  return firstMatch(responses, (found) => found !== undefined);
 }
 
 /** Returns the dead-letter queue of a queue, unless it has none or is its own. */

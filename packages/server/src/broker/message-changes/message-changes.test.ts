@@ -1,5 +1,6 @@
 /** Tests cancelling, rescheduling and retrying single messages, wherever they are stored. */
 import { KQueueyError } from "@kqueuey/contract";
+import { QueueMachine } from "@kqueuey/queue";
 import { describe, expect, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { context, FIFO, numbered } from "../../../test/partition-bench.ts";
@@ -63,6 +64,29 @@ describe.each([
       expect(await bench.texts("dead")).toEqual([]);
     },
   );
+
+  test("the sequence number from a peek saves the search, and never selects another message", async () => {
+    const bench = await started();
+    const ids: string[] = [];
+    for (const body of ["a", "b", "c"]) ids.push(await bench.deadLetter("q", body));
+    const peeked = await bench.peek("dead");
+    const [a = "", b = "", c = ""] = ids;
+    const cancel = (messageId: string, peekedId: string, requestId?: string) => {
+      const sequence = peeked.find((each) => each.messageId === peekedId)?.sequence ?? 0;
+      return bench.run((broker) =>
+        broker.cancelMessage(context(requestId), "dead", { messageId, sequence }),
+      );
+    };
+    const search = vi.spyOn(QueueMachine.prototype, "explain");
+    expect(await cancel(a, a, "once")).toBe("cancelled");
+    expect(search).not.toHaveBeenCalled();
+    expect(await cancel(a, a, "once")).toBe("cancelled");
+    expect(await cancel(a, a)).toBe("gone");
+    expect(await cancel(b, c)).toBe("cancelled");
+    expect(search).toHaveBeenCalled();
+    search.mockRestore();
+    expect(await bench.texts("dead")).toEqual(["c"]);
+  });
 
   test("a repeated call gets its original outcome and changes nothing, even after a failover", async () => {
     const bench = await started();

@@ -32,6 +32,7 @@ import { ifAppliedToDeletedQueue, rejectionError, unexpectedReply } from "../cal
 import { type Holder, holdersOf } from "../calls/holders.ts";
 import {
   type FoundMessage,
+  findAtSequence,
   findMessage,
   locateDeadLetterQueue,
   parseMessageId,
@@ -156,6 +157,15 @@ export class MessageChanges {
   /** Finds a message that is in the queue, or that the queue has dead-lettered. */
   async #find(call: ChangeCall, id: Uint8Array): Promise<Located | undefined> {
     const { context, queue, location } = call;
+    const { target } = call.change;
+    const checkSender = "checkSender" in target ? target.checkSender : undefined;
+    if (target.sequence !== undefined) {
+      const peeked = await findAtSequence(this.#calls, call, id, target.sequence);
+      if (peeked !== undefined) {
+        checkSender?.(senderOf(peeked.message));
+        return { message: peeked.message.view, deadLetterQueue: undefined, where: peeked.where };
+      }
+    }
     let found = await findMessage(this.#calls, call, id);
     if (found.response.message === undefined) {
       await this.#calls.confirmPartitions(context, queue, location);
@@ -164,8 +174,7 @@ export class MessageChanges {
     }
     if (found.response.message === undefined) return undefined;
     const message = found.response.message.view;
-    const { target } = call.change;
-    if ("checkSender" in target) target.checkSender?.(senderOf(found.response.message));
+    checkSender?.(senderOf(found.response.message));
     const { deadLetterQueue } = found.response.why;
     const isForeign = deadLetterQueue !== undefined && message.sourceQueue !== location.queueId;
     return isForeign ? undefined : { message, deadLetterQueue, where: found.where };
