@@ -25,8 +25,8 @@ interface FollowUp {
 /** What a `Complete` call does for one delivery. */
 export interface CompletionRequest {
   readonly receiptHandle: string;
-  /** The value to store, or undefined for none. */
-  readonly result: unknown;
+  /** The value to store, from `encodeResult`. */
+  readonly result: string | Uint8Array | undefined;
   readonly followUps: FollowUps | undefined;
 }
 
@@ -48,6 +48,11 @@ export class FollowUps {
 
   get size(): number {
     return this.#all.length;
+  }
+
+  /** The size of the messages that have been validated. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /**
@@ -104,13 +109,13 @@ export class FollowUps {
   }
 }
 
-/** Makes the `Complete` call. Rejects without an acknowledgement if the result or a message is invalid. */
+/** Makes the `Complete` call. Rejects without an acknowledgement if a message is invalid. */
 export async function complete(
   calls: QueueCalls,
   { receiptHandle, result, followUps }: CompletionRequest,
   options: CallOptions,
 ): Promise<CompletionOutcome> {
-  const stored = result === undefined ? {} : { result: textOrData(encodeResult(result)) };
+  const stored = result === undefined ? {} : { result: textOrData(result) };
   const all = (await followUps?.all()) ?? [];
   const messages = all.map(({ kind, name, message }) => ({
     queue: kind === "queue" ? name : "",
@@ -123,8 +128,10 @@ export async function complete(
   return knownOutcome(outcome, ["effective", "gone", "stale"]);
 }
 
-function encodeResult(result: unknown): string | Uint8Array {
-  const encoded = result instanceof Uint8Array ? result : resultAsJson(result);
+/** Serialises or copies a result, because the next handler may change it. Throws an `InvalidResultError`. */
+export function encodeResult(result: unknown): CompletionRequest["result"] {
+  if (result === undefined) return undefined;
+  const encoded = result instanceof Uint8Array ? new Uint8Array(result) : resultAsJson(result);
   const bytes = Buffer.byteLength(encoded);
   const { max } = JOB_LIMITS.resultBytes;
   if (bytes <= max) return encoded;

@@ -25,7 +25,7 @@ import type {
 } from "../api/schedule-types.ts";
 import type { CallOptions, Receipt, Sent } from "../api/types.ts";
 import { DeliveredMessage } from "../consumer/delivered-message.ts";
-import { complete, FollowUps } from "../follow-ups/completion.ts";
+import { complete, encodeResult, FollowUps } from "../follow-ups/completion.ts";
 import { rejectMessageOptions } from "../producer/outgoing-message.ts";
 import type { Results } from "../results/results.ts";
 import { checkIsDefinition, type Schedules } from "../schedules/schedules.ts";
@@ -120,7 +120,7 @@ export abstract class BaseQueue {
       rejectMessageOptions(entry);
       followUps.add("topic", entry.topic, entry.message);
     }
-    const request = { receiptHandle: handleOf(receipt), result, followUps };
+    const request = { receiptHandle: handleOf(receipt), result: encodeResult(result), followUps };
     const run = async (): Promise<boolean> =>
       (await complete(this.#deps.calls, request, options)) === "effective";
     return receipt instanceof DeliveredMessage ? receipt.completeWith(run) : run();

@@ -22,6 +22,10 @@ export class ActiveHandler implements MessageContext {
   hasEnded = false;
   /** Whether the handler has thrown, or the cluster has refused its outputs. */
   hasThrown = false;
+  /** Whether the handler has ended and offered its concurrency slot, and only the cluster's response is outstanding. */
+  isSettling = false;
+  /** Whether the handler's duration has been recorded for prefetching. */
+  isMeasured = false;
   /** Cancels the timer for the timeout or, after the timeout, for abandoning the handler. */
   cancelTimeout: (() => void) | undefined;
   /** Why the handler was aborted, if it was. */
@@ -89,6 +93,12 @@ export class ActiveHandler implements MessageContext {
  */
 export class ActiveHandlers {
   readonly #all: ActiveHandler[] = [];
+  #settling = 0;
+
+  /** The number of handlers for which `isSettling` is true. */
+  get settling(): number {
+    return this.#settling;
+  }
 
   get size(): number {
     return this.#all.length;
@@ -115,8 +125,16 @@ export class ActiveHandlers {
     this.#all.push(running);
   }
 
-  delete({ message }: ActiveHandler): void {
+  setSettling(running: ActiveHandler, isSettling: boolean): void {
+    if (running.isSettling === isSettling || this.of(running.message) === undefined) return;
+    running.isSettling = isSettling;
+    this.#settling += isSettling ? 1 : -1;
+  }
+
+  delete(running: ActiveHandler): void {
+    const { message } = running;
     if (this.of(message) === undefined) return;
+    this.setSettling(running, false);
     const last = this.#all.pop();
     if (last === undefined || last.message === message) return;
     last.message.handlerIndex = message.handlerIndex;
@@ -125,5 +143,6 @@ export class ActiveHandlers {
 
   clear(): void {
     this.#all.length = 0;
+    this.#settling = 0;
   }
 }

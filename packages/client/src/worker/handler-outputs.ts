@@ -7,7 +7,12 @@ import type { Timers } from "../api/transport.ts";
 import { offers, warnProgressUnsupported } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { truncateFailure } from "../failures/failure-text.ts";
-import { type CompletionOutcome, complete, FollowUps } from "../follow-ups/completion.ts";
+import {
+  type CompletionOutcome,
+  complete,
+  encodeResult,
+  FollowUps,
+} from "../follow-ups/completion.ts";
 import { BaseQueue } from "../handles/base-queue.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
 import { ClientTopic } from "../topics/topic.ts";
@@ -23,6 +28,15 @@ const NO_ROOM_CODES: ReadonlySet<string> = new Set([
   "THROTTLED",
   "DEADLINE_EXCEEDED",
 ]);
+
+/** A handler with more bytes of follow-up messages keeps its slot, which bounds the memory of pending completions. */
+const SMALL_OUTPUT_BYTES_MAX = 65_536;
+
+/** Changes whether a handler that has ended counts against the worker's concurrency. */
+export interface SlotControl<Handler> {
+  freeSlot(handler: Handler): void;
+  occupySlot(handler: Handler): void;
+}
 
 /** The collaborators of `HandlerOutputs`. */
 export interface HandlerOutputsDeps {
@@ -98,16 +112,28 @@ export class HandlerOutputs {
 
   /**
    * Acknowledges the message of a handler that returned `value`, together with its outputs. While the cluster has no
-   * room for them, it keeps trying until the handler is aborted, so that its work is not repeated.
+   * room for them, it keeps trying until the handler is aborted, so that its work is not repeated. The handler
+   * then occupies a slot again, so that the worker stops starting jobs that it cannot complete.
    */
-  async complete(handler: RunningHandler, value: unknown): Promise<CompletionOutcome> {
+  async complete<Handler extends RunningHandler>(
+    handler: Handler,
+    value: unknown,
+    slots: SlotControl<Handler>,
+  ): Promise<CompletionOutcome> {
     const { message, followUps } = handler;
     const result = message.keepsResult ? value : undefined;
-    const request = { receiptHandle: message.receiptHandle, result, followUps };
+    const request = {
+      receiptHandle: message.receiptHandle,
+      result: encodeResult(result),
+      followUps,
+    };
+    await followUps?.all();
+    if ((followUps?.bytes ?? 0) <= SMALL_OUTPUT_BYTES_MAX) slots.freeSlot(handler);
     for (let attempt = 1; ; attempt++) {
       try {
         return await complete(this.#deps.calls, request, {});
       } catch (error) {
+        slots.occupySlot(handler);
         const hasNoRoom = error instanceof KQueueyError && NO_ROOM_CODES.has(error.code);
         if (!hasNoRoom || handler.abortReason !== undefined) throw error;
         if (attempt === 1) this.#report(error, message);

@@ -22,6 +22,7 @@ import {
   type HandlerOutputs,
   hasOutputs,
   lostOutputsError,
+  type SlotControl,
 } from "./handler-outputs.ts";
 import type { OverdueHandlers } from "./overdue-handlers.ts";
 import type { Releaser } from "./releaser.ts";
@@ -35,7 +36,7 @@ const INTERRUPTED: Retry = { ms: 0, failure: "the worker stopped while processin
 /** The user's handler, or the wrapper that traces it. */
 export type WorkerHandler = (message: Message, running: ActiveHandler) => unknown;
 
-interface HandlerRunnerDeps {
+interface HandlerRunnerDeps extends SlotControl<ActiveHandler> {
   readonly timers: Timers;
   readonly deadLetters: DeadLetters;
   readonly context: CallerContext;
@@ -49,7 +50,7 @@ interface HandlerRunnerDeps {
   isPaused(): boolean;
   /** Passes an error to the worker's `onError`. */
   report(error: unknown, message: Message): void;
-  /** Called once for each handler, when it no longer counts as running. */
+  /** Called once for each handler, when its message needs no further attention. */
   ended(running: ActiveHandler): void;
 }
 
@@ -156,13 +157,13 @@ export class HandlerRunner {
     this.#deps.ended(running);
   }
 
-  /** The handler counts as running until the call ends, so that the lease is renewed and `stop` waits for it. */
+  /** The worker tracks the handler until the call ends, so that the lease is renewed and `stop` waits for it. */
   #complete(running: ActiveHandler, value: unknown): void {
     const { message, abortReason } = running;
     running.cancelTimeout?.();
     message.settled = true;
     this.unconfirmedCompletions += 1;
-    this.#deps.outputs.complete(running, value).then(
+    this.#deps.outputs.complete(running, value, this.#deps).then(
       (outcome) => {
         this.unconfirmedCompletions -= 1;
         if (abortReason?.code !== "DEADLINE_EXCEEDED") this.completed += 1;

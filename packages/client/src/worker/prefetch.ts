@@ -40,6 +40,11 @@ export class PrefetchTuner {
     this.#sinceMs = nowMs;
   }
 
+  /** The upper bound of `allowance`. */
+  get count(): number {
+    return this.#count;
+  }
+
   /** Whether the consumer prefetches at all. */
   get isActive(): boolean {
     return this.#isFixed ? !this.#hasStalled : this.#fast + this.#fastBefore > 0;

@@ -6,6 +6,9 @@
  *     received -> waiting -> running -> tombstoned (handler returned) or released (handler threw)
  *                     \-> released (waited too long, worker stopped, lease almost over)
  *
+ * A handler that has ended frees its slot while the cluster stores its outputs. At most as many handlers do so as the
+ * worker may prefetch, so a crash repeats no more finished jobs than one poll delivers, as with plain acknowledgements.
+ *
  * With a batch handler, a message joins a batch instead of starting a handler, and each batch occupies one slot.
  */
 
@@ -162,7 +165,7 @@ export class QueueWorker implements WorkerHandle {
     const completions = hasEnded ? this.#runner.unconfirmedCompletions : 0;
     const unconfirmed = hasEnded ? completions + this.#settlements.unconfirmed : 0;
     return {
-      running: this.#running.size - filling,
+      running: this.#running.size - this.#running.settling - filling,
       waiting: this.#waiting.length + (this.#groups?.blocked ?? 0) + filling,
       completed: this.#runner.completed + completions,
       failed: this.#runner.failed,
@@ -218,6 +221,8 @@ export class QueueWorker implements WorkerHandle {
       shutdown: this.#shutdown,
       isPaused: () => this.#isPaused,
       report: (error, message) => this.#report(error, message),
+      freeSlot: (running) => this.#freeSlot(running),
+      occupySlot: (running) => this.#running.setSettling(running, false),
       ended: (running) => this.#handlerEnded(running),
     });
   }
@@ -266,7 +271,9 @@ export class QueueWorker implements WorkerHandle {
   }
 
   get #occupiedSlots(): number {
-    return this.#batches?.running ?? this.#running.size - this.#overdue.freedSlots;
+    if (this.#batches !== undefined) return this.#batches.running;
+    const settling = Math.min(this.#running.settling, this.#prefetchTuner.count);
+    return this.#running.size - settling - this.#overdue.freedSlots;
   }
 
   #pollFailed(error: unknown): void {
@@ -459,6 +466,15 @@ export class QueueWorker implements WorkerHandle {
     this.#runner.run(running);
   }
 
+  #freeSlot(running: ActiveHandler): void {
+    // `OverdueHandlers` decides when an aborted handler frees its slot.
+    if (this.#batches !== undefined || running.abortReason !== undefined) return;
+    this.#running.setSettling(running, true);
+    if (this.#shutdown.hasBegun) return;
+    this.#recordDuration(running);
+    this.#resume();
+  }
+
   #handlerEnded(running: ActiveHandler): void {
     running.end();
     this.#leases.drop(running.message);
@@ -470,13 +486,19 @@ export class QueueWorker implements WorkerHandle {
     }
     // A batch frees its slot only when all its messages have ended.
     if (this.#batches !== undefined) return;
+    this.#recordDuration(running);
+    this.#resume();
+  }
+
+  #recordDuration(running: ActiveHandler): void {
+    if (running.isMeasured) return;
+    running.isMeasured = true;
     const nowMs = this.#deps.timers.nowMs();
     this.#prefetchTuner.recordHandler(running.startedMs, nowMs);
     if (this.#groups !== undefined) {
       this.#groupPrefetch.recordDuration(nowMs - running.startedMs);
       if (this.#groupPrefetch.isSlow) this.#releaser.releaseBlocked();
     }
-    this.#resume();
   }
 
   #report(error: unknown, message: Message | undefined): void {
