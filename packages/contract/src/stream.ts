@@ -103,6 +103,7 @@ export const METHOD = {
   unsubscribe: 70,
   listSubscriptions: 71,
   discardBacklog: 72,
+  completeBatch: 73,
 } as const;
 
 /** The name of a stream method. */

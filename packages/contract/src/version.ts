@@ -115,9 +115,9 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 19,
-    schemas: "0da7f88d0a54b9a1",
+    schemas: "3112fc6793442c93",
     summary:
       "The number of partly searched messages in a peek, importing messages, export locks, batch caps, " +
-      "lists of manageable queues and topics, messages that a move task has skipped, sequence numbers in cancellations.",
+      "lists of manageable queues and topics, CompleteBatch, messages that a move task has skipped, sequence numbers in cancellations.",
   },
 ];

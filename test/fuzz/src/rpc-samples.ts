@@ -5,6 +5,7 @@ import { type DescMessage, fromJson, type JsonObject, toBinary } from "@bufbuild
 import {
   CancelMessageRequestSchema,
   CancelMoveTaskRequestSchema,
+  CompleteBatchRequestSchema,
   CompleteRequestSchema,
   CreateQueueRequestSchema,
   DeleteQueueRequestSchema,
@@ -123,6 +124,13 @@ function jobSamples(queue: string, [receiptHandle = ""]: readonly string[]): rea
       receiptHandle,
       text: "ok",
       messages: followUps,
+    }),
+    sample("completeBatch", CompleteBatchRequestSchema, {
+      queue,
+      entries: [
+        { receiptHandle, text: "ok", messages: followUps, requestId: "r" },
+        { receiptHandle },
+      ],
     }),
     sample("getResult", GetResultRequestSchema, { queue, messageId }),
     sample("putSchedule", PutScheduleRequestSchema, { queue, name: "n", definition }),

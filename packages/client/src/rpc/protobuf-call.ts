@@ -45,6 +45,7 @@ const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> 
   importMessages: { mutates: true },
   lockExport: { mutates: true },
   complete: { mutates: true },
+  completeBatch: { mutates: true },
   putSchedule: { mutates: true },
   listSchedules: { mutates: false },
   deleteSchedule: { mutates: true },

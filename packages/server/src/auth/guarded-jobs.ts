@@ -1,5 +1,6 @@
 /** Guards the job control calls that need more checks than their rows in the operation table state. */
 import type { CallContext } from "../broker/broker.ts";
+import { completeAccepted } from "../broker/follow-ups/failed-completions.ts";
 import type { JobApi, MessageTarget, QueueAccessCheck, Schedule } from "../broker/job-api.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { authorizeAgain, type GuardCall } from "./call-guard.ts";
@@ -16,12 +17,33 @@ export function guardJobCalls(
   return {
     ...guardMessageCalls(broker, authorizer, guarded),
     ...guardScheduleCalls(broker, authorizer, guarded),
+    completeBatch: guarded("completeBatch", withAuthorizedTargets(broker, authorizer), {
+      sizeOf: (entries) => entries.reduce((sum, entry) => sum + completionBytes(entry), 0),
+    }),
     importMessages: guarded(
       "importMessages",
       (...args: Parameters<JobApi["importMessages"]>) => broker.importMessages(...args),
       { sizeOf: (messages) => messageBytes(messages.map(({ message }) => message)) },
     ),
   };
+}
+
+/** Refuses the entries that have a follow-up message which the caller may not send or publish. */
+function withAuthorizedTargets(broker: JobApi, authorizer: Authorizer): JobApi["completeBatch"] {
+  return (context, queue, entries) =>
+    completeAccepted(
+      entries,
+      (entry) => {
+        for (const { queue: target, isTopic } of entry.messages) {
+          const rejection = authorizer.authorize(context, isTopic ? "publish" : "send", target);
+          if (rejection === undefined) continue;
+          authorizer.recordAudit(context, "complete", queue, rejection);
+          throw rejection;
+        }
+        return entry;
+      },
+      (accepted) => broker.completeBatch(context, queue, accepted),
+    );
 }
 
 function guardMessageCalls(

@@ -1,5 +1,6 @@
 /** The job control part of `Broker`: changing single messages, results and schedules. It mirrors jobs.proto. */
 
+import type { KQueueyError } from "@kqueuey/contract";
 import type { CallContext } from "./call-context.ts";
 import type { ExportApi } from "./export-api.ts";
 import type { NewMessage } from "./new-message.ts";
@@ -55,6 +56,19 @@ export interface Completed {
   /** The ids of the follow-up messages, in order. It is empty unless the outcome is `effective`. */
   readonly messageIds: readonly string[];
 }
+
+/** An entry of `completeBatch`. It is the same request as a `complete` whose context has its request id. */
+export interface CompletionEntry extends Completion {
+  readonly requestId?: string | undefined;
+}
+
+/** An entry that has failed. Its error is plain data, because an edge gets it through a pipe. */
+export interface FailedCompletion extends Pick<KQueueyError, "code" | "message" | "details"> {
+  readonly outcome: "error";
+}
+
+/** The result of one entry of `completeBatch`. */
+export type CompletionResult = Completed | FailedCompletion;
 
 /** The status of a message. `GetResultResponse` in jobs.proto describes the values. */
 export type JobStatus =
@@ -162,6 +176,12 @@ export interface JobApi extends ExportApi {
   ): Promise<ChangeOutcome>;
   /** Acknowledges one delivery, stores its result and sends the follow-up messages in one step. */
   complete(context: CallContext, queue: string, completion: Completion): Promise<Completed>;
+  /** Completes many deliveries independently of each other, and returns their results in order. */
+  completeBatch(
+    context: CallContext,
+    queue: string,
+    entries: readonly CompletionEntry[],
+  ): Promise<readonly CompletionResult[]>;
   /** Returns the status of a message, after waiting up to `waitMs` for it to end. */
   getResult(
     context: CallContext,

@@ -161,6 +161,7 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
   lockExport: { on: "queue", needs: "receive", actions: ["DeleteMessage"], metric: "move" },
   /** Each follow-up message also needs `send` on its queue. */
   complete: { on: "queue", needs: "receive", actions: ["DeleteMessage"], metric: "tombstone" },
+  completeBatch: { on: "queue", needs: "receive", actions: ["DeleteMessage"], metric: "tombstone" },
   getResult: { on: "queue", needs: "receive", actions: ["ReceiveMessage"], metric: "get_result" },
 
   /** Putting, resuming and running a schedule also need `send`. */

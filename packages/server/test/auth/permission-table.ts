@@ -96,6 +96,7 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   importMessages: ["importMessages", { queue }],
   lockExport: ["lockExport", { queue }],
   complete: ["complete", { queue, receiptHandle: "x" }],
+  completeBatch: ["completeBatch", { queue, entries: [{ receiptHandle: "x" }] }],
   getResult: ["getResult", { queue, messageId: "x" }, "send or receive"],
   putSchedule: [
     "putSchedule",

@@ -43,6 +43,7 @@ const BATCH_METHODS: ReadonlySet<DescMethod> = new Set([
   extend,
   release,
   complete,
+  RPC.completeBatch,
   RPC.importMessages,
 ]);
 /**

@@ -16,6 +16,7 @@ import type {
   ScheduleSchema,
 } from "@kqueuey/contract";
 import {
+  errorToDetail,
   fromDelayFields,
   isTextId,
   JOB_LIMITS,
@@ -26,7 +27,9 @@ import {
 } from "@kqueuey/contract";
 import type { NewMessage } from "../../broker/broker.ts";
 import type { ExportedPage, ImportedMessage } from "../../broker/export-api.ts";
+import { completeAccepted, errorOfCompletion } from "../../broker/follow-ups/failed-completions.ts";
 import type {
+  Completion,
   FollowUpMessage,
   MessageTarget,
   Schedule,
@@ -91,14 +94,30 @@ export const JOB_HANDLERS: Handlers<keyof typeof JobService.method> = {
       token: await broker.lockExport(contextFor(caller, queue, ""), queue, { expected, token }),
     };
   },
-  async complete(broker, caller, { queue, receiptHandle, result, messages, requestId }) {
+  async complete(broker, caller, request) {
+    const { queue, requestId } = request;
     const context = contextFor(caller, queue, requestId);
-    const { outcome, messageIds } = await broker.complete(context, queue, {
-      receiptHandle,
-      result: result.case === undefined ? undefined : bytesOf(result),
-      messages: fromFollowUps(messages),
-    });
+    const { outcome, messageIds } = await broker.complete(context, queue, fromCompletion(request));
     return { outcome, messageIds: [...messageIds] };
+  },
+  async completeBatch(broker, caller, { queue, entries }) {
+    const context = contextFor(caller, queue, "");
+    checkRange("the number of entries", entries.length, RELAXED_LIMITS.batchEntries);
+    const results = await completeAccepted(
+      entries,
+      (entry) => ({
+        requestId: contextFor(caller, queue, entry.requestId).requestId,
+        ...fromCompletion(entry),
+      }),
+      (accepted) => broker.completeBatch(context, queue, accepted),
+    );
+    return {
+      results: results.map((each) =>
+        each.outcome === "error"
+          ? { outcome: each.outcome, error: errorToDetail(errorOfCompletion(each)) }
+          : { outcome: each.outcome, messageIds: [...each.messageIds] },
+      ),
+    };
   },
   async getResult(broker, caller, { queue, messageId, waitMs }) {
     const context = contextFor(caller, queue, "");
@@ -201,6 +220,15 @@ function fromTarget(target: CancelMessageRequest["target"]): MessageTarget {
         "the request must have a deduplication_id, a message_id or a slot",
       );
   }
+}
+
+function fromCompletion(given: Pick<RpcRequest<"complete">, keyof Completion>): Completion {
+  const { receiptHandle, result, messages } = given;
+  return {
+    receiptHandle,
+    result: result.case === undefined ? undefined : bytesOf(result),
+    messages: fromFollowUps(messages),
+  };
 }
 
 function fromFollowUps(messages: readonly FollowUpRequest[]): FollowUpMessage[] {

@@ -28,7 +28,13 @@ import {
   contentOfValues,
   deduplicationRequestId,
 } from "../calls/request-ids.ts";
-import type { Completed, Completion, FollowUpMessage } from "../job-api.ts";
+import type {
+  Completed,
+  Completion,
+  CompletionEntry,
+  CompletionResult,
+  FollowUpMessage,
+} from "../job-api.ts";
 import { withRetentionFromDue } from "../messages/due-retention.ts";
 import { toJobMessage, validateSingleMessage } from "../messages/embedded-messages.ts";
 import { hasLongDelay, sizeWithAttributes } from "../messages/message-limits.ts";
@@ -41,6 +47,7 @@ import {
 import { NO_LEASE } from "../send/duplicates.ts";
 import type { SenderDeps } from "../send/sender.ts";
 import { TopicCatalogue } from "../topics/topic-catalogue.ts";
+import { toFailedCompletion } from "./failed-completions.ts";
 
 /** The queue or topic of a follow-up message. */
 interface Target {
@@ -70,6 +77,22 @@ export class Completions {
   constructor(calls: QueueCalls, deps: SenderDeps & AddressDeps) {
     this.#calls = calls;
     this.#deps = deps;
+  }
+
+  completeBatch(
+    context: CallContext,
+    queue: string,
+    entries: readonly CompletionEntry[],
+  ): Promise<readonly CompletionResult[]> {
+    return Promise.all(
+      entries.map(({ requestId, ...completion }) =>
+        this.complete(
+          requestId === undefined ? context : { ...context, requestId },
+          queue,
+          completion,
+        ).catch(toFailedCompletion),
+      ),
+    );
   }
 
   async complete(context: CallContext, queue: string, completion: Completion): Promise<Completed> {

@@ -7,6 +7,8 @@ import type {
   ReceiptResult,
   SendResult,
 } from "../../broker/broker.ts";
+import { errorOfCompletion } from "../../broker/follow-ups/failed-completions.ts";
+import type { CompletionResult } from "../../broker/job-api.ts";
 import { callOperation, mapControlOperations } from "../../broker/operation-mapping.ts";
 import { MESSAGE_OPERATIONS, OPERATIONS, type Operation } from "../../broker/operations.ts";
 import type { CallLog, CompletedCall } from "../call-log.ts";
@@ -85,6 +87,8 @@ export class CallMetrics {
         run(OPERATIONS.tombstoneRuns, args, broker.tombstoneRuns(...args), settled),
       extend: (...args) => run(OPERATIONS.extend, args, broker.extend(...args), settled),
       release: (...args) => run(OPERATIONS.release, args, broker.release(...args), settled),
+      completeBatch: (...args) =>
+        run(OPERATIONS.completeBatch, args, broker.completeBatch(...args), this.#countCompleted),
       complete: (...args) =>
         run(OPERATIONS.complete, args, broker.complete(...args), ({ outcome }) =>
           outcome === "effective" ? 1 : 0,
@@ -173,6 +177,16 @@ export class CallMetrics {
       }
     }
     return stored;
+  };
+
+  /** Like `#countStored`, for the acknowledged messages of `completeBatch`. */
+  readonly #countCompleted = (results: readonly CompletionResult[], args: CallArgs): number => {
+    let completed = 0;
+    for (const result of results) {
+      if (result.outcome === "effective") completed += 1;
+      else if (result.outcome === "error") this.#reportRefusal(errorOfCompletion(result), args);
+    }
+    return completed;
   };
 
   #reportRefusal(error: KQueueyError, [, name]: CallArgs): void {

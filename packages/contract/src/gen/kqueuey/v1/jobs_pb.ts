@@ -4,6 +4,8 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { ErrorDetail } from "./error_pb.ts";
+import { file_kqueuey_v1_error } from "./error_pb.ts";
 import type { NewMessage } from "./queue_pb.ts";
 import { file_kqueuey_v1_queue } from "./queue_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
@@ -12,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/jobs.proto.
  */
 export const file_kqueuey_v1_jobs: GenFile = /*@__PURE__*/
-  fileDesc("ChVrcXVldWV5L3YxL2pvYnMucHJvdG8SCmtxdWV1ZXkudjEiqAEKFENhbmNlbE1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEg8KB3J1bm5pbmcYBCABKAgSEAoIc2VxdWVuY2UYBSABKAQSEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXQiyQEKGFJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgptZXNzYWdlX2lkGAIgASgJSAASDgoEc2xvdBgDIAEoCUgAEhoKEGRlZHVwbGljYXRpb25faWQYBiABKAlIABIQCghkZWxheV9tcxgEIAEoDRIaCg1sb25nX2RlbGF5X21zGAUgASgESAGIAQESEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCEAoOX2xvbmdfZGVsYXlfbXMiTAoTUmV0cnlNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiKAoVQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEg8KB291dGNvbWUYASABKAkipQEKD0NvbXBsZXRlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEi0KCG1lc3NhZ2VzGAUgAygLMhsua3F1ZXVleS52MS5Gb2xsb3dVcE1lc3NhZ2USEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZyZXN1bHQiWAoPRm9sbG93VXBNZXNzYWdlEg0KBXF1ZXVlGAEgASgJEicKB21lc3NhZ2UYAiABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDQoFdG9waWMYAyABKAkiOAoQQ29tcGxldGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJIkYKEEdldFJlc3VsdFJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRIPCgd3YWl0X21zGAMgASgNIpMBChFHZXRSZXN1bHRSZXNwb25zZRIOCgZzdGF0dXMYASABKAkSDgoEdGV4dBgCIAEoCUgAEg4KBGRhdGEYAyABKAxIABIVCghwcm9ncmVzcxgEIAEoCUgBiAEBEhQKB2ZhaWx1cmUYBSABKAlIAogBAUIICgZyZXN1bHRCCwoJX3Byb2dyZXNzQgoKCF9mYWlsdXJlIp8BChJTY2hlZHVsZURlZmluaXRpb24SDgoEY3JvbhgBIAEoCUgAEhIKCGV2ZXJ5X21zGAIgASgNSAASEQoJdGltZV96b25lGAMgASgJEicKB21lc3NhZ2UYBCABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDgoGbWlzc2VkGAUgASgJEg8KB292ZXJsYXAYBiABKAlCCAoGdGltaW5nIr0BCghTY2hlZHVsZRIMCgRuYW1lGAEgASgJEjIKCmRlZmluaXRpb24YAiABKAsyHi5rcXVldWV5LnYxLlNjaGVkdWxlRGVmaW5pdGlvbhIRCglpc19wYXVzZWQYAyABKAgSFAoMbmV4dF9ydW5zX21zGAQgAygEEhgKC2xhc3RfcnVuX21zGAUgASgESACIAQESEgoFcXVldWUYCiABKAlIAYgBAUIOCgxfbGFzdF9ydW5fbXNCCAoGX3F1ZXVlIpIBChJQdXRTY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRIyCgpkZWZpbml0aW9uGAMgASgLMh4ua3F1ZXVleS52MS5TY2hlZHVsZURlZmluaXRpb24SFwoPb25seV9pZl9taXNzaW5nGAQgASgIEhIKCnJlcXVlc3RfaWQYDyABKAkiYAoTUHV0U2NoZWR1bGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEisKCHNjaGVkdWxlGAIgASgLMhQua3F1ZXVleS52MS5TY2hlZHVsZUgAiAEBQgsKCV9zY2hlZHVsZSJRChRMaXN0U2NoZWR1bGVzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDRIMCgRuYW1lGAQgASgJImgKFUxpc3RTY2hlZHVsZXNSZXNwb25zZRInCglzY2hlZHVsZXMYASADKAsyFC5rcXVldWV5LnYxLlNjaGVkdWxlEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBAUINCgtfbmV4dF9hZnRlciJCCg9TY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIikKFkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USDwoHY2hhbmdlZBgBIAEoCCIpChNSdW5TY2hlZHVsZVJlc3BvbnNlEhIKCm1lc3NhZ2VfaWQYASABKAkiRAoVRXhwb3J0TWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg0KBWFmdGVyGAIgASgJEg0KBWxpbWl0GAMgASgNIoIBChZFeHBvcnRNZXNzYWdlc1Jlc3BvbnNlEi0KCG1lc3NhZ2VzGAEgAygLMhsua3F1ZXVleS52MS5FeHBvcnRlZE1lc3NhZ2USFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBEhEKCWlzX3BhdXNlZBgDIAEoCEINCgtfbmV4dF9hZnRlciKNAgoPRXhwb3J0ZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSDgoGaGFuZGxlGAIgASgJEhUKCG9ic3RhY2xlGAMgASgJSACIAQESJwoHbWVzc2FnZRgEIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZRIdChBkZWR1cGxpY2F0aW9uX2lkGAUgASgJSAGIAQESFAoHZmFpbHVyZRgGIAEoCUgCiAEBEikKBW9yZGVyGAcgASgLMhUua3F1ZXVleS52MS5TZW5kT3JkZXJIA4gBAUILCglfb2JzdGFjbGVCEwoRX2RlZHVwbGljYXRpb25faWRCCgoIX2ZhaWx1cmVCCAoGX29yZGVyIi0KCVNlbmRPcmRlchIOCgZzb3VyY2UYASABKAQSEAoIc2VxdWVuY2UYAiABKAQiVQoVSW1wb3J0TWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEi0KCG1lc3NhZ2VzGAIgAygLMhsua3F1ZXVleS52MS5JbXBvcnRlZE1lc3NhZ2UiggEKD0ltcG9ydGVkTWVzc2FnZRIRCglpbXBvcnRfaWQYASABKAkSJwoHbWVzc2FnZRgCIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZRIpCgVvcmRlchgDIAEoCzIVLmtxdWV1ZXkudjEuU2VuZE9yZGVySACIAQFCCAoGX29yZGVyIkMKFkltcG9ydE1lc3NhZ2VzUmVzcG9uc2USKQoHcmVzdWx0cxgBIAMoCzIYLmtxdWV1ZXkudjEuSW1wb3J0UmVzdWx0IkcKDEltcG9ydFJlc3VsdBIPCgdvdXRjb21lGAEgASgJEhcKCm1lc3NhZ2VfaWQYAiABKAlIAIgBAUINCgtfbWVzc2FnZV9pZCJDChFMb2NrRXhwb3J0UmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIQCghleHBlY3RlZBgCIAEoCRINCgV0b2tlbhgDIAEoCSIjChJMb2NrRXhwb3J0UmVzcG9uc2USDQoFdG9rZW4YASABKAkiNwoVUmVtb3ZlTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg8KB2hhbmRsZXMYAiADKAkiGAoWUmVtb3ZlTWVzc2FnZXNSZXNwb25zZTLoCQoKSm9iU2VydmljZRJUCg1DYW5jZWxNZXNzYWdlEiAua3F1ZXVleS52MS5DYW5jZWxNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlElwKEVJlc2NoZWR1bGVNZXNzYWdlEiQua3F1ZXVleS52MS5SZXNjaGVkdWxlTWVzc2FnZVJlcXVlc3QaIS5rcXVldWV5LnYxLkNoYW5nZU1lc3NhZ2VSZXNwb25zZRJSCgxSZXRyeU1lc3NhZ2USHy5rcXVldWV5LnYxLlJldHJ5TWVzc2FnZVJlcXVlc3QaIS5rcXVldWV5LnYxLkNoYW5nZU1lc3NhZ2VSZXNwb25zZRJFCghDb21wbGV0ZRIbLmtxdWV1ZXkudjEuQ29tcGxldGVSZXF1ZXN0Ghwua3F1ZXVleS52MS5Db21wbGV0ZVJlc3BvbnNlEkgKCUdldFJlc3VsdBIcLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVxdWVzdBodLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVzcG9uc2USTgoLUHV0U2NoZWR1bGUSHi5rcXVldWV5LnYxLlB1dFNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUHV0U2NoZWR1bGVSZXNwb25zZRJUCg1MaXN0U2NoZWR1bGVzEiAua3F1ZXVleS52MS5MaXN0U2NoZWR1bGVzUmVxdWVzdBohLmtxdWV1ZXkudjEuTGlzdFNjaGVkdWxlc1Jlc3BvbnNlElEKDkRlbGV0ZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USUAoNUGF1c2VTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlElEKDlJlc3VtZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USSwoLUnVuU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUnVuU2NoZWR1bGVSZXNwb25zZRJXCg5FeHBvcnRNZXNzYWdlcxIhLmtxdWV1ZXkudjEuRXhwb3J0TWVzc2FnZXNSZXF1ZXN0GiIua3F1ZXVleS52MS5FeHBvcnRNZXNzYWdlc1Jlc3BvbnNlElcKDlJlbW92ZU1lc3NhZ2VzEiEua3F1ZXVleS52MS5SZW1vdmVNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLlJlbW92ZU1lc3NhZ2VzUmVzcG9uc2USVwoOSW1wb3J0TWVzc2FnZXMSIS5rcXVldWV5LnYxLkltcG9ydE1lc3NhZ2VzUmVxdWVzdBoiLmtxdWV1ZXkudjEuSW1wb3J0TWVzc2FnZXNSZXNwb25zZRJLCgpMb2NrRXhwb3J0Eh0ua3F1ZXVleS52MS5Mb2NrRXhwb3J0UmVxdWVzdBoeLmtxdWV1ZXkudjEuTG9ja0V4cG9ydFJlc3BvbnNlQhZaFGtxdWV1ZXkvdjE7a3F1ZXVleXYxYgZwcm90bzM", [file_kqueuey_v1_queue]);
+  fileDesc("ChVrcXVldWV5L3YxL2pvYnMucHJvdG8SCmtxdWV1ZXkudjEiqAEKFENhbmNlbE1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEg8KB3J1bm5pbmcYBCABKAgSEAoIc2VxdWVuY2UYBSABKAQSEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXQiyQEKGFJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgptZXNzYWdlX2lkGAIgASgJSAASDgoEc2xvdBgDIAEoCUgAEhoKEGRlZHVwbGljYXRpb25faWQYBiABKAlIABIQCghkZWxheV9tcxgEIAEoDRIaCg1sb25nX2RlbGF5X21zGAUgASgESAGIAQESEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCEAoOX2xvbmdfZGVsYXlfbXMiTAoTUmV0cnlNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiKAoVQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEg8KB291dGNvbWUYASABKAkipQEKD0NvbXBsZXRlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEi0KCG1lc3NhZ2VzGAUgAygLMhsua3F1ZXVleS52MS5Gb2xsb3dVcE1lc3NhZ2USEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZyZXN1bHQiWAoPRm9sbG93VXBNZXNzYWdlEg0KBXF1ZXVlGAEgASgJEicKB21lc3NhZ2UYAiABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDQoFdG9waWMYAyABKAkiOAoQQ29tcGxldGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJIlEKFENvbXBsZXRlQmF0Y2hSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEioKB2VudHJpZXMYAiADKAsyGS5rcXVldWV5LnYxLkNvbXBsZXRlRW50cnkilAEKDUNvbXBsZXRlRW50cnkSFgoOcmVjZWlwdF9oYW5kbGUYAiABKAkSDgoEdGV4dBgDIAEoCUgAEg4KBGRhdGEYBCABKAxIABItCghtZXNzYWdlcxgFIAMoCzIbLmtxdWV1ZXkudjEuRm9sbG93VXBNZXNzYWdlEhIKCnJlcXVlc3RfaWQYDyABKAlCCAoGcmVzdWx0IkQKFUNvbXBsZXRlQmF0Y2hSZXNwb25zZRIrCgdyZXN1bHRzGAEgAygLMhoua3F1ZXVleS52MS5Db21wbGV0ZVJlc3VsdCJtCg5Db21wbGV0ZVJlc3VsdBIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJEisKBWVycm9yGAMgASgLMhcua3F1ZXVleS52MS5FcnJvckRldGFpbEgAiAEBQggKBl9lcnJvciJGChBHZXRSZXN1bHRSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkSDwoHd2FpdF9tcxgDIAEoDSKTAQoRR2V0UmVzdWx0UmVzcG9uc2USDgoGc3RhdHVzGAEgASgJEg4KBHRleHQYAiABKAlIABIOCgRkYXRhGAMgASgMSAASFQoIcHJvZ3Jlc3MYBCABKAlIAYgBARIUCgdmYWlsdXJlGAUgASgJSAKIAQFCCAoGcmVzdWx0QgsKCV9wcm9ncmVzc0IKCghfZmFpbHVyZSKfAQoSU2NoZWR1bGVEZWZpbml0aW9uEg4KBGNyb24YASABKAlIABISCghldmVyeV9tcxgCIAEoDUgAEhEKCXRpbWVfem9uZRgDIAEoCRInCgdtZXNzYWdlGAQgASgLMhYua3F1ZXVleS52MS5OZXdNZXNzYWdlEg4KBm1pc3NlZBgFIAEoCRIPCgdvdmVybGFwGAYgASgJQggKBnRpbWluZyK9AQoIU2NoZWR1bGUSDAoEbmFtZRgBIAEoCRIyCgpkZWZpbml0aW9uGAIgASgLMh4ua3F1ZXVleS52MS5TY2hlZHVsZURlZmluaXRpb24SEQoJaXNfcGF1c2VkGAMgASgIEhQKDG5leHRfcnVuc19tcxgEIAMoBBIYCgtsYXN0X3J1bl9tcxgFIAEoBEgAiAEBEhIKBXF1ZXVlGAogASgJSAGIAQFCDgoMX2xhc3RfcnVuX21zQggKBl9xdWV1ZSKSAQoSUHV0U2NoZWR1bGVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEgwKBG5hbWUYAiABKAkSMgoKZGVmaW5pdGlvbhgDIAEoCzIeLmtxdWV1ZXkudjEuU2NoZWR1bGVEZWZpbml0aW9uEhcKD29ubHlfaWZfbWlzc2luZxgEIAEoCBISCgpyZXF1ZXN0X2lkGA8gASgJImAKE1B1dFNjaGVkdWxlUmVzcG9uc2USDwoHb3V0Y29tZRgBIAEoCRIrCghzY2hlZHVsZRgCIAEoCzIULmtxdWV1ZXkudjEuU2NoZWR1bGVIAIgBAUILCglfc2NoZWR1bGUiUQoUTGlzdFNjaGVkdWxlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDQoFYWZ0ZXIYAiABKAkSDQoFbGltaXQYAyABKA0SDAoEbmFtZRgEIAEoCSJoChVMaXN0U2NoZWR1bGVzUmVzcG9uc2USJwoJc2NoZWR1bGVzGAEgAygLMhQua3F1ZXVleS52MS5TY2hlZHVsZRIXCgpuZXh0X2FmdGVyGAIgASgJSACIAQFCDQoLX25leHRfYWZ0ZXIiQgoPU2NoZWR1bGVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEgwKBG5hbWUYAiABKAkSEgoKcmVxdWVzdF9pZBgPIAEoCSIpChZDaGFuZ2VTY2hlZHVsZVJlc3BvbnNlEg8KB2NoYW5nZWQYASABKAgiKQoTUnVuU2NoZWR1bGVSZXNwb25zZRISCgptZXNzYWdlX2lkGAEgASgJIkQKFUV4cG9ydE1lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDSKCAQoWRXhwb3J0TWVzc2FnZXNSZXNwb25zZRItCghtZXNzYWdlcxgBIAMoCzIbLmtxdWV1ZXkudjEuRXhwb3J0ZWRNZXNzYWdlEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBARIRCglpc19wYXVzZWQYAyABKAhCDQoLX25leHRfYWZ0ZXIijQIKD0V4cG9ydGVkTWVzc2FnZRISCgptZXNzYWdlX2lkGAEgASgJEg4KBmhhbmRsZRgCIAEoCRIVCghvYnN0YWNsZRgDIAEoCUgAiAEBEicKB21lc3NhZ2UYBCABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USHQoQZGVkdXBsaWNhdGlvbl9pZBgFIAEoCUgBiAEBEhQKB2ZhaWx1cmUYBiABKAlIAogBARIpCgVvcmRlchgHIAEoCzIVLmtxdWV1ZXkudjEuU2VuZE9yZGVySAOIAQFCCwoJX29ic3RhY2xlQhMKEV9kZWR1cGxpY2F0aW9uX2lkQgoKCF9mYWlsdXJlQggKBl9vcmRlciItCglTZW5kT3JkZXISDgoGc291cmNlGAEgASgEEhAKCHNlcXVlbmNlGAIgASgEIlUKFUltcG9ydE1lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRItCghtZXNzYWdlcxgCIAMoCzIbLmtxdWV1ZXkudjEuSW1wb3J0ZWRNZXNzYWdlIoIBCg9JbXBvcnRlZE1lc3NhZ2USEQoJaW1wb3J0X2lkGAEgASgJEicKB21lc3NhZ2UYAiABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USKQoFb3JkZXIYAyABKAsyFS5rcXVldWV5LnYxLlNlbmRPcmRlckgAiAEBQggKBl9vcmRlciJDChZJbXBvcnRNZXNzYWdlc1Jlc3BvbnNlEikKB3Jlc3VsdHMYASADKAsyGC5rcXVldWV5LnYxLkltcG9ydFJlc3VsdCJHCgxJbXBvcnRSZXN1bHQSDwoHb3V0Y29tZRgBIAEoCRIXCgptZXNzYWdlX2lkGAIgASgJSACIAQFCDQoLX21lc3NhZ2VfaWQiQwoRTG9ja0V4cG9ydFJlcXVlc3QSDQoFcXVldWUYASABKAkSEAoIZXhwZWN0ZWQYAiABKAkSDQoFdG9rZW4YAyABKAkiIwoSTG9ja0V4cG9ydFJlc3BvbnNlEg0KBXRva2VuGAEgASgJIjcKFVJlbW92ZU1lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIPCgdoYW5kbGVzGAIgAygJIhgKFlJlbW92ZU1lc3NhZ2VzUmVzcG9uc2UyvgoKCkpvYlNlcnZpY2USVAoNQ2FuY2VsTWVzc2FnZRIgLmtxdWV1ZXkudjEuQ2FuY2VsTWVzc2FnZVJlcXVlc3QaIS5rcXVldWV5LnYxLkNoYW5nZU1lc3NhZ2VSZXNwb25zZRJcChFSZXNjaGVkdWxlTWVzc2FnZRIkLmtxdWV1ZXkudjEuUmVzY2hlZHVsZU1lc3NhZ2VSZXF1ZXN0GiEua3F1ZXVleS52MS5DaGFuZ2VNZXNzYWdlUmVzcG9uc2USUgoMUmV0cnlNZXNzYWdlEh8ua3F1ZXVleS52MS5SZXRyeU1lc3NhZ2VSZXF1ZXN0GiEua3F1ZXVleS52MS5DaGFuZ2VNZXNzYWdlUmVzcG9uc2USRQoIQ29tcGxldGUSGy5rcXVldWV5LnYxLkNvbXBsZXRlUmVxdWVzdBocLmtxdWV1ZXkudjEuQ29tcGxldGVSZXNwb25zZRJUCg1Db21wbGV0ZUJhdGNoEiAua3F1ZXVleS52MS5Db21wbGV0ZUJhdGNoUmVxdWVzdBohLmtxdWV1ZXkudjEuQ29tcGxldGVCYXRjaFJlc3BvbnNlEkgKCUdldFJlc3VsdBIcLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVxdWVzdBodLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVzcG9uc2USTgoLUHV0U2NoZWR1bGUSHi5rcXVldWV5LnYxLlB1dFNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUHV0U2NoZWR1bGVSZXNwb25zZRJUCg1MaXN0U2NoZWR1bGVzEiAua3F1ZXVleS52MS5MaXN0U2NoZWR1bGVzUmVxdWVzdBohLmtxdWV1ZXkudjEuTGlzdFNjaGVkdWxlc1Jlc3BvbnNlElEKDkRlbGV0ZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USUAoNUGF1c2VTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlElEKDlJlc3VtZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USSwoLUnVuU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUnVuU2NoZWR1bGVSZXNwb25zZRJXCg5FeHBvcnRNZXNzYWdlcxIhLmtxdWV1ZXkudjEuRXhwb3J0TWVzc2FnZXNSZXF1ZXN0GiIua3F1ZXVleS52MS5FeHBvcnRNZXNzYWdlc1Jlc3BvbnNlElcKDlJlbW92ZU1lc3NhZ2VzEiEua3F1ZXVleS52MS5SZW1vdmVNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLlJlbW92ZU1lc3NhZ2VzUmVzcG9uc2USVwoOSW1wb3J0TWVzc2FnZXMSIS5rcXVldWV5LnYxLkltcG9ydE1lc3NhZ2VzUmVxdWVzdBoiLmtxdWV1ZXkudjEuSW1wb3J0TWVzc2FnZXNSZXNwb25zZRJLCgpMb2NrRXhwb3J0Eh0ua3F1ZXVleS52MS5Mb2NrRXhwb3J0UmVxdWVzdBoeLmtxdWV1ZXkudjEuTG9ja0V4cG9ydFJlc3BvbnNlQhZaFGtxdWV1ZXkvdjE7a3F1ZXVleXYxYgZwcm90bzM", [file_kqueuey_v1_error, file_kqueuey_v1_queue]);
 
 /**
  * @generated from message kqueuey.v1.CancelMessageRequest
@@ -230,6 +232,97 @@ export const CompleteResponseSchema: GenMessage<CompleteResponse> = /*@__PURE__*
   messageDesc(file_kqueuey_v1_jobs, 6);
 
 /**
+ * @generated from message kqueuey.v1.CompleteBatchRequest
+ */
+export type CompleteBatchRequest = Message<"kqueuey.v1.CompleteBatchRequest"> & {
+  queue: string;
+
+  /**
+   * 1 to 1,000.
+   */
+  entries: CompleteEntry[];
+};
+
+/**
+ * Describes the message kqueuey.v1.CompleteBatchRequest.
+ * Use `create(CompleteBatchRequestSchema)` to create a new message.
+ */
+export const CompleteBatchRequestSchema: GenMessage<CompleteBatchRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 7);
+
+/**
+ * The fields of a CompleteRequest. An entry may be retried in another batch, or with Complete.
+ *
+ * @generated from message kqueuey.v1.CompleteEntry
+ */
+export type CompleteEntry = Message<"kqueuey.v1.CompleteEntry"> & {
+  receiptHandle: string;
+
+  /**
+   * @generated from oneof kqueuey.v1.CompleteEntry.result
+   */
+  result: {
+    value: string;
+    case: "text";
+  } | {
+    value: Uint8Array;
+    case: "data";
+  } | { case: undefined; value?: undefined };
+
+  messages: FollowUpMessage[];
+
+  requestId: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.CompleteEntry.
+ * Use `create(CompleteEntrySchema)` to create a new message.
+ */
+export const CompleteEntrySchema: GenMessage<CompleteEntry> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 8);
+
+/**
+ * @generated from message kqueuey.v1.CompleteBatchResponse
+ */
+export type CompleteBatchResponse = Message<"kqueuey.v1.CompleteBatchResponse"> & {
+  /**
+   * In the order of the entries.
+   */
+  results: CompleteResult[];
+};
+
+/**
+ * Describes the message kqueuey.v1.CompleteBatchResponse.
+ * Use `create(CompleteBatchResponseSchema)` to create a new message.
+ */
+export const CompleteBatchResponseSchema: GenMessage<CompleteBatchResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 9);
+
+/**
+ * @generated from message kqueuey.v1.CompleteResult
+ */
+export type CompleteResult = Message<"kqueuey.v1.CompleteResult"> & {
+  /**
+   * As in CompleteResponse, or `error`.
+   */
+  outcome: string;
+
+  messageIds: string[];
+
+  /**
+   * If the error is retryable, repeat the entry with Complete, which can wait for disk space.
+   */
+  error?: ErrorDetail | undefined;
+};
+
+/**
+ * Describes the message kqueuey.v1.CompleteResult.
+ * Use `create(CompleteResultSchema)` to create a new message.
+ */
+export const CompleteResultSchema: GenMessage<CompleteResult> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 10);
+
+/**
  * @generated from message kqueuey.v1.GetResultRequest
  */
 export type GetResultRequest = Message<"kqueuey.v1.GetResultRequest"> & {
@@ -251,7 +344,7 @@ export type GetResultRequest = Message<"kqueuey.v1.GetResultRequest"> & {
  * Use `create(GetResultRequestSchema)` to create a new message.
  */
 export const GetResultRequestSchema: GenMessage<GetResultRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 7);
+  messageDesc(file_kqueuey_v1_jobs, 11);
 
 /**
  * @generated from message kqueuey.v1.GetResultResponse
@@ -293,7 +386,7 @@ export type GetResultResponse = Message<"kqueuey.v1.GetResultResponse"> & {
  * Use `create(GetResultResponseSchema)` to create a new message.
  */
 export const GetResultResponseSchema: GenMessage<GetResultResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 8);
+  messageDesc(file_kqueuey_v1_jobs, 12);
 
 /**
  * What a schedule sends, and when.
@@ -345,7 +438,7 @@ export type ScheduleDefinition = Message<"kqueuey.v1.ScheduleDefinition"> & {
  * Use `create(ScheduleDefinitionSchema)` to create a new message.
  */
 export const ScheduleDefinitionSchema: GenMessage<ScheduleDefinition> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 9);
+  messageDesc(file_kqueuey_v1_jobs, 13);
 
 /**
  * @generated from message kqueuey.v1.Schedule
@@ -378,7 +471,7 @@ export type Schedule = Message<"kqueuey.v1.Schedule"> & {
  * Use `create(ScheduleSchema)` to create a new message.
  */
 export const ScheduleSchema: GenMessage<Schedule> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 10);
+  messageDesc(file_kqueuey_v1_jobs, 14);
 
 /**
  * @generated from message kqueuey.v1.PutScheduleRequest
@@ -406,7 +499,7 @@ export type PutScheduleRequest = Message<"kqueuey.v1.PutScheduleRequest"> & {
  * Use `create(PutScheduleRequestSchema)` to create a new message.
  */
 export const PutScheduleRequestSchema: GenMessage<PutScheduleRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 11);
+  messageDesc(file_kqueuey_v1_jobs, 15);
 
 /**
  * @generated from message kqueuey.v1.PutScheduleResponse
@@ -428,7 +521,7 @@ export type PutScheduleResponse = Message<"kqueuey.v1.PutScheduleResponse"> & {
  * Use `create(PutScheduleResponseSchema)` to create a new message.
  */
 export const PutScheduleResponseSchema: GenMessage<PutScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 12);
+  messageDesc(file_kqueuey_v1_jobs, 16);
 
 /**
  * @generated from message kqueuey.v1.ListSchedulesRequest
@@ -460,7 +553,7 @@ export type ListSchedulesRequest = Message<"kqueuey.v1.ListSchedulesRequest"> & 
  * Use `create(ListSchedulesRequestSchema)` to create a new message.
  */
 export const ListSchedulesRequestSchema: GenMessage<ListSchedulesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 13);
+  messageDesc(file_kqueuey_v1_jobs, 17);
 
 /**
  * @generated from message kqueuey.v1.ListSchedulesResponse
@@ -479,7 +572,7 @@ export type ListSchedulesResponse = Message<"kqueuey.v1.ListSchedulesResponse"> 
  * Use `create(ListSchedulesResponseSchema)` to create a new message.
  */
 export const ListSchedulesResponseSchema: GenMessage<ListSchedulesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 14);
+  messageDesc(file_kqueuey_v1_jobs, 18);
 
 /**
  * @generated from message kqueuey.v1.ScheduleRequest
@@ -497,7 +590,7 @@ export type ScheduleRequest = Message<"kqueuey.v1.ScheduleRequest"> & {
  * Use `create(ScheduleRequestSchema)` to create a new message.
  */
 export const ScheduleRequestSchema: GenMessage<ScheduleRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 15);
+  messageDesc(file_kqueuey_v1_jobs, 19);
 
 /**
  * @generated from message kqueuey.v1.ChangeScheduleResponse
@@ -514,7 +607,7 @@ export type ChangeScheduleResponse = Message<"kqueuey.v1.ChangeScheduleResponse"
  * Use `create(ChangeScheduleResponseSchema)` to create a new message.
  */
 export const ChangeScheduleResponseSchema: GenMessage<ChangeScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 16);
+  messageDesc(file_kqueuey_v1_jobs, 20);
 
 /**
  * @generated from message kqueuey.v1.RunScheduleResponse
@@ -528,7 +621,7 @@ export type RunScheduleResponse = Message<"kqueuey.v1.RunScheduleResponse"> & {
  * Use `create(RunScheduleResponseSchema)` to create a new message.
  */
 export const RunScheduleResponseSchema: GenMessage<RunScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 17);
+  messageDesc(file_kqueuey_v1_jobs, 21);
 
 /**
  * @generated from message kqueuey.v1.ExportMessagesRequest
@@ -552,7 +645,7 @@ export type ExportMessagesRequest = Message<"kqueuey.v1.ExportMessagesRequest"> 
  * Use `create(ExportMessagesRequestSchema)` to create a new message.
  */
 export const ExportMessagesRequestSchema: GenMessage<ExportMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 18);
+  messageDesc(file_kqueuey_v1_jobs, 22);
 
 /**
  * @generated from message kqueuey.v1.ExportMessagesResponse
@@ -579,7 +672,7 @@ export type ExportMessagesResponse = Message<"kqueuey.v1.ExportMessagesResponse"
  * Use `create(ExportMessagesResponseSchema)` to create a new message.
  */
 export const ExportMessagesResponseSchema: GenMessage<ExportMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 19);
+  messageDesc(file_kqueuey_v1_jobs, 23);
 
 /**
  * @generated from message kqueuey.v1.ExportedMessage
@@ -621,7 +714,7 @@ export type ExportedMessage = Message<"kqueuey.v1.ExportedMessage"> & {
  * Use `create(ExportedMessageSchema)` to create a new message.
  */
 export const ExportedMessageSchema: GenMessage<ExportedMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 20);
+  messageDesc(file_kqueuey_v1_jobs, 24);
 
 /**
  * Of two messages with the same `source`, the one with the higher `sequence` is newer. Both numbers are below 2^48.
@@ -639,7 +732,7 @@ export type SendOrder = Message<"kqueuey.v1.SendOrder"> & {
  * Use `create(SendOrderSchema)` to create a new message.
  */
 export const SendOrderSchema: GenMessage<SendOrder> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 21);
+  messageDesc(file_kqueuey_v1_jobs, 25);
 
 /**
  * @generated from message kqueuey.v1.ImportMessagesRequest
@@ -658,7 +751,7 @@ export type ImportMessagesRequest = Message<"kqueuey.v1.ImportMessagesRequest"> 
  * Use `create(ImportMessagesRequestSchema)` to create a new message.
  */
 export const ImportMessagesRequestSchema: GenMessage<ImportMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 22);
+  messageDesc(file_kqueuey_v1_jobs, 26);
 
 /**
  * @generated from message kqueuey.v1.ImportedMessage
@@ -682,7 +775,7 @@ export type ImportedMessage = Message<"kqueuey.v1.ImportedMessage"> & {
  * Use `create(ImportedMessageSchema)` to create a new message.
  */
 export const ImportedMessageSchema: GenMessage<ImportedMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 23);
+  messageDesc(file_kqueuey_v1_jobs, 27);
 
 /**
  * @generated from message kqueuey.v1.ImportMessagesResponse
@@ -699,7 +792,7 @@ export type ImportMessagesResponse = Message<"kqueuey.v1.ImportMessagesResponse"
  * Use `create(ImportMessagesResponseSchema)` to create a new message.
  */
 export const ImportMessagesResponseSchema: GenMessage<ImportMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 24);
+  messageDesc(file_kqueuey_v1_jobs, 28);
 
 /**
  * @generated from message kqueuey.v1.ImportResult
@@ -721,7 +814,7 @@ export type ImportResult = Message<"kqueuey.v1.ImportResult"> & {
  * Use `create(ImportResultSchema)` to create a new message.
  */
 export const ImportResultSchema: GenMessage<ImportResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 25);
+  messageDesc(file_kqueuey_v1_jobs, 29);
 
 /**
  * @generated from message kqueuey.v1.LockExportRequest
@@ -745,7 +838,7 @@ export type LockExportRequest = Message<"kqueuey.v1.LockExportRequest"> & {
  * Use `create(LockExportRequestSchema)` to create a new message.
  */
 export const LockExportRequestSchema: GenMessage<LockExportRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 26);
+  messageDesc(file_kqueuey_v1_jobs, 30);
 
 /**
  * @generated from message kqueuey.v1.LockExportResponse
@@ -762,7 +855,7 @@ export type LockExportResponse = Message<"kqueuey.v1.LockExportResponse"> & {
  * Use `create(LockExportResponseSchema)` to create a new message.
  */
 export const LockExportResponseSchema: GenMessage<LockExportResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 27);
+  messageDesc(file_kqueuey_v1_jobs, 31);
 
 /**
  * @generated from message kqueuey.v1.RemoveMessagesRequest
@@ -781,7 +874,7 @@ export type RemoveMessagesRequest = Message<"kqueuey.v1.RemoveMessagesRequest"> 
  * Use `create(RemoveMessagesRequestSchema)` to create a new message.
  */
 export const RemoveMessagesRequestSchema: GenMessage<RemoveMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 28);
+  messageDesc(file_kqueuey_v1_jobs, 32);
 
 /**
  * @generated from message kqueuey.v1.RemoveMessagesResponse
@@ -794,7 +887,7 @@ export type RemoveMessagesResponse = Message<"kqueuey.v1.RemoveMessagesResponse"
  * Use `create(RemoveMessagesResponseSchema)` to create a new message.
  */
 export const RemoveMessagesResponseSchema: GenMessage<RemoveMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 29);
+  messageDesc(file_kqueuey_v1_jobs, 33);
 
 /**
  * Acts on single messages, returns their results and manages schedules. `request_id` works as in QueueService.
@@ -842,6 +935,16 @@ export const JobService: GenService<{
     methodKind: "unary";
     input: typeof CompleteRequestSchema;
     output: typeof CompleteResponseSchema;
+  },
+  /**
+   * Does the same for many deliveries, each of which succeeds or fails on its own.
+   *
+   * @generated from rpc kqueuey.v1.JobService.CompleteBatch
+   */
+  completeBatch: {
+    methodKind: "unary";
+    input: typeof CompleteBatchRequestSchema;
+    output: typeof CompleteBatchResponseSchema;
   },
   /**
    * Returns the status of a message that was sent with `keep_result_ms`, optionally waiting until it has ended.
