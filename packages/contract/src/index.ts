@@ -235,6 +235,11 @@ export {
   encodeReceiveRequest,
   encodeReceiveResponse,
 } from "./wire/receive.ts";
+export {
+  decodeReleaseRequest,
+  encodeReleaseRequest,
+  type HotReleaseRequest,
+} from "./wire/release.ts";
 export type {
   HotIndexedSendResult,
   HotNewMessage,

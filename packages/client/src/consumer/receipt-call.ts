@@ -4,10 +4,10 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import {
   decodeReceiptResponse,
   ExtendRequestSchema,
+  encodeReleaseRequest,
   encodeTombstoneRequest,
   type HotIndexedReceiptResult,
   METHOD,
-  ReleaseRequestSchema,
   type WireWriter,
 } from "@kqueuey/contract";
 import type { ReceiptOutcome } from "../api/types.ts";
@@ -85,7 +85,7 @@ function writeRequest(
   entries: readonly ReceiptOperation[],
 ): void {
   switch (action) {
-    // The API accepts fractions of a millisecond, but the generated codecs accept only integers.
+    // The API accepts fractions of a millisecond, but the codecs accept only integers.
     case "extend": {
       const request = create(ExtendRequestSchema, {
         ...head,
@@ -102,7 +102,7 @@ function writeRequest(
     case "hold":
     case "postpone":
     case "releaseUnprocessed": {
-      const request = create(ReleaseRequestSchema, {
+      encodeReleaseRequest(writer, {
         ...head,
         notBegun: action === "releaseUnprocessed",
         entries: entries.map(
@@ -128,7 +128,6 @@ function writeRequest(
           }),
         ),
       });
-      writer.raw(toBinary(ReleaseRequestSchema, request));
       return;
     }
   }

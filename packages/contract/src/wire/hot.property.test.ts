@@ -21,6 +21,7 @@ import { ERRORS, type ErrorCode, KQueueyError } from "../errors.ts";
 import {
   ReceiveRequestSchema,
   ReceiveResponseSchema,
+  ReleaseRequestSchema,
   SendRequestSchema,
   SendResponseSchema,
   TombstoneRequestSchema,
@@ -43,6 +44,7 @@ import {
   encodeReceiveResponse,
   type HotReceivedMessage,
 } from "./receive.ts";
+import { decodeReleaseRequest, encodeReleaseRequest } from "./release.ts";
 import {
   decodeSendRequest,
   decodeSendResponse,
@@ -354,6 +356,36 @@ describe("tombstone", () => {
     );
   });
 
+  test("release requests round-trip between the hand-written and generated codecs", () => {
+    const flag = fc.boolean();
+    const entry = fc.record({
+      receiptHandle: text,
+      delayMs: u32,
+      failure: text,
+      final: flag,
+      useRetryPolicy: flag,
+      holdGroupMs: u32,
+      postpone: flag,
+      batchCap: u32,
+      stack: text,
+    });
+    const request = fc.record({
+      queue: text,
+      entries: fc.array(entry, { maxLength: 4 }),
+      omitSuccesses: flag,
+      notBegun: flag,
+      requestId: text,
+    });
+    fc.assert(
+      fc.property(request, (hot) => {
+        const expected = create(ReleaseRequestSchema, hot);
+        const bytes = written(() => encodeReleaseRequest(writer, hot));
+        expectSame(ReleaseRequestSchema, bytes, expected);
+        expect(decodeReleaseRequest(toBinary(ReleaseRequestSchema, expected))).toEqual(hot);
+      }),
+    );
+  });
+
   test("receipt responses round-trip between the hand-written and generated codecs", () => {
     const result: fc.Arbitrary<HotReceiptResult> = fc.oneof(
       fc.constant({ ok: true as const, effective: true as const }),
@@ -390,6 +422,7 @@ describe("random input", () => {
     ["SendResponse", decodeSendResponse, SendResponseSchema],
     ["ReceiveRequest", decodeReceiveRequest, ReceiveRequestSchema],
     ["ReceiveResponse", decodeReceiveResponse, ReceiveResponseSchema],
+    ["ReleaseRequest", decodeReleaseRequest, ReleaseRequestSchema],
     ["TombstoneRequest", decodeTombstoneRequest, TombstoneRequestSchema],
     ["TombstoneResponse", decodeReceiptResponse, TombstoneResponseSchema],
   ];

@@ -1,18 +1,18 @@
 /**
  * The native API's message calls, independent of their transport: each validates its input and then calls the broker.
  * An error in the call as a whole is thrown. An error in one batch entry becomes that entry's result, and the other
- * entries proceed. Send, receive and tombstone requests have the shape of the contract's hand-written codecs, which the
+ * entries proceed. All requests except extensions have the shape of the contract's hand-written codecs, which the
  * broker also uses, so the hot path copies nothing.
  */
 
 import type {
   ExtendRequest,
   HotReceiveRequest,
+  HotReleaseRequest,
   HotSendRequest,
   HotTombstoneRequest,
   Limits,
   Range,
-  ReleaseRequest,
 } from "@kqueuey/contract";
 import {
   checkBatchKey,
@@ -240,7 +240,7 @@ function validateExtension({
 export async function release(
   broker: Broker,
   caller: Caller,
-  request: ReleaseRequest,
+  request: HotReleaseRequest,
 ): Promise<readonly ReceiptResult[]> {
   const { queue } = request;
   const context = contextFor(caller, queue, request.requestId);

@@ -6,6 +6,7 @@ import {
   checkMessage,
   decodeMessage,
   decodeReceiveRequest,
+  decodeReleaseRequest,
   decodeSendRequest,
   decodeTombstoneRequest,
   ExtendRequestSchema,
@@ -36,6 +37,7 @@ describe("request decoders", () => {
   test.each<[string, () => unknown]>([
     ["messages in a send", () => decodeSendRequest(EMPTY_ENTRIES)],
     ["body lengths in a send", () => decodeSendRequest(ZERO_LENGTHS)],
+    ["entries in a release", () => decodeReleaseRequest(EMPTY_ENTRIES)],
     ["receipts", () => decodeTombstoneRequest(EMPTY_ENTRIES)],
     ["unknown fields in a receive", () => decodeReceiveRequest(UNKNOWN_FIELDS)],
     ["entries in an extend", () => decodeMessage(ExtendRequestSchema, EMPTY_ENTRIES)],

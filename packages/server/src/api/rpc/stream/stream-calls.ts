@@ -9,6 +9,7 @@ import type { Frame, MessageMethod, MethodName, PartitionKey, WireWriter } from 
 import {
   decodeMessage,
   decodeReceiveRequest,
+  decodeReleaseRequest,
   decodeSendRequest,
   decodeTombstoneRequest,
   ExtendRequestSchema,
@@ -19,7 +20,6 @@ import {
   encodeReceiveResponse,
   encodeSendResponse,
   groupOfReceipt,
-  ReleaseRequestSchema,
 } from "@kqueuey/contract";
 import { storedTopicName } from "@kqueuey/queue";
 import type { Broker, Delivery, PackedMessages } from "../../../broker/broker.ts";
@@ -118,7 +118,7 @@ function messageCalls(broker: Broker): Readonly<Record<MessageMethod, StreamCall
       );
     },
     async release(caller, frame) {
-      const request = decodeMessage(ReleaseRequestSchema, frame.bytes, frame.payloadStart);
+      const request = decodeReleaseRequest(frame.bytes, frame.payloadStart);
       const results = await release(broker, caller, request);
       const key = groupOfReceipt(request.entries[0]?.receiptHandle ?? "");
       return respondWith(request.queue, key, (writer) =>
