@@ -60,8 +60,9 @@ test("a single node runs without a group whose checkpoint throws, which is expor
   const flags = ["--endpoint", cluster.url(1)];
   await run(["queue", "create", "orders", ...flags]);
   await run(["send", "orders", "stored", "--slot", "faulty", ...flags]);
-  // A backup makes every group write a checkpoint.
-  await run(["backup", join(cluster.folder, "backup.kq"), ...flags]);
+  // A backup makes every group write a checkpoint, and reports the one that it cannot load.
+  const backup = await run(["backup", join(cluster.folder, "backup.kq"), ...flags], "", 5);
+  expect(backup.output).toContain("the state of group 1 cannot be loaded");
   await cluster.kill(1);
   cluster.start(1);
   await until(() => cluster.ready(1), { what: "the node to be ready" });
