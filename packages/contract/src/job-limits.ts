@@ -19,6 +19,7 @@ type JobLimit =
   | "keepResultMs"
   | "resultBytes"
   | "resultWaitMs"
+  | "resultsPerCall"
   | "progressBytes"
   | "followUpMessages"
   | "scheduleNameLength"
@@ -46,6 +47,7 @@ export const JOB_LIMITS: Readonly<Record<JobLimit, Range>> = {
   keepResultMs: { min: 1, max: 86_400_000 },
   resultBytes: { min: 0, max: 65_536 },
   resultWaitMs: { min: 0, max: 20_000 },
+  resultsPerCall: { min: 1, max: 64 },
   progressBytes: { min: 0, max: 256 },
   followUpMessages: { min: 0, max: 100 },
   scheduleNameLength: { min: 1, max: 80 },

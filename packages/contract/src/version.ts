@@ -115,9 +115,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 19,
-    schemas: "3112fc6793442c93",
+    schemas: "09d8fd2c6906bc99",
     summary:
       "The number of partly searched messages in a peek, importing messages, export locks, batch caps, " +
-      "lists of manageable queues and topics, CompleteBatch, messages that a move task has skipped, sequence numbers in cancellations.",
+      "lists of manageable queues and topics, CompleteBatch, messages that a move task has skipped, sequence numbers in cancellations, " +
+      "several ids in GetResult.",
   },
 ];

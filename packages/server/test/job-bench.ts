@@ -20,7 +20,9 @@ import type {
 import { bodiesOf, context, message, PartitionBench } from "./partition-bench.ts";
 
 /** A result whose bytes are decoded. */
-export type TextResult = Omit<JobResult, "result"> & { readonly result: string | undefined };
+export type TextResult = Omit<JobResult, "messageId" | "result"> & {
+  readonly result: string | undefined;
+};
 
 /** A cluster whose running nodes take turns serving the calls, so most calls go through a follower. */
 export class JobBench extends PartitionBench {
@@ -112,14 +114,18 @@ export class JobBench extends PartitionBench {
 
   async result(queue: string, messageId: string, waitMs = 0): Promise<TextResult> {
     return asText(
-      await this.run((broker) => broker.getResult(context(), queue, { messageId, waitMs })),
+      await this.run((broker) =>
+        broker.getResult(context(), queue, { messageIds: [messageId], waitMs }),
+      ),
     );
   }
 
   /** Starts a long poll for a result, which does not advance the time. */
   awaitResult(queue: string, messageId: string): Promise<TextResult> {
     const { broker } = this.cluster.nodes.findLast(({ isUp }) => isUp) ?? this.cluster;
-    return broker.getResult(context(), queue, { messageId, waitMs: 20_000 }).then(asText);
+    return broker
+      .getResult(context(), queue, { messageIds: [messageId], waitMs: 20_000 })
+      .then(asText);
   }
 
   explain(queue: string, messageId: string): Promise<Explanation> {
@@ -161,6 +167,7 @@ export class JobBench extends PartitionBench {
   }
 }
 
-function asText({ result, ...rest }: JobResult): TextResult {
-  return { result: result && decodeUtf8(result), ...rest };
+function asText([found]: readonly JobResult[]): TextResult {
+  const { status, result, progress, failure } = must(found, "a result");
+  return { status, result: result && decodeUtf8(result), progress, failure };
 }

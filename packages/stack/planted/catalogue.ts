@@ -71,6 +71,12 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "this.results.clear(); this.results.set(message, result);",
     tuning: { features: ["history", "results"], workers: ["batch"] },
   }),
+  bug("shared-poll-returns-the-result-of-another-job", "results", {
+    file: "client/src/results/result-batcher.ts",
+    find: "byId.get(messageId);",
+    replace: "byId.get(messageId) ?? results[0];",
+    tuning: { features: ["history", "results", "slowJobs"] },
+  }),
   bug("renewal-is-shorter-than-the-worker-assumes", "exclusive-leases", {
     file: "client/src/leases/lease-manager.ts",
     find: "        ms: leaseMs,",

@@ -25,6 +25,7 @@ const FIRST_PROTOCOL_VERSIONS = {
   findMessages: 18,
   exports: 18,
   imports: 19,
+  resultBatches: 19,
 } as const;
 
 /** The first protocol version whose nodes show that they are alive while a large request arrives. */

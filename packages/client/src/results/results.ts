@@ -1,20 +1,10 @@
 /** Reads the results of messages, with as many long polls as the caller's wait needs. */
 
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import {
-  GetResultRequestSchema,
-  type GetResultResponse,
-  GetResultResponseSchema,
-  isRecord,
-  JOB_LIMITS,
-  KQueueyError,
-  METHOD,
-} from "@kqueuey/contract";
+import { isRecord, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
 import type { NewMessage } from "../api/new-message.ts";
 import type { JobResult, JobStatus, ResultOptions } from "../api/queue-handle-types.ts";
 import type { CallOptions, Sent } from "../api/types.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
-import { requires } from "../compatibility/requirements.ts";
 import { knownOutcome } from "../rpc/known-outcome.ts";
 import type { ResultWait } from "../rpc/result-poll-scheduler.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
@@ -25,6 +15,7 @@ import {
   numberInRange,
   type RulesOf,
 } from "../validation/arguments.ts";
+import { isPending, ResultBatcher, type ResultResponse } from "./result-batcher.ts";
 
 const RESULT: RulesOf<ResultOptions> = {
   ...CALL_RULES,
@@ -51,11 +42,11 @@ const STATUSES: readonly JobStatus[] = [
 
 /** Implements `result` and `call` for one queue. */
 export class Results {
-  readonly #queue: string;
+  readonly #batcher: ResultBatcher;
   readonly #rpc: RpcClient;
 
   constructor(queue: string, rpc: RpcClient) {
-    this.#queue = queue;
+    this.#batcher = new ResultBatcher(queue, rpc);
     this.#rpc = rpc;
   }
 
@@ -115,56 +106,30 @@ export class Results {
     messageId: string,
     wait: ResultWait,
     deadlineMs: number | undefined,
-  ): Promise<GetResultResponse> {
-    const { timers, resultPolls } = this.#rpc;
+  ): Promise<ResultResponse> {
+    const { timers, resultPolls, timeoutMs } = this.#rpc;
+    const { startedMs, signal } = wait;
     const endsMs = Math.min(wait.endsMs, deadlineMs ?? wait.endsMs);
-    return resultPolls.run({ ...wait, endsMs }, (isLong) => {
+    return resultPolls.run({ startedMs, endsMs, signal }, (isLong) => {
       const nowMs = timers.nowMs();
-      const timeoutMs = deadlineMs === undefined ? undefined : deadlineMs - nowMs;
-      if (timeoutMs !== undefined && timeoutMs <= 0) {
+      if (deadlineMs !== undefined && deadlineMs <= nowMs) {
         const text = `timed out: message ${messageId} has no result yet`;
         throw new KQueueyError("DEADLINE_EXCEEDED", text, { details: { messageId } });
       }
-      return this.#request(messageId, isLong ? wait.endsMs : nowMs, {
-        signal: wait.signal,
-        timeoutMs,
+      // A caller that does not wait has no permit from the scheduler, so only `maxCallsInFlight` limits its lookups.
+      if (endsMs <= nowMs)
+        return this.#batcher.sendAlone({ messageId, waitEndsMs: undefined, deadlineMs, signal });
+      const waitEndsMs = isLong
+        ? Math.min(wait.endsMs, nowMs + JOB_LIMITS.resultWaitMs.max)
+        : undefined;
+      return this.#batcher.add({
+        messageId,
+        waitEndsMs,
+        deadlineMs: deadlineMs ?? (waitEndsMs ?? nowMs) + timeoutMs,
+        signal,
       });
     });
   }
-
-  /** Makes one call that waits until `waitEndsMs` at the latest. */
-  #request(
-    messageId: string,
-    waitEndsMs: number,
-    options: CallOptions,
-  ): Promise<GetResultResponse> {
-    const { timers, timeoutMs } = this.#rpc;
-    const queue = this.#queue;
-    const waitLeft = (): number =>
-      Math.min(JOB_LIMITS.resultWaitMs.max, Math.max(0, Math.ceil(waitEndsMs - timers.nowMs())));
-    const isLongPoll = waitLeft() > 0;
-    return this.#rpc.call(
-      {
-        method: METHOD.getResult,
-        queue,
-        mutates: false,
-        requirement: requires("jobControl", "results"),
-        isLongPoll,
-        hasPermit: isLongPoll,
-        permitTimeoutMs: waitLeft() + timeoutMs,
-        write: (writer) => {
-          const request = create(GetResultRequestSchema, { queue, messageId, waitMs: waitLeft() });
-          writer.raw(toBinary(GetResultRequestSchema, request));
-        },
-        read: (bytes, start) => fromBinary(GetResultResponseSchema, bytes.subarray(start)),
-      },
-      options,
-    );
-  }
-}
-
-function isPending(status: JobStatus): status is "waiting" | "running" {
-  return status === "waiting" || status === "running";
 }
 
 /** Adds the default `keepResultMs`. An invalid message is returned unchanged, so that validation can report it. */
@@ -181,7 +146,7 @@ function keepingResult(message: NewMessage): NewMessage {
   return { body, attributes, traceHeader, groupId, deduplicationId, keepResultMs };
 }
 
-function resultOf<Result>(messageId: string, response: GetResultResponse): JobResult<Result> {
+function resultOf<Result>(messageId: string, response: ResultResponse): JobResult<Result> {
   const { result, progress, failure } = response;
   const text = result.case === "text" ? result.value : undefined;
   return {
@@ -189,7 +154,8 @@ function resultOf<Result>(messageId: string, response: GetResultResponse): JobRe
     status: knownOutcome(response.status, STATUSES),
     data: text === undefined ? undefined : parsedIfJson<Result>(text),
     text,
-    body: result.case === "data" ? result.value : new TextEncoder().encode(text),
+    // The bytes are copied, because the response may be shared with other callers.
+    body: result.case === "data" ? new Uint8Array(result.value) : new TextEncoder().encode(text),
     progress,
     lastError: failure,
   };

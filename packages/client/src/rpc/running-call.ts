@@ -198,6 +198,10 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     else if (connection !== undefined && error.code === "UNAVAILABLE") {
       this.#pool.forgetLeader(this.#call.queue, connection);
     }
+    if (this.#call.isTriedOnce === true) {
+      this.fail(error);
+      return;
+    }
     if (this.#tooLateToRetry()) {
       const message =
         "the response was lost, and it is too late to retry safely: the call may have taken effect";

@@ -26,7 +26,7 @@ import { nodeTopicSource } from "./publish/topic-source.ts";
 import { QueueAdmin } from "./queues/queue-admin.ts";
 import { QueueOperations } from "./queues/queue-operations.ts";
 import { QueuePauses } from "./queues/queue-pauses.ts";
-import { readResult } from "./results/results.ts";
+import { readResults } from "./results/results.ts";
 import { Schedules } from "./schedules/schedules.ts";
 import { Sender, type SenderDeps } from "./send/sender.ts";
 import type { ClusterSettings } from "./settings/cluster-settings.ts";
@@ -70,7 +70,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     ...operationsOf(new Schedules(calls, deps)),
     ...createTopicOperations(calls, deps),
     describeQueue: withSubscribedTopics((...args) => admin.describe(...args), calls, deps),
-    getResult: (...args) => readResult(calls, ...args),
+    getResult: (...args) => readResults(calls, ...args),
     listWorkers: (...args) => listWorkers(calls, ...args),
     getQueueHistory: (...args) => getQueueHistory(engine, host, ...args),
     clusterStatus: async () => readClusterStatus(engine, deps, pauses.names),

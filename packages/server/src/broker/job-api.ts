@@ -82,11 +82,19 @@ export type JobStatus =
 
 /** The status of a message, and its result once it is done. */
 export interface JobResult {
+  readonly messageId: string;
   readonly status: JobStatus;
   /** Undefined unless the status is `done` and the result is not empty. */
   readonly result: Uint8Array | undefined;
   readonly progress: string | undefined;
   readonly failure: string | undefined;
+}
+
+/** The messages whose results a call waits for. */
+export interface ResultQuery {
+  readonly messageIds: readonly string[];
+  readonly waitMs: number;
+  readonly checkSender?: SenderCheck;
 }
 
 /** When a schedule runs. */
@@ -182,16 +190,8 @@ export interface JobApi extends ExportApi {
     queue: string,
     entries: readonly CompletionEntry[],
   ): Promise<readonly CompletionResult[]>;
-  /** Returns the status of a message, after waiting up to `waitMs` for it to end. */
-  getResult(
-    context: CallContext,
-    queue: string,
-    query: {
-      readonly messageId: string;
-      readonly waitMs: number;
-      readonly checkSender?: SenderCheck;
-    },
-  ): Promise<JobResult>;
+  /** Waits up to `waitMs` for any of the messages to end, and returns the status of at least one of them. */
+  getResult(context: CallContext, queue: string, query: ResultQuery): Promise<readonly JobResult[]>;
   putSchedule(context: CallContext, queue: string, put: SchedulePut): Promise<SchedulePutResult>;
   listSchedules(context: CallContext, queue: string, query: ScheduleQuery): Promise<SchedulePage>;
   /** Deletes a schedule, or fails with SCHEDULE_NOT_FOUND. */

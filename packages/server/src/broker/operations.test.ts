@@ -148,7 +148,7 @@ const ARGUMENTS: { readonly [Name in keyof Broker]: BrokerArguments<Name> } = {
   lockExport: ["q", { expected: "", token: "" }],
   complete: ["q", { receiptHandle: "x", messages: [] }],
   completeBatch: ["q", [{ receiptHandle: "x", messages: [] }]],
-  getResult: ["q", { messageId, waitMs: 0 }],
+  getResult: ["q", { messageIds: [messageId], waitMs: 0 }],
   putSchedule: ["q", { name: "s", definition: { timing: { everyMs: 60_000 }, message } }],
   listSchedules: ["q", {}],
   deleteSchedule: ["q", "s"],

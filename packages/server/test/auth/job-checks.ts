@@ -95,8 +95,8 @@ export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<v
   ) => {
     const queue = await newQueue(fixture);
     for (const id of ["shop", "rival"]) await fixture.makeKey(id, [`send:${queue}`]);
-    const send = async (job: JsonObject): Promise<JsonObject> => {
-      const { results } = await fixture.call("Send", "shop", {
+    const send = async (job: JsonObject, id = "shop"): Promise<JsonObject> => {
+      const { results } = await fixture.call("Send", id, {
         queue,
         messages: [{ text: "x", job }],
       });
@@ -121,6 +121,12 @@ export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<v
     }
     assert.deepEqual([await status(kept), await status(plain)], ["cancelled", "unknown"]);
     await assertDenied("getResult", "rival", kept);
+    const foreign = await send({ keepResultMs: 60_000 }, "rival");
+    await fixture.call("CancelMessage", "rival", foreign);
+    const messageIds = [foreign, kept].map((target) => String(target["messageId"]));
+    assert.deepEqual(await fixture.call("GetResult", "shop", { queue, messageIds }), {
+      results: [{ messageId: kept["messageId"], status: "cancelled" }],
+    });
     await fixture.call("Send", "shop", { queue, messages: [{ text: "x", deduplicationId: "k" }] });
     await assertDenied("cancelMessage", "rival", { queue, deduplicationId: "k" });
     assert.deepEqual(await fixture.call("CancelMessage", "shop", { queue, deduplicationId: "k" }), {

@@ -13,6 +13,8 @@ const RECEIVE = { maxMessages: 1_000, waitMs: 0, visibilityTimeoutMs: 5_000 } as
 const HISTORY = { state: "finished", limit: 100, bodyBytes: 16, sinceMs: 1 } as const;
 /** The number of recent runs of the schedule whose messages are remembered. */
 const TICKS_MAX = 1_000;
+/** The number of waits for results that one collection starts. */
+const WAITS_MAX = 100;
 
 /** The reader of one workload's outputs. */
 export class Collector {
@@ -34,6 +36,7 @@ export class Collector {
     const context = this.#context;
     const { rules } = context;
     const redrives = rules.hasRedrives && context.phase === "running" && this.#random.chance(3, 4);
+    for (const job of context.jobsToAwait.splice(0).slice(-WAITS_MAX)) void this.#awaitResult(job);
     const steps = [
       rules.hasHistory && this.#readHistory(),
       context.hasOutputs && this.#readOutputs(),
@@ -43,6 +46,18 @@ export class Collector {
     const failures = results.filter((each) => each.status === "rejected");
     for (const { reason } of failures) context.failed("the collector", reason, ["TASK_RUNNING"]);
     return failures.length === 0;
+  }
+
+  /** The waits of one collection share requests, although their lengths differ. */
+  async #awaitResult(job: Job): Promise<void> {
+    const { names, findings } = this.#context;
+    const waitMs = job.number % 4 === 0 ? 500 : 3_000;
+    const wait = this.#client.queue(names.queue).result(job.messageId ?? "", { waitMs });
+    const data = (await this.#context.attempt("a wait for a result", wait))?.data;
+    if (data === undefined) return;
+    findings.add("awaitedResults");
+    if (!job.runs.some(({ call }) => call === data))
+      findings.report("results", `a wait returned the result ${data}: ${describeJob(job)}`);
   }
 
   async #readHistory(): Promise<void> {

@@ -193,6 +193,7 @@ export class Sender {
     if (job.send !== "pending") return;
     job.send = "confirmed";
     findings.add("confirmed");
+    if (job.keepsResult) this.#context.jobsToAwait.push(job);
   }
 
   async #cancel(job: Job): Promise<void> {

@@ -1,7 +1,7 @@
 /** The state that the senders, workers and collectors of one workload share, and their handling of failed calls. */
 import { KQueueyError } from "@kqueuey/client";
 import { Findings } from "../checks/findings.ts";
-import type { JobRules } from "../checks/job.ts";
+import type { Job, JobRules } from "../checks/job.ts";
 import { JobLedger } from "../checks/job-ledger.ts";
 import { RunningHandlers } from "../checks/running-handlers.ts";
 import type { WorkloadPorts } from "./ports.ts";
@@ -21,6 +21,8 @@ export class WorkloadContext {
   readonly handlers: RunningHandlers;
   /** `outputs` is the queue for follow-ups, for the filtered copies of the topic and for the runs of the schedule. */
   readonly names: Readonly<Record<"queue" | "dead" | "outputs" | "topic", string>>;
+  /** The confirmed jobs that keep a result, until the collector starts to wait for it. */
+  readonly jobsToAwait: Job[] = [];
   phase: "running" | "draining" | "stopped" = "running";
   /** The number of handler calls so far. */
   calls = 0;

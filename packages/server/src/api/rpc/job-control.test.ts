@@ -271,6 +271,8 @@ describe.each([
   test.each<[Name, string, JsonObject]>([
     ["cancelMessage", "a message_id or a slot", {}],
     ["rescheduleMessage", "a message_id or a slot", {}],
+    ["getResult", "not both", { messageId: "a", messageIds: ["b"] }],
+    ["getResult", "message_ids", { messageIds: Array.from({ length: 65 }, String) }],
     ["getResult", "wait_ms", { messageId: "00000000-0000-4000-8000-000000000000", waitMs: 20_001 }],
     ["complete", "messages[1].message is missing", { messages: [followUp, { queue: "q" }] }],
     [

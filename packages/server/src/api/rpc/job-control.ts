@@ -4,11 +4,12 @@
  */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { decodeUtf8 } from "@kqueuey/base";
+import { decodeUtf8, must } from "@kqueuey/base";
 import type {
   CancelMessageRequest,
   FollowUpMessage as FollowUpRequest,
   JobService,
+  MessageResult,
   NewMessage as NewMessageRequest,
   RpcRequest,
   RpcResponseInit,
@@ -31,6 +32,7 @@ import { completeAccepted, errorOfCompletion } from "../../broker/follow-ups/fai
 import type {
   Completion,
   FollowUpMessage,
+  JobResult,
   MessageTarget,
   Schedule,
   ScheduleInput,
@@ -119,16 +121,17 @@ export const JOB_HANDLERS: Handlers<keyof typeof JobService.method> = {
       ),
     };
   },
-  async getResult(broker, caller, { queue, messageId, waitMs }) {
+  async getResult(broker, caller, { queue, messageId, messageIds, waitMs }) {
     const context = contextFor(caller, queue, "");
-    const found = await broker.getResult(context, queue, { messageId, waitMs });
-    const { status, result, progress, failure } = found;
-    return {
-      status,
-      result: result === undefined ? { case: undefined } : toTextOrData(result),
-      progress,
-      failure,
-    };
+    if (messageIds.length === 0) {
+      const [found] = await broker.getResult(context, queue, { messageIds: [messageId], waitMs });
+      return toResult(must(found, "a call returns at least one result"));
+    }
+    if (messageId !== "")
+      throw new KQueueyError("INVALID_ARGUMENT", "give either message_id or message_ids, not both");
+    checkRange("the number of message_ids", messageIds.length, JOB_LIMITS.resultsPerCall);
+    const found = await broker.getResult(context, queue, { messageIds, waitMs });
+    return { results: found.map(toResult) };
   },
   async putSchedule(broker, caller, { queue, name, definition, onlyIfMissing, requestId }) {
     const context = contextFor(caller, queue, requestId);
@@ -163,6 +166,17 @@ function setPaused(isPaused: boolean): Handler<"pauseSchedule" | "resumeSchedule
   return async (broker, caller, { queue, name, requestId }) => {
     const context = contextFor(caller, queue, requestId);
     return { changed: await broker.pauseSchedule(context, queue, { name, isPaused }) };
+  };
+}
+
+function toResult(found: JobResult): Omit<MessageResult, "$typeName" | "$unknown"> {
+  const { messageId, status, result, progress, failure } = found;
+  return {
+    messageId,
+    status,
+    result: result === undefined ? { case: undefined } : toTextOrData(result),
+    progress,
+    failure,
   };
 }
 

@@ -23,14 +23,14 @@ test.each([
     const expectOwned = async (status: string): Promise<void> => {
       const senders: unknown[] = [];
       const query = {
-        messageId,
+        messageIds: [messageId],
         waitMs: 0,
         checkSender: (sender: unknown) => void senders.push(sender),
       };
       for (const _node of bench.cluster.nodes) {
         expect(
           await bench.run((broker) => broker.getResult(context(), queue, query)),
-        ).toMatchObject({ status });
+        ).toMatchObject([{ status }]);
       }
       expect(senders).toEqual(["tester", "tester", "tester"]);
     };

@@ -36,8 +36,8 @@ describe("a node that does not know that a queue was partitioned", () => {
       "cancelled",
     );
     expect(
-      await bench.finish(stale.getResult(context(), "q", { messageId, waitMs: 0 })),
-    ).toMatchObject({ status: "cancelled" });
+      await bench.finish(stale.getResult(context(), "q", { messageIds: [messageId], waitMs: 0 })),
+    ).toMatchObject([{ status: "cancelled" }]);
   });
 
   test("it sends to a slot and cancels it in a new partition", async () => {

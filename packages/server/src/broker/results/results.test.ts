@@ -185,11 +185,11 @@ describe("completing a message", () => {
     const messageId = await bench.sendOne("q", "job", KEEP);
     const leader = bench.cluster.leaderOf(bench.groupOf("q"));
     const { broker } = bench.cluster.nodes.find((node) => node !== leader) ?? leader;
-    const waiting = broker.getResult(context(), "q", { messageId, waitMs: 20_000 });
+    const waiting = broker.getResult(context(), "q", { messageIds: [messageId], waitMs: 20_000 });
     await bench.describe("q");
     bench.failOver("q");
     await bench.complete("q", await bench.receiveOne("q"));
-    expect(await bench.finish(waiting)).toMatchObject({ status: "done" });
+    expect(await bench.finish(waiting)).toMatchObject([{ status: "done" }]);
   });
 
   test("a repeated call succeeds after the queue of a follow-up message was deleted", async () => {

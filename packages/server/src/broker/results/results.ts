@@ -1,60 +1,127 @@
-/** Implements `getResult`, a long poll that waits at the leader of the message's Raft group. */
+/**
+ * Implements `getResult`, a long poll for one or more messages. Each message has its own lookup, which waits at the
+ * leader of its Raft group and counts against the limit on waiting calls there. The call returns what the first
+ * lookups have found and cancels the others, so neither a slow job nor an unavailable partition delays a result.
+ */
 import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
 import { mayHaveReturned } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
+import { CallAborter, type CallSignal, IdentifiedSignal } from "../call-signal.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "../calls/engine-call.ts";
-import { findMessage, parseMessageId } from "../calls/message-finder.ts";
+import { findMessage, parseMessageId, type QueueCall } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
-import type { JobApi, JobResult } from "../job-api.ts";
+import type { JobResult, ResultQuery } from "../job-api.ts";
 import { senderOf } from "../messages/ownership.ts";
 
-const UNKNOWN: JobResult = {
+/** A response takes no further result once its results have this size. */
+const RESPONSE_BYTES_MAX = 256 * 1_024;
+
+const UNKNOWN: Omit<JobResult, "messageId"> = {
   status: "unknown",
   result: undefined,
   progress: undefined,
   failure: undefined,
 };
 
-/** Returns the status of a message, after waiting up to `waitMs` for it to end. */
-export async function readResult(
+/** Waits up to `waitMs` for any of the messages to end, and returns the status of at least one of them. */
+export async function readResults(
   calls: QueueCalls,
   context: CallContext,
   queue: string,
-  { messageId, waitMs, checkSender }: Parameters<JobApi["getResult"]>[2],
-): Promise<JobResult> {
-  const id = parseMessageId(messageId);
-  const problem = describeOutOfRange("wait_ms", waitMs, JOB_LIMITS.resultWaitMs);
+  query: ResultQuery,
+): Promise<readonly JobResult[]> {
+  const messages = query.messageIds.map((text) => ({ messageId: text, id: parseMessageId(text) }));
+  const problem = describeOutOfRange("wait_ms", query.waitMs, JOB_LIMITS.resultWaitMs);
   if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
-  return calls.onQueue(context, queue, async (location) => {
-    const { group, queueId } = location;
-    const reply = await callEngine(calls.engine, group, {
-      kind: "result",
-      queueId,
-      id,
-      waitMs,
-      caller: context.signal,
-    });
-    if (reply.kind !== "result") throw unexpectedReply(reply);
-    if (reply.result === undefined) throw queueNotFound(queue);
-    const { status, value, progress, failure, owner, keepsResult } = reply.result;
-    // The message may be in a partition that this node does not know yet.
-    if (mayHaveReturned(reply.result) && location.partitions === undefined)
-      await calls.confirmPartitions(context, queue, location);
-    if (checkSender !== undefined) {
-      if (status === "unknown") return UNKNOWN;
-      if (keepsResult) checkSender(owner);
-      else {
-        const { message } = (await findMessage(calls, { context, queue, location }, id)).response;
-        // The message has just ended, and keeps no result.
-        if (message === undefined) return UNKNOWN;
-        checkSender(senderOf(message));
-      }
+  return calls.onQueue(context, queue, (location) =>
+    withChildSignal(context.signal, (signal) => {
+      const call = { context: { ...context, signal }, queue, location };
+      const lookups = messages.map((message) => lookUp(calls, call, query, message));
+      return firstResults(lookups);
+    }),
+  );
+}
+
+/** Calls `run` with a signal that is aborted when `parent` is, and also when `run` has settled. */
+async function withChildSignal<T>(
+  parent: CallSignal,
+  run: (signal: CallSignal) => Promise<T>,
+): Promise<T> {
+  const child = new CallAborter();
+  const abort = (): void => child.abort();
+  if (parent.aborted) abort();
+  parent.addEventListener("abort", abort);
+  const { callId } = parent;
+  try {
+    return await run(callId === undefined ? child : new IdentifiedSignal(child, callId));
+  } finally {
+    parent.removeEventListener("abort", abort);
+    abort();
+  }
+}
+
+async function lookUp(
+  calls: QueueCalls,
+  call: QueueCall,
+  { waitMs, checkSender }: ResultQuery,
+  { messageId, id }: { readonly messageId: string; readonly id: Uint8Array },
+): Promise<JobResult> {
+  const { context, queue, location } = call;
+  const reply = await callEngine(calls.engine, location.group, {
+    kind: "result",
+    queueId: location.queueId,
+    id,
+    waitMs,
+    caller: context.signal,
+  });
+  if (reply.kind !== "result") throw unexpectedReply(reply);
+  if (reply.result === undefined) throw queueNotFound(queue);
+  const { status, value, progress, failure, owner, keepsResult } = reply.result;
+  // The message may be in a partition that this node does not know yet.
+  if (mayHaveReturned(reply.result) && location.partitions === undefined)
+    await calls.confirmPartitions(context, queue, location);
+  if (checkSender !== undefined) {
+    if (status === "unknown") return { messageId, ...UNKNOWN };
+    if (keepsResult) checkSender(owner);
+    else {
+      const { message } = (await findMessage(calls, call, id)).response;
+      // The message has just ended, and keeps no result.
+      if (message === undefined) return { messageId, ...UNKNOWN };
+      checkSender(senderOf(message));
     }
-    return {
-      status,
-      result: value.length === 0 ? undefined : value,
-      progress: progress === "" ? undefined : progress,
-      failure: failure === "" ? undefined : failure,
+  }
+  return {
+    messageId,
+    status,
+    result: value.length === 0 ? undefined : value,
+    progress: progress === "" ? undefined : progress,
+    failure: failure === "" ? undefined : failure,
+  };
+}
+
+/** Collects the lookups that end together with the first one. Rejects if all of those fail. */
+function firstResults(lookups: readonly Promise<JobResult>[]): Promise<JobResult[]> {
+  return new Promise((resolve, reject) => {
+    const results: JobResult[] = [];
+    let firstError: unknown;
+    let bytes = 0;
+    let ended = 0;
+    const respond = (): void => (results.length > 0 ? resolve([...results]) : reject(firstError));
+    const onEnd = (): void => {
+      ended += 1;
+      if (ended === lookups.length) respond();
+      // One run of the engine ends many lookups, whose promise callbacks all run before the next tick.
+      else if (ended === 1) process.nextTick(respond);
     };
+    const onResult = (found: JobResult): void => {
+      if (bytes < RESPONSE_BYTES_MAX) results.push(found);
+      bytes += found.result?.length ?? 0;
+      onEnd();
+    };
+    const onError = (error: unknown): void => {
+      firstError ??= error;
+      onEnd();
+    };
+    for (const lookup of lookups) lookup.then(onResult, onError);
   });
 }

@@ -129,6 +129,12 @@ export class Choices {
     return this.#pickFrom(this.#reference.messages);
   }
 
+  /** Returns the labels of a message and of the three newest messages of its queue. */
+  withNewest({ queue, label }: Target): string[] {
+    const ofQueue = [...this.#reference.messages].filter(([, each]) => each.queue === queue);
+    return [...new Set([label, ...ofQueue.slice(-3).map(([each]) => each)])];
+  }
+
   /** Returns a list with one message that has been received, or an empty list. Its lease may have ended. */
   received(): Target[] {
     return this.#pickFrom(this.#reference.deliveries);

@@ -91,7 +91,10 @@ export const JOB_GENERATORS = {
   getResult: {
     weight: 6,
     needs: ["results"],
-    generate: (choices) => choices.sent().map(choices.random.pick([result, awaitResult])),
+    generate: (choices) => {
+      const wait = (target: Target): Step => awaitResults(target.queue, choices.withNewest(target));
+      return choices.sent().map(choices.random.pick([result, wait]));
+    },
   },
 } satisfies Record<string, Generator>;
 
@@ -142,14 +145,16 @@ function result({ queue, label }: Target): Step {
   );
 }
 
-/** A step that starts a wait for a result, which later steps of the round may end. */
-function awaitResult({ queue, label }: Target): Step {
+/** A step that starts concurrent waits for results, which later steps of the round may end. */
+function awaitResults(queue: string, labels: readonly string[]): Step {
   const run = async (caller: Caller): Promise<void> => {
     await caller.deployment.avoidFailures();
-    const wait = caller.queue(queue).result(caller.id(label), { waitMs: ROUND_MS - 1_000 });
-    caller.waiting.push(wait.catch(describeFailure));
-    // The wait must have reached its leader before the next step can end the message.
+    for (const label of labels) {
+      const wait = caller.queue(queue).result(caller.id(label), { waitMs: ROUND_MS - 1_000 });
+      caller.waiting.push(wait.catch(describeFailure));
+    }
+    // The waits must have reached their leaders before the next step can end a message.
     await caller.deployment.sleep(1);
   };
-  return step(callText("startWaitingForResult", queue, label), run, () => false);
+  return step(callText("startWaitingForResults", queue, ...labels), run, () => false);
 }

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/jobs.proto.
  */
 export const file_kqueuey_v1_jobs: GenFile = /*@__PURE__*/
-  fileDesc("ChVrcXVldWV5L3YxL2pvYnMucHJvdG8SCmtxdWV1ZXkudjEiqAEKFENhbmNlbE1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEg8KB3J1bm5pbmcYBCABKAgSEAoIc2VxdWVuY2UYBSABKAQSEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXQiyQEKGFJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgptZXNzYWdlX2lkGAIgASgJSAASDgoEc2xvdBgDIAEoCUgAEhoKEGRlZHVwbGljYXRpb25faWQYBiABKAlIABIQCghkZWxheV9tcxgEIAEoDRIaCg1sb25nX2RlbGF5X21zGAUgASgESAGIAQESEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCEAoOX2xvbmdfZGVsYXlfbXMiTAoTUmV0cnlNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiKAoVQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEg8KB291dGNvbWUYASABKAkipQEKD0NvbXBsZXRlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEi0KCG1lc3NhZ2VzGAUgAygLMhsua3F1ZXVleS52MS5Gb2xsb3dVcE1lc3NhZ2USEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZyZXN1bHQiWAoPRm9sbG93VXBNZXNzYWdlEg0KBXF1ZXVlGAEgASgJEicKB21lc3NhZ2UYAiABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDQoFdG9waWMYAyABKAkiOAoQQ29tcGxldGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJIlEKFENvbXBsZXRlQmF0Y2hSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEioKB2VudHJpZXMYAiADKAsyGS5rcXVldWV5LnYxLkNvbXBsZXRlRW50cnkilAEKDUNvbXBsZXRlRW50cnkSFgoOcmVjZWlwdF9oYW5kbGUYAiABKAkSDgoEdGV4dBgDIAEoCUgAEg4KBGRhdGEYBCABKAxIABItCghtZXNzYWdlcxgFIAMoCzIbLmtxdWV1ZXkudjEuRm9sbG93VXBNZXNzYWdlEhIKCnJlcXVlc3RfaWQYDyABKAlCCAoGcmVzdWx0IkQKFUNvbXBsZXRlQmF0Y2hSZXNwb25zZRIrCgdyZXN1bHRzGAEgAygLMhoua3F1ZXVleS52MS5Db21wbGV0ZVJlc3VsdCJtCg5Db21wbGV0ZVJlc3VsdBIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJEisKBWVycm9yGAMgASgLMhcua3F1ZXVleS52MS5FcnJvckRldGFpbEgAiAEBQggKBl9lcnJvciJGChBHZXRSZXN1bHRSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkSDwoHd2FpdF9tcxgDIAEoDSKTAQoRR2V0UmVzdWx0UmVzcG9uc2USDgoGc3RhdHVzGAEgASgJEg4KBHRleHQYAiABKAlIABIOCgRkYXRhGAMgASgMSAASFQoIcHJvZ3Jlc3MYBCABKAlIAYgBARIUCgdmYWlsdXJlGAUgASgJSAKIAQFCCAoGcmVzdWx0QgsKCV9wcm9ncmVzc0IKCghfZmFpbHVyZSKfAQoSU2NoZWR1bGVEZWZpbml0aW9uEg4KBGNyb24YASABKAlIABISCghldmVyeV9tcxgCIAEoDUgAEhEKCXRpbWVfem9uZRgDIAEoCRInCgdtZXNzYWdlGAQgASgLMhYua3F1ZXVleS52MS5OZXdNZXNzYWdlEg4KBm1pc3NlZBgFIAEoCRIPCgdvdmVybGFwGAYgASgJQggKBnRpbWluZyK9AQoIU2NoZWR1bGUSDAoEbmFtZRgBIAEoCRIyCgpkZWZpbml0aW9uGAIgASgLMh4ua3F1ZXVleS52MS5TY2hlZHVsZURlZmluaXRpb24SEQoJaXNfcGF1c2VkGAMgASgIEhQKDG5leHRfcnVuc19tcxgEIAMoBBIYCgtsYXN0X3J1bl9tcxgFIAEoBEgAiAEBEhIKBXF1ZXVlGAogASgJSAGIAQFCDgoMX2xhc3RfcnVuX21zQggKBl9xdWV1ZSKSAQoSUHV0U2NoZWR1bGVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEgwKBG5hbWUYAiABKAkSMgoKZGVmaW5pdGlvbhgDIAEoCzIeLmtxdWV1ZXkudjEuU2NoZWR1bGVEZWZpbml0aW9uEhcKD29ubHlfaWZfbWlzc2luZxgEIAEoCBISCgpyZXF1ZXN0X2lkGA8gASgJImAKE1B1dFNjaGVkdWxlUmVzcG9uc2USDwoHb3V0Y29tZRgBIAEoCRIrCghzY2hlZHVsZRgCIAEoCzIULmtxdWV1ZXkudjEuU2NoZWR1bGVIAIgBAUILCglfc2NoZWR1bGUiUQoUTGlzdFNjaGVkdWxlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDQoFYWZ0ZXIYAiABKAkSDQoFbGltaXQYAyABKA0SDAoEbmFtZRgEIAEoCSJoChVMaXN0U2NoZWR1bGVzUmVzcG9uc2USJwoJc2NoZWR1bGVzGAEgAygLMhQua3F1ZXVleS52MS5TY2hlZHVsZRIXCgpuZXh0X2FmdGVyGAIgASgJSACIAQFCDQoLX25leHRfYWZ0ZXIiQgoPU2NoZWR1bGVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEgwKBG5hbWUYAiABKAkSEgoKcmVxdWVzdF9pZBgPIAEoCSIpChZDaGFuZ2VTY2hlZHVsZVJlc3BvbnNlEg8KB2NoYW5nZWQYASABKAgiKQoTUnVuU2NoZWR1bGVSZXNwb25zZRISCgptZXNzYWdlX2lkGAEgASgJIkQKFUV4cG9ydE1lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDSKCAQoWRXhwb3J0TWVzc2FnZXNSZXNwb25zZRItCghtZXNzYWdlcxgBIAMoCzIbLmtxdWV1ZXkudjEuRXhwb3J0ZWRNZXNzYWdlEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBARIRCglpc19wYXVzZWQYAyABKAhCDQoLX25leHRfYWZ0ZXIijQIKD0V4cG9ydGVkTWVzc2FnZRISCgptZXNzYWdlX2lkGAEgASgJEg4KBmhhbmRsZRgCIAEoCRIVCghvYnN0YWNsZRgDIAEoCUgAiAEBEicKB21lc3NhZ2UYBCABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USHQoQZGVkdXBsaWNhdGlvbl9pZBgFIAEoCUgBiAEBEhQKB2ZhaWx1cmUYBiABKAlIAogBARIpCgVvcmRlchgHIAEoCzIVLmtxdWV1ZXkudjEuU2VuZE9yZGVySAOIAQFCCwoJX29ic3RhY2xlQhMKEV9kZWR1cGxpY2F0aW9uX2lkQgoKCF9mYWlsdXJlQggKBl9vcmRlciItCglTZW5kT3JkZXISDgoGc291cmNlGAEgASgEEhAKCHNlcXVlbmNlGAIgASgEIlUKFUltcG9ydE1lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRItCghtZXNzYWdlcxgCIAMoCzIbLmtxdWV1ZXkudjEuSW1wb3J0ZWRNZXNzYWdlIoIBCg9JbXBvcnRlZE1lc3NhZ2USEQoJaW1wb3J0X2lkGAEgASgJEicKB21lc3NhZ2UYAiABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USKQoFb3JkZXIYAyABKAsyFS5rcXVldWV5LnYxLlNlbmRPcmRlckgAiAEBQggKBl9vcmRlciJDChZJbXBvcnRNZXNzYWdlc1Jlc3BvbnNlEikKB3Jlc3VsdHMYASADKAsyGC5rcXVldWV5LnYxLkltcG9ydFJlc3VsdCJHCgxJbXBvcnRSZXN1bHQSDwoHb3V0Y29tZRgBIAEoCRIXCgptZXNzYWdlX2lkGAIgASgJSACIAQFCDQoLX21lc3NhZ2VfaWQiQwoRTG9ja0V4cG9ydFJlcXVlc3QSDQoFcXVldWUYASABKAkSEAoIZXhwZWN0ZWQYAiABKAkSDQoFdG9rZW4YAyABKAkiIwoSTG9ja0V4cG9ydFJlc3BvbnNlEg0KBXRva2VuGAEgASgJIjcKFVJlbW92ZU1lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIPCgdoYW5kbGVzGAIgAygJIhgKFlJlbW92ZU1lc3NhZ2VzUmVzcG9uc2UyvgoKCkpvYlNlcnZpY2USVAoNQ2FuY2VsTWVzc2FnZRIgLmtxdWV1ZXkudjEuQ2FuY2VsTWVzc2FnZVJlcXVlc3QaIS5rcXVldWV5LnYxLkNoYW5nZU1lc3NhZ2VSZXNwb25zZRJcChFSZXNjaGVkdWxlTWVzc2FnZRIkLmtxdWV1ZXkudjEuUmVzY2hlZHVsZU1lc3NhZ2VSZXF1ZXN0GiEua3F1ZXVleS52MS5DaGFuZ2VNZXNzYWdlUmVzcG9uc2USUgoMUmV0cnlNZXNzYWdlEh8ua3F1ZXVleS52MS5SZXRyeU1lc3NhZ2VSZXF1ZXN0GiEua3F1ZXVleS52MS5DaGFuZ2VNZXNzYWdlUmVzcG9uc2USRQoIQ29tcGxldGUSGy5rcXVldWV5LnYxLkNvbXBsZXRlUmVxdWVzdBocLmtxdWV1ZXkudjEuQ29tcGxldGVSZXNwb25zZRJUCg1Db21wbGV0ZUJhdGNoEiAua3F1ZXVleS52MS5Db21wbGV0ZUJhdGNoUmVxdWVzdBohLmtxdWV1ZXkudjEuQ29tcGxldGVCYXRjaFJlc3BvbnNlEkgKCUdldFJlc3VsdBIcLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVxdWVzdBodLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVzcG9uc2USTgoLUHV0U2NoZWR1bGUSHi5rcXVldWV5LnYxLlB1dFNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUHV0U2NoZWR1bGVSZXNwb25zZRJUCg1MaXN0U2NoZWR1bGVzEiAua3F1ZXVleS52MS5MaXN0U2NoZWR1bGVzUmVxdWVzdBohLmtxdWV1ZXkudjEuTGlzdFNjaGVkdWxlc1Jlc3BvbnNlElEKDkRlbGV0ZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USUAoNUGF1c2VTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlElEKDlJlc3VtZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USSwoLUnVuU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUnVuU2NoZWR1bGVSZXNwb25zZRJXCg5FeHBvcnRNZXNzYWdlcxIhLmtxdWV1ZXkudjEuRXhwb3J0TWVzc2FnZXNSZXF1ZXN0GiIua3F1ZXVleS52MS5FeHBvcnRNZXNzYWdlc1Jlc3BvbnNlElcKDlJlbW92ZU1lc3NhZ2VzEiEua3F1ZXVleS52MS5SZW1vdmVNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLlJlbW92ZU1lc3NhZ2VzUmVzcG9uc2USVwoOSW1wb3J0TWVzc2FnZXMSIS5rcXVldWV5LnYxLkltcG9ydE1lc3NhZ2VzUmVxdWVzdBoiLmtxdWV1ZXkudjEuSW1wb3J0TWVzc2FnZXNSZXNwb25zZRJLCgpMb2NrRXhwb3J0Eh0ua3F1ZXVleS52MS5Mb2NrRXhwb3J0UmVxdWVzdBoeLmtxdWV1ZXkudjEuTG9ja0V4cG9ydFJlc3BvbnNlQhZaFGtxdWV1ZXkvdjE7a3F1ZXVleXYxYgZwcm90bzM", [file_kqueuey_v1_error, file_kqueuey_v1_queue]);
+  fileDesc("ChVrcXVldWV5L3YxL2pvYnMucHJvdG8SCmtxdWV1ZXkudjEiqAEKFENhbmNlbE1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEg8KB3J1bm5pbmcYBCABKAgSEAoIc2VxdWVuY2UYBSABKAQSEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXQiyQEKGFJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgptZXNzYWdlX2lkGAIgASgJSAASDgoEc2xvdBgDIAEoCUgAEhoKEGRlZHVwbGljYXRpb25faWQYBiABKAlIABIQCghkZWxheV9tcxgEIAEoDRIaCg1sb25nX2RlbGF5X21zGAUgASgESAGIAQESEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCEAoOX2xvbmdfZGVsYXlfbXMiTAoTUmV0cnlNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiKAoVQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEg8KB291dGNvbWUYASABKAkipQEKD0NvbXBsZXRlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEi0KCG1lc3NhZ2VzGAUgAygLMhsua3F1ZXVleS52MS5Gb2xsb3dVcE1lc3NhZ2USEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZyZXN1bHQiWAoPRm9sbG93VXBNZXNzYWdlEg0KBXF1ZXVlGAEgASgJEicKB21lc3NhZ2UYAiABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDQoFdG9waWMYAyABKAkiOAoQQ29tcGxldGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJIlEKFENvbXBsZXRlQmF0Y2hSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEioKB2VudHJpZXMYAiADKAsyGS5rcXVldWV5LnYxLkNvbXBsZXRlRW50cnkilAEKDUNvbXBsZXRlRW50cnkSFgoOcmVjZWlwdF9oYW5kbGUYAiABKAkSDgoEdGV4dBgDIAEoCUgAEg4KBGRhdGEYBCABKAxIABItCghtZXNzYWdlcxgFIAMoCzIbLmtxdWV1ZXkudjEuRm9sbG93VXBNZXNzYWdlEhIKCnJlcXVlc3RfaWQYDyABKAlCCAoGcmVzdWx0IkQKFUNvbXBsZXRlQmF0Y2hSZXNwb25zZRIrCgdyZXN1bHRzGAEgAygLMhoua3F1ZXVleS52MS5Db21wbGV0ZVJlc3VsdCJtCg5Db21wbGV0ZVJlc3VsdBIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJEisKBWVycm9yGAMgASgLMhcua3F1ZXVleS52MS5FcnJvckRldGFpbEgAiAEBQggKBl9lcnJvciJbChBHZXRSZXN1bHRSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkSDwoHd2FpdF9tcxgDIAEoDRITCgttZXNzYWdlX2lkcxgEIAMoCSK/AQoRR2V0UmVzdWx0UmVzcG9uc2USDgoGc3RhdHVzGAEgASgJEg4KBHRleHQYAiABKAlIABIOCgRkYXRhGAMgASgMSAASFQoIcHJvZ3Jlc3MYBCABKAlIAYgBARIUCgdmYWlsdXJlGAUgASgJSAKIAQESKgoHcmVzdWx0cxgGIAMoCzIZLmtxdWV1ZXkudjEuTWVzc2FnZVJlc3VsdEIICgZyZXN1bHRCCwoJX3Byb2dyZXNzQgoKCF9mYWlsdXJlIqMBCg1NZXNzYWdlUmVzdWx0Eg4KBnN0YXR1cxgBIAEoCRIOCgR0ZXh0GAIgASgJSAASDgoEZGF0YRgDIAEoDEgAEhUKCHByb2dyZXNzGAQgASgJSAGIAQESFAoHZmFpbHVyZRgFIAEoCUgCiAEBEhIKCm1lc3NhZ2VfaWQYBiABKAlCCAoGcmVzdWx0QgsKCV9wcm9ncmVzc0IKCghfZmFpbHVyZSKfAQoSU2NoZWR1bGVEZWZpbml0aW9uEg4KBGNyb24YASABKAlIABISCghldmVyeV9tcxgCIAEoDUgAEhEKCXRpbWVfem9uZRgDIAEoCRInCgdtZXNzYWdlGAQgASgLMhYua3F1ZXVleS52MS5OZXdNZXNzYWdlEg4KBm1pc3NlZBgFIAEoCRIPCgdvdmVybGFwGAYgASgJQggKBnRpbWluZyK9AQoIU2NoZWR1bGUSDAoEbmFtZRgBIAEoCRIyCgpkZWZpbml0aW9uGAIgASgLMh4ua3F1ZXVleS52MS5TY2hlZHVsZURlZmluaXRpb24SEQoJaXNfcGF1c2VkGAMgASgIEhQKDG5leHRfcnVuc19tcxgEIAMoBBIYCgtsYXN0X3J1bl9tcxgFIAEoBEgAiAEBEhIKBXF1ZXVlGAogASgJSAGIAQFCDgoMX2xhc3RfcnVuX21zQggKBl9xdWV1ZSKSAQoSUHV0U2NoZWR1bGVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEgwKBG5hbWUYAiABKAkSMgoKZGVmaW5pdGlvbhgDIAEoCzIeLmtxdWV1ZXkudjEuU2NoZWR1bGVEZWZpbml0aW9uEhcKD29ubHlfaWZfbWlzc2luZxgEIAEoCBISCgpyZXF1ZXN0X2lkGA8gASgJImAKE1B1dFNjaGVkdWxlUmVzcG9uc2USDwoHb3V0Y29tZRgBIAEoCRIrCghzY2hlZHVsZRgCIAEoCzIULmtxdWV1ZXkudjEuU2NoZWR1bGVIAIgBAUILCglfc2NoZWR1bGUiUQoUTGlzdFNjaGVkdWxlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDQoFYWZ0ZXIYAiABKAkSDQoFbGltaXQYAyABKA0SDAoEbmFtZRgEIAEoCSJoChVMaXN0U2NoZWR1bGVzUmVzcG9uc2USJwoJc2NoZWR1bGVzGAEgAygLMhQua3F1ZXVleS52MS5TY2hlZHVsZRIXCgpuZXh0X2FmdGVyGAIgASgJSACIAQFCDQoLX25leHRfYWZ0ZXIiQgoPU2NoZWR1bGVSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEgwKBG5hbWUYAiABKAkSEgoKcmVxdWVzdF9pZBgPIAEoCSIpChZDaGFuZ2VTY2hlZHVsZVJlc3BvbnNlEg8KB2NoYW5nZWQYASABKAgiKQoTUnVuU2NoZWR1bGVSZXNwb25zZRISCgptZXNzYWdlX2lkGAEgASgJIkQKFUV4cG9ydE1lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDSKCAQoWRXhwb3J0TWVzc2FnZXNSZXNwb25zZRItCghtZXNzYWdlcxgBIAMoCzIbLmtxdWV1ZXkudjEuRXhwb3J0ZWRNZXNzYWdlEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBARIRCglpc19wYXVzZWQYAyABKAhCDQoLX25leHRfYWZ0ZXIijQIKD0V4cG9ydGVkTWVzc2FnZRISCgptZXNzYWdlX2lkGAEgASgJEg4KBmhhbmRsZRgCIAEoCRIVCghvYnN0YWNsZRgDIAEoCUgAiAEBEicKB21lc3NhZ2UYBCABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USHQoQZGVkdXBsaWNhdGlvbl9pZBgFIAEoCUgBiAEBEhQKB2ZhaWx1cmUYBiABKAlIAogBARIpCgVvcmRlchgHIAEoCzIVLmtxdWV1ZXkudjEuU2VuZE9yZGVySAOIAQFCCwoJX29ic3RhY2xlQhMKEV9kZWR1cGxpY2F0aW9uX2lkQgoKCF9mYWlsdXJlQggKBl9vcmRlciItCglTZW5kT3JkZXISDgoGc291cmNlGAEgASgEEhAKCHNlcXVlbmNlGAIgASgEIlUKFUltcG9ydE1lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRItCghtZXNzYWdlcxgCIAMoCzIbLmtxdWV1ZXkudjEuSW1wb3J0ZWRNZXNzYWdlIoIBCg9JbXBvcnRlZE1lc3NhZ2USEQoJaW1wb3J0X2lkGAEgASgJEicKB21lc3NhZ2UYAiABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USKQoFb3JkZXIYAyABKAsyFS5rcXVldWV5LnYxLlNlbmRPcmRlckgAiAEBQggKBl9vcmRlciJDChZJbXBvcnRNZXNzYWdlc1Jlc3BvbnNlEikKB3Jlc3VsdHMYASADKAsyGC5rcXVldWV5LnYxLkltcG9ydFJlc3VsdCJHCgxJbXBvcnRSZXN1bHQSDwoHb3V0Y29tZRgBIAEoCRIXCgptZXNzYWdlX2lkGAIgASgJSACIAQFCDQoLX21lc3NhZ2VfaWQiQwoRTG9ja0V4cG9ydFJlcXVlc3QSDQoFcXVldWUYASABKAkSEAoIZXhwZWN0ZWQYAiABKAkSDQoFdG9rZW4YAyABKAkiIwoSTG9ja0V4cG9ydFJlc3BvbnNlEg0KBXRva2VuGAEgASgJIjcKFVJlbW92ZU1lc3NhZ2VzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIPCgdoYW5kbGVzGAIgAygJIhgKFlJlbW92ZU1lc3NhZ2VzUmVzcG9uc2UyvgoKCkpvYlNlcnZpY2USVAoNQ2FuY2VsTWVzc2FnZRIgLmtxdWV1ZXkudjEuQ2FuY2VsTWVzc2FnZVJlcXVlc3QaIS5rcXVldWV5LnYxLkNoYW5nZU1lc3NhZ2VSZXNwb25zZRJcChFSZXNjaGVkdWxlTWVzc2FnZRIkLmtxdWV1ZXkudjEuUmVzY2hlZHVsZU1lc3NhZ2VSZXF1ZXN0GiEua3F1ZXVleS52MS5DaGFuZ2VNZXNzYWdlUmVzcG9uc2USUgoMUmV0cnlNZXNzYWdlEh8ua3F1ZXVleS52MS5SZXRyeU1lc3NhZ2VSZXF1ZXN0GiEua3F1ZXVleS52MS5DaGFuZ2VNZXNzYWdlUmVzcG9uc2USRQoIQ29tcGxldGUSGy5rcXVldWV5LnYxLkNvbXBsZXRlUmVxdWVzdBocLmtxdWV1ZXkudjEuQ29tcGxldGVSZXNwb25zZRJUCg1Db21wbGV0ZUJhdGNoEiAua3F1ZXVleS52MS5Db21wbGV0ZUJhdGNoUmVxdWVzdBohLmtxdWV1ZXkudjEuQ29tcGxldGVCYXRjaFJlc3BvbnNlEkgKCUdldFJlc3VsdBIcLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVxdWVzdBodLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVzcG9uc2USTgoLUHV0U2NoZWR1bGUSHi5rcXVldWV5LnYxLlB1dFNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUHV0U2NoZWR1bGVSZXNwb25zZRJUCg1MaXN0U2NoZWR1bGVzEiAua3F1ZXVleS52MS5MaXN0U2NoZWR1bGVzUmVxdWVzdBohLmtxdWV1ZXkudjEuTGlzdFNjaGVkdWxlc1Jlc3BvbnNlElEKDkRlbGV0ZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USUAoNUGF1c2VTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlElEKDlJlc3VtZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USSwoLUnVuU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUnVuU2NoZWR1bGVSZXNwb25zZRJXCg5FeHBvcnRNZXNzYWdlcxIhLmtxdWV1ZXkudjEuRXhwb3J0TWVzc2FnZXNSZXF1ZXN0GiIua3F1ZXVleS52MS5FeHBvcnRNZXNzYWdlc1Jlc3BvbnNlElcKDlJlbW92ZU1lc3NhZ2VzEiEua3F1ZXVleS52MS5SZW1vdmVNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLlJlbW92ZU1lc3NhZ2VzUmVzcG9uc2USVwoOSW1wb3J0TWVzc2FnZXMSIS5rcXVldWV5LnYxLkltcG9ydE1lc3NhZ2VzUmVxdWVzdBoiLmtxdWV1ZXkudjEuSW1wb3J0TWVzc2FnZXNSZXNwb25zZRJLCgpMb2NrRXhwb3J0Eh0ua3F1ZXVleS52MS5Mb2NrRXhwb3J0UmVxdWVzdBoeLmtxdWV1ZXkudjEuTG9ja0V4cG9ydFJlc3BvbnNlQhZaFGtxdWV1ZXkvdjE7a3F1ZXVleXYxYgZwcm90bzM", [file_kqueuey_v1_error, file_kqueuey_v1_queue]);
 
 /**
  * @generated from message kqueuey.v1.CancelMessageRequest
@@ -337,6 +337,12 @@ export type GetResultRequest = Message<"kqueuey.v1.GetResultRequest"> & {
    * How long to wait for the message to end: 0 to 20,000.
    */
   waitMs: number;
+
+  /**
+   * Replaces `message_id` with up to 64 ids. The call ends as soon as it would end for one of them alone, so repeat it
+   * for the messages that the response omits. The error of one message fails a call that has no results yet.
+   */
+  messageIds: string[];
 };
 
 /**
@@ -379,6 +385,12 @@ export type GetResultResponse = Message<"kqueuey.v1.GetResultResponse"> & {
    * The last failure reason.
    */
   failure?: string | undefined;
+
+  /**
+   * Replaces the other fields in the response to `message_ids`. It has at least one result, in any order. Even if
+   * `wait_ms` is 0, a message is omitted if its lookup would delay the others, or if the response already has 256 KiB.
+   */
+  results: MessageResult[];
 };
 
 /**
@@ -387,6 +399,39 @@ export type GetResultResponse = Message<"kqueuey.v1.GetResultResponse"> & {
  */
 export const GetResultResponseSchema: GenMessage<GetResultResponse> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_jobs, 12);
+
+/**
+ * The status of one of several messages. The fields are described in GetResultResponse.
+ *
+ * @generated from message kqueuey.v1.MessageResult
+ */
+export type MessageResult = Message<"kqueuey.v1.MessageResult"> & {
+  status: string;
+
+  /**
+   * @generated from oneof kqueuey.v1.MessageResult.result
+   */
+  result: {
+    value: string;
+    case: "text";
+  } | {
+    value: Uint8Array;
+    case: "data";
+  } | { case: undefined; value?: undefined };
+
+  progress?: string | undefined;
+
+  failure?: string | undefined;
+
+  messageId: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.MessageResult.
+ * Use `create(MessageResultSchema)` to create a new message.
+ */
+export const MessageResultSchema: GenMessage<MessageResult> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 13);
 
 /**
  * What a schedule sends, and when.
@@ -438,7 +483,7 @@ export type ScheduleDefinition = Message<"kqueuey.v1.ScheduleDefinition"> & {
  * Use `create(ScheduleDefinitionSchema)` to create a new message.
  */
 export const ScheduleDefinitionSchema: GenMessage<ScheduleDefinition> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 13);
+  messageDesc(file_kqueuey_v1_jobs, 14);
 
 /**
  * @generated from message kqueuey.v1.Schedule
@@ -471,7 +516,7 @@ export type Schedule = Message<"kqueuey.v1.Schedule"> & {
  * Use `create(ScheduleSchema)` to create a new message.
  */
 export const ScheduleSchema: GenMessage<Schedule> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 14);
+  messageDesc(file_kqueuey_v1_jobs, 15);
 
 /**
  * @generated from message kqueuey.v1.PutScheduleRequest
@@ -499,7 +544,7 @@ export type PutScheduleRequest = Message<"kqueuey.v1.PutScheduleRequest"> & {
  * Use `create(PutScheduleRequestSchema)` to create a new message.
  */
 export const PutScheduleRequestSchema: GenMessage<PutScheduleRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 15);
+  messageDesc(file_kqueuey_v1_jobs, 16);
 
 /**
  * @generated from message kqueuey.v1.PutScheduleResponse
@@ -521,7 +566,7 @@ export type PutScheduleResponse = Message<"kqueuey.v1.PutScheduleResponse"> & {
  * Use `create(PutScheduleResponseSchema)` to create a new message.
  */
 export const PutScheduleResponseSchema: GenMessage<PutScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 16);
+  messageDesc(file_kqueuey_v1_jobs, 17);
 
 /**
  * @generated from message kqueuey.v1.ListSchedulesRequest
@@ -553,7 +598,7 @@ export type ListSchedulesRequest = Message<"kqueuey.v1.ListSchedulesRequest"> & 
  * Use `create(ListSchedulesRequestSchema)` to create a new message.
  */
 export const ListSchedulesRequestSchema: GenMessage<ListSchedulesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 17);
+  messageDesc(file_kqueuey_v1_jobs, 18);
 
 /**
  * @generated from message kqueuey.v1.ListSchedulesResponse
@@ -572,7 +617,7 @@ export type ListSchedulesResponse = Message<"kqueuey.v1.ListSchedulesResponse"> 
  * Use `create(ListSchedulesResponseSchema)` to create a new message.
  */
 export const ListSchedulesResponseSchema: GenMessage<ListSchedulesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 18);
+  messageDesc(file_kqueuey_v1_jobs, 19);
 
 /**
  * @generated from message kqueuey.v1.ScheduleRequest
@@ -590,7 +635,7 @@ export type ScheduleRequest = Message<"kqueuey.v1.ScheduleRequest"> & {
  * Use `create(ScheduleRequestSchema)` to create a new message.
  */
 export const ScheduleRequestSchema: GenMessage<ScheduleRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 19);
+  messageDesc(file_kqueuey_v1_jobs, 20);
 
 /**
  * @generated from message kqueuey.v1.ChangeScheduleResponse
@@ -607,7 +652,7 @@ export type ChangeScheduleResponse = Message<"kqueuey.v1.ChangeScheduleResponse"
  * Use `create(ChangeScheduleResponseSchema)` to create a new message.
  */
 export const ChangeScheduleResponseSchema: GenMessage<ChangeScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 20);
+  messageDesc(file_kqueuey_v1_jobs, 21);
 
 /**
  * @generated from message kqueuey.v1.RunScheduleResponse
@@ -621,7 +666,7 @@ export type RunScheduleResponse = Message<"kqueuey.v1.RunScheduleResponse"> & {
  * Use `create(RunScheduleResponseSchema)` to create a new message.
  */
 export const RunScheduleResponseSchema: GenMessage<RunScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 21);
+  messageDesc(file_kqueuey_v1_jobs, 22);
 
 /**
  * @generated from message kqueuey.v1.ExportMessagesRequest
@@ -645,7 +690,7 @@ export type ExportMessagesRequest = Message<"kqueuey.v1.ExportMessagesRequest"> 
  * Use `create(ExportMessagesRequestSchema)` to create a new message.
  */
 export const ExportMessagesRequestSchema: GenMessage<ExportMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 22);
+  messageDesc(file_kqueuey_v1_jobs, 23);
 
 /**
  * @generated from message kqueuey.v1.ExportMessagesResponse
@@ -672,7 +717,7 @@ export type ExportMessagesResponse = Message<"kqueuey.v1.ExportMessagesResponse"
  * Use `create(ExportMessagesResponseSchema)` to create a new message.
  */
 export const ExportMessagesResponseSchema: GenMessage<ExportMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 23);
+  messageDesc(file_kqueuey_v1_jobs, 24);
 
 /**
  * @generated from message kqueuey.v1.ExportedMessage
@@ -714,7 +759,7 @@ export type ExportedMessage = Message<"kqueuey.v1.ExportedMessage"> & {
  * Use `create(ExportedMessageSchema)` to create a new message.
  */
 export const ExportedMessageSchema: GenMessage<ExportedMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 24);
+  messageDesc(file_kqueuey_v1_jobs, 25);
 
 /**
  * Of two messages with the same `source`, the one with the higher `sequence` is newer. Both numbers are below 2^48.
@@ -732,7 +777,7 @@ export type SendOrder = Message<"kqueuey.v1.SendOrder"> & {
  * Use `create(SendOrderSchema)` to create a new message.
  */
 export const SendOrderSchema: GenMessage<SendOrder> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 25);
+  messageDesc(file_kqueuey_v1_jobs, 26);
 
 /**
  * @generated from message kqueuey.v1.ImportMessagesRequest
@@ -751,7 +796,7 @@ export type ImportMessagesRequest = Message<"kqueuey.v1.ImportMessagesRequest"> 
  * Use `create(ImportMessagesRequestSchema)` to create a new message.
  */
 export const ImportMessagesRequestSchema: GenMessage<ImportMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 26);
+  messageDesc(file_kqueuey_v1_jobs, 27);
 
 /**
  * @generated from message kqueuey.v1.ImportedMessage
@@ -775,7 +820,7 @@ export type ImportedMessage = Message<"kqueuey.v1.ImportedMessage"> & {
  * Use `create(ImportedMessageSchema)` to create a new message.
  */
 export const ImportedMessageSchema: GenMessage<ImportedMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 27);
+  messageDesc(file_kqueuey_v1_jobs, 28);
 
 /**
  * @generated from message kqueuey.v1.ImportMessagesResponse
@@ -792,7 +837,7 @@ export type ImportMessagesResponse = Message<"kqueuey.v1.ImportMessagesResponse"
  * Use `create(ImportMessagesResponseSchema)` to create a new message.
  */
 export const ImportMessagesResponseSchema: GenMessage<ImportMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 28);
+  messageDesc(file_kqueuey_v1_jobs, 29);
 
 /**
  * @generated from message kqueuey.v1.ImportResult
@@ -814,7 +859,7 @@ export type ImportResult = Message<"kqueuey.v1.ImportResult"> & {
  * Use `create(ImportResultSchema)` to create a new message.
  */
 export const ImportResultSchema: GenMessage<ImportResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 29);
+  messageDesc(file_kqueuey_v1_jobs, 30);
 
 /**
  * @generated from message kqueuey.v1.LockExportRequest
@@ -838,7 +883,7 @@ export type LockExportRequest = Message<"kqueuey.v1.LockExportRequest"> & {
  * Use `create(LockExportRequestSchema)` to create a new message.
  */
 export const LockExportRequestSchema: GenMessage<LockExportRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 30);
+  messageDesc(file_kqueuey_v1_jobs, 31);
 
 /**
  * @generated from message kqueuey.v1.LockExportResponse
@@ -855,7 +900,7 @@ export type LockExportResponse = Message<"kqueuey.v1.LockExportResponse"> & {
  * Use `create(LockExportResponseSchema)` to create a new message.
  */
 export const LockExportResponseSchema: GenMessage<LockExportResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 31);
+  messageDesc(file_kqueuey_v1_jobs, 32);
 
 /**
  * @generated from message kqueuey.v1.RemoveMessagesRequest
@@ -874,7 +919,7 @@ export type RemoveMessagesRequest = Message<"kqueuey.v1.RemoveMessagesRequest"> 
  * Use `create(RemoveMessagesRequestSchema)` to create a new message.
  */
 export const RemoveMessagesRequestSchema: GenMessage<RemoveMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 32);
+  messageDesc(file_kqueuey_v1_jobs, 33);
 
 /**
  * @generated from message kqueuey.v1.RemoveMessagesResponse
@@ -887,7 +932,7 @@ export type RemoveMessagesResponse = Message<"kqueuey.v1.RemoveMessagesResponse"
  * Use `create(RemoveMessagesResponseSchema)` to create a new message.
  */
 export const RemoveMessagesResponseSchema: GenMessage<RemoveMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 33);
+  messageDesc(file_kqueuey_v1_jobs, 34);
 
 /**
  * Acts on single messages, returns their results and manages schedules. `request_id` works as in QueueService.

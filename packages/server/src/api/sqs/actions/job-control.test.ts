@@ -293,7 +293,10 @@ test("DeleteMessage completes a message that keeps its result, with an empty res
   const input = { QueueUrl: "q", ...message("x", { keepResultSeconds: "60" }) };
   const messageId = String((await sqs.call("SendMessage", input)).output["MessageId"]);
   await sqs.call("DeleteMessage", { QueueUrl: "q", ReceiptHandle: await sqs.receiveHandle("q") });
-  const result = await sqs.node.broker.getResult(OWNER, "q", { messageId, waitMs: 0 });
+  const [result] = await sqs.node.broker.getResult(OWNER, "q", {
+    messageIds: [messageId],
+    waitMs: 0,
+  });
   expect(result).toMatchObject({ status: "done", result: undefined });
 });
 

@@ -1,0 +1,48 @@
+/** Tests calls that wait for the results of several messages. */
+import { JOB_LIMITS } from "@kqueuey/contract";
+import { expect, test, vi } from "vitest";
+import { JobBench } from "../../../test/job-bench.ts";
+import { context, intercept } from "../../../test/partition-bench.ts";
+
+const KEEP = { job: { keepResultMs: 60_000 } } as const;
+
+test.each([1, 3])(
+  "with %i partitions, every node returns the first result and cancels the other lookup",
+  async (partitions) => {
+    const bench = new JobBench();
+    await bench.create("q", { partitions });
+    const slow = await bench.sendOne("q", "slow", KEEP);
+    for (const { broker, engine } of bench.cluster.nodes) {
+      const fast = await bench.sendOne("q", "fast", KEEP);
+      const call = broker.getResult(context(), "q", { messageIds: [slow, fast], waitMs: 20_000 });
+      await bench.describe("q");
+      const cancel = vi.spyOn(engine, "cancel");
+      await bench.cancel("q", fast);
+      expect(await bench.finish(call)).toMatchObject([{ messageId: fast, status: "cancelled" }]);
+      expect(cancel).toHaveBeenCalledOnce();
+    }
+  },
+);
+
+test("a lookup whose leader does not respond delays no other result", async () => {
+  const bench = new JobBench({ nodes: 1 });
+  await bench.create("q");
+  const messageIds = [await bench.sendOne("q", "a", KEEP), await bench.sendOne("q", "b", KEEP)];
+  let lookups = 0;
+  intercept(bench.cluster.leader, (_, { kind }) =>
+    kind === "result" && ++lookups === 1 ? "held" : undefined,
+  );
+  const query = { messageIds, waitMs: 0 };
+  const results = await bench.run((broker) => broker.getResult(context(), "q", query));
+  expect(results).toMatchObject([{ messageId: messageIds[1], status: "waiting" }]);
+});
+
+test("a response takes no further results after 256 KiB", async () => {
+  const bench = new JobBench({ nodes: 1 });
+  await bench.create("q");
+  const id = await bench.sendOne("q", "job", KEEP);
+  const result = "x".repeat(JOB_LIMITS.resultBytes.max);
+  await bench.complete("q", await bench.receiveOne("q"), { result });
+  const query = { messageIds: Array.from({ length: 64 }, () => id), waitMs: 0 };
+  expect(await bench.run((broker) => broker.getResult(context(), "q", query))).toHaveLength(4);
+});
