@@ -10,7 +10,6 @@ import {
 const DAY_MS = 86_400_000;
 const LEASE_MS = 600_000;
 const RECEIVE_MAX = 1_000;
-const EMPTY_POLLS_MAX = 3;
 const SUBSCRIBERS = 100;
 const FAILURE = "x".repeat(256);
 
@@ -189,11 +188,10 @@ async function receiveAll(
 ): Promise<void> {
   const queue = client.queue(name);
   for (let left = items.length; left > 0; ) {
-    const options = { maxMessages: Math.min(left, RECEIVE_MAX), waitMs: 20_000 };
-    let messages = await queue.receive(options);
-    // When the client leaves a stalled node, that node undoes the leases, and the client's retry returns no messages.
-    for (let polls = 1; messages.length === 0 && polls < EMPTY_POLLS_MAX; polls++)
-      messages = await queue.receive(options);
+    const messages = await queue.receive({
+      maxMessages: Math.min(left, RECEIVE_MAX),
+      waitMs: 20_000,
+    });
     if (messages.length === 0) throw new Error(`${left} confirmed messages of ${name} are missing`);
     await settle(messages);
     left -= messages.length;

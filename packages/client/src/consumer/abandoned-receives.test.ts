@@ -68,6 +68,15 @@ describe.each([1, 3])("a lost response from a queue with %i partitions", (partit
     await expectUnused();
   });
 
+  test("a long poll keeps waiting if the leases of its lost response have ended", async () => {
+    const { kq, queue, lost } = await start(3_000);
+    const poll = queue.receive({ maxMessages: 1_000, waitMs: 20_000, visibilityTimeoutMs: 1_000 });
+    await lost();
+    await kq.advance("8s");
+    await queue.send("the next job");
+    expect((await poll).map(({ body }) => body)).toEqual(["the next job"]);
+  });
+
   test("a receive that times out during the outage returns the job", async () => {
     const { queue, expectUnused } = await start(3_000);
     await expect(queue.receive({ timeoutMs: 1_000 })).rejects.toMatchObject({

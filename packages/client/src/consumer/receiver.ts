@@ -59,9 +59,9 @@ export class Receiver {
     const { maxMessages = 1, waitMs = 0, maxBytes, attemptId, visibilityTimeoutMs } = options;
     // FIFO receives are never shared, because one response could give messages of the same group to two callers.
     const isPlain = maxBytes === undefined && attemptId === undefined;
-    if (!isPlain || isFifoQueueName(this.#context.queue)) return this.#receive(options);
+    if (!isPlain || isFifoQueueName(this.#context.queue)) return this.#receiveAlone(options);
     if (!isShareable(maxMessages, 1, RELAXED_LIMITS.batchEntries.max / 10)) {
-      return this.#receive(options);
+      return this.#receiveAlone(options);
     }
     if (!isShareable(waitMs, 1, RELAXED_LIMITS.receiveWaitMs.max)) return this.#receive(options);
     const { signal, timeoutMs } = options;
@@ -99,7 +99,21 @@ export class Receiver {
     return shared;
   }
 
-  #receive(options: ReceiveOptions): Promise<DeliveredMessage[]> {
+  /** A retry is empty at once if the leases of the lost response have ended. A new call then waits for the rest. */
+  async #receiveAlone(options: ReceiveOptions): Promise<DeliveredMessage[]> {
+    const { timers } = this.#context;
+    const startedMs = timers.nowMs();
+    const response = { wasLost: false };
+    const messages = await this.#receive(options, response);
+    if (messages.length > 0 || !response.wasLost) return messages;
+    const elapsedMs = Math.ceil(timers.nowMs() - startedMs);
+    const { waitMs = 0, timeoutMs } = options;
+    if (elapsedMs >= Math.min(waitMs, timeoutMs ?? waitMs)) return messages;
+    const rest = { waitMs: waitMs - elapsedMs, timeoutMs: timeoutMs && timeoutMs - elapsedMs };
+    return this.#receiveAlone({ ...options, ...rest });
+  }
+
+  #receive(options: ReceiveOptions, response?: { wasLost: boolean }): Promise<DeliveredMessage[]> {
     const { queue, timers } = this.#context;
     const { visibilityTimeoutMs, waitMs, maxBytes, attemptId, signal } = options;
     const isLongPoll = waitMs !== 0;
@@ -148,6 +162,7 @@ export class Receiver {
       },
       read: (bytes, start, { roundTripMs }) => {
         const messages = this.#decode(bytes, start, timers.nowMs() - roundTripMs);
+        if (response !== undefined) response.wasLost = lostAtMs !== undefined;
         if (lostAtMs !== undefined) this.#restoreLeaseLength(messages, request);
         else if (visibilityTimeoutMs === undefined)
           this.#defaultLeaseMs = messages[0]?.leaseMs ?? this.#defaultLeaseMs;
