@@ -19,6 +19,20 @@ test("sequenceOfId recovers the sequence number from which an id was derived", (
   );
 });
 
+test("sequenceOfId recovers sequence numbers of every bit length, also from ids in upper case", () => {
+  fc.assert(
+    fc.property(key, id48, fc.integer(), (secret, queue, digits) => {
+      for (let bits = 1; bits <= 32; bits++) {
+        const number = (digits | (1 << 31)) >>> (32 - bits);
+        const text = messageId(secret, queueId(queue), sequence(number));
+        const id = messageIdBytes(text.toUpperCase());
+        const range = { queue: queueId(queue), end: number + 1 };
+        expect(id && sequenceOfId(secret, id, range)).toBe(number);
+      }
+    }),
+  );
+});
+
 test("sequenceOfId finds nothing for an id of another queue or of a future message", () => {
   const secret = new Uint8Array(32).fill(7);
   const id = messageIdBytes(messageId(secret, queueId(3), sequence(50))) ?? new Uint8Array(16);

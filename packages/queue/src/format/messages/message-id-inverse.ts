@@ -25,10 +25,17 @@ interface Lanes {
 /** Parses a UUID into 16 bytes. Returns undefined if the text is not a UUID. */
 export function messageIdBytes(text: string): Uint8Array | undefined {
   if (!/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(text)) return undefined;
-  const digits = text.replaceAll("-", "");
-  return Uint8Array.from({ length: MESSAGE_ID_BYTES }, (_, at) =>
-    Number.parseInt(digits.slice(at * 2, at * 2 + 2), 16),
-  );
+  const bytes = new Uint8Array(MESSAGE_ID_BYTES);
+  for (let byte = 0, at = 0; byte < MESSAGE_ID_BYTES; byte++, at += 2) {
+    if (text[at] === "-") at += 1;
+    bytes[byte] = (hexValue(text.charCodeAt(at)) << 4) | hexValue(text.charCodeAt(at + 1));
+  }
+  return bytes;
+}
+
+/** Only the codes of letters have bit 6, and their low four bits count from 1 in both cases. */
+function hexValue(code: number): number {
+  return (code & 15) + 9 * (code >>> 6);
 }
 
 /**
@@ -49,15 +56,17 @@ export function sequenceOfId(
   absorb(before, queue);
   absorb(before, Math.floor(queue / HIGH));
   const candidate = new Uint8Array(MESSAGE_ID_BYTES);
+  const { a, b, c, d } = wordsOf(id);
   for (let high = from / HIGH; high * HIGH < end; high++) {
+    const lowBits = 32 - Math.clz32(Math.min(HIGH, end - high * HIGH) - 1);
     // Try all values of the six bits that the UUID version and variant replaced.
     for (let lost = 0; lost < 64; lost++) {
-      const after = wordsOf(id);
+      const after = { a, b, c, d };
       after.b = (after.b & ~0xf000) | ((lost & 15) << 12);
       after.c = (after.c & 0x3fff_ffff) | ((lost >>> 4) << 30);
       unabsorb(after, END_WORD, 8);
       unabsorb(after, high, 2);
-      for (const low of wordsBetween(before, after)) {
+      for (const low of wordsBetween(before, after, lowBits)) {
         const sequence = high * HIGH + low;
         if (sequence === 0 || sequence >= end) continue;
         writeMessageId(key, queue, { sequence, bytes: candidate, at: 0 });
@@ -74,8 +83,13 @@ function initialLanes(key: Uint8Array): Lanes {
 }
 
 function wordsOf(bytes: Uint8Array, isLittleEndian = false): Lanes {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, MESSAGE_ID_BYTES);
-  const word = (at: number): number => view.getInt32(at * 4, isLittleEndian);
+  // A DataView would make V8 move each of these small arrays off its heap.
+  const word = (at: number): number => {
+    let value = 0;
+    for (let byte = 0; byte < 4; byte++)
+      value = (value << 8) | (bytes[at * 4 + (isLittleEndian ? 3 - byte : byte)] ?? 0);
+    return value;
+  };
   return { a: word(0), b: word(1), c: word(2), d: word(3) };
 }
 
@@ -119,14 +133,18 @@ function rotateLeft(word: number, bits: number): number {
   return (word << bits) | (word >>> (32 - bits));
 }
 
-/** Returns the candidate words that lead from `before` to `after`. The caller must discard false positives. */
-function wordsBetween(before: Lanes, after: Lanes): number[] {
+/** Returns the words of up to `bits` bits that lead from `before` to `after`, together with false positives. */
+function wordsBetween(before: Lanes, after: Lanes, bits: number): number[] {
   // x is the word xor `before.d`. Lane c after the first addition of the second round is known without x.
   const last = rotateLeft(after.c, 16);
   const c = (last - rotateLeft(after.b ^ last, 19)) | 0;
   const m = (before.c + (rotateLeft(before.b, 5) ^ (before.a + before.b))) | 0;
   const k = rotateLeft(rotateLeft(after.d ^ after.a ^ before.d, 25) ^ c, 24);
   const words: number[] = [];
+  // Compared with the word 0, a word of n >= 16 bits moves the low halves of the two terms by at most 2^(n-16) and
+  // 2^(n-15). A larger error in the low half of the equation therefore rules out all such words.
+  const error = ((rotateLeft(before.d + m, 16) + (rotateLeft(before.d, 17) ^ k) - c) << 16) >> 16;
+  if (Math.abs(error) >= 1 << (Math.max(16, bits) - 14)) return words;
   for (let guess = 0; guess < 4; guess++) {
     const x = solve({ c, m, k }, guess);
     if (x !== undefined) words.push((x ^ before.d) >>> 0);
