@@ -296,6 +296,7 @@ export {
 export { SETTING_PREFIX } from "./format/queues/setting-prefix.ts";
 export {
   displayName,
+  isDeletedTopicName,
   isTopicName,
   storedTopicName,
   topicNameOf,

@@ -62,6 +62,7 @@ export { DRAINED, LEAVING, ZONES } from "./layout/node-settings.ts";
 export { receivePrecondition, sendPrecondition } from "./leader/attribute-precondition.ts";
 export { isCollision } from "./leader/retry-marker.ts";
 export { type Admission, REMOVED } from "./membership/address-book.ts";
+export { CatalogueLease } from "./metadata/catalogue-lease.ts";
 export { mergePartitionTasks, TASK_ARCHIVE_ATTRIBUTE } from "./metadata/partition-tasks.ts";
 export {
   areGroupsPending,

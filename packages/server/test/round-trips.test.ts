@@ -58,15 +58,17 @@ test.each([
   ["a keyed publish for another group", 3, publish("#home-to-away", keyed)],
   ["a FIFO publish for another group", 3, publish("#home-to-away.fifo", ordered)],
   ["a follow-up to the same queue", 1, followUp("jobs")],
-  ["a follow-up to the same group", 3, followUp("home")],
-  ["a follow-up to another group", 5, followUp("away")],
-  ["a FIFO follow-up to another group", 5, followUp("away.fifo", ordered)],
-  ["a keyed follow-up to another group", 6, followUp("away", keyed)],
-  ["a follow-up to a topic, all in one group", 6, followUp("#home-to-home")],
-  ["a follow-up to a topic, across groups twice", 7, followUp("#away-to-home")],
-  ["a keyed follow-up to a topic, across groups twice", 8, followUp("#away-to-home", keyed)],
+  ["a follow-up to the same group", 1, followUp("home")],
+  ["a follow-up to another group", 3, followUp("away")],
+  ["a FIFO follow-up to another group", 3, followUp("away.fifo", ordered)],
+  ["a keyed follow-up to another group", 4, followUp("away", keyed)],
+  ["a follow-up to a topic, all in one group", 4, followUp("#home-to-home")],
+  ["a follow-up to a topic, across groups twice", 5, followUp("#away-to-home")],
+  ["a keyed follow-up to a topic, across groups twice", 6, followUp("#away-to-home", keyed)],
 ])("%s takes %i round trips at the leader, and one more elsewhere", async (_, count, prepare) => {
   const calls = await Promise.all(brokers.map(prepare));
+  // An earlier follow-up gives each node its read lease on the catalogue.
+  for (const broker of brokers) await bench.finish((await followUp("home")())(broker));
   const counts: number[] = [];
   // Each call starts directly after the previous one, whose shipment is still being settled.
   for (const [at, call] of calls.entries()) {

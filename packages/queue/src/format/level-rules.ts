@@ -99,6 +99,8 @@ const RULES = {
   exportsMessages: [0, 0, 0, 0, 0, 0, 1, 1],
   /** A message from another queue takes an occupied slot only if it is provably newer, and an import keeps its key. */
   importsMessages: [0, 0, 0, 0, 0, 0, 0, 1],
+  /** A deletion waits for the nodes' read leases on the catalogue, and a forwarded command can have `mustNotWait`. */
+  batchesCompletions: [0, 0, 0, 0, 0, 0, 0, 1],
 
   // Schedules
   /** Schedules are stored with their queues, so leaving this level starts their handover to group 0. */

@@ -132,6 +132,8 @@ interface Conditional {
   readonly mayBeRetry?: boolean | undefined;
   /** True for a send that delivers a message from an outbox. It frees as much as it stores, so full disks admit it. */
   readonly isTransfer?: boolean | undefined;
+  /** True for a `complete` that shares its response with others, so that it must not wait for disk space. */
+  readonly mustNotWait?: boolean | undefined;
 }
 
 /** Where one message of a send to a partitioned FIFO queue is stored. */

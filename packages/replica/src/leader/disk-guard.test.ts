@@ -1,10 +1,11 @@
 /** Tests which acknowledgements a leader admits on full disks, and how the others wait for room. */
-import { monotonic, nodeId } from "@kqueuey/base";
+import { monotonic, must, nodeId } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { AdmissionBench, QUEUE } from "../../test/admission-bench.ts";
 import { completeOf, jobOf } from "../../test/job-commands.ts";
 import { creationOf, sendOf } from "../testing/manual-log.ts";
+import { decodeRequest, encodeRequest } from "../wire/request.ts";
 import { COMPLETION_WAIT_MS, WAITING_LEASE_MS } from "./waiting-completions.ts";
 
 const NEXT = queueId(2);
@@ -57,6 +58,17 @@ test("an acknowledgement that finds no room is refused after its wait, and keeps
   expect(replies).toMatchObject([{ code: "STORAGE_FULL" }]);
   log.nowMs += WAITING_LEASE_MS - 1;
   expect(log.receive(QUEUE, 1).count).toBe(0);
+});
+
+test("an acknowledgement in a batch is throttled at once if it finds no room, and keeps its lease", () => {
+  const { bench, request } = setUp(0, 1);
+  bench.log.nowMs += 29_000;
+  bench.clusterNow = bench.log.nowMs;
+  const forwarded = decodeRequest(encodeRequest({ mustNotWait: true, ...request }));
+  expect(bench.submit(must(forwarded, "a request")).replies).toMatchObject([{ code: "THROTTLED" }]);
+  bench.log.write(...bench.commands);
+  bench.log.nowMs += WAITING_LEASE_MS - 1;
+  expect(bench.log.receive(QUEUE, 1).count).toBe(0);
 });
 
 test("at most 1,024 acknowledgements wait, and a step-down redirects them", () => {

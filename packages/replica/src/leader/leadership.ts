@@ -22,6 +22,7 @@ import { LoggedBoots, otherVoters } from "../health/voter-readiness.ts";
 import type { WriteMonitor } from "../health/write-monitor.ts";
 import { ExcerptCopier } from "../history/excerpt-copier.ts";
 import type { QueueSamples } from "../inspect/queue-samples.ts";
+import { DeletionBarrier } from "../metadata/deletion-barrier.ts";
 import { DrainMonitor } from "../metadata/drain-monitor.ts";
 import { Reconciler } from "../metadata/reconciler.ts";
 import { HoldCopier } from "../partitions/hold-copier.ts";
@@ -121,6 +122,10 @@ export class Leadership {
     localPartitions: (queueId) => this.#deps.node.metadata()?.transfers.target(queueId)?.partitions,
     ...this.#context,
   });
+  readonly #deletions = new DeletionBarrier({
+    machine: this.#context.machine,
+    peers: () => this.#deps.raft.status().peers,
+  });
   readonly #memory: MemoryGuard;
   readonly #courier: Courier;
   readonly #publishes = new PublishBarrier({
@@ -152,7 +157,7 @@ export class Leadership {
     const context = this.#context;
     node.budgets.add(this.#usage);
     this.receives = this.#createReceiveHandler();
-    const reconciler = new Reconciler(context);
+    const reconciler = new Reconciler(context, this.#deletions);
     this.#courier = this.#createCourier();
     const isSuspended = (): boolean => this.#freeze.isActive || !deps.fullDisks.acceptsSends;
     const schedules = new ScheduleTasks({ isSuspended, node, group: deps.group, ...context });
@@ -163,6 +168,7 @@ export class Leadership {
       this.#barrier,
       this.#publishes,
       { run: (nowMs) => this.receives.wake(nowMs) },
+      this.#deletions,
       reconciler,
       new DrainMonitor(context),
       this.#holdCopier,
@@ -180,6 +186,7 @@ export class Leadership {
       publishes: this.#publishes,
       samples: deps.samples,
       reads: this.reads,
+      deletions: this.#deletions,
       reconciler,
       schedules: schedules.replies,
       memory: this.#memory,

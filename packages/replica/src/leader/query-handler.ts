@@ -20,6 +20,7 @@ import type { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 import type { PublishBarrier } from "../courier/publish-barrier.ts";
 import { REPEAT_REQUEST } from "../courier/reply-waits.ts";
 import { Inspector, type InspectorDeps } from "../inspect/inspector.ts";
+import type { DeletionBarrier } from "../metadata/deletion-barrier.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import type { ResultWaits } from "../results/result-waits.ts";
 import { readSchedules } from "../schedules/schedule-page.ts";
@@ -32,6 +33,7 @@ export interface QueryHandlerDeps {
   readonly raft: Pick<Raft, "readIndex">;
   readonly results: Pick<ResultWaits, "submit">;
   readonly barrier: DeliveryBarrier;
+  readonly deletions?: Pick<DeletionBarrier, "recordLease">;
   readonly samples: InspectorDeps["samples"];
   readonly reads: Pick<PendingReads, "add" | "remove">;
   readonly later: InspectorDeps["later"];
@@ -118,6 +120,8 @@ export class QueryHandler {
         ticket.reply({ kind: "drained", stage: this.#drainStage(request.queueId) });
         return;
       case "inspect":
+        if (request.query.kind === "appliedIndex")
+          this.#deps.deletions?.recordLease(ticket.origin, nowMs);
         this.#submitRead(ticket, () => this.#inspect(ticket, request.query));
         return;
     }

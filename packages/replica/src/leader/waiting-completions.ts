@@ -41,12 +41,13 @@ export class WaitingCompletions implements LeaderTask {
     this.#resubmit = resubmit;
   }
 
-  /** Makes a `complete` wait. Returns "expired" if it has waited long enough, and "overflow" if too many wait. */
+  /** Makes a `complete` wait. Returns "expired" if it has waited long enough, and "overflow" if it cannot wait. */
   hold(ticket: Ticket, request: CommandRequest, queueId: QueueId): "held" | "expired" | "overflow" {
     const nowMs = this.#deps.clusterNow();
     const deadlineMs = this.#deadlines.get(request);
     if (deadlineMs === undefined) this.#extendLease(queueId, request.command, nowMs);
     else if (nowMs >= deadlineMs) return "expired";
+    if (request.mustNotWait === true) return "overflow";
     const bytes = this.#bytes + request.command.length;
     if (this.#waiting.length >= WAITING_MAX || bytes > WAITING_BYTES_MAX) return "overflow";
     // The caller may reuse its request for a retry, which gets a wait of its own.

@@ -72,6 +72,7 @@ class Bench {
           this.inFlight.push({ group, deliver, fail: () => done(failure("UNAVAILABLE", "down")) });
         },
       }),
+      { holds: () => false },
     );
   }
 

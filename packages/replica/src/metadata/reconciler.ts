@@ -13,6 +13,7 @@ import type { EngineReply } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
+import type { DeletionBarrier } from "./deletion-barrier.ts";
 import { PolicyRemover } from "./policy-remover.ts";
 
 /**
@@ -50,13 +51,15 @@ export class Reconciler implements LeaderTask {
   readonly #context: LeaderContext;
   readonly #groups = new Map<GroupId, GroupProgress>();
   readonly #policies: PolicyRemover;
+  readonly #deletions: Pick<DeletionBarrier, "holds">;
   #deferred: DeferredReply[] = [];
   /** The machine's change counter when the deferred replies were last checked. */
   #checkedChanges = 0;
   #pruneAtMs = 0;
   #nowMs = 0;
 
-  constructor(context: LeaderContext) {
+  constructor(context: LeaderContext, deletions: Pick<DeletionBarrier, "holds">) {
+    this.#deletions = deletions;
     this.#context = context;
     this.#policies = new PolicyRemover(context);
   }
@@ -87,7 +90,8 @@ export class Reconciler implements LeaderTask {
       if (nowMs < progress.retryAtMs) continue;
       for (const queueId of queues) {
         if (progress.busy.size >= SYNCS_PER_GROUP_MAX) break;
-        if (!progress.busy.has(queueId)) this.#sync(group, queueId, progress);
+        if (progress.busy.has(queueId) || this.#deletions.holds(queueId)) continue;
+        this.#sync(group, queueId, progress);
       }
     }
   }

@@ -67,6 +67,8 @@ const HAS_ROUTE = 1;
 const MAY_BE_RETRY = 2;
 /** It is set from feature level 7, also for a queue without partitions. */
 const IS_TRANSFER = 4;
+/** It is set from feature level 8, also for a queue without partitions. */
+const MUST_NOT_WAIT = 8;
 const HASH_BYTES = 16;
 
 const QUERY = union<Exclude<EngineRequest, { kind: "command" | "receive" }>>({
@@ -129,12 +131,13 @@ export function writeRequest(writer: ByteWriter, request: EngineRequest): void {
 
 function encodeRouting(
   writer: ByteWriter,
-  { route, mayBeRetry, isTransfer }: CommandRequest | ReceiveRequest,
+  { route, mayBeRetry, isTransfer, mustNotWait }: CommandRequest | ReceiveRequest,
 ): void {
   const flags =
     (route === undefined ? 0 : HAS_ROUTE) |
     (mayBeRetry === true ? MAY_BE_RETRY : 0) |
-    (isTransfer === true ? IS_TRANSFER : 0);
+    (isTransfer === true ? IS_TRANSFER : 0) |
+    (mustNotWait === true ? MUST_NOT_WAIT : 0);
   if (flags === 0) return;
   writer.u8(ROUTED);
   writer.u8(flags);
@@ -150,7 +153,8 @@ export function decodeRequest(bytes: Uint8Array, precondition?: number): EngineR
   if (bytes[0] !== ROUTED) return readCommand(reader, precondition) ?? decodeWith(QUERY, bytes);
   reader.skip(1);
   const [flags, route] = [reader.u8(), reader.u32()];
-  if (flags === 0 || flags > (HAS_ROUTE | MAY_BE_RETRY | IS_TRANSFER)) return undefined;
+  if (flags === 0 || flags > (HAS_ROUTE | MAY_BE_RETRY | IS_TRANSFER | MUST_NOT_WAIT))
+    return undefined;
   const request = readCommand(reader, precondition);
   if (request === undefined) return undefined;
   const mayBeRetry = (flags & MAY_BE_RETRY) === 0 ? undefined : true;
@@ -159,6 +163,7 @@ export function decodeRequest(bytes: Uint8Array, precondition?: number): EngineR
     route: (flags & HAS_ROUTE) === 0 ? undefined : route,
     mayBeRetry,
     isTransfer,
+    mustNotWait: (flags & MUST_NOT_WAIT) === 0 ? undefined : true,
     ...request,
   };
 }

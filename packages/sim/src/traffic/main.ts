@@ -3,7 +3,13 @@
  * the counts per message are flat, 1 a measurement failed, 2 invalid command line, 3 the counts are not flat.
  */
 import { parseArgs } from "node:util";
-import { type Counts, measureTraffic, spreadOf, type Traffic } from "./measure.ts";
+import {
+  type Counts,
+  measureMetadataWork,
+  measureTraffic,
+  spreadOf,
+  type Traffic,
+} from "./measure.ts";
 
 const HELP = `Counts the frames, bytes and disk writes per message in simulated clusters with data groups.
 
@@ -48,6 +54,12 @@ function main(): number {
     console.log(`${name} per message differ by ${(100 * spread).toFixed(1)}%`);
     isFlat &&= spread <= SPREAD_MAX;
   }
+  const windows = measureMetadataWork();
+  for (const { jobs, work } of windows)
+    console.log(
+      `${jobs} jobs with follow-ups cost group 0's leader ${work} requests and log entries`,
+    );
+  isFlat &&= windows.every(({ work }) => work <= (windows[0]?.work ?? 0) * (1 + SPREAD_MAX));
   return isFlat ? 0 : 3;
 }
 

@@ -45,17 +45,7 @@ const STABLE_MS = 1_500;
 
 /** Starts a cluster of `nodes` nodes and measures it. The result depends only on the code and the argument. */
 export function measureTraffic(nodes: number): Traffic {
-  const cluster = new SimCluster({
-    seed: 1,
-    nodes,
-    checkpointEveryBytes: 64 * MIB,
-    retainedBytesMax: 64 * MIB,
-    cacheBytesMax: 4 * MIB,
-    walSegmentBytes: MIB,
-    groups: { configOf: (id) => groupConfigOf(id, nodes, GROUPS), observersOf: () => [] },
-  });
-  cluster.startAll();
-  setReplicationFactor(cluster);
+  const cluster = startCluster(nodes);
   const settledMs = settle(cluster);
   const load = new SteadyLoad(cluster);
   settle(cluster);
@@ -74,9 +64,51 @@ export function measureTraffic(nodes: number): Traffic {
   };
 }
 
+/** Counts the requests and log entries of group 0's leader in equally long windows with more and more follow-up jobs. */
+export function measureMetadataWork(): { readonly jobs: number; readonly work: number }[] {
+  const cluster = startCluster(REPLICAS);
+  settle(cluster);
+  const load = new SteadyLoad(cluster);
+  load.hasFollowUps = true;
+  const leader = must(cluster.leadingReplica(), "a leader");
+  const submit = leader.submit.bind(leader);
+  let requests = 0;
+  leader.submit = (ticket, request) => {
+    requests += 1;
+    submit(ticket, request);
+  };
+  const measure = (factor: number) => {
+    const before = requests + leader.raft.lastIndex;
+    let jobs = 0;
+    for (let count = 0; count < factor; count++) jobs += load.schedule(WINDOW_MS);
+    load.acknowledged = 0;
+    cluster.world.runFor(WINDOW_MS);
+    assert(load.acknowledged === jobs, "every job must be completed within the window");
+    return { jobs, work: requests + leader.raft.lastIndex - before };
+  };
+  // The nodes acquire their leases in the first window.
+  measure(1);
+  return [1, 4].map(measure);
+}
+
 /** Returns by what fraction the highest value exceeds the lowest. */
 export function spreadOf(values: readonly number[]): number {
   return Math.max(...values) / Math.min(...values) - 1;
+}
+
+function startCluster(nodes: number): SimCluster {
+  const cluster = new SimCluster({
+    seed: 1,
+    nodes,
+    checkpointEveryBytes: 64 * MIB,
+    retainedBytesMax: 64 * MIB,
+    cacheBytesMax: 4 * MIB,
+    walSegmentBytes: MIB,
+    groups: { configOf: (id) => groupConfigOf(id, nodes, GROUPS), observersOf: () => [] },
+  });
+  cluster.startAll();
+  setReplicationFactor(cluster);
+  return cluster;
 }
 
 /** A cluster that five or more nodes found starts with five replicas, which would cost twice the frames. */

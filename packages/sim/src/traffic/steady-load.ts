@@ -5,16 +5,18 @@
 
 import { assert, must } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
-import type { EngineReply } from "@kqueuey/replica";
+import { CatalogueLease, type EngineReply } from "@kqueuey/replica";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
 import { createStep, reserveStep } from "../workload/admin-requests.ts";
 import {
+  type HeldReceipt,
   type KnownQueue,
   type Request,
   receiveRequest,
   sendRequest,
   settleRequest,
 } from "../workload/commands.ts";
+import { completeRequest } from "../workload/jobs/job-requests.ts";
 import { RequestIds } from "../workload/request-ids.ts";
 
 const BATCH = Array.from({ length: 10 }, (_, at) => ({ body: `message ${at}`, bytes: 128 }));
@@ -28,6 +30,9 @@ const CREATION_LIMIT_MS = 30_000;
 export class SteadyLoad {
   /** The number of messages that were sent, received and acknowledged. */
   acknowledged = 0;
+  /** If true, each acknowledgement has a follow-up message for a queue in another group. */
+  hasFollowUps = false;
+  readonly #catalogueLeases = new Map<KnownQueue, CatalogueLease>();
   readonly #cluster: SimCluster;
   readonly #ids = new RequestIds(1);
   readonly #queues: KnownQueue[] = [];
@@ -76,10 +81,34 @@ export class SteadyLoad {
       const leases = Array.from(reply.grant.sequences, (sequence, at) => {
         return { queue, body: "", sequence, token: must(reply.grant.tokens[at], "a token") };
       });
+      if (this.hasFollowUps) {
+        this.#complete(queue, leases);
+        return;
+      }
       this.#call(settleRequest("tombstone", queue, leases, this.#ids.next()), () => {
         this.acknowledged += leases.length;
       });
     });
+  }
+
+  /** Like a broker, this asks the leader of group 0 for the target unless its node has a lease on the catalogue. */
+  #complete(queue: KnownQueue, receipts: readonly HeldReceipt[]): void {
+    const cluster = this.#cluster;
+    const engine = must(cluster.engine(must(cluster.leader(queue.group), "a leader")), "a node");
+    const lease = this.#catalogueLeases.get(queue) ?? new CatalogueLease(engine);
+    this.#catalogueLeases.set(queue, lease);
+    const next = must(this.#queues.at(this.#queues.indexOf(queue) - 1), "another queue");
+    const followUps = [{ queue: next, body: "follow-up", group: undefined, delayMs: undefined }];
+    const complete = (): void => {
+      for (const receipt of receipts) {
+        this.#call(completeRequest(receipt, { result: "", followUps }, this.#ids.next()), () => {
+          this.acknowledged += 1;
+        });
+      }
+    };
+    const { world } = cluster;
+    if (lease.use(world.nowMs, world.nowMs) !== undefined) complete();
+    else engine.call(GROUP, { kind: "find", name: next.name }, () => world.schedule(0, complete));
   }
 
   #call({ group = GROUP, request }: Request, done: (reply: EngineReply) => void): void {

@@ -293,13 +293,13 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
   /** Proposes a command and returns its outcome, which may be a rejection. */
   async propose(
     context: CallContext,
-    { group }: Target,
+    { group, mustNotWait }: Target & Pick<MessageRequest, "mustNotWait">,
     command: Uint8Array,
   ): Promise<CommandOutcome> {
     // A move task is named after the request id that started it, so that id cannot be replaced.
     const isFirstTry = isFirstTryAt(group, context) && command[0] !== COMMAND.startMove;
     const { signal: caller, isRetry } = context;
-    const request = { kind: "command", command, isFirstTry, isRetry, caller } as const;
+    const request = { kind: "command", command, isFirstTry, isRetry, mustNotWait, caller } as const;
     const reply = await callEngine(this.engine, group, request, this.host);
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
     return reply.outcome;

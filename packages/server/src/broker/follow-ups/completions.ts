@@ -1,61 +1,43 @@
 /**
- * Implements `complete`, which acknowledges one delivery, stores its result and sends follow-up messages. The command
- * goes to the queue or partition that issued the receipt, and that Raft group may know nothing about the targets. The
- * broker therefore validates every follow-up message first.
+ * Implements `complete` and `completeBatch`, which acknowledge deliveries, store their results and send follow-up
+ * messages. A delivery's command goes to the queue or partition that issued the receipt, and that Raft group may know
+ * nothing about the targets. The broker therefore validates every follow-up message first.
+ *
+ * Each delivery of a batch has its own command and request id, so the leader admits or refuses it separately, and
+ * recognises its retry in any other call. The commands reach the leader together, which puts them into one log entry.
  */
 
 import { ByteWriter } from "@kqueuey/base";
 import { JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
-import type {
-  JobMessage,
-  JobOutcome,
-  LeaseReference,
-  QueueAttributes,
-  QueueId,
-  RequestId,
-} from "@kqueuey/queue";
+import type { JobOutcome, LeaseReference, RequestId } from "@kqueuey/queue";
 import { encodeComplete, messageId, requestIdAtPartition, storedTopicName } from "@kqueuey/queue";
+import { CatalogueLease } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
+import { CallAborter } from "../call-signal.ts";
+import { hasReached } from "../calls/call-engine.ts";
 import { asJobOutcome, unexpectedResult, wasApplied } from "../calls/command-outcomes.ts";
-import { queueNotFound, rejectionError } from "../calls/engine-call.ts";
+import { cancelled, rejectionError } from "../calls/engine-call.ts";
 import type { Holder } from "../calls/holders.ts";
 import type { QueueCall } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import { hasDrained, holderOf, wasRemovedAfterDraining } from "../calls/receipt-holders.ts";
 import { invalidReceipt } from "../calls/receipts.ts";
-import {
-  contentOfMessages,
-  contentOfValues,
-  deduplicationRequestId,
-} from "../calls/request-ids.ts";
-import type {
-  Completed,
-  Completion,
-  CompletionEntry,
-  CompletionResult,
-  FollowUpMessage,
-} from "../job-api.ts";
-import { withRetentionFromDue } from "../messages/due-retention.ts";
-import { toJobMessage, validateSingleMessage } from "../messages/embedded-messages.ts";
-import { hasLongDelay, sizeWithAttributes } from "../messages/message-limits.ts";
-import {
-  type AddressDeps,
-  addressOf,
-  topicFieldsOf,
-  validatePublished,
-} from "../publish/published-message.ts";
+import { contentOfMessages, contentOfValues } from "../calls/request-ids.ts";
+import type { Completed, Completion, CompletionEntry, CompletionResult } from "../job-api.ts";
+import { sizeWithAttributes } from "../messages/message-limits.ts";
+import type { AddressDeps } from "../publish/published-message.ts";
 import { NO_LEASE } from "../send/duplicates.ts";
 import type { SenderDeps } from "../send/sender.ts";
-import { TopicCatalogue } from "../topics/topic-catalogue.ts";
 import { toFailedCompletion } from "./failed-completions.ts";
+import { type FollowUp, FollowUpTargets, type FollowUpTargetsDeps } from "./follow-up-targets.ts";
 
-/** The queue or topic of a follow-up message. */
-interface Target {
-  readonly target: QueueId;
-  readonly isFifo: boolean;
+/** What the deliveries of one call share. */
+interface Batch {
+  readonly queue: string;
+  readonly targets: FollowUpTargets;
+  /** True if a delivery that waited for disk space would delay the response for others. */
+  readonly mustNotWait: boolean;
 }
-
-type FollowUp = JobMessage & Target;
 
 /** The fields of a `complete` command. */
 interface Command {
@@ -69,33 +51,54 @@ interface Command {
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 const GONE: Completed = { outcome: "gone", messageIds: [] };
 
-/** Serves the broker's `complete` call. */
+/** Serves the broker's `complete` and `completeBatch` calls. */
 export class Completions {
   readonly #calls: QueueCalls;
-  readonly #deps: SenderDeps & AddressDeps;
+  readonly #deps: SenderDeps;
+  readonly #targetsDeps: FollowUpTargetsDeps;
 
   constructor(calls: QueueCalls, deps: SenderDeps & AddressDeps) {
     this.#calls = calls;
     this.#deps = deps;
+    this.#targetsDeps = { calls, lease: new CatalogueLease(calls.engine), addresses: deps };
   }
 
-  completeBatch(
-    context: CallContext,
+  complete(context: CallContext, queue: string, completion: Completion): Promise<Completed> {
+    return this.#complete(context, this.#beginBatch(context, queue, 1), completion);
+  }
+
+  async completeBatch(
+    caller: CallContext,
     queue: string,
     entries: readonly CompletionEntry[],
   ): Promise<readonly CompletionResult[]> {
-    return Promise.all(
-      entries.map(({ requestId, ...completion }) =>
-        this.complete(
-          requestId === undefined ? context : { ...context, requestId },
-          queue,
-          completion,
-        ).catch(toFailedCompletion),
-      ),
+    if (caller.signal.aborted) throw cancelled();
+    // Every entry adds a listener, which is slow on a native signal.
+    const signal = Object.assign(new CallAborter(), { callId: caller.signal.callId });
+    const abort = (): void => signal.abort();
+    caller.signal.addEventListener("abort", abort);
+    const { principal } = caller;
+    const batch = this.#beginBatch({ principal, signal }, queue, entries.length);
+    const results = entries.map((entry) => {
+      const { requestId } = entry;
+      const context =
+        requestId === undefined ? { principal, signal } : { principal, signal, requestId };
+      return this.#complete(context, batch, entry).catch(toFailedCompletion);
+    });
+    const all = await Promise.all(results).finally(() =>
+      caller.signal.removeEventListener("abort", abort),
     );
+    if (signal.aborted) throw cancelled();
+    return all;
   }
 
-  async complete(context: CallContext, queue: string, completion: Completion): Promise<Completed> {
+  #beginBatch(context: CallContext, queue: string, size: number): Batch {
+    const mustNotWait = size > 1 && hasReached(this.#calls.engine, "batchesCompletions");
+    return { queue, targets: new FollowUpTargets(this.#targetsDeps, context), mustNotWait };
+  }
+
+  async #complete(context: CallContext, batch: Batch, completion: Completion): Promise<Completed> {
+    const { queue, targets } = batch;
     checkSizes(completion);
     const { receiptHandle, result = NO_BYTES, messages } = completion;
     const lease = this.#calls.secret.get().receipts.read(receiptHandle);
@@ -120,92 +123,30 @@ export class Completions {
         );
       });
       const requestId = requestIdAtPartition(id, location.queueId, holder.queueId);
-      const command = { holder, requestId, lease, result };
-      const followUps = await this.#prepare(call, messages).catch(async (error: unknown) => {
+      let command: Command;
+      try {
+        const followUps = messages.length === 0 ? [] : await targets.prepare(call, messages);
+        command = { holder, requestId, lease, result, messages: followUps };
+      } catch (error) {
         // A repeated call must get its original outcome, even if a target has changed or was deleted since.
-        if (await wasApplied(this.#calls, context, holder, requestId)) return undefined;
-        throw error;
-      });
-      if (followUps === undefined)
-        return this.#propose(call, { ...command, lease: NO_LEASE, messages: [] });
-      return this.#propose(call, { messages: followUps, ...command });
+        if (!(await wasApplied(this.#calls, context, holder, requestId))) throw error;
+        command = { holder, requestId, lease: NO_LEASE, result, messages: [] };
+      }
+      return this.#propose(call, batch, command);
     });
-  }
-
-  /** Validates the follow-up messages and converts them for the command. */
-  async #prepare(call: QueueCall, given: readonly FollowUpMessage[]): Promise<readonly FollowUp[]> {
-    const messages = given.map((each) => ({
-      ...each,
-      message: withRetentionFromDue(each.message),
-    }));
-    const targets = new Map<string, Promise<Target>>();
-    const topics = new Map<string, Promise<Target>>();
-    const sentAtMs = this.#calls.host.wallMs();
-    return Promise.all(
-      messages.map(async ({ queue, isTopic, message }) => {
-        if (isTopic === true) {
-          const error = validatePublished(message, queue.endsWith(".fifo"));
-          if (error !== undefined) throw error;
-          const found = topics.get(queue) ?? this.#findTopic(call.context, queue);
-          topics.set(queue, found);
-          // The subscriptions are matched later, so any copy may get an envelope.
-          const topic = topicFieldsOf(message, addressOf(this.#deps, queue), sentAtMs, true);
-          return {
-            topic,
-            ...addressed(toJobMessage(message, sentAtMs, call.context.principal), await found),
-          };
-        }
-        const target = targets.get(queue) ?? this.#checkTarget(call, queue, messages);
-        targets.set(queue, target);
-        return addressed(toJobMessage(message, sentAtMs, call.context.principal), await target);
-      }),
-    );
-  }
-
-  async #findTopic(context: CallContext, name: string): Promise<Target> {
-    const { entry, definition } = await new TopicCatalogue(this.#calls).find(context, name);
-    return { target: entry.queueId, isFifo: definition.attributes.fifo !== undefined };
-  }
-
-  /** Looks up one target, and validates the messages for it. */
-  async #checkTarget(
-    call: QueueCall,
-    queue: string,
-    all: readonly FollowUpMessage[],
-  ): Promise<Target> {
-    const { directory } = this.#calls;
-    const { signal } = call.context;
-    // A message for a queue that was deleted would be dropped, so a stale replica must not resolve the name.
-    const location =
-      queue === call.queue ? call.location : await directory.findAtLeader(queue, signal);
-    const messages = all.flatMap((each) =>
-      each.queue === queue && !each.isTopic ? [each.message] : [],
-    );
-    const errorOf = (attributes: QueueAttributes): KQueueyError | undefined =>
-      messages.map((message) => validateSingleMessage(message, attributes)).find(Boolean);
-    let attributes = directory.localAttributes(location);
-    if (
-      attributes === undefined ||
-      messages.some(hasLongDelay) ||
-      errorOf(attributes) !== undefined
-    ) {
-      attributes = (await directory.definitionAtLeader(location, signal))?.attributes;
-      if (attributes === undefined) throw queueNotFound(queue);
-      const error = errorOf(attributes);
-      if (error !== undefined) throw error;
-    }
-    return { target: location.queueId, isFifo: attributes.fifo !== undefined };
   }
 
   async #propose(
     { context, queue, location }: QueueCall,
-    { holder, ...fields }: Command,
+    { mustNotWait }: Batch,
+    { holder, requestId, lease, result, messages }: Command,
   ): Promise<Completed> {
+    const { group, queueId } = holder;
     const writer = new ByteWriter();
-    encodeComplete(writer, { queueId: holder.queueId, ...fields }, this.#deps.crc32);
+    encodeComplete(writer, { queueId, requestId, lease, result, messages }, this.#deps.crc32);
     const outcome = await this.#calls.propose(
       context,
-      { group: holder.group, queue },
+      { group, queue, mustNotWait },
       writer.view(),
     );
     if (outcome.kind !== "rejected") return this.#completed(asJobOutcome(outcome));
@@ -235,15 +176,6 @@ export class Completions {
     );
     return { outcome: "effective", messageIds };
   }
-}
-
-/** The key of a message for a standard queue or topic is the request id with which a send would store it. */
-function addressed(message: JobMessage, to: Target): FollowUp {
-  const { deduplicationId, groupId } = message;
-  if (to.isFifo || deduplicationId === undefined) return { ...to, ...message };
-  const deduplicationKey = deduplicationRequestId(to.target, deduplicationId).hash;
-  const groupKey = groupId === undefined ? undefined : message.groupKey;
-  return { ...to, ...message, deduplicationKey, groupKey };
 }
 
 function checkSizes({ result = NO_BYTES, messages }: Completion): void {

@@ -4,7 +4,7 @@
  * response. All other messages use the generated protobuf codecs.
  */
 import type { DescMethodUnary } from "@bufbuild/protobuf";
-import { create, toBinary } from "@bufbuild/protobuf";
+import { create, isMessage, toBinary } from "@bufbuild/protobuf";
 import type { Frame, MessageMethod, MethodName, PartitionKey, WireWriter } from "@kqueuey/contract";
 import {
   decodeMessage,
@@ -20,6 +20,7 @@ import {
   encodeReceiveResponse,
   encodeSendResponse,
   groupOfReceipt,
+  RPC,
 } from "@kqueuey/contract";
 import { storedTopicName } from "@kqueuey/queue";
 import type { Broker, Delivery, PackedMessages } from "../../../broker/broker.ts";
@@ -158,8 +159,14 @@ function schemaCall(
   return async (caller, frame) => {
     const request = decodeMessage(input, frame.bytes, frame.payloadStart);
     const bytes = toBinary(output, create(output, await handle(broker, caller, request)));
-    return respondWith(queueOf(request), undefined, (writer) => writer.raw(bytes));
+    return respondWith(queueOf(request), partitionKeyOf(request), (writer) => writer.raw(bytes));
   };
+}
+
+/** A client puts the receipts of one partition into a batch, so the first one selects the leader hint. */
+function partitionKeyOf(request: object): PartitionKey | undefined {
+  if (!isMessage(request, RPC.completeBatch.input)) return undefined;
+  return groupOfReceipt(request.entries[0]?.receiptHandle ?? "");
 }
 
 /** Returns the queue that a request names. The queue administration calls it `name`, and all other calls `queue`. */

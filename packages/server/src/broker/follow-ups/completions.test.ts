@@ -1,0 +1,146 @@
+/** Tests batches of completions, and the lookup of their targets under a read lease on the catalogue. */
+import { must } from "@kqueuey/base";
+import { METADATA_GROUP } from "@kqueuey/replica";
+import { expect, test, vi } from "vitest";
+import { JobBench } from "../../../test/job-bench.ts";
+import { context, message, numbered } from "../../../test/partition-bench.ts";
+import type { MemoryNode } from "../../testing/memory-node.ts";
+import type { CompletionEntry, CompletionResult, FollowUpMessage } from "../job-api.ts";
+
+const TO_QUEUE: FollowUpMessage = { queue: "next", message: message("follow-up") };
+const TO_TOPIC: FollowUpMessage = { isTopic: true, ...TO_QUEUE };
+
+class Bench extends JobBench {
+  async setUp(partitions = 1): Promise<this> {
+    await this.create("q", partitions === 1 ? {} : { partitions });
+    await this.create("next");
+    await this.run((broker) => broker.createTopic(context(), "next", {}));
+    return this;
+  }
+
+  /** Receives a new job for each follow-up message. */
+  async entriesFor(followUps: readonly FollowUpMessage[]): Promise<CompletionEntry[]> {
+    for (const body of numbered("job", followUps.length)) await this.sendOne("q", body);
+    return (await this.drain("q", { keeps: true })).map(({ receiptHandle }, at) => ({
+      receiptHandle,
+      requestId: "id",
+      messages: followUps.slice(at, at + 1),
+    }));
+  }
+
+  completeAll(entries: readonly CompletionEntry[], node?: MemoryNode) {
+    return this.run((broker) => broker.completeBatch(context(), "q", entries), node);
+  }
+
+  remove({ isTopic, queue }: FollowUpMessage, node: MemoryNode): Promise<void> {
+    return isTopic
+      ? node.broker.deleteTopic(context(), queue)
+      : node.broker.deleteQueue(context(), queue);
+  }
+}
+
+function outcomesOf(results: readonly CompletionResult[]): string[] {
+  return results.map((each) => (each.outcome === "error" ? each.code : each.outcome));
+}
+
+test.each([
+  [7, 1],
+  [8, 1],
+  [8, 3],
+])(
+  "at level %i with %i partitions, entries fail alone and are retried in any call",
+  async (pinnedLevel, partitions) => {
+    const bench = await new Bench({ pinnedLevel }).setUp(partitions);
+    const invalid = { queue: "next", message: message("x".repeat(2_000_000)) };
+    const entries = await bench.entriesFor([
+      TO_QUEUE,
+      { ...TO_QUEUE, queue: "missing" },
+      invalid,
+      TO_TOPIC,
+      TO_QUEUE,
+    ]);
+    entries.push({ receiptHandle: "x", messages: [] });
+    const results = await bench.completeAll(entries);
+    expect(outcomesOf(results)).toEqual([
+      "effective",
+      "QUEUE_NOT_FOUND",
+      "MESSAGE_TOO_LARGE",
+      "effective",
+      "effective",
+      "RECEIPT_INVALID",
+    ]);
+    bench.failOver("q");
+    expect(await bench.completeAll(entries.toReversed())).toEqual(results.toReversed());
+    const first = must(entries[0], "an entry");
+    expect(await bench.run((broker) => broker.complete(context("id"), "q", first))).toEqual(
+      results[0],
+    );
+    expect(outcomesOf(await bench.completeAll([{ ...first, requestId: "other" }]))).toEqual([
+      "gone",
+    ]);
+    expect(await bench.texts("next")).toEqual(["follow-up", "follow-up"]);
+  },
+);
+
+test("a batch is one log entry, and only the first batch asks group 0, once for each target", async () => {
+  const bench = await new Bench().setUp();
+  const { cluster } = bench;
+  const entries = await bench.entriesFor(
+    numbered("", 12).map((_, at) => (at % 2 === 0 ? TO_QUEUE : TO_TOPIC)),
+  );
+  const requests = vi.spyOn(
+    must(cluster.leader.engine.replica(METADATA_GROUP), "group 0"),
+    "submit",
+  );
+  await bench.completeAll(entries.slice(0, 4), cluster.follower);
+  // The third request acquires the lease.
+  expect(requests).toHaveBeenCalledTimes(3);
+  await bench.completeAll(entries.slice(4, 8), cluster.follower);
+  expect(requests).toHaveBeenCalledTimes(3);
+  bench.settle();
+  const leader = cluster.leaderOf(bench.groupOf("q"));
+  const { raft } = must(leader.engine.replica(bench.groupOf("q")), "the replica");
+  const before = raft.lastIndex;
+  await bench.completeAll(
+    entries.slice(8).map((entry) => ({ ...entry, messages: [] })),
+    leader,
+  );
+  expect(raft.lastIndex).toBe(before + 1);
+});
+
+test.each([
+  ["queue", "lacks the deletion", TO_QUEUE],
+  ["topic", "lacks the deletion", TO_TOPIC],
+  ["queue", "has not applied the deletion", TO_QUEUE],
+  ["queue", "has its lease from an earlier leader", TO_QUEUE],
+])("a follow-up for a deleted %s is refused by a node that %s", async (_, state, followUp) => {
+  const bench = await new Bench().setUp();
+  const { cluster } = bench;
+  const entries = await bench.entriesFor([followUp, followUp]);
+  const { leader, follower: stale } = cluster;
+  const other = must(
+    cluster.nodes.find((node) => node !== leader && node !== stale),
+    "a third node",
+  );
+  // By then, the leader has stopped assuming leases from before its election.
+  cluster.advance(3_000);
+  expect(outcomesOf(await bench.completeAll(entries.slice(0, 1), stale))).toEqual(["effective"]);
+  const deleter = state.includes("earlier") ? other : leader;
+  cluster.advanceUntil("one node leads all groups", () => cluster.gatherLeadership(deleter));
+  const { raft } = must(stale.engine.replica(METADATA_GROUP), "group 0");
+  const heldFrom = raft.lastIndex + (state.includes("applied") ? 1 : 0);
+  const held: (() => void)[] = [];
+  cluster.peerNetwork = (deliver, _from, to) =>
+    cluster.time.after(1, () => {
+      if (cluster.nodes[to - 1] === stale && raft.lastIndex >= heldFrom) held.push(deliver);
+      else deliver();
+    });
+  await bench.finish(bench.remove(followUp, deleter));
+  const results = stale.broker.completeBatch(context(), "q", entries.slice(1));
+  cluster.peerNetwork = undefined;
+  for (const deliver of held) deliver();
+  expect(outcomesOf(await bench.finish(results))).not.toEqual(["effective"]);
+  expect(outcomesOf(await bench.completeAll(entries.slice(1), stale))).toEqual([
+    followUp.isTopic ? "TOPIC_NOT_FOUND" : "QUEUE_NOT_FOUND",
+  ]);
+});
