@@ -87,6 +87,18 @@ export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<v
     ]) {
       for (const id of ["worker", "sender"]) assert.equal(await fixture.callAs(call, id), "denied");
     }
+    const other = await deliver(fixture, queue);
+    const entries = [
+      { receiptHandle, messages: request.messages },
+      { receiptHandle, messages: [{ topic: queue, message: { text: "x" } }] },
+      { receiptHandle, messages: [{ queue: "not a name" }] },
+      { receiptHandle: other.receiptHandle, text: "result" },
+    ];
+    const { results } = await fixture.call("CompleteBatch", "worker", { queue, entries });
+    assert.deepEqual(
+      [results].flat().map((each) => Object(each).error?.code ?? Object(each).outcome),
+      ["ACCESS_DENIED", "ACCESS_DENIED", "INVALID_QUEUE_NAME", "effective"],
+    );
     assert.equal((await fixture.call("Complete", "both", request))["outcome"], "effective");
   },
 
@@ -233,6 +245,7 @@ export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<v
       const receiptHandle = "x";
       const requests: readonly (readonly [string, JsonObject])[] = [
         ["Complete", { receiptHandle, text }],
+        ["CompleteBatch", { entries: [{ receiptHandle, text }] }],
         ["Complete", { receiptHandle, messages: [{ queue, message: { text } }] }],
         ["Extend", { entries: [{ receiptHandle, visibilityTimeoutMs: 1, progress: text }] }],
         ["PutSchedule", schedule],

@@ -1,4 +1,5 @@
 /** Generates the native calls that change single messages, complete them and read their results. */
+import { CallAborter } from "../../../../../packages/server/src/broker/call-signal.ts";
 import { type Caller, describeFailure } from "../caller.ts";
 import { callText, type Step, shrinkable, simplerLists, step } from "../step.ts";
 import { ROUND_MS } from "../timing.ts";
@@ -71,7 +72,7 @@ export const JOB_GENERATORS = {
     },
   },
   complete: {
-    weight: 6,
+    weight: 4,
     generate(choices) {
       const [source, next] = [choices.source(), choices.source()];
       const followUps = choices.has("follow-ups")
@@ -85,6 +86,31 @@ export const JOB_GENERATORS = {
         receiveAll(source.name),
         complete({ queue: source.name, label: message.body }, followUps),
         send(next.name, [anyMessage(choices, next)]),
+      ];
+    },
+  },
+  completeBatch: {
+    weight: 2,
+    generate(choices) {
+      const source = choices.source();
+      // Entries have no order, so only one has a follow-up message that can be stored.
+      const next = choices.has("follow-ups") ? [choices.source()] : [];
+      const followUps = [
+        [{ queue: "missing", message: plainMessage(choices, source) }],
+        next.map((queue) => ({ queue: queue.name, message: plainMessage(choices, queue) })),
+        [],
+      ];
+      const jobs = followUps.map((list) => ({ message: plainMessage(choices, source), list }));
+      return [
+        send(
+          source.name,
+          jobs.map(({ message }) => message),
+        ),
+        receiveAll(source.name),
+        completeBatch(
+          source.name,
+          jobs.map(({ message, list }) => [message.body, list]),
+        ),
       ];
     },
   },
@@ -127,6 +153,37 @@ export function complete({ queue, label }: Target, followUps: readonly FollowUp[
         (isCompleted) => isCompleted,
       ),
   );
+}
+
+/** A step that completes messages in one call, as a worker does. Their follow-up messages must be plain. */
+function completeBatch(
+  queue: string,
+  jobs: readonly (readonly [label: string, followUps: readonly FollowUp[]])[],
+): Step {
+  const run = async (caller: Caller): Promise<string[]> => {
+    const entries = jobs.map(([label, followUps]) => ({
+      receiptHandle: caller.receipt(label).receiptHandle,
+      result: Buffer.from(label),
+      messages: followUps.map(({ queue: target, message: { body, groupId } }) => ({
+        queue: target,
+        message: {
+          body: Buffer.from(body),
+          attributes: [],
+          ...(groupId !== undefined && { groupId }),
+        },
+      })),
+    }));
+    // The call bypasses the client, so nothing would retry it.
+    await caller.deployment.avoidFailures();
+    const call = caller.deployment.operation(caller.node, "completeBatch");
+    const results = await call(
+      { principal: "anonymous", signal: new CallAborter() },
+      queue,
+      entries,
+    );
+    return results.map((each) => (each.outcome === "error" ? each.code : each.outcome));
+  };
+  return step(callText("completeBatch", queue, ...jobs), run, (all) => all.includes("effective"));
 }
 
 function retry({ queue, label }: Target): Step {
