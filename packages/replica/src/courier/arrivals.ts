@@ -47,6 +47,26 @@ export class Arrivals {
     return (this.#storedBelow.get(lane) ?? 0) >= number;
   }
 
+  /** Returns the number of messages at the head of a lane that have arrived, and only wait for their settlement. */
+  countIn({ source, target }: Lane): number {
+    const { transit } = this.#machine();
+    const lane = transit.lanesOf(source).get(target);
+    if (lane === undefined) return 0;
+    const below = this.#storedBelow.get(lane) ?? 0;
+    let count = 0;
+    while (count < lane.length && transit.numberAt(lane, count) < below) count += 1;
+    return count;
+  }
+
+  /** Whether a lane is empty, apart from messages that have arrived. */
+  hasEmptied(source: number, target: number): boolean {
+    const { transit } = this.#machine();
+    const lane = transit.lanesOf(source).get(target);
+    return (
+      lane === undefined || this.hasStoredBelow(lane, transit.numberAt(lane, lane.length - 1) + 1)
+    );
+  }
+
   /** Whether this leader or an earlier one may have replied with the results of the shipment in flight to a group. */
   mayHaveReplied(group: GroupId): boolean {
     return this.#unanswered.get(group) !== this.#machine().transfers.lastNumber(group);

@@ -207,8 +207,10 @@ export class Courier implements LeaderTask {
     this.#sendKeyed(ofQueues);
     const sorted = this.#sortLanes(ofQueues);
     const copies = this.#subscriptions.route(ofTopics, (group) => this.#canShip(group));
-    const runs = this.followUpRuns.plan((target) =>
-      this.#queuePauses.isPaused(target, this.#nowMs),
+    const runs = this.followUpRuns.plan(
+      (source, target) =>
+        this.arrivals.hasEmptied(source, target) &&
+        !this.#queuePauses.isPaused(target, this.#nowMs),
     );
     for (const [where, lanes] of sorted) {
       if (where === "gone") this.#recall("target-gone", this.#waitingIn(lanes));
@@ -307,7 +309,10 @@ export class Courier implements LeaderTask {
     if (lanes.length + expected.length === 0 && ofTopics === undefined) return;
     const statusOf = this.#deps.bodyStatuses();
     const number = transfers.lastNumber(group) + 1;
-    const { messages: planned, discarded } = planShipment(transfers, lanes, {
+    const waiting = {
+      messages: (lane: Lane) => transfers.messages(lane, 0, this.arrivals.countIn(lane)),
+    };
+    const { messages: planned, discarded } = planShipment(waiting, lanes, {
       turn: number,
       statusOf,
       goesElsewhere: (message) => this.#addresses.offerOf(group, message) === "omitted",
@@ -415,11 +420,10 @@ export class Courier implements LeaderTask {
     this.#deps.followUps?.recordResults(group, results);
     const copies = this.#subscriptions.recordResults(group, results);
     this.arrivals.record(group, results);
-    // The copies of a follow-up message for a topic in this group may need the same stream next.
-    const overlapsNext =
-      copies.size > 0 ||
-      (group === this.#deps.group &&
-        this.#deps.machine().transfers.shippedFollowUps(group).length > 0);
+    // Callers wait for copies and follow-up messages, so the next `ship` follows the settlement without a commit.
+    const items = this.#deps.machine().transfers.items(group);
+    const hasFollowUps = items.some(({ purpose }) => purpose === "follow-up");
+    const overlapsNext = copies.size > 0 || (hasFollowUps && !reported.some(isRefusal));
     if (overlapsNext) {
       this.#settling.set(group, copies);
       this.#nextPollMs = 0;

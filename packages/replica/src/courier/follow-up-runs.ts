@@ -25,7 +25,7 @@ const RUNS_LEVEL = firstLevelWith("shipsFollowUpRuns");
 interface FollowUpRunsDeps {
   readonly group: GroupId;
   readonly node: Pick<LaneTargetsDeps, "metadata">;
-  machine(): Pick<QueueMachine, "level" | "transfers" | "topics">;
+  machine(): Pick<QueueMachine, "level" | "topics">;
 }
 
 /** The follow-up messages of the acknowledgements in flight, during one period of leadership. */
@@ -48,15 +48,16 @@ export class FollowUpRuns {
   }
 
   /** Returns the runs for each target group. Together they stay within the limits of one delivery. */
-  plan(isPaused: (target: number) => boolean): ReadonlyMap<GroupId, readonly LaneRange[]> {
+  plan(
+    mayHaveRun: (source: number, target: number) => boolean,
+  ): ReadonlyMap<GroupId, readonly LaneRange[]> {
     const runs = new Map<GroupId, LaneRange[]>();
     if (this.expected.bytes > SHIPMENT_BYTES_MAX) return runs;
-    const { transfers } = this.#deps.machine();
     let [messages, copies] = [0, 0];
     for (const [queue, counts] of this.expected.sources) {
       for (const [target, count] of counts) {
-        const group = transfers.lane(queue, target) ? undefined : this.#groupOf(target);
-        if (group === undefined || isPaused(target)) continue;
+        const group = mayHaveRun(queue, target) ? this.#groupOf(target) : undefined;
+        if (group === undefined) continue;
         messages += count;
         copies += count * this.#subscriptionsOf(target);
         if (messages > SHIPMENT_MESSAGES_MAX || copies > PUBLISH_COPIES_MAX) return runs;

@@ -83,10 +83,12 @@ export class TransferView {
   }
 
   /** Yields the messages of a lane in the order in which they entered the outbox. */
-  *messages({ source, target }: Lane, nowMs = 0): Iterable<OutboxMessage> {
+  *messages({ source, target }: Lane, nowMs = 0, skipped = 0): Iterable<OutboxMessage> {
     const lane = this.#core.outboxOwner(source)?.lanes?.get(target);
     if (lane === undefined) return;
-    for (const message of messagesOf(this.#core, lane)) yield this.#view(message, nowMs);
+    let position = 0;
+    for (const message of messagesOf(this.#core, lane))
+      if (position++ >= skipped) yield this.#view(message, nowMs);
   }
 
   /** Whether the first message of a lane belongs to a move task. */
