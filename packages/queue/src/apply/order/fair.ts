@@ -8,6 +8,7 @@ import { FAIR_IN_FLIGHT_MIN, FAIR_PERCENT, FIFO_GROUPS_MAX } from "../../format/
 import type { Priority } from "../../format/messages/message-options.ts";
 import type { Core } from "../../state/core.ts";
 import { FairState, TOP } from "../../state/order/fair-state.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 
@@ -48,6 +49,7 @@ export function priorityOf(page: QueuePage, slot: number): Priority {
 /** Adds the message to its tenant's ready heap. Its state must already be a ready state. */
 export function tenantReady(page: QueuePage, slot: number): void {
   page.groupedReady += 1;
+  if (page.state(slot) === STATE.redelivered) page.groupedRedelivered += 1;
   page.queue.fair?.changeReady(
     page.group(slot),
     referenceTo(page, slot),
@@ -59,6 +61,7 @@ export function tenantReady(page: QueuePage, slot: number): void {
 /** Removes the message from its tenant's ready heap. Its state must still be the ready state. */
 export function tenantNotReady(page: QueuePage, slot: number): void {
   page.groupedReady -= 1;
+  if (page.state(slot) === STATE.redelivered) page.groupedRedelivered -= 1;
   page.queue.fair?.changeReady(
     page.group(slot),
     referenceTo(page, slot),

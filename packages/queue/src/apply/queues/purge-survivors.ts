@@ -75,6 +75,7 @@ export function keepSurvivors(
   page.freshCount = 0;
   page.redeliveredCount = 0;
   page.groupedReady = 0;
+  page.groupedRedelivered = 0;
   const { queue } = page;
   purgeRows(core, page, new Set(Array.from(running.keys(), (slot) => page.row(slot))));
   if (page.jobs !== undefined || queue.failures.size + queue.countsInTable.size > 0)

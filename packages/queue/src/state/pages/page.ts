@@ -120,6 +120,8 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
    * The number of ready messages with a group or a priority in a standard queue. These are not in the ready bitmaps.
    */
   groupedReady = 0;
+  /** How many of those have been received before. */
+  groupedRedelivered = 0;
   /** A lower bound of the enqueue seconds of the live messages. */
   oldestSecond: number = Number.POSITIVE_INFINITY;
   /** True once the page is purged: it is no longer part of the state and is waiting to be swept. */

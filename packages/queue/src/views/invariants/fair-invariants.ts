@@ -47,6 +47,7 @@ function countTenants(queue: QueueState, fair: FairState): GroupTally | string {
   const counted = new GroupTally();
   for (const page of queue.pages.all()) {
     let grouped = 0;
+    let redelivered = 0;
     for (let slot = 0; slot < page.used; slot++) {
       const state = page.state(slot);
       const group = page.group(slot);
@@ -57,11 +58,12 @@ function countTenants(queue: QueueState, fair: FairState): GroupTally | string {
       if (state !== STATE.fresh && state !== STATE.redelivered) continue;
       counted.increment(group, "ready");
       grouped += 1;
+      if (state === STATE.redelivered) redelivered += 1;
       const priority = priorityOf(page, slot);
       const first = counted.first(group, priority);
       counted.setFirst(group, priority, earlier(fair, first, referenceTo(page, slot)));
     }
-    if (page.groupedReady !== grouped)
+    if (page.groupedReady !== grouped || page.groupedRedelivered !== redelivered)
       return "a page has the wrong count of grouped ready messages";
   }
   return counted;

@@ -1,6 +1,6 @@
 /** Tests `explain`: counting the messages ahead, the in-flight limit, and finding moved messages by id. */
 import { groupId, must } from "@kqueuey/base";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Driver } from "../../../test/driver.ts";
 import { send } from "../../../test/fixtures.ts";
 import { arriving, deliver } from "../../../test/transfer-commands.ts";
@@ -11,6 +11,7 @@ import { messageId } from "../../format/messages/message-id.ts";
 import { messageIdBytes } from "../../format/messages/message-id-inverse.ts";
 import { Core } from "../../state/core.ts";
 import { FifoState } from "../../state/order/fifo-state.ts";
+import { Page } from "../../state/pages/page.ts";
 import { QueueState } from "../../state/queue.ts";
 import { explain } from "./explain-view.ts";
 
@@ -96,7 +97,7 @@ test("explain reports a FIFO queue as full at 120,000 in-flight messages", () =>
   ]);
 });
 
-test("explain finds a moved message only within the first 500 origin queues", () => {
+test("a scan for a moved message covers only the first 500 origin queues", () => {
   const driver = new Driver();
   driver.run([
     { op: "init", secret: 1 },
@@ -107,10 +108,10 @@ test("explain finds a moved message only within the first 500 origin queues", ()
   const { machine } = driver;
   const secret = must(machine.secret, "a secret");
   // The queue itself counts towards the 500.
-  const isFound = [2, 500, 501].map((source) => {
+  const isFound = [501, 500, 2].map((source) => {
     return machine.explain(QUEUE, idOf(secret, 1, queueId(source)))?.message !== undefined;
   });
-  expect(isFound).toEqual([true, true, false]);
+  expect(isFound).toEqual([false, true, true]);
 });
 
 test("explain finds a moved message with any sequence number from a deleted origin queue", () => {
@@ -131,6 +132,28 @@ test("explain finds a moved message with any sequence number from a deleted orig
     return machine.explain(QUEUE, idOf(secret, given, queueId(2)))?.message?.originSequence;
   });
   expect(found).toEqual(sequences);
+});
+
+test("explaining moved messages with groups in their order does not scan the others", () => {
+  const driver = new Driver();
+  const target = queueId(2);
+  driver.run([
+    { op: "init", secret: 1 },
+    { op: "create", queue: QUEUE, attributes: {} },
+    { op: "create", queue: target, attributes: {} },
+  ]);
+  for (let i = 0; i < 10; i++) driver.run([send(QUEUE, 1_000, { group: "a" })]);
+  driver.run([{ op: "startMove", queue: QUEUE, task: 1, destination: target }]);
+  for (let i = 0; i < 20; i++) driver.run([], driver.timeMs + 1_000);
+  const { machine } = driver;
+  const aheadOf = (n: number) =>
+    machine.explain(target, idOf(must(machine.secret, "a secret"), n))?.ahead;
+  expect(aheadOf(9_000)).toBe(8_999);
+  const visits = vi.spyOn(Page.prototype, "state");
+  onTestFinished(() => visits.mockRestore());
+  expect(aheadOf(9_600)).toBe(9_599);
+  expect(visits.mock.calls.length).toBeLessThan(2_000);
+  expect(aheadOf(2)).toBe(1);
 });
 
 test("explain finds no message before the cluster has a secret", () => {

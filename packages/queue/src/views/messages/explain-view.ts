@@ -22,8 +22,10 @@ import { type MessageView, viewMessage } from "./peek-view.ts";
 
 /** The maximum number of messages that one scan visits, which takes a few milliseconds. */
 const SCAN_MAX = 1_000_000;
+/** The same for the scan that starts at the result of the previous search. */
+const NEARBY_SCAN_MAX = 4_096;
 /**
- * The maximum number of `sequenceOfId` calls per search. One call is needed for each block of sequence numbers of each
+ * The maximum number of `sequenceOfId` calls per scan. One call is needed for each block of sequence numbers of each
  * queue from which messages were moved here.
  */
 const INVERSIONS_MAX = 500;
@@ -144,7 +146,7 @@ function explainGone(
 export function findById(core: Core, queue: QueueState, { id, own }: Sought): Found | undefined {
   const found = own === undefined ? undefined : locateSent(queue, own);
   if (found !== undefined && found.page.state(found.slot) !== STATE.dead) return found;
-  return findMoved(queue, inverterOf(core, id));
+  return findMoved(core, queue, id);
 }
 
 /** Inverts an id at most once per block, and for at most `INVERSIONS_MAX` blocks. */
@@ -152,23 +154,50 @@ export function inverterOf({ secret }: Core, id: Uint8Array): SequenceNear {
   const blocks = new Map<number, Map<number, Sequence | undefined>>();
   // The caller already used one inversion for the queue itself.
   let inversions = 1;
+  // Neighbouring messages usually come from the same block.
+  let [lastOrigin, lastFrom] = [-1, 0];
+  let lastResult: Sequence | undefined;
   return (origin, near) => {
-    const from = near - (near % BLOCK);
+    const from = Math.floor(near / BLOCK) * BLOCK;
+    if (origin === lastOrigin && from === lastFrom) return lastResult;
     const known = blocks.get(origin) ?? new Map<number, Sequence | undefined>();
     if (!known.has(from) && inversions < INVERSIONS_MAX) {
       inversions += 1;
       const range = { queue: origin as QueueId, from, end: from + BLOCK };
       blocks.set(origin, known.set(from, secret && sequenceOfId(secret, id, range)));
     }
-    return known.get(from);
+    lastOrigin = origin;
+    lastFrom = from;
+    lastResult = known.get(from);
+    return lastResult;
   };
 }
 
-/** Searches the moved messages. */
-function findMoved(queue: QueueState, sequenceNear: SequenceNear): Found | undefined {
-  let left = SCAN_MAX;
-  for (let at = 0; left > 0; at++) {
-    const page = queue.pages.at(at);
+/** The sequence number at which the last search of each queue has found a moved message. */
+const lastFound = new WeakMap<QueueState, number>();
+
+/**
+ * Searches the moved messages. Commands that change many dead letters name them in the order of a listing, so the
+ * search first tries the pages that follow its previous result.
+ */
+function findMoved(core: Core, queue: QueueState, id: Uint8Array): Found | undefined {
+  const from = queue.pages.positionAfter((lastFound.get(queue) ?? 1) - 1);
+  const nearby =
+    from > 0 ? scanMoved(queue, inverterOf(core, id), from, NEARBY_SCAN_MAX) : undefined;
+  const found = nearby ?? scanMoved(queue, inverterOf(core, id), 0, SCAN_MAX);
+  if (found !== undefined) lastFound.set(queue, found.page.firstSequence + found.slot);
+  return found;
+}
+
+function scanMoved(
+  { pages }: QueueState,
+  sequenceNear: SequenceNear,
+  from: number,
+  stepsMax: number,
+): Found | undefined {
+  let left = stepsMax;
+  for (let at = from; left > 0; at++) {
+    const page = pages.at(at);
     if (page === undefined) return undefined;
     left -= 1;
     if (!page.hasMovedMessages) continue;
@@ -197,21 +226,22 @@ function explainFound(core: Core, { page, slot }: Found): ExplainView {
 
 /**
  * Counts the ready messages that are delivered first. The order is: by priority, quiet or ungrouped before noisy, then
- * redelivered before fresh, then by sequence number. Pages with groups or priorities are scanned slot by slot, up to
- * `SCAN_MAX`.
+ * redelivered before fresh, then by sequence number. Pages that may have noisy groups or priorities are scanned slot by
+ * slot, up to `SCAN_MAX`.
  */
 function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): number {
   const rankOf = (page: QueuePage, slot: number): number =>
     PRIORITIES.indexOf(priorityOf(page, slot)) * 2 + Number(noisy.has(page.group(slot)));
   const rank = rankOf(of.page, of.slot);
   const isRedelivered = of.page.state(of.slot) === STATE.redelivered;
+  const hasRanks = noisy.size > 0 || queue.fair?.hasPriorities === true;
   let ahead = 0;
   let left = SCAN_MAX;
   for (let at = 0; ; at++) {
     const page = queue.pages.at(at);
     if (page === undefined || left < 0) return ahead;
     const isBefore = page.firstSequence < of.page.firstSequence;
-    if (page === of.page || page.groupedReady > 0) {
+    if (page === of.page || (hasRanks && page.groupedReady > 0)) {
       left -= page.used;
       for (let slot = 0; slot < page.used; slot++) {
         const state = page.state(slot);
@@ -226,11 +256,13 @@ function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): n
       }
       continue;
     }
-    // No ready message in this page has a group or a priority.
+    // Every ready message in this page has the plain rank.
     if (rank < PLAIN_RANK) continue;
-    if (rank > PLAIN_RANK) ahead += page.redeliveredCount + page.freshCount;
-    else if (isRedelivered) ahead += isBefore ? page.redeliveredCount : 0;
-    else ahead += page.redeliveredCount + (isBefore ? page.freshCount : 0);
+    const redelivered = page.redeliveredCount + page.groupedRedelivered;
+    const ready = page.redeliveredCount + page.freshCount + page.groupedReady;
+    if (rank > PLAIN_RANK) ahead += ready;
+    else if (isRedelivered) ahead += isBefore ? redelivered : 0;
+    else ahead += isBefore ? ready : redelivered;
   }
 }
 
