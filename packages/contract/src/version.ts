@@ -115,9 +115,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 19,
-    schemas: "09d8fd2c6906bc99",
+    schemas: "d3b0f680f358da59",
     summary:
       "The number of partly searched messages in a peek, importing messages, export locks, batch caps, " +
+      "whether a queue discards stack traces, " +
       "lists of manageable queues and topics, CompleteBatch, messages that a move task has skipped, sequence numbers in cancellations, " +
       "several ids in GetResult.",
   },

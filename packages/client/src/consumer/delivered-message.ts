@@ -34,6 +34,8 @@ import { extendArguments, releaseArguments } from "./receipt-options.ts";
 import type { Receipts } from "./receipts.ts";
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
+/** How long the client relies on `discardedStacksAtMs`. The queue's history may be turned on while a job runs. */
+const DISCARDS_STACKS_MS = 1_000;
 
 /** What a message needs from the queue that it was received from. */
 export interface DeliveryContext {
@@ -42,6 +44,8 @@ export interface DeliveryContext {
   readonly timers: Timers;
   /** Returns the feature level that all nodes of the cluster support. */
   featureLevel(): number;
+  /** The monotonic time of the latest delivery, if its response said that the queue discards stack traces. */
+  discardedStacksAtMs?: number | undefined;
 }
 
 /**
@@ -87,6 +91,12 @@ export class DeliveredMessage implements Message, Leased {
 
   set batch(batch: LeaseBatch | undefined) {
     this.#batch = batch;
+  }
+
+  /** Whether the queue may store the stack trace of a failure. Formatting one costs more than the rest of a release. */
+  mayStoreStack(): boolean {
+    const { discardedStacksAtMs: atMs, timers } = this.#context;
+    return atMs === undefined || timers.nowMs() - atMs > DISCARDS_STACKS_MS;
   }
 
   /** Returns the fields that loggers and `JSON.stringify` show. */

@@ -181,11 +181,16 @@ export class Receiver {
   }
 
   #decode(bytes: Uint8Array, start: number, respondedMs: number): DeliveredMessage[] {
-    const { messages, packed, pacing, lastAttempts } = decodeReceiveResponse(bytes, start);
+    const { messages, packed, pacing, lastAttempts, discardsStacks } = decodeReceiveResponse(
+      bytes,
+      start,
+    );
     const all = packed === undefined ? messages : unpackMessages(packed);
     if (pacing === "limited" || pacing === "prioritized") this.#pacing = pacing;
     else if (all.length > 0) this.#pacing = "free";
     this.#context.receipts.isLimited = this.#pacing === "limited";
+    if (all.length > 0)
+      this.#context.discardedStacksAtMs = discardsStacks ? respondedMs : undefined;
     const delivered = all.map((hot) => new DeliveredMessage(hot, this.#context, respondedMs));
     if (lastAttempts !== undefined) markLastAttempts(delivered, lastAttempts);
     return delivered;

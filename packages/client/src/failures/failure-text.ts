@@ -103,6 +103,7 @@ function causesOf(error: unknown): unknown[] {
 /** Collapses the text to one line and truncates it to the stored length. */
 export function truncateFailure(text: string): string {
   const line = text.replace(/[\p{Cc}\s]+/gu, " ").trim();
+  if (line.length * 3 <= FAILURE_BYTES_MAX) return line;
   const bytes = Buffer.from(line);
   if (bytes.length <= FAILURE_BYTES_MAX) return line;
   const end = "…";

@@ -65,7 +65,7 @@ export class FailurePolicy {
     return {
       ms,
       failure,
-      stack: failure === undefined ? undefined : stackFrames(error),
+      stack: failure !== undefined && message.mayStoreStack() ? stackFrames(error) : undefined,
       usesRetryPolicy: delayMs === undefined && this.usesRetryPolicy,
       holdGroupMs: holdGroupMs > 0 && this.#canHold(message) ? holdGroupMs : undefined,
     };

@@ -179,14 +179,16 @@ export function encodeReceiveResponse(
   }
 }
 
-/** Appends `pacing` and `last_attempts` to a ReceiveResponse in either form, each unless it is undefined. */
+/** Appends the fields that follow the messages of a ReceiveResponse in either form. */
 export function encodePacing(
   writer: WireWriter,
   pacing: string | undefined,
   lastAttempts?: Uint32Array,
+  discardsStacks = false,
 ): void {
   if (pacing !== undefined) writer.textField(3, pacing);
   if (lastAttempts !== undefined) writer.uint32sField(4, lastAttempts);
+  writer.boolFieldUnlessFalse(5, discardsStacks);
 }
 
 /** A decoded ReceiveResponse, which has either individual or packed messages. */
@@ -197,6 +199,8 @@ export interface HotReceiveResponse {
   readonly pacing?: string | undefined;
   /** The indexes of the messages that have their last attempt. */
   readonly lastAttempts?: Uint32Array | undefined;
+  /** True if the queue does not store the stack traces of failures. */
+  readonly discardsStacks?: boolean | undefined;
 }
 
 /** Reads a ReceiveResponse from `start` on. Throws MALFORMED_REQUEST. */
@@ -206,14 +210,16 @@ export function decodeReceiveResponse(bytes: Uint8Array, start = 0): HotReceiveR
   let packed: HotPackedMessages | undefined;
   let pacing: string | undefined;
   let lastAttempts: Uint32Array | undefined;
+  let discardsStacks: boolean | undefined;
   while (reader.next()) {
     if (reader.field === 1) messages.push(decodeReceivedMessage(reader));
     else if (reader.field === 2) packed = decodePackedMessages(reader);
     else if (reader.field === 3) pacing = reader.text();
     else if (reader.field === 4) lastAttempts = reader.uint32s(lastAttempts ?? new Uint32Array(0));
+    else if (reader.field === 5) discardsStacks = reader.bool();
     else reader.skip();
   }
-  return { messages, packed, pacing, lastAttempts };
+  return { messages, packed, pacing, lastAttempts, discardsStacks };
 }
 
 function decodeReceivedMessage(reader: WireReader): HotReceivedMessage {

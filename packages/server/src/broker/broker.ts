@@ -285,6 +285,8 @@ export interface Delivery {
   readonly pacing?: Pacing | undefined;
   /** The indexes of the messages that are dead-lettered if this attempt fails. */
   readonly lastAttempts?: Uint32Array | undefined;
+  /** True if the queue is known to keep no history, which is where the stack traces of failures are stored. */
+  readonly discardsStacks?: boolean;
   /** Built on first access. */
   readonly messages: readonly ReceivedMessage[];
   /**

@@ -32,6 +32,7 @@ const REPLAYED_LEASE_MS_MIN = 500;
 export interface DeliveryContext {
   readonly group: GroupId;
   readonly isFifo: boolean;
+  readonly discardsStacks?: boolean;
   readonly secret: Uint8Array;
   readonly receipts: Receipts;
   readonly usesSqsHandles?: boolean;
@@ -83,6 +84,10 @@ class GrantDelivery implements Delivery {
     return (
       isLastAttempt && Uint32Array.from(isLastAttempt.keys()).filter((i) => isLastAttempt[i] === 1)
     );
+  }
+
+  get discardsStacks(): boolean {
+    return this.count > 0 && this.#context.discardsStacks === true;
   }
 
   get messages(): readonly ReceivedMessage[] {

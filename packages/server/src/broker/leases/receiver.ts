@@ -99,7 +99,9 @@ export class Receiver {
       }
       const { group = location.group } = granted;
       const isSoleAttempt = context.requestId === undefined && options.attemptId === undefined;
+      const attributes = this.#calls.directory.localAttributes(location);
       return makeDelivery(granted, {
+        discardsStacks: attributes !== undefined && attributes.jobs?.historyMs === undefined,
         group,
         isSoleAttempt,
         isFifo: queue.endsWith(".fifo"),
