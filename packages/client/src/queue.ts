@@ -140,7 +140,13 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
     { admin, batch, renewalThread, random, tracing, workers, ...others }: QueueDeps,
   ) {
     const calls = new QueueCalls(name, admin, ids, rpc.timers);
-    super({ calls, results: new Results(name, rpc), schedules: new Schedules(calls) });
+    // Do not defer acknowledgements on a FIFO queue, where the group's next message must wait for them. Do not defer
+    // them with a custom transport either, because a test's virtual clock may never advance.
+    const isFifo = isFifoQueueName(name);
+    const mayDefer = (renewalThread ?? others.simulatedProcess) !== undefined && !isFifo;
+    const receipts = new Receipts(name, rpc, ids, mayDefer ? TOMBSTONE_DEFER_MS : 0);
+    const { completions } = receipts;
+    super({ calls, completions, results: new Results(name, rpc), schedules: new Schedules(calls) });
     this.name = name;
     this.#workers = workers;
     this.#tracing = tracing;
@@ -152,11 +158,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
       tracing,
       readPartitions: async () => (await others.describe(name)).attributes.partitions,
     });
-    // Do not defer acknowledgements on a FIFO queue, where the group's next message must wait for them. Do not defer
-    // them with a custom transport either, because a test's virtual clock may never advance.
-    const isFifo = isFifoQueueName(name);
-    const mayDefer = (renewalThread ?? others.simulatedProcess) !== undefined && !isFifo;
-    this.#receipts = new Receipts(name, rpc, ids, mayDefer ? TOMBSTONE_DEFER_MS : 0);
+    this.#receipts = receipts;
     const { timers } = rpc;
     const context = {
       queue: name,
@@ -173,7 +175,6 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
       renewalThread,
       isFifo,
       random,
-      calls,
       tracing,
       featureLevel: others.featureLevel,
       pacing: () => this.#receiver.pacing,

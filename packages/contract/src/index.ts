@@ -197,6 +197,13 @@ export type { ProtocolVersion } from "./version.ts";
 export { PROTOCOL_HISTORY, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from "./version.ts";
 export type { HotAttribute, HotAttributeInput } from "./wire/attributes.ts";
 export { isBinaryType } from "./wire/attributes.ts";
+export type { HotCompletion } from "./wire/completions.ts";
+export {
+  decodeCompleteBatchResponse,
+  decodeCompleteResponse,
+  encodeCompleteBatchRequest,
+  encodeCompleteRequest,
+} from "./wire/completions.ts";
 export type { HotJobOptions } from "./wire/job-options.ts";
 export { jobOptionsOf } from "./wire/job-options.ts";
 export { checkMessage, REQUEST_OBJECTS_MAX } from "./wire/message-check.ts";

@@ -24,6 +24,7 @@ const FIRST_PROTOCOL_VERSIONS = {
   activity: 18,
   findMessages: 18,
   exports: 18,
+  completeBatch: 19,
   imports: 19,
   resultBatches: 19,
 } as const;

@@ -12,6 +12,7 @@ import type { CallOptions, ReceiptOutcome } from "../api/types.ts";
 import { allSettledOrThrow } from "../async/all-settled.ts";
 import { Batcher, type BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
+import { CompletionBatcher } from "../follow-ups/completion-batcher.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { timeLeft, withDeadline } from "../rpc/with-deadline.ts";
@@ -77,6 +78,8 @@ interface GroupBatchers {
 export class Receipts {
   /** Whether the queue is near a limit. No entry is deferred then, because the next messages may be waiting for it. */
   isLimited = false;
+  /** Sends the acknowledgements that have a result or follow-up messages. */
+  readonly completions: CompletionBatcher;
   readonly #queue: string;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
@@ -87,6 +90,7 @@ export class Receipts {
 
   /** `deferMs` is how long a tombstone that no caller awaits may be deferred to share a batch. */
   constructor(queue: string, rpc: RpcClient, ids: RequestIds, deferMs = 0) {
+    this.completions = new CompletionBatcher(queue, rpc, ids);
     this.#queue = queue;
     this.#rpc = rpc;
     this.#ids = ids;
@@ -163,8 +167,9 @@ export class Receipts {
     failEntry(entry, new KQueueyError("THROTTLED", message), this.#rpc.timers.nowMs());
   }
 
-  /** Sends deferred tombstones now. */
+  /** Sends deferred tombstones and lingering completions in this iteration of the event loop. */
   flush(): void {
+    this.completions.flushOnNextTick();
     for (const { unawaited } of this.#groups.values()) unawaited.tombstone.flush();
   }
 
@@ -229,6 +234,7 @@ export class Receipts {
    * enough for an entry with that timeout to be queued and then sent.
    */
   async idle(): Promise<void> {
+    this.completions.flush();
     const timeoutMs = this.#drainLimits > 0 ? LIMITED_DRAIN_MS : 2 * this.#rpc.timeoutMs;
     const whenIdle = (resolve: () => void): void => void this.#whenIdle().then(resolve);
     await withDeadline<void>(this.#rpc.timers, { timeoutMs }, whenIdle).catch(noop);

@@ -1,15 +1,17 @@
-/** Acknowledges a message, stores its result and sends its follow-up messages in one call. */
+/** Validates the result and the follow-up messages that are stored together with an acknowledgement. */
 
-import { isFifoQueueName, JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
-import type { QueueCalls } from "../admin/queue-calls.ts";
+import {
+  type HotAttributeInput,
+  isBinaryType,
+  isFifoQueueName,
+  JOB_LIMITS,
+  KQueueyError,
+  RELAXED_LIMITS,
+} from "@kqueuey/contract";
 import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
-import type { CallOptions } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
-import { requires } from "../compatibility/requirements.ts";
 import { type OutgoingMessage, toOutgoingMessage } from "../producer/outgoing-message.ts";
-import { textOrData, toProtobufMessage } from "../producer/protobuf-message.ts";
-import { knownOutcome } from "../rpc/known-outcome.ts";
 import { checkQueueName, checkTopicName } from "../validation/arguments.ts";
 import { jsonOf } from "../validation/data-schema.ts";
 
@@ -27,7 +29,7 @@ export interface CompletionRequest {
   readonly receiptHandle: string;
   /** The value to store, from `encodeResult`. */
   readonly result: string | Uint8Array | undefined;
-  readonly followUps: FollowUps | undefined;
+  readonly followUps: readonly FollowUp[];
 }
 
 /** The result of a `Complete` call, as for other operations on a receipt. */
@@ -38,7 +40,7 @@ export class InvalidResultError extends KQueueyError {}
 
 /** Collects the follow-up messages of one delivery, in order, and enforces their limits. */
 export class FollowUps {
-  readonly #all: Promise<FollowUp>[] = [];
+  readonly #all: (FollowUp | Promise<FollowUp>)[] = [];
   readonly #timers: Timers;
   #bytes = 0;
 
@@ -67,18 +69,19 @@ export class FollowUps {
       const text = `an acknowledgement can have at most ${max} follow-up messages: send the others with sendBatch`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
-    const followUp =
-      message instanceof Promise
-        ? message.then((validated) => this.#convert(kind, name, validated))
-        : Promise.resolve(this.#convert(kind, name, message));
-    // Nothing reads the promise if the handler throws.
-    followUp.catch(noop);
-    this.#all.push(followUp);
+    if (message instanceof Promise) {
+      const followUp = message.then((validated) => this.#convert(kind, name, validated));
+      // Nothing reads the promise if the handler throws.
+      followUp.catch(noop);
+      this.#all.push(followUp);
+    } else this.#all.push(this.#convert(kind, name, message));
   }
 
   /** Returns the messages. A delay counts from the acknowledgement, so the delay until `at` is computed again now. */
   async all(): Promise<FollowUp[]> {
-    return (await Promise.all(this.#all)).map((followUp) => {
+    const all: FollowUp[] = [];
+    for (const each of this.#all) all.push(each instanceof Promise ? await each : each);
+    return all.map((followUp) => {
       if (followUp.dueMs === undefined) return followUp;
       const delayMs = Math.max(0, Math.round(followUp.dueMs - this.#timers.nowMs()));
       return { ...followUp, message: { ...followUp.message, delayMs } };
@@ -97,10 +100,7 @@ export class FollowUps {
     this.#bytes = bytes;
     // The caller may reuse its buffers before the call is sent.
     const body = typeof message.body === "string" ? message.body : new Uint8Array(message.body);
-    const attributes = message.attributes?.map((each) => ({
-      ...each,
-      value: typeof each.value === "string" ? each.value : new Uint8Array(each.value),
-    }));
+    const attributes = message.attributes?.map(copyAttribute);
     const { delayMs } = message;
     const hasOwnDelay =
       typeof input === "object" && "delayMs" in input && input.delayMs !== undefined;
@@ -109,23 +109,11 @@ export class FollowUps {
   }
 }
 
-/** Makes the `Complete` call. Rejects without an acknowledgement if a message is invalid. */
-export async function complete(
-  calls: QueueCalls,
-  { receiptHandle, result, followUps }: CompletionRequest,
-  options: CallOptions,
-): Promise<CompletionOutcome> {
-  const stored = result === undefined ? {} : { result: textOrData(result) };
-  const all = (await followUps?.all()) ?? [];
-  const messages = all.map(({ kind, name, message }) => ({
-    queue: kind === "queue" ? name : "",
-    topic: kind === "topic" ? name : "",
-    message: toProtobufMessage(message),
-  }));
-  const request = { receiptHandle, messages, ...stored, ...calls.head() };
-  const requirement = all.some(({ kind }) => kind === "topic") ? requires("topics") : undefined;
-  const { outcome } = await calls.execute("complete", request, options, requirement);
-  return knownOutcome(outcome, ["effective", "gone", "stale"]);
+/** Decoding replaces invalid UTF-8 in a text attribute, which would make the request malformed. */
+function copyAttribute({ name, type, value }: HotAttributeInput): HotAttributeInput {
+  if (typeof value === "string") return { name, type, value };
+  const copy = Buffer.from(value);
+  return { name, type, value: isBinaryType(type) ? copy : copy.toString() };
 }
 
 /** Serialises or copies a result, because the next handler may change it. Throws an `InvalidResultError`. */

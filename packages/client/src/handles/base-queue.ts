@@ -25,7 +25,8 @@ import type {
 } from "../api/schedule-types.ts";
 import type { CallOptions, Receipt, Sent } from "../api/types.ts";
 import { DeliveredMessage } from "../consumer/delivered-message.ts";
-import { complete, encodeResult, FollowUps } from "../follow-ups/completion.ts";
+import { encodeResult, FollowUps } from "../follow-ups/completion.ts";
+import type { CompletionBatcher } from "../follow-ups/completion-batcher.ts";
 import { rejectMessageOptions } from "../producer/outgoing-message.ts";
 import type { Results } from "../results/results.ts";
 import { checkIsDefinition, type Schedules } from "../schedules/schedules.ts";
@@ -48,6 +49,7 @@ const COMPLETION: RulesOf<Completion> = {
 /** The objects that execute the calls of one queue. */
 export interface BaseQueueDeps {
   readonly calls: QueueCalls;
+  readonly completions: CompletionBatcher;
   readonly results: Results;
   readonly schedules: Schedules;
 }
@@ -120,9 +122,15 @@ export abstract class BaseQueue {
       rejectMessageOptions(entry);
       followUps.add("topic", entry.topic, entry.message);
     }
-    const request = { receiptHandle: handleOf(receipt), result: encodeResult(result), followUps };
-    const run = async (): Promise<boolean> =>
-      (await complete(this.#deps.calls, request, options)) === "effective";
+    const receiptHandle = handleOf(receipt);
+    const run = async (): Promise<boolean> => {
+      const request = {
+        receiptHandle,
+        result: encodeResult(result),
+        followUps: await followUps.all(),
+      };
+      return (await this.#deps.completions.complete(request, options)) === "effective";
+    };
     return receipt instanceof DeliveredMessage ? receipt.completeWith(run) : run();
   }
 

@@ -35,7 +35,7 @@ function attributeValueOf(type: string, value: string | Uint8Array): ReturnType<
 }
 
 /** Returns the protobuf `oneof` for a string or bytes. */
-export function textOrData(
+function textOrData(
   value: string | Uint8Array,
 ): { case: "text"; value: string } | { case: "data"; value: Uint8Array } {
   return typeof value === "string" ? { case: "text", value } : { case: "data", value };

@@ -22,6 +22,8 @@ export interface Call<A> {
   readonly requirement?: Requirement | undefined;
   /** A timeout that starts when the call gets its permit. It applies unless the caller gave an overall timeout. */
   readonly permitTimeoutMs?: number | undefined;
+  /** Set if an earlier call with the same request id may have taken effect, to the monotonic time of that call. */
+  readonly uncertainSinceMs?: number | undefined;
   /** Called each time the call gets a permit. The next `write` must encode a new request. */
   begin?(): void;
   /** Whether the call may be cancelled now and started again later, so that another call can use its permit. */

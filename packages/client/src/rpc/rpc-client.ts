@@ -29,6 +29,8 @@ export class RpcClient {
   /** The default timeout of a call. */
   readonly timeoutMs: number;
   readonly resultPolls: ResultPollScheduler;
+  /** Limits the entries of batches that are repeated alone, so that some permits remain for lease renewals. */
+  readonly repeats: Semaphore;
   readonly #permits: Semaphore;
   readonly #longPolls: LongPollScheduler;
   readonly #running = new Set<{ fail(error: KQueueyError): void }>();
@@ -47,6 +49,7 @@ export class RpcClient {
     this.#pool = pool;
     this.#transport = transport;
     this.timeoutMs = limits.timeoutMs;
+    this.repeats = new Semaphore(Math.max(1, Math.floor(limits.maxCallsInFlight * 0.75)));
     this.#permits = new Semaphore(limits.maxCallsInFlight);
     this.resultPolls = new ResultPollScheduler(transport.timers);
     this.#longPolls = new LongPollScheduler(transport.timers);

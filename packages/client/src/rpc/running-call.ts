@@ -26,7 +26,8 @@ const IMMEDIATE_RETRIES_MAX = 3;
 /** A call whose response was lost is retried only within this time of its first attempt. */
 const RETRY_WINDOW_MS = REQUEST_ID_WINDOW_MS * 0.75;
 
-const RETRYABLE_CODES: ReadonlySet<string> = new Set([
+/** The errors after which a call is retried until its timeout. */
+export const RETRYABLE_CODES: ReadonlySet<string> = new Set([
   "THROTTLED",
   "UNAVAILABLE",
   "OUTCOME_UNKNOWN",
@@ -85,7 +86,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
   #attempts = 0;
   #immediateRetries = 0;
   #firstSentMs: number | undefined;
-  #mayHaveHappened = false;
+  #mayHaveHappened: boolean;
   #lastError: KQueueyError | undefined;
   #connection: Connection | undefined;
   #id: number | undefined;
@@ -96,6 +97,8 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
 
   constructor(call: Call<A>, pool: Pool, transport: Transport, options: RunningOptions<A>) {
     this.#call = call;
+    this.#firstSentMs = call.uncertainSinceMs;
+    this.#mayHaveHappened = call.uncertainSinceMs !== undefined;
     this.#pool = pool;
     this.#transport = transport;
     this.#options = options;

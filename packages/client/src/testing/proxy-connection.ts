@@ -180,7 +180,9 @@ export class ProxyConnection implements StreamSocket {
   #verdictFor(frame: Frame, method: MethodName): Verdict {
     const { nodeId } = this.#deps;
     try {
-      const verdict = this.#deps.intercept({ nodeId, method, ...namesOf(frame, method) });
+      // Whether completions share a call depends on timing, so a test sees both forms under one name.
+      const name = method === "completeBatch" ? "complete" : method;
+      const verdict = this.#deps.intercept({ nodeId, method: name, ...namesOf(frame, method) });
       const executes = verdict === "answer" || verdict === "lose";
       const lacksLeader = this.#deps.leaderUrl() === undefined && method !== "clusterStatus";
       if (!executes || !lacksLeader) return verdict;
@@ -256,6 +258,10 @@ function namesOf(
   frame: Frame,
   method: MethodName,
 ): Pick<TestRequest, "queue" | "topic" | "requestId"> {
+  if (method === "completeBatch") {
+    const { queue, entries } = fromBinary(RPC.completeBatch.input, payloadOf(frame));
+    return { queue, requestId: entries[0]?.requestId ?? "" };
+  }
   // The client does not route a request for the history by its queue, so the request counts as naming none.
   const request: object =
     method === "getQueueHistory" ? {} : fromBinary(RPC[method].input, payloadOf(frame));

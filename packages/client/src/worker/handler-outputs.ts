@@ -1,18 +1,13 @@
 /** Handles what a handler produces besides its outcome: follow-up messages, progress and a result. */
 
 import { isRecord, KQueueyError } from "@kqueuey/contract";
-import type { QueueCalls } from "../admin/queue-calls.ts";
 import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import { offers, warnProgressUnsupported } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import type { Receipts } from "../consumer/receipts.ts";
 import { truncateFailure } from "../failures/failure-text.ts";
-import {
-  type CompletionOutcome,
-  complete,
-  encodeResult,
-  FollowUps,
-} from "../follow-ups/completion.ts";
+import { type CompletionOutcome, encodeResult, FollowUps } from "../follow-ups/completion.ts";
 import { BaseQueue } from "../handles/base-queue.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
 import { ClientTopic } from "../topics/topic.ts";
@@ -40,7 +35,7 @@ export interface SlotControl<Handler> {
 
 /** The collaborators of `HandlerOutputs`. */
 export interface HandlerOutputsDeps {
-  readonly calls: QueueCalls;
+  readonly receipts: Pick<Receipts, "completions">;
   readonly timers: Timers;
   readonly tracing: Tracing | undefined;
   /** Returns the feature level that all nodes of the cluster support. */
@@ -63,7 +58,7 @@ interface RunningHandler {
 /** Passes an error to the worker's `onError`. */
 type ReportError = (error: unknown, message: DeliveredMessage) => void;
 
-/** Implements `context.send`, `context.progress` and the `Complete` call for one worker. */
+/** Implements `context.send`, `context.progress` and completions for one worker. */
 export class HandlerOutputs {
   readonly #deps: HandlerOutputsDeps;
   readonly #leases: LeaseManager;
@@ -121,17 +116,15 @@ export class HandlerOutputs {
     slots: SlotControl<Handler>,
   ): Promise<CompletionOutcome> {
     const { message, followUps } = handler;
-    const result = message.keepsResult ? value : undefined;
-    const request = {
-      receiptHandle: message.receiptHandle,
-      result: encodeResult(result),
-      followUps,
-    };
-    await followUps?.all();
-    if ((followUps?.bytes ?? 0) <= SMALL_OUTPUT_BYTES_MAX) slots.freeSlot(handler);
+    const { receiptHandle } = message;
+    const result = message.keepsResult ? encodeResult(value) : undefined;
     for (let attempt = 1; ; attempt++) {
+      const request = { receiptHandle, result, followUps: (await followUps?.all()) ?? [] };
+      const outcome = this.#deps.receipts.completions.complete(request);
+      const isSmall = (followUps?.bytes ?? 0) <= SMALL_OUTPUT_BYTES_MAX;
+      if (attempt === 1 && isSmall) slots.freeSlot(handler);
       try {
-        return await complete(this.#deps.calls, request, {});
+        return await outcome;
       } catch (error) {
         slots.occupySlot(handler);
         const hasNoRoom = error instanceof KQueueyError && NO_ROOM_CODES.has(error.code);
@@ -145,7 +138,7 @@ export class HandlerOutputs {
   }
 }
 
-/** Whether a handler that returned `value` needs a `Complete` call. Any other message is acknowledged in a batch. */
+/** Whether a handler that returned `value` needs a completion. Any other message gets a plain acknowledgement. */
 export function hasOutputs({ message, followUps }: RunningHandler, value: unknown): boolean {
   return (
     (followUps !== undefined && followUps.size > 0) || (value !== undefined && message.keepsResult)

@@ -16,7 +16,7 @@ async function startWorker(
   const cluster = createTestCluster({
     time: "manual",
     intercept: ({ method }) =>
-      isFailing && method.startsWith("complete") ? new KQueueyError(code, "not now") : "answer",
+      isFailing && method === "complete" ? new KQueueyError(code, "not now") : "answer",
   });
   const client = createClient(cluster);
   await client.createQueue(name, { attributes: { visibilityTimeoutMs: 2_000 } });

@@ -129,6 +129,7 @@ function matchesPacket(fault: LostResponse | LateFrame, process: string, packet:
   if (packet.method === undefined || packet.direction !== direction) return false;
   if ((fault.process ?? process) !== process) return false;
   if (fault.match === "messages") return packet.hasMessages;
+  if (fault.match === "complete" && packet.method === "completeBatch") return true;
   return fault.match === "any" || fault.match.toLowerCase() === packet.method.toLowerCase();
 }
 

@@ -1,0 +1,234 @@
+/**
+ * Sends the completions of one queue. A completion acknowledges a message, stores its result and sends its follow-up
+ * messages. Concurrent completions share a `CompleteBatch` call, and a single one is sent at once as `Complete`.
+ *
+ * - Each completion has its own request id, which means the same in both calls and on every release. A completion that
+ *   its batch leaves undecided is therefore repeated alone, and takes effect once even if the batch has applied it.
+ * - The completions of a batch have the same Raft group and the same targets. The response waits for all of them, so an
+ *   unavailable partition or target would otherwise delay unrelated jobs.
+ */
+
+import {
+  decodeCompleteBatchResponse,
+  decodeCompleteResponse,
+  encodeCompleteBatchRequest,
+  encodeCompleteRequest,
+  groupOfReceipt,
+  type HotCompletion,
+  KQueueyError,
+  METHOD,
+  RELAXED_LIMITS,
+} from "@kqueuey/contract";
+import type { CallOptions } from "../api/types.ts";
+import { Batcher, type BatcherConfig } from "../async/batcher.ts";
+import { Semaphore } from "../async/semaphore.ts";
+import { requires } from "../compatibility/requirements.ts";
+import type { Call } from "../rpc/call.ts";
+import { knownOutcome } from "../rpc/known-outcome.ts";
+import type { RequestIds } from "../rpc/request-ids.ts";
+import type { RpcClient } from "../rpc/rpc-client.ts";
+import { RETRYABLE_CODES } from "../rpc/running-call.ts";
+import { timeoutError } from "../rpc/with-deadline.ts";
+import type { CompletionOutcome, CompletionRequest } from "./completion.ts";
+
+/** A completion whose caller is waiting. */
+interface Entry extends HotCompletion {
+  readonly group: number;
+  resolve(outcome: CompletionOutcome): void;
+  reject(error: unknown): void;
+}
+
+/** The history of a batch, which its entries continue if they are repeated. */
+interface SentBatch {
+  readonly startedMs: number;
+  /** Whether an attempt has ended with an unknown outcome. */
+  isUncertain: boolean;
+}
+
+const BATCHES: BatcherConfig = {
+  maxEntries: RELAXED_LIMITS.batchEntries.max,
+  maxBytes: 1_048_576,
+  lingerMs: 20,
+  // A call that waits must not hold back later ones. The client's permits limit the calls, so entries only linger here.
+  maxInFlight: Number.POSITIVE_INFINITY,
+  maxPendingBytes: Number.POSITIVE_INFINITY,
+};
+/** Each entry, message and attribute adds this size, which keeps a batch below the limit on a request's fields. */
+const OVERHEAD_BYTES = 256;
+/** The maximum number of cached batchers. A full cache is cleared. */
+const BATCHERS_MAX = 256;
+/** How many entries of one queue are repeated at a time, so that a blocked queue leaves permits for other queues. */
+const REPEATS_MAX = 64;
+const OUTCOMES = ["effective", "gone", "stale"] as const;
+
+/** Batches the completions of one queue. */
+export class CompletionBatcher {
+  readonly #queue: string;
+  readonly #rpc: RpcClient;
+  readonly #ids: RequestIds;
+  readonly #batchers = new Map<string, Batcher<Entry>>();
+  readonly #repeats = new Semaphore(REPEATS_MAX);
+  #isFlushScheduled = false;
+
+  constructor(queue: string, rpc: RpcClient, ids: RequestIds) {
+    this.#queue = queue;
+    this.#rpc = rpc;
+    this.#ids = ids;
+  }
+
+  /** Completes a delivery. A caller with its own signal or timeout gets its own call. */
+  complete(request: CompletionRequest, options: CallOptions = {}): Promise<CompletionOutcome> {
+    return new Promise((resolve, reject) => {
+      const { receiptHandle, result, followUps } = request;
+      const group = groupOfReceipt(receiptHandle);
+      const requestId = this.#ids.next();
+      const entry = { receiptHandle, result, followUps, requestId, group, resolve, reject };
+      if (options.signal === undefined && options.timeoutMs === undefined)
+        this.#batcherOf(entry).add(entry, sizeOf(request));
+      else void this.#sendAlone(entry, options);
+    });
+  }
+
+  /** Sends the lingering completions now. */
+  flush(): void {
+    for (const batcher of this.#batchers.values()) batcher.flush();
+  }
+
+  /** Flushes after pending promises have run, so that the handlers that are ending together share a batch. */
+  flushOnNextTick(): void {
+    if (this.#isFlushScheduled || this.#batchers.size === 0) return;
+    this.#isFlushScheduled = true;
+    process.nextTick(() => {
+      this.#isFlushScheduled = false;
+      this.flush();
+    });
+  }
+
+  #batcherOf(entry: Entry): Batcher<Entry> {
+    const key = `${entry.group} ${targetsOf(entry)}`;
+    let batcher = this.#batchers.get(key);
+    if (batcher !== undefined) return batcher;
+    if (this.#batchers.size === BATCHERS_MAX) {
+      this.flush();
+      this.#batchers.clear();
+    }
+    batcher = new Batcher(this.#rpc.timers, BATCHES, this.#start);
+    this.#batchers.set(key, batcher);
+    return batcher;
+  }
+
+  /** A call that is being retried counts as done, so that later entries do not linger behind it. */
+  readonly #start = (entries: readonly Entry[], done: () => void): void => {
+    const [first] = entries;
+    if (first !== undefined && entries.length === 1)
+      void this.#sendAlone(first, {}, { attemptFailed: done }).then(done);
+    else this.#sendBatch(entries, done);
+  };
+
+  #sendBatch(entries: readonly Entry[], done: () => void): void {
+    const batch: SentBatch = { startedMs: this.#rpc.timers.nowMs(), isUncertain: false };
+    const call: Call<readonly (string | KQueueyError)[]> = {
+      method: METHOD.completeBatch,
+      queue: this.#queue,
+      partitionKey: entries[0]?.group ?? 0,
+      mutates: true,
+      isLongPoll: false,
+      requirement: requires("completeBatch"),
+      write: (writer) => encodeCompleteBatchRequest(writer, this.#queue, entries),
+      read: decodeCompleteBatchResponse,
+      attemptFailed: (error) => {
+        batch.isUncertain ||= hasUnknownOutcome(error);
+        done();
+      },
+    };
+    this.#rpc.call(call, {}).then(
+      (outcomes) => {
+        done();
+        entries.forEach((entry, index) => {
+          const outcome = outcomes[index] ?? "";
+          if (typeof outcome !== "string" && RETRYABLE_CODES.has(outcome.code))
+            void this.#repeat(entry, batch, outcome);
+          else settle(entry, outcome);
+        });
+      },
+      (thrown: unknown) => {
+        done();
+        const error = KQueueyError.from(thrown);
+        // The call has retried a transient error until its timeout. Any other error may be due to a single entry, or to
+        // a node of an earlier release.
+        for (const entry of entries) {
+          if (RETRYABLE_CODES.has(error.code)) entry.reject(error);
+          else void this.#repeat(entry, batch, error);
+        }
+      },
+    );
+  }
+
+  /** Sends an entry alone, in the time that its batch has left. */
+  async #repeat(entry: Entry, batch: SentBatch, error: KQueueyError): Promise<void> {
+    const { timers, timeoutMs } = this.#rpc;
+    const isUncertain = batch.isUncertain || hasUnknownOutcome(error);
+    const uncertainSinceMs = isUncertain ? batch.startedMs : undefined;
+    const giveUp = (): void =>
+      entry.reject(
+        !isUncertain && RETRYABLE_CODES.has(error.code) ? error : timeoutError(timeoutMs),
+      );
+    const send = async (): Promise<void> => {
+      const leftMs = Math.ceil(batch.startedMs + timeoutMs - timers.nowMs());
+      if (leftMs > 0) await this.#sendAlone(entry, { timeoutMs: leftMs }, { uncertainSinceMs });
+      else giveUp();
+    };
+    await withPermit(this.#repeats, () => withPermit(this.#rpc.repeats, send)).catch(giveUp);
+  }
+
+  /** Resolves when the entry has been settled, and never rejects. */
+  #sendAlone(
+    entry: Entry,
+    options: CallOptions,
+    retries: Pick<Call<unknown>, "attemptFailed" | "uncertainSinceMs"> = {},
+  ): Promise<void> {
+    const hasTopic = entry.followUps.some(({ kind }) => kind === "topic");
+    const call: Call<string | KQueueyError> = {
+      method: METHOD.complete,
+      queue: this.#queue,
+      partitionKey: entry.group,
+      mutates: true,
+      isLongPoll: false,
+      requirement: hasTopic ? requires("topics") : requires("jobControl", "complete"),
+      write: (writer) => encodeCompleteRequest(writer, this.#queue, entry),
+      read: decodeCompleteResponse,
+      ...retries,
+    };
+    return this.#rpc.call(call, options).then((outcome) => settle(entry, outcome), entry.reject);
+  }
+}
+
+function sizeOf({ result, followUps }: CompletionRequest): number {
+  let bytes = OVERHEAD_BYTES + (result?.length ?? 0);
+  for (const { message } of followUps)
+    bytes += message.bytes + OVERHEAD_BYTES * (1 + (message.attributes?.length ?? 0));
+  return bytes;
+}
+
+function targetsOf({ followUps }: Entry): string {
+  if (followUps.length <= 1) return followUps[0]?.name ?? "";
+  return [...new Set(followUps.map(({ name }) => name))].sort().join(" ");
+}
+
+function hasUnknownOutcome({ code }: KQueueyError): boolean {
+  return code === "OUTCOME_UNKNOWN" || code === "DEADLINE_EXCEEDED";
+}
+
+async function withPermit(permits: Semaphore, run: () => Promise<void>): Promise<void> {
+  await new Promise<void>((resolve) => permits.acquire(resolve));
+  await run().finally(() => permits.release());
+}
+
+function settle(entry: Entry, outcome: string | KQueueyError): void {
+  try {
+    if (typeof outcome === "string") entry.resolve(knownOutcome(outcome, OUTCOMES));
+    else entry.reject(outcome);
+  } catch (error) {
+    entry.reject(error);
+  }
+}
