@@ -74,7 +74,7 @@ describe.each([1, 3])("a lost response from a queue with %i partitions", (partit
     await lost();
     await kq.advance("8s");
     await queue.send("the next job");
-    expect((await poll).map(({ body }) => body)).toEqual(["the next job"]);
+    expect((await poll).map(({ body }) => Buffer.from(body).toString())).toEqual(["the next job"]);
   });
 
   test("a receive that times out during the outage returns the job", async () => {
