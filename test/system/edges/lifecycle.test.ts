@@ -167,7 +167,7 @@ test("edges serve TLS and HTTP/2, use a reloaded certificate, and drain long pol
   // systemd and a terminal signal all of a node's processes.
   for (const pid of [...edges, node.pid]) process.kill(pid, "SIGTERM");
   expect(await poll).toMatchObject({ status: 200 });
-  expect(await result).toEqual({ status: 200, body: '{"status":"waiting"}' });
+  expect(await result).toEqual({ status: 200, body: '{"status":"waiting","results":[]}' });
   expect(await node.ended()).toEqual({ code: 0, signal: null });
   expect(edges.filter(isAlive)).toEqual([]);
   expect(failures()).toBe(failuresBefore);

@@ -14,12 +14,13 @@ test.each([1, 3])(
     const slow = await bench.sendOne("q", "slow", KEEP);
     for (const { broker, engine } of bench.cluster.nodes) {
       const fast = await bench.sendOne("q", "fast", KEEP);
+      const lookups = vi.spyOn(engine, "call");
       const call = broker.getResult(context(), "q", { messageIds: [slow, fast], waitMs: 20_000 });
       await bench.describe("q");
       const cancel = vi.spyOn(engine, "cancel");
       await bench.cancel("q", fast);
       expect(await bench.finish(call)).toMatchObject([{ messageId: fast, status: "cancelled" }]);
-      expect(cancel).toHaveBeenCalledOnce();
+      expect(cancel).toHaveBeenCalledWith(lookups.mock.results[0]?.value);
     }
   },
 );
