@@ -122,6 +122,7 @@ export default defineConfig({
             "test/*/src/**/*.test.ts",
             "scripts/**/*.test.ts",
             "examples/*/src/*.test.ts",
+            "bench/src/*.test.ts",
           ],
           exclude: [
             ...LOADED_BY_VITE,

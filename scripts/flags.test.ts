@@ -6,8 +6,6 @@ import { ROOT } from "./bootstrap.mjs";
 
 const PROGRAMS = [
   "bench/src/main.ts",
-  "bench/src/maintenance.ts",
-  "bench/src/compare-versions.ts",
   "test/fuzz/src/main.ts",
   "test/fuzz/src/equivalence/main.ts",
   "packages/stack/src/main.ts",

@@ -1,6 +1,6 @@
 /**
- * Waits between trials until the disk is idle. Deleting a trial's data can stall synchronous writes for 0.1 to 0.6 s
- * several seconds later, which would distort the next trial.
+ * Waits between runs until the disk is idle. Deleting a run's data can stall synchronous writes for 0.1 to 0.6 s
+ * several seconds later, which would distort the next run.
  */
 import fs from "node:fs";
 import { tmpdir } from "node:os";

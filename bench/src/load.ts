@@ -1,87 +1,90 @@
 /**
- * The entry point of a load process. It receives an `Assignment` from its parent, runs the workload through a driver as
- * an application would, and reports the measurements.
+ * The load process of one subject. It stays up between samples, and responds to each `LoadCommand` with its
+ * measurements. Any error ends the process, which fails the sample.
  */
-
-import type { Driver } from "./driver.ts";
 import { openDriver } from "./drivers/open.ts";
-import type { Assignment, Measurements, Milestones, Report } from "./load-protocol.ts";
-import { failover } from "./workloads/failover.ts";
-import { fanOut } from "./workloads/fan-out.ts";
-import { fill, fillDrain } from "./workloads/fill.ts";
-import { jobControl } from "./workloads/job-control.ts";
-import { jobs } from "./workloads/jobs.ts";
-import { latency } from "./workloads/latency.ts";
-import { queues } from "./workloads/many-queues.ts";
-import { callers } from "./workloads/single-messages.ts";
-import { sqs } from "./workloads/sqs.ts";
-import { throughput } from "./workloads/throughput.ts";
+import {
+  BATCH_WINDOW,
+  type LoadCommand,
+  type LoadOptions,
+  type Measurements,
+  QUEUE,
+} from "./load-protocol.ts";
+import { BullmqApplications } from "./loads/bullmq-applications.ts";
+import { FailoverLoad } from "./loads/failover-load.ts";
+import { JobLoad } from "./loads/job-load.ts";
+import { KqueueyApplications } from "./loads/kqueuey-applications.ts";
+import { measureLatency } from "./loads/latency.ts";
+import { fill, NativeLoad } from "./loads/native-load.ts";
+import { QueuesLoad } from "./loads/queues-load.ts";
+import { SqsLoad } from "./loads/sqs-load.ts";
+import { WorkerLoad } from "./loads/worker-load.ts";
 
-process.once("message", (value: unknown) => {
-  if (!isAssignment(value)) throw new Error("the parent's first message is not a valid assignment");
-  void main(value).then(
-    (measurements) => sendReport({ kind: "done", measurements }, () => process.exit(0)),
-    (error: unknown) => {
-      console.error(error);
-      process.exit(1);
-    },
-  );
+const SINGLE_MESSAGES = { batch: 1, senders: 32, receivers: 32, window: 5_000 };
+
+const { target, tuning }: LoadOptions = JSON.parse(process.argv[2] ?? "");
+const native = new NativeLoad();
+const sqs = new SqsLoad(target.addresses, QUEUE);
+const failover = new FailoverLoad(target);
+const driver = lazy(() => openDriver(target));
+const worker = lazy(async () => new WorkerLoad(await driver()));
+const queues = lazy(() => new QueuesLoad(target));
+const jobs = lazy(
+  () =>
+    new JobLoad(
+      target.driver === "bullmq" ? new BullmqApplications(target) : new KqueueyApplications(target),
+    ),
+);
+
+// A KQueuey cluster starts with its queue.
+if (target.driver === "sqs") await sqs.createQueue();
+process.on("disconnect", () => process.exit(0));
+process.on("message", (command: LoadCommand) => {
+  void execute(command).then((measurements) => process.send?.(measurements));
 });
+process.send?.({});
 
-async function main(assignment: Assignment): Promise<Measurements> {
-  const milestones: Milestones = {
-    begin: () => sendReport({ kind: "begin" }),
-    end: (phase) => sendReport(phase === undefined ? { kind: "end" } : { kind: "end", phase }),
-    steady: () => sendReport({ kind: "steady" }),
-  };
-  if (assignment.work.kind === "queues")
-    return await queues(assignment, assignment.work, milestones);
-  if (assignment.work.kind === "sqs") return await sqs(assignment, assignment.work, milestones);
-  if (assignment.work.kind === "job-control")
-    return await jobControl(assignment, assignment.work, milestones);
-  if (assignment.work.kind === "fan-out")
-    return await fanOut(assignment, assignment.work, milestones);
-  const driver = await openDriver(assignment.target);
-  const feature = "feature" in assignment.work ? assignment.work.feature : undefined;
-  await driver.open(assignment.queue, feature);
-  return await measure(driver, assignment, milestones);
-}
-
-function measure(
-  driver: Driver,
-  assignment: Assignment,
-  milestones: Milestones,
-): Promise<Measurements> {
-  const { work } = assignment;
-  switch (work.kind) {
-    case "throughput":
-      return throughput(driver, { ...assignment, ...work }, milestones);
-    case "fill-drain":
-      return fillDrain(driver, { ...assignment, ...work });
+async function execute({ load, ms }: LoadCommand): Promise<Measurements> {
+  switch (load.kind) {
+    case "feature":
+      return jobs().runFeature(load.feature, ms);
+    case "lone-job":
+      return jobs().runLoneJobs(load.feature, ms);
+    case "shop":
+      return jobs().runShop(ms);
+    case "batches":
+      return native.run(await driver(), { window: BATCH_WINDOW, ...tuning }, ms);
+    case "single-messages":
+      return native.run(await driver(), SINGLE_MESSAGES, ms);
     case "fill":
-      return fill(driver, { ...assignment, ...work });
+      return fill(await driver(), tuning, load.messages);
     case "latency":
-      return latency(driver, { ...assignment, ...work }, milestones);
-    case "callers":
-      return callers(driver, { ...assignment, ...work }, milestones);
-    case "failover":
-      return failover(driver, { ...assignment, ...work }, milestones);
+      return measureLatency(await driver(), load.rate, ms);
     case "jobs":
-      return jobs(driver, { ...assignment, ...work }, milestones);
-    case "queues":
+      return (await worker()).runBatches(tuning, ms);
+    case "job-latency":
+      return (await worker()).runPaced(load.rate, ms);
     case "sqs":
-    case "fan-out":
-    case "job-control":
-      throw new Error(
-        `the "${work.kind}" workload creates its own clients and cannot run on a driver`,
-      );
+      return sqs.run(load, ms);
+    case "queues":
+      return queues().run(load, ms);
+    case "fill-queues":
+      return queues().fill(load.queues, load.batches);
+    case "failover":
+      return failover.start(load, ms);
+    case "before-fault":
+      return failover.resetMeters();
+    case "after-fault":
+      return failover.measurePauses(ms);
+    case "count-losses":
+      return failover.countLosses(ms);
   }
 }
 
-function sendReport(report: Report, onSent?: () => void): void {
-  process.send?.(report, undefined, {}, () => onSent?.());
-}
-
-function isAssignment(value: unknown): value is Assignment {
-  return typeof value === "object" && value !== null && "work" in value && "target" in value;
+function lazy<T>(create: () => T): () => T {
+  let value: T | undefined;
+  return () => {
+    value ??= create();
+    return value;
+  };
 }

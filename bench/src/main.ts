@@ -1,85 +1,151 @@
-/** The entry point of `npm run bench`. It runs the main benchmarks, or compares KQueuey with its peers. */
-import { mkdirSync, writeFileSync } from "node:fs";
-import { resolve } from "node:path";
+/**
+ * The entry point of `npm run bench`. It saves the results after every sample. A failure sets the exit status, and the
+ * other cases, systems and workloads still run.
+ */
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { formatComparisonTable, formatMetrics } from "./console-tables.ts";
+import { exitWithUsageError } from "../../scripts/flags.ts";
 import { describeMachine } from "./machine.ts";
-import { readOptions } from "./options.ts";
-import { runRows } from "./paired/run-rows.ts";
-import { formatDuration, Progress } from "./progress.ts";
-import { writePage } from "./report.ts";
-import type { Result, Results } from "./results.ts";
-import { runComparison } from "./run-comparison.ts";
-import { candidateSystems, countTrials, estimateSeconds, schedule } from "./schedule.ts";
+import { commandOf, readOptions, type Selection } from "./options.ts";
+import { formatPeakMemory, formatResult, formatValue, replaceSection } from "./report.ts";
+import type { Result } from "./results.ts";
+import { Run, type RunDeps, type Settings } from "./run.ts";
 import { exitOnSignals, type System } from "./systems/system.ts";
+import type { Workload } from "./workload.ts";
+import { WORKLOADS } from "./workloads/table.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const PAGE = join(ROOT, "docs/benchmarks.md");
 
 const options = readOptions();
+if (options.publish !== undefined) {
+  for (const file of options.publish) publish(file);
+  process.exit();
+}
 if (options.profile !== undefined) {
   mkdirSync(options.profile, { recursive: true });
   // The node processes inherit this variable, which enables `profiler.mjs`.
   process.env["PROFILE_FOLDER"] = resolve(options.profile);
 }
 exitOnSignals();
+// Every server, folder and cgroup has a listener that removes it at exit.
+process.setMaxListeners(0);
 const machine = describeMachine(ROOT);
+const resultsFile = options.json ?? join(ROOT, "bench/dist/results.json");
+mkdirSync(dirname(resultsFile), { recursive: true });
 console.log(`${machine.cpu}, ${machine.cores} cores, ${machine.memoryGiB} GiB, ${machine.system}`);
 console.log(`Node ${machine.node}, commit ${machine.commit}; servers and load share this machine`);
 
-if (options.main !== undefined) process.exit((await runRows(ROOT, machine, options.main)) ? 0 : 1);
+const results = new Map<Workload, Result>();
+// An interrupted run also prints the results that it has.
+process.once("exit", printReport);
+for (const selection of options.selections) {
+  await measure({ ...selection, systems: await installed(selection.systems) });
+}
+if (options.docs) publish(resultsFile);
+process.exit();
 
-const available: System[] = [];
-const skipped: Results["skipped"][number][] = [];
-for (const system of candidateSystems(options)) {
-  const why = system.unavailableReason() ?? (await system.install?.());
-  if (why === undefined) {
-    available.push(system);
-    continue;
+async function installed(systems: readonly System[]): Promise<System[]> {
+  const available: System[] = [];
+  for (const system of systems) {
+    const reason = system.unavailableReason() ?? (await system.install?.());
+    if (reason === undefined) available.push(system);
+    else console.log(`Skipped ${system.title} (${system.variant}): ${reason}`);
   }
-  console.log(`Skipped ${system.name} (${system.variant}): ${why}`);
-  skipped.push({ system: `${system.name} (${system.variant})`, why });
+  return available;
 }
 
-const comparisons = schedule(options, available);
-printPlan();
-const progress = new Progress(countTrials(comparisons));
-const results: Result[] = [];
-for (const comparison of comparisons) {
-  const ofWorkload = await runComparison(comparison, progress);
-  if (!options.quick) console.log(formatMetrics(comparison, ofWorkload));
-  results.push(...ofWorkload);
-  // Save after every workload. A full run takes hours, and partial results are useful if it is interrupted.
-  save();
-}
-console.log(`\nFinished in ${progress.elapsed}.\n`);
-console.log(formatComparisonTable(comparisons, results));
-process.exit(0);
-
-function printPlan(): void {
-  const omitted = available.filter((system) =>
-    comparisons.some(
-      ({ workload, systems }) => workload.appliesTo(system) && !systems.includes(system),
-    ),
-  );
-  if (omitted.length > 0) {
-    const names = omitted.map(({ name }) => name).join(",");
-    console.log(
-      `To save time, some workloads leave out peers. To run them: --quick --peers ${names}`,
+async function measure(selection: Selection): Promise<void> {
+  const { workload, systems } = selection;
+  const settings = settingsOf(selection);
+  const notes = systems
+    .filter(({ warmUpSeconds = 0 }) => warmUpSeconds > settings.warmUpSeconds)
+    .map(
+      ({ title, warmUpSeconds }) =>
+        `${title} needs a warm-up of ${warmUpSeconds} s, so these figures understate its speed.`,
     );
+  const command = commandOf(selection, options);
+  const result: Result = {
+    workload: workload.name,
+    machine,
+    command,
+    samples: [],
+    notes: [...new Set(notes)],
+  };
+  results.set(workload, result);
+  for (let index = 0; index < options.runs; index++) {
+    printProgress(
+      `${workload.name}, run ${index + 1} of ${options.runs}: starting the servers and warming up`,
+    );
+    const run = new Run(systems, settings, recorderOf(workload, result, index));
+    await run.attempt(workload.name, () => workload.measure(run));
+    await run.attempt("the cleanup", () => run.stopAll());
   }
-  const kind = options.quick
-    ? "Quick run, without a tuning sweep (--full runs everything)"
-    : "Full run (--quick shortens it)";
-  const estimate = formatDuration(estimateSeconds(comparisons));
-  console.log(`${kind}: ${countTrials(comparisons)} steps, about ${estimate}`);
 }
 
-function save(): void {
-  const { quick, runs, seconds, warmUpSeconds, growth } = options;
-  const configuration = { quick, runs, seconds, warmUpSeconds, growth };
-  const all: Results = { machine, commit: machine.commit, configuration, results, skipped };
-  if (options.json !== undefined) {
-    writeFileSync(options.json, `${JSON.stringify(all, undefined, 2)}\n`);
+/** Except in a quick run, all systems get the longest warm-up that any of them needs. */
+function settingsOf({ workload: { timing }, systems, cases }: Selection): Settings {
+  const { scalePercent, cgroup, quick } = options;
+  const needed = quick ? [] : systems.map((system) => system.warmUpSeconds ?? 0);
+  const warmUpSeconds = Math.max(timing.warmUpSeconds, ...needed);
+  return { cases, scalePercent, cgroup, ...timing, warmUpSeconds, ...options.timing };
+}
+
+function recorderOf({ metrics }: Workload, result: Result, run: number): RunDeps {
+  const [metric = ""] = Object.keys(metrics);
+  const save = (): void =>
+    writeFileSync(resultsFile, `${JSON.stringify([...results.values()], undefined, 2)}\n`);
+  return {
+    onSample: (sample) => {
+      result.samples.push({ run, ...sample });
+      save();
+      const labels = [
+        `sample ${sample.round + 1}`,
+        sample.caseTitle,
+        sample.system.title,
+        metrics[metric],
+      ];
+      printProgress(
+        `${labels.filter(Boolean).join("; ")}: ${formatValue(sample.values[metric] ?? 0)}`,
+      );
+    },
+    onFailure: (what, error) => {
+      console.error(`Failed (${what}):`, error);
+      result.notes.push(`Failed (${what}): ${String(error).split("\n")[0]}`);
+      process.exitCode = 1;
+      save();
+    },
+  };
+}
+
+function printProgress(text: string): void {
+  console.log(`[${Math.round(process.uptime())} s] ${text}`);
+}
+
+function printReport(): void {
+  for (const [workload, result] of results)
+    console.log(`\n${formatResult(workload, result)}\n\n${formatPeakMemory(result)}`);
+  console.log(
+    `\nEach figure is a median, followed by the range. All samples are in ${resultsFile}.`,
+  );
+}
+
+/** Replaces the table of each workload that has samples in a file of results, and keeps the other tables. */
+function publish(file: string): void {
+  try {
+    const saved: Result[] = JSON.parse(readFileSync(file, "utf8"));
+    for (const result of saved) {
+      const workload = WORKLOADS.find(({ name }) => name === result.workload);
+      if (workload === undefined || result.samples.length === 0) {
+        console.error(`Skipped "${result.workload}", which is unknown or has no samples.`);
+        process.exitCode = 1;
+        continue;
+      }
+      writeFileSync(PAGE, replaceSection(readFileSync(PAGE, "utf8"), workload, result));
+      console.log(`Wrote the table of "${workload.name}" into ${PAGE}.`);
+    }
+  } catch (error) {
+    exitWithUsageError(`cannot publish ${file}: ${String(error)}`);
   }
-  if (options.docs) writePage(ROOT, all);
 }

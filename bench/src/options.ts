@@ -1,201 +1,202 @@
 /** Parses the command line of `npm run bench`. */
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { exitWithUsageError, integerFlag, readFlags } from "../../scripts/flags.ts";
-import { builtCheckout } from "./paired/checkout.ts";
-import { createMethod, DEFAULT_PAIRS, PAIRED_WARM_UP_SECONDS, ROWS } from "./paired/method.ts";
-import type { RowOptions } from "./paired/run-rows.ts";
-import { SYSTEMS, workloads } from "./plan.ts";
-import { JVM_WARM_UP_SECONDS } from "./systems/java.ts";
+import type { Settings, Timing } from "./run.ts";
+import { bullmq } from "./systems/bullmq.ts";
+import { elasticmq } from "./systems/elasticmq.ts";
+import { kafkaSystems } from "./systems/kafka.ts";
+import { baselineAt, kqueuey, kqueueyWithEdges } from "./systems/kqueuey.ts";
+import { natsSystems } from "./systems/nats.ts";
+import { rabbitmq } from "./systems/rabbitmq.ts";
 import type { System } from "./systems/system.ts";
 import type { Workload } from "./workload.ts";
+import { WORKLOADS } from "./workloads/table.ts";
 
-/** The warm-up of a workload in which no system needs a longer one. */
-export const DEFAULT_WARM_UP_SECONDS = 10;
-/** A quick run limits the warm-up to this, even if a system needs longer. */
-export const QUICK_WARM_UP_LIMIT_SECONDS = 25;
-
-/** What the user asked for, with the defaults filled in. */
-export interface Options {
-  /** The settings of the main benchmarks. If they are undefined, the other fields describe a comparison with peers. */
-  readonly main: RowOptions | undefined;
-  readonly workloads: readonly Workload[];
+/** A selected workload, with its selected systems and cases. */
+export interface Selection {
+  readonly workload: Workload;
+  /** KQueuey stands between the baseline and the peers, so that its samples are next to those of both. */
   readonly systems: readonly System[];
-  /** A quick run uses one variant of each peer, has no tuning sweep, and prints no diagnostic metrics. */
-  readonly quick: boolean;
-  /** Whether every tuning of a system is tried first. Otherwise its first tuning is used. */
-  readonly sweeps: boolean;
-  /** Whether peers are left out if the run would otherwise take too long. */
-  readonly timeLimited: boolean;
+  readonly cases: readonly string[];
+}
+
+/** What the user asked for. */
+export interface Options extends Pick<Settings, "scalePercent" | "cgroup"> {
+  readonly selections: readonly Selection[];
+  /** The values that override each workload's defaults. */
+  readonly timing: Partial<Timing>;
   readonly runs: number;
-  readonly seconds: number;
-  /** Undefined unless `--warm-up` is given. */
-  readonly warmUpSeconds: number | undefined;
-  readonly growth: readonly number[];
+  readonly quick: boolean;
   readonly json: string | undefined;
   readonly docs: boolean;
+  readonly publish: readonly string[] | undefined;
   readonly profile: string | undefined;
 }
 
-const MAIN_FLAGS = ["rows", "baseline", "pairs", "scale"] as const;
-const SHARED_FLAGS = ["warm-up", "json"] as const;
-type MainFlag = (typeof MAIN_FLAGS)[number] | (typeof SHARED_FLAGS)[number];
+const PEERS = [kqueueyWithEdges, bullmq, ...kafkaSystems, elasticmq, ...natsSystems, rabbitmq];
+const QUICK_WORKLOADS = "batches,single-messages,latency,sqs";
+const SMOKE_TIMING: Timing = { warmUpSeconds: 0, samples: 1, seconds: 0.2 };
 
 const HELP = `npm run bench -- [flags]
 
-Benchmarks KQueuey on this machine, and ends with a table. Peers that are not installed are skipped; bench/README.md
-explains how to install them. If Java and Maven are installed, Kafka and ElasticMQ are downloaded when first needed.
+Benchmarks KQueuey on this machine. Without flags it measures the cost of each feature, which takes a few minutes.
+Peers that are not installed are skipped, and bench/README.md explains how to install them.
 
-Without flags it runs the main benchmarks, which take about fifteen minutes on two cores and need 10 GiB of disk:
-${ROWS.map(({ name, title }) => `    ${name.padEnd(18)}${title}`).join("\n")}
+  --workloads NAME,…  the workloads to run (default: features)
+  --full              run all workloads, which takes about an hour with all peers
+  --quick             use one variant of each peer; the default workloads are then ${QUICK_WORKLOADS}
+  --cases NAME,…      the features or faults to measure (default: all)
+  --peers NAME,…      "none", or any of ${namesOf(PEERS).join(", ")} (default: those of the workload)
+  --baseline FOLDER   also measure the version in this built checkout
+  --warm-up SECONDS   the load on each case and system before its first sample
+  --samples COUNT     the samples of each case and system in one run
+  --seconds SECONDS   the duration of one sample; these three defaults depend on the workload
+  --runs COUNT        repeat each workload on new servers (default: 1)
+  --scale PERCENT     scale the backlogs (default: 100)
+  --smoke             take one tiny sample, only to check that a workload runs
+  --cgroup FOLDER     the cgroup in which to create CPU quotas (default: the cgroup of this process)
+  --json FILE         where to save the samples (default: bench/dist/results.json)
+  --publish FILE,…    measure nothing, and write these saved results into docs/benchmarks.md
+  --profile FOLDER    write the CPU profile and the event-loop statistics of each KQueuey node
 
-  --rows NAME,…       rows to measure (default: all)
-  --baseline FOLDER   also measure the version in this built checkout, in alternating pairs
-  --pairs COUNT       samples of each system (default: ${DEFAULT_PAIRS}); "backlog" takes half as many, and "restart" a quarter
-  --scale PERCENT     scale the backlogs and the idle time (default: 100)
-  --warm-up COUNT     seconds of load on each system before its first sample (default: ${PAIRED_WARM_UP_SECONDS})
-  --json FILE         write the results and all samples to FILE as JSON
-
-Any other flag selects the comparison with peers:
-
-  --full              run every workload on every variant of every peer, with a tuning sweep; this takes hours.
-                      --workloads, --peers, --runs, --growth and --docs imply it, and the first two narrow it
-  --quick             one run, no sweep, one variant of each peer and workload, also with those flags; five minutes
-  --no-sweep          use each system's first tuning in a full run too
-  --workloads NAME,…  workloads to run, by name or alias (see below)
-  --peers NAME,…      peers to run, or "none" for KQueuey alone:
-                      ${distinctNames(SYSTEMS.slice(1)).join(", ")}
-  --runs COUNT        runs of each workload on each system (default: 5, or 1 in a quick run)
-  --seconds COUNT     measured seconds per run (default: 10, or 5 in a quick run)
-  --warm-up COUNT     seconds of load before the measurement starts, the same for every system
-                      (default: ${DEFAULT_WARM_UP_SECONDS}, or ${JVM_WARM_UP_SECONDS} if Kafka or ElasticMQ takes part,
-                      but at most ${QUICK_WARM_UP_LIMIT_SECONDS} in a quick run)
-  --growth COUNT,…    backlog sizes for "backlog", in messages (default: 0,100000,1000000,10000000)
-  --json FILE         write the results to FILE as JSON
-  --docs              update the tables of docs/benchmarks.md
-  --profile FOLDER    write each KQueuey node's CPU profile and its thread, garbage collection and file statistics;
-                      read a profile with: node bench/src/read-profile.mjs FOLDER/PID.cpuprofile
-
-Workloads (bench/README.md defines them, and * marks those of a quick run):
-${workloads().map(describe).join("\n")}
+Workloads:
+${WORKLOADS.map(({ name, title }) => `  ${name.padEnd(17)}${title}`).join("\n")}
 
 Examples:
-  npm run bench -- --rows sqs,idle --baseline ../older
-  npm run bench -- --quick --peers none
+  npm run bench -- --cases plain,follow-up --baseline ../older
   npm run bench -- --workloads batches,latency --peers nats`;
+
+const TEXT = { type: "string" } as const;
+const SWITCH = { type: "boolean" } as const;
+const FLAGS = {
+  workloads: TEXT,
+  full: SWITCH,
+  quick: SWITCH,
+  cases: TEXT,
+  peers: TEXT,
+  baseline: TEXT,
+  "warm-up": TEXT,
+  samples: TEXT,
+  seconds: TEXT,
+  runs: TEXT,
+  scale: TEXT,
+  smoke: SWITCH,
+  cgroup: TEXT,
+  json: TEXT,
+  publish: TEXT,
+  profile: TEXT,
+  // The help does not list the remaining flags, which keep the commands of earlier releases working.
+  rows: TEXT,
+  pairs: TEXT,
+  trials: TEXT,
+  systems: TEXT,
+  faults: TEXT,
+  partitions: SWITCH,
+  docs: SWITCH,
+  "no-sweep": SWITCH,
+} as const;
 
 /** Reads the flags. For `--help` or an invalid flag, it prints a message and exits. */
 export function readOptions(): Options {
-  const { values: flags } = readFlags(HELP, {
-    options: {
-      rows: { type: "string" },
-      baseline: { type: "string" },
-      pairs: { type: "string" },
-      scale: { type: "string" },
-      full: { type: "boolean" },
-      quick: { type: "boolean" },
-      "no-sweep": { type: "boolean" },
-      workloads: { type: "string" },
-      peers: { type: "string" },
-      runs: { type: "string" },
-      seconds: { type: "string" },
-      "warm-up": { type: "string" },
-      growth: { type: "string" },
-      json: { type: "string" },
-      docs: { type: "boolean" },
-      profile: { type: "string" },
-    },
-  });
-  if (flags.full && flags.quick) exitWithUsageError("--full and --quick cannot be combined");
-  const implyFull = [
-    flags.full,
-    flags.workloads,
-    flags.peers,
-    flags.runs,
-    flags.growth,
-    flags.docs,
-  ];
-  const quick = flags.quick ?? implyFull.every((flag) => flag === undefined);
-  const warmUp = flags["warm-up"];
+  const { values: flags } = readFlags(HELP, { options: FLAGS });
+  const { quick = false, docs = false, seconds, "warm-up": warmUp } = flags;
+  const samples = flags.samples ?? flags.pairs ?? flags.trials;
+  const named = flags.partitions ? "partitions" : (flags.workloads ?? flags.rows);
+  const workloads =
+    flags.full && named === undefined
+      ? WORKLOADS
+      : selectByName("workloads", named ?? (quick ? QUICK_WORKLOADS : "features"), WORKLOADS);
+  const versions =
+    flags.baseline === undefined ? [kqueuey] : [baselineAt(builtCheckout(flags.baseline)), kqueuey];
   return {
-    main: readMainOptions(flags),
-    workloads:
-      flags.workloads === undefined
-        ? workloads().filter((workload) => !quick || workload.quick)
-        : selectWorkloads(flags.workloads, quick),
-    systems: selectSystems(flags.peers),
+    selections: workloads.map((workload) => ({
+      workload,
+      systems: [...versions, ...selectPeers(workload, flags.peers ?? flags.systems, quick)],
+      cases: selectCases(workload, flags.cases ?? flags.faults),
+    })),
+    timing: {
+      ...(flags.smoke && SMOKE_TIMING),
+      ...(warmUp !== undefined && { warmUpSeconds: secondsFlag("warm-up", warmUp, 0) }),
+      ...(samples !== undefined && { samples: integerFlag("samples", samples, 1) }),
+      ...(seconds !== undefined && { seconds: secondsFlag("seconds", seconds, 0.1) }),
+    },
+    runs: integerFlag("runs", flags.runs ?? "1", 1),
+    scalePercent: integerFlag("scale", flags.scale ?? (flags.smoke ? "1" : "100"), 1),
+    cgroup: flags.cgroup,
     quick,
-    sweeps: !quick && flags["no-sweep"] !== true,
-    timeLimited: quick && flags.peers === undefined,
-    runs: integerFlag("runs", flags.runs ?? (quick ? "1" : "5"), 1),
-    seconds: integerFlag("seconds", flags.seconds ?? (quick ? "5" : "10"), 1),
-    warmUpSeconds: warmUp === undefined ? undefined : integerFlag("warm-up", warmUp),
-    growth: (flags.growth ?? "0,100000,1000000,10000000")
-      .split(",")
-      .map((each) => integerFlag("growth", each)),
     json: flags.json,
-    docs: flags.docs ?? false,
+    docs,
+    publish: flags.publish?.split(","),
     profile: flags.profile,
   };
 }
 
-/** Returns the settings of the main benchmarks, or undefined if a flag selects the comparison with peers. */
-function readMainOptions(
-  flags: { readonly [Flag in MainFlag]?: string | undefined },
-): RowOptions | undefined {
-  const accepted: readonly string[] = [...MAIN_FLAGS, ...SHARED_FLAGS];
-  const peerFlag = Object.keys(flags).find((flag) => !accepted.includes(flag));
-  if (peerFlag !== undefined) {
-    const mainFlag = MAIN_FLAGS.find((flag) => flags[flag] !== undefined);
-    if (mainFlag !== undefined)
-      exitWithUsageError(`--${mainFlag} and --${peerFlag} cannot be combined`);
-    return undefined;
-  }
-  const rows = flags.rows === undefined ? ROWS : selectByName("rows", flags.rows, ROWS);
-  const chosen = {
-    rows: rows.map(({ name }) => name),
-    pairs: integerFlag("pairs", flags.pairs ?? String(DEFAULT_PAIRS), 1),
-    warmUpSeconds: integerFlag("warm-up", flags["warm-up"] ?? String(PAIRED_WARM_UP_SECONDS)),
+/** Returns the command that repeats a measurement. It leaves out the defaults and the paths on this machine. */
+export function commandOf(
+  { workload, systems, cases }: Selection,
+  { timing, runs, quick, scalePercent }: Options,
+): string {
+  const flags = {
+    workloads: workload.name,
+    cases: cases.length < (workload.cases?.length ?? 0) ? cases.join() : undefined,
+    peers: namesOf(systems.filter((system) => PEERS.includes(system))).join() || "none",
+    "warm-up": timing.warmUpSeconds,
+    samples: timing.samples,
+    seconds: timing.seconds,
+    runs: runs === 1 ? undefined : runs,
+    scale: scalePercent === 100 ? undefined : scalePercent,
   };
-  return {
-    method: createMethod(chosen, integerFlag("scale", flags.scale ?? "100", 1)),
-    baseline: flags.baseline === undefined ? undefined : builtCheckout(flags.baseline),
-    json: flags.json,
-  };
+  const words = Object.entries(flags).flatMap(([name, value]) =>
+    value === undefined ? [] : `--${name} ${value}`,
+  );
+  return ["npm run bench --", ...words, ...(quick ? ["--quick"] : [])].join(" ");
 }
 
-/** Returns the named workloads. If a workload has several sizes or rates, a quick run uses only the first. */
-function selectWorkloads(names: string, quick: boolean): readonly Workload[] {
-  const named = selectByName("workloads", names, workloads());
-  return named.filter((each) => !quick || each === named.find(({ name }) => name === each.name));
+/** A cluster with edges can run any workload. A quick run has one variant of each peer: the first that syncs. */
+function selectPeers(workload: Workload, list: string | undefined, quick: boolean): System[] {
+  if (list?.toLowerCase() === "none") return [];
+  const named = list === undefined ? PEERS : selectByName("peers", list, [kqueuey, ...PEERS]);
+  const peers = named.filter(
+    (peer) =>
+      workload.peers.includes(peer.name) || (list !== undefined && peer === kqueueyWithEdges),
+  );
+  const mainVariant = (peer: System): System =>
+    peers.find(({ name, fsync }) => name === peer.name && fsync) ?? peer;
+  return quick ? [...new Set(peers.map(mainVariant))] : peers;
 }
 
-function selectSystems(peers: string | undefined): readonly System[] {
-  if (peers === undefined) return SYSTEMS;
-  const names = peers.toLowerCase() === "none" ? "kqueuey" : `kqueuey,${peers}`;
-  return selectByName("peers", names, SYSTEMS);
+function selectCases({ cases }: Workload, list: string | undefined): string[] {
+  if (cases === undefined) return [];
+  return namesOf(list === undefined ? cases : selectByName("cases", list, cases));
 }
 
-interface Named {
-  readonly name: string;
-  readonly alias?: string;
-}
+type Named = Pick<Workload, "name" | "aliases">;
 
-/** Returns the items that a comma-separated list names, by name or alias and in any case. */
+/** Returns the items that a comma-separated list names, by name or alias and in upper or lower case. */
 function selectByName<T extends Named>(flag: string, list: string, all: readonly T[]): T[] {
-  const matches = (item: Named, wanted: string): boolean =>
-    [item.name, item.alias].some((name) => name?.toLowerCase() === wanted.toLowerCase());
+  const matches = ({ name, aliases = [] }: Named, wanted: string): boolean =>
+    [name, ...aliases].includes(wanted.toLowerCase());
   const names = list.split(",");
   const unknown = names.find((name) => !all.some((item) => matches(item, name)));
-  if (unknown !== undefined) {
-    const known = distinctNames(all).join(", ");
-    exitWithUsageError(`unknown value "${unknown}" for --${flag}: use one of ${known}`);
-  }
+  if (unknown !== undefined)
+    exitWithUsageError(
+      `unknown value "${unknown}" for --${flag}: use one of ${namesOf(all).join(", ")}`,
+    );
   return all.filter((item) => names.some((name) => matches(item, name)));
 }
 
-function distinctNames(items: readonly Named[]): string[] {
+function namesOf(items: readonly Named[]): string[] {
   return [...new Set(items.map(({ name }) => name))];
 }
 
-function describe({ quick, name, alias, title }: Workload): string {
-  return `  ${quick ? "*" : " "} ${name.padEnd(17)}${alias.padEnd(5)}${title}`;
+function secondsFlag(name: string, text: string, min: number): number {
+  const seconds = Number(text);
+  if (text.trim() !== "" && Number.isFinite(seconds) && seconds >= min) return seconds;
+  return exitWithUsageError(`--${name} must be a number of at least ${min}, not "${text}"`);
+}
+
+function builtCheckout(folder: string): string {
+  if (existsSync(join(folder, "packages/cli/bundle/main.js"))) return resolve(folder);
+  return exitWithUsageError(`${folder} has no build: run "npm install && npm run build" there`);
 }

@@ -1,120 +1,154 @@
-/**
- * Writes benchmark results into docs/benchmarks.md, between its two marker comments. The tables show only the main
- * metrics, each with its range. The other metrics are in the console output and the `--json` file.
- */
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import type { Result, Results } from "./results.ts";
+/** Formats the result of a workload as Markdown, for the terminal and for docs/benchmarks.md. */
+import { median, type Result, type Sample } from "./results.ts";
+import type { Workload } from "./workload.ts";
 
-const PAGE = "docs/benchmarks.md";
-const BEGIN = "<!-- results: begin -->";
-const END = "<!-- results: end -->";
+/** The part of a workload that describes its table. */
+export type TableOptions = Pick<Workload, "name" | "title" | "metrics" | "caseRatio">;
 
-const SYSTEM_NAMES: Readonly<Record<string, string>> = {
-  kqueuey: "KQueuey",
-  kafka: "Kafka",
-  elasticmq: "ElasticMQ",
-  nats: "NATS",
-  rabbitmq: "RabbitMQ",
-  "redis-streams": "Redis Streams",
-  bullmq: "BullMQ",
-  celery: "Celery",
-};
+/** A heading, and a function that formats the samples of one row. */
+type Column = readonly [string, (row: readonly Sample[]) => string];
 
-/** The label of each published metric. */
-const METRIC_LABELS: ReadonlyMap<string, string> = new Map([
-  ["perSecond", "Throughput, messages/s"],
-  ["fillPerSecond", "Send throughput, messages/s"],
-  ["drainPerSecond", "Receive and acknowledge throughput, messages/s"],
-  ["confirmP50Ms", "Send latency p50, ms"],
-  ["confirmP99Ms", "Send latency p99, ms"],
-  ["endToEndP99Ms", "Delivery latency p99, ms"],
-  ["handlerP50Ms", "Time from send to handler p50, ms"],
-  ["handlerP99Ms", "Time from send to handler p99, ms"],
-  ["confirmPauseMs", "Longest pause in sends, ms"],
-  ["deliveryPauseMs", "Longest pause in deliveries, ms"],
-  ["lost", "Lost messages"],
-  ["duplicated", "Messages delivered more than once"],
-  ["restartMs", "Restart time with the largest backlog, ms"],
-  ["restartPerGiBMs", "Restart time per GiB of bodies, ms"],
-  ["residentMiB", "Memory of the largest server, MiB"],
-  ["writtenRatio", "Bytes written at a fan-out of 100, relative to 1"],
-  ["latencyRatio", "Delivery latency p50, relative to a direct send"],
-  ["allCallsPerSecond", "All four actions, calls/s"],
-]);
-
-/** Replaces the generated part of docs/benchmarks.md. */
-export function writePage(root: string, results: Results): void {
-  const file = join(root, PAGE);
-  const page = readFileSync(file, "utf8");
-  const [before, after] = [page.indexOf(BEGIN), page.indexOf(END)];
-  if (before < 0 || after < before) {
-    throw new Error(`cannot write the results: ${PAGE} must contain ${BEGIN} and then ${END}`);
-  }
-  const text = `${page.slice(0, before + BEGIN.length)}\n\n${tables(results)}\n${page.slice(after)}`;
-  writeFileSync(file, text);
+/** Returns a heading, a table of medians with their ranges, and the notes. */
+export function formatResult(workload: TableOptions, { samples, notes }: Result): string {
+  const table = samples.length === 0 ? [] : [formatTable(workload, samples)];
+  return [`### \`${workload.name}\`: ${workload.title}`, ...table, ...notes].join("\n\n");
 }
 
-function tables({ machine, results, skipped }: Results): string {
-  const parts = [
-    `Hardware: ${machine.cpu}, ${machine.cores} cores, ${machine.memoryGiB} GiB of memory, ${machine.system}, ` +
-      `Node ${machine.node}.\nMeasured on ${machine.at.slice(0, 10)} at commit \`${machine.commit}\`.`,
-  ];
-  for (const skip of skipped) parts.push(`Not measured: ${skip.system}, because ${skip.why}.`);
-  const titles = [...new Set(results.map((each) => each.title))];
-  for (const title of titles) {
-    const rows = results.filter((each) => each.title === title);
-    parts.push(table(title, rows));
-  }
-  return `${parts.join("\n\n")}\n`;
-}
-
-/** Formats one workload as a table with a row per system and a column per published metric. */
-function table(title: string, results: readonly Result[]): string {
-  const runs = Math.min(...results.map((each) => each.runs.length));
-  const metrics = [...new Set(results.map((each) => each.metric))].filter(
-    (metric) => metricLabel(metric) !== undefined,
+/** Returns the most memory that one server of each system has used since its start. It is known only on Linux. */
+export function formatPeakMemory({ samples }: Result): string {
+  const peaks = groupBy(
+    samples.filter(({ values }) => (values["peakMiB"] ?? 0) > 0),
+    systemLabel,
+  ).map(
+    (row) => `- ${systemLabel(row[0])}: ${formatValue(Math.max(...valuesOf(row, "peakMiB")))} MiB`,
   );
-  const rows = [...new Set(results.map(systemLabel))].map((system) => {
-    const cells = metrics.map((metric) => {
-      const result = results.find((each) => systemLabel(each) === system && each.metric === metric);
-      return result === undefined ? "" : formatResult(result);
-    });
-    return `| ${system} | ${cells.join(" | ")} |`;
-  });
+  return peaks.length === 0 ? "" : ["Peak memory of a server:", ...peaks].join("\n");
+}
+
+/** Replaces the text between a workload's two markers in a page. The page does not show the baseline. */
+export function replaceSection(page: string, workload: TableOptions, result: Result): string {
+  const [begin, end] = [`<!-- ${workload.name}: begin -->`, `<!-- ${workload.name}: end -->`];
+  const [from, to] = [page.indexOf(begin), page.indexOf(end)];
+  if (from < 0 || to < from) throw new Error(`the page must contain ${begin} and then ${end}`);
+  const samples = result.samples.filter(({ system }) => system.name !== "baseline");
+  if (samples.length === 0) throw new Error(`"${workload.name}" has no samples`);
+  const { at, commit, cpu, cores, node } = result.machine;
   return [
-    `### \`${results[0]?.name ?? ""}\`: ${title}`,
-    "",
-    `| ${runs === 1 ? "One run" : `Median of ${runs} runs`} | ${metrics.map(metricLabel).join(" | ")} |`,
-    `|---|${"---:|".repeat(metrics.length)}`,
-    ...rows,
-  ].join("\n");
-}
-
-/** Formats a median, followed by the range of the runs if they differ. */
-function formatResult({ median, runs }: Result): string {
-  const [lowest, highest] = [Math.min(...runs), Math.max(...runs)].map(formatValue);
-  return `${formatValue(median)}${lowest === highest ? "" : ` (${lowest}–${highest})`}`;
-}
-
-/** Returns the name of a system as its makers spell it. */
-export function displayName(system: string): string {
-  return SYSTEM_NAMES[system] ?? system;
-}
-
-function systemLabel({ system, variant }: Result): string {
-  return `${displayName(system)} (${variant})`;
-}
-
-/** Returns the label of a metric, or undefined if it is not published. W5's metric names contain the backlog size. */
-function metricLabel(metric: string): string | undefined {
-  const [, name = metric, backlog] = /^(perSecond|residentMiB)At(\d+)$/.exec(metric) ?? [];
-  const label = METRIC_LABELS.get(name);
-  if (label === undefined || backlog === undefined) return label;
-  return `${label} (backlog of ${formatValue(Number(backlog))})`;
+    page.slice(0, from + begin.length),
+    formatResult(workload, { ...result, samples }).replaceAll(/ {2,}/g, " "),
+    `Measured on ${at.slice(0, 10)} at commit \`${commit}\` (${cpu}, ${cores} cores, Node ${node}) with\n\`${result.command}\`.`,
+    page.slice(to),
+  ].join("\n\n");
 }
 
 /** Formats a measured value, with decimals only if it is small. */
 export function formatValue(value: number): string {
   return value.toLocaleString("en-US", { maximumFractionDigits: value < 100 ? 2 : 0 });
+}
+
+function formatTable({ metrics, caseRatio }: TableOptions, samples: readonly Sample[]): string {
+  const [[main, mainLabel] = ["", ""]] = Object.entries(metrics);
+  const ours = samples.filter(({ system }) => system.name === "kqueuey");
+  const others = samples.filter((sample) => !ours.includes(sample));
+  const cases = groupBy([...ours, ...others], ({ caseTitle }) => caseTitle);
+  const caseColumn: Column = ["Case", ([first]) => first?.caseTitle ?? ""];
+  const metricColumns = (select: (row: readonly Sample[]) => readonly Sample[]): Column[] =>
+    Object.entries(metrics).map(([metric, label]) => [
+      label,
+      (row) => summarize(valuesOf(select(row), metric)),
+    ]);
+  if (caseRatio === undefined) {
+    const ratio: Column = [
+      "KQueuey's first figure relative to this row",
+      (row) =>
+        summarize(
+          ratiosOf(
+            inCase(ours, row),
+            row.filter((sample) => others.includes(sample)),
+            main,
+          ),
+        ),
+    ];
+    return layOut(
+      cases.flatMap((ofCase) => groupBy(ofCase, systemLabel)),
+      [
+        caseColumn,
+        ["System", ([first]) => systemLabel(first)],
+        ...metricColumns((row) => row),
+        ratio,
+      ],
+    );
+  }
+  const firstCase = inCase(ours, ours);
+  return layOut(cases, [
+    caseColumn,
+    ...metricColumns((row) => inCase(ours, row)).toSpliced(1, 0, [
+      caseRatio,
+      (row) => summarize(ratiosOf(inCase(ours, row), firstCase, main)),
+    ]),
+    ...groupBy(others, systemLabel).flatMap((peer): Column[] => [
+      [
+        `${peer[0]?.system.title}: ${mainLabel}`,
+        (row) => summarize(valuesOf(inCase(peer, row), main)),
+      ],
+      [
+        `Relative to ${peer[0]?.system.title}`,
+        (row) => summarize(ratiosOf(inCase(ours, row), inCase(peer, row), main)),
+      ],
+    ]),
+  ]);
+}
+
+/** Aligns labels to the left and figures to the right, and leaves out empty columns. */
+function layOut(rows: readonly (readonly Sample[])[], columns: readonly Column[]): string {
+  const texts = columns.flatMap(([heading, format]) => {
+    const cells = rows.map(format);
+    if (cells.every((cell) => cell === "")) return [];
+    const width = Math.max(heading.length, ...cells.map((cell) => cell.length));
+    const isLabel = heading === "Case" || heading === "System";
+    const lines = [heading, isLabel ? "---" : "---:", ...cells];
+    return [lines.map((text) => (isLabel ? text.padEnd(width) : text.padStart(width)))];
+  });
+  const line = (index: number): string => `| ${texts.map((column) => column[index]).join(" | ")} |`;
+  return Array.from({ length: rows.length + 2 }, (_, index) => line(index)).join("\n");
+}
+
+/** Formats a median, followed by the range if the values differ. */
+function summarize(values: readonly number[]): string {
+  if (values.length === 0) return "";
+  const [lowest, highest] = [Math.min(...values), Math.max(...values)].map(formatValue);
+  return `${formatValue(median(values))}${lowest === highest ? "" : ` (${lowest}–${highest})`}`;
+}
+
+/** Divides each sample by the reference sample of the same round. A sample without such a partner is left out. */
+function ratiosOf(
+  samples: readonly Sample[],
+  references: readonly Sample[],
+  metric: string,
+): number[] {
+  return samples
+    .map(({ run, round, values }) => {
+      const partner = references.find((each) => each.run === run && each.round === round);
+      return (values[metric] ?? Number.NaN) / (partner?.values[metric] ?? Number.NaN);
+    })
+    .filter(Number.isFinite);
+}
+
+function valuesOf(samples: readonly Sample[], metric: string): number[] {
+  return samples.flatMap(({ values }) => values[metric] ?? []);
+}
+
+/** Returns the samples that belong to the same case as the first sample of `row`. */
+function inCase(samples: readonly Sample[], row: readonly Sample[]): Sample[] {
+  return samples.filter(({ caseTitle }) => caseTitle === row[0]?.caseTitle);
+}
+
+function groupBy(samples: readonly Sample[], keyOf: (sample: Sample) => string): Sample[][] {
+  return [...new Set(samples.map(keyOf))].map((key) =>
+    samples.filter((sample) => keyOf(sample) === key),
+  );
+}
+
+function systemLabel(sample: Sample | undefined): string {
+  return sample === undefined ? "" : `${sample.system.title} (${sample.system.variant})`;
 }

@@ -5,48 +5,28 @@
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { cpus } from "node:os";
 
-/** The cumulative CPU time and current resident memory of a set of processes. */
-export interface Usage {
-  /** User plus system CPU time. */
-  readonly cpuSeconds: number;
-  readonly residentMiB: number;
-}
-
 const TICKS_PER_SECOND = 100;
 const SECTOR_BYTES = 512;
 
-/** Returns the total usage of the processes and their descendants. */
-export function usageOf(pids: readonly number[]): Usage {
-  const sum = { cpuSeconds: 0, residentMiB: 0 };
-  for (const pid of withDescendants(pids)) {
-    sum.cpuSeconds += cpuSecondsOf(pid);
-    sum.residentMiB += numberIn(`/proc/${pid}/status`, /^VmRSS:\s+(\d+) kB/m) / 1_024;
-  }
-  return sum;
+/** Returns the cumulative user and system CPU time of the processes and their descendants. */
+export function cpuSeconds(pids: readonly number[]): number {
+  return withDescendants(pids).reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
 }
 
-/**
- * Returns the total bytes written to the block device of `folder`, including writes by other processes and file system
- * overhead. A process's own `write_bytes` is unusable, because it counts a whole page-cache folio for each write: up to
- * 2 MiB for a write of 4 KiB.
- */
-export function deviceBytesWritten(folder: string): number {
-  const { dev } = statSync(folder);
-  const device = `${(dev >> 8) & 0xfff}:${dev & 0xff}`;
-  const sectors = read(`/sys/dev/block/${device}/stat`).trim().split(/\s+/)[6];
-  return Number(sectors ?? 0) * SECTOR_BYTES;
+/** Returns the largest resident memory that one of the processes has now, and has had since its start. */
+export function memoryOf(pids: readonly number[]): Record<"residentMiB" | "peakMiB", number> {
+  const largest = (field: RegExp): number =>
+    Math.max(0, ...pids.map((pid) => numberIn(`/proc/${pid}/status`, field) / 1_024));
+  return { residentMiB: largest(/^VmRSS:\s+(\d+)/m), peakMiB: largest(/^VmHWM:\s+(\d+)/m) };
 }
 
-/** Returns the resident memory of the largest process in MiB. */
-export function largestResidentMiB(pids: readonly number[]): number {
-  return Math.max(
-    0,
-    ...pids.map((pid) => numberIn(`/proc/${pid}/status`, /^VmRSS:\s+(\d+) kB/m) / 1_024),
-  );
+/** Returns the cumulative CPU time of a process's main thread in µs. */
+export function mainThreadMicros(pid: number): number {
+  return numberIn(`/proc/${pid}/task/${pid}/schedstat`, /^(\d+)/) / 1_000;
 }
 
 /** Returns the cumulative CPU time of every thread of the processes in µs, by thread id. */
-export function threadCpuMicros(pids: readonly number[]): ReadonlyMap<string, number> {
+function threadCpuMicros(pids: readonly number[]): ReadonlyMap<string, number> {
   const micros = new Map<string, number>();
   for (const pid of pids) {
     for (const thread of list(`/proc/${pid}/task`)) {

@@ -1,66 +1,26 @@
-/** The format of the benchmark's results (`--json`), and the aggregation of trials into medians. */
-import type { Measurements, Tuning } from "./load-protocol.ts";
+/** The format in which the runner saves its results, and the statistics of samples. */
+import type { Measurements } from "./load-protocol.ts";
 import type { Machine } from "./machine.ts";
-import type { System } from "./systems/system.ts";
-import type { Workload } from "./workload.ts";
 
-/** One metric of one workload on one system: the value from every trial and their median. */
+/** One measurement of one case on one system. Ratios compare the samples that have the same run and round. */
+export interface Sample {
+  readonly system: { readonly name: string; readonly title: string; readonly variant: string };
+  /** It is empty if the workload has no cases. */
+  readonly caseTitle: string;
+  readonly run: number;
+  readonly round: number;
+  readonly values: Measurements;
+}
+
+/** Everything that was measured for one workload. A file of results holds an array of these. */
 export interface Result {
-  /** The short alias, such as W1. */
   readonly workload: string;
-  readonly name: string;
-  readonly title: string;
-  readonly bodyBytes: number;
-  readonly system: string;
-  readonly variant: string;
-  readonly warmUpSeconds: number;
-  readonly tuning: Tuning;
-  readonly metric: string;
-  readonly unit: string;
-  readonly median: number;
-  readonly runs: readonly number[];
-}
-
-/** The complete output of a benchmark run. */
-export interface Results {
   readonly machine: Machine;
-  readonly commit: string;
-  readonly configuration: Readonly<Record<string, unknown>>;
-  readonly results: readonly Result[];
-  readonly skipped: readonly { readonly system: string; readonly why: string }[];
-}
-
-/** The trials of one workload on one system, and the conditions that they share. */
-export interface Series {
-  readonly trials: readonly Measurements[];
-  readonly tuning: Tuning;
-  readonly warmUpSeconds: number;
-}
-
-/** Aggregates the trials of one workload on one system into one result per metric. */
-export function summarize(
-  workload: Workload,
-  system: System,
-  { trials, tuning, warmUpSeconds }: Series,
-): Result[] {
-  const metrics = new Set(trials.flatMap((measurements) => Object.keys(measurements)));
-  return [...metrics].map((metric) => {
-    const runs = trials.flatMap((measurements) => measurements[metric] ?? []);
-    return {
-      workload: workload.alias,
-      name: workload.name,
-      title: workload.title,
-      bodyBytes: workload.bodyBytes,
-      system: system.name,
-      variant: system.variant,
-      warmUpSeconds,
-      tuning,
-      metric,
-      unit: unitOf(metric),
-      median: median(runs),
-      runs,
-    };
-  });
+  /** The command that repeats the measurement, without a baseline. */
+  readonly command: string;
+  readonly samples: Sample[];
+  /** Failures and warnings, which the report prints below the table. */
+  readonly notes: string[];
 }
 
 /** Returns the median, or 0 for an empty list. For an even count it is the mean of the two middle values. */
@@ -74,16 +34,4 @@ export function quantile(values: readonly number[], fraction: number): number {
   const position = (sorted.length - 1) * fraction;
   const [below = 0, above = 0] = [sorted[Math.floor(position)], sorted[Math.ceil(position)]];
   return below === above ? below : below + (above - below) * (position % 1);
-}
-
-function unitOf(metric: string): string {
-  if (/CallsPerSecond$/.test(metric)) return "calls/s";
-  if (/CpuMicros$/.test(metric)) return "µs per call";
-  if (metric === "yardstick") return "µs";
-  if (/PerSecond|^perSecond/.test(metric)) return "messages/s";
-  if (/CpuPerMillion/.test(metric)) return "CPU s per million";
-  if (/Percent$/.test(metric)) return "%";
-  if (/MiB/.test(metric)) return "MiB";
-  if (/Ms$|Stall|Work$|loopDelay/.test(metric)) return "ms";
-  return "";
 }

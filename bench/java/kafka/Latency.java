@@ -5,7 +5,7 @@ import java.util.Map;
 import java.util.Random;
 import java.util.concurrent.locks.LockSupport;
 
-/** The workload "latency" (W2) for Kafka. It measures what src/workloads/latency.ts measures. */
+/** The workload "latency" for Kafka. It measures what src/loads/latency.ts measures. */
 final class Latency {
   static Map<String, Double> run(Arguments arguments) throws Exception {
     int rate = arguments.integer("rate");
@@ -19,7 +19,6 @@ final class Latency {
     Random random = new Random();
     long start = System.nanoTime();
     for (int i = 0; i < count; i++) {
-      if (i == skipped) Reports.begin();
       int index = i;
       byte[] body = new byte[bodyBytes];
       random.nextBytes(body);
@@ -28,7 +27,6 @@ final class Latency {
       while (System.nanoTime() < due[index]) LockSupport.parkNanos(due[index] - System.nanoTime());
       topic.send(body, () -> confirmed[index] = System.nanoTime());
     }
-    Reports.end();
     topic.drain();
     Map<String, Double> measurements = new HashMap<>(percentiles("confirm", confirmed, due, skipped));
     measurements.putAll(percentiles("endToEnd", delivered, due, skipped));

@@ -1,8 +1,9 @@
 import java.util.Map;
+import java.util.stream.Collectors;
 
 /**
  * The entry point of Kafka's load process, which is the counterpart of src/load.ts. It runs one workload with Kafka's
- * Java clients and reports to its parent on standard output.
+ * Java clients and prints its measurements as one line of JSON.
  */
 public final class Load {
   public static void main(String[] args) throws Exception {
@@ -10,11 +11,13 @@ public final class Load {
     Arguments arguments = new Arguments(args);
     Map<String, Double> measurements =
         switch (arguments.text("kind")) {
-          case "throughput" -> Throughput.run(arguments);
+          case "batches" -> Throughput.run(arguments);
           case "latency" -> Latency.run(arguments);
           default -> throw new IllegalArgumentException("unsupported workload: " + arguments.text("kind"));
         };
-    Reports.done(measurements);
+    System.out.println(measurements.entrySet().stream()
+        .map(entry -> "\"" + entry.getKey() + "\":" + entry.getValue())
+        .collect(Collectors.joining(",", "{", "}")));
     System.exit(0);
   }
 

@@ -1,14 +1,10 @@
-import java.util.HashMap;
 import java.util.Map;
 import java.util.Random;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 
-/** The workload "batches" (W1) for Kafka. It measures what src/workloads/throughput.ts measures. */
+/** The workload "batches" for Kafka. It measures what src/loads/native-load.ts measures. */
 final class Throughput {
-  private static final int EARLY_FROM_SECONDS = 3;
-  private static final int EARLY_UNTIL_SECONDS = 8;
-
   private record Interval(double messages, double perSecond) {}
 
   static Map<String, Double> run(Arguments arguments) throws Exception {
@@ -16,23 +12,12 @@ final class Throughput {
     AtomicBoolean running = new AtomicBoolean(true);
     Thread sender = new Thread(() -> send(topic, arguments, running));
     sender.start();
-    int warmUpSeconds = arguments.integer("warmUpSeconds");
-    Interval early = null;
-    if (warmUpSeconds >= EARLY_UNTIL_SECONDS) {
-      measure(topic, EARLY_FROM_SECONDS);
-      early = measure(topic, EARLY_UNTIL_SECONDS - EARLY_FROM_SECONDS);
-      warmUpSeconds -= EARLY_UNTIL_SECONDS;
-    }
-    measure(topic, warmUpSeconds);
-    Reports.begin();
+    measure(topic, arguments.integer("warmUpSeconds"));
     Interval warm = measure(topic, arguments.integer("seconds"));
-    Reports.end();
     running.set(false);
     sender.join();
     topic.drain();
-    Map<String, Double> measurements = new HashMap<>(Map.of("messages", warm.messages, "perSecond", warm.perSecond));
-    if (early != null && warm.messages > 0) measurements.put("earlyRateRatio", early.perSecond / warm.perSecond);
-    return measurements;
+    return Map.of("operations", warm.messages, "perSecond", warm.perSecond);
   }
 
   private static void send(Topic topic, Arguments arguments, AtomicBoolean running) {

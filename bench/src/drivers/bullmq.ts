@@ -1,14 +1,14 @@
 /**
  * The driver for BullMQ on Redis. It sends a batch with `addBulk` and receives with a high-concurrency Worker whose
- * jobs complete when the workload acknowledges them. Completed jobs are removed, as is usual at this volume, except
- * in the workload with a history.
+ * jobs complete when the workload acknowledges them. Completed jobs are removed, as is usual at this volume.
  */
 import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis";
-import type { Batch, Driver } from "../driver.ts";
-import { NO_MESSAGES, UNREACHED_RATE } from "../driver.ts";
-import type { JobFeature } from "../load-protocol.ts";
+import type { Target } from "../load-protocol.ts";
+import { CREDENTIALS } from "../sqs/signer.ts";
 import { DeliveryBuffer } from "./delivery-buffer.ts";
+import type { Batch, Driver } from "./driver.ts";
+import { NO_MESSAGES } from "./driver.ts";
 
 const CONCURRENCY = 500;
 
@@ -19,33 +19,27 @@ interface ActiveJob {
 
 /** A `Driver` for one BullMQ queue. */
 export class BullmqDriver implements Driver {
-  readonly #url: string;
+  readonly #target: Target;
   readonly #deliveries = new DeliveryBuffer<ActiveJob>();
   #queue: Queue | undefined;
   #worker: Worker | undefined;
-  #feature: JobFeature | undefined;
 
-  constructor(url: string) {
-    this.#url = url;
+  constructor(target: Target) {
+    this.#target = target;
   }
 
-  #connection(): Redis {
-    return new Redis(this.#url, { maxRetriesPerRequest: null });
-  }
-
-  open(queue: string, feature?: JobFeature): Promise<void> {
-    this.#feature = feature;
-    this.#queue = new Queue(queue, { connection: this.#connection() });
+  open(queue: string): Promise<void> {
+    this.#queue = new Queue(queue, { connection: connectRedis(this.#target) });
     return Promise.resolve();
   }
 
   async send(bodies: readonly Uint8Array[]): Promise<void> {
-    const opts = { removeOnComplete: this.#feature !== "history" };
+    const opts = { removeOnComplete: true };
     await this.#queue?.addBulk(
-      bodies.map((body, i) => ({
+      bodies.map((body) => ({
         name: "m",
         data: Buffer.from(body.buffer, body.byteOffset, body.length).toString("base64"),
-        opts: this.#feature === "priorities" ? { priority: 1 + (i % 3), ...opts } : opts,
+        opts,
       })),
     );
   }
@@ -58,7 +52,7 @@ export class BullmqDriver implements Driver {
         new Promise<void>((done) => {
           this.#deliveries.push({ body: Buffer.from(String(job.data), "base64"), done });
         }),
-      { connection: this.#connection(), concurrency: CONCURRENCY },
+      { connection: connectRedis(this.#target), concurrency: CONCURRENCY },
     ).on("error", (error) => {
       throw error;
     });
@@ -73,8 +67,7 @@ export class BullmqDriver implements Driver {
     };
   }
 
-  work(concurrency: number, handle: (body: Uint8Array) => void): Promise<void> {
-    const limiter = { max: UNREACHED_RATE, duration: 1_000 };
+  work(concurrency: number, handle: (body: Uint8Array) => void): void {
     this.#worker = new Worker(
       this.#queue?.name ?? "",
       (job) => {
@@ -82,22 +75,22 @@ export class BullmqDriver implements Driver {
         return Promise.resolve();
       },
       {
-        connection: this.#connection(),
+        connection: connectRedis(this.#target),
         concurrency,
-        ...(this.#feature === "limit" && { limiter }),
       },
     ).on("error", (error) => {
       throw error;
     });
-    return Promise.resolve();
-  }
-
-  async depth(): Promise<number> {
-    return (await this.#queue?.getWaitingCount()) ?? 0;
   }
 
   async close(): Promise<void> {
     await this.#worker?.close(true);
     await this.#queue?.close();
   }
+}
+
+/** Opens a connection with the settings that BullMQ's workers require. */
+export function connectRedis({ addresses: [url = ""], ca }: Target): Redis {
+  const security = ca === undefined ? {} : { tls: { ca }, password: CREDENTIALS.secretAccessKey };
+  return new Redis(url, { maxRetriesPerRequest: null, ...security });
 }

@@ -4,9 +4,9 @@
  * write. It shows what the server can do when the client's cost is negligible.
  */
 import { connect, type Socket } from "node:net";
-import type { Batch, Driver } from "../driver.ts";
-import { NO_MESSAGES } from "../driver.ts";
 import { DeliveryBuffer } from "./delivery-buffer.ts";
+import type { Batch, Driver } from "./driver.ts";
+import { NO_MESSAGES } from "./driver.ts";
 
 const CRLF = Buffer.from("\r\n");
 const PULL = 5_000;
@@ -42,8 +42,6 @@ export class NatsLeanDriver implements Driver {
   #socket: Socket | undefined;
   #unparsed: Buffer = Buffer.alloc(0);
   #queue = "";
-  #consumer = "workers";
-  #retention = "workqueue";
   #serial = 0;
   /** The number of messages that were requested but have not arrived. */
   #credit = 0;
@@ -67,26 +65,19 @@ export class NatsLeanDriver implements Driver {
     await this.#connect(this.#servers[leaderIndex] ?? "127.0.0.1:4222");
   }
 
-  /** Opens one consumer of a stream that keeps each message until all its consumers have acknowledged it. */
-  subscribe(topic: string, queue: string): Promise<void> {
-    this.#consumer = queue;
-    this.#retention = "interest";
-    return this.open(topic);
-  }
-
   async #create(queue: string): Promise<Record<string, unknown>> {
     const created = await this.#api(`STREAM.CREATE.${queue}`, {
       name: queue,
       subjects: [queue],
-      retention: this.#retention,
+      retention: "workqueue",
       storage: "file",
       num_replicas: this.#replicas,
       max_age: 0,
     });
-    await this.#api(`CONSUMER.DURABLE.CREATE.${queue}.${this.#consumer}`, {
+    await this.#api(`CONSUMER.DURABLE.CREATE.${queue}.workers`, {
       stream_name: queue,
       config: {
-        durable_name: this.#consumer,
+        durable_name: "workers",
         ack_policy: "explicit",
         deliver_policy: "all",
         replay_policy: "instant",
@@ -161,7 +152,7 @@ export class NatsLeanDriver implements Driver {
   #pull(): void {
     this.#credit += PULL;
     const request = JSON.stringify({ batch: PULL, expires: PULL_EXPIRES_NS });
-    const subject = `$JS.API.CONSUMER.MSG.NEXT.${this.#queue}.${this.#consumer}`;
+    const subject = `$JS.API.CONSUMER.MSG.NEXT.${this.#queue}.workers`;
     this.#socket?.write(`PUB ${subject} _M${this.#inbox} ${request.length}\r\n${request}\r\n`);
     clearTimeout(this.#pullTimer);
     // When a pull request expires, its remaining credit is void.
@@ -217,13 +208,6 @@ export class NatsLeanDriver implements Driver {
     const done = this.#pending.get(subject);
     this.#pending.delete(subject);
     done?.(payload);
-  }
-
-  async depth(): Promise<number> {
-    const info = await this.#api(`STREAM.INFO.${this.#queue}`, {});
-    const state = info["state"];
-    if (typeof state !== "object" || state === null || !("messages" in state)) return 0;
-    return Number(state.messages);
   }
 
   close(): Promise<void> {

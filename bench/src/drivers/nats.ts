@@ -7,7 +7,6 @@ import {
   AckPolicy,
   type ConsumerMessages,
   type JetStreamClient,
-  type JetStreamManager,
   type JsMsg,
   jetstream,
   jetstreamManager,
@@ -15,10 +14,11 @@ import {
   StorageType,
 } from "@nats-io/jetstream";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
-import type { Batch, Driver } from "../driver.ts";
-import { NO_MESSAGES } from "../driver.ts";
 import { DeliveryBuffer } from "./delivery-buffer.ts";
+import type { Batch, Driver } from "./driver.ts";
+import { NO_MESSAGES } from "./driver.ts";
 
+const CONSUMER = "workers";
 const PREFETCH = 5_000;
 
 /** A `Driver` for one JetStream stream. */
@@ -28,12 +28,9 @@ export class NatsDriver implements Driver {
   readonly #deliveries = new DeliveryBuffer<JsMsg>();
   #connection: NatsConnection | undefined;
   #stream: JetStreamClient | undefined;
-  #manager: JetStreamManager | undefined;
   #messages: ConsumerMessages | undefined;
   #consuming: Promise<void> | undefined;
   #queue = "";
-  #consumer = "workers";
-  #retention: RetentionPolicy = RetentionPolicy.Workqueue;
 
   constructor(servers: readonly string[], replicas: number) {
     this.#servers = servers;
@@ -47,31 +44,23 @@ export class NatsDriver implements Driver {
     const connection = await connect({ servers, noRandomize: true, maxReconnectAttempts: -1 });
     this.#connection = connection;
     const manager = await jetstreamManager(connection, { timeout: 20_000 });
-    this.#manager = manager;
     this.#stream = jetstream(connection, { timeout: 20_000 });
     await manager.streams.add({
       name: queue,
       subjects: [queue],
       num_replicas: this.#replicas,
-      retention: this.#retention,
+      retention: RetentionPolicy.Workqueue,
       storage: StorageType.File,
     });
     await manager.consumers.add(queue, {
-      durable_name: this.#consumer,
+      durable_name: CONSUMER,
       ack_policy: AckPolicy.Explicit,
       max_ack_pending: 50_000,
     });
   }
 
-  /** Opens one consumer of a stream that keeps each message until all its consumers have acknowledged it. */
-  subscribe(topic: string, queue: string): Promise<void> {
-    this.#consumer = queue;
-    this.#retention = RetentionPolicy.Interest;
-    return this.open(topic);
-  }
-
   async #consume(): Promise<void> {
-    const consumer = await this.#stream?.consumers.get(this.#queue, this.#consumer);
+    const consumer = await this.#stream?.consumers.get(this.#queue, CONSUMER);
     this.#messages = await consumer?.consume({
       max_messages: PREFETCH,
       callback: (message) => this.#deliveries.push(message),
@@ -97,11 +86,6 @@ export class NatsDriver implements Driver {
         return Promise.resolve();
       },
     };
-  }
-
-  async depth(): Promise<number> {
-    const info = await this.#manager?.streams.info(this.#queue);
-    return info?.state.messages ?? 0;
   }
 
   async close(): Promise<void> {

@@ -3,9 +3,9 @@
  * receivers use separate connections, as the RabbitMQ documentation recommends.
  */
 import { type ChannelModel, type ConfirmChannel, type ConsumeMessage, connect } from "amqplib";
-import type { Batch, Driver } from "../driver.ts";
-import { NO_MESSAGES } from "../driver.ts";
 import { DeliveryBuffer } from "./delivery-buffer.ts";
+import type { Batch, Driver } from "./driver.ts";
+import { NO_MESSAGES } from "./driver.ts";
 
 const PREFETCH = 2_000;
 
@@ -18,8 +18,6 @@ export class RabbitmqDriver implements Driver {
   #receiving: { readonly connection: ChannelModel; readonly channel: ConfirmChannel } | undefined;
   #consuming: Promise<void> | undefined;
   #queue = "";
-  /** The default exchange routes by the name of the queue. */
-  #exchange = "";
 
   constructor(urls: readonly string[], replicas: number) {
     this.#urls = urls;
@@ -36,13 +34,6 @@ export class RabbitmqDriver implements Driver {
         "x-quorum-initial-group-size": this.#replicas,
       },
     });
-  }
-
-  async subscribe(topic: string, queue: string): Promise<void> {
-    await this.open(queue);
-    this.#exchange = topic;
-    await this.#sending?.channel.assertExchange(topic, "fanout", { durable: true });
-    await this.#sending?.channel.bindQueue(queue, topic, "");
   }
 
   /** Opens a confirm channel on the first node that accepts a connection. */
@@ -68,18 +59,12 @@ export class RabbitmqDriver implements Driver {
     return new Promise((resolve, reject) => {
       for (const body of bodies) {
         const content = Buffer.from(body.buffer, body.byteOffset, body.byteLength);
-        channel?.publish(
-          this.#exchange,
-          this.#queue,
-          content,
-          { persistent: true },
-          (error: unknown) => {
-            if (error !== null && error !== undefined)
-              reject(new Error("RabbitMQ did not confirm a published message"));
-            left -= 1;
-            if (left === 0) resolve();
-          },
-        );
+        channel?.sendToQueue(this.#queue, content, { persistent: true }, (error: unknown) => {
+          if (error !== null && error !== undefined)
+            reject(new Error("RabbitMQ did not confirm a published message"));
+          left -= 1;
+          if (left === 0) resolve();
+        });
       }
     });
   }
@@ -107,11 +92,6 @@ export class RabbitmqDriver implements Driver {
     await channel.consume(this.#queue, (message) => {
       if (message !== null) this.#deliveries.push(message);
     });
-  }
-
-  async depth(): Promise<number> {
-    const response = await this.#sending?.channel.checkQueue(this.#queue);
-    return response?.messageCount ?? 0;
   }
 
   async close(): Promise<void> {

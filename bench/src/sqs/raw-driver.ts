@@ -2,33 +2,24 @@
  * The raw HTTP driver for the SQS workload. It builds requests as strings and parses as little of a response as
  * possible. Like an SDK, it signs every request, whether or not the server verifies signatures.
  */
-import { BATCH, type SqsDriver } from "./driver.ts";
 import { RawConnection } from "./raw-connection.ts";
-import { CREDENTIALS, type Credentials, Signer } from "./signer.ts";
+import { CREDENTIALS, Signer } from "./signer.ts";
 
-/** An `SqsDriver` for one caller. */
-export class RawSqsDriver implements SqsDriver {
+/** The SQS client of one caller, which is bound to one queue. */
+export class RawSqsDriver {
   readonly #connection: RawConnection;
   readonly #queueUrl: string;
   readonly #signer: Signer;
 
-  private constructor(
-    connection: RawConnection,
-    queueUrl: string,
-    credentials: Credentials | undefined,
-  ) {
+  private constructor(connection: RawConnection, queueUrl: string) {
     this.#connection = connection;
     this.#queueUrl = queueUrl;
-    this.#signer = new Signer(credentials ?? CREDENTIALS);
+    this.#signer = new Signer(CREDENTIALS);
   }
 
   /** Opens a dedicated connection to `url`. */
-  static async open(
-    url: string,
-    queueUrl: string,
-    credentials: Credentials | undefined,
-  ): Promise<RawSqsDriver> {
-    return new RawSqsDriver(await RawConnection.open(url), queueUrl, credentials);
+  static async open(url: string, queueUrl: string): Promise<RawSqsDriver> {
+    return new RawSqsDriver(await RawConnection.open(url), queueUrl);
   }
 
   get isOpen(): boolean {
@@ -54,7 +45,7 @@ export class RawSqsDriver implements SqsDriver {
     checkBatch(response);
   }
 
-  async receive(max: number = BATCH): Promise<readonly string[]> {
+  async receive(max: number): Promise<readonly string[]> {
     const response = await this.#call("ReceiveMessage", `"MaxNumberOfMessages":${max}`);
     return [...response.matchAll(/"ReceiptHandle":"([^"]+)"/g)].map(([, handle = ""]) => handle);
   }

@@ -11,7 +11,13 @@ export interface Credentials {
 }
 
 /** The access key that the benchmark's servers know. */
-export const CREDENTIALS: Credentials = { accessKeyId: "BENCH", secretAccessKey: "secret" };
+export const CREDENTIALS: Credentials = {
+  accessKeyId: "BENCH",
+  secretAccessKey: "a-secret-for-the-benchmark",
+};
+
+/** The same credentials in the form of the native API. */
+export const ACCESS_KEY = { id: CREDENTIALS.accessKeyId, secret: CREDENTIALS.secretAccessKey };
 
 const REGION = "us-east-1";
 const CONTENT_TYPE = "application/x-amz-json-1.0";

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "../../../test/system/harness/ports.ts";
-import { JavaPackage, JVM_WARM_UP_SECONDS } from "./java.ts";
+import { JavaPackage } from "./java.ts";
 import type { RunningSystem, System } from "./system.ts";
 import { startServer, stopServer, waitForListener } from "./system.ts";
 
@@ -11,11 +11,10 @@ const ELASTICMQ = new JavaPackage("elasticmq", "ElasticMQ 1.7.1 (about 40 MB)");
 /** ElasticMQ without persistence. It takes part only in the SQS workloads, which use no tuning. */
 export const elasticmq: System = {
   name: "elasticmq",
+  title: "ElasticMQ",
   variant: "1 node, in memory",
   fsync: false,
-  startSeconds: 6,
-  warmUpSeconds: JVM_WARM_UP_SECONDS,
-  tunings: [{ batch: 10, senders: 1, receivers: 1 }],
+  tuning: { batch: 10, senders: 1, receivers: 1 },
   unavailableReason: () => ELASTICMQ.unavailableReason(),
   install: () => ELASTICMQ.install(),
   start,
@@ -47,7 +46,6 @@ async function start(folder: string): Promise<RunningSystem> {
   return {
     target: { driver: "sqs", addresses: [`http://127.0.0.1:${port}`], replicas: 1 },
     pids: [child.pid ?? 0],
-    folder,
     stop,
   };
 }

@@ -1,5 +1,11 @@
 /** The configuration of Kafka's brokers and clients, with the reason for each change from the defaults. */
-import type { Assignment } from "../load-protocol.ts";
+import {
+  BATCH_WINDOW,
+  BODY_BYTES,
+  type LoadCommand,
+  type LoadOptions,
+  QUEUE,
+} from "../load-protocol.ts";
 
 /** How a Kafka variant consumes, and whether it syncs. */
 export interface KafkaMode {
@@ -76,18 +82,19 @@ export function brokerConfig(node: KafkaNode, all: readonly KafkaNode[], mode: K
 }
 
 /** Returns the arguments of the Java load process, which `bench/java/kafka/Arguments.java` reads. */
-export function loadArguments(assignment: Assignment, mode: KafkaMode): string[] {
-  const { target, queue, bodyBytes, tuning, warmUpSeconds, work } = assignment;
-  if (work.kind !== "throughput" && work.kind !== "latency") {
-    throw new Error(`Kafka's load process cannot run the "${work.kind}" workload`);
-  }
+export function loadArguments(
+  { target, tuning, load, ms }: LoadOptions & LoadCommand,
+  warmUpSeconds: number,
+  mode: KafkaMode,
+): string[] {
   const shared = mode.group === "share";
   const forThroughput = {
-    partitions: tuning.partitions ?? 1,
+    partitions: 1,
+    window: BATCH_WINDOW,
     consumers: tuning.receivers,
     batch: tuning.batch,
     "producer.linger.ms": 5,
-    "producer.batch.size": tuning.batch * (bodyBytes + RECORD_OVERHEAD_BYTES),
+    "producer.batch.size": tuning.batch * (BODY_BYTES + RECORD_OVERHEAD_BYTES),
     // An acknowledgement waits behind its consumer's pending fetch, so an empty fetch must not take the default 500 ms.
     "consumer.fetch.max.wait.ms": 20,
   };
@@ -102,13 +109,14 @@ export function loadArguments(assignment: Assignment, mode: KafkaMode): string[]
     "consumer.fetch.max.wait.ms": 20,
   };
   return toPairs({
-    ...work,
-    ...(work.kind === "throughput" ? forThroughput : forLatency),
-    topic: queue,
+    kind: load.kind,
+    ...(load.kind === "latency" ? { rate: load.rate, ...forLatency } : forThroughput),
+    topic: QUEUE,
     replicas: target.replicas,
     group: mode.group,
-    bodyBytes,
-    warmUpSeconds,
+    bodyBytes: BODY_BYTES,
+    warmUpSeconds: Math.ceil(warmUpSeconds),
+    seconds: Math.ceil(ms / 1_000),
     "client.bootstrap.servers": target.addresses.join(","),
     "client.enable.metrics.push": false,
     "client.send.buffer.bytes": -1,
@@ -116,7 +124,7 @@ export function loadArguments(assignment: Assignment, mode: KafkaMode): string[]
     "producer.acks": "all",
     "producer.max.request.size": 8 * MIB,
     "producer.buffer.memory": 128 * MIB,
-    "consumer.group.id": queue,
+    "consumer.group.id": QUEUE,
     "consumer.max.poll.records": 5_000,
     "consumer.max.partition.fetch.bytes": 8 * MIB,
     ...(shared

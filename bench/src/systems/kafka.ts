@@ -1,11 +1,11 @@
 /** Runs a three-node Kafka cluster in KRaft mode. Its load process uses Kafka's own Java client. */
-import { type ChildProcess, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { freePorts } from "../../../test/system/harness/ports.ts";
-import type { Report, Tuning } from "../load-protocol.ts";
+import type { Measurements, Target, Tuning } from "../load-protocol.ts";
 import { JavaPackage, JVM_WARM_UP_SECONDS } from "./java.ts";
 import {
   BROKER_JVM_FLAGS,
@@ -16,18 +16,14 @@ import {
   loadArguments,
 } from "./kafka-config.ts";
 import type { RunningSystem, System } from "./system.ts";
-import { startServer, stopServer, waitForListener } from "./system.ts";
+import { killOnExit, startServer, stopServer, waitForListener } from "./system.ts";
 
 const KAFKA = new JavaPackage("kafka", "Apache Kafka 4.4.0 (about 45 MB)");
 
-/** Fastest first, for a synced share group on two cores. One producer is enough, because it pipelines its batches. */
-const TUNINGS: readonly Tuning[] = [
-  { batch: 5_000, senders: 1, receivers: 2, partitions: 1 },
-  { batch: 2_000, senders: 1, receivers: 3, partitions: 3 },
-  { batch: 2_000, senders: 1, receivers: 1, partitions: 1 },
-  { batch: 2_000, senders: 1, receivers: 3, partitions: 6 },
-  { batch: 1_000, senders: 1, receivers: 2, partitions: 1 },
-];
+/** The fastest tuning for a synced share group on two cores. One producer is enough, because it pipelines batches. */
+const TUNING: Tuning = { batch: 5_000, senders: 1, receivers: 2 };
+/** A load process that runs longer than this is assumed to hang. */
+const LOAD_TIMEOUT_MS = 15 * 60_000;
 
 /** The measured combinations of group type and sync mode. The first is the closest to KQueuey's guarantees. */
 export const kafkaSystems: readonly System[] = [
@@ -39,11 +35,11 @@ export const kafkaSystems: readonly System[] = [
 function kafkaSystem(variant: string, mode: KafkaMode): System {
   return {
     name: "kafka",
+    title: "Kafka",
     variant,
     fsync: mode.fsync,
-    startSeconds: 18,
     warmUpSeconds: JVM_WARM_UP_SECONDS,
-    tunings: TUNINGS,
+    tuning: TUNING,
     unavailableReason: () => KAFKA.unavailableReason(),
     install: () => KAFKA.install(),
     start: (folder) => start(folder, mode),
@@ -73,27 +69,27 @@ async function start(folder: string, mode: KafkaMode): Promise<RunningSystem> {
     await stop();
     throw error;
   }
+  const addresses = servers.map(({ port }) => `127.0.0.1:${port}`);
+  const target: Target = { driver: "kafka", addresses, replicas: 3 };
   return {
-    target: {
-      driver: "kafka",
-      addresses: servers.map(({ port }) => `127.0.0.1:${port}`),
-      replicas: 3,
-    },
+    target,
     pids: servers.map(({ child }) => child.pid ?? 0),
-    folder,
-    startLoad: (assignment, onReport) => startLoad(loadArguments(assignment, mode), onReport),
+    runOwnLoad: (command, warmUpSeconds) =>
+      runLoad(loadArguments({ target, tuning: TUNING, ...command }, warmUpSeconds, mode)),
     stop,
   };
 }
 
-function startLoad(args: readonly string[], onReport: (report: Report) => void): ChildProcess {
+async function runLoad(args: readonly string[]): Promise<Measurements> {
   const child = spawn("java", [...LOAD_JVM_FLAGS, ...KAFKA.classPathArgs(), "Load", ...args], {
     stdio: ["ignore", "pipe", "inherit"],
+    timeout: LOAD_TIMEOUT_MS,
   });
-  createInterface({ input: child.stdout }).on("line", (line) => {
+  killOnExit(child);
+  for await (const line of createInterface({ input: child.stdout })) {
+    if (line.startsWith("{")) return JSON.parse(line);
     // The JVM prints its own warnings to standard output.
-    if (line.startsWith("{")) onReport(JSON.parse(line));
-    else console.error(line);
-  });
-  return child;
+    console.error(line);
+  }
+  throw new Error("Kafka's load process exited without a result");
 }

@@ -1,86 +1,82 @@
-/** Runs a three-node KQueuey cluster for the benchmark, either with an event-loop monitor or as a user would. */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+/** Runs KQueuey clusters: this checkout, the same with edge processes, or the version in another checkout. */
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import {
-  type Cluster,
-  type ClusterOptions,
-  createCluster,
-  FIRST_DATA_GROUP,
-} from "../../../test/system/harness/cluster.ts";
-import { call, listAt } from "../../../test/system/harness/rpc.ts";
-import { largestReadMiB, usageOf } from "../resource-usage.ts";
-import { CREDENTIALS } from "../sqs/signer.ts";
-import { QUEUE } from "../trial.ts";
-import { eventually, type RunningSystem, type System } from "./system.ts";
+import { type Cluster, createCluster } from "../../../test/system/harness/cluster.ts";
+import { startedEdges } from "../../../test/system/harness/log-events.ts";
+import { call } from "../../../test/system/harness/rpc.ts";
+import { until } from "../../../test/system/harness/until.ts";
+import { QUEUE } from "../load-protocol.ts";
+import { ACCESS_KEY } from "../sqs/signer.ts";
+import { issueCertificates } from "./certificates.ts";
+import type { RunningSystem, StartOptions, System } from "./system.ts";
 
 const PROFILER = new URL("../profiler.mjs", import.meta.url).href;
 const MONITOR = new URL("../loop-monitor.mjs", import.meta.url).href;
 
-const BASE: Omit<System, "start"> = {
+/** The version in this checkout, with default settings. */
+export const kqueuey: System = {
   name: "kqueuey",
+  title: "KQueuey",
   variant: "3 nodes, fsync on a quorum",
   fsync: true,
-  startSeconds: 4,
-  tunings: [
-    { batch: 1_000, senders: 8, receivers: 8 },
-    { batch: 500, senders: 8, receivers: 8 },
-    { batch: 100, senders: 8, receivers: 8 },
-  ],
+  tuning: { batch: 1_000, senders: 8, receivers: 8 },
   unavailableReason: () => undefined,
+  start,
 };
 
-/** KQueuey with no additional server flags. */
-export const kqueuey: System = kqueueyWith(() => []);
+/** The same version with two edge processes per node. */
+export const kqueueyWithEdges: System = {
+  ...kqueuey,
+  name: "kqueuey-edges",
+  title: "KQueuey with edges",
+  start: (folder, options) => start(folder, { ...options, edges: 2 }),
+};
 
-/** Returns KQueuey with additional server flags. `flags` receives the trial's temporary folder. */
-export function kqueueyWith(flags: (folder: string) => readonly string[]): System {
-  const env = (folder: string): Record<string, string> => ({
-    NODE_OPTIONS: `--import ${MONITOR} --import ${PROFILER}`,
-    LOOP_MONITOR_FOLDER: folder,
-  });
-  const findLeader = (cluster: Cluster): Promise<number> =>
-    cluster.leader({ group: FIRST_DATA_GROUP });
-  return { ...BASE, start: (folder) => start({ flags: flags(folder), env }, findLeader) };
-}
-
-/**
- * Returns the version in a built checkout, which starts with the benchmark's queue. Nothing is preloaded into its
- * nodes, because the monitor's timers would keep them from being idle.
- */
-export function kqueueyAt(
-  checkout: string,
-  flags: (folder: string) => readonly string[] = () => [],
-): System {
+/** Returns the version in a built checkout, which runs its own server and its own client library. */
+export function baselineAt(checkout: string): System {
   const program = join(checkout, "packages/cli/bin/kqueuey.js");
-  const createQueue = async (cluster: Cluster): Promise<number> => {
-    const url = cluster.url(await cluster.leader());
-    await eventually(`the creation of queue ${QUEUE}`, () =>
-      call(url, "QueueService/CreateQueue", { queue: QUEUE }),
-    );
-    return await cluster.leader({ queue: QUEUE });
+  return {
+    ...kqueuey,
+    name: "baseline",
+    title: "Baseline",
+    checkout,
+    start: (folder, options) => start(folder, options, program),
   };
-  return { ...BASE, start: (folder) => start({ flags: flags(folder), program }, createQueue) };
-}
-
-/** Writes the benchmark's access key into `folder`, and returns the flags that make a node verify SQS signatures. */
-export function signatureFlags(folder: string): readonly string[] {
-  const file = join(folder, "access-keys.yaml");
-  writeFileSync(file, `${CREDENTIALS.accessKeyId}: ${CREDENTIALS.secretAccessKey}\n`, {
-    mode: 0o600,
-  });
-  return ["--auth", "keys", "--access-keys-file", file];
 }
 
 async function start(
-  options: ClusterOptions,
-  findLeader: (cluster: Cluster) => Promise<number>,
+  folder: string,
+  options: StartOptions,
+  program?: string,
 ): Promise<RunningSystem> {
-  // The harness would otherwise use smaller segments than the default.
-  const flags = ["--wal-segment-bytes", "64MiB", ...(options.flags ?? [])];
-  const cluster = await createCluster({ ...options, flags });
+  const { nodes = 3, edges = 0 } = options;
+  const certificates = join(folder, "certificates");
+  const ca = options.security === "tls" ? await issueCertificates(certificates) : undefined;
+  const cluster = await createCluster({
+    nodes,
+    flags: serverFlags(folder, options),
+    env: profilerVariables,
+    links: options.createLinks,
+    directory: (id) => join(folder, `node-${id}`),
+    ...(program !== undefined && { program }),
+    ...(ca !== undefined && { certificates, accessKey: ACCESS_KEY }),
+  });
   try {
-    cluster.startAll();
-    return wrapCluster(cluster, await findLeader(cluster));
+    const ids = cluster.nodes.map(({ id }) => id);
+    for (const id of ids) {
+      const peerTls = { KQUEUEY_PEER_TLS_DIRECTORY: join(certificates, `node-${id}`) };
+      cluster.start(id, ca === undefined ? {} : peerTls);
+    }
+    const url = cluster.url(await cluster.leader());
+    const access = ca === undefined ? {} : { ca: Buffer.from(ca), accessKey: ACCESS_KEY };
+    await until(() => call(url, "QueueService/CreateQueue", { queue: QUEUE }, access), {
+      what: `the creation of queue ${QUEUE}`,
+    });
+    await until(() => ids.every((id) => startedEdges(cluster, id).length >= edges), {
+      what: "the edges to start",
+    });
+    const leader = await cluster.leader({ queue: QUEUE });
+    return wrapCluster(cluster, [leader, ...ids.filter((id) => id !== leader)], ca);
   } catch (error) {
     console.error(cluster.logs());
     await cluster.stop();
@@ -88,116 +84,48 @@ async function start(
   }
 }
 
-/** Wraps a started cluster. The leader of its first queue comes first in the addresses and the process ids. */
-function wrapCluster(cluster: Cluster, leader: number): RunningSystem {
-  // Stall statistics are captured before a restart. A loading node serves no requests, and the restart time already
-  // reports that cost.
-  let beforeRestart: Readonly<Record<string, number>> | undefined;
-  const ids = cluster.nodes.map(({ id }) => id);
-  const ordered = [leader, ...ids.filter((id) => id !== leader)];
-  const addresses = ordered.map((id) => cluster.url(id));
-  const pids = (): number[] => ordered.map((id) => cluster.program(id).pid);
-  const killAll = async (): Promise<void> => {
-    await Promise.all(ids.map((id) => cluster.kill(id)));
-  };
+function serverFlags(folder: string, { security, edges, flags = [] }: StartOptions): string[] {
+  // The harness would otherwise use smaller segments than the default.
+  const all = ["--wal-segment-bytes", "64MiB", ...flags];
+  if (edges !== undefined) all.push("--edges", String(edges));
+  if (security === undefined) return all;
+  const file = join(folder, "access-keys.yaml");
+  writeFileSync(file, `${ACCESS_KEY.id}: ${ACCESS_KEY.secret}\n`, { mode: 0o600 });
+  return [...all, "--auth", security === "tls" ? "all" : "keys", "--access-keys-file", file];
+}
+
+/** Nothing is preloaded without `--profile`, because the monitor's timers would keep the nodes from being idle. */
+function profilerVariables(): Record<string, string> {
+  const folder = process.env["PROFILE_FOLDER"];
+  if (folder === undefined) return {};
+  return { NODE_OPTIONS: `--import ${MONITOR} --import ${PROFILER}`, LOOP_MONITOR_FOLDER: folder };
+}
+
+function wrapCluster(
+  cluster: Cluster,
+  leaderFirst: readonly number[],
+  ca: string | undefined,
+): RunningSystem {
+  const addresses = leaderFirst.map((id) => cluster.url(id));
   return {
-    target: { driver: "kqueuey", addresses, replicas: 3 },
+    target: { driver: "kqueuey", addresses, replicas: 3, ca },
+    cluster,
     get pids() {
-      return pids();
+      return leaderFirst.map((id) => cluster.program(id).pid);
     },
-    folder: cluster.folder,
-    killLeader: async (queue) => {
-      const leader = await cluster.leader({ queue });
-      await cluster.kill(leader);
-      return `node ${leader}`;
-    },
-    leaderIndex: async (queue) => ordered.indexOf(await cluster.leader({ queue })),
-    killAll,
-    restart: async (queue) => {
-      beforeRestart = await collectLoopStats(cluster);
-      await killAll();
-      const startedMs = performance.now();
-      cluster.startAll();
-      await untilServed(cluster.url(leader), queue);
-      return {
-        restartMs: performance.now() - startedMs,
-        restartReadMiB: largestReadMiB(pids()),
-        restartCpuSeconds: usageOf(pids()).cpuSeconds,
-      };
-    },
-    stats: async () => beforeRestart ?? (await collectLoopStats(cluster)),
     stop: async () => {
-      if (process.env["PROFILE_FOLDER"] !== undefined) await writeProfiles(cluster, ordered);
+      if (process.env["PROFILE_FOLDER"] !== undefined) await writeProfiles(cluster, leaderFirst);
       await cluster.stop();
     },
   };
 }
 
-/** Waits for a send and a delivery. A node can be ready before the queue's group has replayed its log. */
-async function untilServed(url: string, queue: string): Promise<void> {
-  await eventually(`a delivery from queue ${queue}`, async () => {
-    await call(url, "QueueService/Send", { queue, messages: [{ text: "restarted" }] });
-    return listAt(await call(url, "QueueService/Receive", { queue }), "messages")[0];
-  });
-}
-
 /** Stops the nodes with SIGTERM, which makes `profiler.mjs` write its files. */
 async function writeProfiles(cluster: Cluster, leaderFirst: readonly number[]): Promise<void> {
   const programs = leaderFirst.map((id) => cluster.program(id));
-  console.log(`      profiles, leader first: ${programs.map(({ pid }) => pid).join(" ")}`);
+  console.log(
+    `Profiles, leader of queue ${QUEUE} first: ${programs.map(({ pid }) => pid).join(" ")}`,
+  );
   for (const program of programs) program.signal("SIGTERM");
   await Promise.all(programs.map((program) => program.ended()));
-}
-
-/** The contents of the file that `loop-monitor.mjs` writes. */
-interface LoopStats {
-  readonly longestMs: number;
-  readonly longestInCheckpointMs: number;
-  readonly checkpoints: number;
-  readonly longestWorkMs: number;
-  readonly p99Ms: number;
-}
-
-/**
- * Collects event-loop statistics from all nodes, starting two seconds after each node's start. CPU time is reported
- * separately from stall time, because with more processes than cores a stall includes waiting for a core.
- */
-async function collectLoopStats(cluster: Cluster): Promise<Record<string, number>> {
-  const stats = {
-    longestStall: 0,
-    longestStallInCheckpoint: 0,
-    checkpoints: 0,
-    longestStallWork: 0,
-    longestTurnWork: 0,
-    loopDelayP99: 0,
-    syncsPerCommit: 0,
-  };
-  for (const { id, clientUrl } of cluster.nodes) {
-    const file = join(cluster.folder, `loop-${cluster.program(id).pid}.json`);
-    // Skip a node that the workload killed, or that has no monitor.
-    if (!cluster.program(id).running || !existsSync(file)) continue;
-    const loop: LoopStats = JSON.parse(readFileSync(file, "utf8"));
-    const health = await fetch(`${clientUrl}/healthz`);
-    const { longestTurn, log } = JSON.parse(await health.text());
-    const recordMax = (name: keyof typeof stats, ms: number): void => {
-      stats[name] = Math.max(stats[name], ms);
-    };
-    recordMax("longestStall", loop.longestMs);
-    recordMax("longestStallInCheckpoint", loop.longestInCheckpointMs);
-    stats.checkpoints += loop.checkpoints;
-    recordMax("longestStallWork", loop.longestWorkMs);
-    recordMax("longestTurnWork", Number(longestTurn.cpuMs));
-    recordMax("loopDelayP99", loop.p99Ms);
-    recordMax("syncsPerCommit", log.syncs / Math.max(1, await appliedEntries(cluster, id)));
-  }
-  return stats;
-}
-
-/** Returns the number of log entries that a node has applied in all its groups, which share one WAL. */
-async function appliedEntries(cluster: Cluster, node: number): Promise<number> {
-  let entries = 0;
-  for (const { id } of (await cluster.status(node)).groups) {
-    entries += (await cluster.progress(node, id)).appliedIndex;
-  }
-  return entries;
 }

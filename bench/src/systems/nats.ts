@@ -8,15 +8,9 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "../../../test/system/harness/ports.ts";
 import type { LinksFactory } from "../../../test/system/lab/links.ts";
-import type { Target, Tuning } from "../load-protocol.ts";
+import type { Target } from "../load-protocol.ts";
 import type { RunningSystem, System } from "./system.ts";
 import { eventually, findProgram, startServer, stopServer } from "./system.ts";
-
-const TUNINGS: readonly Tuning[] = [
-  { batch: 100, senders: 8, receivers: 2 },
-  { batch: 250, senders: 4, receivers: 1 },
-  { batch: 500, senders: 8, receivers: 2 },
-];
 
 /** NATS with its default settings and its official client. */
 export const defaultNats: System = natsSystem("3 replicas, no fsync, official client", {
@@ -38,12 +32,13 @@ function natsSystem(
   const program = findProgram("nats-server", join(homedir(), "go", "bin"));
   return {
     name: "nats",
+    title: "NATS",
     variant,
     fsync: options.fsync,
-    startSeconds: 3,
-    tunings: TUNINGS,
+    tuning: { batch: 100, senders: 8, receivers: 2 },
     unavailableReason: () => unavailableReason(program),
-    start: (folder, createLinks) => start(program ?? "nats-server", folder, options, createLinks),
+    start: (folder, { createLinks }) =>
+      start(program ?? "nats-server", folder, options, createLinks),
   };
 }
 
@@ -79,9 +74,8 @@ async function start(
         `jetstream { store_dir: "${store}", max_file: 50GB, max_mem: 1GB\n${sync} }\n` +
         `cluster { name: bench, listen: 127.0.0.1:${route}, ${routes[i]} }\n`,
     );
-    const launch = (): ReturnType<typeof startServer> =>
-      startServer(program, ["-c", config], { log: join(folder, `nats-${i}.log`) });
-    return { client, monitor, begin: launch, process: launch() };
+    const log = join(folder, `nats-${i}.log`);
+    return { client, monitor, process: startServer(program, ["-c", config], { log }) };
   });
   const ready = async (): Promise<true | undefined> => {
     for (const { monitor } of nodes) {
@@ -102,21 +96,7 @@ async function start(
     get pids() {
       return nodes.map((node) => node.process.pid ?? 0);
     },
-    folder,
     leaderIndex: (queue) => leaderIndex(nodes[0]?.monitor ?? 0, queue),
-    killLeader: async (queue) => {
-      const leader = await leaderIndex(nodes[0]?.monitor ?? 0, queue);
-      const node = nodes[leader];
-      if (node !== undefined) await stopServer(node.process, "SIGKILL");
-      return `n${leader}`;
-    },
-    restart: async () => {
-      await Promise.all(nodes.map((node) => stopServer(node.process, "SIGKILL")));
-      const startedMs = performance.now();
-      for (const node of nodes) node.process = node.begin();
-      await eventually("the JetStream cluster to restart", ready);
-      return { restartMs: performance.now() - startedMs };
-    },
     stop: async () => {
       await Promise.all(nodes.map((node) => stopServer(node.process, "SIGKILL")));
     },

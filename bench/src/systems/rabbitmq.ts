@@ -4,9 +4,9 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { freePorts } from "../../../test/system/harness/ports.ts";
-import type { LinksFactory } from "../../../test/system/lab/links.ts";
+
 import { type ErlangNode, startPortMappers } from "./erlang-port-mappers.ts";
-import type { RunningSystem, System } from "./system.ts";
+import type { RunningSystem, StartOptions, System } from "./system.ts";
 import { acceptsConnections, eventually, findProgram, startServer } from "./system.ts";
 
 const run = promisify(execFile);
@@ -16,14 +16,10 @@ const COOKIE = "KQUEUEYBENCH";
 /** RabbitMQ with a quorum queue that is replicated on all three nodes. */
 export const rabbitmq: System = {
   name: "rabbitmq",
+  title: "RabbitMQ",
   variant: "3 nodes, quorum queue",
   fsync: true,
-  startSeconds: 25,
-  tunings: [
-    { batch: 100, senders: 4, receivers: 1 },
-    { batch: 250, senders: 4, receivers: 1 },
-    { batch: 500, senders: 4, receivers: 1 },
-  ],
+  tuning: { batch: 100, senders: 4, receivers: 1 },
   unavailableReason: () =>
     findProgram("rabbitmq-server", SBIN) === undefined
       ? "rabbitmq-server is not installed"
@@ -38,7 +34,7 @@ interface RabbitNode extends ErlangNode {
   readonly configFile: string;
 }
 
-async function start(folder: string, createLinks?: LinksFactory): Promise<RunningSystem> {
+async function start(folder: string, { createLinks }: StartOptions): Promise<RunningSystem> {
   const server = findProgram("rabbitmq-server", SBIN) ?? "rabbitmq-server";
   const ports = await freePorts(9);
   const nodes = [0, 1, 2].map((i) => prepareNode(folder, i, ports.slice(3 * i, 3 * i + 3)));
@@ -57,20 +53,7 @@ async function start(folder: string, createLinks?: LinksFactory): Promise<Runnin
     get pids() {
       return nodes.map(pidOf);
     },
-    folder,
     leaderIndex: async (queue) => ((await leaderOf(nodes, queue))?.id ?? 0) - 1,
-    killLeader: async (queue) => {
-      const leader = await leaderOf(nodes, queue);
-      if (leader !== undefined) process.kill(pidOf(leader), "SIGKILL");
-      return leader?.name ?? "none";
-    },
-    restart: async () => {
-      for (const node of nodes) process.kill(pidOf(node), "SIGKILL");
-      const startedMs = performance.now();
-      for (const node of nodes) launch(node);
-      for (const node of nodes) await awaitStart(node);
-      return { restartMs: performance.now() - startedMs };
-    },
     stop: () => {
       for (const node of nodes) killQuietly(pidOf(node));
       return stopPortMappers();
@@ -147,12 +130,6 @@ async function rabbitmqctl(node: RabbitNode, ...args: string[]): Promise<string>
 /** Waits for the node's client port. This is much cheaper than `awaitStart`, which starts an Erlang VM. */
 async function awaitListener(node: RabbitNode): Promise<void> {
   await eventually(`RabbitMQ node ${node.name} to listen`, () => acceptsConnections(node.port));
-}
-
-async function awaitStart(node: RabbitNode): Promise<void> {
-  await eventually(`RabbitMQ node ${node.name} to start`, () =>
-    rabbitmqctl(node, "await_startup", "--timeout", "60"),
-  );
 }
 
 async function leaderOf(

@@ -8,52 +8,57 @@ import { existsSync, openSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { constants } from "node:os";
 import { delimiter, join } from "node:path";
+import type { Cluster } from "../../../test/system/harness/cluster.ts";
 import type { LinksFactory } from "../../../test/system/lab/links.ts";
-import type { Assignment, Measurements, Report, Target, Tuning } from "../load-protocol.ts";
+import type { LoadCommand, Measurements, Target, Tuning } from "../load-protocol.ts";
 
 /** A system whose servers have started. */
 export interface RunningSystem {
   readonly target: Target;
   /** The process ids of the servers, excluding the load process. */
   readonly pids: readonly number[];
-  /** The folder that holds the servers' data. */
-  readonly folder: string;
-  /** Kills the leader of `queue` with SIGKILL and returns its name. Only `failover` needs it. */
-  killLeader?(queue: string): Promise<string>;
-  /** Returns the position of the leader of `queue` in `pids`, or -1. Only `sqs` and `bench:failover` use it. */
+  /** The nodes, if the system is a version of KQueuey. */
+  readonly cluster?: Cluster;
+  /** Returns the position of the leader of `queue` in `pids`, or -1. NATS and RabbitMQ have it. */
   leaderIndex?(queue: string): Promise<number>;
-  /** Kills all servers with SIGKILL and keeps their data. Only KQueuey has it. */
-  killAll?(): Promise<void>;
-  /** Kills and restarts all servers, and measures at least `restartMs`, the time until `queue` is available. */
-  restart?(queue: string): Promise<Measurements>;
-  /** Starts the system's own load process instead of `load.ts`, for a client that does not run on Node. */
-  startLoad?(assignment: Assignment, onReport: (report: Report) => void): ChildProcess;
-  /** Returns additional system-specific measurements by name. */
-  stats?(): Promise<Readonly<Record<string, number>>>;
+  /** Warms up and takes one sample with the system's own load process, for a client that does not run on Node. */
+  readonly runOwnLoad?: (command: LoadCommand, warmUpSeconds: number) => Promise<Measurements>;
   stop(): Promise<void>;
+}
+
+/** What a workload needs from the servers. */
+export interface StartOptions {
+  /** With "signatures", KQueuey verifies SQS signatures. With "tls", KQueuey and Redis require TLS and credentials. */
+  readonly security?: "signatures" | "tls";
+  /** Creates the network between the servers, in which they are numbered from 1. By default they connect directly. */
+  readonly createLinks?: LinksFactory | undefined;
+  /** The number of KQueuey's nodes. The default is 3. */
+  readonly nodes?: number;
+  /** The number of edge processes of each KQueuey node. By default the node chooses it. */
+  readonly edges?: number;
+  /** Additional flags of each KQueuey node. */
+  readonly flags?: readonly string[];
 }
 
 /** One system in one configuration. */
 export interface System {
   readonly name: string;
+  /** The name as the report shows it. */
+  readonly title: string;
   readonly variant: string;
+  /** The built checkout whose client library the load process uses. The default is this one. */
+  readonly checkout?: string;
   /** Whether a send is confirmed only after an fsync. */
   readonly fsync: boolean;
-  /** The typical time until the system is ready on two cores. It is used only to estimate the duration of a run. */
-  readonly startSeconds: number;
   /** The warm-up that the system needs, if longer than the default. The systems it is compared with get it too. */
   readonly warmUpSeconds?: number;
-  /** The tunings that a sweep tries. Without a sweep, the first one is used. */
-  readonly tunings: readonly Tuning[];
+  readonly tuning: Tuning;
   /** Returns the reason why the system cannot run on this machine, or undefined if it can. */
   unavailableReason(): string | undefined;
   /** Downloads the system if necessary. Returns the reason for a failure, or undefined if the system is ready. */
   install?(): Promise<string | undefined>;
-  /**
-   * Starts the servers. With `createLinks`, NATS and RabbitMQ connect their servers through that network, in which the
-   * servers are numbered from 1.
-   */
-  start(folder: string, createLinks?: LinksFactory): Promise<RunningSystem>;
+  /** Starts the servers, which keep their files in `folder`. */
+  start(folder: string, options: StartOptions): Promise<RunningSystem>;
 }
 
 /** Searches `folders` and then PATH for a program, and returns its path. */
@@ -69,16 +74,13 @@ export function startServer(
   options: {
     readonly log: string;
     readonly env?: Readonly<Record<string, string>>;
-    readonly uid?: number;
-    readonly gid?: number;
   },
 ): ChildProcess {
-  const { log, env, ...identity } = options;
+  const { log, env } = options;
   const out = openSync(log, "a");
   const child = spawn(program, args, {
     stdio: ["ignore", out, out],
     env: { ...process.env, ...env },
-    ...identity,
   });
   killOnExit(child);
   return child;
@@ -96,7 +98,7 @@ export function killOnExit(child: ChildProcess): void {
  */
 export function exitOnSignals(): void {
   for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"] as const) {
-    process.once(signal, () => process.exit(128 + constants.signals[signal]));
+    process.on(signal, () => process.exit(128 + constants.signals[signal]));
   }
 }
 

@@ -1,113 +1,159 @@
-/**
- * Workload W4: sends at a fixed rate while the leader is killed. It measures the longest gaps between send
- * confirmations and between deliveries, and counts lost and duplicated messages.
- */
-import { setTimeout as pause } from "node:timers/promises";
-import { bodySource, numberedBody, numberOf } from "../bodies.ts";
-import type { Driver } from "../driver.ts";
-import type { Measurements, Milestones } from "../load-protocol.ts";
+/** Measures the workload `failover`. Each sample starts a new cluster, and injects a fault at the queue's leader. */
+import { startedEdges, watchElections } from "../../../test/system/harness/log-events.ts";
+import { until } from "../../../test/system/harness/until.ts";
+import { cutLinks, type Links, type LinksFactory } from "../../../test/system/lab/links.ts";
+import { RelayNetwork } from "../../../test/system/lab/relay-network.ts";
+import { openDriver } from "../drivers/open.ts";
+import { type Measurements, QUEUE } from "../load-protocol.ts";
+import { memoryOf } from "../resource-usage.ts";
+import type { Run } from "../run.ts";
+import { sampleInTurns } from "../sampling.ts";
+import type { Subject } from "../subject.ts";
+import { kqueueyWithEdges } from "../systems/kqueuey.ts";
+import { defaultNats } from "../systems/nats.ts";
+import type { System } from "../systems/system.ts";
 
-/** The maximum number of sends in flight. At the limit the sender waits, like a client with a bounded buffer. */
-const MAX_IN_FLIGHT = 20_000;
+/** The faults, each with the messages per second of its load. A fault lasts until its sample ends. */
+export const FAULTS = [
+  { name: "kill", title: "Leader killed at 2,000 messages/s", rate: 2_000 },
+  { name: "freeze", title: "Leader's machine frozen", rate: 100 },
+  { name: "freeze-engine", title: "Engine frozen behind its edges", rate: 100 },
+  { name: "isolate", title: "Leader cut off from its peers", rate: 100 },
+  { name: "cut-link", title: "One link cut", rate: 100 },
+] as const;
+
+type Fault = (typeof FAULTS)[number];
+
+/** The node at which a fault is injected. */
+interface Victim {
+  readonly id: number;
+  readonly pid: number;
+  readonly edgePids: readonly number[];
+  /** The node that leads the queue for follow-up messages and dead letters, if there is such a queue. */
+  readonly targetLeader?: number | undefined;
+}
+
+const NODES = [1, 2, 3];
+/** The fault is delayed at random by up to this time, so that it is not in phase with the clients' timers. */
+const JITTER_MS_MAX = 1_000;
 const DRAIN_TIMEOUT_MS = 90_000;
 
-/** Runs W4. The main process kills the leader when this function calls `milestones.steady`. */
-export async function failover(
-  driver: Driver,
-  options: {
-    readonly bodyBytes: number;
-    readonly warmUpSeconds: number;
-    readonly seconds: number;
-    readonly rate: number;
-  },
-  milestones: Milestones,
-): Promise<Measurements> {
-  const bodies = bodySource(options.bodyBytes);
-  const confirmed = new Set<number>();
-  const delivered = new Map<number, number>();
-  const confirms = new LongestGap();
-  const deliveries = new LongestGap();
-  let running = true;
-  let inFlight = 0;
-  const receive = async (): Promise<void> => {
-    while (running) {
-      const messages = await driver.receive(100, 200).catch(() => undefined);
-      if (messages === undefined || messages.bodies.length === 0) continue;
-      deliveries.record();
-      for (const body of messages.bodies) {
-        const number = numberOf(body);
-        delivered.set(number, (delivered.get(number) ?? 0) + 1);
-      }
-      await messages.acknowledge().catch(() => undefined);
-    }
-  };
-  const receiving = [receive(), receive()];
-  const startedMs = performance.now();
-  const steadyAt = options.warmUpSeconds * options.rate;
-  const count = steadyAt + options.seconds * options.rate;
-  const deadlineMs = startedMs + (count * 1_000) / options.rate + DRAIN_TIMEOUT_MS;
-  for (let index = 0; index < count; index += 1) {
-    const dueMs = startedMs + (index * 1_000) / options.rate;
-    if (performance.now() < dueMs) await pause(1);
-    await until(() => inFlight < MAX_IN_FLIGHT, deadlineMs);
-    if (index === steadyAt) {
-      confirms.begin();
-      deliveries.begin();
-      milestones.steady();
-    }
-    inFlight += 1;
-    driver
-      .send([numberedBody(index, bodies)])
-      .then(() => {
-        confirmed.add(index);
-        confirms.record();
-      })
-      .catch(() => undefined)
-      .finally(() => {
-        inFlight -= 1;
-      });
-  }
-  confirms.end();
-  deliveries.end();
-  const limitMs = performance.now() + DRAIN_TIMEOUT_MS;
-  const missing = (): number => [...confirmed].filter((it) => !delivered.has(it)).length;
-  while ((inFlight > 0 || missing() > 0) && performance.now() < limitMs) await pause(100);
-  running = false;
-  await Promise.race([Promise.all(receiving), pause(5_000)]);
-  return {
-    confirmPauseMs: confirms.longestMs,
-    deliveryPauseMs: deliveries.longestMs,
-    lost: missing(),
-    duplicated: [...delivered.values()].filter((times) => times > 1).length,
-    unconfirmed: count - confirmed.size,
-  };
+/** Measures each selected fault on every system to which it applies. */
+export async function measureFailover(run: Run): Promise<void> {
+  // The lean NATS client does not reconnect.
+  const systems = new Set(run.systems.map((each) => (each.name === "nats" ? defaultNats : each)));
+  const series = run.select(FAULTS).flatMap((fault) =>
+    [...systems]
+      .filter((system) => appliesTo(fault, system))
+      .map((system) => ({
+        system,
+        caseTitle: fault.title,
+        sample: () => sampleFault(run, system, fault),
+      })),
+  );
+  if (series.length === 0) throw new Error("none of the faults applies to the selected systems");
+  await sampleInTurns(run, series);
 }
 
-async function until(condition: () => boolean, limitMs: number): Promise<void> {
-  while (!condition()) {
-    if (performance.now() > limitMs)
-      throw new Error("timed out waiting for responses to the sends in flight");
-    await pause(5);
+function appliesTo({ name }: Fault, system: System): boolean {
+  if (name === "freeze-engine") return system === kqueueyWithEdges;
+  return name !== "cut-link" || !["nats", "rabbitmq"].includes(system.name);
+}
+
+async function sampleFault(run: Run, system: System, { name, rate }: Fault): Promise<Measurements> {
+  let links: Links | undefined;
+  let heal: (() => unknown) | undefined;
+  const createRelays: LinksFactory = async (peers) => {
+    links = await RelayNetwork.create(peers, "the benchmark must run without root");
+    return links;
+  };
+  // A new cluster puts its second queue in another Raft group.
+  const targetQueue = name === "cut-link" ? "target" : undefined;
+  const createLinks = name === "isolate" || name === "cut-link" ? createRelays : undefined;
+  try {
+    const subject = await run.start(system, { edges: 0, createLinks });
+    const { cluster, target, pids } = subject.running;
+    await (await openDriver(target)).close();
+    const leader = pids.indexOf((await findVictim(subject, undefined)).pid);
+    const warmUpMs = run.settings.warmUpSeconds * 1_000 + Math.random() * JITTER_MS_MAX;
+    await subject.apply({ kind: "failover", rate, leader, targetQueue }, warmUpMs);
+    const victim = await findVictim(subject, targetQueue);
+    const countElections = cluster && watchElections(cluster);
+    await subject.apply({ kind: "before-fault" }, 0);
+    heal = await inject(name, victim, links);
+    const pauses = await subject.apply({ kind: "after-fault" }, run.settings.seconds * 1_000);
+    const elections = countElections?.();
+    return {
+      ...pauses,
+      ...(elections && { elections: elections.won, splitVotes: elections.split }),
+      ...(name === "kill" && (await subject.apply({ kind: "count-losses" }, DRAIN_TIMEOUT_MS))),
+      ...memoryOf(pids),
+    };
+  } finally {
+    await heal?.();
+    await run.stopAll();
+    await links?.close();
   }
 }
 
-class LongestGap {
-  longestMs = 0;
-  #lastMs: number | undefined;
-
-  begin(): void {
-    this.#lastMs = performance.now();
+async function findVictim(
+  { running, system }: Subject,
+  targetQueue: string | undefined,
+): Promise<Victim> {
+  const { cluster } = running;
+  if (cluster === undefined) {
+    const index = (await running.leaderIndex?.(QUEUE)) ?? -1;
+    const pid = running.pids[index];
+    if (pid === undefined)
+      throw new Error(`${system.title} did not report the leader of its queue`);
+    return { id: index + 1, pid, edgePids: [] };
   }
+  return await until(
+    async () => {
+      const dataGroups = (await cluster.status(1)).groups.filter((group) => group.id !== 0);
+      const isBalanced = NODES.every((node) => dataGroups.some(({ leader }) => leader === node));
+      const id = await cluster.leader({ queue: QUEUE });
+      const targetLeader =
+        targetQueue === undefined ? undefined : await cluster.leader({ queue: targetQueue });
+      if (!isBalanced || targetLeader === id) return undefined;
+      return {
+        id,
+        pid: cluster.program(id).pid,
+        edgePids: startedEdges(cluster, id),
+        targetLeader,
+      };
+    },
+    { what: "every node to lead a data group" },
+  );
+}
 
-  record(): void {
-    if (this.#lastMs === undefined) return;
-    const nowMs = performance.now();
-    this.longestMs = Math.max(this.longestMs, nowMs - this.#lastMs);
-    this.#lastMs = nowMs;
+/** Injects a fault, and returns the function that removes it if there is one. */
+async function inject(
+  fault: Fault["name"],
+  victim: Victim,
+  links: Links | undefined,
+): Promise<(() => unknown) | undefined> {
+  if (fault === "freeze") return freeze([victim.pid, ...victim.edgePids]);
+  if (fault === "freeze-engine") return freeze([victim.pid]);
+  if (fault === "kill") {
+    process.kill(victim.pid, "SIGKILL");
+    return undefined;
   }
+  if (links === undefined) throw new Error("the system did not create its relays");
+  const lostPeers = NODES.filter((node) =>
+    fault === "isolate" ? node !== victim.id : node === victim.targetLeader,
+  );
+  await cutLinks(links, victim.id, lostPeers);
+  return () => links.heal();
+}
 
-  end(): void {
-    this.record();
-    this.#lastMs = undefined;
-  }
+/** Returns a function that resumes the processes. It also runs at exit, because a paused edge would never end. */
+function freeze(pids: readonly number[]): () => void {
+  const resume = (): void => {
+    process.off("exit", resume);
+    for (const pid of pids) process.kill(pid, "SIGCONT");
+  };
+  process.prependListener("exit", resume);
+  for (const pid of pids) process.kill(pid, "SIGSTOP");
+  return resume;
 }

@@ -20,10 +20,9 @@ interface Pool {
   end(): Promise<void>;
 }
 
-/** Loads the `pg` driver, which is installed as a dependency of the benchmarks' pg-boss. */
+/** Loads the `pg` driver, which is installed as a dependency of the command-line program. */
 function loadDriver(): { readonly Pool: new () => Pool } {
-  const bench = createRequire(new URL("../../../bench/package.json", import.meta.url));
-  return createRequire(bench.resolve("pg-boss"))("pg");
+  return createRequire(new URL("../../cli/package.json", import.meta.url))("pg");
 }
 
 /** Starts a server on a Unix socket in `folder`, and points the driver at it through environment variables. */

@@ -105,7 +105,7 @@ export function sourceFolder(path: string): string {
 }
 
 /** A virtual environment with packages from PyPI. Its interpreter is `FOLDER/bin/python`. */
-export function pythonTool(name: string, ...requirements: readonly string[]): Tool {
+function pythonTool(name: string, ...requirements: readonly string[]): Tool {
   return {
     name,
     fingerprint: requirements.join(" "),

@@ -1,0 +1,64 @@
+/** Tests the tables of the report, and their publication in a page. */
+import { expect, test } from "vitest";
+import { formatResult, replaceSection, type TableOptions } from "./report.ts";
+import type { Result, Sample } from "./results.ts";
+
+const TABLE: TableOptions = { name: "jobs", title: "jobs", metrics: { perSecond: "Jobs/s" } };
+const MACHINE = {
+  cpu: "CPU",
+  cores: 2,
+  memoryGiB: 8,
+  system: "linux",
+  node: "v24",
+  commit: "abc",
+  at: "2027-01-01",
+};
+
+function series(name: string, caseTitle: string, rates: readonly number[]): Sample[] {
+  const system = { name, title: name, variant: "fsync" };
+  return rates.map((perSecond, round) => ({
+    system,
+    caseTitle,
+    run: 0,
+    round,
+    values: { perSecond },
+  }));
+}
+
+function resultOf(...all: readonly Sample[][]): Result {
+  return {
+    workload: "jobs",
+    machine: MACHINE,
+    command: "npm run bench",
+    samples: all.flat(),
+    notes: [],
+  };
+}
+
+test("a ratio compares samples of the same round, and skips a round that has no partner", () => {
+  const result = resultOf(series("kqueuey", "", [10, 40, 90]), series("peer", "", [5, 10]));
+  expect(formatResult(TABLE, result).replaceAll(/ +/g, " ")).toContain(
+    "| peer (fsync) | 7.5 (5–10) | 3 (2–4) |",
+  );
+});
+
+test("a case that a peer lacks is compared only with the first case", () => {
+  const result = resultOf(
+    series("kqueuey", "plain", [80]),
+    series("peer", "plain", [10]),
+    series("kqueuey", "topic", [20]),
+  );
+  const text = formatResult({ caseRatio: "Of plain", ...TABLE }, result).replaceAll(/ +/g, " ");
+  expect(text).toContain("| plain | 80 | 1 | 10 | 8 |\n| topic | 20 | 0.25 | | |");
+});
+
+test("publishing replaces one section, shows its failures and leaves out the baseline", () => {
+  const page = "before\n<!-- jobs: begin -->\noutdated\n<!-- jobs: end -->\nafter\n";
+  const result = resultOf(series("baseline", "", [1]), series("kqueuey", "", [2]));
+  result.notes.push("Failed (peer)");
+  const published = replaceSection(page, TABLE, result);
+  expect(published).toMatch(/^before\n.*kqueuey \(fsync\) \| 2 \|.*Failed \(peer\).*\nafter\n$/s);
+  expect(published).not.toMatch(/outdated|baseline/);
+  expect(replaceSection(published, TABLE, result)).toBe(published);
+  expect(() => replaceSection("no markers", TABLE, result)).toThrow("<!-- jobs: begin -->");
+});

@@ -1,0 +1,116 @@
+/**
+ * A run measures one workload on newly started servers. It owns their processes and files, and records every sample
+ * and every failure as soon as it is known.
+ */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { waitForIdleDisk } from "./idle-disk.ts";
+import type { Measurements } from "./load-protocol.ts";
+import type { Sample } from "./results.ts";
+import { Subject } from "./subject.ts";
+import type { StartOptions, System } from "./systems/system.ts";
+
+/** How long each case is measured on each system. */
+export interface Timing {
+  readonly warmUpSeconds: number;
+  readonly samples: number;
+  /** The duration of one sample. */
+  readonly seconds: number;
+}
+
+/** The settings of a run, with the workload's defaults filled in. */
+export interface Settings extends Timing {
+  /** The names of the selected cases. */
+  readonly cases: readonly string[];
+  /** The size of backlogs, in percent of the default. */
+  readonly scalePercent: number;
+  /** The cgroup in which CPU quotas are created. The default is the cgroup of this process. */
+  readonly cgroup: string | undefined;
+}
+
+/** Receives the outcomes of a run. */
+export interface RunDeps {
+  readonly onSample: (sample: Omit<Sample, "run">) => void;
+  readonly onFailure: (what: string, error: unknown) => void;
+}
+
+/** What a workload uses to start subjects and to report their samples. */
+export class Run {
+  readonly systems: readonly System[];
+  readonly settings: Settings;
+  readonly #deps: RunDeps;
+  readonly #subjects: Subject[] = [];
+  readonly #cleanUps: (() => void)[] = [];
+
+  constructor(systems: readonly System[], settings: Settings, deps: RunDeps) {
+    this.systems = systems;
+    this.settings = settings;
+    this.#deps = deps;
+  }
+
+  /** Returns those of a workload's cases that the user has selected. */
+  select<T extends { readonly name: string }>(cases: readonly T[]): T[] {
+    return cases.filter(({ name }) => this.settings.cases.includes(name));
+  }
+
+  /** Starts a subject that lives until `stopAll`. */
+  async start(system: System, options: StartOptions = {}): Promise<Subject> {
+    const folder = mkdtempSync(join(tmpdir(), "kqueuey-bench-"));
+    this.afterStop(() => rmSync(folder, { recursive: true, force: true, maxRetries: 20 }));
+    const subject = new Subject(system, await system.start(folder, options));
+    this.#subjects.push(subject);
+    return subject;
+  }
+
+  /** Starts a subject for each system. A system that fails to start is reported and left out. */
+  async startAll(options: StartOptions = {}): Promise<Subject[]> {
+    const subjects: Subject[] = [];
+    for (const system of this.systems) {
+      await this.attempt(system.title, async () =>
+        subjects.push(await this.start(system, options)),
+      );
+    }
+    return subjects;
+  }
+
+  /** Runs `work`, reports its failure instead of throwing, and returns whether it succeeded. */
+  async attempt(what: string, work: () => Promise<unknown>): Promise<boolean> {
+    try {
+      await work();
+      return true;
+    } catch (error) {
+      this.#deps.onFailure(what, error);
+      return false;
+    }
+  }
+
+  record(
+    { name, title, variant }: System,
+    caseTitle: string,
+    round: number,
+    values: Measurements,
+  ): void {
+    this.#deps.onSample({ system: { name, title, variant }, caseTitle, round, values });
+  }
+
+  /** Registers a step that runs after the servers have stopped, or when this process exits. */
+  afterStop(cleanUp: () => void): void {
+    process.once("exit", cleanUp);
+    this.#cleanUps.push(cleanUp);
+  }
+
+  /** Stops all subjects, deletes their data and waits until the disk is idle. */
+  async stopAll(): Promise<void> {
+    if (this.#cleanUps.length === 0) return;
+    for (const subject of this.#subjects.splice(0)) {
+      subject.stopLoadProcess();
+      await this.attempt(subject.system.title, () => subject.running.stop());
+    }
+    for (const cleanUp of this.#cleanUps.splice(0)) {
+      process.off("exit", cleanUp);
+      cleanUp();
+    }
+    await waitForIdleDisk();
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * Measures the workloads `backlog` and `restart`, which compare an empty cluster with one that has a backlog. Two
+ * queues of one cluster would share a WAL, so the empty queue would pay for compacting the backlog.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import { call, listAt } from "../../../test/system/harness/rpc.ts";
+import { type Measurements, QUEUE } from "../load-protocol.ts";
+import { largestReadMiB, memoryOf } from "../resource-usage.ts";
+import type { Run } from "../run.ts";
+import { type Series, sampleInTurns, seriesOf, warmUp } from "../sampling.ts";
+import type { Subject } from "../subject.ts";
+import { eventually } from "../systems/system.ts";
+
+const BACKLOG_MESSAGES = 1_000_000;
+const RESTART_MESSAGES = 10_000_000;
+/** The time between the last confirmed send and the crash, in which the slower follower can catch up. */
+const CRASH_DELAY_MS = 3_000;
+
+/** Applies the load of `batches` to both clusters. The backlog keeps its size. */
+export async function measureBacklog(run: Run): Promise<void> {
+  const series: Series[] = [];
+  for await (const { subject, caseTitle } of startClusters(run, BACKLOG_MESSAGES)) {
+    series.push(seriesOf(subject, { kind: "batches" }, caseTitle));
+  }
+  await sampleInTurns(run, await warmUp(run, series));
+}
+
+/** Restarts both clusters in turns. */
+export async function measureRestart(run: Run): Promise<void> {
+  const series: Series[] = [];
+  for await (const { subject, caseTitle } of startClusters(run, RESTART_MESSAGES)) {
+    subject.stopLoadProcess();
+    await pause(CRASH_DELAY_MS);
+    await crash(subject);
+    series.push({ system: subject.system, caseTitle, sample: () => restart(subject) });
+  }
+  await sampleInTurns(run, series);
+}
+
+async function* startClusters(
+  run: Run,
+  defaultMessages: number,
+): AsyncGenerator<{ readonly subject: Subject; readonly caseTitle: string }> {
+  const messages = Math.ceil((defaultMessages * run.settings.scalePercent) / 100);
+  for (const system of run.systems) {
+    yield { subject: await run.start(system), caseTitle: "No backlog" };
+    const subject = await run.start(system);
+    await subject.fill({ kind: "fill", messages });
+    yield { subject, caseTitle: `${messages.toLocaleString("en-US")} messages` };
+  }
+}
+
+/**
+ * Starts the nodes, and kills them again directly after the first delivery. They therefore take no CPU time from the
+ * other cluster, and have little time for a checkpoint that would shorten their next restart.
+ */
+async function restart(subject: Subject): Promise<Measurements> {
+  const [url = ""] = subject.running.target.addresses;
+  const startedMs = performance.now();
+  subject.cluster.startAll();
+  // A node can be ready before the queue's group has replayed its log.
+  await eventually(`a delivery from queue ${QUEUE}`, async () => {
+    await call(url, "QueueService/Send", { queue: QUEUE, messages: [{ text: "restarted" }] });
+    return listAt(await call(url, "QueueService/Receive", { queue: QUEUE }), "messages")[0];
+  });
+  const restartMs = performance.now() - startedMs;
+  const { pids } = subject.running;
+  const values = { restartMs, readMiB: largestReadMiB(pids), ...memoryOf(pids) };
+  await crash(subject);
+  return values;
+}
+
+async function crash({ cluster }: Subject): Promise<void> {
+  await Promise.all(cluster.nodes.map(({ id }) => cluster.kill(id)));
+}

@@ -1,0 +1,185 @@
+/** The table of all workloads. bench/README.md describes them. */
+import { FEATURES } from "../loads/features.ts";
+import type { Workload } from "../workload.ts";
+import { measureBacklog, measureRestart } from "./backlog.ts";
+import { compareFeatures, compareLoad, compareSqs } from "./comparisons.ts";
+import { FAULTS, measureFailover } from "./failover.ts";
+import { measurePartitions, measureScaling } from "./scaling.ts";
+
+const THROUGHPUT = { perSecond: "Throughput, messages/s" };
+const MEMORY = { residentMiB: "Memory of the largest server, MiB" };
+const QUOTA = { throttledPercent: "Periods at the quota, %", loadPercent: "Load process busy, %" };
+const SHORT_SAMPLES = { warmUpSeconds: 10, samples: 6, seconds: 1 };
+const LONG_SAMPLES = { warmUpSeconds: 10, samples: 3, seconds: 5 };
+
+/** All workloads, in the order in which they run. */
+export const WORKLOADS: readonly Workload[] = [
+  {
+    name: "features",
+    title: "the cost of each feature, one job per call, 200 B",
+    peers: ["bullmq"],
+    cases: FEATURES,
+    metrics: { perSecond: "Jobs/s", serverMicros: "Server CPU, µs per job" },
+    caseRatio: "Relative to the first row",
+    timing: { warmUpSeconds: 1, samples: 3, seconds: 1 },
+    measure: (run) => compareFeatures(run, "feature"),
+  },
+  {
+    name: "shop",
+    title: "the tutorial's shop, with TLS and authentication",
+    peers: ["bullmq"],
+    metrics: { perSecond: "Orders/s", serverMicros: "Server CPU, µs per order", ...MEMORY },
+    timing: { warmUpSeconds: 8, samples: 3, seconds: 2 },
+    measure: (run) => compareLoad(run, { kind: "shop" }, { security: "tls" }),
+  },
+  {
+    name: "lone-job",
+    title: "the time from a send to the last handler or the result, one job at a time",
+    peers: ["bullmq"],
+    cases: [{ name: "plain" }, { name: "call" }, { name: "follow-up" }],
+    metrics: { jobP50Ms: "Latency p50, ms", jobP90Ms: "Latency p90, ms" },
+    timing: { warmUpSeconds: 1, samples: 4, seconds: 1 },
+    measure: (run) => compareFeatures(run, "lone-job"),
+  },
+  {
+    name: "jobs",
+    aliases: ["w8"],
+    title: "jobs that are sent in batches, 1024 B",
+    peers: ["bullmq"],
+    metrics: { ...THROUGHPUT, ...MEMORY },
+    timing: LONG_SAMPLES,
+    measure: (run) => compareLoad(run, { kind: "jobs" }),
+  },
+  {
+    name: "job-latency",
+    title: "latency at 500 jobs/s, 1024 B",
+    peers: ["bullmq"],
+    metrics: {
+      endToEndP50Ms: "Time from send to handler p50, ms",
+      endToEndP99Ms: "Time from send to handler p99, ms",
+    },
+    timing: LONG_SAMPLES,
+    measure: (run) => compareLoad(run, { kind: "job-latency", rate: 500 }),
+  },
+  {
+    name: "batches",
+    aliases: ["w1"],
+    title: "batched throughput, 128 B",
+    peers: ["kafka", "nats", "rabbitmq", "bullmq"],
+    metrics: { ...THROUGHPUT, ...MEMORY },
+    timing: SHORT_SAMPLES,
+    measure: (run) => compareLoad(run, { kind: "batches" }),
+  },
+  {
+    name: "single-messages",
+    aliases: ["w3"],
+    title: "64 callers, one message per call, 128 B",
+    peers: ["nats", "rabbitmq", "bullmq"],
+    metrics: { ...THROUGHPUT, ...MEMORY },
+    timing: SHORT_SAMPLES,
+    measure: (run) => compareLoad(run, { kind: "single-messages" }),
+  },
+  {
+    name: "latency",
+    aliases: ["w2"],
+    title: "latency at 500 messages/s, 128 B",
+    peers: ["kafka", "nats", "rabbitmq", "bullmq"],
+    metrics: {
+      confirmP50Ms: "Send latency p50, ms",
+      confirmP99Ms: "Send latency p99, ms",
+      endToEndP99Ms: "Delivery latency p99, ms",
+      ...MEMORY,
+    },
+    timing: LONG_SAMPLES,
+    measure: (run) => compareLoad(run, { kind: "latency", rate: 500 }),
+  },
+  {
+    name: "sqs",
+    aliases: ["w7", "sqs-signed", "elasticmq"],
+    title: "64 callers, one message per SQS call, 128 B",
+    peers: ["elasticmq"],
+    metrics: { perSecond: "Throughput, calls/s", failedCalls: "Failed calls" },
+    timing: SHORT_SAMPLES,
+    measure: (run) => compareSqs(run, { kind: "sqs", callers: 64, isBatched: false }),
+  },
+  {
+    name: "sqs-batches",
+    title: "128 callers at the leader, ten messages per SQS call, 128 B",
+    peers: ["kqueuey-edges"],
+    metrics: {
+      engineMicros: "Engine thread, µs per call",
+      serverMicros: "Server CPU, µs per call",
+      perSecond: "Throughput, calls/s",
+    },
+    timing: SHORT_SAMPLES,
+    // A loaded machine must not cause elections, which would move the leader away from the load.
+    measure: (run) =>
+      compareSqs(
+        run,
+        { kind: "sqs", callers: 128, isBatched: true },
+        { edges: 0, flags: ["--election-timeout-ms", "3s"] },
+      ),
+  },
+  {
+    name: "backlog",
+    aliases: ["w5"],
+    title: "batched throughput with a backlog, 128 B",
+    peers: [],
+    metrics: { ...THROUGHPUT, ...MEMORY },
+    caseRatio: "Relative to no backlog",
+    timing: { warmUpSeconds: 10, samples: 4, seconds: 2 },
+    measure: measureBacklog,
+  },
+  {
+    name: "restart",
+    aliases: ["restart-reads"],
+    title: "a restart after a crash of all nodes, 128 B",
+    peers: [],
+    metrics: {
+      restartMs: "Time to the first delivery, ms",
+      readMiB: "Most data read by a node, MiB",
+      ...MEMORY,
+    },
+    caseRatio: "Relative to no backlog",
+    timing: { warmUpSeconds: 0, samples: 3, seconds: 1 },
+    measure: measureRestart,
+  },
+  {
+    name: "scaling",
+    title: "72 busy queues, with 0.12 cores per node, 128 B",
+    peers: [],
+    metrics: { ...THROUGHPUT, diskShare: "A node's disk use per byte of backlog", ...QUOTA },
+    caseRatio: "Relative to 3 nodes",
+    timing: { ...LONG_SAMPLES, warmUpSeconds: 16 },
+    measure: measureScaling,
+  },
+  {
+    name: "partitions",
+    title: "one busy queue on nine nodes, with 0.12 cores per node, 128 B",
+    peers: [],
+    metrics: { ...THROUGHPUT, ...QUOTA },
+    caseRatio: "Relative to one partition",
+    timing: { ...LONG_SAMPLES, warmUpSeconds: 16 },
+    measure: measurePartitions,
+  },
+  {
+    name: "failover",
+    aliases: ["w4"],
+    title: "pauses after a fault of the leader, 128 B",
+    peers: ["kqueuey-edges", "nats", "rabbitmq"],
+    cases: FAULTS,
+    metrics: {
+      confirmPauseMs: "Longest pause in sends, ms",
+      deliveryPauseMs: "Longest pause in deliveries, ms",
+      followerConfirmPauseMs: "In sends at a follower, ms",
+      followerDeliveryPauseMs: "In deliveries at a follower, ms",
+      followUpPauseMs: "In follow-ups, ms",
+      deadLetterPauseMs: "In dead letters, ms",
+      lost: "Lost messages",
+      duplicated: "Messages delivered more than once",
+      ...MEMORY,
+    },
+    timing: { warmUpSeconds: 4, samples: 3, seconds: 15 },
+    measure: measureFailover,
+  },
+];
