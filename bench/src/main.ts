@@ -8,7 +8,13 @@ import { fileURLToPath } from "node:url";
 import { exitWithUsageError } from "../../scripts/flags.ts";
 import { describeMachine } from "./machine.ts";
 import { commandOf, readOptions, type Selection } from "./options.ts";
-import { formatPeakMemory, formatResult, formatValue, replaceSection } from "./report.ts";
+import {
+  formatPeakMemory,
+  formatResult,
+  formatValue,
+  printProgress,
+  replaceSection,
+} from "./report.ts";
 import type { Result } from "./results.ts";
 import { Run, type RunDeps, type Settings } from "./run.ts";
 import { exitOnSignals, type System } from "./systems/system.ts";
@@ -117,10 +123,6 @@ function recorderOf({ metrics }: Workload, result: Result, run: number): RunDeps
       save();
     },
   };
-}
-
-function printProgress(text: string): void {
-  console.log(`[${Math.round(process.uptime())} s] ${text}`);
 }
 
 function printReport(): void {

@@ -46,6 +46,11 @@ export function formatValue(value: number): string {
   return value.toLocaleString("en-US", { maximumFractionDigits: value < 100 ? 2 : 0 });
 }
 
+/** Prints a line with the time since the runner started. */
+export function printProgress(text: string): void {
+  console.log(`[${Math.round(process.uptime())} s] ${text}`);
+}
+
 function formatTable({ metrics, caseRatio }: TableOptions, samples: readonly Sample[]): string {
   const [[main, mainLabel] = ["", ""]] = Object.entries(metrics);
   const ours = samples.filter(({ system }) => system.name === "kqueuey");

@@ -11,6 +11,8 @@ import { type Series, sampleInTurns, seriesOf, warmUp } from "../sampling.ts";
 import type { Subject } from "../subject.ts";
 import { eventually } from "../systems/system.ts";
 
+const BATCHES = { kind: "batches" } as const;
+const NO_BACKLOG = "No backlog";
 const BACKLOG_MESSAGES = 1_000_000;
 const RESTART_MESSAGES = 10_000_000;
 /** The time between the last confirmed send and the crash, in which the slower follower can catch up. */
@@ -19,8 +21,13 @@ const CRASH_DELAY_MS = 3_000;
 /** Applies the load of `batches` to both clusters. The backlog keeps its size. */
 export async function measureBacklog(run: Run): Promise<void> {
   const series: Series[] = [];
-  for await (const { subject, caseTitle } of startClusters(run, BACKLOG_MESSAGES)) {
-    series.push(seriesOf(subject, { kind: "batches" }, caseTitle));
+  for (const system of run.systems) {
+    const [empty, full] = [await run.start(system), await run.start(system)];
+    const startedMs = performance.now();
+    const title = await fill(run, full, BACKLOG_MESSAGES);
+    // Filling also warms up a cluster, so the empty one gets load for the same time.
+    await empty.apply(BATCHES, performance.now() - startedMs);
+    series.push(seriesOf(empty, BATCHES, NO_BACKLOG), seriesOf(full, BATCHES, title));
   }
   await sampleInTurns(run, await warmUp(run, series));
 }
@@ -28,26 +35,25 @@ export async function measureBacklog(run: Run): Promise<void> {
 /** Restarts both clusters in turns. */
 export async function measureRestart(run: Run): Promise<void> {
   const series: Series[] = [];
-  for await (const { subject, caseTitle } of startClusters(run, RESTART_MESSAGES)) {
-    subject.stopLoadProcess();
+  for (const system of run.systems) {
+    const [empty, full] = [await run.start(system), await run.start(system)];
+    const caseTitle = await fill(run, full, RESTART_MESSAGES);
+    full.stopLoadProcess();
     await pause(CRASH_DELAY_MS);
-    await crash(subject);
-    series.push({ system: subject.system, caseTitle, sample: () => restart(subject) });
+    await Promise.all([crash(empty), crash(full)]);
+    series.push(
+      { system, caseTitle: NO_BACKLOG, sample: () => restart(empty) },
+      { system, caseTitle, sample: () => restart(full) },
+    );
   }
   await sampleInTurns(run, series);
 }
 
-async function* startClusters(
-  run: Run,
-  defaultMessages: number,
-): AsyncGenerator<{ readonly subject: Subject; readonly caseTitle: string }> {
+/** Stores a backlog, and returns the title of its case. */
+async function fill(run: Run, subject: Subject, defaultMessages: number): Promise<string> {
   const messages = Math.ceil((defaultMessages * run.settings.scalePercent) / 100);
-  for (const system of run.systems) {
-    yield { subject: await run.start(system), caseTitle: "No backlog" };
-    const subject = await run.start(system);
-    await subject.fill({ kind: "fill", messages });
-    yield { subject, caseTitle: `${messages.toLocaleString("en-US")} messages` };
-  }
+  await subject.fill({ kind: "fill", messages });
+  return `${messages.toLocaleString("en-US")} messages`;
 }
 
 /**

@@ -9,6 +9,7 @@ import { Program } from "../../../test/system/harness/node-process.ts";
 import { until } from "../../../test/system/harness/until.ts";
 import { CpuQuota, ownCgroup, QUOTA_PERIOD_MS } from "../cpu-quota.ts";
 import type { Measurements, QueuesSpec } from "../load-protocol.ts";
+import { printProgress } from "../report.ts";
 import { allocatedBytes } from "../resource-usage.ts";
 import { median } from "../results.ts";
 import type { Run } from "../run.ts";
@@ -49,6 +50,7 @@ export async function measureScaling(run: Run): Promise<void> {
   for (const system of run.systems) {
     for (const nodes of [3, 9]) {
       const started = await startCluster(run, system, nodes);
+      printProgress(`storing a backlog on ${nodes} nodes`);
       const disk = await measureDisk(started.subject, run.settings.scalePercent);
       cases.push({ title: `${nodes} nodes`, load: BUSY_QUEUES, disk, ...started });
     }
@@ -88,15 +90,19 @@ async function startCluster(
       });
     }
   }
+  printProgress(`balancing the data groups of ${nodes} nodes`);
   await balanceGroups(subject.cluster);
   return { subject, quotas };
 }
 
 async function compareUnderQuota(run: Run, cases: readonly ScalingCase[]): Promise<void> {
+  printProgress("warming up without the quota");
   await warmUp(
     run,
     cases.map(({ subject, load, title }) => seriesOf(subject, load, title)),
   );
+  // Queues are created without the quota, even if there was no warm-up.
+  for (const { subject, load } of cases) await subject.apply(load, 0);
   for (const [pid, quota] of cases.flatMap(({ quotas }) => [...quotas])) quota.add(pid);
   await sampleInTurns(run, cases.map(throttledSeries));
 }
