@@ -36,7 +36,7 @@ export function replaceSection(page: string, workload: TableOptions, result: Res
   return [
     page.slice(0, from + begin.length),
     formatResult(workload, { ...result, samples }).replaceAll(/ {2,}/g, " "),
-    `Measured on ${at.slice(0, 10)} at commit \`${commit}\` (${cpu}, ${cores} cores, Node ${node}) with\n\`${result.command}\`.`,
+    `Measured on ${at.slice(0, 10)} at commit \`${commit}\` (${cpu}, ${cores} cores, Node ${node})\nwith \`${result.command}\`.`,
     page.slice(to),
   ].join("\n\n");
 }
