@@ -23,6 +23,8 @@ export async function measureBacklog(run: Run): Promise<void> {
   const series: Series[] = [];
   for (const system of run.systems) {
     const [empty, full] = [await run.start(system), await run.start(system)];
+    // The load processes start here, so that their start does not count as filling.
+    for (const subject of [empty, full]) await subject.apply(BATCHES, 0);
     const startedMs = performance.now();
     const title = await fill(run, full, BACKLOG_MESSAGES);
     // Filling also warms up a cluster, so the empty one gets load for the same time.

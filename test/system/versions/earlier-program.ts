@@ -92,11 +92,6 @@ export async function buildRelease(
   };
 }
 
-/** Bundles the program of `commit`, which must be a full hash, and returns its entry file. */
-export async function buildProgram(commit: string): Promise<string> {
-  return join(await buildOnce(commit), PROGRAM);
-}
-
 /** Returns the folder with the bundles of `commit`. It appears atomically, because test files run in parallel. */
 async function buildOnce(commit: string): Promise<string> {
   const folder = join(CACHE, commit);
