@@ -1,6 +1,6 @@
 /** Tests the retry delays and the group holds that follow a failed handler. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { startJobCluster } from "../../test/job-cluster.ts";
 import { sleep } from "../../test/queue-kinds.ts";
 import { RetryLater, type WorkOptions } from "../index.ts";
@@ -47,4 +47,22 @@ test("a hold stops its group, including prefetched messages, and no other group"
   expect(started).toEqual(["a1", "b1"]);
   await kq.advance("3s");
   expect(worker.stats()).toMatchObject({ completed: 4, failed: 1 });
+});
+
+test("a stack trace is formatted only for a history, even one that is turned on during the job", async () => {
+  const { kq, client, queue } = await startJobCluster({ attempts: 1 });
+  const get = vi.fn(() => "    at charge");
+  queue.work(
+    async ({ text }) => {
+      if (text === "slow") await sleep(kq, 5_000);
+      throw Object.defineProperty(new Error("x"), "stack", { get });
+    },
+    { onError: ignore },
+  );
+  await queue.sendBatch(["fast", "slow"]);
+  await kq.advance("1s");
+  expect(get).not.toHaveBeenCalled();
+  await client.setQueueAttributes("q", { historyMs: HOUR_MS });
+  await kq.advance("10s");
+  expect(get).toHaveBeenCalledTimes(1);
 });
