@@ -36,7 +36,7 @@ export class CatalogueLease {
     this.#engine = engine;
   }
 
-  /** Returns the local state of group 0 if it shows every completed deletion of a topic or of a queue in a data group. */
+  /** Returns the local state of group 0 if it shows every deletion that a data group has learned of. */
   use(nowMs: number, wallMs: number): QueueMachine | undefined {
     const replica = this.#engine.replica(METADATA_GROUP);
     if (replica === undefined || replica.machine.level < CATALOGUE_LEASE_LEVEL) return undefined;

@@ -64,7 +64,7 @@ export function measureTraffic(nodes: number): Traffic {
   };
 }
 
-/** Counts the requests and log entries of group 0's leader in equally long windows with more and more follow-up jobs. */
+/** Counts the requests and log entries of group 0's leader in equally long windows with few and many follow-ups. */
 export function measureMetadataWork(): { readonly jobs: number; readonly work: number }[] {
   const cluster = startCluster(REPLICAS);
   settle(cluster);

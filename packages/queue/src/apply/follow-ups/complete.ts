@@ -64,8 +64,8 @@ export function applyComplete(core: Core, call: Call): void {
     finishJob(core, call, "stale");
     return;
   }
-  const messages = route(core, queue, completion.messages);
-  if (rejectIfUnstorable(core, call, queue, messages)) return;
+  const messages = completion.messages.length === 0 ? [] : route(core, queue, completion.messages);
+  if (messages.length > 0 && rejectIfUnstorable(core, call, queue, messages)) return;
   core.touch(queue);
   core.touch(page);
   // In a FIFO queue, the messages in the outbox need the group of the acknowledged message to still exist.

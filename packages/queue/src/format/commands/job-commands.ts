@@ -253,12 +253,14 @@ export function readComplete(reader: ByteReader): Completion {
   const result = reader.blob();
   const count = reader.u8();
   if (result.length > RESULT_BYTES_MAX || count > FOLLOW_UPS_MAX) reader.fail();
-  const messages = Array.from({ length: reader.ok ? count : 0 }, () => {
+  const messages: (LocatedJob & FollowUpTarget)[] = [];
+  while (messages.length < count && reader.ok) {
     const target = reader.u48();
     const isFifo = decodeFlag(reader);
     if (target === 0) reader.fail();
-    return { target, isFifo, ...readMessage(reader, isFifo) };
-  });
+    const { options, offset, length } = readMessage(reader, isFifo);
+    messages.push({ target, isFifo, options, offset, length });
+  }
   return { sequence, token, result, messages };
 }
 

@@ -82,7 +82,7 @@ export class TransferView {
     return this.#core.transfers.inFlight;
   }
 
-  /** Yields the messages of a lane in the order in which they entered the outbox. */
+  /** Yields the messages of a lane in the order in which they entered the outbox, after the first `skipped`. */
   *messages({ source, target }: Lane, nowMs = 0, skipped = 0): Iterable<OutboxMessage> {
     const lane = this.#core.outboxOwner(source)?.lanes?.get(target);
     if (lane === undefined) return;

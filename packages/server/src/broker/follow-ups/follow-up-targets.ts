@@ -1,6 +1,6 @@
 /**
  * Finds the targets of the follow-up messages of one call, and validates the messages against them. Each target is
- * looked up once: in the local catalogue while this node has a read lease on it, and otherwise at the leader of group 0.
+ * looked up once: in the local catalogue while this node has a read lease on it, or else at the leader of group 0.
  */
 import type { JobMessage, QueueAttributes, QueueId } from "@kqueuey/queue";
 import { isTopicName, storedTopicName } from "@kqueuey/queue";
