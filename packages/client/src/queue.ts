@@ -179,6 +179,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
       featureLevel: others.featureLevel,
       pacing: () => this.#receiver.pacing,
       describe: () => others.describe(name),
+      isClientBusy: () => rpc.isBusy,
       isClosed: () => rpc.closed,
       deadLetters: new DeadLetters(name, { timers, ...others }),
     };

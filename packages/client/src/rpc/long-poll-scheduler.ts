@@ -37,6 +37,11 @@ export class LongPollScheduler {
     this.#timers = timers;
   }
 
+  /** Whether at least half of the permits are in use. */
+  get isHalfFull(): boolean {
+    return this.#semaphore.taken >= PERMITS_MAX / 2;
+  }
+
   /** Calls `run` when `poll` gets a permit. Returns a function that cancels the wait. */
   acquire(run: () => void, poll: LongPoll): () => void {
     const endWait = this.#semaphore.acquire(() => {

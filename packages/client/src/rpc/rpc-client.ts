@@ -14,6 +14,9 @@ import type { PermitSource } from "./running-call.ts";
 import { RunningCall } from "./running-call.ts";
 import { StuckCalls } from "./stuck-calls.ts";
 
+/** A client with this many ordinary calls in flight is busy. */
+const BUSY_CALLS_MIN = 16;
+
 const UNLIMITED: PermitSource = {
   acquire: (run) => {
     run();
@@ -57,6 +60,11 @@ export class RpcClient {
 
   get closed(): boolean {
     return this.#closed;
+  }
+
+  /** Whether so many calls or long polls are in flight that further polls would cost more time than they save. */
+  get isBusy(): boolean {
+    return this.#permits.taken >= BUSY_CALLS_MIN || this.#longPolls.isHalfFull;
   }
 
   get timers(): Timers {

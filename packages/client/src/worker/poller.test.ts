@@ -36,6 +36,23 @@ test("a worker runs concurrent polls while messages arrive singly, and one poll 
   expect(await client.describeQueue("q")).toMatchObject({ available: 0, inFlight: 0 });
 });
 
+test("concurrent polls leave a permit for the worker of each of 200 queues", async () => {
+  const cluster = createTestCluster({ time: "manual" });
+  const { endpoints, transport } = cluster;
+  const client = createClient({ endpoints, transport });
+  const names = Array.from({ length: 200 }, (_, at) => `q${at}`);
+  await Promise.all(names.map((name) => client.createQueue(name)));
+  const queues = names.map((name) => client.queue(name));
+  const workers = queues.map((queue) => queue.work(() => {}, { concurrency: 50 }));
+  await cluster.advance(0);
+  for (const queue of queues) await queue.send("first");
+  await cluster.advance(5);
+  await queues.at(-1)?.send("second");
+  await cluster.advance(5);
+  expect(workers.at(-1)?.stats().completed).toBe(2);
+  await Promise.all(workers.map((worker) => worker.stop()));
+});
+
 test.each<[string, (queue: JobQueue, signal: AbortSignal) => void]>([
   ["a worker", (queue, signal) => void queue.work(() => {}, { waitMs: 0, signal })],
   ["a messages() loop", (queue, signal) => void queue.messages({ waitMs: 0, signal }).next()],

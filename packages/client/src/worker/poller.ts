@@ -3,7 +3,8 @@
  *
  * Under load, one poll at a time requests as many messages as the worker has capacity for. While messages arrive one at
  * a time, a few polls run concurrently, so that a poll is always waiting at the leader. The leader can then store and
- * lease a new message in a single write.
+ * lease a new message in a single write. A client that is busy with many queues counts as under load, because
+ * concurrent polls would give each message a receive of its own, and take the permits that other queues need.
  *
  * The worker does not prefetch from a queue that is near a limit, because handlers would then start later than the
  * limit planned, and in bursts.
@@ -31,6 +32,7 @@ const CONCURRENT_POLLS_MIN_CAPACITY = 10;
 interface PollerDeps extends Pick<LeaseManagerDeps, "timers"> {
   readonly receiver: Pick<Receiver, "receive">;
   pacing(): Pacing;
+  isClientBusy(): boolean;
 }
 
 /** The worker as the poller sees it: its current load, and the callbacks for poll results. */
@@ -115,7 +117,7 @@ export class Poller {
     if (!this.#isTrafficSparse || this.#worker.batches !== undefined) return 1;
     const { groups } = this.#worker;
     if (groups !== undefined) return GROUP_POLLS_MAX;
-    if (this.#deps.pacing() === "limited") return 1;
+    if (this.#deps.pacing() === "limited" || this.#deps.isClientBusy()) return 1;
     return this.#settings.concurrency + this.#prefetch >= CONCURRENT_POLLS_MIN_CAPACITY
       ? POLLS_MAX
       : 1;

@@ -62,6 +62,8 @@ export interface WorkerDeps extends LeaseManagerDeps, HandlerOutputsDeps, InFlig
   /** Returns a number in [0, 1). */
   random(): number;
   pacing(): Pacing;
+  /** Whether the client has many calls or long polls in flight, on all its queues together. */
+  isClientBusy(): boolean;
   /** Whether the client has been closed, after which every call fails. */
   isClosed(): boolean;
 }
