@@ -234,7 +234,7 @@ class PooledClient implements ClusterClient, MoveCalls {
     }
     const limits = {
       timeoutMs: checkRange("timeoutMs", options.timeoutMs ?? 30_000, 1, 2 ** 31 - 1),
-      maxCallsInFlight: checkRange("maxCallsInFlight", options.maxCallsInFlight ?? 256, 1, 1_024),
+      maxCallsInFlight: checkRange("maxCallsInFlight", options.maxCallsInFlight ?? 512, 1, 1_024),
     };
     this.#rpc = new RpcClient(
       this.#pool,

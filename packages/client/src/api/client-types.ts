@@ -99,7 +99,7 @@ export interface ClientOptions {
   readonly batch?: BatchOptions;
   /**
    * The maximum number of calls in flight, from 1 to 1,024. Further calls wait in a queue. Long polls are not counted.
-   * Default: 256.
+   * Default: 512.
    */
   readonly maxCallsInFlight?: number;
   /**

@@ -8,7 +8,7 @@ import { whenAborted } from "../async/abort-listeners.ts";
 import { noop } from "../async/noop.ts";
 import { Semaphore } from "../async/semaphore.ts";
 
-/** With 512 receives and 256 other calls, these fill the 1,024 calls that a connection allows. */
+/** Together with 512 receives, these leave ordinary calls at least 256 of the 1,024 that a connection allows. */
 const LONG_POLLS_MAX = 256;
 /** Short polls share the permits of ordinary calls, so a send waits behind at most this many of them. */
 const SHORT_POLLS_MAX = 32;
