@@ -1,19 +1,20 @@
 /** Tests batches of completions, and the lookup of their targets under a read lease on the catalogue. */
-import { must } from "@kqueuey/base";
+import { must, nodeId } from "@kqueuey/base";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { context, message, numbered } from "../../../test/partition-bench.ts";
 import type { MemoryNode } from "../../testing/memory-node.ts";
+import type { QueueAttributeChanges } from "../broker.ts";
 import type { CompletionEntry, CompletionResult, FollowUpMessage } from "../job-api.ts";
 
 const TO_QUEUE: FollowUpMessage = { queue: "next", message: message("follow-up") };
 const TO_TOPIC: FollowUpMessage = { isTopic: true, ...TO_QUEUE };
 
 class Bench extends JobBench {
-  async setUp(partitions = 1): Promise<this> {
+  async setUp(partitions = 1, ofTarget: QueueAttributeChanges = {}): Promise<this> {
     await this.create("q", partitions === 1 ? {} : { partitions });
-    await this.create("next");
+    await this.create("next", ofTarget);
     await this.run((broker) => broker.createTopic(context(), "next", {}));
     return this;
   }
@@ -110,11 +111,12 @@ test("a batch is one log entry, and only the first batch asks group 0, once for 
 
 test.each([
   ["queue", "lacks the deletion", TO_QUEUE],
+  ["partitioned queue", "lacks the deletion", TO_QUEUE],
   ["topic", "lacks the deletion", TO_TOPIC],
   ["queue", "has not applied the deletion", TO_QUEUE],
   ["queue", "has its lease from an earlier leader", TO_QUEUE],
-])("a follow-up for a deleted %s is refused by a node that %s", async (_, state, followUp) => {
-  const bench = await new Bench().setUp();
+])("a follow-up for a deleted %s is refused by a node that %s", async (kind, state, followUp) => {
+  const bench = await new Bench().setUp(1, kind.includes("partitioned") ? { partitions: 2 } : {});
   const { cluster } = bench;
   const entries = await bench.entriesFor([followUp, followUp]);
   const { leader, follower: stale } = cluster;
@@ -124,9 +126,18 @@ test.each([
   );
   // By then, the leader has stopped assuming leases from before its election.
   cluster.advance(3_000);
-  expect(outcomesOf(await bench.completeAll(entries.slice(0, 1), stale))).toEqual(["effective"]);
   const deleter = state.includes("earlier") ? other : leader;
-  cluster.advanceUntil("one node leads all groups", () => cluster.gatherLeadership(deleter));
+  cluster.advanceUntil("one node leads all data groups", () => cluster.gatherLeadership(deleter));
+  expect(outcomesOf(await bench.completeAll(entries.slice(0, 1), stale))).toEqual(["effective"]);
+  if (deleter !== leader) {
+    const { engine } = leader;
+    engine.schedule(() =>
+      engine.replica(METADATA_GROUP)?.raft.transferLeadership(nodeId(deleter.id)),
+    );
+    cluster.advanceUntil("group 0 has its new leader", () => deleter.leads && cluster.hasLeader);
+    // The stale node can use its lease only after it has applied the new leader's first entries.
+    bench.settle();
+  }
   const { raft } = must(stale.engine.replica(METADATA_GROUP), "group 0");
   const heldFrom = raft.lastIndex + (state.includes("applied") ? 1 : 0);
   const held: (() => void)[] = [];
@@ -143,4 +154,33 @@ test.each([
   expect(outcomesOf(await bench.completeAll(entries.slice(1), stale))).toEqual([
     followUp.isTopic ? "TOPIC_NOT_FOUND" : "QUEUE_NOT_FOUND",
   ]);
+});
+
+test("a leaseholder refuses a follow-up for a queue whose deletion is in progress", async () => {
+  const bench = await new Bench().setUp();
+  const { leader } = bench.cluster;
+  const entries = await bench.entriesFor([TO_QUEUE, TO_QUEUE]);
+  await bench.completeAll(entries.slice(0, 1), leader);
+  const group = bench.groupOf("next");
+  const replica = must(bench.cluster.leaderOf(group).engine.replica(group), "the target's replica");
+  const requests = vi.spyOn(replica, "submit").mockImplementationOnce(() => undefined);
+  const deletion = bench.remove(TO_QUEUE, leader);
+  await bench.describe("q");
+  expect(leader.engine.replica(METADATA_GROUP)?.machine.findQueue("next")?.state).toBe("deleting");
+  expect(outcomesOf(await bench.completeAll(entries.slice(1), leader))).toEqual([
+    "QUEUE_NOT_FOUND",
+  ]);
+  replica.submit(...must(requests.mock.calls[0], "the held deletion"));
+  await bench.finish(deletion);
+});
+
+test("a leaseholder still asks the leader for a queue whose messages are in group 0", async () => {
+  const bench = new Bench({ nodes: 1, placement: { isDisabled: true } });
+  await bench.create("q");
+  await bench.create("next");
+  const entries = await bench.entriesFor([TO_QUEUE, TO_QUEUE]);
+  await bench.completeAll(entries.slice(0, 1));
+  const calls = vi.spyOn(bench.cluster.node.engine, "call");
+  await bench.completeAll(entries.slice(1));
+  expect(calls.mock.calls.map(([, { kind }]) => kind)).toContain("find");
 });
