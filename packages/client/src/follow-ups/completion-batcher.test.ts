@@ -188,3 +188,28 @@ test("completions that are repeated alone leave permits for other calls", async 
   await completeAll(100);
   expect(await stored()).toEqual([]);
 });
+
+test("a handler that corrects an invalid result keeps the later messages of its FIFO group", async () => {
+  const { cluster, client } = await start();
+  await client.createQueue("q.fifo");
+  const queue = client.queue("q.fifo");
+  await queue.sendBatch(BODIES.map((body) => ({ body, groupId: "g", deduplicationId: body })));
+  const countInFlight = async () =>
+    (await client.peekMessages("q.fifo", { state: "in_flight" })).messages.length;
+  const before: number[] = [];
+  const after: number[] = [];
+  queue.work(
+    async (message) => {
+      before.push(await countInFlight());
+      await expect(queue.complete(message, { result: 1n })).rejects.toThrow();
+      // A release would reach the node together with this renewal.
+      await message.extend(60_000);
+      after.push(await countInFlight());
+      await queue.complete(message, { result: 1 });
+    },
+    { prefetch: 10 },
+  );
+  await cluster.advance(100);
+  expect(Math.max(...before)).toBeGreaterThan(1);
+  expect(after).toEqual(before);
+});

@@ -123,10 +123,12 @@ export abstract class BaseQueue {
       followUps.add("topic", entry.topic, entry.message);
     }
     const receiptHandle = handleOf(receipt);
+    // An invalid result must not count as a failed acknowledgement, which releases the rest of a FIFO group.
+    const encoded = encodeResult(result);
     const run = async (): Promise<boolean> => {
       const request = {
         receiptHandle,
-        result: encodeResult(result),
+        result: encoded,
         followUps: await followUps.all(),
       };
       return (await this.#deps.completions.complete(request, options)) === "effective";
