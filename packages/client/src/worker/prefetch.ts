@@ -7,7 +7,7 @@
  */
 import type { Pacing } from "../consumer/receiver.ts";
 
-/** The worker prefetches as many messages as its handlers finish in this time, which covers a few polls. */
+/** The worker prefetches as many messages as its handlers can finish in this time, which covers a few polls. */
 const PREFETCH_WINDOW_MS = 50;
 const PREFETCH_MAX = 1_000;
 /** A handler is fast if it ends within this time. Fast handlers are counted in periods of the same length. */
@@ -21,6 +21,9 @@ export class PrefetchTuner {
   #count: number;
   #done = 0;
   #sinceMs: number;
+  /** The time that the handlers in `#done` took, with overlapping handlers counted once. */
+  #busyMs = 0;
+  #lastEndMs = Number.NEGATIVE_INFINITY;
   /** The numbers of fast handlers that ended in the current and the previous period. */
   #fast = 0;
   #fastBefore = 0;
@@ -64,6 +67,8 @@ export class PrefetchTuner {
   recordHandler(startedMs: number, nowMs: number): void {
     this.#advance(nowMs);
     this.#done += 1;
+    this.#busyMs += nowMs - Math.max(startedMs, this.#lastEndMs);
+    this.#lastEndMs = nowMs;
     if (nowMs - startedMs < FAST_MS) {
       // If the first handler is fast, the initial count applies at once.
       this.#fast += this.#isFirstHandler ? this.#minimum : 1;
@@ -93,10 +98,15 @@ export class PrefetchTuner {
     this.#advance(nowMs);
     const passedMs = nowMs - this.#sinceMs;
     if (this.#isFixed || passedMs < 1) return;
-    const wanted = Math.ceil((this.#done * PREFETCH_WINDOW_MS) / passedMs);
+    // Concurrent polls end close together, before any handler could have ended.
+    if (this.#done === 0 && passedMs < PREFETCH_WINDOW_MS) return;
+    // Waiting for the cluster does not count. Slow responses would otherwise shrink the polls, and slow it further.
+    const busyMs = Math.max(1, Math.min(passedMs, this.#busyMs));
+    const wanted = Math.ceil((this.#done * PREFETCH_WINDOW_MS) / busyMs);
     // At most double the count in one step, because a few fast handlers do not prove that later handlers will be fast.
     this.#count = Math.max(this.#minimum, Math.min(wanted, 2 * this.#count, PREFETCH_MAX));
     this.#done = 0;
+    this.#busyMs = 0;
     this.#sinceMs = nowMs;
   }
 }
