@@ -278,8 +278,9 @@ export class ByteReader {
 
   /** A varint length and that many bytes as UTF-8; bytes that are not UTF-8 fail the reader. */
   text(): string {
-    const bytes = this.blob();
-    const value = decodeUtf8(bytes);
+    const length = this.varint();
+    if (length === 0) return "";
+    const value = decodeUtf8(this.raw(length));
     if (value === undefined) {
       this.fail();
       return "";

@@ -207,11 +207,16 @@ export function decodeJob(reader: ByteReader): Job {
   const tokenMin = (byte & HAS_TOKEN_MIN) === 0 ? undefined : reader.u48();
   const batchCap = (byte & HAS_BATCH_CAP) === 0 ? undefined : decodeBatchCap(reader);
   const ending = (byte & IS_DONE) === 0 ? "cancelled" : "done";
+  // These fields are read first, because V8 is slow to add the properties that follow a spread.
+  const ttlMs = reader.u32();
+  const expiresAt = reader.u48();
+  const { keepResultMs, owner } = decodeResultOptions(reader);
   const job: Job = {
     priority: priority ?? "normal",
-    ttlMs: reader.u32(),
-    expiresAt: reader.u48(),
-    ...decodeResultOptions(reader),
+    ttlMs,
+    expiresAt,
+    keepResultMs,
+    owner,
     slot: reader.text(),
     firstSentAt: reader.u48(),
     dueAt: reader.u48(),
@@ -236,7 +241,8 @@ export function decodeBatchCap(reader: ByteReader): number {
 function decodeAttempts(reader: ByteReader): Attempt[] {
   const count = reader.u8();
   if (count > ATTEMPTS_MAX) reader.fail();
-  return Array.from({ length: reader.ok ? count : 0 }, () => ({
+  if (count === 0 || !reader.ok) return [];
+  return Array.from({ length: count }, () => ({
     number: reader.u32(),
     failedAtMs: reader.u48(),
     failure: decodeShortText(reader),
