@@ -62,7 +62,7 @@ const FOLDERS = {
   "server/src/broker":
     "messages settings calls status partitions results leases message-changes send topics attributes schedules moves publish queues follow-ups inspect",
   "client/src":
-    "gen api async validation compatibility failures tracing connections rpc admin cluster producer consumer leases results schedules follow-ups topics handles worker",
+    "gen api async validation compatibility failures tracing connections rpc admin cluster producer follow-ups consumer leases results schedules topics handles worker",
   "cli/src":
     "args process render contexts errors cluster certificates completion backups dev doctor init move outbox statefulset work commands",
   "sim/src":

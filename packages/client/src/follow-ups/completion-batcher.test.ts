@@ -81,11 +81,14 @@ async function start(script: Script = {}) {
     followUpOf = (message: string) => ({ queue: "other", message }),
   ) => {
     const outcomes: unknown[] = BODIES.map(() => "pending");
-    (await queue.receive({ maxMessages: 3 })).forEach(async (message, at) => {
+    (await queue.receive({ maxMessages: 3 })).forEach((message, at) => {
       const completion = { result: message.text, send: [followUpOf(message.text)] };
-      outcomes[at] = await queue
+      void queue
         .complete(message, completion)
-        .catch((error: unknown) => KQueueyError.from(error).code);
+        .catch((error: unknown) => KQueueyError.from(error).code)
+        .then((outcome) => {
+          outcomes[at] = outcome;
+        });
     });
     await cluster.advance(ms);
     return outcomes;
