@@ -77,6 +77,12 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "byId.get(messageId) ?? results[0];",
     tuning: { features: ["history", "results", "slowJobs"] },
   }),
+  bug("batched-completions-share-a-result", "results", {
+    file: "client/src/follow-ups/completion-batcher.ts",
+    find: "this.#queue, entries),",
+    replace: "this.#queue, entries.map((each) => ({ ...each, result: entries[0].result }))),",
+    tuning: { features: ["history", "results"] },
+  }),
   bug("renewal-is-shorter-than-the-worker-assumes", "exclusive-leases", {
     file: "client/src/leases/lease-manager.ts",
     find: "        ms: leaseMs,",
