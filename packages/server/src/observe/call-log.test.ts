@@ -1,4 +1,5 @@
 /** Tests which calls are logged and how suppressed lines are reported. */
+import { nodeId } from "@kqueuey/base";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { CallAborter } from "../broker/call-signal.ts";
 import { CallLog } from "./call-log.ts";
@@ -20,7 +21,7 @@ function setUp() {
     const context = { principal: "shop", from: "10.0.0.1", signal: new CallAborter() };
     log.completed({ operation, args: [context, "orders"], tookMs, ...(code && { code }) });
   };
-  return { complete, lines };
+  return { complete, lines, log };
 }
 
 test("a receive that fails on the server side is logged, but a long wait or a cancellation is not", () => {
@@ -32,6 +33,13 @@ test("a receive that fails on the server side is logged, but a long wait or a ca
   expect(lines).toEqual([
     "WARN  call operation=receive queue=orders who=shop from=10.0.0.1 tookMs=10002 answer=UNAVAILABLE",
   ]);
+});
+
+test("a forwarded call is slow only if it does not wait by design", () => {
+  const { log, lines } = setUp();
+  for (const requestKind of ["receive", "watch", "result", "command"] as const)
+    log.served({ callId: "a", from: nodeId(2), requestKind, durationMs: 2_500, result: "done" });
+  expect(lines).toEqual([expect.stringContaining("asked=command")]);
 });
 
 test("the number of suppressed lines is logged at the end of the window, even without further failures", () => {

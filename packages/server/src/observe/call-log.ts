@@ -12,8 +12,9 @@ import type { Operation } from "../broker/operations.ts";
 import type { LogFields, Logger } from "./log.ts";
 import { RecentRefusals } from "./recent-refusals.ts";
 
-/** A call that takes this long is logged. Receives are exempt, because they wait for messages by design. */
+/** A call that takes this long is logged. Long polls are exempt, because they wait by design. */
 const SLOW_MS = 1_000;
+const LONG_POLLS: ReadonlySet<ServedCall["requestKind"]> = new Set(["receive", "watch", "result"]);
 /** The maximum number of lines per window. Further calls are only counted. */
 const LINES_MAX = 20;
 const WINDOW_MS = 10_000;
@@ -82,7 +83,7 @@ export class CallLog {
 
   /** Logs a call that another node forwarded to this node's engine. */
   served({ callId: requestId, from: node, requestKind, durationMs, result }: ServedCall): void {
-    const isSlow = durationMs >= SLOW_MS && requestKind !== "receive";
+    const isSlow = durationMs >= SLOW_MS && !LONG_POLLS.has(requestKind);
     const isProblem = isSlow || hasFailed(result) || result === "not-leader";
     if (!isProblem && !this.#options.all) return;
     // Operators filter on these field names and values, so they do not follow the engine's internal names.
