@@ -144,7 +144,7 @@ export class TestGroup extends Log {
       clusterNow: () => 0,
       duplicates: new DroppedDuplicates(),
       group: this.id,
-      isOversized: () => false,
+      holdsMovesTo: () => false,
       bodyStatuses: () => statusOf,
       failed: () => undefined,
       node: {

@@ -81,8 +81,8 @@ export interface CourierDeps
   machine(): Pick<QueueMachine, "transfers" | "transit" | "topics" | "appliedIndex" | "level">;
   /** Returns the cluster time. */
   clusterNow(): number;
-  /** Returns true if a queue holds more than its share of memory or disk space. */
-  isOversized(queue: number): boolean;
+  /** Returns true if a move task to this queue would take the memory or disk space of other queues. */
+  holdsMovesTo(queue: number): boolean;
   /** Returns a function that tells which bodies are lost now. */
   bodyStatuses(): (ref: BodyRef) => BodyStatus;
   failed(failure: StoreFailure): void;
@@ -250,7 +250,7 @@ export class Courier implements LeaderTask {
         continue;
       // A move task has no producer that could be refused, so it waits until its destination has been drained.
       if (
-        this.#deps.isOversized(lane.target) &&
+        this.#deps.holdsMovesTo(lane.target) &&
         this.#deps.machine().transfers.startsWithMove(lane)
       )
         continue;

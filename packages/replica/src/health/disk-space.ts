@@ -53,13 +53,6 @@ export class DiskSpace {
     return this.#peers.size === 0 && this.restricted.disk.isEmpty && this.ownRoom === undefined;
   }
 
-  /** Whether a queue's leader has found it to be above its share of memory or disk space. */
-  isOversized(queue: number): boolean {
-    const { disk, memory } = this.restricted;
-    if (disk.isEmpty && memory.isEmpty) return false;
-    return (disk.exceededShareOf(queue) ?? memory.exceededShareOf(queue)) !== undefined;
-  }
-
   get ownRoom(): DiskRoom | undefined {
     return this.#deps.room();
   }

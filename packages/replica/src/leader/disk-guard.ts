@@ -32,6 +32,8 @@ const FLOOR = {
 const SEND_FLOOR = WAL_SEGMENTS - 0.5;
 /** The room that a growing transfer to an oversized queue must leave while the disks are not full. */
 const OVERSIZED_FLOOR = WAL_SEGMENTS + 0.5;
+/** The same for a move task, whose shipments in flight are not yet reflected in the room. */
+const MOVE_FLOOR = OVERSIZED_FLOOR + 1;
 /** A target that holds less than this part of a segment is almost empty. */
 const ALMOST_EMPTY = 1 / 64;
 /** The room does not reflect commands in flight, so on full disks a leader has at most this part of a segment. */
@@ -109,6 +111,17 @@ export class DiskGuard {
     if (storing.isTransfer) return this.#checkDelivery(command, [id]);
     if (this.#isFullForSends) return DISKS_FULL;
     return id === 0 ? undefined : this.#checkShare(storing);
+  }
+
+  /**
+   * Returns true if a move task would take the room of other queues by filling this one. A move frees as much as it
+   * stores, but only after compaction. Full disks have no room left to protect, and admit it like any other transfer.
+   */
+  holdsMovesTo(queue: number): boolean {
+    const { disks, space } = this.#deps;
+    if (this.isAmple || space.restricted.disk.exceededShareOf(queue) === undefined) return false;
+    const { roomBytes, segmentBytes } = disks.quorumRoom;
+    return disks.acceptsSends && roomBytes < MOVE_FLOOR * segmentBytes;
   }
 
   /** A node with enough room briefly reports a full disk if a compaction has raced with its preallocation. */

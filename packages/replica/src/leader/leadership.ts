@@ -158,11 +158,11 @@ export class Leadership {
     node.budgets.add(this.#usage);
     this.receives = this.#createReceiveHandler();
     const reconciler = new Reconciler(context, this.#deletions);
-    this.#courier = this.#createCourier();
+    const disk = this.#createDiskGuard();
+    this.#courier = this.#createCourier(disk);
     const isSuspended = (): boolean => this.#freeze.isActive || !deps.fullDisks.acceptsSends;
     const schedules = new ScheduleTasks({ isSuspended, node, group: deps.group, ...context });
     this.#memory = this.#createMemoryGuard();
-    const disk = this.#createDiskGuard();
     this.#tasks = [
       disk.charges,
       this.#barrier,
@@ -240,7 +240,7 @@ export class Leadership {
     });
   }
 
-  #createCourier(): Courier {
+  #createCourier(disk: DiskGuard): Courier {
     const deps = this.#deps;
     const { clock, node } = deps;
     return new Courier({
@@ -249,7 +249,9 @@ export class Leadership {
       followUps: this.#barrier.followUps,
       node,
       group: deps.group,
-      isOversized: (queue) => node.diskSpace.isOversized(queue),
+      holdsMovesTo: (queue) =>
+        disk.holdsMovesTo(queue) ||
+        node.diskSpace.restricted.memory.exceededShareOf(queue) !== undefined,
       bodyStatuses: () => deps.lost.statuses(),
       failed: (failure) => deps.storeFailed(failure),
       ...this.#context,
