@@ -117,7 +117,7 @@ test.for(["handler", "batch handler"])("the results of a %s share one call", asy
 
 test("a lone completion does not wait for others", async () => {
   const { queue, calls } = await start();
-  // The clock stands still, so any wait would never end.
+  // The clock does not advance, so any wait would never end.
   for (const message of await queue.receive({ maxMessages: 3 }))
     await queue.complete(message, { result: 1 });
   expect(calls).toEqual(["complete", "complete", "complete"]);

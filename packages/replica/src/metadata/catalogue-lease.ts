@@ -41,7 +41,7 @@ export class CatalogueLease {
     const replica = this.#engine.replica(METADATA_GROUP);
     if (replica === undefined || replica.machine.level < CATALOGUE_LEASE_LEVEL) return undefined;
     const read = this.#read;
-    // The monotonic clock may stand still while the machine is suspended, so either clock ends the lease.
+    // The monotonic clock may pause while the machine is suspended, so either clock ends the lease.
     const ageMs = Math.max(nowMs - read.nowMs, wallMs - read.wallMs);
     if (ageMs >= CATALOGUE_LEASE_MS / 2 && !this.#isRenewing) this.#renew(nowMs, wallMs);
     if (ageMs >= CATALOGUE_LEASE_MS) return undefined;
