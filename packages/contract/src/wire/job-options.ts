@@ -15,20 +15,13 @@ export interface HotJobOptions {
 
 /** Writes the options as field `field`. */
 export function encodeJobOptions(writer: WireWriter, field: number, job: HotJobOptions): void {
-  const {
-    priority = "",
-    ttlMs = 0,
-    slot = "",
-    uniqueSlot = "",
-    maxDelayMs,
-    keepResultMs = 0,
-  } = job;
+  const { slot = "", uniqueSlot = "", maxDelayMs } = job;
   const mark = writer.begin(field, slot.length + uniqueSlot.length + 16);
-  writer.textFieldUnlessEmpty(1, priority);
-  writer.uintFieldUnlessZero(2, ttlMs);
+  writer.textFieldUnlessEmpty(1, job.priority ?? "");
+  writer.uintFieldUnlessZero(2, job.ttlMs ?? 0);
   writer.textFieldUnlessEmpty(3, slot);
   if (maxDelayMs !== undefined) writer.uintField(4, maxDelayMs);
-  writer.uintFieldUnlessZero(5, keepResultMs);
+  writer.uintFieldUnlessZero(5, job.keepResultMs ?? 0);
   writer.textFieldUnlessEmpty(6, uniqueSlot);
   writer.end(mark);
 }
