@@ -110,7 +110,7 @@ describe("follow-up messages and results", () => {
     expect([dead?.lastError, worker.stats().failed]).toEqual([expect.stringContaining(cause), 1]);
   });
 
-  test("a unique job whose result nobody has asked for succeeds with any return value", async () => {
+  test("a unique job succeeds with any return value if no sender has asked for its result", async () => {
     const { kq, queue } = await startJobCluster({ attempts: 5 });
     await queue.send({ body: "a", slot: "s", replace: false });
     const worker = queue.work(() => 1n);

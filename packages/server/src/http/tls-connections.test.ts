@@ -78,7 +78,7 @@ test("a client that stalls in the TLS handshake does not block shutdown", async 
   while (listener.connections > 0) await new Promise((resolve) => setImmediate(resolve));
 }, 5_000);
 
-test("a plaintext request to a TLS-only listener is told to use HTTPS", async () => {
+test("a TLS-only listener responds to a plaintext request with a hint to use HTTPS", async () => {
   const listener = createListener(
     { host: "127.0.0.1", port: 0, certificate: makeCertificate() },
     { requests: [], upgrades: [] },

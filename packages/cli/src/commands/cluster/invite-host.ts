@@ -74,7 +74,7 @@ export async function inviteHost(
       learnMembers(context, options, [...nodes, { role: "joining", clientUrl }]);
     });
   } catch (error) {
-    // If the revocation fails too, the invitation is harmless, because nobody has its token.
+    // If the revocation fails too, the invitation is harmless, because no node has received its token.
     await admin.revokeInvitation(id).catch(() => undefined);
     throw error;
   }

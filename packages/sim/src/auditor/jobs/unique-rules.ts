@@ -11,7 +11,7 @@ export function occupantOf(queue: Queue, send: SendOptions, at: Moment): Message
   return newest.state !== "leased" && hasExpired(newest, at) ? undefined : newest;
 }
 
-/** Makes an occupant keep its result for a duplicate, unless its worker has been told that nobody wants one. */
+/** Makes an occupant keep its result for a duplicate, unless its current delivery did not request a result. */
 export function shareResult(occupant: Message, { keepResultMs }: SendOptions): void {
   const { job, state } = occupant;
   if (job === undefined || (state === "leased" && !job.isUnique && job.keepResultMs === 0)) return;
