@@ -61,7 +61,7 @@ export const SERVER_COMMANDS: readonly ServerCommand[] = [
   },
   {
     name: "recover",
-    summary: "export a stopped node's data after a permanent loss of quorum",
+    summary: "recover a data group or the whole cluster after a permanent loss of quorum",
     load: async () => (await import("./backup/recover.ts")).addRecover,
   },
   {

@@ -439,7 +439,7 @@ const shape = {
     argument: "<path>",
     fallback: undefined,
     form: "the path of a YAML file with queues and schedules, as for kqueuey apply",
-    doc: "Create the queues, schedules and topics of this file that do not exist yet. Existing ones are never changed. The file is read at startup, and the node is ready only after all of them exist.",
+    doc: "Create the queues, schedules and topics of this file that do not exist yet. Existing ones are never changed. The file is read at startup, and readiness waits up to a minute for their creation.",
   }),
   backupTo: key(optional(parseBackupTo), {
     argument: "<location>",

@@ -952,7 +952,7 @@ export const RemoveMessagesResponseSchema: GenMessage<RemoveMessagesResponse> = 
  */
 export const JobService: GenService<{
   /**
-   * Removes a waiting message or a dead letter. It never interrupts a handler.
+   * Removes a waiting message or a dead letter. With `running`, it also cancels a message in flight.
    *
    * @generated from rpc kqueuey.v1.JobService.CancelMessage
    */
