@@ -20,17 +20,17 @@ import { ROOT } from "../bootstrap.mjs";
 import { ERROR_TABLES } from "./errors.ts";
 import { API_LIMITS_TABLE, JOB_LIMITS_TABLE, QUEUE_LIMITS_TABLE } from "./limits.ts";
 import { codeList, table, withSections } from "./markdown.ts";
-import { methodTable } from "./methods.ts";
+import { methodList } from "./methods.ts";
 import { alertTable, metricTables } from "./metrics.ts";
 import { permissionRows } from "./permissions.ts";
 import { ATTRIBUTE_NAMES, ATTRIBUTE_VALUES } from "./queue-attributes.ts";
 import { SETTINGS_TABLE } from "./settings.ts";
 
-/** A case that links to a section of the page is an extension, which that section already describes. */
+/** A case that links to a section of the page is left out, because that section already describes it. */
 const sqsDifferences = table(
   ["Case", "Amazon SQS", "KQueuey"],
   BEHAVIOURS.flatMap(({ action, behaviour, service, ours }) =>
-    ours === undefined || behaviour.includes("](#")
+    ours === undefined || `${behaviour} ${ours}`.includes("](#")
       ? []
       : [[`${action}: ${behaviour}`, service, ours]],
   ),
@@ -46,12 +46,12 @@ const queueAttributes = [
 const nativeMethods = Object.fromEntries(
   [QueueService, JobService, TopicService, InspectService, ClusterService].map((service) => [
     service.name,
-    methodTable(service),
+    methodList(service),
   ]),
 );
 
 const PAGES: Readonly<Record<string, (page: string) => string | Promise<string>>> = {
-  "docs/reference/admin.md": withSections({ table: methodTable(AdminService) }),
+  "docs/reference/admin.md": withSections({ methods: methodList(AdminService) }),
   "docs/reference/cli.md": regenerateManual,
   "docs/reference/errors.md": withSections({ table: ERROR_TABLES }),
   "docs/reference/native.md": withSections(nativeMethods),

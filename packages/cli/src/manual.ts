@@ -35,13 +35,20 @@ const STUB_CONTEXT: CliContext = {
   mainPath: "",
 };
 
+/** Returns one row for each section of the help, with its commands and their subcommands. */
 function commandTable(program: Command): string {
-  const rows = commandsOf(program).map((command) => {
-    const usage = command.usage().replace("[options]", "").trim();
-    const words = [...pathOf(command), usage].join(" ").trim();
-    return `| \`${words.replaceAll("|", "\\|")}\` | ${command.summary()} |`;
+  const commands = visibleDescendants(program).filter(({ parent }) => parent === program);
+  const rows = [...new Set(commands.map((command) => command.helpGroup()))].map((section) => {
+    const names = commands.filter((command) => command.helpGroup() === section).map(formatCommand);
+    return `| ${section.replace(/:$/, "")} | ${names.join(", ")} |`;
   });
-  return ["| Command | Description |", "|---|---|", ...rows].join("\n");
+  return ["| Subject | Commands |", "|---|---|", ...rows].join("\n");
+}
+
+function formatCommand(command: Command): string {
+  const name = `**\`${command.name()}\`**`;
+  const subcommands = commandsOf(command).map((each) => `\`${each.name()}\``);
+  return subcommands.length === 0 ? name : `${name} (${subcommands.join(", ")})`;
 }
 
 /** Returns the visible leaf commands. */

@@ -1,6 +1,5 @@
 /** Runs the tests in docs/guides/testing.md exactly as they are printed, and tests what its prose describes. */
 import assert from "node:assert/strict";
-import * as sdk from "@aws-sdk/client-sqs";
 import { test } from "vitest";
 import * as library from "../src/index.ts";
 import * as testing from "../src/testing/index.ts";
@@ -13,7 +12,6 @@ for (const snippet of snippets) {
   await runSnippet(snippet, {
     "node:assert/strict": assert,
     "node:test": { test },
-    "@aws-sdk/client-sqs": sdk,
     "@kqueuey/client": library,
     "@kqueuey/client/testing": testing,
   });
