@@ -4,7 +4,7 @@ import { must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { LEVEL_MIN } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { JobBench } from "../../test/job-bench.ts";
 import { BEFORE_GROUPS, migrate, receiveOld, restartAll } from "../../test/old-data.ts";
 import { context, message } from "../../test/partition-bench.ts";
@@ -13,6 +13,8 @@ import { restoreCluster } from "../backup/testing/group-backups.ts";
 import { servedLevel } from "../members/feature-level.ts";
 import type { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Broker } from "./broker.ts";
+import { RequestIds } from "./calls/request-ids.ts";
+import { digestOf } from "./messages/digests.ts";
 
 /** Returns a cluster at an earlier level, with the queue `old` in group 0 and the queue `q` in a data group. */
 async function atLevel(level: number): Promise<JobBench> {
@@ -146,6 +148,30 @@ test.each(Object.entries(STARTS))(
     expect(await bench.describe("new")).toMatchObject({ attributes: { jobs: { attempts: 2 } } });
   },
 );
+
+test("a send to release 0.1.0 that is retried during the migration is stored once", async () => {
+  const bench = new JobBench(BEFORE_GROUPS);
+  const { cluster } = bench;
+  await bench.create("old");
+  await bench.sendOne("old", "a");
+  cluster.advance(500);
+  const call = { ...context(), requestId: "r" };
+  const send = () => bench.finish(cluster.broker.send(call, "old", [message("b")]));
+  // The request ids of that release did not cover the content.
+  const hash = digestOf([call.principal, "send", "old", "r"].join("\0"), 16);
+  const spy = vi.spyOn(RequestIds.prototype, "make").mockReturnValue({ kind: "hash", hash });
+  await send();
+  spy.mockRestore();
+
+  restartAll(cluster);
+  cluster.advanceUntil(
+    "the node has replayed the creation of the queue",
+    () => cluster.node.engine.replica(METADATA_GROUP)?.machine.findQueue("old") !== undefined,
+  );
+  expect(cluster.node.engine.replica(METADATA_GROUP)?.machine.isKnownRequestHash(hash)).toBe(false);
+  await retrying(cluster, send);
+  expect(await bench.texts("old")).toEqual(["a", "b"]);
+});
 
 test("a queue that is created while a migration waits for its quorum does not go to group 0", async () => {
   const bench = new JobBench(BEFORE_GROUPS);

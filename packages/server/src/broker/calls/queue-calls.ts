@@ -16,6 +16,7 @@ import {
   claimedFingerprint,
   hashAtPartition,
   isKeyHash,
+  LEVEL_MIN,
   MOVED_SEQUENCE,
   PARTITIONED,
   routeOfKey,
@@ -129,9 +130,13 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     },
   ): Promise<T> {
     let context = caller;
+    // The request id of a retry depends on the earlier release's calls, which the local replica has all applied only
+    // after the migration. A lookup at the leader waits for that.
+    const isMigrated = (this.engine.replica(METADATA_GROUP)?.machine.level ?? 0) >= LEVEL_MIN;
     let location =
       // The local lookup nearly always succeeds, which avoids an `await` on every call.
-      this.directory.findLocal(queue) ?? (await this.directory.findAtLeader(queue, caller.signal));
+      (isMigrated ? this.directory.findLocal(queue) : undefined) ??
+      (await this.directory.findAtLeader(queue, caller.signal));
     for (let refreshes = 0; ; ) {
       try {
         return await call(location, context);
