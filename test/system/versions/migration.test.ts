@@ -106,6 +106,8 @@ test("a cluster with TLS and stored access keys serves no anonymous call during 
 }) => {
   const { program } = await buildRelease(releaseOf("0.2.0"), skip);
   const site = await SecureSite.create();
+  // Release 0.2.0 has no `init`, and does not know the right `metrics` that the current one writes.
+  site.install((await buildRelease(releaseOf("1.0.0"), skip)).program);
   await site.init();
   site.install(program);
   for (const id of NODES) site.start(id);
