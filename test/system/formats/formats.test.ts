@@ -1,24 +1,35 @@
 /** Starts the current version on data directories and backups of earlier versions, which it must migrate. */
-import { readdirSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { createClient } from "@kqueuey/client";
 import { describe, expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
-import { identityFlags } from "../harness/commands.ts";
+import { identityFlags, run } from "../harness/commands.ts";
 import { Program } from "../harness/node-process.ts";
 import { listAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { expectLowestLevel } from "../versions/cluster-checks.ts";
 import { LOWEST_LEVEL } from "../versions/releases.ts";
 import { checkContents, checkRestoredContents, notesOf } from "./contents.ts";
-import { BACKUP_FILE, BACKUP_FOLDER, DATA_FOLDER, RESTORED_FOLDER } from "./directories.ts";
+import {
+  BACKUP_FILE,
+  BACKUP_FOLDER,
+  DATA_FOLDER,
+  OPERATIONS_FOLDER,
+  REPOSITORY,
+  RESTORED_FOLDER,
+} from "./directories.ts";
+import { checkAccessKeys, sealingKeyOf } from "./features/access-keys.ts";
 import { checkFeatures } from "./features/catalogue.ts";
 import { checkArrivals } from "./features/transit.ts";
 import { type Fixture, prepareFixture } from "./recorded-cluster.ts";
 import { clockOf } from "./shifted-clock.ts";
 
 /** The feature levels of the fixtures from release 1.0.0, by the release with which their names begin. */
-const RECORDED_LEVELS = new Map([["1.0.0", 7]]);
+const RECORDED_LEVELS = new Map([
+  ["1.0.0", 7],
+  ["1.1.0", 8],
+]);
 
 describe("disk format compatibility", () => {
   const files = readdirSync(DATA_FOLDER);
@@ -36,9 +47,7 @@ describe("disk format compatibility", () => {
 
   test.each(readdirSync(BACKUP_FOLDER))("the backup %s restores all its messages", async (file) => {
     const { cluster, notes } = await prepareFixture(new URL(file, BACKUP_FOLDER), 1);
-    const args = ["restore", join(cluster.folder, BACKUP_FILE), ...identityFlags(cluster, 1)];
-    const restore = new Program(args, { env: clockOf(cluster.folder) });
-    expect((await restore.ended()).code, restore.output).toBe(0);
+    await restore(cluster, BACKUP_FILE);
     cluster.startAll();
     await expectLevel(cluster, file);
     await using client = createClient({ endpoints: cluster.endpoints });
@@ -61,6 +70,41 @@ describe("disk format compatibility", () => {
     },
   );
 });
+
+describe.each(readdirSync(OPERATIONS_FOLDER))("the fixture %s", (file) => {
+  test("a node keeps its access keys, and recognises the repository's backups as its own", async () => {
+    const { cluster, notes } = await prepareFixture(new URL(file, OPERATIONS_FOLDER), 1);
+    const repository = join(cluster.folder, REPOSITORY);
+    const summaries = (): string[] =>
+      readdirSync(join(repository, "backups")).filter((name) => name.endsWith(".json"));
+    expect(summaries()).toHaveLength(2);
+    cluster.start(1, sealingKeyOf(cluster.folder));
+    await expectLevel(cluster, file);
+    await run(["backup", repository, "--retain", "1", "--endpoint", cluster.url(1)]);
+    expect(summaries()).toHaveLength(1);
+    const keys = [...listAt(notes, "savedKeys"), ...listAt(notes, "loggedKeys")];
+    await checkAccessKeys(cluster.url(1), keys);
+  });
+
+  test("an automatic backup restores its messages and its access keys", async () => {
+    const { cluster, notes } = await prepareFixture(new URL(file, OPERATIONS_FOLDER), 1);
+    await run(["verify", join(cluster.folder, REPOSITORY)]);
+    rmSync(cluster.node(1).directory, { recursive: true });
+    await restore(cluster, REPOSITORY);
+    cluster.start(1, sealingKeyOf(cluster.folder));
+    await expectLevel(cluster, file);
+    await using client = createClient({ endpoints: cluster.endpoints });
+    await checkFeatures({ client, url: cluster.url(1) }, listAt(notes, "features"), true);
+    await checkAccessKeys(cluster.url(1), listAt(notes, "savedKeys"));
+  });
+});
+
+/** Restores node 1 from a location in the cluster's folder. */
+async function restore(cluster: Cluster, location: string): Promise<void> {
+  const args = ["restore", join(cluster.folder, location), ...identityFlags(cluster, 1)];
+  const program = new Program(args, { env: clockOf(cluster.folder) });
+  expect((await program.ended()).code, program.output).toBe(0);
+}
 
 /** Starts a cluster on a fixture's directories. */
 async function startFixture(file: URL, defaultNodes: number): Promise<Fixture> {

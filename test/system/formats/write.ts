@@ -2,7 +2,7 @@
  * Records data directories and backups of the current version as fixtures for formats.test.ts. Run it once for each
  * new format, with the fixtures' name and their contents, and never again after that format has been released:
  *
- *     node scripts/run.mjs test/system/formats/write.ts 1.0.0-features features
+ *     node scripts/run.mjs test/system/formats/write.ts 1.1.0-features features
  *
  * A file in the repository has at most 64 KiB, so the contents are divided among the recordings in `RECORDINGS`.
  * Add `--drop-replicas` after `queues` if the format of the WAL has changed. It makes the fixture larger.
@@ -23,11 +23,15 @@ import {
   BACKUP_FOLDER,
   CLUSTER_ID,
   DATA_FOLDER,
+  OPERATIONS_FOLDER,
+  REPOSITORY,
   RESTORED_FOLDER,
 } from "./directories.ts";
+import { sealingKeyOf, writeAccessKeys } from "./features/access-keys.ts";
 import { BULK_BODY, BULK_COUNT, OUTAGE_MS } from "./features/backlogs.ts";
 import { AGEING_FEATURES, BULK_FEATURES, FEATURES, writeFeatures } from "./features/catalogue.ts";
-import { RECORDED_AT_MS } from "./features/feature.ts";
+import { DAY_MS, RECORDED_AT_MS } from "./features/feature.ts";
+import { UNIQUE_JOBS } from "./features/jobs.ts";
 import { createTarget, sendFollowUps, TARGET_QUEUE } from "./features/transit.ts";
 import { changeJobsInLog, populateJobs } from "./job-contents.ts";
 import { pack, unpack } from "./packed-folders.ts";
@@ -42,7 +46,9 @@ const WAIT_MS = 300_000;
 const RECORDINGS = new Map([
   ["queues", { nodes: NODES, record: recordQueues }],
   ["features", { nodes: 1, record: recordFeatures }],
+  ["aged", { nodes: 1, record: recordAged }],
   ["log", { nodes: 1, record: recordLog }],
+  ["operations", { nodes: 1, record: recordOperations }],
   // With five nodes, group 0 keeps its quorum while a data group has lost its own.
   ["transit", { nodes: 5, record: recordTransit }],
 ]);
@@ -96,17 +102,26 @@ async function recordQueues(): Promise<void> {
   save(DATA_FOLDER, pack(cluster.folder, all));
 }
 
-/** Records each feature in a checkpoint and some in the log, and then a backup of the checkpoint and its restore. */
+/** Records each feature in a checkpoint. */
 async function recordFeatures(): Promise<void> {
+  await recordCheckpoint(await writeFeatures(connection, "saved", FEATURES), {});
+}
+
+/** Records features after compaction and archiving, a detached segment, and a log that follows the checkpoint. */
+async function recordAged(): Promise<void> {
   const aged = await writeFeatures(connection, "aged", AGEING_FEATURES);
   await compactAndArchive();
   const bulk = await writeFeatures(connection, "saved", BULK_FEATURES);
-  const saved = [...aged, ...bulk, ...(await writeFeatures(connection, "saved", FEATURES))];
+  await recordCheckpoint([...aged, ...bulk], AGEING_FEATURES);
+}
+
+/** Records a checkpoint with the `saved` instances and a log with `logged`, and then a backup and its restore. */
+async function recordCheckpoint(saved: readonly unknown[], logged: typeof FEATURES): Promise<void> {
   mkdirSync(backupFolder);
   await backUp();
   const backup = pack(backupFolder, { features: saved, writtenAtMs: now() });
   rmSync(backupFolder, { recursive: true });
-  await recordLog(AGEING_FEATURES, saved);
+  await recordLog(logged, saved);
   save(BACKUP_FOLDER, backup);
 
   rmSync(cluster.node(1).directory, { recursive: true });
@@ -125,6 +140,31 @@ async function recordLog(logged = FEATURES, saved: readonly unknown[] = []): Pro
   await stop([1]);
   assert.equal(manifestsOf(1), checkpoints, "a checkpoint covers the commands for the log");
   save(DATA_FOLDER, pack(cluster.folder, { features, nodes: 1, writtenAtMs: now() }));
+}
+
+/** Records a repository with a manual and an automatic backup, and access keys in a checkpoint and in the log. */
+async function recordOperations(): Promise<void> {
+  const sealingKey = sealingKeyOf(cluster.folder);
+  writeFileSync(sealingKey.KQUEUEY_SEALING_KEY_FILE, "the sealing key of the format fixtures\n");
+  const repository = join(cluster.folder, REPOSITORY);
+  await client.createQueue("empty");
+  await backUp(repository);
+  await stop([1]);
+  // This makes the first automatic backup due as soon as it is configured.
+  now = setClock(cluster.folder, now() + DAY_MS);
+  cluster.start(1, sealingKey);
+  await cluster.leader();
+  const savedKeys = await writeAccessKeys(connection.url, "saved");
+  const features = await writeFeatures(connection, "saved", { unique: UNIQUE_JOBS });
+  await stop([1]);
+  const node = cluster.start(1, { ...sealingKey, KQUEUEY_BACKUP_TO: repository });
+  await until(() => node.output.includes("backup.completed"), { what: "an automatic backup" });
+  const checkpoints = manifestsOf(1);
+  const loggedKeys = await writeAccessKeys(connection.url, "logged");
+  await stop([1]);
+  assert.equal(manifestsOf(1), checkpoints, "a checkpoint covers the commands for the log");
+  const notes = { features, savedKeys, loggedKeys, writtenAtMs: now() };
+  save(OPERATIONS_FOLDER, pack(cluster.folder, notes));
 }
 
 /** Records messages in transit from topics and from a deleted and a purged queue, in a checkpoint and in the log. */
@@ -233,9 +273,8 @@ async function checkpointAll(): Promise<void> {
   }
 }
 
-async function backUp(): Promise<void> {
-  const file = join(backupFolder, BACKUP_FILE);
-  const program = new Program(["backup", file, "--endpoint", cluster.url(1)]);
+async function backUp(location = join(backupFolder, BACKUP_FILE)): Promise<void> {
+  const program = new Program(["backup", location, "--endpoint", cluster.url(1)]);
   assert.equal((await program.ended()).code, 0, program.output);
 }
 

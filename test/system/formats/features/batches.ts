@@ -1,6 +1,6 @@
 /** Defines the stored batches, range tombstones and batch keys of the fixtures from feature level 6. */
 import assert from "node:assert/strict";
-import { type Feature, type Instance, RECORDED_AT_MS, take } from "./feature.ts";
+import { drain, type Feature, type Instance, RECORDED_AT_MS, take, textsOf } from "./feature.ts";
 
 const LEASED = 3;
 
@@ -64,6 +64,38 @@ export const BATCH_KEY: Feature = {
   async check(instance) {
     assert.deepEqual(await sendKeyedBatch(instance), instance.notes);
     assert.equal((await instance.client.describeQueue(instance.name)).available, 2);
+  },
+};
+
+const MIXED_MESSAGES = [
+  { body: "old", slot: "s", key: "old" },
+  { body: "new", slot: "s" },
+  { body: "unique", slot: "u", replace: false, key: "unique" },
+  { body: "duplicate", slot: "u", replace: false, key: "duplicate" },
+  { body: "plain", key: "plain" },
+] as const;
+const KEYED_EVENTS = ["first", "second"].map((body) => ({ body, key: body }));
+
+/** A send and a publish whose messages have their own keys. From feature level 8, each batch is one command. */
+export const MESSAGE_KEYS: Feature = {
+  async write({ client, name }) {
+    await client.createQueue(name);
+    const { ids = [] } = await client.queue(name).sendBatch(MIXED_MESSAGES, { ids: true });
+    await client.topic(name).subscribe(name);
+    await client.topic(name).publishBatch(KEYED_EVENTS);
+    return ids.map((sent) => sent?.messageId ?? "");
+  },
+
+  async check({ client, name, notes }) {
+    const queue = client.queue(name);
+    const stored = textsOf(await drain(queue, 5));
+    assert.deepEqual(stored, ["new", "unique", "plain", "first", "second"]);
+    // The slots are free now, so only the keys can make these messages duplicates.
+    for (const [i, message] of MIXED_MESSAGES.entries())
+      if ("key" in message) assert.equal((await queue.send(message)).messageId, notes[i]);
+    for (const event of KEYED_EVENTS)
+      assert.equal((await client.topic(name).publish(event)).duplicate, true);
+    await drain(queue, 0);
   },
 };
 

@@ -5,9 +5,11 @@
 import assert from "node:assert/strict";
 import { listAt, textAt } from "../../harness/rpc.ts";
 import { DETACHED_SEGMENT, PAGE_RUNS, POSTPONEMENTS } from "./backlogs.ts";
-import { BATCH_KEY, storedBatch } from "./batches.ts";
+import { BATCH_KEY, MESSAGE_KEYS, storedBatch } from "./batches.ts";
 import type { Connection, Feature } from "./feature.ts";
 import { CHANGED_JOBS, FOLLOW_UPS, HISTORY, PARTITIONED_JOBS, UNIQUE_JOBS } from "./jobs.ts";
+import { BATCH_CAP, PURGED_JOB } from "./leases.ts";
+import { IMPORTS, SKIPPED_MOVE } from "./moves.ts";
 import { EARLIER_RECEIPTS } from "./receipts.ts";
 import {
   COPY_METADATA,
@@ -29,6 +31,8 @@ export const AGEING_FEATURES: Features = {
   "batch-key": BATCH_KEY,
   repartitioned: REPARTITIONED_TOPIC,
   runs: PAGE_RUNS,
+  "message-keys": MESSAGE_KEYS,
+  imports: IMPORTS,
 };
 
 /** The features that are recorded both in a checkpoint and in the log, by the names that the fixtures store. */
@@ -45,6 +49,9 @@ export const FEATURES: Features = {
   deleted: DELETED_TOPIC,
   "follow-ups": FOLLOW_UPS,
   unique: UNIQUE_JOBS,
+  skipped: SKIPPED_MOVE,
+  purged: PURGED_JOB,
+  "batch-cap": BATCH_CAP,
   backlog: FIFO_TOPIC,
 };
 

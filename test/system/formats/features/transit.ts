@@ -14,7 +14,7 @@ export async function createTarget(client: ClusterClient): Promise<void> {
   for (const topic of TOPICS) await client.topic(topic).subscribe(TARGET_QUEUE);
 }
 
-/** Sends follow-up messages from `source` to the target, directly and through each topic. Returns their bodies. */
+/** Sends follow-up messages to the target, directly and through each topic. Returns the bodies to expect. */
 export async function sendFollowUps(
   client: ClusterClient,
   source: string,
@@ -23,9 +23,11 @@ export async function sendFollowUps(
   const queue = client.queue(source);
   await queue.send("job");
   const publish = TOPICS.map((topic) => ({ topic, message: `${body} through ${topic}` }));
-  const send = [{ queue: TARGET_QUEUE, message: { body, key: body } }];
+  const unique = { body: `unique ${body}`, slot: body, replace: false } as const;
+  const direct = [{ body, key: body }, unique, { ...unique, body: "duplicate" }];
+  const send = direct.map((message) => ({ queue: TARGET_QUEUE, message }));
   await queue.complete(await takeOne(queue), { send, publish });
-  return [body, ...publish.map(({ message }) => message)];
+  return [body, unique.body, ...publish.map(({ message }) => message)];
 }
 
 /** Throws unless each of the messages arrives exactly once. */
