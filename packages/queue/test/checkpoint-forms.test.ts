@@ -1,5 +1,5 @@
 /**
- * Pins the checkpoints of feature levels 6 and 7 for states that the recorded data directories lack, because they are
+ * Pins the checkpoints of feature levels 6 to 8 for states that the recorded data directories lack, because they are
  * brief, or need an upgrade, access keys or a shortage of memory. Released versions have written these checkpoints, so
  * an existing row must never change.
  */
@@ -10,7 +10,7 @@ import { expect, test } from "vitest";
 import { encodeLimitMemory } from "../src/format/limits/limit-memory-command.ts";
 import { ENTRY_OPERATIONS_MAX, GROUP_STEPS_MAX } from "../src/format/limits.ts";
 import { PLAIN_JOB } from "../src/format/messages/job-record.ts";
-import { encodeShip } from "../src/format/transfers/transfer-commands.ts";
+import { DELIVERY, encodeShip } from "../src/format/transfers/transfer-commands.ts";
 import {
   EntryBuilder,
   encodeReportRoom,
@@ -36,7 +36,7 @@ import {
   perSecond,
 } from "./job-driver.ts";
 import { adoptSchedules, dropSchedules } from "./schedule-commands.ts";
-import { arriving, deliver } from "./transfer-commands.ts";
+import { arriving, deliver, itemsOf, settle, ship } from "./transfer-commands.ts";
 
 const CHECKPOINTS = `
 state                           bytes  CRC-32
@@ -55,20 +55,26 @@ superseded moved message        496    fb4e526d
 evicted history                 349    fda66808
 shipped range of follow-ups     508    98a324f7
 over 256 quiet FIFO partitions  10285  c1e702c2
+owner of a unique job           372    05a04f65
+occupants of a delivery         349    74603c36
+returned and skipped messages   641    3f6868fa
+move to a capped queue          473    594ed0bd
+follow-up for a capped queue    464    e5d17519
+revival after a backoff         395    586239e1
 `;
 
 const RAISE = { op: "raise", level: 6 } as const;
 const WITH_HISTORY = { jobs: { historyMs: 600_000 } };
+const UNIQUE = { slot: "s", isUnique: true } as const;
+const CAP = encoded((writer) =>
+  encodeLimitMemory(writer, queueId(1), { isCapped: true, evictBytes: 0 }),
+);
 const SCHEDULE = { queue: 1, name: "n" };
 const PUT_SCHEDULE = encodeJobCommand({ op: "putSchedule", ...SCHEDULE });
 
 const STATES: Readonly<Record<string, () => Driver>> = {
   "capped queue"() {
-    const limit = { isCapped: true, evictBytes: 0 };
-    return apply(
-      withQueue({}),
-      encoded((writer) => encodeLimitMemory(writer, queueId(1), limit)),
-    );
+    return apply(withQueue({}), CAP);
   },
   "review of parked groups"() {
     const driver = withQueue({ jobs: { groupLimit: perSecond(1) } });
@@ -210,6 +216,69 @@ const STATES: Readonly<Record<string, () => Driver>> = {
     ]);
     for (const count of [64, 63, 64, 63, 64, 2]) repartition(driver, count);
     expect(partitionsAt(driver, "quiet")).toHaveLength(319);
+    return driver;
+  },
+  "owner of a unique job"() {
+    const driver = withQueue({}, 8);
+    driver.send({ owner: "producer", ...UNIQUE }, { keepResultMs: 60_000, ...UNIQUE });
+    driver.job({ op: "complete", queue: 1, lease: driver.leaseOne(), result: "ok" });
+    expect(driver.result(1)).toMatchObject({ owner: "producer" });
+    driver.send({ ...UNIQUE, slot: "other", owner: "producer" });
+    return driver;
+  },
+  "occupants of a delivery"() {
+    const driver = withQueue({}, 8);
+    driver.send(UNIQUE);
+    const job = { ...PLAIN_JOB, followUp: { isFifo: false, options: UNIQUE } };
+    expect(driver.run([deliver(1, arriving(1, { job }))])).toMatchObject([
+      { originals: [{ sequence: 1 }] },
+    ]);
+    return driver;
+  },
+  "returned and skipped messages"() {
+    const driver = withQueue({}, 8);
+    driver.send({ slot: "returned" }, { slot: "skipped" }, { slot: "in the outbox" });
+    driver.run([{ op: "startMove", queue: 1, task: 1, destination: 50 }]);
+    driver.advance(100);
+    apply(
+      driver,
+      encoded((writer) => encodeReportRoom(writer, { source: 1, target: 50, room: 9 })),
+    );
+    driver.advance(1_000);
+    driver.run([
+      ship(1, itemsOf(1, 50, 1, 2)),
+      settle(1, DELIVERY.queueFull, DELIVERY.slotConflict),
+    ]);
+    expect(driver.machine.moveTasks(queueId(1))).toMatchObject([{ status: "running", skipped: 1 }]);
+    return driver;
+  },
+  "move to a capped queue"() {
+    const driver = new Level5Driver({}, {});
+    driver.run([{ op: "raise", level: 8 }]);
+    for (const queue of [1, 2]) driver.job({ op: "sendJobs", queue, messages: [{}] });
+    apply(driver, CAP).run([{ op: "startMove", queue: 2, task: 1, destination: 1 }]);
+    driver.advance(1_000);
+    expect(driver.machine.moveTasks(queueId(2))).toMatchObject([{ status: "running", moved: 0 }]);
+    return driver;
+  },
+  "follow-up for a capped queue"() {
+    const driver = withQueue({}, 8);
+    driver.send({});
+    driver.job({ op: "complete", queue: 1, lease: driver.leaseOne(), messages: [{ target: 50 }] });
+    const job = { ...PLAIN_JOB, followUp: { isFifo: false, options: { slot: "s" } } };
+    apply(driver, CAP).run([deliver(1, arriving(1, { job }))]);
+    expect(driver.depth()).toEqual([1, 0, 0]);
+    return driver;
+  },
+  "revival after a backoff"() {
+    const retry = { initialMs: 60_000, maxMs: 60_000, factorPercent: 100, jitterPercent: 0 };
+    const driver = withQueue({ jobs: { retry } }, 8);
+    driver.send({});
+    const [sequence, token] = driver.leaseOne(1, 1_000);
+    driver.advance(2_000);
+    const leases = [0, 2_000].map((ms) => [sequence, token, ms] as const);
+    driver.run([{ op: "extend", queue: 1, leases, revives: true }]);
+    expect(driver.depth()).toEqual([0, 1, 0]);
     return driver;
   },
 };

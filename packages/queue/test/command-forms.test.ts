@@ -155,6 +155,18 @@ ship, ranges                    38     609f9626  7              501         []  
 settleShipment, 501 items       523    8ea448bf  7              501         []            3
 raiseLevel, to 7                13     7918d068  8              1           []            7
 sendJobs, time in transit       65     75c13688  8              1           [45]          5
+raiseLevel, to 8                13     e9a7cdf9  9              1           []            8
+sendJobs, unique                100    bec1a5af  9              2           [34 80]       5
+sendJobs, imported              82     0ad824fc  9              1           [62]          5
+complete, unique                73     f1a1f414  9              2           [53]          5
+putSchedule, unique             66     c5772681  9              1           []            5
+storeRuns, unique               61     1f65186b  9              1           [41]          6
+settleRuns, occupied            25     b2197dfc  7              1           []            3
+deliver, unique                 137    46694fad  9              1           [119]         6
+deliver, unique follow-up       134    b6b28d2b  9              1           [116]         5
+deliver, imported               149    f892c5ac  9              1           [131]         6
+deliver, to another queue       137    44605b7c  9              1           [119]         6
+settleShipment, slot conflict   23     cfe7de57  9              1           []            3
 `;
 
 /** The retry record of each kind of command, except for a receive, whose retry depends on its leases. */

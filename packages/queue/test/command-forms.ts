@@ -7,7 +7,7 @@ import { groupId, logIndex } from "@kqueuey/base";
 import type { SyncQueueCommand } from "../src/format/catalogue/sync-commands.ts";
 import { KEEP_DEADLINE } from "../src/format/commands/job-commands.ts";
 import { encodeLimitMemory } from "../src/format/limits/limit-memory-command.ts";
-import { jobFor, PLAIN_JOB } from "../src/format/messages/job-record.ts";
+import { type Job, jobFor, PLAIN_JOB } from "../src/format/messages/job-record.ts";
 import { encodeReportRoom, encodeShip } from "../src/format/transfers/transfer-commands.ts";
 import {
   DEFAULT_ATTRIBUTES,
@@ -26,11 +26,12 @@ import {
   freezeCommand,
   keyClaimOf,
   NO_REQUEST_ID,
+  OCCUPIED_SEQUENCE,
   queueId,
   type ReserveQueueCommand,
   type SetQueueCommand,
 } from "../src/index.ts";
-import { encodeCommand as command, keyOf } from "./commands.ts";
+import { encodeCommand as command, keyOf, recordOf } from "./commands.ts";
 import {
   advancePartition,
   confirmSync,
@@ -69,6 +70,10 @@ const withJobs = { attributes: { ...DEFAULT_ATTRIBUTES, ...jobs } };
 const candidates = [groupId(1), groupId(2)];
 const owned = { keepResultMs: 9, owner: "o" };
 const longDelay = { delayMs: 2 ** 33, retainsFromDue: true } as const;
+const unique = { slot: "s", isUnique: true } as const;
+const order = { source: 7, sequence: 8 };
+const imported = { slot: "s", imported: { order, lookupKey: keyOf("k") } };
+const movedSlot = { name: "s", leftAtMs: 5 };
 const change = { op: "changeMessage", queue, message: 1 } as const;
 const tick = { op: "fireSchedule", queue, name: "n", version: 1, tickMs: 2, nextMs: 3 } as const;
 
@@ -286,9 +291,7 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
     ...change,
   }),
   "deliver, owner": command(deliver(1, arriving(queue, { job: jobFor(owned) }))),
-  "deliver, moved slot": command(
-    deliver(1, arriving(queue, { job: { ...PLAIN_JOB, movedSlot: { name: "s", leftAtMs: 5 } } })),
-  ),
+  "deliver, moved slot": command(deliver(1, arriving(queue, { job: { ...PLAIN_JOB, movedSlot } }))),
   "deliver, long delay": command(
     deliver(
       1,
@@ -308,12 +311,39 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   ),
   "raiseLevel, to 7": command({ op: "raise", level: 7 }),
   "sendJobs, time in transit": encodeJobCommand({ op: "sendJobs", queue, messages: [inTransit] }),
+  "raiseLevel, to 8": command({ op: "raise", level: 8 }),
+  "sendJobs, unique": encodeJobCommand({
+    op: "sendJobs",
+    queue,
+    messages: [unique, { owner: "o", ...unique }],
+  }),
+  "sendJobs, imported": encodeJobCommand({ op: "sendJobs", queue, messages: [imported] }),
+  "complete, unique": encodeJobCommand({
+    op: "complete",
+    queue,
+    lease: [1, 2],
+    messages: [{ target: 2, ...unique }],
+  }),
+  "putSchedule, unique": encodeJobCommand({ op: "putSchedule", queue, name: "n", job: unique }),
+  "storeRuns, unique": storeRuns([
+    { number: 1, previous: [], action: "tick", options: unique, record: recordOf(3) },
+  ]),
+  "settleRuns, occupied": settleRuns({ number: 1, result: OCCUPIED_SEQUENCE }),
+  "deliver, unique": deliverJob({ isUnique: true, movedSlot }),
+  "deliver, unique follow-up": deliverJob({ followUp: { isFifo: false, options: unique } }),
+  "deliver, imported": deliverJob({ movedSlot: { order, ...movedSlot } }),
+  "deliver, to another queue": deliverJob({ movedSlot: { changesQueue: true, ...movedSlot } }),
+  "settleShipment, slot conflict": command(settle(1, DELIVERY.slotConflict)),
 };
 
 /** Returns the cells of a table whose columns are separated by two or more spaces, without its heading. */
 export function parseTable(table: string): string[][] {
   const [, ...rows] = table.trim().split("\n");
   return rows.map((row) => row.split(/ {2,}/));
+}
+
+function deliverJob(fields: Partial<Job>): Uint8Array {
+  return command(deliver(1, arriving(queue, { job: { ...PLAIN_JOB, ...fields } })));
 }
 
 function update(fields: Partial<SetQueueCommand>): Uint8Array {

@@ -27,6 +27,11 @@ const CHANGES = [
     exemptsQuietGenerations hasNodeBudget excerptsHaveMetadata hasActivityQueries storesPageRuns
     shipsFollowUpRuns`,
   ],
+  [
+    8,
+    `hasUniqueSlots storesBatchCaps boundsLeaseStart purgeCancelsRunningJobs movesWaitForMemory
+    importsMessages batchesCompletions hasKeyedBatches feedsCappedQueues`,
+  ],
 ] as const;
 
 test.each(CHANGES)(

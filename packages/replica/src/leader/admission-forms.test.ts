@@ -139,6 +139,18 @@ ship, ranges                    6        admitted         direct
 settleShipment, 501 items       6        admitted         direct
 raiseLevel, to 7                7        admitted         direct
 sendJobs, time in transit       7        STORAGE_FULL     direct
+raiseLevel, to 8                8        admitted         direct
+sendJobs, unique                8        STORAGE_FULL     direct
+sendJobs, imported              8        STORAGE_FULL     direct
+complete, unique                8        waits            direct
+putSchedule, unique             8        admitted         direct
+storeRuns, unique               8        STORAGE_FULL     direct
+settleRuns, occupied            6        admitted         direct
+deliver, unique                 8        STORAGE_FULL     direct
+deliver, unique follow-up       8        STORAGE_FULL     direct
+deliver, imported               8        STORAGE_FULL     direct
+deliver, to another queue       8        STORAGE_FULL     direct
+settleShipment, slot conflict   8        admitted         direct
 `;
 
 const LEVELS = Array.from({ length: LEVEL_MAX }, (_, index) => index + 1);
