@@ -1,10 +1,12 @@
 /** The scenario of a rolling upgrade and a rollback, which the tests run with several releases. */
 import { join } from "node:path";
-import { type ClusterClient, createClient } from "@kqueuey/client";
+import { type ClusterClient, createClient, moveCallsOf } from "@kqueuey/client";
 import { expect } from "vitest";
 import { edgesOf } from "../edges/edge-processes.ts";
 import type { Cluster } from "../harness/cluster.ts";
+import { run } from "../harness/commands.ts";
 import { startCluster } from "../harness/fixture.ts";
+import { callWithRetries } from "../harness/rpc.ts";
 import { expectCleanDrain, startLoad } from "../load/fixture.ts";
 import type { BuiltRelease } from "./earlier-program.ts";
 import {
@@ -17,6 +19,8 @@ import {
   storeSchedule,
 } from "./queue-checks.ts";
 import { rollTo } from "./rolling-restart.ts";
+
+const KEYED_JOB = { body: "finished", slot: "s", key: "k", keepResultMs: 3_600_000 };
 
 /** Upgrades a cluster under load and rolls it back, and expects that it keeps all data. Each node has `edges` edges. */
 export async function expectUpgradeAndRollback(
@@ -44,7 +48,11 @@ export async function expectUpgradeAndRollback(
   // The earlier release must read what the current version writes, both from checkpoints and from the log.
   await expectPartitioning(client, "kept", 2);
   await expectCurrentFeatures(client);
+  await useLevelDependentCalls(cluster, client, "saved");
+  const repository = join(cluster.folder, "repository/");
+  await run(["backup", repository, "--endpoint", cluster.url(1)]);
   await writeCheckpoints(cluster, client, earlier);
+  await useLevelDependentCalls(cluster, client, "logged");
   await client.setQueueAttributes("work", { partitions: 3 });
   await expectFanOut(client, ["old", "new"]);
 
@@ -56,6 +64,36 @@ export async function expectUpgradeAndRollback(
   expect(await client.queue("keyed").send({ body: "twice", key: "key" })).toMatchObject({
     duplicate: true,
   });
+  for (const queue of ["saved", "logged"].map((name) => client.queue(name))) {
+    expect(await queue.send(KEYED_JOB)).toMatchObject({ duplicate: true });
+    expect(await queue.receive({ maxMessages: 10, waitMs: 20_000 })).toMatchObject([
+      { text: "postponed", receiveCount: 1 },
+    ]);
+  }
+  await earlier.run(["verify", repository]);
+}
+
+/** Makes calls whose commands or effects change at feature level 8, and leaves one message in a new queue. */
+async function useLevelDependentCalls(
+  cluster: Cluster,
+  client: ClusterClient,
+  name: string,
+): Promise<void> {
+  await client.createQueue(name);
+  const queue = client.queue(name);
+  await expect(queue.send({ body: "unique", slot: "s", replace: false })).rejects.toThrow(
+    /level 8/,
+  );
+  await moveCallsOf(client).lockExport(name, "", "holder");
+  await queue.sendBatch([KEYED_JOB, { body: "purged", slot: "other", key: "other" }]);
+  await queue.tombstone(await queue.receive({ maxMessages: 1, waitMs: 20_000 }));
+  // The purge delays deliveries until this lease would have ended.
+  await queue.receive({ visibilityTimeoutMs: 2_000, waitMs: 20_000 });
+  await client.purgeQueue(name);
+  await queue.send("postponed");
+  const [message] = await queue.receive({ waitMs: 20_000 });
+  const entries = [{ receiptHandle: message?.receiptHandle, postpone: true, batchCap: 1 }];
+  await callWithRetries(cluster.url(1), "QueueService/Release", { queue: name, entries });
 }
 
 /** Makes every node write checkpoints with a deduplication key and a move task, by serving a backup. */
