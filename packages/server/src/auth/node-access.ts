@@ -167,4 +167,4 @@ function loadSealingKeys(path: string | undefined): readonly SealingKey[] {
 }
 
 const UNDECRYPTABLE_ADVICE =
-  "no key in sealingKeyFile can decrypt this access key's secret, so this node rejects the access key: give it the same sealingKeyFile as the other nodes";
+  "no key in sealingKeyFile can decrypt this access key's secret, so this node rejects the access key: give it the sealingKeyFile of the other nodes or of the cluster that was backed up, or rotate the access key if that file is lost";

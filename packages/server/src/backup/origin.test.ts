@@ -36,7 +36,8 @@ test("a restored cluster prunes only its own backups, even before it has renewed
   const [older, newer] = [await save(drill, store), await save(drill, store)];
   expect((await pruneBackups(store, { count: 1 }, newer)).backups).toEqual([older.id]);
   expect((await checkRepository(store, () => undefined)).whole).toEqual([original, newer]);
-  await expect(findBackup(store, undefined)).rejects.toThrow(original.id);
+  for (const { id } of [original, newer])
+    await expect(findBackup(store, undefined)).rejects.toThrow(`--at ${id}`);
   expect(await findBackup(store, original.id)).toEqual(original);
 });
 

@@ -2,7 +2,7 @@
  * Reads a backup repository: lists and finds backups, reassembles a backup into the single-file format, and verifies
  * all backups.
  */
-import { RecentMap } from "@kqueuey/base";
+import { must, RecentMap } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { SnapshotChunkList } from "@kqueuey/storage";
 import { BackupReader, checkBackup, encodeChunkLength } from "./backup-file.ts";
@@ -35,44 +35,62 @@ export async function listBackups(store: BackupStore): Promise<readonly BackupSu
 
 /**
  * Returns the newest backup whose id starts with `at`, or the newest of all. Throws if the candidates belong to several
- * clusters.
+ * clusters. The error then offers the newest backup of each cluster, with the command that `commandFor` returns.
  */
 export async function findBackup(
   store: BackupStore,
   at: string | undefined,
+  commandFor: (id: string) => string = (id) => `--at ${id}`,
 ): Promise<BackupSummary> {
   await openRepository(store, false);
   const backups = (await readSummaries(store)).filter(({ summary }) =>
     summary.id.startsWith(at ?? ""),
   );
-  const clusters = new Set(backups.map(({ summary }) => summary.clusterId));
-  if (clusters.size > 1) {
+  const clusters = await groupByCluster(store, backups);
+  if (clusters.length > 1) {
     const which = at === undefined ? "" : ` whose ids begin with ${at}`;
-    const text = `${store.where} holds backups of ${clusters.size} clusters${which}: select one with --at`;
-    throw new KQueueyError("INVALID_ARGUMENT", text);
+    const advice = at === undefined ? "select one with --at" : "give the full id with --at";
+    const lines = [
+      `${store.where} holds backups of ${clusters.length} clusters${which}: ${advice}. A restored or reinstalled cluster counts as a new one. These commands restore the latest backup of each:`,
+    ];
+    for (const own of clusters) {
+      const { id, clusterId, queues, messages } = must(
+        await newestOf(store, own),
+        "a cluster has a backup",
+      );
+      lines.push(
+        `  # cluster ${clusterId}, oldest backup: ${own[0]?.summary.madeAt}, queues: ${queues}, messages: ${messages}`,
+        `  ${commandFor(id)}`,
+      );
+    }
+    throw new KQueueyError("INVALID_ARGUMENT", lines.join("\n"));
   }
-  await requireOneOrigin(store, backups);
   const found = await newestOf(store, backups);
   if (found !== undefined) return found;
   const what = at === undefined ? "holds no backup yet" : `holds no backup ${at}`;
   throw new KQueueyError("INVALID_ARGUMENT", `${store.where} ${what}: see kqueuey backups`);
 }
 
-/** Prevents the newer backups of a restore drill or an empty reinstall from being restored by default. */
-async function requireOneOrigin(
+/**
+ * Groups backups by cluster id and origin, so that the newer backups of a restore drill or an empty reinstall are not
+ * restored by default. A backup of unknown origin does not count as a further cluster.
+ */
+async function groupByCluster(
   store: BackupStore,
   backups: readonly DatedBackup[],
-): Promise<void> {
-  // In a repository that only releases up to 1.0.0 have written, the newest backup remains the default.
-  if (backups.every(({ summary }) => summary.origin === undefined)) return;
-  const latest = new Map<string, string>();
-  for (const { summary } of backups) {
-    const origin = await originOf(store, summary);
-    if (origin !== undefined) latest.set(origin, `${summary.id} (messages: ${summary.messages})`);
+): Promise<readonly (readonly DatedBackup[])[]> {
+  const groups: DatedBackup[][] = [];
+  for (const clusterId of new Set(backups.map(({ summary }) => summary.clusterId))) {
+    const own = backups.filter(({ summary }) => summary.clusterId === clusterId);
+    const byOrigin = new Map<string, DatedBackup[]>();
+    // If only releases up to 1.0.0 have written the backups, the newest one remains the default.
+    for (const backup of own.some(({ summary }) => summary.origin !== undefined) ? own : []) {
+      const origin = await originOf(store, backup.summary);
+      if (origin !== undefined) byOrigin.set(origin, [...(byOrigin.get(origin) ?? []), backup]);
+    }
+    groups.push(...(byOrigin.size > 1 ? byOrigin.values() : [own]));
   }
-  if (latest.size <= 1) return;
-  const text = `${store.where} holds backups of ${latest.size} clusters with the same id, whose latest are ${[...latest.values()].join(", ")}: select one with --at`;
-  throw new KQueueyError("INVALID_ARGUMENT", text);
+  return groups;
 }
 
 /**

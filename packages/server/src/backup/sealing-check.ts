@@ -1,4 +1,7 @@
-/** Checks that a restored node will be able to decrypt the access keys in its backup. */
+/**
+ * Checks that a restored node will be able to decrypt the access keys in its backup. A problem does not fail the
+ * restore, because the restored data does not depend on the sealing key, which may be installed later or may be lost.
+ */
 import { errorMessage } from "@kqueuey/contract";
 import { hasQueueCounts, readQueueCounts, SETTING_PREFIX } from "@kqueuey/queue";
 import { type SnapshotChunkLocation, UnitExtractor } from "@kqueuey/storage";
@@ -45,6 +48,6 @@ export class SealingCheck {
     const known = texts.map((text) => new SealingKey(text).fingerprint);
     const [, id] = [...this.#needed].find(([fingerprint]) => !known.includes(fingerprint)) ?? [];
     if (id === undefined) return undefined;
-    return `access keys in the backup, such as ${id}, will not work, because ${cause}: give every node the original cluster's sealingKeyFile before you start it; you need not restore again`;
+    return `access keys in the backup, such as ${id}, will not work, because ${cause}: give every node the original cluster's sealingKeyFile before you start it; you need not restore again. If that file is lost, start the nodes with a new one, authenticate with a key from accessKeysFile, and run \`kqueuey key rotate NAME --keep-old 0\` for each access key`;
   }
 }

@@ -21,6 +21,7 @@ import {
 import { TransferProgress } from "../../backups/transfer-progress.ts";
 import { exampleText, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
+import { shellWord } from "../../render/shell-word.ts";
 
 interface RestoreOptions extends RepositoryOptions {
   readonly json: boolean | undefined;
@@ -77,7 +78,7 @@ export function addRestore(program: Command, context: CliContext): void {
   addRepositoryOptions(command).action(async (path: string, options: RestoreOptions) => {
     const { json, at, s3Endpoint: _endpoint, s3Addressing: _addressing, ...flags } = options;
     const { config } = loadConfig({ flags, env: context.env, readFile: readText });
-    const { source, id, warnings = [] } = await openBackup(context, path, options);
+    const { source, id, warnings = [] } = await openBackup(context, path, command);
     const progress = new TransferProgress(context, "restored", json);
     const stream = abortable(source, context.signal);
     const head = await restoreBackup(stream, config, (bytes, { bytes: all }) =>
@@ -103,12 +104,15 @@ export function addRestore(program: Command, context: CliContext): void {
 async function openBackup(
   context: CliContext,
   path: string,
-  options: RestoreOptions,
+  command: Command,
 ): Promise<OpenedBackup> {
+  const options = command.opts<RestoreOptions>();
   const { at } = options;
   const repository = await openRepository(context, path, options);
   if (repository !== undefined) {
-    const { id } = await findBackup(repository, at);
+    const { id } = await findBackup(repository, at, (choice) =>
+      commandLineFor(command, path, choice),
+    );
     const matches = (await listBackups(repository)).filter((each) => each.id.startsWith(at ?? ""));
     const warnings = id === at ? [] : [inexactChoice(id, at, matches.length)];
     return { source: readBackup(repository, id), id, warnings };
@@ -118,6 +122,17 @@ async function openBackup(
     "INVALID_ARGUMENT",
     `${path} is a single backup file: --at requires a backup repository`,
   );
+}
+
+/** Returns the command that the user ran, with `--at` set to the backup `id`. */
+function commandLineFor(command: Command, path: string, id: string): string {
+  const flags = command.options.flatMap((option) => {
+    const name = option.attributeName();
+    const value: unknown = name === "at" ? id : command.getOptionValue(name);
+    if (value === undefined) return [];
+    return [`--${option.name()}`, ...(typeof value === "string" ? [value] : [])];
+  });
+  return ["kqueuey", "restore", path, ...flags].map(shellWord).join(" ");
 }
 
 /** Names the backup that was chosen, because the same command may choose another one on the next node. */
