@@ -8,6 +8,7 @@ test("the set of warnings is stable, because severities decide the exit code of 
     "auth.open",
     "backup.failed",
     "backup.late",
+    "backup.missing",
     "certificate.ends",
     "clock.offset",
     "clock.set",

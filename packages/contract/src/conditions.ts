@@ -37,12 +37,17 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
   "backup.failed": {
     severity: "warning",
     summary: "could not complete an automatic backup",
-    advice: "remove the cause, which kqueuey doctor names; the node retries by itself",
+    advice: "remove the cause, which its log output names; the node retries by itself",
   },
   "backup.late": {
     severity: "warning",
     summary: "reports that the automatic backup is overdue",
     advice: "look for backup.failed on all nodes, and check that they have the same backupTo",
+  },
+  "backup.missing": {
+    severity: "warning",
+    summary: "cannot find the last automatic backup",
+    advice: "check that backupTo is the same mounted share or bucket on every node",
   },
   "calls.refused": {
     severity: "critical",

@@ -1,13 +1,16 @@
-/** Stores one automatic backup in its repository, and applies the retention rule. */
+/** Stores one automatic backup and applies the retention rule, or looks for the backup that another node stored. */
 import { stat } from "node:fs/promises";
 import { errorMessage } from "@kqueuey/contract";
 import {
   type BackupJob,
   type BackupOutcome,
   type BackupStore,
+  type BackupSummary,
   backUpTo,
+  listBackups,
   pruneBackups,
 } from "@kqueuey/server";
+import { shellWord } from "../render/shell-word.ts";
 import { FolderStore } from "./folder-store.ts";
 import { openRepository } from "./repository.ts";
 
@@ -23,10 +26,17 @@ export interface BackupJobDeps {
   onProgress(): void;
 }
 
-/** Rejects unless the backup was stored. */
+/** Rejects unless the backup was stored or found. */
 export async function runBackupJob(job: BackupJob, deps: BackupJobDeps): Promise<BackupOutcome> {
   const { location, clusterId, identity } = job;
   const bucket = location.startsWith("s3:") ? await openRepository(deps, location, {}) : undefined;
+  if (job.task === "find") {
+    const found = await findRecorded(bucket ?? new FolderStore(location), job);
+    if (found !== undefined) return { summary: found };
+    throw new Error(
+      `${location} lacks the last backup on this node, so the node that took it may have written to another disk or store`,
+    );
+  }
   const store = reportingProgress(bucket ?? (await MountedStore.open(job)), deps.onProgress);
   const summary = await backUpTo(store, {
     clusterId,
@@ -41,23 +51,35 @@ export async function runBackupJob(job: BackupJob, deps: BackupJobDeps): Promise
   );
 }
 
-/** A folder that is never created, and that is not written while it is only the empty mount point of a share. */
+/** Returns the recorded backup or a later one, because the retention rule may have removed the recorded one. */
+async function findRecorded(
+  store: BackupStore,
+  { clusterId, recordedAtMs = 0 }: BackupJob,
+): Promise<BackupSummary | undefined> {
+  const backups = (await store.isEmpty()) ? [] : await listBackups(store);
+  return backups.find(
+    (each) => each.clusterId === clusterId && Date.parse(each.madeAt) >= recordedAtMs,
+  );
+}
+
+/** A folder that is never created, and that is not written while it is only the bare mount point of a share. */
 class MountedStore extends FolderStore {
   #device: number | undefined;
 
-  static async open({ location, storageDirectory }: BackupJob): Promise<MountedStore> {
+  static async open(job: BackupJob): Promise<MountedStore> {
+    const { location, storageDirectory, recordedAtMs } = job;
     const store = new MountedStore(location);
     const isEmpty = await store.isEmpty();
     store.#device = await deviceOf(location);
     if (store.#device === undefined)
       throw new Error(`${location} does not exist: mount the share, and create the folder in it`);
     const local = await Promise.all([storageDirectory, ...SYSTEM_FOLDERS].map(deviceOf));
-    if (isEmpty && local.includes(store.#device)) {
-      throw new Error(
-        `${location} is an empty folder on the node's own disk: mount the share, or take the first backup with kqueuey backup if you intend to use this disk`,
-      );
-    }
-    return store;
+    if (!local.includes(store.#device)) return store;
+    const isStale = recordedAtMs !== undefined && (await findRecorded(store, job)) === undefined;
+    if (!isEmpty && !isStale) return store;
+    throw new Error(
+      `${location} is on the node's own disk and ${isEmpty ? "is empty" : "lacks the last backup"}: mount the share, or run kqueuey backup ${shellWord(location)} once as the node's user if you intend to use this disk`,
+    );
   }
 
   override async write(name: string, bytes: Uint8Array): Promise<void> {

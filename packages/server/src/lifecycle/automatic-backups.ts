@@ -1,9 +1,10 @@
 /** Connects the scheduler of automatic backups to a node's engine and to the backup process. */
 import type { NodeEngine } from "@kqueuey/replica";
-import { runBackupProcess } from "../backup/automatic/backup-process.ts";
+import { type BackupJob, runBackupProcess } from "../backup/automatic/backup-process.ts";
 import { BackupScheduler, type BackupSchedulerDeps } from "../backup/automatic/backup-scheduler.ts";
 import { openLiveBackup } from "../backup/live-backup.ts";
 import { clusterIdentity } from "../broker/settings/cluster-identity.ts";
+import { lastBackup } from "../broker/settings/last-backup.ts";
 import { retentionRuleOf } from "../config/backup-syntax.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { configInvalid } from "../config/startup-errors.ts";
@@ -44,6 +45,11 @@ export function createBackupScheduler(
     spareBytes: () => bytesMax - process.memoryUsage.rss(),
     openBackup: () => openLiveBackup(engine),
   };
+  const run = (task: BackupJob["task"], recordedAtMs: number | undefined, signal: AbortSignal) =>
+    runBackupProcess(
+      { ...job, task, recordedAtMs, identity: clusterIdentity(deps.settings) },
+      { ...processDeps, signal },
+    );
   return new BackupScheduler(
     { nodeId, location, intervalMs: config.backupIntervalMs },
     {
@@ -55,11 +61,11 @@ export function createBackupScheduler(
           .peerReports(nodeClock.monotonicMs())
           .filter(({ id, healthy }) => healthy && id !== nodeId)
           .map(({ id, nodeInfo }) => ({ id, priority: parseBackupPriority(nodeInfo) })),
-      takeBackup: (signal) =>
-        runBackupProcess(
-          { ...job, identity: clusterIdentity(deps.settings) },
-          { ...processDeps, signal },
-        ),
+      takeBackup: (signal) => {
+        const last = lastBackup(deps.settings);
+        return run("take", last?.place === location ? last.madeAtMs : undefined, signal);
+      },
+      findBackup: (madeAtMs, signal) => run("find", madeAtMs, signal),
     },
   );
 }

@@ -12,6 +12,7 @@ export const CONDITION_NAMES = [
   "auth.open",
   "backup.failed",
   "backup.late",
+  "backup.missing",
   "calls.refused",
   "certificate.ends",
   "clock.offset",

@@ -1,8 +1,12 @@
 /** Tests how a node handles a backup process that misbehaves. Each test supplies the script of that process. */
-import { expect, test, vi } from "vitest";
-import { type BackupProcessDeps, runBackupProcess } from "./backup-process.ts";
+import { ChildProcess } from "node:child_process";
+import { EventEmitter, once } from "node:events";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { type BackupJob, type BackupProcessDeps, runBackupProcess } from "./backup-process.ts";
 
-const JOB = {
+const JOB: BackupJob = {
+  task: "take",
+  recordedAtMs: undefined,
   location: "/mnt/a",
   retain: { count: 1 },
   clusterId: "c",
@@ -43,5 +47,34 @@ test("cancelling a backup whose process reads nothing releases the snapshots", a
   const openBackup = async () => ({ length: 0, stream, release });
   const backup = run('process.send({ kind: "stream" })', { signal: stopping.signal, openBackup });
   await expect(backup).rejects.toThrow("stopping");
+  await expect.poll(() => release).toHaveBeenCalledOnce();
+});
+
+test("a process that stalls for 20 minutes after its last progress is killed, and the snapshots are released", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const kill = vi.spyOn(ChildProcess.prototype, "kill");
+  onTestFinished(() => kill.mockRestore());
+  const release = vi.fn();
+  async function* stream(): AsyncGenerator<Uint8Array, void> {
+    for (;;) yield new Uint8Array(4_000_000);
+  }
+  const requests = new EventEmitter();
+  const openBackup = async () => {
+    requests.emit("stream");
+    return { length: 0, stream, release };
+  };
+  const block = "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60_000)";
+  const failed = vi.fn();
+  run(`process.send({ kind: "stream" }, () => ${block})`, { openBackup }).catch(failed);
+  vi.advanceTimersByTime(19 * 60_000);
+  await once(requests, "stream");
+  await vi.advanceTimersByTimeAsync(19 * 60_000);
+  expect(failed).not.toHaveBeenCalled();
+  await vi.advanceTimersByTimeAsync(2 * 60_000);
+  expect(String(failed.mock.lastCall)).toContain("no progress for 20 minutes: check that /mnt/a");
+  const signals = () =>
+    kill.mock.contexts.map((child) => child instanceof ChildProcess && child.signalCode);
+  await expect.poll(signals).toContain("SIGKILL");
   await expect.poll(() => release).toHaveBeenCalledOnce();
 });

@@ -11,8 +11,12 @@ import { DownloadPacer } from "../download-pacer.ts";
 import type { LiveBackup } from "../live-backup.ts";
 import type { BackupSummary } from "../repository-format.ts";
 
-/** The backup that a child process takes. It is the only message that the node sends. */
+/** The work of a child process. It is the only message that the node sends. */
 export interface BackupJob {
+  /** `take` stores a new backup. `find` only checks that the repository has the recorded backup, or a later one. */
+  readonly task: "take" | "find";
+  /** The time of the last backup that the cluster has recorded for this location. */
+  readonly recordedAtMs: number | undefined;
   readonly location: string;
   readonly retain: RetentionRule;
   readonly clusterId: string;
@@ -21,7 +25,7 @@ export interface BackupJob {
   readonly storageDirectory: string;
 }
 
-/** A backup that was stored. */
+/** A backup that was stored or found. */
 export interface BackupOutcome {
   readonly summary: BackupSummary;
   /** Why the retention rule could not be applied afterwards. */
@@ -54,7 +58,7 @@ const SPARE_BYTES_MIN = 128 * MIB;
 const NO_MEMORY =
   "the node has too little free memory for a backup: add memory, or run kqueuey backup on another machine";
 
-/** Resolves when the backup is stored. Rejects if the child fails, stalls or needs more than the spare memory. */
+/** Resolves when the job is done. Rejects if the child fails, stalls or needs more than the spare memory. */
 export async function runBackupProcess(
   job: BackupJob,
   deps: BackupProcessDeps,
@@ -66,7 +70,8 @@ export async function runBackupProcess(
   });
   let fail: (reason: string) => void = () => undefined;
   const cancel = (): void => fail("the node is stopping");
-  const stall = setTimeout(() => fail(`${job.location} does not respond`), STALL_MS_MAX);
+  const stalled = `the backup process made no progress for ${STALL_MS_MAX / 60_000} minutes: check that ${job.location} responds`;
+  const stall = setTimeout(() => fail(stalled), STALL_MS_MAX);
   deps.signal.addEventListener("abort", cancel);
   try {
     return await new Promise((resolve, reject) => {

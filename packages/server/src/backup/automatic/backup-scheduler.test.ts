@@ -20,16 +20,21 @@ const SUMMARY = {
 function createCluster() {
   let nowMs = 0;
   const settings = memorySettings();
-  const faults = new Map<number, "down" | "fails" | "damaged" | "prune">();
+  const faults = new Map<number, "down" | "fails" | "damaged" | "prune" | "unmounted">();
   const attempts: number[] = [];
   const conditions = new Set<string>();
   const timers = new Map<() => void, number>();
+  const searches: number[] = [];
+  /** The time of the newest backup on the share, which has the key 0, and on each node's own disk. */
+  const newest = new Map<number, number>();
+  const diskOf = (id: number): number => (faults.get(id) === "unmounted" ? id : 0);
   const takeBackup = async (id: number): Promise<BackupOutcome> => {
     attempts.push(id);
     const madeAt = new Date(nowMs).toISOString();
     await new Promise<void>((resolve) => timers.set(resolve, nowMs + 10_000));
     const fault = faults.get(id);
     if (fault === "fails" || fault === "down") throw new Error("not mounted");
+    newest.set(diskOf(id), Date.parse(madeAt));
     const summary = { ...SUMMARY, madeAt, lostMessages: fault === "damaged" ? 1 : 0 };
     return { summary, ...(fault === "prune" && { pruneError: "denied" }) };
   };
@@ -49,6 +54,10 @@ function createCluster() {
         peers: () =>
           running().flatMap(([id, { priority }]) => (id === nodeId ? [] : { id, priority })),
         takeBackup: () => takeBackup(nodeId),
+        findBackup: async (madeAtMs) => {
+          searches.push(nodeId);
+          if ((newest.get(diskOf(nodeId)) ?? -1) < madeAtMs) throw new Error("not found");
+        },
       },
     );
     nodes.set(nodeId, scheduler);
@@ -61,13 +70,14 @@ function createCluster() {
       await nextTurn();
     }
   };
-  return { settings, faults, attempts, conditions, advance };
+  return { settings, faults, attempts, searches, conditions, advance };
 }
 
-test("one node takes one backup in each interval", async () => {
-  const { advance, attempts, conditions } = createCluster();
+test("one node takes one backup in each interval, and each other node looks for it once", async () => {
+  const { searches, advance, attempts, conditions } = createCluster();
   await advance(3 * INTERVAL_S);
   expect(attempts).toEqual([1, 1, 1]);
+  expect(searches).toEqual([2, 3, 2, 3, 2, 3]);
   expect([...conditions]).toEqual([]);
 });
 
@@ -127,4 +137,28 @@ test("a failed prune is reported, but the backup is not repeated", async () => {
   await advance(120);
   expect(attempts).toEqual([1]);
   expect([...conditions]).toEqual(["1 backup.failed"]);
+});
+
+test("backups to one node's own disk are reported without interruption until one reaches the share", async () => {
+  const { advance, conditions, faults } = createCluster();
+  faults.set(1, "unmounted");
+  await advance(90);
+  for (let seconds = 0; seconds < INTERVAL_S; seconds += 10) {
+    expect([...conditions]).toEqual(["2 backup.missing", "3 backup.missing"]);
+    await advance(10);
+  }
+  faults.clear();
+  await advance(INTERVAL_S);
+  expect([...conditions]).toEqual([]);
+});
+
+test("a node that takes no backups reports its missing mount, and recovers before the next backup", async () => {
+  const { advance, attempts, conditions, faults } = createCluster();
+  faults.set(3, "unmounted");
+  await advance(90);
+  expect([...conditions]).toEqual(["3 backup.missing"]);
+  faults.clear();
+  await advance(90);
+  expect([...conditions]).toEqual([]);
+  expect(attempts).toEqual([1]);
 });

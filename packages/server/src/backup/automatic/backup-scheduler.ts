@@ -10,10 +10,10 @@
 import { errorMessage } from "@kqueuey/contract";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
 import { lastBackup, storeLastBackup } from "../../broker/settings/last-backup.ts";
-import type { Conditions } from "../../observe/conditions.ts";
 import type { Logger } from "../../observe/log.ts";
 import { isDamaged } from "../damage-scan.ts";
 import type { BackupOutcome } from "./backup-process.ts";
+import { VisibilityCheck, type VisibilityCheckDeps } from "./visibility-check.ts";
 
 /** The priority of a node whose backup is running. Any other priority is a number of failed attempts. */
 const RUNNING = -1;
@@ -32,9 +32,8 @@ export interface BackupSchedulerOptions {
 }
 
 /** Dependencies of `BackupScheduler`. */
-export interface BackupSchedulerDeps {
+export interface BackupSchedulerDeps extends VisibilityCheckDeps {
   readonly settings: ClusterSettings;
-  readonly conditions: Pick<Conditions, "set">;
   readonly logger: Pick<Logger, "info">;
   readonly clock: { monotonicMs(): number; nowMs(): number };
   isReady(): boolean;
@@ -48,6 +47,7 @@ export class BackupScheduler {
   readonly #options: BackupSchedulerOptions;
   readonly #deps: BackupSchedulerDeps;
   readonly #stopping = new AbortController();
+  readonly #visibility: VisibilityCheck;
   readonly #unsubscribe: () => void;
   /** The last backup to the location. It is remembered, because a backup to another one replaces the record. */
   #last: { readonly madeAtMs: number; readonly monotonicMs: number } | undefined;
@@ -61,6 +61,7 @@ export class BackupScheduler {
   constructor(options: BackupSchedulerOptions, deps: BackupSchedulerDeps) {
     this.#options = options;
     this.#deps = deps;
+    this.#visibility = new VisibilityCheck(options.intervalMs, this.#stopping.signal, deps);
     this.#unsubscribe = deps.settings.onChange(() => {
       if (this.#firstReadyMs !== undefined) this.#readRecord();
     });
@@ -81,6 +82,7 @@ export class BackupScheduler {
     const ageMs = nowMs - (this.#last?.monotonicMs ?? this.#firstReadyMs);
     this.#reportLateness(ageMs);
     if (this.#priority === RUNNING) return;
+    if (this.#last !== undefined) this.#visibility.tick(this.#last.madeAtMs, nowMs);
     this.#priority = isReady && nowMs >= this.#retryAtMs ? this.#failures : undefined;
     this.#chosenSinceMs = this.#isChosen() ? (this.#chosenSinceMs ?? nowMs) : undefined;
     const isDue = this.#last === undefined || ageMs >= this.#options.intervalMs;
@@ -141,6 +143,7 @@ export class BackupScheduler {
       }
       await storeLastBackup(settings, { place: location, madeAtMs: Date.parse(madeAt) });
       this.#readRecord();
+      this.#visibility.confirm(Date.parse(madeAt));
       this.#priority = 0;
       logger.info("backup.completed", { id, location, messages, addedBytes });
       if (pruneError !== undefined)
