@@ -3,19 +3,14 @@
  * folder and once from an S3 bucket.
  */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type ClusterClient, createClient, type Message } from "@kqueuey/client";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Cluster, createCluster } from "../harness/cluster.ts";
 import { identityFlags } from "../harness/commands.ts";
 import { prepareCluster } from "../harness/fixture.ts";
+import { startMinio } from "../harness/minio.ts";
 import { Program } from "../harness/node-process.ts";
-import { freePorts } from "../harness/ports.ts";
-import { until } from "../harness/until.ts";
-import { requireTool } from "../tools/cache.ts";
-import { TOOLS } from "../tools/catalogue.ts";
 
 const TWELVE_HOURS_MS = 43_200_000;
 const ATTRIBUTES = {
@@ -128,8 +123,7 @@ test("a backup in a folder restores all queue state to a cluster of a different 
 test("a backup in an S3 bucket restores all queue state, and a wrong bucket or credential is reported", async ({
   skip,
 }) => {
-  const minio = join(requireTool(TOOLS.minio, skip), "env", "bin", "minio");
-  const { url, env } = await startMinio(minio, source.folder);
+  const { url, env } = await startMinio(source.folder, skip);
   const repository = ["s3://backups/queues", "--s3-endpoint", url];
   await kqueuey(["backup", ...repository, ...endpointFlags], env);
   await kqueuey(["backup", ...repository, ...endpointFlags, "--retain", "1"], env);
@@ -145,38 +139,3 @@ test("a backup in an S3 bucket restores all queue state, and a wrong bucket or c
   const rejected = await failingOutput("backups", { AWS_SECRET_ACCESS_KEY: "another" });
   expect(rejected).toContain("the store rejected the credentials");
 });
-
-/** Starts MinIO on loopback with one bucket. */
-async function startMinio(
-  program: string,
-  folder: string,
-): Promise<{ readonly url: string; readonly env: Readonly<Record<string, string>> }> {
-  const [port = 0] = await freePorts(1);
-  const root = join(folder, "buckets");
-  // MinIO treats an existing top-level folder as a bucket.
-  mkdirSync(join(root, "backups"), { recursive: true });
-  const keys = { id: "test", secret: "test-secret" };
-  const server = spawn(program, ["server", root, "--address", `127.0.0.1:${port}`, "--quiet"], {
-    stdio: "ignore",
-    env: {
-      HOME: folder,
-      MINIO_ROOT_USER: keys.id,
-      MINIO_ROOT_PASSWORD: keys.secret,
-      MINIO_BROWSER: "off",
-      MINIO_UPDATE: "off",
-      // Allows the data to be on the root disk.
-      MINIO_CI_CD: "on",
-    },
-  });
-  onTestFinished(() => void server.kill("SIGKILL"));
-  const url = `http://127.0.0.1:${port}`;
-  await until(async () => (await fetch(`${url}/minio/health/cluster`)).ok, { what: "MinIO" });
-  const env = {
-    AWS_ACCESS_KEY_ID: keys.id,
-    AWS_SECRET_ACCESS_KEY: keys.secret,
-    AWS_REGION: "us-east-1",
-    // Keeps the AWS SDK from contacting the instance metadata service.
-    AWS_EC2_METADATA_DISABLED: "true",
-  };
-  return { url, env };
-}

@@ -5,7 +5,7 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
-import { mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -153,6 +153,11 @@ export class Kubelet {
       KQUEUEY_STORAGE_DIRECTORY: "/data",
       TMPDIR: "/tmp",
     };
+    for (const source of listAt(container, "envFrom")) {
+      const secret = join(this.folder, textAt(at(source, "secretRef"), "name"));
+      for (const name of readdirSync(secret))
+        variables[name] = readFileSync(join(secret, name), "utf8");
+    }
     for (const each of listAt(container, "env")) {
       // The chart's only variable without a value is the pod's name.
       const value = at(each, "value") === undefined ? pod.name : textAt(each, "value");

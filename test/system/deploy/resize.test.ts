@@ -1,11 +1,21 @@
 /**
- * Resizes a secured release with Helm on a real Kubernetes control plane, while `Kubelet` runs its pods as processes.
+ * Resizes and backs up a secured release with Helm on a real Kubernetes control plane, while `Kubelet` runs its pods as
+ * processes.
  */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createAdminClient } from "@kqueuey/client";
 import { expect, onTestFailed, onTestFinished, type TestContext, test } from "vitest";
+import { startMinio } from "../harness/minio.ts";
 import { Program } from "../harness/node-process.ts";
 import { untilReady } from "../harness/pacing.ts";
 import { until } from "../harness/until.ts";
@@ -69,6 +79,47 @@ test("a secured release grows from 3 to 5 nodes, shrinks to 3, grows to 4 and ro
 
   expect(await release.podIds(), "a resize restarts no pod").toEqual(firstPods);
   await expectCleanDrain(live, ...backlogs);
+});
+
+test("a release backs up to a bucket with the credentials of a Secret, and then to a shared volume", {
+  timeout: 600_000,
+}, async ({ skip }) => {
+  if (!existsSync("/dev/shm")) skip("the shared volume needs a second file system, /dev/shm");
+  const share = mkdtempSync("/dev/shm/kqueuey-share-");
+  onTestFinished(() => rmSync(share, { recursive: true, maxRetries: 5 }));
+  const { helm, kubelet } = await openRelease(skip);
+  const backUpWith = async (location: string, values: readonly string[]): Promise<void> => {
+    await helm(
+      "upgrade",
+      "--install",
+      "orders",
+      CHART,
+      "--set",
+      [VALUES, "nodes=1", ...values].join(),
+    );
+    const completed = new RegExp(`backup\\.completed.*${location}`);
+    await until(() => completed.test(kubelet.output.get("orders-0") ?? ""), {
+      what: `a backup to ${location}`,
+      timeoutMs: WAIT_MS,
+    });
+  };
+
+  const { url, env } = await startMinio(kubelet.folder, skip);
+  mkdirSync(join(kubelet.folder, "s3"));
+  for (const [name, value] of Object.entries(env))
+    writeFileSync(join(kubelet.folder, "s3", name), value);
+  await backUpWith("s3://backups/orders", [
+    "backupTo=s3://backups/orders,envFrom[0].secretRef.name=s3",
+    // Even if the Secret does not reach the pod, the AWS SDK must contact nothing but MinIO.
+    `config.AWS_ENDPOINT_URL_S3=${url},config.AWS_EC2_METADATA_DISABLED=true`,
+  ]);
+
+  symlinkSync(share, join(kubelet.folder, "shared-claim"));
+  await backUpWith("shared-claim", [
+    "backupTo=/backups,extraVolumeMounts[0].name=share,extraVolumeMounts[0].mountPath=/backups",
+    "extraVolumes[0].name=share,extraVolumes[0].persistentVolumeClaim.claimName=shared-claim",
+  ]);
+  expect(existsSync(join(share, "backups"))).toBe(true);
 });
 
 /** Starts a control plane and a kubelet, and returns the commands that operate on the release `orders`. */

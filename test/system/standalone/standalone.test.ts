@@ -15,7 +15,8 @@ import { describe, expect, onTestFailed, onTestFinished, test } from "vitest";
 import { browserPath, NO_BROWSER, openBrowser, visit } from "../console/browser.ts";
 import { edgesOf } from "../edges/edge-processes.ts";
 import type { Cluster } from "../harness/cluster.ts";
-import { startCluster } from "../harness/fixture.ts";
+import { prepareCluster, startCluster } from "../harness/fixture.ts";
+import { startMinio } from "../harness/minio.ts";
 import { Program } from "../harness/node-process.ts";
 import { freePortBase } from "../harness/ports.ts";
 import { listAt, numberAt } from "../harness/rpc.ts";
@@ -141,6 +142,24 @@ describe("the standalone archive", () => {
     node.signal("SIGTERM");
     expect((await node.ended()).code).toBe(0);
     expect(node.output).not.toMatch(/\(node:\d+\)|unrecognized flag/);
+  });
+
+  test("serve finds the backup process and its S3 client in the archive", async ({ skip }) => {
+    const { launcher, env, folder } = await requireStandalone(skip);
+    const minio = await startMinio(folder, skip);
+    const cluster = await prepareCluster({
+      nodes: 1,
+      flags: ["--backup-to", "s3://backups"],
+      program: launcher,
+    });
+    const node = cluster.start(1, {
+      NODE_OPTIONS,
+      ...env,
+      ...minio.env,
+      AWS_ENDPOINT_URL_S3: minio.url,
+    });
+    await until(() => /backup\.(completed|failed)/.test(node.stdout), { what: "a backup" });
+    expect(node.stdout).toContain("backup.completed");
   });
 
   test("work gives its command the user's NODE_OPTIONS and PATH, and none of the launcher's variables", async ({
