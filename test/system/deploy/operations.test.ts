@@ -180,11 +180,12 @@ async function servedSerial(site: SecureSite, id: number): Promise<string | unde
 
 /** Follows "Restore a backup" in backup.md. The new cluster runs on the same machines. */
 async function restore(site: SecureSite): Promise<void> {
+  const peers = NODES_AFTER_REPLACEMENT.map((id) => `${id}@10.0.0.${id}:9325`).join();
   await Promise.all(NODES_AFTER_REPLACEMENT.map((id) => site.stop(id)));
   for (const id of NODES_AFTER_REPLACEMENT) {
     rmSync(site.pathOn(id, "/var/lib/kqueuey"), { recursive: true });
-    site.configure(id, NODES_AFTER_REPLACEMENT);
-    await site.shell(`kqueuey restore backups/ --config "${site.pathOn(id, "/etc/kqueuey.yaml")}"`);
+    const config = site.pathOn(id, "/etc/kqueuey.yaml");
+    await site.shell(`kqueuey restore backups/ --config "${config}" --peers ${peers}`);
   }
   for (const id of NODES_AFTER_REPLACEMENT) site.start(id);
   await site.waitUntilReady(...NODES_AFTER_REPLACEMENT);

@@ -127,22 +127,6 @@ export class SecureSite {
     for (const id of [1, 2, 3]) await this.installFolder(id);
   }
 
-  /** Configures machine `id` as one of the founding `members` of a cluster, as a restore requires. */
-  configure(id: number, members: readonly number[]): void {
-    const settings = {
-      nodeId: id,
-      peers: members.map((member) => `${member}@10.0.0.${member}:9325`).join(),
-      clientUrl: `https://10.0.0.${id}:9324`,
-      clientListen: `10.0.0.${id}:9324`,
-      peerListen: `10.0.0.${id}:9325`,
-    };
-    this.#editConfig(id, (text) => text.replace(/^token: .*\n/m, "").replace(/^join:/m, "peers:"));
-    for (const [key, value] of Object.entries(settings)) {
-      const line = this.toLoopback(`${key}: ${value}`);
-      this.#editConfig(id, (text) => text.replace(new RegExp(`^${key}: .*`, "m"), line));
-    }
-  }
-
   /** Copies a node's folder to its machine and runs its install script, for a new node or a renewed certificate. */
   async installFolder(id: number): Promise<void> {
     const copy = this.pathOn(id, `node-${id}`);

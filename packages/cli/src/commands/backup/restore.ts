@@ -1,13 +1,6 @@
 /** `kqueuey restore`: initialises the data directory of a new cluster's node from a backup. */
 import { KQueueyError } from "@kqueuey/contract";
-import {
-  findBackup,
-  isDamaged,
-  listBackups,
-  loadConfig,
-  readBackup,
-  restoreBackup,
-} from "@kqueuey/server";
+import { findBackup, isDamaged, listBackups, readBackup, restoreBackup } from "@kqueuey/server";
 import { type Command, Option } from "commander";
 import { readText } from "../../args/input/text-file.ts";
 import { abortable, openBackupFile } from "../../backups/backup-file.ts";
@@ -18,6 +11,7 @@ import {
   openRepository,
   type RepositoryOptions,
 } from "../../backups/repository.ts";
+import { loadRestoreConfig, recordRestoredPeers } from "../../backups/restored-peers.ts";
 import { TransferProgress } from "../../backups/transfer-progress.ts";
 import { exampleText, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
@@ -77,13 +71,15 @@ export function addRestore(program: Command, context: CliContext): void {
     );
   addRepositoryOptions(command).action(async (path: string, options: RestoreOptions) => {
     const { json, at, s3Endpoint: _endpoint, s3Addressing: _addressing, ...flags } = options;
-    const { config } = loadConfig({ flags, env: context.env, readFile: readText });
+    const sources = { flags, env: context.env, readFile: readText };
+    const config = loadRestoreConfig(sources);
     const { source, id, warnings = [] } = await openBackup(context, path, command);
     const progress = new TransferProgress(context, "restored", json);
     const stream = abortable(source, context.signal);
     const head = await restoreBackup(stream, config, (bytes, { bytes: all }) =>
       progress.show(bytes, all),
     ).finally(() => progress.end());
+    recordRestoredPeers(sources, config);
     const where = config.storageDirectory;
     const from = id === undefined ? "" : `backup ${id}, `;
     const text = `restored ${where} for node ${config.nodeId}: ${from}${describeHead(head)}\n`;

@@ -6,7 +6,6 @@ import {
   createLogger,
   isLoopback,
   joinCluster,
-  loadConfig,
   printConfig,
   type RunningServer,
   readDeclarations,
@@ -17,6 +16,7 @@ import {
 import { type Command, Option } from "commander";
 import { readText } from "../../args/input/text-file.ts";
 import { UsageError } from "../../args/usage-error.ts";
+import { loadNodeConfig } from "../../backups/restored-peers.ts";
 import { exampleText } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
@@ -75,7 +75,7 @@ async function serve(
   options: Readonly<Record<string, unknown>>,
 ): Promise<void> {
   const { printConfig: printAndExit, json, ...flags } = options;
-  const loaded = loadConfig({
+  const loaded = loadNodeConfig({
     flags,
     env: context.env,
     readFile: readText,
