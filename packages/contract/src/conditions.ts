@@ -19,6 +19,8 @@ export interface ConditionInfo {
 }
 
 const RAISE_FILE_LIMIT = "raise its open file limit: ulimit -n, or LimitNOFILE in systemd";
+const RENEW_CERTIFICATE =
+  "renew it (kqueuey certs, then install.sh): the node reloads it without a restart";
 const FREE_DISK_SPACE =
   "free disk space, or drain queues: receives and acknowledgements still work";
 
@@ -56,8 +58,13 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
   },
   "certificate.ends": {
     severity: "warning",
-    summary: "has a certificate that expires within 90 days",
-    advice: "renew it (kqueuey certs, then install.sh): the node reloads it without a restart",
+    summary: "has a certificate that is due for renewal",
+    advice: RENEW_CERTIFICATE,
+  },
+  "certificate.expired": {
+    severity: "critical",
+    summary: "has an expired certificate, so new TLS connections fail",
+    advice: RENEW_CERTIFICATE,
   },
   "clock.offset": {
     severity: "warning",

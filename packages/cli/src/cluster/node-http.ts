@@ -6,6 +6,7 @@
 import { type ClusterFetch, type ClusterStatus, clusterFetch } from "@kqueuey/client";
 import { CLUSTER_HEADER, isDowngrade, NODE_HEADER } from "@kqueuey/contract";
 import { caOf } from "../contexts/ca-file.ts";
+import { namesMember } from "../contexts/learn-members.ts";
 import { type TargetOptions, targetOf } from "../contexts/target.ts";
 import type { CliContext } from "../environment.ts";
 import { authHeadersFor } from "./cluster-command.ts";
@@ -24,6 +25,8 @@ export interface NodeRequest {
 
 /** HTTP access to the nodes of the cluster whose status is given. */
 export class NodeHttp {
+  /** True if no endpoint is an address that a node advertises, as with a load balancer or a port-forward. */
+  readonly isProxied: boolean;
   readonly #endpoints: readonly string[];
   readonly #authHeaders: Readonly<Record<string, string>>;
   readonly #send: ClusterFetch;
@@ -31,6 +34,7 @@ export class NodeHttp {
 
   constructor(context: CliContext, options: TargetOptions, status: ClusterStatus) {
     this.#endpoints = targetOf(context, options).endpoints;
+    this.isProxied = !namesMember(this.#endpoints, status.nodes);
     this.#authHeaders = authHeadersFor(context, options);
     this.#send = clusterFetch(caOf(context, options));
     this.#identity = status.identity;

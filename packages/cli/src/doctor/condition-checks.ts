@@ -14,6 +14,7 @@ export function checkConditions(
     .map((condition): Diagnosis => ({ condition }));
   return [...unexplained, ...explained].flatMap(({ condition, why, queues, advice }) => {
     if (condition === undefined) return [];
+    if (condition === "certificate.ends" && conditions.includes("certificate.expired")) return [];
     const { severity, summary, advice: generalAdvice } = describeCondition(condition);
     const what = withQueues(why === undefined ? summary : `${summary}: ${why}`, queues);
     return { severity, where, what, next: advice ?? generalAdvice };

@@ -83,7 +83,7 @@ async function probeNode(node: NodeToCheck, where: string): Promise<NodeCheck> {
     const what = `${node.clientUrl} is unreachable from this machine: ${why}`;
     const forwarded = await checkThroughEndpoint(node, where, why);
     if (forwarded !== undefined) return forwarded;
-    const next = "check that the node is running and that no firewall blocks it";
+    const next = tlsAdvice(why) ?? "check that the node is running and that no firewall blocks it";
     const finding: Finding = { severity: "critical", where, what, next };
     return {
       findings: [finding],
@@ -121,11 +121,21 @@ async function checkThroughEndpoint(
   if (response?.status !== 200) return undefined;
   const { findings, ...facts } = checkMetrics(response.status, response.text, where);
   const what = `checked through the endpoint, without latency and clock, because ${node.clientUrl} cannot be used from this machine: ${why}`;
+  const next = tlsAdvice(why);
+  // A client of a proxy needs to trust only the proxy's certificate, so for that client a TLS error is only a note.
+  const severity = next === undefined || node.http.isProxied ? "ok" : "warning";
   return {
-    findings: [{ severity: "ok", where, what }, ...findings],
+    findings: [{ severity, where, what, ...(next !== undefined && { next }) }, ...findings],
     clockOffsetMs: undefined,
     ...facts,
   };
+}
+
+/** Returns the next step if TLS is the reason why a node's address cannot be used. */
+function tlsAdvice(why: string): string | undefined {
+  return why.includes("TLS error: ")
+    ? "clients that connect to this address need a valid certificate for it from a CA that they trust: see `kqueuey certs --help`"
+    : undefined;
 }
 
 /** Measures latency and clock offset. The fastest of several responses best approximates the round-trip time. */

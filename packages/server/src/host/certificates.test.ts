@@ -36,7 +36,7 @@ function open(files: Files, isMutual = true): { folder: CertificateFolder; event
   const folder = new CertificateFolder({
     directory,
     isMutual,
-    host: "node-1",
+    hosts: ["node-1"],
     onChanged: () => events.push("renewed"),
     onReloadFailed: ({ message }) => events.push(message),
   });

@@ -43,8 +43,8 @@ export interface CertificateFolderOptions {
   readonly directory: string;
   /** Whether the other side must present a certificate too (mTLS). */
   readonly isMutual: boolean;
-  /** The name or address under which others verify this node. A renewal must not drop it. */
-  readonly host?: string | undefined;
+  /** The names and addresses under which others verify this node. A renewal must not drop any of them. */
+  readonly hosts?: readonly string[];
   onChanged(credentials: Credentials): void;
   onReloadFailed(error: Error): void;
 }
@@ -74,10 +74,10 @@ export class CertificateFolder {
   /** Reads the directory again and switches to its credentials if they have changed and are acceptable. */
   reload(): void {
     try {
-      const { directory, host } = this.#options;
+      const { directory, hosts = [] } = this.#options;
       const now = readCredentials(this.#options);
       const isChanged = !isSame(now, this.#credentials);
-      const why = isChanged ? regressionOf(this.#credentials.chain, now.chain, host) : undefined;
+      const why = isChanged ? regressionOf(this.#credentials.chain, now.chain, hosts) : undefined;
       if (why !== undefined) throw new KQueueyError("CONFIG_INVALID", `${directory}: ${why}`);
       this.#lastError = "";
       if (!isChanged) return;
@@ -96,7 +96,7 @@ export class CertificateFolder {
 function regressionOf(
   current: CertificateChain,
   next: CertificateChain,
-  host: string | undefined,
+  hosts: readonly string[],
 ): string | undefined {
   const nowMs = nodeClock.nowMs();
   const known = new Set(problemsOf(current, nowMs).map(({ kind }) => kind));
@@ -104,8 +104,10 @@ function regressionOf(
   if (added !== undefined) return added.text;
   // The remaining checks are only likely signs of a lockout, which is certain with an expired certificate.
   if (known.has("dates")) return undefined;
-  if (host !== undefined && coversHost(current.leaf, host) && !coversHost(next.leaf, host))
-    return `tls.crt is no longer valid for ${host}`;
+  const dropped = hosts.find(
+    (host) => coversHost(current.leaf, host) && !coversHost(next.leaf, host),
+  );
+  if (dropped !== undefined) return `tls.crt is no longer valid for ${dropped}`;
   const lacksIssuer =
     pathOf(next, nowMs).length === 1 &&
     current.intermediates.some((each) => isIssuedBy(next.leaf, each) && !isIssuedBy(each, each));

@@ -1,4 +1,5 @@
 /** Manages a node's TLS certificates for the client and peer ports, and reloads them while the node runs. */
+import { resolve } from "node:path";
 import type { ServerConfig } from "../config/spec.ts";
 import { CertificateFolder, type Credentials } from "../host/certificates.ts";
 import { nodeClock } from "../host/clock.ts";
@@ -14,6 +15,16 @@ import {
 
 const RELOAD_INTERVAL_MS = 60_000;
 
+type TlsConfig = Pick<
+  ServerConfig,
+  | "clientTlsDirectory"
+  | "peerTlsDirectory"
+  | "tlsOptional"
+  | "nodeId"
+  | "clientUrl"
+  | "clientListen"
+>;
+
 /** Holds the current certificates, polls their directories and raises a condition before they expire. */
 export class NodeTls {
   readonly #conditions: Conditions;
@@ -27,24 +38,20 @@ export class NodeTls {
 
   /** Throws CONFIG_INVALID if a configured directory has no usable certificate. */
   constructor(
-    config: Pick<
-      ServerConfig,
-      "clientTlsDirectory" | "peerTlsDirectory" | "tlsOptional" | "nodeId" | "clientUrl"
-    >,
+    config: TlsConfig,
     deps: { readonly conditions: Conditions; readonly logger: Logger },
   ) {
     this.#conditions = deps.conditions;
     const { logger } = deps;
     const open = (
       directory: string | undefined,
-      isMutual: boolean,
+      checks: { readonly isMutual: boolean; readonly hosts: readonly string[] },
       renewed: (credentials: Credentials) => void,
     ): CertificateFolder | undefined => {
       if (directory === undefined) return undefined;
       const folder = new CertificateFolder({
         directory,
-        isMutual,
-        host: isMutual ? certifiedName(config.nodeId) : advertisedHost(config.clientUrl),
+        ...checks,
         onChanged: (credentials) => {
           logger.info("certificate.renewed", { directory, endsAt: dateOf(credentials) });
           renewed(credentials);
@@ -60,8 +67,19 @@ export class NodeTls {
       this.#folders.push(folder);
       return folder;
     };
-    this.#clients = open(config.clientTlsDirectory, false, (now) => this.onRenewed(now));
-    const peers = open(config.peerTlsDirectory, true, () => this.#secure?.renew());
+    // A directory that serves both ports is loaded once, so that neither port takes what the other one refuses.
+    const isShared = sharesDirectory(config);
+    const clientHosts = advertisedHosts(config);
+    const hosts = [certifiedName(config.nodeId), ...(isShared ? clientHosts : [])];
+    const peers = open(config.peerTlsDirectory, { isMutual: true, hosts }, (now) => {
+      this.#secure?.renew();
+      if (isShared) this.onRenewed(now);
+    });
+    this.#clients = isShared
+      ? peers
+      : open(config.clientTlsDirectory, { isMutual: false, hosts: clientHosts }, (now) =>
+          this.onRenewed(now),
+        );
     if (config.tlsOptional) logger.warn("tls.optional", { advice: OPTIONAL_ADVICE });
     if (peers === undefined) return;
     this.#secure = new TlsSockets(
@@ -72,7 +90,8 @@ export class NodeTls {
   }
 
   get certificate(): Certificate | undefined {
-    return this.#clients?.credentials;
+    const credentials = this.#clients?.credentials;
+    return credentials && { cert: credentials.cert, key: credentials.key };
   }
 
   /** The wall-clock time at which the first certificate expires, or undefined without TLS. */
@@ -89,25 +108,39 @@ export class NodeTls {
     this.reload();
   }
 
-  /** Reloads the certificates from disk and updates the expiry condition. */
+  /** Reloads the certificates from disk and updates the expiry conditions. */
   reload(): void {
     for (const folder of this.#folders) folder.reload();
     const { expiresAtMs } = this;
+    if (expiresAtMs === undefined) return;
     const nowMs = nodeClock.nowMs();
     const expiresSoon = this.#folders.some(({ credentials }) => nowMs >= credentials.warnAtMs);
-    const fields = expiresAtMs === undefined ? {} : { endsAt: dateOf({ expiresAtMs }) };
+    const endsAt = dateOf({ expiresAtMs });
+    const fields = { endsAt, why: `its expiry date is ${endsAt}` };
     this.#conditions.set("certificate.ends", expiresSoon, fields);
+    this.#conditions.set("certificate.expired", nowMs > expiresAtMs, fields);
   }
 }
 
 const OPTIONAL_ADVICE =
   "plaintext is accepted as well as TLS: once all nodes have certificates and all clients use https, do a rolling restart without tlsOptional";
 
-/** Returns the host of the client URL, unless it is a loopback address, which is usually just the default. */
-function advertisedHost(clientUrl: string | undefined): string | undefined {
-  const host =
-    clientUrl === undefined ? undefined : new URL(clientUrl).hostname.replace(/^\[|\]$/g, "");
-  return host === "127.0.0.1" || host === "::1" || host === "localhost" ? undefined : host;
+function sharesDirectory({
+  clientTlsDirectory: client,
+  peerTlsDirectory: peer,
+}: TlsConfig): boolean {
+  return client !== undefined && peer !== undefined && resolve(client) === resolve(peer);
+}
+
+/**
+ * Returns the host of the client URL if clients verify it. A loopback host is usually just the default, which a
+ * certificate from a public CA cannot cover. It counts only if the node listens there with its peer certificate.
+ */
+function advertisedHosts(config: TlsConfig): readonly string[] {
+  if (config.clientUrl === undefined) return [];
+  const host = new URL(config.clientUrl).hostname.replace(/^\[|\]$/g, "");
+  if (!["127.0.0.1", "::1", "localhost"].includes(host)) return [host];
+  return sharesDirectory(config) && config.clientListen.host === host ? [host] : [];
 }
 
 function dateOf({ expiresAtMs }: Pick<Credentials, "expiresAtMs">): string {

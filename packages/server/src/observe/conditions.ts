@@ -15,6 +15,7 @@ export const CONDITION_NAMES = [
   "backup.missing",
   "calls.refused",
   "certificate.ends",
+  "certificate.expired",
   "clock.offset",
   "clock.set",
   "clock.wrong",

@@ -40,3 +40,12 @@ test("without a leader, cluster status prints null and only --check fails", asyn
   const { out } = await t.run("cluster", "status", "--json");
   expect(JSON.parse(out)).toEqual({ ...status, leader: null });
 });
+
+test.each([
+  ["certificate.ends", 0],
+  ["certificate.expired", 4],
+])("with the condition %s, --check exits with %d", async (condition, code) => {
+  const t = setUp({ outIsTerminal: false });
+  t.spy.stubStatus([{ conditions: [condition] }]);
+  expect((await t.run("cluster", "status", "--check")).code).toBe(code);
+});

@@ -36,7 +36,7 @@ export function addClusterStatus(parent: Command, context: CliContext): void {
     )
     .option(
       "--check",
-      `exit with ${EXIT_CODE.unavailable} unless all nodes are healthy and every queue has a leader`,
+      `exit with ${EXIT_CODE.unavailable} unless all nodes are healthy, no certificate has expired, and every queue has a leader`,
     );
   addClusterOptions(command, [
     "kqueuey cluster status",
@@ -58,6 +58,8 @@ async function clusterStatus(context: CliContext, options: Options): Promise<voi
 
 function isHealthy({ leader, nodes, groups = [] }: ClusterStatus): boolean {
   const hasLeaders = groups.every((group) => group.isFounding || group.leader !== undefined);
+  // Established connections outlive a certificate, so its node can look healthy although new connections fail.
+  if (nodes.some(({ conditions }) => conditions.includes("certificate.expired"))) return false;
   return leader !== undefined && hasLeaders && nodes.every(({ healthy }) => healthy);
 }
 

@@ -1,6 +1,9 @@
 /** Tests the output and exit codes of `kqueuey doctor`. */
+
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { NODE_CONDITIONS } from "@kqueuey/contract";
+import { createServer } from "node:https";
+import { NODE_CONDITIONS, NODE_HEADER } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
 import { setUp } from "../../testing/command-line.ts";
 import { startHttpNode } from "../../testing/http-node.ts";
@@ -151,6 +154,8 @@ test("doctor notes that there is no backup, or else shows the age of the last on
   const t = setUp();
   t.spy.stubStatus([{ clientUrl: url }]);
   expect((await t.run("doctor")).out).toMatch(/^NOTE +cluster +no backup has been recorded$/m);
+  t.spy.stubStatus([{ clientUrl: url, conditions: ["backup.failed"] }]);
+  expect((await t.run("doctor")).out).not.toMatch(/backupTo|kqueuey doctor/);
   metrics += `kqueuey_last_backup_timestamp_seconds ${Date.now() / 1_000 - 7_200}\n`;
   expect((await t.run("doctor")).out).toMatch(/^OK +cluster +the last backup was made 2h /m);
 });
@@ -163,4 +168,41 @@ test("NODE_CONDITIONS has exactly the conditions that the troubleshooting guide 
       ?.split("\n## ")[0] ?? "";
   const names = [...section.matchAll(/^\| `([a-z.]+)` \|/gm)].map(([, name]) => name);
   expect(names.sort()).toEqual(Object.keys(NODE_CONDITIONS).sort());
+});
+
+test("doctor reports an expired certificate as one critical problem", async () => {
+  const { url, close } = await startHttpNode((_, response) => void response.end());
+  onTestFinished(close);
+  const t = setUp();
+  t.spy.stubStatus([{ clientUrl: url, conditions: ["certificate.ends", "certificate.expired"] }]);
+  const { out } = await t.run("doctor");
+  expect(out.match(/^\w.*certificate.*/gm)).toEqual([expect.stringMatching(/^FAIL .*expired/)]);
+});
+
+test("a node's certificate error is a warning, or a note if the endpoint is a proxy", async () => {
+  const [cert, key] = ["node.crt", "node.key"].map((name) =>
+    readFileSync(new URL(`../../../../server/testdata/certificates/${name}`, import.meta.url)),
+  );
+  const server = createServer({ cert, key });
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const address = server.address();
+  const untrusted = {
+    clientUrl: `https://127.0.0.1:${typeof address === "object" ? address?.port : 0}`,
+  };
+  const { url, close } = await startHttpNode(
+    (_, response) => void response.setHeader(NODE_HEADER, "1").end(),
+  );
+  onTestFinished(close);
+  const t = setUp();
+  t.spy.stubStatus([untrusted, { clientUrl: url }]);
+  expect(await t.run("doctor", "-e", url)).toMatchObject({
+    code: 5,
+    out: expect.stringMatching(/^WARN +node 1 .*TLS error/m),
+  });
+  t.spy.stubStatus([untrusted]);
+  expect(await t.run("doctor", "-e", url)).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/^NOTE +node 1 .*TLS error/m),
+  });
 });

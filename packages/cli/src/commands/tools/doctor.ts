@@ -84,7 +84,7 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
     ...checkCluster(status, checks),
     ...checkGroups(status),
     ...checkFailingCalls(allMetrics),
-    ...checkBackup(checks),
+    ...checkBackup(status, checks),
     ...queueFindings,
     ...checkDeletedTopics(allMetrics, queueFindings, Date.now()),
     ...checks.flatMap((check) => check.findings),
@@ -151,14 +151,18 @@ function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): read
 }
 
 /** Reports the last backup. Not every cluster needs backups, so their absence is only a note. */
-function checkBackup(checks: readonly NodeCheck[]): readonly Finding[] {
+function checkBackup({ nodes }: ClusterStatus, checks: readonly NodeCheck[]): readonly Finding[] {
   const where = "cluster";
   // Only the metrics tell whether there is a backup, and a node whose metrics were read has a version.
   if (checks.every(({ version }) => version === undefined)) return [];
   const times = checks.flatMap(({ lastBackupMs }) => lastBackupMs ?? []);
   if (times.length === 0) {
-    const next =
-      "replication does not undo a mistaken purge or delete: set backupTo, or see `kqueuey backup --help`";
+    const isFailing = nodes.some(({ conditions }) =>
+      conditions.some((name) => name.startsWith("backup.")),
+    );
+    const next = isFailing
+      ? "resolve the warnings about automatic backups"
+      : "replication does not undo a mistaken purge or delete: check that backupTo is set, or see `kqueuey backup --help`";
     return [{ severity: "ok", where, what: "no backup has been recorded", next }];
   }
   const age = formatShortDuration(Date.now() - Math.max(...times));
