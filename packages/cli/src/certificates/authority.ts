@@ -10,7 +10,7 @@ const DAY_MS = 86_400_000;
 const AUTHORITY_DAYS = 3_650;
 const NEW_CA_ADVICE = "create a new CA in an empty directory with kqueuey certs --out";
 
-/** A certificate and its private key, in PEM format. */
+/** A certificate and its private key, in PEM format. The certificate of a CA may be part of a bundle. */
 export interface KeyPair {
   readonly certificate: string;
   readonly key: string;
@@ -38,27 +38,47 @@ export async function makeAuthority(cluster: string, nowMs: number): Promise<Key
 
 /** Throws a UsageError unless the CA, which was read from `directory`, can issue certificates now. */
 export function requireUsableAuthority(directory: string, authority: KeyPair, nowMs: number): void {
-  if (!isAuthority(authority)) {
+  const signer = signerOf(authority);
+  if (signer === undefined) {
     throw new UsageError(
       `${directory}: ca.crt and ca.key are not a matching pair from \`kqueuey certs\`: restore the original files, or ${NEW_CA_ADVICE}`,
     );
   }
-  const { validTo } = new X509Certificate(authority.certificate);
+  const { validTo } = signer;
   if (Date.parse(validTo) <= nowMs)
     throw new UsageError(`${directory}: the CA expired on ${validTo}: ${NEW_CA_ADVICE}`);
 }
 
+/** Returns the readable certificates of a PEM bundle. */
+export function certificatesIn(bundle: string): readonly X509Certificate[] {
+  return bundle.split(/(?=-----BEGIN )/).flatMap((block) => {
+    try {
+      return [new X509Certificate(block)];
+    } catch {
+      return [];
+    }
+  });
+}
+
+/** Whether a client with this PEM bundle accepts the certificates that the CA issues. */
+export function trustsAuthority(bundle: string, { key }: KeyPair): boolean {
+  return signerOf({ certificate: bundle, key }) !== undefined;
+}
+
 /**
- * Whether the private key is a P-256 key that matches the CA certificate. Nodes would reject certificates that were
- * signed with any other key.
+ * Returns the certificate in the bundle that matches the private key, which must be a P-256 key. If a renewed CA has
+ * kept its key, the certificate that expires last is chosen.
  */
-function isAuthority({ certificate, key }: KeyPair): boolean {
+function signerOf({ certificate, key }: KeyPair): X509Certificate | undefined {
   try {
-    const { asymmetricKeyDetails: details } = createPrivateKey(key);
-    const isOurs = details?.namedCurve === "prime256v1" && key.includes("BEGIN PRIVATE KEY");
-    return isOurs && new X509Certificate(certificate).checkPrivateKey(createPrivateKey(key));
+    const privateKey = createPrivateKey(key);
+    const curve = privateKey.asymmetricKeyDetails?.namedCurve;
+    if (curve !== "prime256v1" || !key.includes("BEGIN PRIVATE KEY")) return undefined;
+    return certificatesIn(certificate)
+      .filter((each) => each.checkPrivateKey(privateKey))
+      .sort((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo))[0];
   } catch {
-    return false;
+    return undefined;
   }
 }
 
@@ -68,7 +88,9 @@ export async function issueCertificate(
   names: readonly string[],
   { nowMs, days }: { readonly nowMs: number; readonly days: number },
 ): Promise<KeyPair> {
-  const issuer = new x509.X509Certificate(authority.certificate);
+  const signer = signerOf(authority);
+  if (signer === undefined) throw new Error("the CA has no certificate that matches its key");
+  const issuer = new x509.X509Certificate(signer.toString());
   const der = x509.PemConverter.decodeFirst(authority.key);
   const signingKey = await webcrypto.subtle.importKey("pkcs8", der, ALGORITHM, false, ["sign"]);
   const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);

@@ -77,7 +77,7 @@ export async function generateJoiningFiles(
   template: NodeTemplate,
   node: JoiningNode,
 ): Promise<ReadonlyMap<string, string>> {
-  const { issueCertificate } = await import("../certificates/authority.ts");
+  const { issueCertificate, trustsAuthority } = await import("../certificates/authority.ts");
   const names = certificateNames(node.id, [node.client.host, ...template.sharedHosts]);
   const validity = { nowMs: Date.now(), days: CERTIFICATE_DAYS };
   const { certificate, key } = await issueCertificate(template.authority, names, validity);
@@ -89,6 +89,9 @@ export async function generateJoiningFiles(
     ["tls.crt", certificate],
     ["tls.key", key],
   ]);
+  // The member's folder lacks a new CA until its certificate is renewed.
+  if (!trustsAuthority(files.get("ca.crt") ?? "", template.authority))
+    files.set("ca.crt", template.authority.certificate);
   load(files);
   return files;
 }

@@ -58,7 +58,7 @@ export async function inviteHost(
     client.clusterStatus({ signal }),
   );
   const template = await readNodeTemplate(out, { clusterId, nodes });
-  requireSameAuthority(context, options, template);
+  await requireSameAuthority(context, options, template);
   // This trial run rejects an invalid configuration while there is no invitation yet.
   await generateJoiningFiles(template, { ...addresses, zone, token: "kqj_trial" });
 
@@ -129,13 +129,14 @@ function requireFreeAddresses(
 }
 
 /** Two runs of `kqueuey init` with the same arguments differ only in their keys. A proxy may have a CA of its own. */
-function requireSameAuthority(
+async function requireSameAuthority(
   context: CliContext,
   options: InviteOptions,
   { authority, cluster }: NodeTemplate,
-): void {
-  const trusted = caOf(context, options)?.replaceAll("\r\n", "\n");
-  if (trusted === undefined || trusted.includes(authority.certificate.trim())) return;
+): Promise<void> {
+  const { trustsAuthority } = await import("../../certificates/authority.ts");
+  const trusted = caOf(context, options);
+  if (trusted === undefined || trustsAuthority(trusted, authority)) return;
   if (!namesMember(targetOf(context, options).endpoints, cluster.nodes)) return;
   throw new UsageError(
     "the folder's ca.crt is not the CA of this cluster: pass this cluster's folder with --out",

@@ -8,7 +8,7 @@ import { errorMessage } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { Option } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
-import { countParser, parseDuration } from "../../args/values.ts";
+import { countParser, durationParser } from "../../args/values.ts";
 import { adminFor } from "../../cluster/admin-command.ts";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import { contextFolderOf } from "../../contexts/ca-file.ts";
@@ -21,6 +21,7 @@ import type { InviteOptions, InviteRequest } from "./invite-host.ts";
 import { followJoin, removeAndWait } from "./member-progress.ts";
 
 const node = countParser(1, 65_535);
+const INVITATION_MS = { min: 60_000, max: 7 * 86_400_000 };
 
 /** Registers `kqueuey cluster invite`. */
 export function addClusterInvite(parent: Command, context: CliContext): void {
@@ -35,7 +36,7 @@ export function addClusterInvite(parent: Command, context: CliContext): void {
   addInviteOptions(command).addOption(
     new Option("--revoke <node>", "revoke the unused token of an invited node instead")
       .argParser(node)
-      .conflicts(["expires", "follow", "out", "zone"]),
+      .conflicts(["expires", "follow", "zone"]),
   );
   addClusterOptions(command, [
     "kqueuey cluster invite 10.0.0.4",
@@ -47,7 +48,8 @@ export function addClusterInvite(parent: Command, context: CliContext): void {
       if (revoke === undefined) return invite(context, options, host, undefined);
       if (host !== undefined) throw new UsageError("give either a host or --revoke, not both");
       await adminFor(context, options).revokeInvitation(revoke, { signal: context.signal });
-      const text = `node ${revoke} has no valid invitation any more\n`;
+      const note = await forgetMember(context, options, revoke);
+      const text = `node ${revoke} has no valid invitation any more\n${note}`;
       print(context, options, { json: { node: revoke, revoked: true }, text });
     },
   );
@@ -164,7 +166,7 @@ function addInviteOptions(command: Command): Command {
     .option("--zone <name>", "the new node's zone (default: the one with the fewest nodes)")
     .addOption(
       new Option("--expires <time>", "how long the token is valid")
-        .argParser(parseDuration)
+        .argParser(durationParser(INVITATION_MS))
         .default(3_600_000, "1h"),
     )
     .option("--follow", "wait until the new node has joined and caught up, and show its progress");
@@ -319,23 +321,23 @@ async function remove(
   print(context, options, { json, text: text + warning + note });
 }
 
-/** Drops a removed node from the context and from the Prometheus targets, and returns the user's next step. */
+/** Drops a removed or revoked node from the context and the Prometheus targets, and returns the user's next step. */
 async function forgetMember(
   context: CliContext,
-  options: ClusterOptions,
+  options: Omit<InviteOptions, "expires">,
   removed: number,
 ): Promise<string> {
-  if (targetOf(context, options).context === undefined) return "";
+  const folder = options.out ?? contextFolderOf(context, options);
+  if (folder === undefined && targetOf(context, options).context === undefined) return "";
   try {
     const members = await adminFor(context, options).listMembers({ signal: context.signal });
     const nodes = members.nodes.filter(({ id }) => id !== removed);
     learnMembers(context, options, nodes);
-    const folder = contextFolderOf(context, options);
     if (folder === undefined) return "";
     const { writeScrapeTargets } = await import("./invite-host.ts");
     return writeScrapeTargets(folder, nodes, members.invitations);
   } catch (error) {
-    // The removal itself has succeeded.
+    // The removal or revocation itself has succeeded.
     return `the context or the Prometheus targets may still list the node: ${errorMessage(error)}\n`;
   }
 }

@@ -65,12 +65,14 @@ async function issue(
   const { issueCertificate, makeAuthority, requireUsableAuthority } = await import(
     "../../certificates/authority.ts"
   );
+  const { findFormerNodes, updateClientTrust } = await import("../../certificates/renewal.ts");
   const nowMs = Date.now();
   const { out, days } = options;
   mkdirSync(out, { recursive: true, mode: 0o700 });
   const authority = readAuthority(out) ?? (await makeAuthority("KQueuey", nowMs));
   requireUsableAuthority(out, authority, nowMs);
-  const created = planCertificates(out, listed);
+  const former = listed.length === 0 ? await findFormerNodes(context, out) : [];
+  const created = planCertificates(out, listed).filter(({ node }) => !former.includes(node));
   writePair(out, { certificate: "ca.crt", key: "ca.key" }, authority);
   const lines: string[] = [];
   for (const { node, directory, names } of created) {
@@ -82,13 +84,20 @@ async function issue(
     const note = dropped.length === 0 ? "" : `; it is no longer valid for ${dropped.join(", ")}`;
     lines.push(`created ${directory} for ${names.join(", ")}${note}`);
   }
+  for (const node of former)
+    lines.push(
+      `skipped ${join(out, `node-${node}`)}, because node ${node} is neither a member nor invited`,
+    );
+  lines.push(...updateClientTrust(context, out, authority));
   // The script of an earlier release would refuse the renewed certificate.
   const scripts = created
     .map(({ directory }) => join(directory, "install.sh"))
     .filter((path) => existsSync(path) && isInstallScript(readFileSync(path, "utf8")));
   for (const path of scripts) write(path, INSTALL_SCRIPT, 0o700);
   if (scripts.length > 0)
-    lines.push("\nCopy each folder to its machine, and run its install.sh. No node restarts.");
+    lines.push(
+      "\nCopy each member's folder to its machine, and run its install.sh. No node restarts.",
+    );
   print(context, options, { json: created, text: `${lines.join("\n")}\n` });
 }
 
