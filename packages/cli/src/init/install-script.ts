@@ -63,9 +63,9 @@ is_installed() {
 drop_in_settings() {
   [ -e "$root/etc/kqueuey/kqueuey.env" ] || [ -n "$(setting backupTo "$config")" ] || return 0
   printf '[Service]\\nEnvironmentFile=-/etc/kqueuey/kqueuey.env\\n'
-  # The unit does not require the mount, and the minus sign lets it start if the folder is missing.
-  [ -z "$backups" ] || printf '[Unit]\\nAfter=remote-fs.target\\n[Service]\\nReadWritePaths="-%s"\\n' \\
-    "$(printf %s "$backups" | sed 's/%/%%/g')"
+  # The unit must not name the folder. With ReadWritePaths=, a stale or hanging share would keep the node from
+  # starting, and the node would keep using the old mount after a remount.
+  [ -z "$backups" ] || echo ProtectSystem=full
 }
 
 target_of() {
@@ -168,7 +168,7 @@ done
 umask 022
 backups=$(setting backupTo "$config" | sed -n '\\|^/|p')
 case $backups/ in
-  /home/* | /root/* | /run/user/* | /tmp/* | /var/tmp/* | *[\\"\\\\]*)
+  /home/* | /root/* | /run/user/* | /tmp/* | /var/tmp/* | /usr/* | /boot/* | /etc/*)
     warn "the service cannot write backups to $backups: set backupTo to a folder such as /mnt/backups"
     backups= ;;
 esac
@@ -182,19 +182,28 @@ fi
 id kqueuey >/dev/null 2>&1 || useradd --system --user-group --home-dir /var/lib/kqueuey --shell /bin/false kqueuey
 chown -R kqueuey /etc/kqueuey
 ! grep -q '^token:' "$config" || chown kqueuey "$config"
-if [ -n "$backups" ]; then
+if [ -n "$backups" ] && ! timeout -s KILL 5 stat -f "$backups" >/dev/null 2>&1; then
+  warn "backups will fail, because $backups is missing or does not respond: mount it, and run this script again"
+elif [ -n "$backups" ]; then
   # A mount point without its mount must stay unwritable, or the backups would silently go to the local disk.
   if mountpoint -q "$backups" &&
     [ "$(stat -Lc %u "$backups")" = 0 ] && ! ls -A "$backups" | grep -qvxF lost+found; then
     chown kqueuey "$backups" || true
   fi
   runuser -u kqueuey -- test -w "$backups" ||
-    warn "backups will fail: mount $backups, let the user kqueuey write to it, and restart the node"
+    warn "backups will fail: mount $backups, and let the user kqueuey (uid $(id -u kqueuey)) write to it"
 fi
-systemctl daemon-reload
-systemctl enable kqueuey
 [ $action = restart ] || systemctl is-active --quiet kqueuey || action=start
-systemctl $action kqueuey || fail "the node did not $action: see journalctl --unit kqueuey"
+# A renewal does not reload systemd, because a hanging share can block that until the watchdog kills the node.
+if [ $action != reload ] || [ -n "$needs_restart" ]; then
+  systemctl daemon-reload
+  systemctl enable kqueuey
+fi
+case $action in
+  # The reload command in the unit of release 1.0.0 needs /bin/kill, which a minimal system does not have.
+  reload) systemctl kill --kill-who=main --signal=HUP kqueuey ;;
+  *) systemctl $action kqueuey ;;
+esac || fail "the node did not $action: see journalctl --unit kqueuey"
 [ $action != reload ] || [ -z "$needs_restart" ] ||
   warn "the new settings take effect after systemctl restart kqueuey: restart one node at a time"
 echo "The node is running. You can now delete $folder from this machine, because it contains private keys."

@@ -30,8 +30,8 @@ NotifyAccess=all
 SyslogIdentifier=kqueuey
 # The variable would override the file, so it is set only if the file names no directory.
 ExecStart=/bin/sh -c 'grep -q "^[^#]*storageDirectory" /etc/kqueuey.yaml || export KQUEUEY_STORAGE_DIRECTORY="$\${KQUEUEY_STORAGE_DIRECTORY:-/var/lib/kqueuey}"; exec kqueuey serve --config /etc/kqueuey.yaml'
-# Reloads the access keys, encryption keys and certificates.
-ExecReload=/bin/kill -HUP $MAINPID
+# Reloads the access keys, encryption keys and certificates. A minimal system has no /bin/kill.
+ExecReload=/bin/sh -c 'kill -HUP $$MAINPID'
 Environment=UV_THREADPOOL_SIZE=12
 User=kqueuey
 StateDirectory=kqueuey

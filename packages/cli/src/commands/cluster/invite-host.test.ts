@@ -150,16 +150,21 @@ test("a renewal replaces only the certificate, and only with one for the same no
 });
 
 test.each([
-  ['"/mnt/my backups/100%"', '"-/mnt/my backups/100%%"'],
-  ["/mnt/backups # shared", '"-/mnt/backups"'],
-  ['"s3://bucket/prefix"', undefined],
-  ["/tmp/backups", undefined],
-])("with backupTo %s, the unit may write to %s", async (value, expected) => {
-  const { append, install, path, read } = await workstation();
-  append("out/node-1/kqueuey.yaml", `backupTo: ${value}\n`);
-  expect(install("out/node-1").status).toBe(0);
-  const dropIn = read("machine/etc/systemd/system/kqueuey.service.d/kqueuey-backup.conf");
-  expect(/^ReadWritePaths=(.*)/m.exec(dropIn)?.[1]).toBe(expected);
-  expect(dropIn).toContain("EnvironmentFile=-/etc/kqueuey/kqueuey.env");
-  expect(existsSync(path("machine/mnt"))).toBe(false);
-});
+  ['"/mnt/my backups/100%"', "full"],
+  ["/mnt/backups # shared", "full"],
+  ['"s3://bucket/prefix"', "strict"],
+  ["/tmp/backups", "strict"],
+  ["/usr/local/backups", "strict"],
+])(
+  "with backupTo %s, the unit has ProtectSystem=%s and needs no mount",
+  async (value, expected) => {
+    const { append, install, path, read } = await workstation();
+    append("out/node-1/kqueuey.yaml", `backupTo: ${value}\n`);
+    expect(install("out/node-1").status).toBe(0);
+    const dropIn = read("machine/etc/systemd/system/kqueuey.service.d/kqueuey-backup.conf");
+    expect(/^ProtectSystem=(.*)/m.exec(dropIn)?.[1] ?? "strict").toBe(expected);
+    expect(dropIn).not.toMatch(/backups|remote-fs/);
+    expect(dropIn).toContain("EnvironmentFile=-/etc/kqueuey/kqueuey.env");
+    expect(existsSync(path("machine/mnt"))).toBe(false);
+  },
+);
