@@ -84,7 +84,11 @@ const BOUNDARY = BOUNDARY_TESTS.map(globOf);
 const EXTENDED = EXTENDED_TESTS.map(globOf);
 
 /** These extended tests start so many nodes that they would starve any test beside them, so they run last and alone. */
-const LARGE = ["test/system/cli/dev-scale.test.ts", "test/system/cluster/scale-out.test.ts"];
+const LARGE = [
+  "test/system/cli/dev-scale.test.ts",
+  "test/system/cluster/scale-out.test.ts",
+  "test/system/rehearsal/operator-year.test.ts",
+];
 
 /** These extended tests import the sources of their package. */
 const IN_PACKAGES = EXTENDED.filter((path) => !path.startsWith("test/system/"));

@@ -95,7 +95,7 @@ function killProcess(pid: number): void {
 }
 
 /** Returns whether the owner has exited. `owner` starts with a process id and start time, and may have a suffix. */
-function isOrphan(owner: string): boolean {
+export function isOrphan(owner: string): boolean {
   const [pid = "", started = ""] = owner.split("-");
   return startedAt(Number(pid)) !== started;
 }

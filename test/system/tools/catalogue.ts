@@ -9,7 +9,9 @@ import { runtimeFor } from "../../../scripts/release/node-runtime.ts";
 import type { Tool } from "./cache.ts";
 import { DEBIAN_ROOT } from "./debian-root.ts";
 import { lambdaClientTool } from "./lambda-client.ts";
+import { PREVIOUS_ARCHIVE } from "./previous-archive.ts";
 import { type RunResult, run } from "./run.ts";
+import { SYSTEMD_ROOT } from "./systemd-root.ts";
 
 /** The installed Go toolchain must do: no other is downloaded. */
 const GO_ENV = { GOTOOLCHAIN: "local", GOFLAGS: "-buildvcs=false" };
@@ -84,6 +86,8 @@ export const TOOLS = {
   moto: pythonTool("moto", "moto==5.2.7", "flask", "flask-cors"),
   otherBrokers: condaTool("other-brokers", "redis-server", "rabbitmq-server"),
   debianRoot: DEBIAN_ROOT,
+  systemdRoot: SYSTEMD_ROOT,
+  previousArchive: PREVIOUS_ARCHIVE,
   nginx: condaTool("nginx", "nginx"),
   controlPlane: condaTool(
     "control-plane",

@@ -1,0 +1,26 @@
+/** Builds the standalone archive of the previous release, with that release's own build scripts and dependencies. */
+import { fileURLToPath } from "node:url";
+import { PREVIOUS_RELEASE } from "../versions/releases.ts";
+import type { Tool } from "./cache.ts";
+import { run } from "./run.ts";
+
+const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
+
+// The build runs outside the repository, where it can neither find nor change the current dependencies.
+const BUILD = `source=$(mktemp -d)
+trap 'rm -rf "$source"' EXIT
+git archive ${PREVIOUS_RELEASE.commit} | tar -x -C "$source"
+cd "$source"
+npm run release -- archive --to "$FOLDER/release"`;
+
+/** The archive and its SHA256SUMS end up in `FOLDER/release`. */
+export const PREVIOUS_ARCHIVE: Tool = {
+  name: "previous-archive",
+  fingerprint: BUILD,
+  requires: [
+    ["git", "-C", ROOT, "cat-file", "-e", PREVIOUS_RELEASE.commit],
+    // Only the hosts that boot systemd install this archive.
+    ["systemd-nspawn", "--version"],
+  ],
+  install: (folder) => run("sh", ["-ec", BUILD], { cwd: ROOT, env: { FOLDER: folder } }),
+};
