@@ -31,6 +31,6 @@ EXPOSE 9324 9325
 # Checks liveness, not readiness (/readyz), so that a quorum loss does not cause restart loops.
 # A file or a flag can also enable TLS, so a failed request is repeated over https. The request carries no credentials,
 # and the certificate is not verified because it need not list the local address.
-HEALTHCHECK --start-period=30s CMD ["node", "-e", "const { env } = process; const address = (env.KQUEUEY_CLIENT_LISTEN ?? '127.0.0.1:9324').replace(/^0.0.0.0:/, '127.0.0.1:'); const check = (scheme) => require(scheme).get(scheme + '://' + address + '/healthz', { rejectUnauthorized: false }, ({ statusCode }) => process.exit(statusCode === 200 ? 0 : 1)).on('error', () => scheme === 'http' ? check('https') : process.exit(1)); check(env.KQUEUEY_CLIENT_TLS_DIRECTORY ? 'https' : 'http')"]
+HEALTHCHECK --start-period=30s CMD ["node", "-e", "const { env } = process; const address = (env.KQUEUEY_CLIENT_LISTEN ?? '127.0.0.1:9324').replace(/^0.0.0.0:/, '127.0.0.1:'); const check = (scheme) => require(scheme).get(scheme + '://' + address + '/healthz', { rejectUnauthorized: false }, ({ statusCode }) => statusCode === 426 && scheme === 'http' ? check('https') : process.exit(statusCode === 200 ? 0 : 1)).on('error', () => scheme === 'http' ? check('https') : process.exit(1)); check(env.KQUEUEY_CLIENT_TLS_DIRECTORY ? 'https' : 'http')"]
 ENTRYPOINT ["kqueuey"]
 CMD ["serve"]
