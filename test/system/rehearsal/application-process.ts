@@ -1,6 +1,6 @@
 /**
  * The application of the rehearsal, which runs on the workstation and obeys the commands of `application.ts`. Besides
- * the checked job workload, it sends numbered messages that nobody receives until the end. Those must survive every
+ * the checked job workload, it sends numbered messages that stay queued until the end. Those must survive every
  * step, and their sender keeps running while the cluster is destroyed and restored.
  */
 import { readFileSync } from "node:fs";
