@@ -45,6 +45,7 @@ export async function pruneBackups(
 ): Promise<PruneResult> {
   const lock = await RepositoryLock.acquire(store, "removal");
   try {
+    const concurrent = await lock.countOthers();
     const all = await readSummaries(store);
     const own: DatedBackup[] = [];
     for (const backup of all.filter(({ summary }) => summary.clusterId === newest.clusterId)) {
@@ -55,7 +56,13 @@ export async function pruneBackups(
     // The listing is incomplete, or the newest backup has no origin or was removed or corrupted concurrently.
     if (latest === undefined) return { backups: [], pieces: 0, bytes: 0, isPartial: true };
     const { spared, ...undamaged } = await findUndamaged(store, isDamaged(newest) ? own : []);
+    // Each concurrent operation may be confirming its own new backup, or removing ours in favour of it.
+    const inUse = own
+      .filter((one) => one !== latest)
+      .toSorted((a, b) => b.storedMs - a.storedMs || b.nodeMs - a.nodeMs)
+      .slice(0, concurrent);
     const backups = selectExpired(own, rule, latest)
+      .filter((one) => !inUse.includes(one))
       .map(({ summary }) => summary.id)
       .filter((id) => !spared.has(id));
     const keptFuture = own

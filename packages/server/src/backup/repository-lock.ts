@@ -62,8 +62,13 @@ export class RepositoryLock {
 
   /** Returns whether another live lock of the given kind, or of any kind, exists. */
   async hasOthers(kind?: LockKind): Promise<boolean> {
+    return (await this.countOthers(kind)) > 0;
+  }
+
+  /** Returns the number of other live locks of the given kind, or of any kind. */
+  async countOthers(kind?: LockKind): Promise<number> {
     const others = await this.#others();
-    return others.some(({ name, isExpired }) => !isExpired && name.startsWith(kind ?? ""));
+    return others.filter(({ name, isExpired }) => !isExpired && name.startsWith(kind ?? "")).length;
   }
 
   /** Removes the expired locks of the given kind, or of any kind. Their owners notice that if they resume. */

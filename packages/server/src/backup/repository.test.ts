@@ -73,6 +73,25 @@ test("pruning by age never removes the newest backup", async () => {
   expect(store.pieces).toBe(1);
 });
 
+test("two simultaneous prunes do not remove each other's backups", async () => {
+  await add(1, ["old"]);
+  const both = [await add(2, ["manual"]), await add(3, ["automatic"])];
+  await Promise.all(both.map((backup) => pruneBackups(store, { count: 1 }, backup)));
+  expect(await ids()).toEqual(both.map(({ id }) => id));
+});
+
+test("a prune keeps a backup that its writer has not confirmed yet", async () => {
+  await add(1, ["old"]);
+  const running = await RepositoryLock.acquire(store, "backup");
+  const unconfirmed = await add(2, ["manual"]);
+  const newest = await add(3, ["automatic"]);
+  await pruneBackups(store, { count: 1 }, newest);
+  expect(await ids()).toEqual([unconfirmed.id, newest.id]);
+  await running.release();
+  await pruneBackups(store, { count: 1 }, newest);
+  expect(await ids()).toEqual([newest.id]);
+});
+
 test("no chunk file is pruned while a backup is running, until its lock expires", async () => {
   await add(1, ["old"]);
   const newest = await add(2, ["new"]);
