@@ -64,10 +64,10 @@ const COMMANDS: Readonly<Record<string, () => Promise<unknown>>> = {
 };
 
 // A failed command ends the process with an unhandled rejection, which fails the test.
-process.on("message", async (name) => {
+process.on("message", (name) => {
   const command = COMMANDS[String(name)];
   if (command === undefined) throw new Error(`unknown command ${String(name)}`);
-  process.send?.({ result: (await command()) ?? [] });
+  void command().then((result) => process.send?.({ result: result ?? [] }));
 });
 
 async function sendBacklog(): Promise<void> {
