@@ -6,6 +6,7 @@ import {
   commandSpec,
   DEFAULT_ATTRIBUTES,
   encodeDeleteQueue,
+  encodeLimitMemory,
   encodePurgeQueue,
   encodeReserveQueue,
   encodeSend,
@@ -326,3 +327,17 @@ test("the deduplication ids of all Raft groups stay within the budget, and a qui
   expect([A, B, C].map(hasLost)).toEqual([true, true, false]);
   expect(node.accepts(keyed(A))).toBe(true);
 });
+
+test.each([BUDGET, Infinity])(
+  "a leader with a budget of %d bytes lifts a cap that an earlier leader has set",
+  (bytesMax) => {
+    const node = new Node(bytesMax);
+    const log = node.logOf(A);
+    const cap = { isCapped: true, evictBytes: 0 };
+    log.write(encoded((writer, id: QueueId) => encodeLimitMemory(writer, id, cap), A));
+    const isCapped = () => log.machine.jobs.memory().some((queue) => queue.isCapped);
+    expect(isCapped()).toBe(true);
+    node.pass();
+    expect(isCapped()).toBe(false);
+  },
+);

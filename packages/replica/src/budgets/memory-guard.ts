@@ -116,6 +116,7 @@ export class MemoryGuard implements LeaderTask {
   #reviewAt = 0;
   #expireAtMs = 0;
   #limitsInFlight = 0;
+  #mayHaveCaps = true;
   #sendsEnded = 0;
   /** The refusals that wait, by the value of `#sendsEnded` at which they become certain. */
   readonly #refusals = new Map<number, Refusal[]>();
@@ -138,7 +139,8 @@ export class MemoryGuard implements LeaderTask {
   }
 
   run(): void {
-    this.#actOnMeasurement();
+    if (Number.isFinite(this.#deps.monitor().capacity.bytes)) this.#actOnMeasurement();
+    else this.#liftCaps();
     this.#charges.run(this.#deps.monitor().nowMs);
   }
 
@@ -149,6 +151,16 @@ export class MemoryGuard implements LeaderTask {
   /** Whether a queue can be above its share. */
   get #isShort(): boolean {
     return this.#deps.monitor().usedBytes > this.#headroom.share;
+  }
+
+  /** A node without a budget takes no measurements, but it can inherit caps from an earlier leader or a backup. */
+  #liftCaps(): void {
+    if (!this.#mayHaveCaps || this.#limitsInFlight > 0) return;
+    const { jobs } = this.#deps.machine();
+    const capped = jobs.memory().filter(({ isCapped }) => isCapped);
+    this.#mayHaveCaps = capped.length > 0;
+    for (const { queueId } of capped.slice(0, LIMITS_IN_FLIGHT_MAX))
+      this.#propose(queueId, { isCapped: false, evictBytes: 0 });
   }
 
   /** Acts on a new measurement: finds the oversized queues, evicts records, and caps or uncaps queues. */
