@@ -1,7 +1,7 @@
 /** Tests the courier's decisions: where it ships, what it holds back, and when it retries. */
 import { must } from "@kqueuey/base";
-import { queueId } from "@kqueuey/queue";
-import { describe, expect, test } from "vitest";
+import { PARTITIONED, type Partition, queueId } from "@kqueuey/queue";
+import { describe, expect, test, vi } from "vitest";
 import { CourierHarness } from "../../test/courier-harness.ts";
 import { SHIPMENT_BYTES_MAX } from "./shipment-plan.ts";
 
@@ -29,6 +29,30 @@ describe("the courier", () => {
       harness.settle({ rounds: 4, stepMs: 0 });
       expect([harness.contents(source), harness.contents(target).length]).toEqual([[], count]);
     }
+  });
+
+  test("a message that a sealed partition has refused goes on as soon as group 0 shows the seal", () => {
+    const { harness, source, target } = setUp();
+    harness.refreshCatalogue();
+    const { id: group } = harness.homeOf(target);
+    const common = { group, index: 0, count: 1, firstNumber: 1, awaited: 0, confirmed: 0 };
+    const { transfers } = harness.catalogueCopy;
+    vi.spyOn(transfers, "locate").mockReturnValue(PARTITIONED);
+    const showOldPartitionAs = (stage: Partition["stage"]): void => {
+      // The group has no queue 99, so it responds as a sealed partition does.
+      const partitions: Partition[] = [
+        { ...common, queueId: queueId(99), generation: 0, stage },
+        { ...common, queueId: queueId(target), generation: 1, stage: "open" },
+      ];
+      vi.spyOn(transfers, "target").mockReturnValue({ isFifo: false, partitions });
+    };
+    showOldPartitionAs("sealing");
+    const ids = deadLetters(harness, source, "a");
+    harness.settle({ stepMs: 0 });
+    expect([harness.network.length, harness.contents(target)]).toEqual([1, []]);
+    showOldPartitionAs("sealed");
+    harness.settle({ stepMs: 0 });
+    expect(harness.contents(target)).toEqual(ids);
   });
 
   test("a copy of group 0 that does not have the target yet makes the message wait", () => {

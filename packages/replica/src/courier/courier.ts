@@ -187,6 +187,7 @@ export class Courier implements LeaderTask {
     const changes = this.#subscriptions.changes + followUps.changes;
     if (changes !== this.#seenLeaderChanges) this.#nextPollMs = 0;
     this.#seenLeaderChanges = changes;
+    if (this.#queuePauses.endResolved()) this.#nextPollMs = 0;
     if (transfers.changes === this.#seenChanges && nowMs < this.#nextPollMs) return;
     this.#seenChanges = transfers.changes;
     this.#nextPollMs = nowMs + POLL_EVERY_MS;
@@ -441,13 +442,15 @@ export class Courier implements LeaderTask {
     const offers = this.#addresses.offersOf(group, number);
     for (const [position, message] of this.#deps.machine().transfers.shipment(group).entries()) {
       if (message === undefined || !isRefusal(results[position])) continue;
+      let isSealKnown: (() => boolean) | undefined;
       if (results[position] === DELIVERY.noQueue) {
         if (message.envelope.copy === undefined && this.#addresses.isUndeliverable(message))
           continue;
         results[position] = DELIVERY.omitted;
         if (this.#addresses.passesOn(message, offers?.[position])) continue;
+        isSealKnown = this.#addresses.watchSeal(message, offers?.[position]);
       }
-      this.#queuePauses.record(message.target, this.#nowMs);
+      this.#queuePauses.record(message.target, this.#nowMs, isSealKnown);
     }
   }
 

@@ -113,7 +113,7 @@ export class Destinations {
  * Whether a partition may still take new messages. The next generation gets none before the seal is confirmed, because
  * a description with an older list could not notice them.
  */
-function mayStore({ stage }: Partition): boolean {
+export function mayStore({ stage }: Partition): boolean {
   return stage === "open" || stage === "sealing";
 }
 

@@ -6,7 +6,7 @@
 import type { GroupId } from "@kqueuey/base";
 import type { Lane, OutboxMessage, TransferTarget } from "@kqueuey/queue";
 import { firstLevelWith, undeliverableReason } from "@kqueuey/queue";
-import type { Destinations, Offer } from "./destinations.ts";
+import { type Destinations, mayStore, type Offer } from "./destinations.ts";
 import type { LaneTargetsDeps } from "./lane-targets.ts";
 import type { Shipment } from "./shipment-bodies.ts";
 import type { SubscriptionLanes } from "./subscription-lanes.ts";
@@ -15,7 +15,7 @@ import type { SubscriptionLanes } from "./subscription-lanes.ts";
 interface ShipmentAddressesDeps {
   readonly node: Pick<LaneTargetsDeps, "metadata">;
   readonly destinations: Destinations;
-  readonly subscriptions: Pick<SubscriptionLanes, "offerOf" | "recordRefusal">;
+  readonly subscriptions: Pick<SubscriptionLanes, "offerOf" | "partitionsOf" | "recordRefusal">;
 }
 
 const REASONS_LEVEL = firstLevelWith("explainsUndeliverableCopies");
@@ -99,6 +99,24 @@ export class ShipmentAddresses {
       return this.#deps.subscriptions.recordRefusal(message, offer);
     const partitions = this.target(message.target)?.partitions ?? [];
     return this.#deps.destinations.recordRefusal(partitions, message, offer);
+  }
+
+  /**
+   * A partition refuses messages before the catalogue shows its seal. Returns a function that tells whether the
+   * catalogue has caught up with such a refusal, or undefined if the refusal had another cause.
+   */
+  watchSeal(
+    { target, envelope }: OutboxMessage,
+    offer: Offer | undefined,
+  ): (() => boolean) | undefined {
+    if (typeof offer !== "object" || !mayStore(offer)) return undefined;
+    const isCopy = envelope.copy !== undefined;
+    return () => {
+      const partitions = isCopy
+        ? this.#deps.subscriptions.partitionsOf(target)
+        : this.target(target)?.partitions;
+      return !partitions?.some((each) => each.queueId === offer.queueId && mayStore(each));
+    };
   }
 
   /**

@@ -171,6 +171,12 @@ export class SubscriptionLanes {
     return this.#deps.destinations.recordRefusal(partitions, withTypeOf(target, copy), partition);
   }
 
+  /** Returns the partitions of the queue to which a lane leads. */
+  partitionsOf(laneId: number): readonly Partition[] | undefined {
+    const target = this.#targets.of(laneId);
+    return target.kind === "queue" ? target.partitions : undefined;
+  }
+
   /** Acts on the results of the shipment in flight to a group. The map is empty if it has no copies. */
   recordResults(group: GroupId, results: Uint8Array): LaneResults {
     const { transfers, topics } = this.#deps.machine();
