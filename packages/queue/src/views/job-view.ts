@@ -20,7 +20,7 @@ import type { JobEventCounts } from "../state/statistics/job-events.ts";
 import { growsSchedules, type JobMemory, measureJobMemory } from "./queues/job-memory.ts";
 import { type RunnableJobs, viewRunnable } from "./queues/runnable-view.ts";
 import type { ResultView } from "./results/result-view.ts";
-import { viewResult } from "./results/result-view.ts";
+import { viewResult, watchMessage } from "./results/result-view.ts";
 import { RegistryView } from "./schedules/registry-view.ts";
 import type { SchedulePage, ScheduleView } from "./schedules/schedule-view.ts";
 import {
@@ -169,6 +169,11 @@ export class JobsView {
   /** Looks up the message with this 16-byte id. Returns undefined if the queue does not exist. */
   result(queueId: QueueId, id: Uint8Array): ResultView | undefined {
     return viewResult(this.#core, queueId, id);
+  }
+
+  /** Returns a cheap check that is true until the message with this id leaves its position in the queue. */
+  watchMessage(queueId: QueueId, id: Uint8Array): () => boolean {
+    return watchMessage(this.#core, queueId, id);
   }
 
   /** Returns the id of a slot's newest message, or with `hasEnded` that of its last message, if its result is kept. */

@@ -548,6 +548,7 @@ export class Replica {
     // Followers drain the list too, because it would otherwise grow without a limit.
     for (const { queueId, sequence } of this.machine.jobs.drainEnded())
       this.#leadership?.results.ended(queueId, sequence);
+    this.#leadership?.results.checkWatches();
     return true;
   }
 

@@ -1,11 +1,12 @@
 /**
- * Looks up the result of a message in a partitioned queue. The id does not reveal its partition, so all are asked. Only
- * the one that has the message holds the long poll, and the others reply at once. A dead letter can return to a newer
- * generation than the one that it left, so the newest partition that recognises the id has the answer.
+ * Looks up the result of a message in a partitioned queue. The id does not reveal its partition, so all are asked. The
+ * long poll then goes to the one that has the message. A dead letter can return to a newer generation than the one that
+ * it left, so the newest partition that recognises the id has the answer.
  */
-import type { ResultView } from "@kqueuey/queue";
+import type { Partition, ResultView } from "@kqueuey/queue";
 import type { EngineReply, ResultRequest } from "../api/engine-request.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
+import { isPending } from "../results/result-waits.ts";
 import { findNewerList, listOf, type PartitionList } from "./partition-list.ts";
 import {
   isRejected,
@@ -24,11 +25,20 @@ const UNKNOWN: ResultView = {
   failure: "",
 };
 
+interface Lookup {
+  readonly call: PartitionedCall;
+  readonly request: ResultRequest;
+  /** Returns false once the node has ended its long polls. */
+  readonly mayWait: () => boolean;
+}
+
 /** What a lookup has learnt so far. */
 interface Progress {
   /** The newest generation that has recognised the id, or -1. */
   readonly generation: number;
   readonly result: ResultView;
+  /** Set if the message has ended during the wait. A later deletion of the queue then does not change the result. */
+  readonly hasSeenEnd?: boolean;
 }
 
 /** Whether a message with this status may have become a dead letter, and have returned to a newer partition since. */
@@ -41,28 +51,27 @@ export function findResult(
   deps: PartitionDeps,
   call: PartitionedCall,
   request: ResultRequest,
+  mayWait: Lookup["mayWait"],
 ): void {
+  const lookup = { call, request, mayWait };
   const { queueId } = request;
   findNewerList({ deps, calls: call.inner }, { queueId, known: undefined }, (found) => {
-    if ("list" in found) ask(call, request, found.list, { generation: -1, result: UNKNOWN });
+    if ("list" in found) ask(lookup, found.list, { generation: -1, result: UNKNOWN });
     else call.end(isRejected(found.reply, "queue-not-found") ? NO_QUEUE : found.reply);
   });
 }
 
-function ask(
-  call: PartitionedCall,
-  request: ResultRequest,
-  list: PartitionList,
-  progress: Progress,
-): void {
+function ask(lookup: Lookup, list: PartitionList, progress: Progress): void {
+  const { call, request } = lookup;
   const partitions = list.partitions.filter(({ generation }) => generation > progress.generation);
   let left = partitions.length;
   let failed: EngineReply | undefined;
   let isRecognised = false;
-  if (left === 0) askNewer(call, request, list, progress);
+  if (left === 0) askNewer(lookup, list, progress);
   for (const partition of partitions) {
     if (isRecognised) return;
-    call.inner.call(partition.group, { ...request, queueId: partition.queueId }, (reply) => {
+    const shortPoll = { ...request, queueId: partition.queueId, waitMs: 0 };
+    call.inner.call(partition.group, shortPoll, (reply) => {
       left -= 1;
       if (reply.kind !== "result") failed ??= naming(partition, reply);
       const result = (reply.kind === "result" ? reply.result : undefined) ?? UNKNOWN;
@@ -71,26 +80,37 @@ function ask(
         // The newer generations are asked again, because the message may have arrived after their replies.
         call.inner.cancelAll();
         if (mayHaveReturned(result))
-          ask(call, request, list, { generation: partition.generation, result });
+          ask(lookup, list, { generation: partition.generation, result });
+        else if (isPending(result) && request.waitMs > 0 && lookup.mayWait())
+          waitAt(lookup, list, partition);
         else call.end(reply);
       } else if (left === 0 && failed !== undefined) call.end(failed);
-      else if (left === 0) askNewer(call, request, list, progress);
+      else if (left === 0) askNewer(lookup, list, progress);
     });
   }
 }
 
+/** Makes the long poll at the partition that has the message. */
+function waitAt(lookup: Lookup, list: PartitionList, partition: Partition): void {
+  const { call, request } = lookup;
+  const { group, queueId, generation } = partition;
+  call.inner.call(group, { ...request, queueId }, (reply) => {
+    if (reply.kind !== "result") call.end(naming(partition, reply));
+    else if (reply.result === undefined) ask(lookup, list, { generation, result: UNKNOWN });
+    else if (mayHaveReturned(reply.result))
+      ask(lookup, list, { generation, result: reply.result, hasSeenEnd: true });
+    else call.end(reply);
+  });
+}
+
 /** No further partition in the list knows the message. That is final only if group 0 has no newer list. */
-function askNewer(
-  call: PartitionedCall,
-  request: ResultRequest,
-  known: PartitionList,
-  progress: Progress,
-): void {
+function askNewer(lookup: Lookup, known: PartitionList, progress: Progress): void {
+  const { call, request } = lookup;
   call.inner.call(METADATA_GROUP, { kind: "locate", queueId: request.queueId }, (reply) => {
     const list = reply.kind === "found" ? listOf(reply.entry) : undefined;
     if (reply.kind !== "found") call.end(reply);
-    else if (list === undefined) call.end(NO_QUEUE);
-    else if (list.placement > known.placement) ask(call, request, list, progress);
+    else if (list === undefined && progress.hasSeenEnd !== true) call.end(NO_QUEUE);
+    else if (list !== undefined && list.placement > known.placement) ask(lookup, list, progress);
     else call.end({ kind: "result", result: progress.result });
   });
 }

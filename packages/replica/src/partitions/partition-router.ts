@@ -12,7 +12,7 @@ import {
   type QueueMachine,
   validateCommand,
 } from "@kqueuey/queue";
-import type { RequestHandle } from "../api/engine-request.ts";
+import type { RequestHandle, ResultRequest } from "../api/engine-request.ts";
 import {
   type CommandRequest,
   type EngineReply,
@@ -90,6 +90,8 @@ export class PartitionRouter {
   #sends = 0;
   #polls = 0;
   #nowMs = 0;
+  /** Increases whenever the long polls are ended. */
+  #pollEpoch = 0;
   #nextTickMs = 0;
 
   constructor(limits: PartitionRouterLimits, deps: PartitionDeps) {
@@ -123,9 +125,14 @@ export class PartitionRouter {
     if (request.kind === "receive") this.#receive(request, open);
     else if (request.kind === "command") this.#send(request, open());
     else if (request.kind === "describe") describePartitions(this.#deps, open(), request.queueId);
-    else if (request.kind === "result") findResult(this.#deps, open(), request);
+    else if (request.kind === "result") this.#findResult(open(), request);
     else done(MALFORMED);
     return handle;
+  }
+
+  #findResult(call: PartitionedCall, request: ResultRequest): void {
+    const epoch = this.#pollEpoch;
+    findResult(this.#deps, call, request, () => epoch === this.#pollEpoch);
   }
 
   /** Cancels a call whose caller has gone. */
@@ -135,6 +142,7 @@ export class PartitionRouter {
 
   /** Ends the wait of all long polls. */
   endPolls(): void {
+    this.#pollEpoch += 1;
     for (const { line } of this.#lines.values()) line.endWaits();
   }
 

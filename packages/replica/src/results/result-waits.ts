@@ -8,8 +8,8 @@ import { failure, type ResultRequest } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { DeliveryBarrier } from "../courier/delivery-barrier.ts";
 
-/** The state machine does not report the end of a message that keeps no result, so its wait looks it up this often. */
-export const LOOKUP_EVERY_MS = 1_000;
+/** The maximum number of watched messages that one pass checks. Further ones have their turn in the next passes. */
+const WATCHES_PER_PASS = 256;
 /** The maximum number of lookups per tick. */
 export const TICK_LOOKUPS_MAX = 256;
 /** The waits are searched for due lookups at most this often, unless the last search left some undone. */
@@ -37,6 +37,9 @@ export class ResultWaits {
   readonly #byTicket = new Map<Ticket, Wait>();
   /** The waits by queue and sequence number. */
   readonly #byMessage = new Map<number, Map<number, Set<Wait>>>();
+  /** The state machine does not report the end of a message that keeps no result, so its wait watches the message. */
+  readonly #watches = new Map<Wait, () => boolean>();
+  #watchCursor: Iterator<[Wait, () => boolean], undefined> | undefined;
   #nextSearchMs = 0;
   #nowMs = 0;
 
@@ -63,12 +66,12 @@ export class ResultWaits {
       return;
     }
     const { sequence } = result;
-    const lookupAtMs = this.#nextLookupMs(result, untilMs);
-    const wait: Wait = { ticket, request, sequence, untilMs, lookupAtMs };
+    const wait: Wait = { ticket, request, sequence, untilMs, lookupAtMs: untilMs };
     const ofQueue = this.#byMessage.get(request.queueId) ?? new Map<number, Set<Wait>>();
     this.#byMessage.set(request.queueId, ofQueue);
     ofQueue.set(sequence, (ofQueue.get(sequence) ?? new Set<Wait>()).add(wait));
     this.#byTicket.set(ticket, wait);
+    this.#continueWaiting(wait, result);
   }
 
   /** Reports a message that may have ended. The sequence number 0 stands for all messages of the queue. */
@@ -83,9 +86,24 @@ export class ResultWaits {
     this.#nextSearchMs = 0;
   }
 
+  /** Ends the waits whose watched messages have ended. Call it after applying entries. */
+  checkWatches(): void {
+    for (let left = Math.min(this.#watches.size, WATCHES_PER_PASS); left > 0; left--) {
+      let next = this.#watchCursor?.next().value;
+      if (next === undefined) {
+        this.#watchCursor = this.#watches.entries();
+        next = this.#watchCursor.next().value;
+      }
+      if (next === undefined) return;
+      const [wait, isInQueue] = next;
+      if (!isInQueue()) this.#check(wait);
+    }
+  }
+
   /** Makes the lookups that are due, and ends the waits that have expired. */
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
+    this.checkWatches();
     if (this.size === 0 || nowMs < this.#nextSearchMs) return;
     const due: Wait[] = [];
     for (const wait of this.#byTicket.values()) {
@@ -118,8 +136,7 @@ export class ResultWaits {
 
   #check(wait: Wait): void {
     const result = this.#lookUp(wait.request);
-    if (isPending(result) && this.#nowMs < wait.untilMs)
-      wait.lookupAtMs = this.#nextLookupMs(result, wait.untilMs);
+    if (isPending(result) && this.#nowMs < wait.untilMs) this.#continueWaiting(wait, result);
     else if (this.#remove(wait)) this.#reply(wait.ticket, wait.request, result);
   }
 
@@ -134,13 +151,18 @@ export class ResultWaits {
     return this.#deps.machine().jobs.result(queueId, id);
   }
 
-  #nextLookupMs({ keepsResult }: ResultView, untilMs: number): number {
-    return keepsResult ? untilMs : Math.min(untilMs, this.#nowMs + LOOKUP_EVERY_MS);
+  #continueWaiting(wait: Wait, { keepsResult }: ResultView): void {
+    const { queueId, id } = wait.request;
+    wait.lookupAtMs = wait.untilMs;
+    if (keepsResult) this.#watches.delete(wait);
+    else if (this.#byTicket.has(wait.ticket))
+      this.#watches.set(wait, this.#deps.machine().jobs.watchMessage(queueId, id));
   }
 
   /** Returns false if the wait was already removed, which the reply to another wait can cause. */
   #remove(wait: Wait): boolean {
     if (!this.#byTicket.delete(wait.ticket)) return false;
+    this.#watches.delete(wait);
     const { queueId } = wait.request;
     const ofQueue = this.#byMessage.get(queueId);
     const waits = ofQueue?.get(wait.sequence);
@@ -151,6 +173,9 @@ export class ResultWaits {
   }
 }
 
-function isPending(result: ResultView | undefined): result is ResultView {
+/** Whether a message has yet to end. */
+export function isPending(
+  result: ResultView | undefined,
+): result is ResultView & { readonly status: "waiting" | "running" } {
   return result?.status === "waiting" || result?.status === "running";
 }

@@ -5,7 +5,6 @@ export { STALLED_AFTER_MS } from "../courier/reply-waits.ts";
 export { encodeLayout } from "../layout/layout.ts";
 export { HEAD_START_MS } from "../node/idle-detector.ts";
 export type { LostMessage } from "../repair/lost-bodies.ts";
-export { LOOKUP_EVERY_MS } from "../results/result-waits.ts";
 export { METADATA_LAG_MS_MAX } from "../routing/metadata-lag.ts";
 export { isDelivery } from "../routing/router-replies.ts";
 export { FEATURES } from "../wire/features.ts";

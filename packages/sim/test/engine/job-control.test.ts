@@ -9,7 +9,7 @@ import {
   queueId,
 } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "@kqueuey/replica";
-import { encoded, LOOKUP_EVERY_MS } from "@kqueuey/replica/testing";
+import { encoded } from "@kqueuey/replica/testing";
 import { describe, expect, test } from "vitest";
 import { GROUP, QUEUE, receiveOf, WITH_GROUPS } from "../../../replica/test/engine-inputs.ts";
 import {
@@ -208,14 +208,13 @@ describe("a long poll for a result", () => {
     expect(statusOf(replies)).toEqual(["done"]);
   });
 
-  test("the poll for a message that keeps no result ends soon after that message", () => {
+  test("the poll for a message that keeps no result ends with that message", () => {
     const jobs = new JobCluster();
     jobs.call(sendJobsOf(QUEUE, jobOf("plain")));
     const { replies } = jobs.wait();
-    jobs.cluster.pass(2 * LOOKUP_EVERY_MS);
+    jobs.cluster.pass(2_000);
     expect(replies).toEqual([]);
     jobs.call(completeOf(grantOf(jobs.call(receiveOf(QUEUE)))));
-    jobs.until(LOOKUP_EVERY_MS + 100, () => replies.length > 0);
     expect(statusOf(replies)).toEqual(["unknown"]);
   });
 

@@ -4,6 +4,7 @@ import { toHex } from "@kqueuey/base";
 import { firstSequenceOf } from "../../apply/results/results.ts";
 import type { QueueId } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
+import { locate } from "../../state/message-location.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { ENDINGS } from "../../state/results/result-record.ts";
 import { findById, ownSequence } from "../messages/explain-view.ts";
@@ -64,5 +65,25 @@ export function viewResult(core: Core, queueId: QueueId, id: Uint8Array): Result
     progress: job?.progress ?? "",
     failure: found.page.failure(found.slot),
     owner: job?.owner,
+  };
+}
+
+/**
+ * Returns a function that tells whether a message is still at its current position in its queue. That function is much
+ * cheaper than a lookup, which has to invert the id and may have to search the queue.
+ */
+export function watchMessage(core: Core, queueId: QueueId, id: Uint8Array): () => boolean {
+  const queue = core.queues.get(queueId);
+  const found = queue && findById(core, queue, { id, own: ownSequence(core, queue, id) });
+  if (queue === undefined || found === undefined) return () => false;
+  const position = found.page.firstSequence + found.slot;
+  const sequence = firstSequenceOf(core, found.page, found.slot);
+  return () => {
+    const current = core.queues.get(queueId) === queue ? locate(queue, position) : undefined;
+    if (current === undefined) return false;
+    const state = current.page.state(current.slot);
+    if (state === STATE.dead || state === STATE.outbox) return false;
+    // A replacement in a slot takes over the position.
+    return firstSequenceOf(core, current.page, current.slot) === sequence;
   };
 }

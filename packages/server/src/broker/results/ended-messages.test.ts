@@ -1,7 +1,7 @@
-/** Tests that explanations and result counts do not depend on where a message has ended. */
+/** Tests that explanations, waits and result counts do not depend on where a message has ended. */
 import { expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
-import { message } from "../../../test/partition-bench.ts";
+import { context, message } from "../../../test/partition-bench.ts";
 
 test("an explanation says why a message is gone, also after its partition has been removed", async () => {
   const bench = new JobBench({ nodes: 3 });
@@ -40,3 +40,21 @@ test("a dead letter that ends again in each new generation counts as one result"
     expect((await bench.describe("q")).jobs?.results).toBe(2);
   }
 });
+
+test.each([
+  { nodes: 1, partitions: 1 },
+  { nodes: 3, partitions: 2 },
+])(
+  "with $nodes nodes, a wait reports the end of a message whose queue is deleted right afterwards",
+  async ({ nodes, partitions }) => {
+    const bench = new JobBench({ nodes });
+    await bench.create("q", { partitions });
+    const waiting = bench.awaitResult("q", await bench.sendOne("q", "keeps no result"));
+    const outcome = waiting.catch((error: unknown) => error);
+    const held = await bench.receiveOne("q");
+    bench.cluster.advance(100);
+    await bench.complete("q", held);
+    await bench.run((broker) => broker.deleteQueue(context(), "q"));
+    expect(await bench.finish(outcome)).toMatchObject({ status: "unknown" });
+  },
+);
