@@ -18,6 +18,13 @@ for (const { symptom, plan } of readRegressions<StackPlan>({ ...STACK_SIMULATOR,
   });
 }
 
+test("shrinking keeps the segment size for which a flood of the disks leaves room", () => {
+  const plan = STACK_SIMULATOR.planOfSeed(7, {});
+  expect(plan.flood?.resource).toBe("disk");
+  for (const simplify of STACK_SIMULATOR.simplifications)
+    for (const { sizes } of simplify(plan)) expect(sizes).toEqual(plan.sizes);
+});
+
 test("every planted bug of the stack applies to the current code and has a pin", async () => {
   expect(await catalogueErrors(STACK_SUITE)).toEqual([]);
 });

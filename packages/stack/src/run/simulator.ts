@@ -13,7 +13,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
   planOfSeed: (...draw) => withUniqueJobs(withBystander(planOfSeed(...draw))),
   sample: { ...PLAIN_CLUSTER, workload: PLAIN_WORKLOAD, faultyMs: 0 },
   execute: runStack,
-  simplifications: [shorterRuns, simplerClusters, simplerWorkloads, simplerUniqueJobs],
+  simplifications: [shorterRuns, simplerNodes, simplerWorkloads, simplerUniqueJobs],
   describeSize: ({ nodes, faults, workload: { workers, features } }) =>
     `${nodes} nodes, ${faults.length} faults, ${workers.length} workers, ${features.length} features`,
   features: [
@@ -42,6 +42,12 @@ const AFTER_LAST_FAULT_MS = 500;
 function shorterRuns(plan: StackPlan): StackPlan[] {
   const faultyMs = (plan.faults.at(-1)?.atMs ?? 0) + AFTER_LAST_FAULT_MS;
   return faultyMs < plan.faultyMs ? [{ ...plan, faultyMs }] : [];
+}
+
+/** A flood leaves room for a few small WAL segments. With larger ones, the disks would be full before it starts. */
+function simplerNodes(plan: StackPlan): StackPlan[] {
+  const keepsSizes = plan.flood?.resource === "disk";
+  return simplerClusters(plan).filter(({ sizes }) => !keepsSizes || sizes === plan.sizes);
 }
 
 function simplerUniqueJobs({ unique, ...plan }: StackPlan): StackPlan[] {
