@@ -8,8 +8,17 @@
  *
  * Every charge has an oversized queue as its *cause*, and ends when that queue is within its share. The queues of a
  * cycle therefore cannot keep each other overcharged.
+ *
+ * A new leader adopts the restrictions of its queues. A shortage itself causes leadership transfers, and if each of
+ * them released the sources, a pipeline would use up the room of all other queues.
  */
-import type { CommandKind, Flow, FlowTally, QueueMachine } from "@kqueuey/queue";
+import {
+  type CommandKind,
+  type Flow,
+  type FlowTally,
+  type QueueMachine,
+  queueId,
+} from "@kqueuey/queue";
 import type { RestrictedQueues } from "../health/restricted-queues.ts";
 import type { LeaderTask } from "../proposals/leader-task.ts";
 
@@ -47,6 +56,7 @@ export class ChargeLedger implements LeaderTask {
   readonly #charges = new Map<number, Map<number, Charge>>();
   readonly #tally: FlowTally = new Map();
   #nextReviewMs = 0;
+  #hasAdopted = false;
 
   constructor(deps: ChargeLedgerDeps) {
     this.#deps = deps;
@@ -55,6 +65,7 @@ export class ChargeLedger implements LeaderTask {
   /** Charges for the messages that were passed on, and releases the queues whose restriction has ended. */
   run(nowMs: number): void {
     const deps = this.#deps;
+    if (!this.#hasAdopted) this.#adoptRestrictions();
     const { flowTallies } = deps.machine().meter;
     if (deps.restricted.isEmpty && !deps.isShort()) flowTallies.delete(this.#tally);
     else flowTallies.add(this.#tally);
@@ -72,6 +83,7 @@ export class ChargeLedger implements LeaderTask {
   stop(): void {
     const { oversized, overcharged } = this.#own;
     this.#deps.machine().meter.flowTallies.delete(this.#tally);
+    this.#deps.restricted.onStepDown(this.#own);
     for (const table of [oversized, overcharged])
       for (const queue of table.keys()) this.#record(table, queue, undefined);
   }
@@ -96,9 +108,31 @@ export class ChargeLedger implements LeaderTask {
     if (kind !== "publish" && kind !== "publishFifo" && kind !== "publishKeyed") return true;
     const charges = this.#charges.get(source);
     return [...this.#deps.machine().disk.lanesOfPublish(command)].some((lane) => {
-      const charge = charges?.get(this.#targetOfLane(lane));
+      const target = this.#targetOfLane(lane);
+      const charge = charges?.get(target) ?? charges?.get(this.#causeAt(target) ?? target);
       return charge !== undefined && this.#isExcessive(charge);
     });
+  }
+
+  /** Reports have neither the amount nor the target of a charge, so an adopted charge lasts as long as its cause. */
+  #adoptRestrictions(): void {
+    const { restricted } = this.#deps;
+    this.#hasAdopted = true;
+    for (const queue of restricted.queuesIn("oversized")) this.reviewIfLocal(queue);
+    for (const source of restricted.queuesIn("overcharged")) {
+      const cause = restricted.causeOf(source);
+      if (cause === undefined || !this.#leads(source)) continue;
+      this.#charges.set(source, new Map([[cause, { bytes: Infinity, cause }]]));
+      this.#record(this.#own.overcharged, source, cause);
+    }
+  }
+
+  /** Whether this leader's Raft group has the queue or one of its partitions, even an empty one. */
+  #leads(queue: number): boolean {
+    const local = this.#deps.machine().partitions;
+    const partitions = this.#deps.metadata()?.transfers.target(queue)?.partitions;
+    const ids = partitions?.map((each) => each.queueId) ?? [queueId(queue)];
+    return ids.some((id) => local.isOpen(id) || local.isSealed(id));
   }
 
   #charge(flow: Flow): void {

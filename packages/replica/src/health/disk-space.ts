@@ -48,6 +48,18 @@ export class DiskSpace {
     else this.#peers.set(from, report);
   }
 
+  /** Forgets the room of a disconnected peer, and starts the handover of its restrictions. */
+  onDown(peer: NodeId): void {
+    this.restricted.disk.onDown(peer);
+    this.restricted.memory.onDown(peer);
+    this.#peers.delete(peer);
+  }
+
+  tick(nowMs: number): void {
+    this.restricted.disk.tick(nowMs);
+    this.restricted.memory.tick(nowMs);
+  }
+
   /** True if no node is known to be low on space. It is cheap enough for every request. */
   get isAmple(): boolean {
     return this.#peers.size === 0 && this.restricted.disk.isEmpty && this.ownRoom === undefined;

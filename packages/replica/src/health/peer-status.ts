@@ -87,7 +87,7 @@ export class PeerStatusTracker {
     this.#open.delete(peer);
     this.#conditions.delete(peer);
     this.#full.delete(peer);
-    this.diskSpace.onReport(peer, undefined);
+    this.diskSpace.onDown(peer);
     this.trips.forget(peer);
     this.#nodeInfo.delete(peer);
   }

@@ -7,6 +7,7 @@ import type { NodeEvents } from "../api/node-config.ts";
 import type { BackupCoordinator } from "../backup/backup-coordinator.ts";
 import { IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
 import type { ClusterHealth } from "../health/cluster-health.ts";
+import type { DiskSpace } from "../health/disk-space.ts";
 import { type NodeReport, STATUS_EVERY_MS } from "../health/peer-status.ts";
 import { ReadinessLog } from "../health/readiness.ts";
 import type { StatusReporter } from "../health/status-reporter.ts";
@@ -35,6 +36,7 @@ const STEADY_CHECK_EVERY_MS = 50;
 export interface NodeTimersDeps {
   readonly addressBook: AddressBook;
   readonly backups: BackupCoordinator;
+  readonly diskSpace: DiskSpace;
   readonly events: NodeEvents;
   readonly electsEarly: boolean;
   readonly groupReporter: GroupReporter;
@@ -100,6 +102,7 @@ export class NodeTimers {
     deps.repair.tick(nowMs);
     deps.backups.tick(nowMs);
     deps.migration.tick(nowMs);
+    deps.diskSpace.tick(nowMs);
     const { storage } = deps.startup;
     storage?.requireFormat(deps.replicas.get(METADATA_GROUP)?.machine.level ?? 1);
     if (!isBrief) storage?.tick(nowMs);

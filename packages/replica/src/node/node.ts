@@ -525,6 +525,7 @@ export class NodeEngine {
     return new NodeTimers({
       addressBook: this.#peers.addressBook,
       backups: this.backups,
+      diskSpace: this.#peers.statuses.diskSpace,
       events: this.#events,
       electsEarly: this.#config.electsEarly === true,
       groupReporter: this.#peers.groupReporter,
