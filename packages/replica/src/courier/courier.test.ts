@@ -31,7 +31,7 @@ describe("the courier", () => {
     }
   });
 
-  test("a message that a sealed partition has refused goes on as soon as group 0 shows the seal", () => {
+  test("a message that a sealed partition has refused is resent as soon as group 0 shows the seal", () => {
     const { harness, source, target } = setUp();
     harness.refreshCatalogue();
     const { id: group } = harness.homeOf(target);

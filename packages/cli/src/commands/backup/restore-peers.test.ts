@@ -1,5 +1,5 @@
 /** Tests restoring a cluster whose members differ from those in its configuration files. */
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -49,3 +49,14 @@ test.each([
     expect(await startingPeers("--peers", peers(1, 4, 5))).toBe(peers(1, 4, 5));
   },
 );
+
+test.each([
+  ["invited", INVITED, "4@127.0.0.1:9325"],
+  ["initial", INITIAL, "1@127.0.0.1:9325,2@127.0.0.2:9325,3@127.0.0.3:9325"],
+])("an %s node reads the peers that release 1.1.0 recorded", async (_, settings, outdated) => {
+  const { data, startingPeers } = machine(settings);
+  const restored = "1@127.0.0.1:9325,2@127.0.0.2:9325,4@127.0.0.4:9325";
+  mkdirSync(data);
+  writeFileSync(join(data, "restored-peers"), `${outdated}\n${restored}\n`);
+  expect(await startingPeers()).toBe(restored);
+});
