@@ -79,7 +79,8 @@ test("a restore drill and an empty reinstall neither prune nor supersede the bac
   drill.start(1);
   for (const cluster of [drill, await startCluster(successor)]) {
     const [first] = await completed(cluster, 1, 2);
-    expect(exists(first)).toBe(false);
+    // A prune spares one backup for each other lock, and the other successor may hold one at that moment.
+    await until(() => !exists(first), { what: `the removal of backup ${first}` });
   }
   expect(exists(original)).toBe(true);
 
