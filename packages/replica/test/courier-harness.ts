@@ -89,6 +89,10 @@ export class TestGroup extends Log {
     this.#courier.run(monotonic(this.#harness.nowMs));
   }
 
+  isStalled(source: number, target: number): boolean {
+    return this.#courier.isStalled(source, target);
+  }
+
   commit(): void {
     for (const { command, pending } of this.proposed.splice(0)) {
       pending.settled(must(this.append(command, this.#harness.nowMs), "an outcome"));

@@ -37,6 +37,7 @@ class Node {
   readonly monitor: MemoryMonitor;
   readonly restricted = new RestrictedQueues();
   hasOlderPeers = false;
+  unreachable: QueueId | undefined;
   readonly #guards: readonly MemoryGuard[];
 
   constructor(bytesMax = BUDGET, heapBytesMax?: number) {
@@ -53,6 +54,7 @@ class Node {
           restricted: this.restricted,
           metadata: () => undefined,
           hasOlderPeers: () => this.hasOlderPeers,
+          isStalled: (_, target) => target === this.unreachable,
           proposedBytes: () => 0,
           propose: (command, _operations, pending) => {
             log.write(command);
@@ -162,6 +164,21 @@ test("a node that starts far above its budget serves small queues, and completes
   expect(node.accepts(completeOf(node.logOf(A).receive(A, 1), "", [followUp]))).toBe(true);
   node.accepts(purgeOf(A));
   expect(node.accepts(sendOf(B, ["a"]))).toBe(true);
+});
+
+test("follow-up messages for an unreachable queue stop at the budget, and other jobs complete", () => {
+  const node = new Node();
+  const completionFor = (...targets: QueueId[]): Uint8Array => {
+    const followUps = targets.map((target) => ({ target, isFifo: false, ...jobOf("next") }));
+    return completeOf(node.logOf(A).receive(A, 1), "", followUps);
+  };
+  node.fill(() => sendOf(A, BATCH));
+  node.unreachable = B;
+  expect(node.fill(() => completionFor(B))).toBeGreaterThan(0);
+  expect(node.monitor.usedBytes).toBeLessThan(1.1 * BUDGET);
+  expect([node.accepts(completionFor(C)), node.accepts(completionFor())]).toEqual([true, true]);
+  node.unreachable = undefined;
+  expect(node.accepts(completionFor(B))).toBe(true);
 });
 
 test("far above the budget, a fan-out waits for a larger target, which can itself be drained", () => {

@@ -38,6 +38,7 @@ function guardOverBudget(log: ManualLog): MemoryGuard {
     restricted: new RestrictedQueues(),
     metadata: () => undefined,
     hasOlderPeers: () => false,
+    isStalled: () => false,
     proposedBytes: () => 0,
     propose: () => undefined,
   });

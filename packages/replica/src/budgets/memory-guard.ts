@@ -8,7 +8,8 @@
  *    from topics wait.
  *
  * Receives, releases and acknowledgements continue, so the queues can always be drained. Only an acknowledgement that
- * multiplies messages may have to wait for the workers of its target.
+ * multiplies messages may have to wait for the workers of its target, and one with any follow-up message for a target
+ * that is unreachable.
  *
  * A topic is capped once its copies for full queues use more memory than is still free. Those lanes then overflow, so
  * only its other copies count towards the share at which publishes are refused.
@@ -74,6 +75,10 @@ const NO_ROOM_FOR_FOLLOW_UPS = memoryFailure(
   "LIMIT_REACHED",
   "a node has no memory yet for the follow-up messages: keep the lease and repeat this call, while workers drain the target queues",
 );
+const TARGET_UNREACHABLE = memoryFailure(
+  "LIMIT_REACHED",
+  "a node has no memory for more follow-up messages to an unavailable queue: keep the lease and repeat this call until that queue is available",
+);
 const BACKLOG_FULL = memoryFailure(
   "THROTTLED",
   "the backlog of the topic has reached its share of a node's memory: publish again once its queues have caught up, discard a backlog, or give the nodes more memory",
@@ -94,6 +99,8 @@ export interface MemoryGuardDeps
   proposedBytes(): number;
   /** Returns true if a node may run a release whose leaders do not charge for memory. */
   hasOlderPeers(): boolean;
+  /** Returns true if messages from one queue to another are waiting because the target is unreachable. */
+  isStalled(source: QueueId, target: QueueId): boolean;
 }
 
 /** A refused call, whose earlier attempt may be among the sends that are still in flight. */
@@ -187,6 +194,7 @@ export class MemoryGuard implements LeaderTask {
     if (queueId === 0) return this.#checkDefinition(spec, queueId, command);
     const monitor = this.#deps.monitor();
     const machine = this.#deps.machine();
+    if (spec.kind === "complete" && this.#fillsOutbox(queueId, command)) return TARGET_UNREACHABLE;
     if (monitor.isOverdrawn && spec.kind === "complete") return this.#checkFanOut(queueId, command);
     const addsKeys = isKeyedBatch(command) && partsOf(command).length > 0;
     const isSend = spec.partitionBy !== undefined || addsKeys;
@@ -293,6 +301,15 @@ export class MemoryGuard implements LeaderTask {
     const machine = this.#deps.machine();
     const grows = machine.meter.growsDefinitions(kind, queueId, command);
     return grows && !machine.isKnownRequest(command) ? DEFINITIONS_FULL : undefined;
+  }
+
+  /** A follow-up message in transit takes more memory than its job frees, so a stalled outbox keeps growing. */
+  #fillsOutbox(queueId: QueueId, command: Uint8Array): boolean {
+    if (this.#headroom.free >= 0) return false;
+    const machine = this.#deps.machine();
+    const targets = machine.meter.targetsOfCompletion(command);
+    const isStalled = targets.some((target) => this.#deps.isStalled(queueId, target));
+    return isStalled && !machine.isKnownRequest(command);
   }
 
   /** Until a node is exhausted, a queue waits only for a larger one, so a cycle of queues cannot deadlock. */

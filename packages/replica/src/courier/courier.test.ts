@@ -3,6 +3,7 @@ import { must } from "@kqueuey/base";
 import { PARTITIONED, type Partition, queueId } from "@kqueuey/queue";
 import { describe, expect, test, vi } from "vitest";
 import { CourierHarness } from "../../test/courier-harness.ts";
+import { failure } from "../api/engine-request.ts";
 import { SHIPMENT_BYTES_MAX } from "./shipment-plan.ts";
 
 /** Creates a queue in group 1 whose dead-letter queue is in group 2. */
@@ -53,6 +54,22 @@ describe("the courier", () => {
     showOldPartitionAs("sealed");
     harness.settle({ stepMs: 0 });
     expect(harness.contents(target)).toEqual(ids);
+  });
+
+  test("a lane is stalled while its target is unreachable, but not while that target is full", () => {
+    const { harness, source, target } = setUp();
+    const isStalled = (): boolean => harness.group(1).isStalled(source, target);
+    harness.refreshCatalogue();
+    deadLetters(harness, source, "a");
+    harness.settle({ rounds: 10, down: 2 });
+    expect(isStalled()).toBe(false);
+    harness.settle({ down: 2 });
+    expect(isStalled()).toBe(true);
+    harness.advance(5_000);
+    harness.run();
+    harness.network.at(-1)?.done?.(failure("STORAGE_FULL", "the disk is full"));
+    harness.run();
+    expect(isStalled()).toBe(false);
   });
 
   test("a copy of group 0 that does not have the target yet makes the message wait", () => {

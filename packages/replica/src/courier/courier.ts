@@ -50,6 +50,7 @@ import {
   planShipment,
   SHIPMENT_BYTES_MAX,
 } from "./shipment-plan.ts";
+import { SilentGroups } from "./silent-groups.ts";
 import { type LaneResults, type RoutedLanes, SubscriptionLanes } from "./subscription-lanes.ts";
 import type { TopicFollowUps } from "./topic-follow-ups.ts";
 
@@ -100,6 +101,7 @@ export class Courier implements LeaderTask {
   /** When messages may be shipped to a queue again. */
   readonly #queuePauses = new RetryPauses();
   readonly #rotation = new LaneRotation();
+  readonly #silent = new SilentGroups();
   readonly #rooms: RoomReporter;
   readonly #keyed: KeyedSender;
   readonly #destinations = new Destinations(
@@ -171,6 +173,15 @@ export class Courier implements LeaderTask {
   hasStoppedAnswering(group: GroupId, forMs: number): boolean {
     const sinceMs = this.#unansweredSinceMs.get(group);
     return sinceMs !== undefined && this.#nowMs - sinceMs >= forMs;
+  }
+
+  /** Whether messages from one queue to another are waiting for a group that does not respond at all. */
+  isStalled(source: number, target: number): boolean {
+    if (!this.#deps.machine().transit.lanesOf(source).has(target)) return false;
+    const where = this.#deps.node.metadata()?.transfers.locate(target);
+    if (typeof where !== "number") return false;
+    const groups = [where, ...this.#addresses.groupsFor({ target })];
+    return groups.some((group) => this.#silent.has(group, this.#nowMs));
   }
 
   /** Begins the steps that are due. The leader calls it after applying entries, and at least once per tick. */
@@ -469,7 +480,14 @@ export class Courier implements LeaderTask {
   }
 
   #call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void {
-    this.#deps.defer(() => this.#deps.call(group, request, done));
+    // Reads are not timed, because they may be made while the courier is idle and its clock is out of date.
+    if (request.kind === "command") this.#silent.onCall(group, this.#nowMs);
+    this.#deps.defer(() =>
+      this.#deps.call(group, request, (reply) => {
+        this.#silent.onReply(group, reply);
+        done(reply);
+      }),
+    );
   }
 }
 

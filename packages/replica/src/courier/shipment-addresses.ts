@@ -48,7 +48,7 @@ export class ShipmentAddresses {
   }
 
   /** Returns the groups to which the lane of a partitioned queue may ship. */
-  groupsFor({ target }: Lane): readonly GroupId[] {
+  groupsFor({ target }: Pick<Lane, "target">): readonly GroupId[] {
     return this.#deps.destinations.groupsFor(this.target(target)?.partitions ?? []);
   }
 

@@ -223,6 +223,7 @@ export class Leadership {
       monitor: () => node.memoryMonitor,
       metadata: () => node.metadata(),
       proposedBytes: () => this.#usage.proposedBytes(),
+      isStalled: (source, target) => this.#courier.isStalled(source, target),
       hasOlderPeers: () =>
         Math.max(applier.machine.level, this.#supportedLevel()) < MEMORY_CHARGES_LEVEL,
       ...this.#context,
