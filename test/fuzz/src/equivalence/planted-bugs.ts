@@ -110,7 +110,7 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
       },
     ],
     focus: "send",
-    seed: 273,
+    seed: 283,
     needsFailure: true,
   },
 ];
