@@ -315,8 +315,12 @@ export class StoreHarness {
 
   /** Reads all live bodies, or `limit` random ones, and compares them with the model. */
   checkBodies(limit?: number): void {
-    let refs: readonly BodyRef[] = this.machine.refs();
-    if (limit !== undefined) refs = this.random.shuffle(refs).slice(0, limit);
+    const refs = this.machine.refs();
+    this.compareBodies(limit === undefined ? refs : this.random.shuffle(refs).slice(0, limit));
+  }
+
+  /** Reads the given bodies, and compares them with the model. */
+  compareBodies(refs: readonly BodyRef[]): void {
     for (let at = 0; at < refs.length; at += 100) {
       const some = refs.slice(at, at + 100);
       const read = this.call<readonly Uint8Array[]>((done) =>

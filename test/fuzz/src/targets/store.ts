@@ -4,6 +4,7 @@
  */
 import { assert, Prng } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
+import { type BodyRef, LOST_BODY } from "@kqueuey/storage";
 import type { DiskImage } from "../../../../packages/sim/src/disk/disk.ts";
 import { StoreHarness } from "../../../../packages/sim/test/harness/store-harness.ts";
 import { corruptNext } from "../corruption.ts";
@@ -12,6 +13,8 @@ import { ensure, type Target } from "../target.ts";
 
 const CORRUPTIONS_MAX = 3;
 const SCENARIOS = 2;
+/** A small corruption can cover one short entry and the adjacent parts of its neighbours. */
+const LOST_ENTRIES_MAX = 3;
 
 /** The `store` fuzz target. */
 export const store: Target = {
@@ -26,6 +29,8 @@ export const store: Target = {
         Uint8Array.of(i, 0, 0, 0, 0),
         Uint8Array.of(i, 0, 3, 4, 200, 1, 0, 0, 5),
         Uint8Array.of(i, 1, 7, 5, 9, 4, 30),
+        // In the first scenario, this flips a bit in a live body.
+        Uint8Array.of(i, 0, 181, 1, 0, 251),
       ]),
       run(input) {
         const decisions = new Decisions(input);
@@ -103,15 +108,15 @@ function runCorrupted(scenario: Scenario, decisions: Decisions): void {
     return;
   }
   // Large or multiple corruptions may roll the store back to an older valid state, which Raft has to detect.
-  if (count <= 1 && small) compare(harness);
+  if (count <= 1 && small) compare(harness, count * LOST_ENTRIES_MAX);
 }
 
 /** Reads all data and compares it with the model. A read may fail only if the store reports corruption. */
-function compare(harness: StoreHarness): void {
+function compare(harness: StoreHarness, lostEntriesMax: number): void {
   ensure(harness.store.recovered.last.index === harness.last, "durable entries were lost");
   try {
     harness.restore();
-    harness.checkBodies();
+    harness.compareBodies(readableBodies(harness, lostEntriesMax));
     harness.checkEntries(1);
   } catch (error) {
     harness.run(100);
@@ -121,4 +126,20 @@ function compare(harness: StoreHarness): void {
       `the store neither returned correct data nor reported corruption: ${String(error)}`,
     );
   }
+}
+
+/** Returns the live bodies that are not lost. The store must report a lost body both in the read and in its list. */
+function readableBodies(harness: StoreHarness, lostEntriesMax: number): readonly BodyRef[] {
+  const refs = harness.machine.refs();
+  const read = harness.call<readonly Uint8Array[]>((done) => harness.store.readBodies(refs, done));
+  assert(read.ok, "reading the bodies must succeed");
+  const lost = refs.filter((_, at) => read.value[at] === LOST_BODY);
+  const listed = harness.store.lostBodies();
+  for (const { entry, offset } of lost) {
+    const isListed = listed.some((ref) => ref.entry === entry && ref.offset === offset);
+    assert(isListed, `the lost body ${entry}:${offset} must be listed`);
+  }
+  const entries = new Set(lost.map(({ entry }) => entry));
+  assert(entries.size <= lostEntriesMax, "only the bodies of corrupt entries may be lost");
+  return refs.filter((ref) => !lost.includes(ref));
 }
