@@ -2,7 +2,15 @@
  * Gives each node its own file system on a loop-mounted image that is small enough to fill. A disk can be made full,
  * slow or stalled, or can lose power. A power failure discards the page cache, which `kill -9` alone does not.
  */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+  statfsSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { SHUTDOWN_PROGRAM } from "./capabilities.ts";
@@ -66,6 +74,10 @@ export class SmallDisks {
   /** Unmounts the disk. No process may still be using it. */
   async unmount(id: number): Promise<void> {
     await run("umount", this.mountOf(id));
+    // A container that started meanwhile has a copy of the mount, which would keep the old file system instance alive.
+    // Removing the mount point detaches it in every mount namespace.
+    rmdirSync(this.mountOf(id));
+    mkdirSync(this.mountOf(id));
   }
 
   /** Fills all free space with a ballast file. */
