@@ -63,14 +63,14 @@ test("a restore drill and an empty reinstall neither prune nor supersede the bac
   const folder = join(root, "shared");
   const exists = (id = ""): boolean => existsSync(join(folder, "backups", `${id}.json`));
   const common = { id: "prod", nodes: 1 };
-  const production = await startCluster({ ...common, flags: flagsFor(folder, "1h") });
+  const production = await startCluster(common);
   const at = ["--endpoint", production.url(1)];
   await run(["queue", "create", "orders", ...at]);
   await run(["send", "orders", "first order", ...at]);
   await run(["backup", `${folder}/`, ...at]);
-  // The restart skips the retry delay, in case the node has already found the folder missing.
+  // Automatic backups are enabled only now, so that the first one neither finds the folder missing nor is interrupted.
   await production.kill(1);
-  production.start(1);
+  production.start(1, { KQUEUEY_BACKUP_TO: folder, KQUEUEY_BACKUP_RETAIN: "1" });
   const [original = ""] = await completed(production, 1, 1);
 
   const successor = { ...common, flags: flagsFor(folder, "2s") };
