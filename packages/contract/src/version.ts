@@ -4,7 +4,7 @@
  */
 
 /** The protocol version that this code implements. */
-export const PROTOCOL_VERSION = 19;
+export const PROTOCOL_VERSION = 20;
 
 /** The oldest protocol version that this code still supports. */
 export const PROTOCOL_VERSION_MIN = 1;
@@ -121,5 +121,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
       "whether a queue discards stack traces, " +
       "lists of manageable queues and topics, CompleteBatch, messages that a move task has skipped, sequence numbers in cancellations, " +
       "several ids or a slot in GetResult, unique slots, limits in UpdateKey.",
+  },
+  {
+    version: 20,
+    schemas: "ab05ff6e582e7004",
+    summary: "Claims of last attempts, suspects, and releases that report a crash.",
   },
 ];

@@ -261,12 +261,13 @@ describe("receive", () => {
       packed: fc.boolean(),
       attemptId: maybe(text),
       firstAttempt: fc.boolean(),
+      claimsLastAttempts: maybe(fc.constant(true)),
       requestId: text,
     });
     fc.assert(
       fc.property(request, (hot) => {
         const { visibilityTimeoutMs, waitMs, maxBytes, attemptId, ...rest } = hot;
-        const expected = create(ReceiveRequestSchema, rest);
+        const expected = create(ReceiveRequestSchema, present(rest));
         if (attemptId !== undefined) expected.attemptId = attemptId;
         if (visibilityTimeoutMs !== undefined) expected.visibilityTimeoutMs = visibilityTimeoutMs;
         if (waitMs !== undefined) expected.waitMs = waitMs;
@@ -315,7 +316,7 @@ describe("receive", () => {
         });
         const bytes = written(() => {
           encodeReceiveResponse(writer, messages);
-          encodePacing(writer, pacing);
+          encodePacing(writer, { pacing });
         });
         expectSame(ReceiveResponseSchema, bytes, expected);
         const back = decodeReceiveResponse(toBinary(ReceiveResponseSchema, expected));
@@ -369,6 +370,7 @@ describe("tombstone", () => {
       holdGroupMs: u32,
       postpone: flag,
       batchCap: u32,
+      crashed: flag,
       stack: text,
     });
     const request = fc.record({

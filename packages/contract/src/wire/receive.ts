@@ -29,6 +29,8 @@ export interface HotReceiveRequest {
   readonly attemptId?: string | undefined;
   /** True if no earlier request had this request id. */
   readonly firstAttempt?: boolean | undefined;
+  /** True if the caller is a worker that claims each last attempt before it starts it. */
+  readonly claimsLastAttempts?: boolean | undefined;
   /** The name that the worker gives itself. */
   readonly worker?: string | undefined;
   /** Empty if the request has no id. */
@@ -75,6 +77,7 @@ export function encodeReceiveRequest(writer: WireWriter, request: HotReceiveRequ
   if (request.attemptId !== undefined) writer.textField(8, request.attemptId);
   writer.boolFieldUnlessFalse(9, request.firstAttempt === true);
   writer.boolFieldUnlessFalse(10, request.packedMetadata === true);
+  writer.boolFieldUnlessFalse(11, request.claimsLastAttempts === true);
   writer.textFieldUnlessEmpty(14, request.worker ?? "");
   writer.textFieldUnlessEmpty(15, request.requestId);
 }
@@ -82,74 +85,66 @@ export function encodeReceiveRequest(writer: WireWriter, request: HotReceiveRequ
 /** Reads a ReceiveRequest from `start` on. Throws MALFORMED_REQUEST. */
 export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRequest {
   const reader = WireReader.forRequest(bytes, start);
-  let queue = "";
-  let maxMessages = 0;
-  let visibilityTimeoutMs: number | undefined;
-  let waitMs: number | undefined;
-  let maxBytes: number | undefined;
-  let bodiesAsData = false;
-  let packed = false;
-  let packedMetadata: true | undefined;
-  let attemptId: string | undefined;
-  let firstAttempt = false;
-  let worker: string | undefined;
-  let requestId = "";
+  const request: Mutable<HotReceiveRequest> = {
+    queue: "",
+    maxMessages: 0,
+    visibilityTimeoutMs: undefined,
+    waitMs: undefined,
+    maxBytes: undefined,
+    bodiesAsData: false,
+    packed: false,
+    packedMetadata: undefined,
+    firstAttempt: false,
+    claimsLastAttempts: undefined,
+    worker: undefined,
+    requestId: "",
+  };
   while (reader.next()) {
     switch (reader.field) {
       case 1:
-        queue = reader.text();
+        request.queue = reader.text();
         break;
       case 2:
-        maxMessages = reader.uint32();
+        request.maxMessages = reader.uint32();
         break;
       case 3:
-        visibilityTimeoutMs = reader.uint32();
+        request.visibilityTimeoutMs = reader.uint32();
         break;
       case 4:
-        waitMs = reader.uint32();
+        request.waitMs = reader.uint32();
         break;
       case 5:
-        maxBytes = reader.uint32();
+        request.maxBytes = reader.uint32();
         break;
       case 6:
-        bodiesAsData = reader.bool();
+        request.bodiesAsData = reader.bool();
         break;
       case 7:
-        packed = reader.bool();
+        request.packed = reader.bool();
         break;
       case 8:
-        attemptId = reader.text();
+        request.attemptId = reader.text();
         break;
       case 9:
-        firstAttempt = reader.bool();
+        request.firstAttempt = reader.bool();
         break;
       case 10:
-        packedMetadata = reader.bool() || undefined;
+        request.packedMetadata = reader.bool() || undefined;
+        break;
+      case 11:
+        request.claimsLastAttempts = reader.bool() || undefined;
         break;
       case 14:
-        worker = reader.text() || undefined;
+        request.worker = reader.text() || undefined;
         break;
       case 15:
-        requestId = reader.text();
+        request.requestId = reader.text();
         break;
       default:
         reader.skip();
     }
   }
-  const request = {
-    queue,
-    maxMessages,
-    visibilityTimeoutMs,
-    waitMs,
-    maxBytes,
-    bodiesAsData,
-    packed,
-    packedMetadata,
-    firstAttempt,
-    worker,
-    requestId,
-  };
-  return attemptId === undefined ? request : { ...request, attemptId };
+  return request;
 }
 
 /** Writes a ReceiveResponse. Bodies always use the `data` field, which is what stream clients request. */
@@ -186,13 +181,14 @@ export function encodeReceiveResponse(
 /** Appends the fields that follow the messages of a ReceiveResponse in either form. */
 export function encodePacing(
   writer: WireWriter,
-  pacing: string | undefined,
-  lastAttempts?: Uint32Array,
-  discardsStacks = false,
+  fields: Omit<HotReceiveResponse, "messages" | "packed">,
 ): void {
+  const { pacing, lastAttempts, suspects } = fields;
   if (pacing !== undefined) writer.textField(3, pacing);
   if (lastAttempts !== undefined) writer.uint32sField(4, lastAttempts);
-  writer.boolFieldUnlessFalse(5, discardsStacks);
+  writer.boolFieldUnlessFalse(5, fields.discardsStacks === true);
+  writer.boolFieldUnlessFalse(6, fields.requiresClaims === true);
+  if (suspects !== undefined) writer.uint32sField(7, suspects);
 }
 
 /** A decoded ReceiveResponse, which has either individual or packed messages. */
@@ -205,6 +201,10 @@ export interface HotReceiveResponse {
   readonly lastAttempts?: Uint32Array | undefined;
   /** True if the queue does not store the stack traces of failures. */
   readonly discardsStacks?: boolean | undefined;
+  /** True if the worker must claim each of `lastAttempts` before it starts it. */
+  readonly requiresClaims?: boolean | undefined;
+  /** Those of `lastAttempts` whose previous two attempts ended in a crash. */
+  readonly suspects?: Uint32Array | undefined;
 }
 
 /** Reads a ReceiveResponse from `start` on. Throws MALFORMED_REQUEST. */
@@ -215,15 +215,19 @@ export function decodeReceiveResponse(bytes: Uint8Array, start = 0): HotReceiveR
   let pacing: string | undefined;
   let lastAttempts: Uint32Array | undefined;
   let discardsStacks: boolean | undefined;
+  let requiresClaims: boolean | undefined;
+  let suspects: Uint32Array | undefined;
   while (reader.next()) {
     if (reader.field === 1) messages.push(decodeReceivedMessage(reader));
     else if (reader.field === 2) packed = decodePackedMessages(reader);
     else if (reader.field === 3) pacing = reader.text();
     else if (reader.field === 4) lastAttempts = reader.uint32s(lastAttempts ?? new Uint32Array(0));
     else if (reader.field === 5) discardsStacks = reader.bool();
+    else if (reader.field === 6) requiresClaims = reader.bool();
+    else if (reader.field === 7) suspects = reader.uint32s(suspects ?? new Uint32Array(0));
     else reader.skip();
   }
-  return { messages, packed, pacing, lastAttempts, discardsStacks };
+  return { messages, packed, pacing, lastAttempts, discardsStacks, requiresClaims, suspects };
 }
 
 function decodeReceivedMessage(reader: WireReader): HotReceivedMessage {

@@ -21,6 +21,7 @@ interface HotReleaseEntry {
   holdGroupMs: number;
   postpone: boolean;
   batchCap: number;
+  crashed?: boolean;
   stack: string;
 }
 
@@ -38,6 +39,7 @@ export function encodeReleaseRequest(writer: WireWriter, request: HotReleaseRequ
     writer.uintFieldUnlessZero(6, entry.holdGroupMs);
     writer.boolFieldUnlessFalse(7, entry.postpone);
     writer.uintFieldUnlessZero(8, entry.batchCap);
+    writer.boolFieldUnlessFalse(9, entry.crashed === true);
     writer.textFieldUnlessEmpty(14, stack);
     writer.end(mark);
   }
@@ -73,6 +75,7 @@ function decodeEntry(reader: WireReader): HotReleaseEntry {
     holdGroupMs: 0,
     postpone: false,
     batchCap: 0,
+    crashed: false,
     stack: "",
   };
   while (reader.next()) {
@@ -84,6 +87,7 @@ function decodeEntry(reader: WireReader): HotReleaseEntry {
     else if (reader.field === 6) entry.holdGroupMs = reader.uint32();
     else if (reader.field === 7) entry.postpone = reader.bool();
     else if (reader.field === 8) entry.batchCap = reader.uint32();
+    else if (reader.field === 9) entry.crashed = reader.bool();
     else if (reader.field === 14) entry.stack = reader.text();
     else reader.skip();
   }

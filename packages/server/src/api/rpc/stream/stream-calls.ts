@@ -98,7 +98,7 @@ function messageCalls(broker: Broker): Readonly<Record<MessageMethod, StreamCall
       const encode = (writer: WireWriter): void => {
         if (packed !== undefined) encodePacked(writer, packed);
         if (messages !== undefined) encodeReceiveResponse(writer, messages);
-        encodePacing(writer, delivery.pacing, delivery.lastAttempts, delivery.discardsStacks);
+        encodePacing(writer, delivery);
       };
       return { encode, delivery, queue, key };
     },
