@@ -99,6 +99,7 @@ export interface ClientOptions {
   readonly batch?: BatchOptions;
   /**
    * The maximum number of calls in flight, from 1 to 1,024. Further calls wait in a queue. Long polls are not counted.
+   * Acknowledgements, renewals and releases have a separate limit of the same size, and so have completions.
    * Default: 512.
    */
   readonly maxCallsInFlight?: number;

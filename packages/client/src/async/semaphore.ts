@@ -41,16 +41,21 @@ export class Semaphore {
    * does nothing once `run` has been called. Throws THROTTLED if too many calls are waiting.
    */
   acquire(run: () => void): () => void {
-    if (this.#taken < this.#limit) {
-      this.#taken += 1;
-      run();
-      return noop;
-    }
     if (this.#waitingCount >= WAITING_MAX) {
       throw new KQueueyError(
         "THROTTLED",
         `${WAITING_MAX} calls are already waiting in this client; await some before making more`,
       );
+    }
+    return this.reacquire(run);
+  }
+
+  /** Like `acquire`, but never throws. A call that has held a permit may have taken effect, so it cannot be refused. */
+  reacquire(run: () => void): () => void {
+    if (this.#taken < this.#limit) {
+      this.#taken += 1;
+      run();
+      return noop;
     }
     const waiter: Waiter = { run, isWaiting: true };
     this.#waiting.push(waiter);

@@ -8,6 +8,8 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
   beginFrame,
+  CONNECTION_HEADROOM,
+  callClassOf,
   decodeErrorPayload,
   decodeFrame,
   errorMessage,
@@ -41,7 +43,7 @@ const LONG_PAUSE_MS = 10_000;
 const DRAIN_TIMEOUT_MS = 15_000;
 /** The maximum number of cancelled calls that are tracked for a late response. */
 const ABANDONED_MAX = 1_024;
-/** The connection accepts no more calls while the socket has more unsent bytes than this. */
+/** The connection accepts no more ordinary calls while the socket has more unsent bytes than this. */
 const UNSENT_BYTES_MAX = 16_777_216;
 
 /** Receives the result of one call. Exactly one method is called once, unless the call is cancelled. */
@@ -206,8 +208,9 @@ export class Connection {
     write: (writer: WireWriter) => void,
     sink: ResponseSink,
   ): number | undefined {
-    if (!this.usable || this.#calls.size >= this.#maxInFlight) return undefined;
-    if (this.#socket.bufferedBytes() > UNSENT_BYTES_MAX) return undefined;
+    const headroom = CONNECTION_HEADROOM[callClassOf(method)];
+    if (!this.usable || this.#calls.size >= this.#maxInFlight * headroom) return undefined;
+    if (this.#socket.bufferedBytes() > UNSENT_BYTES_MAX * headroom) return undefined;
     const id = this.#newId();
     const writer = this.#writer;
     try {

@@ -56,6 +56,9 @@ export class Pool {
   #featureLevel = 0;
   /** When a working connection was last lost. */
   #lostAtMs = Number.NEGATIVE_INFINITY;
+  /** The calls that end or renew leases, and have failed to reach a leader. */
+  readonly #urgentCalls = new Set<object>();
+  #cancelUrgentReconnect: (() => void) | undefined;
   #started = false;
   #closed = false;
 
@@ -129,6 +132,32 @@ export class Pool {
   whenUsable(run: () => void): () => void {
     this.#waiting.add(run);
     return () => this.#waiting.delete(run);
+  }
+
+  /**
+   * Keeps the intervals between connection attempts short until `removeUrgentCall`, however long the outage lasts. A
+   * cluster that returns gives its workers only ten seconds to renew or end their leases.
+   */
+  addUrgentCall(call: object): void {
+    this.#urgentCalls.add(call);
+    if (this.#cancelUrgentReconnect === undefined) this.#scheduleUrgentReconnect();
+  }
+
+  removeUrgentCall(call: object): void {
+    if (!this.#urgentCalls.delete(call) || this.#urgentCalls.size > 0) return;
+    this.#cancelUrgentReconnect?.();
+    this.#cancelUrgentReconnect = undefined;
+  }
+
+  #scheduleUrgentReconnect(): void {
+    const { timers } = this.#transport;
+    this.#cancelUrgentReconnect = timers.schedule(URGENT_RECONNECT.backoffMaxMs, () => {
+      this.#scheduleUrgentReconnect();
+      for (const node of this.#nodes.values()) {
+        // A node that has just restarted may count as foreign until it knows the cluster's identity.
+        if (node.wasAccepted || !node.isForeign) this.#connect(node);
+      }
+    });
   }
 
   /** Records the leader that a node named for a queue, or for the whole cluster if `queue` is "". */

@@ -12,6 +12,7 @@ import type {
 } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
 import { offers } from "../compatibility/feature-levels.ts";
+import type { LeaseHolder } from "../rpc/call.ts";
 import { withDeadline } from "../rpc/with-deadline.ts";
 import {
   CALL_RULES,
@@ -67,6 +68,7 @@ export class DeliveredMessage implements Message, Leased {
   settled = false;
   /** Private, so that cloning a message does not also clone the other messages of its batch. */
   #batch: LeaseBatch | undefined;
+  #holder: LeaseHolder | undefined;
   batchIndex = 0;
   isStarted = false;
   /** The monotonic time from which a prefetched message must be released instead of started. */
@@ -91,6 +93,15 @@ export class DeliveredMessage implements Message, Leased {
 
   set batch(batch: LeaseBatch | undefined) {
     this.#batch = batch;
+  }
+
+  /** The worker that has received the message, if a worker has. */
+  get holder(): LeaseHolder | undefined {
+    return this.#holder;
+  }
+
+  set holder(holder: LeaseHolder | undefined) {
+    this.#holder = holder;
   }
 
   /** Whether the queue may store the stack trace of a failure. Formatting one costs more than the rest of a release. */
@@ -379,8 +390,11 @@ export class DeliveredMessage implements Message, Leased {
         else if (effective) this.done(action === "tombstone");
         resolve(effective);
       };
-      const entry = { receipt: this.receipt, settle, endsMs: 0, ...args };
-      this.#context.receipts.addAwaited(action, entry, options.timeoutMs);
+      const persists = action !== "extend" && options.timeoutMs === undefined;
+      const holder = persists ? this.#holder : undefined;
+      const entry = { receipt: this.receipt, settle, endsMs: 0, holder, ...args };
+      if (holder?.hasEnded === false) this.#context.receipts.add(action, entry);
+      else this.#context.receipts.addAwaited(action, entry, options.timeoutMs);
     });
   }
 }

@@ -13,6 +13,7 @@ import { allSettledOrThrow } from "../async/all-settled.ts";
 import { Batcher, type BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
 import { CompletionBatcher } from "../follow-ups/completion-batcher.ts";
+import { hasActiveHolder, type LeaseHolder } from "../rpc/call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { timeLeft, withDeadline } from "../rpc/with-deadline.ts";
@@ -28,6 +29,8 @@ import type {
 
 /** An operation with callbacks, one of which is called once with its result. */
 export interface ReceiptEntry extends ReceiptOperation {
+  /** If set, the entry has no timeout until this worker has ended. */
+  readonly holder?: LeaseHolder | undefined;
   /** `sentMs` is the monotonic time of the first attempt. The node cannot have acted before it. */
   settle(outcome: ReceiptOutcome, sentMs: number): void;
   /** If present, this is called instead of `settle` when the whole batch fails. */
@@ -64,7 +67,7 @@ const GROUPS_MAX = 256;
 
 /** The batchers for the receipts of one Raft group. */
 interface GroupBatchers {
-  /** The batchers for entries that no caller awaits. */
+  /** The batchers for entries that no caller awaits with a deadline. */
   readonly unawaited: { readonly [A in ReceiptAction]: Batcher<ReceiptEntry> };
   /**
    * The batchers for awaited entries, created on demand. Entries with a longer timeout than the default get separate
@@ -267,6 +270,7 @@ export class Receipts {
   ): void {
     const receipts = entries.map(({ receipt }) => receipt);
     const call = receiptCall(action, this.#head(), receipts, () => entries);
+    call.persists = () => entries.some(hasActiveHolder);
     this.#rpc.call(call, options).then(
       ({ exceptions, sentMs }) => {
         done();

@@ -12,6 +12,7 @@ import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import { noop } from "../async/noop.ts";
 import { type OutgoingMessage, toOutgoingMessage } from "../producer/outgoing-message.ts";
+import type { LeaseHolder } from "../rpc/call.ts";
 import { checkQueueName, checkTopicName } from "../validation/arguments.ts";
 import { jsonOf } from "../validation/data-schema.ts";
 
@@ -30,6 +31,8 @@ export interface CompletionRequest {
   /** The value to store, from `encodeResult`. */
   readonly result: string | Uint8Array | undefined;
   readonly followUps: readonly FollowUp[];
+  /** If set, the completion is retried until the cluster answers or this worker has ended. */
+  readonly holder?: LeaseHolder | undefined;
 }
 
 /** The result of a `Complete` call, as for other operations on a receipt. */

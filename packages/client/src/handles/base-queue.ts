@@ -133,6 +133,7 @@ export abstract class BaseQueue {
     const run = async (): Promise<boolean> => {
       const request = {
         receiptHandle,
+        holder: options.timeoutMs === undefined ? job?.holder : undefined,
         result: encoded,
         followUps: await followUps.all(),
       };

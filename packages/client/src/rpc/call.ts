@@ -24,7 +24,12 @@ export interface Call<A> {
   readonly permitTimeoutMs?: number | undefined;
   /** Set if an earlier call with the same request id may have taken effect, to the monotonic time of that call. */
   readonly uncertainSinceMs?: number | undefined;
-  /** Called each time the call gets a permit. The next `write` must encode a new request. */
+  /**
+   * While this returns true, the call outlasts its timeout until the cluster answers. Only a call that ends leases may
+   * persist, because the fencing token makes its retry safe even after the cluster has forgotten the request id.
+   */
+  persists?(): boolean;
+  /** Called when the call first gets a permit, and after it has yielded one. `write` then encodes a new request. */
   begin?(): void;
   /** Whether the call may be cancelled now and started again later, so that another call can use its permit. */
   mayYieldPermit?(): boolean;
@@ -39,6 +44,16 @@ export interface Call<A> {
    * response or error of the attempt that was in flight, or with undefined if none was.
    */
   abandoned?(): (late: A | KQueueyError | undefined) => void;
+}
+
+/** The worker that holds a lease. The calls that end the lease persist until the worker has ended. */
+export interface LeaseHolder {
+  readonly hasEnded: boolean;
+}
+
+/** Returns whether an operation belongs to a worker that is still waiting for it. */
+export function hasActiveHolder(operation: { readonly holder?: LeaseHolder | undefined }): boolean {
+  return operation.holder?.hasEnded === false;
 }
 
 /** Timing information about a response. */

@@ -1,6 +1,6 @@
 /** Starts the calls of a client, owns the permits that limit them, and fails them when the client closes. */
 
-import { KQueueyError } from "@kqueuey/contract";
+import { type CallClass, callClassOf, KQueueyError } from "@kqueuey/contract";
 import type { Timers, Transport } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
@@ -14,8 +14,10 @@ import type { PermitSource } from "./running-call.ts";
 import { RunningCall } from "./running-call.ts";
 import { StuckCalls } from "./stuck-calls.ts";
 
-/** A client with this many ordinary calls in flight is busy. */
+/** A client with this many calls in flight, apart from long polls, is busy. */
 const BUSY_CALLS_MIN = 16;
+/** New work is rejected beyond this many unfinished calls. The permits do not limit the calls that are in backoff. */
+const UNFINISHED_CALLS_MAX = 131_072;
 
 const UNLIMITED: PermitSource = {
   acquire: (run) => {
@@ -32,9 +34,9 @@ export class RpcClient {
   /** The default timeout of a call. */
   readonly timeoutMs: number;
   readonly resultPolls: ResultPollScheduler;
-  /** Limits the entries of batches that are repeated alone, so that some permits remain for lease renewals. */
+  /** Limits the entries of batches that are repeated alone, so that some permits remain for other completions. */
   readonly repeats: Semaphore;
-  readonly #permits: Semaphore;
+  readonly #permits: Readonly<Record<CallClass, Semaphore>>;
   readonly #longPolls: LongPollScheduler;
   readonly #running = new Set<{ fail(error: KQueueyError): void }>();
   readonly #stuck: StuckCalls | undefined;
@@ -53,7 +55,11 @@ export class RpcClient {
     this.#transport = transport;
     this.timeoutMs = limits.timeoutMs;
     this.repeats = new Semaphore(Math.max(1, Math.floor(limits.maxCallsInFlight * 0.75)));
-    this.#permits = new Semaphore(limits.maxCallsInFlight);
+    this.#permits = {
+      ordinary: new Semaphore(limits.maxCallsInFlight),
+      completion: new Semaphore(limits.maxCallsInFlight),
+      receipt: new Semaphore(limits.maxCallsInFlight),
+    };
     this.resultPolls = new ResultPollScheduler(transport.timers);
     this.#longPolls = new LongPollScheduler(transport.timers);
   }
@@ -64,7 +70,9 @@ export class RpcClient {
 
   /** Whether so many calls or long polls are in flight that further polls would cost more time than they save. */
   get isBusy(): boolean {
-    return this.#permits.taken >= BUSY_CALLS_MIN || this.#longPolls.isHalfFull;
+    const { ordinary, completion, receipt } = this.#permits;
+    const calls = ordinary.taken + completion.taken + receipt.taken;
+    return calls >= BUSY_CALLS_MIN || this.#longPolls.isHalfFull;
   }
 
   get timers(): Timers {
@@ -95,7 +103,12 @@ export class RpcClient {
       if (!(timeoutMs > 0)) {
         throw new KQueueyError("INVALID_ARGUMENT", `timeoutMs is ${timeoutMs}; it must be above 0`);
       }
-      const permits = call.isLongPoll ? this.#longPolls : this.#permits;
+      const callClass = callClassOf(call.method);
+      if (callClass === "ordinary" && this.#running.size >= UNFINISHED_CALLS_MAX) {
+        const text = `${UNFINISHED_CALLS_MAX} calls of this client are unfinished; await some before making more`;
+        throw new KQueueyError("THROTTLED", text);
+      }
+      const permits = call.isLongPoll ? this.#longPolls : this.#permits[callClass];
       const running = new RunningCall<A>(call, this.#pool, this.#transport, {
         timeoutMs,
         isTimedPerPermit: options.timeoutMs === undefined && call.permitTimeoutMs !== undefined,

@@ -1,13 +1,19 @@
 /**
  * Executes one call. The call waits for a permit (which limits the calls in flight) and for a connection. It is then
- * retried on transient errors until its timeout.
+ * retried on transient errors until its timeout, and leaves its permit to other calls during each backoff.
  *
  * A retry repeats the request id, so the cluster recognises a call whose response was lost and does not execute it
  * twice. The cluster remembers request ids only for a limited window. Once most of that window has passed, a lost
- * response is reported to the caller as OUTCOME_UNKNOWN.
+ * response is reported to the caller as OUTCOME_UNKNOWN. Neither limit applies while a call `persists`.
  */
 
-import { type Frame, KQueueyError, METHOD, REQUEST_ID_WINDOW_MS } from "@kqueuey/contract";
+import {
+  callClassOf,
+  type Frame,
+  KQueueyError,
+  METHOD,
+  REQUEST_ID_WINDOW_MS,
+} from "@kqueuey/contract";
 import type { Transport } from "../api/transport.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { noop } from "../async/noop.ts";
@@ -17,10 +23,15 @@ import type { Pool } from "../connections/pool.ts";
 import { type Call, cancelled, type ResponseTiming } from "./call.ts";
 import type { LongPoll } from "./long-poll-scheduler.ts";
 import type { StuckCall, StuckCalls } from "./stuck-calls.ts";
+import { timeoutError } from "./with-deadline.ts";
 
 /** Backoff between attempts is random between 0 and a bound that doubles with each attempt. */
 const BACKOFF_FIRST_MS = 20;
 const BACKOFF_MAX_MS = 2_000;
+/** The bound for a call that ends or renews leases, which must reach a returning cluster before they expire. */
+const URGENT_BACKOFF_MAX_MS = 500;
+/** The minimum length of each further timeout of a call that persists, so that a slow node has time to answer. */
+const PERSISTENCE_MIN_MS = 10_000;
 /** How many retries may follow a leader hint or a closed connection immediately, before backoff starts. */
 const IMMEDIATE_RETRIES_MAX = 3;
 /** A call whose response was lost is retried only within this time of its first attempt. */
@@ -35,9 +46,11 @@ export const RETRYABLE_CODES: ReadonlySet<string> = new Set([
   "STORAGE_FULL",
 ]);
 
-/** A source of permits: the semaphore for ordinary calls, or the scheduler for long polls. */
+/** A source of permits: the semaphore of a class of calls, or the scheduler for long polls. */
 export interface PermitSource {
   acquire(run: () => void, call: LongPoll): () => void;
+  /** If this is absent, a call keeps its permit during backoff. */
+  reacquire?(run: () => void): () => void;
   release(call: LongPoll): void;
 }
 
@@ -88,9 +101,12 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
   #firstSentMs: number | undefined;
   #mayHaveHappened: boolean;
   #lastError: KQueueyError | undefined;
+  /** Whether the call has failed to reach a leader since its timeout last started. */
+  #hasSeenOutage = false;
   #connection: Connection | undefined;
   #id: number | undefined;
-  /** Cancels what the call is currently waiting for: a permit, a connection or a backoff timer. */
+  #cancelPermitWait: (() => void) | undefined;
+  /** Cancels the wait for a connection or a backoff timer. */
   #cancelWait: () => void = noop;
   #cancelDeadline: () => void = noop;
   #endAbort: () => void = noop;
@@ -127,22 +143,20 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     return true;
   }
 
-  #startTimeout(): void {
-    const { timeoutMs } = this.#options;
+  #startTimeout(timeoutMs = this.#options.timeoutMs): void {
+    this.#hasSeenOutage = false;
     this.#cancelDeadline = this.#transport.timers.schedule(timeoutMs, () => this.#onTimeout());
   }
 
   #awaitPermit(): void {
     const { isTimedPerPermit, permits } = this.#options;
     try {
-      const endWait = permits.acquire(() => {
+      this.#cancelPermitWait = permits.acquire(() => {
         this.#hasPermit = true;
         if (isTimedPerPermit) this.#startTimeout();
         this.#call.begin?.();
         this.#attempt(undefined);
       }, this);
-      // If the permit was granted synchronously, `#cancelWait` already belongs to the next wait.
-      if (!this.#hasPermit) this.#cancelWait = endWait;
     } catch (error) {
       this.fail(KQueueyError.from(error));
     }
@@ -193,6 +207,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       return;
     }
     this.#lastError = error;
+    if (!isRefusal(error)) this.#recordOutage();
     this.#call.attemptFailed?.(error);
     this.#options.stuck?.add(this);
     const { leaderUrl, retryAfterMs } = error.details;
@@ -205,7 +220,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       this.fail(error);
       return;
     }
-    if (this.#tooLateToRetry()) {
+    if (this.#tooLateToRetry() && this.#call.persists?.() !== true) {
       const message =
         "the response was lost, and it is too late to retry safely: the call may have taken effect";
       this.fail(new KQueueyError("OUTCOME_UNKNOWN", message, { cause: error }));
@@ -218,7 +233,31 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       ? 0
       : this.#backoff(typeof retryAfterMs === "number" ? retryAfterMs : 0);
     const avoid = error.code === "UNAVAILABLE" && !hinted ? connection : undefined;
-    this.#cancelWait = this.#transport.timers.schedule(delayMs, () => this.#attempt(avoid));
+    this.#cancelWait = this.#transport.timers.schedule(delayMs, () => this.#retry(avoid));
+    const { permits } = this.#options;
+    if (isImmediate || permits.reacquire === undefined) return;
+    this.#hasPermit = false;
+    permits.release(this);
+  }
+
+  #retry(avoid: Connection | undefined): void {
+    if (this.#hasPermit) this.#attempt(avoid);
+    else {
+      this.#cancelPermitWait = this.#options.permits.reacquire?.(() => {
+        this.#hasPermit = true;
+        this.#attempt(avoid);
+      });
+    }
+  }
+
+  #recordOutage(): void {
+    this.#hasSeenOutage = true;
+    if (callClassOf(this.#call.method) !== "ordinary") this.#pool.addUrgentCall(this);
+  }
+
+  /** Whether the cluster has answered that it has no room for the outputs of this completion. */
+  get #isRefusedCompletion(): boolean {
+    return callClassOf(this.#call.method) === "completion" && isRefusal(this.#lastError);
   }
 
   #attempt(avoid: Connection | undefined): void {
@@ -238,6 +277,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
         return;
       }
       this.#options.stuck?.add(this);
+      this.#recordOutage();
       this.#cancelWait = this.#pool.whenUsable(() => this.#attempt(undefined));
       return;
     }
@@ -271,7 +311,9 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
   }
 
   #backoff(atLeastMs: number): number {
-    const bound = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(this.#attempts, 16));
+    const isUrgent = callClassOf(this.#call.method) !== "ordinary" && !this.#isRefusedCompletion;
+    const maxMs = isUrgent ? URGENT_BACKOFF_MAX_MS : BACKOFF_MAX_MS;
+    const bound = Math.min(maxMs, BACKOFF_FIRST_MS * 2 ** Math.min(this.#attempts, 16));
     // Add jitter to the delay that the node requested, so that its clients do not all retry at once.
     return atLeastMs + bound * this.#transport.random();
   }
@@ -293,8 +335,13 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
 
   #onTimeout(): void {
     const { timeoutMs } = this.#options;
+    if (this.#call.persists?.() === true && (this.#hasSeenOutage || !this.#isRefusedCompletion)) {
+      this.#persist();
+      return;
+    }
     const last = this.#lastError;
-    if (this.#id === undefined && !this.#mayHaveHappened && this.#hasPermit) {
+    const hasStarted = this.#hasPermit || last !== undefined;
+    if (this.#id === undefined && !this.#mayHaveHappened && hasStarted) {
       // No request is in flight and no attempt can have taken effect. Report why the last attempt failed, or that no
       // node is reachable, because either is more useful than a timeout error.
       this.fail(last ?? this.#pool.unreachableError());
@@ -302,12 +349,23 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     }
     // The last error names what is unavailable, such as one partition, and many callers log only the message.
     const why = last === undefined ? "" : `; an earlier attempt failed with: ${last.message}`;
-    const message = this.#hasPermit
+    const message = hasStarted
       ? `timed out: no response within ${timeoutMs} ms${why}`
       : `timed out after ${timeoutMs} ms behind other calls of this client; see maxCallsInFlight`;
     const details = { timeoutMs, mayHaveHappened: this.#firstSentMs !== undefined };
     const options = last === undefined ? { details } : { details, cause: last };
     this.fail(new KQueueyError("DEADLINE_EXCEEDED", message, options));
+  }
+
+  /** Starts the timeout again, and replaces the attempt in flight, which its node may never answer. */
+  #persist(): void {
+    const { timeoutMs } = this.#options;
+    if (isRefusal(this.#lastError)) this.#lastError = undefined;
+    if (this.#id !== undefined) {
+      this.#abandon();
+      this.failed(timeoutError(timeoutMs), true);
+    }
+    if (!this.#ended) this.#startTimeout(Math.max(timeoutMs, PERSISTENCE_MIN_MS));
   }
 
   readonly #onAbort = (): void => {
@@ -342,6 +400,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
   #end(): Pick<RunningOptions<A>, "resolve" | "reject"> {
     const options = this.#options;
     this.#ended = true;
+    if (!this.#hasPermit) this.#cancelPermitWait?.();
     this.#cancelWait();
     this.#cancelDeadline();
     this.#endAbort();
@@ -350,6 +409,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       options.permits.release(this);
     }
     options.stuck?.delete(this);
+    this.#pool.removeUrgentCall(this);
     options.onEnd();
     // Maps and sets that held this object keep it alive until a full garbage collection. Drop the call's payload now,
     // so that it can be collected earlier.
@@ -357,4 +417,9 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     this.#options = NO_OPTIONS;
     return options;
   }
+}
+
+/** Whether a retryable error means that the cluster is reachable, but is overloaded or full. */
+function isRefusal(error: KQueueyError | undefined): boolean {
+  return error?.code === "THROTTLED" || error?.code === "STORAGE_FULL";
 }

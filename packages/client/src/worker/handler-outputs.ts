@@ -116,10 +116,10 @@ export class HandlerOutputs {
     slots: SlotControl<Handler>,
   ): Promise<CompletionOutcome> {
     const { message, followUps } = handler;
-    const { receiptHandle } = message;
+    const { receiptHandle, holder } = message;
     const result = message.keepsResult ? resultFor(message, value) : undefined;
     for (let attempt = 1; ; attempt++) {
-      const request = { receiptHandle, result, followUps: (await followUps?.all()) ?? [] };
+      const request = { receiptHandle, holder, result, followUps: (await followUps?.all()) ?? [] };
       const outcome = this.#deps.receipts.completions.complete(request);
       const isSmall = (followUps?.bytes ?? 0) <= SMALL_OUTPUT_BYTES_MAX;
       if (attempt === 1 && isSmall) slots.freeSlot(handler);

@@ -14,6 +14,8 @@ import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { Postpone } from "../failures/postpone.ts";
 import { InvalidResultError } from "../follow-ups/completion.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
+import { hasActiveHolder } from "../rpc/call.ts";
+import { RETRYABLE_CODES } from "../rpc/running-call.ts";
 import type { ActiveHandler } from "./active-handlers.ts";
 import { type DeadLetters, deadLetterReason, finalReason } from "./dead-letters.ts";
 import type { FailurePolicy } from "./failure-policy.ts";
@@ -32,6 +34,8 @@ import type { WorkerSettings } from "./worker-settings.ts";
 
 /** The release of a message whose handler was interrupted by `stop`. */
 const INTERRUPTED: Retry = { ms: 0, failure: "the worker stopped while processing this message" };
+/** The pause before the dead-letter policy is requested again from a cluster that did not answer. */
+const DEAD_LETTER_PAUSE_MS = 100;
 
 /** The user's handler, or the wrapper that traces it. */
 export type WorkerHandler = (message: Message, running: ActiveHandler) => unknown;
@@ -238,6 +242,12 @@ export class HandlerRunner {
         this.#deps.ended(running);
       },
       (error: unknown) => {
+        if (hasActiveHolder(message) && RETRYABLE_CODES.has(KQueueyError.from(error).code)) {
+          running.cancelTimeout = this.#deps.timers.schedule(DEAD_LETTER_PAUSE_MS, () =>
+            this.#deadLetter(running, reason, cause),
+          );
+          return;
+        }
         // A handler with an invalid result did not ask for a dead-letter queue.
         if (!(cause instanceof InvalidResultError)) this.#deps.report(error, message);
         this.retry(message, cause);

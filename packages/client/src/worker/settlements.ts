@@ -1,6 +1,7 @@
 /**
  * Settles the messages that a worker has finished with, and reports the outcomes. To settle a message is to acknowledge
- * (tombstone) it or to release it back to the queue.
+ * (tombstone) it or to release it back to the queue. A settlement is retried until the cluster answers or the worker
+ * has ended.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { ReceiptOutcome } from "../api/types.ts";
@@ -13,6 +14,7 @@ import {
 } from "../consumer/receipt-operation.ts";
 import type { ReceiptEntry, Receipts } from "../consumer/receipts.ts";
 import type { CompletionOutcome } from "../follow-ups/completion.ts";
+import type { LeaseHolder } from "../rpc/call.ts";
 
 /** The receipt batcher and the callbacks of `Settlements`. */
 export interface SettlementsDeps {
@@ -82,6 +84,10 @@ class Settlement implements ReceiptEntry {
     this.holdGroupMs = holdGroupMs;
     this.batchCap = batchCap;
     this.expectsLease = expectsLease;
+  }
+
+  get holder(): LeaseHolder | undefined {
+    return this.message.holder;
   }
 
   settle(outcome: ReceiptOutcome): void {

@@ -287,6 +287,7 @@ export class QueueWorker implements WorkerHandle {
   }
 
   #deliver(messages: readonly DeliveredMessage[], requested: number): void {
+    for (const message of messages) message.holder = this.#shutdown;
     if (this.#isSuspended) {
       for (const message of messages) this.#releaser.releaseUnprocessed(message);
       this.#shutdown.endIfIdle();

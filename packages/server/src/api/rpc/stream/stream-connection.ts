@@ -17,6 +17,8 @@ import { TransientMap } from "@kqueuey/base";
 import type { Frame, FrameHeader, Method, StreamHello } from "@kqueuey/contract";
 import {
   beginFrame,
+  CONNECTION_HEADROOM,
+  callClassOf,
   decodeFrame,
   decodeMessage,
   encodeErrorPayload,
@@ -254,7 +256,7 @@ export class StreamConnection {
       throw malformed(`request id ${requestId} is already in flight`);
     }
     const { limits, calls } = this.#context;
-    if (this.#calls.size >= limits.requestsInFlightMax) {
+    if (this.#calls.size >= limits.requestsInFlightMax * CONNECTION_HEADROOM[callClassOf(method)]) {
       const text = `this connection has reached its limit of ${limits.requestsInFlightMax} calls in flight`;
       const details = { retryAfterMs: 10 };
       this.#refuse(requestId, new KQueueyError("THROTTLED", text, { details }), METHOD[name]);
