@@ -152,7 +152,7 @@ describe("applying an entry", () => {
   it("applying an entry of an unknown version throws", () => {
     const driver = filled(1);
     const data = encodeEntry([], 2_000);
-    data[0] = 10;
+    data[0] = 11;
     expect(() => driver.apply(data)).toThrow(/version/);
   });
 

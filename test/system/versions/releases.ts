@@ -7,7 +7,7 @@
 import type { Release } from "./earlier-program.ts";
 
 /** The highest feature level of the current version. */
-export const CURRENT_LEVEL = 8;
+export const CURRENT_LEVEL = 9;
 
 /** The lowest feature level that the current version serves. It migrates older data to this level. */
 export const LOWEST_LEVEL = 7;

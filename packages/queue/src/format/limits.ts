@@ -27,7 +27,7 @@ export const FAILURE_BYTES_MAX = 256;
 /** The lowest feature level that this build serves. Older data is replayed, and then raised to this level. */
 export const LEVEL_MIN = 7;
 /** The highest feature level that this build supports. See `QueueMachine.level`. */
-export const LEVEL_MAX = 8;
+export const LEVEL_MAX = 9;
 /** The maximum number of partitions in one generation. */
 export const PARTITIONS_MAX = 64;
 /** The maximum number of generations of partitions that a queue has at one time. */

@@ -17,6 +17,7 @@ const LEVELS: readonly string[] = [
   "level-6",
   "level-7",
   "level-8",
+  "level-9",
 ];
 
 /**

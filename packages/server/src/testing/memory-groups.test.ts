@@ -48,7 +48,7 @@ describe("a new cluster with data groups", () => {
     for (const node of cluster.nodes) {
       const data = [...node.engine.replicas()].filter(({ group }) => group > 0);
       expect(data.map(({ machine }) => [machine.level, machine.secret])).toEqual(
-        new Array(size).fill([8, secret]),
+        new Array(size).fill([9, secret]),
       );
     }
   });

@@ -160,7 +160,7 @@ export interface AuditedEntry {
 
 const QUEUE_DEFAULT = 0xffff_ffff;
 const REVIVES = 0x8000_0000;
-const ENTRY_VERSION_MAX = 9;
+const ENTRY_VERSION_MAX = 10;
 const DEAD_LETTER_DELAY = 0xffff_ffff;
 const TASK_ID_BYTES = 16;
 /** Length of the hash that represents a message group, a deduplication id or an attempt id. */

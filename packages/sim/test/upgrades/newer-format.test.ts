@@ -13,7 +13,7 @@ import { Workload } from "../../src/workload/workload.ts";
  * A format version of checkpoint pages and log entries that only the mocked newer program knows. Such an entry is
  * identical to one of version `KNOWN` apart from its number, and such a page is that number followed by a real page.
  */
-const NEWER = 10;
+const NEWER = 11;
 const KNOWN = 2;
 const PAGE = 3;
 

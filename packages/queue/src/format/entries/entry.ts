@@ -32,7 +32,7 @@ import { validateCommand } from "./command-validation.ts";
  * The newest entry version that this build supports. A replica that does not support an entry's version stops before
  * applying it instead of diverging from the others.
  */
-export const ENTRY_VERSION_MAX = 9;
+export const ENTRY_VERSION_MAX = 10;
 /** The size of the header, which precedes the first command. */
 export const ENTRY_HEADER_BYTES = 16;
 /** Entry flag: a match vector follows the commands. */

@@ -9,7 +9,7 @@ import { hasQueueCounts, readQueueCounts } from "./queue-counts.ts";
 test("entries and units above the supported version are reported as newer", () => {
   // Update these when a unit gets a version that older builds cannot read.
   const newest = {
-    header: 9,
+    header: 10,
     queue: 32,
     catalogue: 16,
     page: 6,
@@ -25,11 +25,11 @@ test("entries and units above the supported version are reported as newer", () =
     const what = `checkpoint unit ${key}`;
     expect(newerUnit(key, Uint8Array.of(found))).toEqual({ what, found, supported });
   }
-  expect(newerEntry(logIndex(8), Uint8Array.of(9))).toBeUndefined();
-  expect(newerEntry(logIndex(8), Uint8Array.of(10))).toEqual({
+  expect(newerEntry(logIndex(8), Uint8Array.of(10))).toBeUndefined();
+  expect(newerEntry(logIndex(8), Uint8Array.of(11))).toEqual({
     what: "entry 8",
-    found: 10,
-    supported: 9,
+    found: 11,
+    supported: 10,
   });
 });
 

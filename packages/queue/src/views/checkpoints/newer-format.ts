@@ -11,7 +11,7 @@ import { UNIT_KIND } from "../../state/units/units.ts";
  * The newest version that this build reads, by unit kind. Raise it whenever older builds could not read a new encoding.
  */
 const UNIT_VERSIONS_MAX: ReadonlyMap<number, number> = new Map([
-  [UNIT_KIND.header, 9],
+  [UNIT_KIND.header, 10],
   [UNIT_KIND.queue, 32],
   [UNIT_KIND.catalogue, 16],
   [UNIT_KIND.page, 6],

@@ -221,7 +221,7 @@ test("queue statistics include the age of the oldest message and the dead-letter
   expect(await broker.clusterStatus(call)).toMatchObject({
     clusterId: "memory",
     leader: 1,
-    level: 8,
+    level: 9,
     pausedQueues: [],
     nodes: [{ id: 1, healthy: true, conditions: [] }],
   });
