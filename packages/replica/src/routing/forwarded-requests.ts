@@ -12,6 +12,7 @@ import {
   TransientMap,
 } from "@kqueuey/base";
 import { type EngineReply, failure, type ServedCall } from "../api/engine-request.ts";
+import { headroomOf } from "../api/lease-headroom.ts";
 import type { Urgency } from "../api/ports.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { Replica } from "../group/replica.ts";
@@ -103,7 +104,7 @@ export class ForwardedRequests {
     const sinceMs = this.#nowMs;
     const request = decodeRequest(frame.request, frame.precondition);
     const replica = this.#deps.replica(frame.group);
-    const isFull = this.#forwarded.size >= this.#callsMax;
+    const isFull = this.#forwarded.size >= this.#callsMax * (request ? headroomOf(request) : 1);
     if (request === undefined) {
       this.#reply(
         requester,

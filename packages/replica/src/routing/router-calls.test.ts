@@ -1,5 +1,6 @@
 /** Tests the life cycle of a call in one router: routing, retries, timeouts and cancellation. */
 import { ByteReader, groupId, monotonic, type NodeId, nodeId, Prng, term } from "@kqueuey/base";
+import { COMMAND } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
 import {
   type EngineReply,
@@ -90,6 +91,15 @@ beforeEach(() => {
 });
 
 describe("a call", () => {
+  test("a node that is full of sends still forwards a renewal, up to a limit", () => {
+    const call = (kind: number) => bench.call({ kind: "command", command: Uint8Array.of(kind, 0) });
+    for (let at = 0; at < 4; at++) call(COMMAND.send);
+    expect(bench.take()).toHaveLength(3);
+    for (let at = 0; at < 2; at++) call(COMMAND.extend);
+    expect(bench.take()).toHaveLength(1);
+    expect(bench.replies).toMatchObject([{ code: "THROTTLED" }, { code: "THROTTLED" }]);
+  });
+
   test("a call waits for a leader and is retried as soon as the leader changes", () => {
     bench.leader = 0;
     bench.call();

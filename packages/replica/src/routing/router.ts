@@ -7,6 +7,7 @@ import type { GroupId, MonotonicMs, NodeId, Random, Term } from "@kqueuey/base";
 import { ByteReader, between, monotonic, TransientMap } from "@kqueuey/base";
 import type { EngineReply, Granted, RequestHandle, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
+import { headroomOf } from "../api/lease-headroom.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { CUT_OFF } from "../health/isolation.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
@@ -165,7 +166,7 @@ export class Router {
   #start(group: GroupId, request: TracedRequest, done: Call["done"]): RequestHandle {
     this.#serial += 1;
     const serial = this.#serial;
-    const isFull = this.#calls.size + this.#barrier.size >= this.#callsMax;
+    const isFull = this.#calls.size + this.#barrier.size >= this.#callsMax * headroomOf(request);
     if (isFull && !isUndo(request) && !isDelivery(request)) {
       done(failure("THROTTLED", "this node has too many calls in flight: retry shortly"));
       return serial;
