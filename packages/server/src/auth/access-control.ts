@@ -36,7 +36,7 @@ import { ConnectionLimiter } from "./limits/connection-limiter.ts";
 import { withCreationLock } from "./limits/creation-lock.ts";
 import { checkMoveShare } from "./limits/move-share.ts";
 import type { QueueQuota } from "./limits/queue-quota.ts";
-import { RateLimiter } from "./limits/rate-limiter.ts";
+import { type KeyLimits, RateLimiter } from "./limits/rate-limiter.ts";
 import type { PolicyEvaluator } from "./policy/policy-evaluator.ts";
 import { GRANTABLE, TOPIC_GRANTABLE } from "./required-permissions.ts";
 import type { Authenticate } from "./sigv4/authenticator.ts";
@@ -263,11 +263,28 @@ export class AccessControl implements Authorizer {
     return this.#deps.policyOf(queue, "queue")?.acceptsCopies(topic, false) === true;
   }
 
-  consumeRateLimit({ principal }: CallContext, bytes: number): KQueueyError | undefined {
+  consumeRateLimit(
+    { principal }: CallContext,
+    bytes: number,
+    call?: keyof Broker,
+  ): KQueueyError | undefined {
+    const limits = this.#rateLimitsOf(principal);
+    return limits && this.#rateLimiter.take(principal, limits, bytes, call);
+  }
+
+  isRateLimited(principal: string): boolean {
+    return this.#rateLimitsOf(principal) !== undefined;
+  }
+
+  creditLeases(principal: string, leases: Iterable<string>): void {
+    this.#rateLimiter.credit(principal, leases);
+  }
+
+  #rateLimitsOf(principal: string): KeyLimits | undefined {
     if (principal === ANONYMOUS || this.auth === "off") return undefined;
     const lookup = this.#lastLookup?.id === principal ? this.#lastLookup : this.#keyOf(principal);
     const limits = lookup.key?.limits;
-    return limits === undefined ? undefined : this.#rateLimiter.take(principal, limits, bytes);
+    return (limits?.callsPerSecond ?? limits?.bytesPerSecond) === undefined ? undefined : limits;
   }
 
   recordAudit(

@@ -23,7 +23,15 @@ export interface Authorizer {
   /** Returns LIMIT_REACHED if a move task for the queue would exceed the caller's share of running tasks. */
   admitMoveTask(context: CallContext, queue: string): Promise<KQueueyError | undefined>;
   /** Charges one call and `bytes` of messages to the caller's rate limits. Returns THROTTLED if a limit is exceeded. */
-  consumeRateLimit(context: CallContext, bytes: number): KQueueyError | undefined;
+  consumeRateLimit(
+    context: CallContext,
+    bytes: number,
+    call?: keyof Broker,
+  ): KQueueyError | undefined;
+  /** Whether the caller's access key has a limit on calls or bytes per second. */
+  isRateLimited(principal: string): boolean;
+  /** Refills the lease allowance of a rate-limited caller for the leases on which its call has taken effect. */
+  creditLeases(principal: string, leases: Iterable<string>): void;
   /** Records the outcome of an administrative call, or a rejection, in the audit log. */
   recordAudit(
     context: CallContext,

@@ -21,7 +21,7 @@ type Call<Rest extends unknown[], T> = (
 ) => Promise<T>;
 
 /** What a call does besides acting on its queue. Each function gets the arguments that follow the queue. */
-interface CallEffects<Rest extends unknown[]> {
+interface CallEffects<Rest extends unknown[], T> {
   /** The queues to which the cluster later moves messages because of the call. */
   readonly movesTo?: (...rest: Rest) => readonly (string | undefined)[];
   /** The queues to which the call sends new messages, now or later. It gets the call's own queue first. */
@@ -34,6 +34,8 @@ interface CallEffects<Rest extends unknown[]> {
   readonly checksLesserRights?: true;
   /** The bytes that the call counts against the rate limit. */
   readonly sizeOf?: (...rest: Rest) => number;
+  /** The leases that the call has ended or renewed. It gets the first of those arguments, and the result. */
+  readonly leasesOf?: (entries: Rest[0], result: T) => Iterable<string>;
   /** Set if the wrapped call charges the rate limit itself, because it has to look up its size. */
   readonly chargesItself?: true;
   /** The name of the schedule or subscription that the call changes, for the audit log. */
@@ -44,7 +46,7 @@ interface CallEffects<Rest extends unknown[]> {
 export type GuardCall = <Rest extends unknown[], T>(
   name: keyof Broker,
   call: Call<Rest, T>,
-  effects?: NoInfer<CallEffects<Rest>>,
+  effects?: NoInfer<CallEffects<Rest, T>>,
 ) => Call<Rest, T>;
 
 /**
@@ -62,7 +64,7 @@ const AUDITED: readonly Permission[] = ["manage", "manage-topics", "subscribe"];
 /** Creates the function that wraps broker methods with the checks of `authorizer`. */
 export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests): GuardCall {
   return (name, call, effects = {}) => {
-    const { movesTo, sendsTo, publishesTo, sizeOf, chargesItself, partOf } = effects;
+    const { movesTo, sendsTo, publishesTo, sizeOf, leasesOf, chargesItself, partOf } = effects;
     const required = OPERATIONS[name].needs;
     const isCharged = required !== "see" && chargesItself !== true;
     const isAudited = AUDITED.includes(required);
@@ -99,10 +101,16 @@ export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests
         return Promise.reject(rejection);
       }
       if (isCharged && !(name === "startMoveTask" && charged.has(context))) {
-        const throttled = authorizer.consumeRateLimit(context, sizeOf?.(...rest) ?? 0);
+        const throttled = authorizer.consumeRateLimit(context, sizeOf?.(...rest) ?? 0, name);
         if (throttled !== undefined) return Promise.reject(throttled);
       }
       const done = call(context, queue, ...rest);
+      if (leasesOf !== undefined && authorizer.isRateLimited(context.principal)) {
+        return done.then((result) => {
+          authorizer.creditLeases(context.principal, leasesOf(rest[0], result));
+          return result;
+        });
+      }
       if (isAudited) {
         done.then(
           () => authorizer.recordAudit(context, name, on),

@@ -17,6 +17,7 @@ import {
 import { guardJobCalls } from "./guarded-jobs.ts";
 import { guardTopicCalls } from "./guarded-topics.ts";
 import { CallSerializer } from "./limits/call-serializer.ts";
+import { effectiveLeases } from "./limits/effective-leases.ts";
 import { checkPartitionQuota, checkQueueQuota } from "./limits/queue-quota.ts";
 import {
   failureBytes,
@@ -83,13 +84,19 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
       sizeOf: (...[messages]) => publishedBytes(messages),
     }),
     receive: guarded("receive", receiveWhileAuthorized(broker, authorizer)),
-    tombstone: guarded("tombstone", (...args) => broker.tombstone(...args)),
-    tombstoneRuns: guarded("tombstoneRuns", (...args) => broker.tombstoneRuns(...args)),
+    tombstone: guarded("tombstone", (...args) => broker.tombstone(...args), {
+      leasesOf: effectiveLeases,
+    }),
+    tombstoneRuns: guarded("tombstoneRuns", (...args) => broker.tombstoneRuns(...args), {
+      leasesOf: effectiveLeases,
+    }),
     extend: guarded("extend", (...args) => broker.extend(...args), {
       sizeOf: (...[entries]) => progressBytes(entries),
+      leasesOf: effectiveLeases,
     }),
     release: guarded("release", (...args) => broker.release(...args), {
       sizeOf: (...[entries]) => failureBytes(entries),
+      leasesOf: effectiveLeases,
     }),
   };
 }

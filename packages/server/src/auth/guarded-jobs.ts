@@ -4,6 +4,7 @@ import { completeAccepted } from "../broker/follow-ups/failed-completions.ts";
 import type { JobApi, MessageTarget, QueueAccessCheck, Schedule } from "../broker/job-api.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { authorizeAgain, type GuardCall } from "./call-guard.ts";
+import { effectiveLeases } from "./limits/effective-leases.ts";
 import { completionBytes, messageBytes } from "./limits/sent-bytes.ts";
 import { authorizeSource } from "./move-authorization.ts";
 import { senderCheckFor } from "./own-messages.ts";
@@ -19,6 +20,7 @@ export function guardJobCalls(
     ...guardScheduleCalls(broker, authorizer, guarded),
     completeBatch: guarded("completeBatch", withAuthorizedTargets(broker, authorizer), {
       sizeOf: (entries) => entries.reduce((sum, entry) => sum + completionBytes(entry), 0),
+      leasesOf: effectiveLeases,
     }),
     importMessages: guarded(
       "importMessages",
@@ -78,6 +80,7 @@ function guardMessageCalls(
         publishesTo: ({ messages }) =>
           new Set(messages.flatMap((each) => (each.isTopic ? each.queue : []))),
         sizeOf: completionBytes,
+        leasesOf: (completion, result) => effectiveLeases([completion], [result]),
       },
     ),
     getResult: guarded(

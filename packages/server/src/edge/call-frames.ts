@@ -53,6 +53,8 @@ export interface ReplyFrame {
   readonly serial: number;
   readonly reply: EngineReply;
   readonly isHeld: boolean;
+  /** Whether the caller has a rate limit, so that the edge must report the leases that the call ends or renews. */
+  readonly isRateLimited?: boolean;
 }
 
 const CALL = {
@@ -66,7 +68,7 @@ const CALL = {
   callId: 128,
 } as const;
 /** Two of these flags carry properties that the reply's own encoding omits, because they are local to a node. */
-const REPLY = { held: 1, checked: 2, resent: 4 } as const;
+const REPLY = { held: 1, checked: 2, resent: 4, rateLimited: 8 } as const;
 
 /** Encodes a call. */
 export function writeCall(writer: ByteWriter, { serial, group, ticket, request }: CallFrame): void {
@@ -135,10 +137,12 @@ function readTicket(reader: ByteReader, flags: number): Ticket | undefined {
 }
 
 /** Encodes a reply. */
-export function writeReplyFrame(writer: ByteWriter, { serial, reply, isHeld }: ReplyFrame): void {
+export function writeReplyFrame(writer: ByteWriter, frame: ReplyFrame): void {
+  const { serial, reply, isHeld, isRateLimited } = frame;
   writer.u53(serial);
   writer.u8(
     (isHeld ? REPLY.held : 0) |
+      (isRateLimited === true ? REPLY.rateLimited : 0) |
       (reply.kind === "granted" && reply.checked ? REPLY.checked : 0) |
       (reply.kind === "outcome" && reply.wasResent === true ? REPLY.resent : 0),
   );
@@ -155,7 +159,8 @@ export function readReplyFrame(reader: ByteReader): ReplyFrame | undefined {
   } else if (reply?.kind === "outcome" && (flags & REPLY.resent) !== 0) {
     reply = { wasResent: true, ...reply };
   }
-  return reply && { serial, reply, isHeld: (flags & REPLY.held) !== 0 };
+  const isRateLimited = (flags & REPLY.rateLimited) !== 0;
+  return reply && { serial, reply, isHeld: (flags & REPLY.held) !== 0, isRateLimited };
 }
 
 /** The clocks that all processes of a machine share. The monotonic clock of a `Host` starts with its process. */

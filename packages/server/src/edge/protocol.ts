@@ -164,6 +164,8 @@ export interface NodeCalls {
   readonly socketClosed: Command<number>;
   /** Reports that a connection whose number was part of a request has closed. */
   readonly connectionClosed: Command<number>;
+  /** Serves `Authorizer.creditLeases`. */
+  readonly creditLeases: Command<{ readonly principal: string; readonly leases: string[] }>;
   readonly logFault: Command<{ readonly event: string; readonly fields: LogFields }>;
   readonly logCall: Command<CompletedCall>;
   readonly recordRefusal: Command<Refusal>;

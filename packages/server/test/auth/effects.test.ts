@@ -326,7 +326,10 @@ test.each<[string, string, JsonObject]>([
   const key = await makeKey("slow", ["all"], { bytesPerSecond: 10 });
   vi.spyOn(performance, "now").mockReturnValue(performance.now());
   expect(await call(key, method, { queue: "q", ...body })).not.toHaveProperty("code");
-  expect(await call(key, method, { queue: "q", ...body })).toMatchObject({
+  // A release has an allowance of its own, so a send shows that its texts were charged.
+  const [next, request] =
+    method === "Release" ? ["Send", { messages: [{ text: "x" }] }] : [method, body];
+  expect(await call(key, next, { queue: "q", ...request })).toMatchObject({
     code: "resource_exhausted",
   });
 });

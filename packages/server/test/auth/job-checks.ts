@@ -236,6 +236,35 @@ export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<v
     assert.doesNotMatch(fixture.node.lines.join(""), /private/);
   },
 
+  "a key whose sends are throttled can renew and end leases, which refill its allowance": async (
+    fixture,
+  ) => {
+    const queue = await newQueue(fixture);
+    const { id } = await fixture.makeKey(`busy_${queues}`, ["all"], { bytesPerSecond: 1 });
+    const code = async (method: string, request: JsonObject): Promise<unknown> =>
+      (await fixture.call(method, id, { queue, ...request }))["code"];
+    const messages = Array.from({ length: 1_000 }, () => ({ text: "0123456789" }));
+    assert.equal(await code("Send", { messages }), undefined);
+    assert.equal(await code("Send", { messages }), "resource_exhausted");
+    // The progress texts of these renewals are worth 1,500 calls, which is more than the allowance holds.
+    const renewal = { visibilityTimeoutMs: 3_600_000, progress: "x".repeat(256) };
+    const { messages: received } = await fixture.call("Receive", "owner", {
+      queue,
+      maxMessages: 1_000,
+      ...LEASE,
+    });
+    assert.ok(Array.isArray(received), "nothing was received");
+    const receiptHandles = received.map((message) => String(Object(message).receiptHandle));
+    const entries = receiptHandles.map((receiptHandle) => ({ receiptHandle, ...renewal }));
+    for (let round = 0; round < 15; round++)
+      assert.equal(await code("Extend", { entries }), undefined);
+    assert.equal(
+      await code("Complete", { receiptHandle: receiptHandles[0] ?? "", text: "1" }),
+      undefined,
+    );
+    assert.equal(await code("Tombstone", { receiptHandles }), undefined);
+  },
+
   "results, progress and the messages of follow-ups and schedules count against a key's byte rate":
     async (fixture) => {
       const queue = await newQueue(fixture);
@@ -259,7 +288,9 @@ export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<v
         const code = async (): Promise<unknown> =>
           (await fixture.call(method, id, { queue, ...request }))["code"];
         assert.notEqual(await code(), "resource_exhausted", method);
-        assert.equal(await code(), "resource_exhausted", method);
+        const sent = await fixture.call("Send", id, { queue, messages: [{ text }] });
+        assert.equal(sent["code"], "resource_exhausted", method);
+        assert.equal((await code()) === "resource_exhausted", method !== "Extend", method);
       }
     },
 };

@@ -166,9 +166,17 @@ const MUTANTS: readonly NamedMutant[] = [
   {
     name: "the rate limit is not enforced",
     file: "auth/limits/rate-limiter.ts",
-    guard: "retryAfterMs === 0",
-    replacement: "true",
+    guard: "retryAfterMs > 0",
+    replacement: "false",
     detectedBy: "a key's call rate is limited, except for read-only calls",
+  },
+  {
+    name: "sends can use up the calls that finish jobs",
+    file: "auth/limits/rate-limiter.ts",
+    guard: 'callClass === "ordinary"',
+    replacement: "true",
+    detectedBy:
+      "a key whose sends are throttled can renew and end leases, which refill its allowance",
   },
   {
     name: "the connection limit is not enforced",

@@ -1,8 +1,13 @@
 /**
  * Enforces the rate limits of access keys on this node, in calls and in message bytes per second. Each limit is a token
  * bucket that holds one second's worth of tokens, so a short burst passes and a sustained overload is throttled.
+ *
+ * The calls that end or renew leases first use a separate bucket, the *lease allowance*, which sends and receives
+ * cannot empty. It is refilled for each lease on which a call has taken effect. It therefore grows with the leases that
+ * the key holds, whichever node has granted them and however long ago.
  */
-import { KQueueyError } from "@kqueuey/contract";
+import { type CallClass, KQueueyError } from "@kqueuey/contract";
+import type { Broker } from "../../broker/broker.ts";
 
 /** The limits of an access key. An absent property means no limit. */
 export interface KeyLimits {
@@ -35,17 +40,24 @@ export function checkLimits(limits: KeyLimits): void {
  * are throttled until the balance is positive again.
  */
 class TokenBucket {
-  #tokens: number;
-  #atMs: number;
+  readonly #capacity: number | undefined;
+  /** The balance is infinite while there is no limit, so a limit that is added later starts with a full bucket. */
+  #tokens = Infinity;
+  #atMs = 0;
 
-  constructor(perSecond: number, nowMs: number) {
-    this.#tokens = perSecond;
-    this.#atMs = nowMs;
+  /** By default, the bucket holds one second's worth of tokens. */
+  constructor(capacity?: number) {
+    this.#capacity = capacity;
+  }
+
+  get tokens(): number {
+    return this.#tokens;
   }
 
   /** Refills the bucket and returns the time until it has tokens again, or 0 if it has some now. */
   waitMs(perSecond: number, nowMs: number): number {
-    this.#tokens = Math.min(perSecond, this.#tokens + ((nowMs - this.#atMs) * perSecond) / 1_000);
+    const refill = perSecond === Infinity ? Infinity : ((nowMs - this.#atMs) * perSecond) / 1_000;
+    this.#tokens = Math.min(this.#capacity ?? perSecond, this.#tokens + refill);
     this.#atMs = nowMs;
     return this.#tokens > 0 ? 0 : Math.ceil((-this.#tokens * 1_000) / perSecond) + 1;
   }
@@ -58,45 +70,107 @@ class TokenBucket {
 /** The maximum number of tracked keys. Only keys that were active within about a second need tracking. */
 const TRACKED_KEYS_MAX = 10_000;
 
+/** The capacity of a key's lease allowance, in calls. */
+const ALLOWANCE_MAX = 1_000;
+/** The allowance also refills at this rate, so that it recovers after an outage in which every call has failed. */
+const ALLOWANCE_PER_SECOND = 10;
+/** What a lease adds to the allowance, at most once a second. It covers a claim, an acknowledgement and a retry. */
+const CALLS_PER_LEASE = 3;
+/** Progress and failure texts of this size count as one call. The texts of one lease are smaller. */
+const TEXT_BYTES_PER_CALL = 2_560;
+/** The maximum number of leases that are credited to one key in a second. */
+const CREDITED_LEASES_MAX = 100_000;
+
+const CALL_CLASSES: Partial<Record<keyof Broker, CallClass>> = {
+  tombstone: "receipt",
+  tombstoneRuns: "receipt",
+  extend: "receipt",
+  release: "receipt",
+  complete: "completion",
+  completeBatch: "completion",
+};
+
+interface KeyBuckets {
+  readonly calls: TokenBucket;
+  readonly bytes: TokenBucket;
+  /** The part of `bytes` that results and follow-up messages have used. Only this part can throttle a completion. */
+  readonly outputBytes: TokenBucket;
+  readonly allowance: TokenBucket;
+  /** The leases that have been credited in the second that ends at `creditedUntilMs`. */
+  readonly credited: Set<string>;
+  creditedUntilMs: number;
+}
+
 /** Enforces the call and byte rates of each access key. */
 export class RateLimiter {
   readonly #monotonicMs: () => number;
-  readonly #buckets = new Map<
-    string,
-    { readonly calls: TokenBucket; readonly bytes: TokenBucket }
-  >();
+  readonly #buckets = new Map<string, KeyBuckets>();
 
   constructor(monotonicMs: () => number) {
     this.#monotonicMs = monotonicMs;
   }
 
   /** Charges one call and `bytes` to the key. Returns THROTTLED if a limit is exceeded. */
-  take(id: string, limits: KeyLimits, bytes: number): KQueueyError | undefined {
+  take(
+    id: string,
+    limits: KeyLimits,
+    bytes: number,
+    call?: keyof Broker,
+  ): KQueueyError | undefined {
     const { callsPerSecond = Infinity, bytesPerSecond = Infinity } = limits;
     const nowMs = this.#monotonicMs();
+    const buckets = this.#bucketsOf(id);
+    const callClass = (call && CALL_CLASSES[call]) ?? "ordinary";
+    const callsWaitMs = buckets.calls.waitMs(callsPerSecond, nowMs);
+    const bytesWaitMs = buckets.bytes.waitMs(bytesPerSecond, nowMs);
+    const leaseWaitMs = Math.max(
+      callClass === "ordinary" ? Infinity : buckets.allowance.waitMs(ALLOWANCE_PER_SECOND, nowMs),
+      callClass === "completion" ? buckets.outputBytes.waitMs(bytesPerSecond, nowMs) : 0,
+    );
+    const retryAfterMs = Math.min(leaseWaitMs, Math.max(callsWaitMs, bytesWaitMs));
+    if (retryAfterMs > 0) {
+      const limit = bytesWaitMs > 0 ? `${bytesPerSecond} bytes` : `${callsPerSecond} calls`;
+      const text = `the access key ${id} has exceeded its rate limit of ${limit} per second per node: retry later`;
+      return new KQueueyError("THROTTLED", text, { details: { retryAfterMs } });
+    }
+    // Texts that exceed the byte limit are paid from the allowance. Hours of progress would otherwise pile up a debt.
+    const isExcessText = callClass === "receipt" && bytesWaitMs > 0;
+    if (leaseWaitMs > 0) buckets.calls.take(1);
+    else buckets.allowance.take(isExcessText ? Math.max(1, bytes / TEXT_BYTES_PER_CALL) : 1);
+    if (!isExcessText) buckets.bytes.take(bytes);
+    if (callClass === "completion") buckets.outputBytes.take(bytes);
+    return undefined;
+  }
+
+  /** Refills the key's lease allowance for the leases on which a call has taken effect. */
+  credit(id: string, leases: Iterable<string>): void {
+    const nowMs = this.#monotonicMs();
+    const buckets = this.#bucketsOf(id);
+    const { allowance, credited } = buckets;
+    if (nowMs >= buckets.creditedUntilMs) {
+      credited.clear();
+      buckets.creditedUntilMs = nowMs + 1_000;
+    }
+    for (const lease of leases) {
+      if (allowance.tokens >= ALLOWANCE_MAX || credited.size >= CREDITED_LEASES_MAX) return;
+      if (!credited.has(lease)) allowance.take(-CALLS_PER_LEASE);
+      credited.add(lease);
+    }
+  }
+
+  #bucketsOf(id: string): KeyBuckets {
     let buckets = this.#buckets.get(id);
-    if (buckets === undefined) {
-      if (this.#buckets.size >= TRACKED_KEYS_MAX) this.#buckets.clear();
-      buckets = {
-        calls: new TokenBucket(callsPerSecond, nowMs),
-        bytes: new TokenBucket(bytesPerSecond, nowMs),
-      };
-      this.#buckets.set(id, buckets);
-    }
-    const waits = [
-      callsPerSecond === Infinity ? 0 : buckets.calls.waitMs(callsPerSecond, nowMs),
-      bytesPerSecond === Infinity ? 0 : buckets.bytes.waitMs(bytesPerSecond, nowMs),
-    ];
-    const retryAfterMs = Math.max(...waits);
-    if (retryAfterMs === 0) {
-      // Charge only the buckets that have a limit, so that a limit that is added later does not start with a negative
-      // balance.
-      if (callsPerSecond !== Infinity) buckets.calls.take(1);
-      if (bytesPerSecond !== Infinity) buckets.bytes.take(bytes);
-      return undefined;
-    }
-    const limit = waits[0] === 0 ? `${bytesPerSecond} bytes` : `${callsPerSecond} calls`;
-    const text = `the access key ${id} has exceeded its rate limit of ${limit} per second per node: retry later`;
-    return new KQueueyError("THROTTLED", text, { details: { retryAfterMs } });
+    if (buckets !== undefined) return buckets;
+    if (this.#buckets.size >= TRACKED_KEYS_MAX) this.#buckets.clear();
+    buckets = {
+      calls: new TokenBucket(),
+      bytes: new TokenBucket(),
+      outputBytes: new TokenBucket(),
+      allowance: new TokenBucket(ALLOWANCE_MAX),
+      credited: new Set(),
+      creditedUntilMs: 0,
+    };
+    this.#buckets.set(id, buckets);
+    return buckets;
   }
 }

@@ -96,12 +96,13 @@ export class CallServer {
       this.#deps.rpc.notify("refuse", { serial, error: toPlainError(refusal) });
       return;
     }
+    const isRateLimited = ticket !== undefined && this.#deps.access.isRateLimited(ticket.principal);
     let isDone = false;
     const handle = this.#deps.engine.call(group, this.#requestOf(call), (reply) => {
       isDone = true;
       this.#handles.delete(serial);
       if (reply.kind === "granted") this.#onGranted(call, reply);
-      else this.#reply(serial, reply, false);
+      else this.#reply(serial, reply, false, isRateLimited);
     });
     // The command that undoes a grant must complete even if the edge exits.
     if (!isDone && ticket !== undefined) this.#handles.set(serial, { handle });
@@ -113,7 +114,7 @@ export class CallServer {
     return (
       checkVerified(access, ticket) ??
       this.#authorize(context, ticket) ??
-      access.consumeRateLimit(context, ticket.bytes)
+      access.consumeRateLimit(context, ticket.bytes, ticket.method)
     );
   }
 
@@ -194,9 +195,9 @@ export class CallServer {
     channel.end();
   }
 
-  #reply(serial: number, reply: EngineReply, isHeld: boolean): void {
+  #reply(serial: number, reply: EngineReply, isHeld: boolean, isRateLimited = false): void {
     const { channel } = this.#deps;
-    writeReplyFrame(channel.begin(MESSAGE.reply), { serial, reply, isHeld });
+    writeReplyFrame(channel.begin(MESSAGE.reply), { serial, reply, isHeld, isRateLimited });
     channel.end();
   }
 

@@ -91,6 +91,8 @@ export class ProxyServer {
         if (!("count" in sent)) return plainResults(sent);
         return { firstSequence: sent.firstSequence, count: sent.count, ids: sent.messageIds() };
       },
+      creditLeases: ({ principal, leases }) =>
+        this.#deps.services.access.creditLeases(principal, leases),
       http: (remote, signal) => {
         const request = this.#requestOf(remote, signal);
         const route = nodeRoutes.find((each) => each.matches(request));

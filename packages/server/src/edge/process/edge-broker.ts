@@ -7,13 +7,14 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { storedTopicName } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import { effectiveLeases, type LeaseEntry } from "../../auth/limits/effective-leases.ts";
 import {
   failureBytes,
   messageBytes,
   progressBytes,
   publishedBytes,
 } from "../../auth/limits/sent-bytes.ts";
-import type { Broker, CallContext, SendResult } from "../../broker/broker.ts";
+import type { Broker, CallContext, ReceiptResult, SendResult } from "../../broker/broker.ts";
 import { callEngine } from "../../broker/calls/engine-call.ts";
 import { QueueCalls } from "../../broker/calls/queue-calls.ts";
 import { ReceiptActions } from "../../broker/leases/receipt-actions.ts";
@@ -40,7 +41,7 @@ import { TopicCache } from "./topic-cache.ts";
 export interface EdgeBrokerDeps extends SenderDeps, ReceiverDeps, PublisherDeps {
   readonly engine: RemoteEngine;
   readonly view: NodeView;
-  readonly rpc: Pick<Rpc<EdgeCalls, NodeCalls>, "call">;
+  readonly rpc: Pick<Rpc<EdgeCalls, NodeCalls>, "call" | "notify">;
   readonly authenticator: Pick<EdgeAuthenticator, "secretOf" | "forget">;
 }
 
@@ -69,11 +70,14 @@ function messageCalls(deps: EdgeBrokerDeps, node: NodeBroker): Pick<Broker, Mess
   /** Runs `call` once the queue's entry is in the cache. */
   const loaded = <T>(queue: string, call: () => Promise<T>): Promise<T> =>
     deps.view.load(queue)?.then(call) ?? call();
-  const run = <T>(
+  const run = (
     context: CallContext,
-    call: MessageCall,
-    work: (context: CallContext) => Promise<T>,
-  ): Promise<T> => loaded(call.queue, () => local.run(context, call, work));
+    call: MessageCall & { readonly entries: readonly LeaseEntry[] },
+    work: (context: CallContext) => Promise<readonly ReceiptResult[]>,
+  ): Promise<readonly ReceiptResult[]> =>
+    loaded(call.queue, () =>
+      local.run(context, call, work, (results) => effectiveLeases(call.entries, results)),
+    );
   return {
     send: (context, queue, messages) =>
       loaded(queue, () => {
@@ -93,21 +97,25 @@ function messageCalls(deps: EdgeBrokerDeps, node: NodeBroker): Pick<Broker, Mess
         return local.run(context, call, (own) => publisher.publish(own, topic, messages, options));
       }),
     receive: (context, queue, options) =>
-      run(context, { method: "receive", queue }, (own) => receiver.receive(own, queue, options)),
+      loaded(queue, () =>
+        local.run(context, { method: "receive", queue }, (own) =>
+          receiver.receive(own, queue, options),
+        ),
+      ),
     tombstone: (context, queue, handles, options) =>
-      run(context, { method: "tombstone", queue }, (own) =>
+      run(context, { method: "tombstone", queue, entries: handles }, (own) =>
         receipts.tombstone(own, queue, handles, options),
       ),
     tombstoneRuns: (context, queue, runs) =>
-      run(context, { method: "tombstoneRuns", queue }, (own) =>
+      run(context, { method: "tombstoneRuns", queue, entries: runs }, (own) =>
         receipts.tombstoneRuns(own, queue, runs),
       ),
     extend: (context, queue, entries, options) =>
-      run(context, { method: "extend", queue, bytes: progressBytes(entries) }, (own) =>
+      run(context, { method: "extend", queue, entries, bytes: progressBytes(entries) }, (own) =>
         receipts.extend(own, queue, { entries, revives: options?.revives === true }),
       ),
     release: (context, queue, entries, options) =>
-      run(context, { method: "release", queue, bytes: failureBytes(entries) }, (own) =>
+      run(context, { method: "release", queue, entries, bytes: failureBytes(entries) }, (own) =>
         options?.notBegun === true
           ? receipts.releaseUnprocessed(own, queue, entries)
           : receipts.release(own, queue, entries),
@@ -130,8 +138,9 @@ class LocalCalls {
     context: CallContext,
     { method, queue, bytes = 0 }: MessageCall,
     work: (context: CallContext) => Promise<T>,
+    leasesOf?: (result: T) => Iterable<string>,
   ): Promise<T> {
-    const { authenticator, engine } = this.#deps;
+    const { authenticator, engine, rpc } = this.#deps;
     this.#lastNumber += 1;
     const signal = new TicketSignal(context.signal, {
       number: this.#lastNumber,
@@ -148,7 +157,13 @@ class LocalCalls {
     });
     try {
       try {
-        return await work({ ...context, signal });
+        const result = await work({ ...context, signal });
+        if (signal.isRateLimited && leasesOf !== undefined)
+          rpc.notify("creditLeases", {
+            principal: context.principal,
+            leases: [...leasesOf(result)],
+          });
+        return result;
       } finally {
         // A call that needed no engine request, such as an empty batch, reveals nothing unless it is authorized.
         if (!signal.isPresented) {

@@ -23,6 +23,8 @@ import { type Channel, MESSAGE } from "../channel.ts";
 export class TicketSignal implements CallSignal {
   /** The node's reason for refusing the call, with the details that an engine reply cannot carry. */
   refusal: KQueueyError | undefined;
+  /** Whether a reply has said that the caller has a rate limit. */
+  isRateLimited = false;
   readonly #signal: CallSignal;
   readonly #ticket: Ticket;
   #isPresented = false;
@@ -140,6 +142,8 @@ export class RemoteEngine implements CallEngine {
     const frame = kind === MESSAGE.reply ? readReplyFrame(payload) : undefined;
     if (frame === undefined) return false;
     const { serial, reply, isHeld } = frame;
+    const limited = frame.isRateLimited === true ? this.#pending.get(serial)?.signal : undefined;
+    if (limited !== undefined) limited.isRateLimited = true;
     if (isHeld && reply.kind === "granted") this.#held.set(reply.records, serial);
     this.#complete(serial, reply);
     return true;
