@@ -10,7 +10,7 @@ import { until } from "../harness/until.ts";
 import { LOWEST_LEVEL } from "./releases.ts";
 
 /** What a node must say when it meets a peer whose release is too old. */
-export const BOTH_WAYS_FORWARD: RegExp = /stop all nodes.* or .*1\.0\.0.*kqueuey cluster upgrade/;
+export const BOTH_WAYS_FORWARD: RegExp = /stop all nodes.* or .*1\.1\.0.*kqueuey cluster upgrade/;
 
 /** Waits until the running nodes are ready, and expects that each is at the lowest served feature level by then. */
 export function expectLowestLevel(cluster: Cluster): Promise<void> {

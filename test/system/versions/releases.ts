@@ -10,7 +10,7 @@ import type { Release } from "./earlier-program.ts";
 export const CURRENT_LEVEL = 9;
 
 /** The lowest feature level that the current version serves. It migrates older data to this level. */
-export const LOWEST_LEVEL = 7;
+export const LOWEST_LEVEL = 8;
 
 /** All releases, oldest first. */
 const RELEASES: readonly Release[] = [
@@ -21,10 +21,11 @@ const RELEASES: readonly Release[] = [
   { version: "0.5.0", commit: "f8c3a257", level: 5, hasBackups: true },
   { version: "0.6.0", commit: "eba008f7", level: 6, hasBackups: true },
   { version: "1.0.0", commit: "9699d531", level: 7, hasBackups: true },
+  { version: "1.1.0", commit: "e4c5cb78", level: 8, hasBackups: true },
 ];
 
 /** The newest release, from which the gate tests a rolling upgrade and a rollback. Its level is `LOWEST_LEVEL`. */
-export const PREVIOUS_RELEASE: Release = releaseOf("1.0.0");
+export const PREVIOUS_RELEASE: Release = releaseOf("1.1.0");
 
 const TESTS_ALL = process.env["ALL_RELEASES"] === "1";
 

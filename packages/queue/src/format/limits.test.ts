@@ -19,7 +19,7 @@ it("the limits equal those of every released version", () => {
     BODY_RECORD_BYTES_MAX: 4 * MIB,
     LEASE_MS_MAX: 12 * HOUR,
     FAILURE_BYTES_MAX: 256,
-    LEVEL_MIN: 7,
+    LEVEL_MIN: 8,
     LEVEL_MAX: 9,
     PARTITIONS_MAX: 64,
     POSTPONEMENTS_COUNTED_MAX: 100,

@@ -25,7 +25,7 @@ export const LEASE_MS_MAX = 43_200_000;
 /** The maximum size of a failed message's reason, in bytes. */
 export const FAILURE_BYTES_MAX = 256;
 /** The lowest feature level that this build serves. Older data is replayed, and then raised to this level. */
-export const LEVEL_MIN = 7;
+export const LEVEL_MIN = 8;
 /** The highest feature level that this build supports. See `QueueMachine.level`. */
 export const LEVEL_MAX = 9;
 /** The maximum number of partitions in one generation. */

@@ -36,7 +36,6 @@ class Node {
   readonly logs = [0, 1, 2].map((group) => new ManualLog(groupId(group), LEVEL_MAX));
   readonly monitor: MemoryMonitor;
   readonly restricted = new RestrictedQueues();
-  hasOlderPeers = false;
   unreachable: QueueId | undefined;
   readonly #guards: readonly MemoryGuard[];
 
@@ -53,7 +52,6 @@ class Node {
           machine: () => log.machine,
           restricted: this.restricted,
           metadata: () => undefined,
-          hasOlderPeers: () => this.hasOlderPeers,
           isStalled: (_, target) => target === this.unreachable,
           proposedBytes: () => 0,
           propose: (command, _operations, pending) => {
@@ -158,8 +156,6 @@ test("a node that starts far above its budget serves small queues, and completes
   const sends = [sendOf(A, ["a"]), sendOf(B, BATCH), sendOf(B, ["a"])];
   expect(sends.map((send) => node.accepts(send))).toEqual([false, false, true]);
   node.accepts(purgeOf(B));
-  node.hasOlderPeers = true;
-  expect(node.accepts(sendOf(B, ["a"]))).toBe(false);
   const followUp = { target: A, isFifo: false, ...jobOf("next") };
   expect(node.accepts(completeOf(node.logOf(A).receive(A, 1), "", [followUp]))).toBe(true);
   node.accepts(purgeOf(A));

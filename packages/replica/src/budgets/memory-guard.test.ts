@@ -37,7 +37,6 @@ function guardOverBudget(log: ManualLog): MemoryGuard {
     machine: () => log.machine,
     restricted: new RestrictedQueues(),
     metadata: () => undefined,
-    hasOlderPeers: () => false,
     isStalled: () => false,
     proposedBytes: () => 0,
     propose: () => undefined,

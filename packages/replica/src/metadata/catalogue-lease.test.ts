@@ -10,7 +10,7 @@ import {
 import { expect, test } from "vitest";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import { creationOf, encoded, ManualLog } from "../testing/manual-log.ts";
-import { CATALOGUE_LEASE_LEVEL, CATALOGUE_LEASE_MS, CatalogueLease } from "./catalogue-lease.ts";
+import { CATALOGUE_LEASE_MS, CatalogueLease } from "./catalogue-lease.ts";
 import { DeletionBarrier } from "./deletion-barrier.ts";
 
 const QUEUE = queueId(1);
@@ -18,8 +18,8 @@ const NODE = nodeId(2);
 const GRANTED_MS = 10_000;
 
 /** Creates a node that has asked for a lease at time 0. */
-function createHolder(level = CATALOGUE_LEASE_LEVEL) {
-  const log = new ManualLog(groupId(0), level);
+function createHolder() {
+  const log = new ManualLog();
   const { machine } = log;
   const raft = { lastIndex: logIndex(machine.appliedIndex) };
   const reads: ((reply: EngineReply) => void)[] = [];
@@ -35,8 +35,8 @@ function createHolder(level = CATALOGUE_LEASE_LEVEL) {
 }
 
 /** Creates a leader that has granted a lease and then applied a deletion. */
-function createLeader(level = CATALOGUE_LEASE_LEVEL) {
-  const log = new ManualLog(groupId(0), level);
+function createLeader() {
+  const log = new ManualLog();
   const settings = { attributes: DEFAULT_ATTRIBUTES, extra: new Map(), tags: new Map() };
   const reserve = { requestId: NO_REQUEST_ID, name: "q", group: groupId(1), ...settings };
   log.write(encoded(encodeReserveQueue, reserve), creationOf(QUEUE, "q"));
@@ -83,11 +83,6 @@ test("a node uses its lease only when it has applied the leader's index and its 
   expect(isValid(0)).toBe(true);
   raft.lastIndex = logIndex(log.machine.appliedIndex + 1);
   expect(isValid(0)).toBe(false);
-});
-
-test("below the feature level, a node asks for no lease and a deletion does not wait", () => {
-  expect(createHolder(CATALOGUE_LEASE_LEVEL - 1).reads).toEqual([]);
-  expect(createLeader(CATALOGUE_LEASE_LEVEL - 1).holdsAt(GRANTED_MS)).toBe(false);
 });
 
 test("a deletion waits until the leaseholder has logged it, but not for later entries", () => {

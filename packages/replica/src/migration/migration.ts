@@ -11,7 +11,7 @@ import type { EngineRequest } from "../api/engine-request.ts";
 import type { NodeEvents } from "../api/node-config.ts";
 
 const REQUEST_EVERY_MS = 1_000;
-const CHANGES = "releases before 1.0.0 can no longer open this data";
+const CHANGES = "releases before 1.1.0 can no longer open this data";
 /** Data from below this level also gets the wider meaning of the right `send`. */
 const SEND_RIGHT_LEVEL = 6;
 const SEND_RIGHT_CHANGE =

@@ -10,7 +10,7 @@ import { highestLevel } from "../wire/features.ts";
 import { decodeFrame, isFeaturesFrame, isReplicationFrame, isStatusFrame } from "../wire/frame.ts";
 
 /** The first release that supports `LEVEL_MIN`. */
-const OLDEST_PEER_RELEASE = "1.0.0";
+const OLDEST_PEER_RELEASE = "1.1.0";
 /**
  * Release 0.1.0 reports no features, so it is recognised by this many status frames without them. Later releases repeat
  * their features with at least every fourth status, and one such report may be lost.

@@ -47,10 +47,7 @@ const BY_GROUP = { isByGroup: true } as const;
  * Returns the number that a partition's command mixes into its request id. It is 0 unless an older generation has kept
  * some of the `routedCount` messages whose routes lead to the partition.
  */
-export function contentOfShare(
-  parts: readonly Pick<SendPart, "position">[],
-  routedCount: number,
-): number {
+function contentOfShare(parts: readonly Pick<SendPart, "position">[], routedCount: number): number {
   if (parts.length === routedCount) return 0;
   return parts.reduce((sum, { position }) => Math.imul(sum ^ position, 0x0100_0193), 0x811c_9dc5);
 }

@@ -22,7 +22,7 @@ const LEVELS: readonly string[] = [
 
 /**
  * The features of this version. A name is added together with the code that implements it, and is never reused. Every
- * supported peer has those up to `fragments`, which release 1.0.0 still checks.
+ * supported peer has those up to `suspension`, which release 1.1.0 still checks.
  */
 export const FEATURES: readonly string[] = [
   "admin-relay",

@@ -1,6 +1,6 @@
 /**
  * The report of a node that is low on disk space, or whose leaders restrict queues. It ends the `features` frame.
- * Release 1.0.0 writes and reads only the first table.
+ * The last three tables are omitted if all of them are empty.
  *
  *     report  u53 room · u32 segment size · table oversized on disk
  *             [ table overcharged on disk · table oversized in memory · table overcharged in memory ]

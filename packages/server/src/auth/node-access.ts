@@ -8,7 +8,6 @@ import { formatAddress } from "../config/parse.ts";
 import { readSealingKeys } from "../config/sealing-keys.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { SealingKey } from "../host/sealing-key.ts";
-import { servedLevel } from "../members/feature-level.ts";
 import {
   type NodeSecurity,
   securityFlags,
@@ -69,7 +68,6 @@ export class NodeAccess {
       keys,
       fileKeys,
       host,
-      level: () => servedLevel(deps.engine),
     });
     const isCaughtUp = createCatchUpCheck(deps.engine, host.monotonicMs);
     const audit = new AuditLog({ node: config.nodeId, logger, wallMs: host.wallMs });

@@ -259,8 +259,6 @@ export class Queue {
   nextSequence = 1;
   /** Cluster time of the last purge that specified a minimum interval. */
   purgedAt: number = Number.NEGATIVE_INFINITY;
-  /** Below feature level 8, the cluster time until which the leader waits for the jobs that a purge has removed. */
-  purgeHoldUntil = 0;
   /** The dead-letter queue in another Raft group that turned out not to exist, or 0. */
   goneTarget = 0;
   /** In a data group, the version of the queue that the group has, and the number of purges up to that version. */

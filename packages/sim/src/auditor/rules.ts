@@ -25,7 +25,6 @@ import {
 
 /** The maximum number of expirations processed in one entry. The rest wait for the next entry. */
 const TIME_STEPS_MAX = 1_024;
-const PURGE_HOLD_MS_MAX = 60_000;
 
 /** The fields that a message carries into a queue. */
 type Arrival = Pick<
@@ -416,15 +415,10 @@ export class Rules {
     return had;
   }
 
-  /** Cancels a running job and returns true, or delays the queue if the feature level has no such cancellation. */
+  /** Cancels a running job and returns true, unless the feature level has no such cancellation. */
   #outlivesPurge(message: Message, at: Moment): boolean {
-    if (!isRunningJob(message)) return false;
+    if (!this.purgeCancels || !isRunningJob(message)) return false;
     const { queue, job = PLAIN_JOB } = message;
-    if (!this.purgeCancels) {
-      const untilMs = Math.min(message.visibleAt, at.now + PURGE_HOLD_MS_MAX);
-      queue.purgeHoldUntil = Math.max(queue.purgeHoldUntil, untilMs);
-      return false;
-    }
     message.job = { ...job, endsAs: job.endsAs ?? "cancelled" };
     message.purgedAt ??= at.index;
     queue.fifo?.groups.join(message);

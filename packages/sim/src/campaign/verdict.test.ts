@@ -28,18 +28,18 @@ test("a default campaign runs one seed in ten twice, with each last digit in tur
 
 describe("the verdict of a campaign", () => {
   test("a campaign that reaches every feature passes", () => {
-    expect(judge(MIX_FEATURES, 70)).toEqual({ exitCode: 0, text: "no violations" });
+    expect(judge(MIX_FEATURES, 80)).toEqual({ exitCode: 0, text: "no violations" });
   });
 
-  test.each(MIX_FEATURES)("a campaign of 70 seeds fails if it lacks: %s", (missing) => {
+  test.each(MIX_FEATURES)("a campaign of 80 seeds fails if it lacks: %s", (missing) => {
     const reached = MIX_FEATURES.filter((name) => name !== missing);
-    const { exitCode, text } = judge(reached, 70, ["--first", "5", "--twice"]);
+    const { exitCode, text } = judge(reached, 80, ["--first", "5", "--twice"]);
     expect(exitCode).toBe(4);
     expect(text).toContain(`: ${missing}`);
   });
 
   test("a campaign of fewer seeds may lack features", () => {
-    expect(judge([], 69).exitCode).toBe(0);
+    expect(judge([], 79).exitCode).toBe(0);
   });
 
   test.each(["--no-jobs", "--topics", "--virtual=1", "--regressions"])(

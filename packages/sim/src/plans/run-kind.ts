@@ -71,7 +71,9 @@ export function kindOfSeed(seed: number, choices: KindChoices = {}): RunKind {
   const has = (part: keyof RunKind, byDefault = parts.includes(part)): boolean =>
     groups && (choices[part] ?? byDefault);
   const migration = has("migration");
-  const partitions = has("partitions", (seed + roundOf(seed)) % 2 === 0);
+  // Each old level must alternate between both cases, even if the number of levels is even.
+  const turn = migration ? oldLevelOf(seed) + Math.floor(roundOf(seed) / LEVEL_MIN) : roundOf(seed);
+  const partitions = has("partitions", (seed + turn) % 2 === 0);
   const hasAllJobs = oldLevelOf(seed) > JOBS_LEVEL;
   const hasOldJobs = migration && (hasAllJobs || (!partitions && oldLevelOf(seed) >= JOBS_LEVEL));
   const jobs = has("jobs", parts.includes("jobs") || hasOldJobs);

@@ -1,7 +1,7 @@
 /** Tests the mix of the plans that consecutive seeds generate. */
 import { describe, expect, test } from "vitest";
 import type { Plan } from "../plan.ts";
-import type { KindChoices } from "./run-kind.ts";
+import { type KindChoices, kindOfSeed } from "./run-kind.ts";
 import { planOfSeed } from "./seed-plan.ts";
 
 const FIRST_SEEDS = [1, 5, 37, 1_012_004_353_912_000];
@@ -22,19 +22,19 @@ describe("the plans of a campaign", () => {
   );
 
   test.each(FIRST_SEEDS)(
-    "seventy seeds from %i migrate every old level, some with a dead member",
+    "eighty seeds from %i migrate every old level, some with a dead member",
     (first) => {
-      const old = plansFrom(first, 70).flatMap(({ oldData }) => oldData ?? []);
-      expect(new Set(old.map(({ level }) => level))).toEqual(new Set([1, 2, 3, 4, 5, 6]));
+      const old = plansFrom(first, 80).flatMap(({ oldData }) => oldData ?? []);
+      expect(new Set(old.map(({ level }) => level))).toEqual(new Set([1, 2, 3, 4, 5, 6, 7]));
       expect(old.some(({ deadMember }) => deadMember !== undefined)).toBe(true);
     },
   );
 
   test.each(FIRST_SEEDS)(
-    "seven of seventy seeds from %i raise the level, one without a migration",
+    "eight of eighty seeds from %i raise the level, one without a migration",
     (first) => {
-      const plans = plansFrom(first, 70).filter(({ upgrade }) => upgrade);
-      expect(plans).toHaveLength(7);
+      const plans = plansFrom(first, 80).filter(({ upgrade }) => upgrade);
+      expect(plans).toHaveLength(8);
       expect(plans.filter(({ oldData }) => oldData === undefined)).toHaveLength(1);
     },
   );
@@ -46,6 +46,15 @@ describe("the plans of a campaign", () => {
       expect(new Set(plans.map(({ shortage }) => shortage?.kind)).size).toBe(3);
       expect(plans.filter(({ jobs }) => jobs)).toHaveLength(2);
       expect(plans.filter(({ topics }) => topics)).toHaveLength(2);
+    },
+  );
+
+  test.each(FIRST_SEEDS)(
+    "the seeds from %i upgrade the previous release both with and without partitions",
+    (first) => {
+      const plans = plansFrom(first, 160).filter(({ upgrade, oldData }) => upgrade && !oldData);
+      const arePartitioned = plans.map(({ seed }) => kindOfSeed(seed).partitions);
+      expect(new Set(arePartitioned)).toEqual(new Set([true, false]));
     },
   );
 

@@ -25,7 +25,7 @@ const JOBS_OR_TOPICS = "jobs or topics";
 const JOBS_AND_TOPICS = "jobs and topics";
 
 /** This many consecutive seeds include a start from every level. A smaller campaign may lack features. */
-export const COMPLETE_MIX_SEEDS_MIN = 70;
+export const COMPLETE_MIX_SEEDS_MIN: number = 10 * LEVEL_MIN;
 
 /** The rows of the mix. */
 export const MIX_FEATURES: readonly string[] = [

@@ -23,7 +23,7 @@ import { putScheduleOf } from "../../../replica/test/job-commands.ts";
 import { runningCluster, ScriptedCluster } from "../harness/scripted-cluster.ts";
 import type { ScriptedNode } from "../harness/scripted-node.ts";
 
-const BOTH_WAYS = /stop all nodes .* rolling upgrade to 1\.0\.0 and run kqueuey cluster upgrade/;
+const BOTH_WAYS = /stop all nodes .* rolling upgrade to 1\.1\.0 and run kqueuey cluster upgrade/;
 
 /** Returns a cluster with one message at an old level. Nodes that start afterwards run the current release. */
 function oldCluster(level: number): ReturnType<typeof runningCluster> {
@@ -47,7 +47,7 @@ function isReady({ engine }: ScriptedNode): boolean {
   return engine.unreadyReason() === undefined;
 }
 
-test.each([1, 2, 3, 4, 5, 6])("a quorum migrates level %i before it serves a call", (level) => {
+test.each([1, 2, 3, 4, 5, 6, 7])("a quorum migrates level %i before it serves a call", (level) => {
   const { cluster, leader, followers } = oldCluster(level);
   const [node] = followers;
   for (const each of cluster.nodes) each.kill();

@@ -15,7 +15,6 @@ function setUp() {
   const admin = new KeyAdmin({
     settings,
     keys,
-    level: () => 8,
     fileKeys: new Map(),
     host: { ...nodeHost, wallMs: () => wallTime(1_000) },
   });

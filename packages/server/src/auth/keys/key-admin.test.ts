@@ -16,7 +16,6 @@ const NEXT_KEY = new SealingKey("the operator's next sealing key, from today");
 function setUp(
   sealingKeys: readonly SealingKey[] = [],
   settings: ClusterSettings = memorySettings(),
-  level = 8,
 ) {
   const time = { nowMs: 1_000 };
   const undecryptable: string[] = [];
@@ -30,7 +29,6 @@ function setUp(
     settings,
     keys,
     fileKeys,
-    level: () => level,
     host: { ...nodeHost, wallMs: () => wallTime(time.nowMs) },
   });
   const accepts = (id: string, secret: string): boolean =>
@@ -274,16 +272,6 @@ test.each(["demoted", "revoked"])(
       how === "demoted" ? admin.setRights("two", ["send"]) : admin.revoke("two"),
     ]);
     expect(admin.list().filter(({ allow }) => allow.includes("admin"))).toHaveLength(1);
-  },
-);
-
-test.each(["metrics", "backup"])(
-  "the right %s is refused while a rollback to 1.0.0 is possible",
-  async (right) => {
-    const { admin } = setUp([OPERATOR_KEY], memorySettings(), 7);
-    await expect(admin.create("job", [right], "ops")).rejects.toThrow("cluster upgrade");
-    await admin.create("job", ["watch"], "ops");
-    await expect(admin.setRights("job", [right])).rejects.toThrow("cluster upgrade");
   },
 );
 

@@ -4,7 +4,6 @@
  */
 
 import type { GroupId } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
 import { firstLevelWith, type QueueMachine } from "@kqueuey/queue";
 import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 
@@ -35,15 +34,4 @@ export function hasReached(
   rule: Parameters<typeof firstLevelWith>[0],
 ): boolean {
   return (engine.replica(METADATA_GROUP)?.machine.level ?? 0) >= firstLevelWith(rule);
-}
-
-/** Throws UNSUPPORTED unless the cluster has reached the feature level of a rule. `action` is what needs the rule. */
-export function requireLevel(
-  engine: Pick<CallEngine, "replica">,
-  rule: Parameters<typeof firstLevelWith>[0],
-  action: string,
-): void {
-  if (hasReached(engine, rule)) return;
-  const text = `${action} requires feature level ${firstLevelWith(rule)}: upgrade all nodes, then run kqueuey cluster upgrade`;
-  throw new KQueueyError("UNSUPPORTED", text);
 }

@@ -1,5 +1,6 @@
 /** Tests batches of completions, and the lookup of their targets under a read lease on the catalogue. */
 import { must, nodeId } from "@kqueuey/base";
+import { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
@@ -45,9 +46,9 @@ function outcomesOf(results: readonly CompletionResult[]): string[] {
 }
 
 test.each([
-  [7, 1],
-  [8, 1],
-  [8, 3],
+  [LEVEL_MIN, 1],
+  [LEVEL_MAX, 1],
+  [LEVEL_MAX, 3],
 ])(
   "at level %i with %i partitions, entries fail alone and are retried in any call",
   async (pinnedLevel, partitions) => {

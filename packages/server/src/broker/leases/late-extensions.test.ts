@@ -1,4 +1,5 @@
 /** Tests that an extension of an expired lease leaves the attempts of its message alone, at each served level. */
+import { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { context } from "../../../test/partition-bench.ts";
@@ -24,7 +25,7 @@ async function backOff(pinnedLevel: number) {
 
 type Scenario = (given: Awaited<ReturnType<typeof backOff>>) => Promise<readonly ReceiptResult[]>;
 
-describe.each([7, 8])("at level %i, a late extension", (level) => {
+describe.each([LEVEL_MIN, LEVEL_MAX])("at level %i, a late extension", (level) => {
   test.each<[string, Scenario]>([
     ["after a release", ({ extend }) => extend(0).then(() => extend(2_000))],
     ["beside a release", async ({ extend }) => (await Promise.all([extend(0), extend(2_000)]))[1]],
@@ -37,7 +38,7 @@ describe.each([7, 8])("at level %i, a late extension", (level) => {
     const given = await backOff(level);
     const { bench } = given;
     const results = await bench.finish(scenario(given));
-    expect(results.at(-1)).toMatchObject({ effective: level === 8 });
+    expect(results.at(-1)).toMatchObject({ effective: true });
     bench.cluster.advance(13_000);
     expect(await bench.receiveOne("q")).toMatchObject({ receiveCount: 2 });
   });

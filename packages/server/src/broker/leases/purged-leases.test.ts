@@ -1,22 +1,19 @@
 /** Tests that a purge starts no job beside one that is still running, at each served level. */
+import { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { bodiesOf, context } from "../../../test/partition-bench.ts";
 import type { NewMessage } from "../broker.ts";
 
 /** Purges `q` while a job has a lease, and then sends a second job with the same fields. */
-async function purgeWhileRunning(
-  bench: JobBench,
-  fields: Partial<NewMessage>,
-  leaseMs = 5_000,
-): Promise<void> {
+async function purgeWhileRunning(bench: JobBench, fields: Partial<NewMessage>): Promise<void> {
   await bench.sendOne("q", "first", fields);
-  await bench.receiveOne("q", leaseMs);
+  await bench.receiveOne("q", 5_000);
   await bench.run((broker) => broker.purgeQueue(context(), "q"));
   await bench.sendOne("q", "second", fields);
 }
 
-describe.each([7, 8])("after a purge at level %i", (pinnedLevel) => {
+describe.each([LEVEL_MIN, LEVEL_MAX])("after a purge at level %i", (pinnedLevel) => {
   test("a concurrency limit holds until the running job's lease ends, despite a failover", async () => {
     const bench = new JobBench({ pinnedLevel });
     await bench.create("q", { jobs: { limit: { inFlight: 1 } } });
@@ -35,13 +32,4 @@ describe.each([7, 8])("after a purge at level %i", (pinnedLevel) => {
     await purgeWhileRunning(bench, fields);
     expect(await bench.texts("q")).toEqual(bodies);
   });
-});
-
-test("at level 7, a long lease delays the queue for only one minute after a purge", async () => {
-  const bench = new JobBench({ nodes: 1, pinnedLevel: 7 });
-  await bench.create("q");
-  await purgeWhileRunning(bench, { job: { slot: "backup" } }, 3_600_000);
-  expect(await bench.texts("q")).toEqual([]);
-  bench.cluster.advance(60_000);
-  expect(await bench.texts("q")).toEqual(["second"]);
 });

@@ -24,7 +24,6 @@ import type {
   ReceiptResult,
   ReceiptRun,
 } from "../broker.ts";
-import { hasReached } from "../calls/call-engine.ts";
 import type { Holder } from "../calls/holders.ts";
 import type { CommandOutcome, MessageCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
@@ -126,9 +125,8 @@ export class ReceiptActions {
     queue: string,
     entries: readonly LeaseRelease[],
   ): Promise<readonly ReceiptResult[]> {
-    const storesBatchCaps = hasReached(this.#calls.engine, "storesBatchCaps");
     const release = (): Promise<readonly ReceiptResult[]> =>
-      this.#settle(context, queue, releaseOf(entries, storesBatchCaps));
+      this.#settle(context, queue, releaseOf(entries));
     const traced = entries.filter(({ stack }) => stack !== undefined);
     if (traced.length === 0 || !this.#keepsHistory(queue)) return release();
     // A stack trace is never a reason to keep a message leased, so the release follows whatever the outcome.

@@ -80,13 +80,8 @@ export function stackTraces(entries: readonly LeaseRelease[]): ReceiptAction {
 }
 
 /** Describes a release, with the smallest command that can carry its options. */
-export function releaseOf(
-  entries: readonly LeaseRelease[],
-  storesBatchCaps: boolean,
-): ReceiptAction {
-  return entries.some(usesJobControl)
-    ? jobRelease(entries, storesBatchCaps)
-    : plainRelease(entries);
+export function releaseOf(entries: readonly LeaseRelease[]): ReceiptAction {
+  return entries.some(usesJobControl) ? jobRelease(entries) : plainRelease(entries);
 }
 
 function usesJobControl({
@@ -127,13 +122,13 @@ function plainRelease(entries: readonly LeaseRelease[]): ReceiptAction {
 }
 
 /** Describes a release with long delays, the queue's retry policy or holds of message groups. */
-function jobRelease(entries: readonly LeaseRelease[], storesBatchCaps: boolean): ReceiptAction {
+function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
   const entryAt = (position: number | undefined): LeaseRelease =>
     must(entries[position ?? 0], "an entry");
   return {
     action: "releaseJobs",
     handles: entries.map((entry) => entry.receiptHandle),
-    // A retry must have the same content on a node of release 1.0.0, which does not know batch caps.
+    // A retry must have the same content on a node of release 1.1.0, which leaves out the batch caps.
     content: entries.map(({ batchCap: _, ...entry }) => entry),
     validate: (position) => validateJobRelease(entryAt(position)),
     encode: (writer, command, positions) => {
@@ -151,7 +146,7 @@ function jobRelease(entries: readonly LeaseRelease[], storesBatchCaps: boolean):
           ms: isFinal === true ? DEAD_LETTER_NOW : delayMs,
           usesRetryPolicy: useRetryPolicy === true,
           isPostponed,
-          batchCap: storesBatchCaps ? batchCap : undefined,
+          batchCap,
           holdGroupMs,
           failure: truncateText(failure),
           ...lease,

@@ -125,13 +125,9 @@ test.for([
   expect((await bench.texts("other")).toSorted().join(" ")).toBe("kept kept kept s1 s3 s4");
 });
 
-test("at feature level 7, an import is refused but the lock works", async () => {
-  const bench = new JobBench({ pinnedLevel: 7 });
+test("the export lock changes only if it has the expected token", async () => {
+  const bench = new JobBench();
   await bench.create("q");
-  const imports = [{ importId: "i", message: message("a") }];
-  await expect(
-    bench.run((broker) => broker.importMessages(context(), "q", imports)),
-  ).rejects.toThrow("feature level 8");
   const swap = (expected: string, token: string) =>
     bench.run((broker) => broker.lockExport(context(), "q", { expected, token }));
   expect([

@@ -23,7 +23,7 @@ const ORDERED_ROUNDS_MAX = 8;
 
 /**
  * Returns the parts of a batch in the order of their first messages. With `hasOneRun`, the run continues past keyed
- * messages. A batch key needs that, because it stands for all messages without a key, and release 1.0.0 always did it.
+ * messages. A batch key needs that, because it stands for all messages without a key.
  */
 export function divideBatch<Message extends NewMessage>(
   messages: readonly Message[],

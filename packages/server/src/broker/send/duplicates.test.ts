@@ -2,15 +2,16 @@
 import { encodeUtf8 } from "@kqueuey/base";
 import type { EngineReply } from "@kqueuey/replica";
 import { describe, expect, test } from "vitest";
-import { MemoryCluster, type MemoryClusterOptions } from "../../testing/memory-cluster.ts";
+import { refuseKeyedBatches } from "../../../test/separate-parts.ts";
+import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { Broker } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 const FIFO = { fifo: { deduplicationScope: "queue", contentBasedDeduplication: false } } as const;
 
-async function setUp(queue: string, options: MemoryClusterOptions = {}): Promise<MemoryCluster> {
-  const cluster = new MemoryCluster({ nodes: 3, ...options });
+async function setUp(queue: string): Promise<MemoryCluster> {
+  const cluster = new MemoryCluster({ nodes: 3 });
   const attributes = { retentionMs: 600_000, ...(queue.endsWith(".fifo") ? FIFO : {}) };
   await cluster.leader.broker.createQueue(call, queue, { attributes, extra: {}, tags: {} });
   cluster.advance(1_000);
@@ -81,7 +82,8 @@ describe.for(["q", "q.fifo"])("a send to %s", (queue) => {
 });
 
 test("a keyed send that the router submitted twice is a duplicate only of an earlier message", async () => {
-  const { follower } = await setUp("q", { pinnedLevel: 7 });
+  const { follower } = await setUp("q");
+  refuseKeyedBatches(follower);
   await send(follower.broker, "q", "a", "1");
   rewriteReplies(follower, (reply) =>
     reply.kind === "outcome" && reply.outcome.kind === "sent"

@@ -5,6 +5,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { bodiesOf, context, intercept, message } from "../../../test/partition-bench.ts";
 import { PublishBench } from "../../../test/publish-bench.ts";
+import { refuseKeyedBatches } from "../../../test/separate-parts.ts";
 import type { Broker, NewMessage, SendResult } from "../broker.ts";
 
 const SEED = 74_001;
@@ -82,15 +83,19 @@ class Subject {
   }
 }
 
-const CASES = [7, 8].flatMap((level) =>
-  [1, 3].flatMap((partitions) => ["queue", "topic"].map((kind) => ({ level, partitions, kind }))),
+const CASES = ["separate", "combined"].flatMap((commands) =>
+  [1, 3].flatMap((partitions) =>
+    ["queue", "topic"].map((kind) => ({ commands, partitions, kind })),
+  ),
 );
 
 test.for(CASES)(
-  "at level $level, a batch for a $kind with $partitions partitions equals its single sends",
+  "with $commands commands, a batch for a $kind with $partitions partitions equals its single sends",
   { timeout: 120_000 },
-  async ({ level, partitions, kind }) => {
-    const bench = new PublishBench(level === 7 ? { pinnedLevel: 7 } : {});
+  async ({ commands, partitions, kind }) => {
+    const bench = new PublishBench();
+    const isCombined = commands === "combined";
+    if (!isCombined) for (const node of bench.cluster.nodes) refuseKeyedBatches(node);
     const isTopic = kind === "topic";
     let run = 0;
     const compare = async (history: readonly Step[]): Promise<void> => {
@@ -109,7 +114,7 @@ test.for(CASES)(
         if (refused !== null) await batched.attempt(messages, id, refused);
         const results = await batched.send(messages, id);
         // Only the command of a keyed batch lets a retry tell the duplicates of other calls from its own messages.
-        const isExact = refused === null || (level === 8 && partitions === 1 && refused > 0);
+        const isExact = refused === null || (isCombined && partitions === 1 && refused > 0);
         for (const [at, each] of messages.entries()) {
           const expected = must((await single.send([each]))[0], "a result");
           expect(results[at]).toMatchObject({
@@ -121,7 +126,7 @@ test.for(CASES)(
       }
       // Across slots, a standard queue promises no order, but it keeps that of a batch in the ordinary case.
       const isOrdinary = ({ refused, hasBatchKey, cancels }: Step): boolean =>
-        !hasBatchKey && (level === 8 ? refused !== 0 : refused === null && !cancels);
+        !hasBatchKey && (isCombined ? refused !== 0 : refused === null && !cancels);
       const isOrdered = partitions === 1 && history.every(isOrdinary);
       expect(await batched.drain(isOrdered)).toEqual(await single.drain(isOrdered));
     };

@@ -1,11 +1,11 @@
 /** Tests the commands of keyed batches, and the retries that take another way than their first attempt. */
-import { must } from "@kqueuey/base";
-import { COMMAND, isKeyedBatch } from "@kqueuey/queue";
+import { COMMAND, LEVEL_MIN } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { describe, expect, test, vi } from "vitest";
 import { migrate } from "../../../test/old-data.ts";
 import { bodiesOf, context, intercept, message, numbered } from "../../../test/partition-bench.ts";
 import { PublishBench } from "../../../test/publish-bench.ts";
+import { refuseKeyedBatches } from "../../../test/separate-parts.ts";
 import { raiseLevel } from "../../members/feature-level.ts";
 import type { NewMessage } from "../broker.ts";
 import { RequestIds } from "../calls/request-ids.ts";
@@ -24,14 +24,10 @@ async function open(partitions = 1): Promise<PublishBench> {
   return bench;
 }
 
-/** Makes a call while the leaders refuse keyed batches, as they do at feature level 7. */
+/** Makes a call while the leaders refuse keyed batches, so that each part is a command of its own. */
 function separately<T>({ cluster }: PublishBench, call: () => Promise<T>): Promise<T> {
-  const refusal = intercept(cluster.node, (_, request) =>
-    request.kind === "command" && isKeyedBatch(request.command)
-      ? { kind: "outcome", outcome: { kind: "rejected", reason: "wrong-state" } }
-      : undefined,
-  );
-  return call().finally(refusal.end);
+  const restore = refuseKeyedBatches(cluster.node);
+  return call().finally(restore);
 }
 
 /** Makes a call whose request id does not depend on its messages. */
@@ -41,12 +37,12 @@ function asAttempt<T>(call: () => Promise<T>): Promise<T> {
   return call().finally(() => sameCall.mockRestore());
 }
 
-/** Restarts the cluster without its pinned level, and raises the feature level to 8. */
+/** Restarts the cluster without its pinned level, and raises the feature level. */
 async function upgrade(bench: PublishBench): Promise<void> {
   migrate(bench.cluster);
   const { engine } = bench.cluster.node;
   await bench.finish(raiseLevel(engine));
-  expect(engine.replica(METADATA_GROUP)?.machine.level).toBeGreaterThan(7);
+  expect(engine.replica(METADATA_GROUP)?.machine.level).toBeGreaterThan(LEVEL_MIN);
 }
 
 /** Returns the messages that release 1.0.0 sends with the request id of the call. */
@@ -82,12 +78,12 @@ describe.for(["send", "publish"] as const)("a %s with keys", (verb) => {
     },
   );
 
-  test("recognises an attempt that stored all messages without a key as one command", async () => {
+  test("fails without a duplicate if release 1.0.0 has stored its runs as one command", async () => {
     const bench = await open();
-    const first = await asAttempt(() => bench[verb]("q", withoutKeys(MIXED), "call"));
-    const retry = await asAttempt(() => bench[verb]("q", MIXED, "call"));
-    expect([retry[0], retry[2], retry[4]]).toEqual(first);
-    expect(bodiesOf(await bench.drain("q")).join("")).toBe("acebd");
+    await asAttempt(() => bench[verb]("q", withoutKeys(MIXED), "call"));
+    const retry = asAttempt(() => bench[verb]("q", MIXED, "call"));
+    await expect(retry).rejects.toMatchObject({ code: "OUTCOME_UNKNOWN" });
+    expect(bodiesOf(await bench.drain("q")).join("")).toMatch(/^aceb?d?$/);
   });
 });
 
@@ -112,63 +108,25 @@ describe.for(["slots", "limited groups"])("a mixed batch whose %s span partition
   const last = kind === "slots" ? "c" : "d";
   const batch = [routed("a"), keyed("b"), routed(last)];
 
-  test.for([
-    "1.0.0, current",
-    "current, 1.0.0",
-    "1.0.0, upgrade, current",
-    "current, upgrade, current",
-    "upgrade, current, lagging",
-  ])("is stored once in the sequence %s", async (steps) => {
-    const bench = new PublishBench({ nodes: 1, pinnedLevel: 7 });
+  test("is stored once if the feature level rises between its attempts", async () => {
+    const bench = new PublishBench({ nodes: 1, pinnedLevel: LEVEL_MIN });
     const limits = kind !== "slots" && { jobs: { groupLimit: { inFlight: 5 } } };
     await bench.create("q", { partitions: 4, ...limits });
-    const ids: unknown[] = [];
-    for (const step of steps.split(", ")) {
-      if (step === "upgrade") {
-        await upgrade(bench);
-        continue;
-      }
-      // A lagging node has not yet applied the entry that raises the feature level.
-      const metadata = must(bench.cluster.node.engine.replica(METADATA_GROUP), "group 0");
-      const level = vi.spyOn(metadata.machine, "level", "get");
-      if (step === "lagging") level.mockReturnValue(7);
-      const messages = step === "1.0.0" ? withoutKeys(batch) : batch;
-      const results = await asAttempt(() => bench.send("q", messages, "call")).finally(() =>
-        level.mockRestore(),
-      );
-      ids.push([results[0]?.messageId, results.at(-1)?.messageId]);
-    }
-    expect(ids[1]).toEqual(ids[0]);
+    const first = await bench.send("q", batch, "call");
+    await upgrade(bench);
+    expect(await bench.send("q", batch, "call")).toEqual(first);
     expect(bodiesOf(await bench.drain("q")).toSorted()).toEqual(["a", "b", last]);
   });
-});
-
-test("a retry recognises an attempt of release 1.0.0 whose first run was invalid", async () => {
-  const bench = await open();
-  const batch = [message("a", { job: { slot: "too long".repeat(200) } }), keyed("b"), message("c")];
-  const attempt = (messages: readonly NewMessage[]) =>
-    asAttempt(() => bench.run((broker) => broker.send(context("call"), "q", messages)));
-  const first = await attempt(withoutKeys(batch));
-  expect(await attempt(batch)).toMatchObject([{ ok: false }, { ok: true }, first[1]]);
-  expect(bodiesOf(await bench.drain("q"))).toEqual(["c", "b"]);
-});
-
-test("release 1.0.0 does not repeat a later run after a full queue has refused the first", async () => {
-  const bench = new PublishBench({ nodes: 1, pinnedLevel: 7 });
-  await bench.create("q", { jobs: { maxMessages: 4 } });
-  await bench.sendEach("q", ["x", "y"]);
-  const batch = [message("a"), message("b"), message("c"), keyed("d"), message("e")];
-  await asAttempt(() => bench.run((broker) => broker.send(context("call"), "q", batch)));
-  const early = await bench.drain("q");
-  await asAttempt(() => bench.send("q", withoutKeys(batch), "call"));
-  const delivered = bodiesOf([...early, ...(await bench.drain("q"))]);
-  expect(delivered.toSorted().join("")).toBe("abcdexy");
 });
 
 test.for(["before", "after"])(
   "during a repartitioning, a retry finds an attempt from %s the upgrade",
   async (when) => {
-    const bench = new PublishBench({ nodes: 1, pinnedLevel: 7, drainWindows: LONG_WINDOWS });
+    const bench = new PublishBench({
+      nodes: 1,
+      pinnedLevel: LEVEL_MIN,
+      drainWindows: LONG_WINDOWS,
+    });
     const inSlot = (slot: string) => message(slot, { job: { slot } });
     await bench.create("q", { partitions: 4 });
     // A sealed partition keeps the occupied slot "a", whereas "c" moves to the new partition.

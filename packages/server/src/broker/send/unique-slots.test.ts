@@ -177,18 +177,3 @@ describe.each([
     expect(await bench.texts("q")).toEqual(["next"]);
   });
 });
-
-test("at feature level 7, every way to send a unique job is refused", async () => {
-  const bench = new JobBench({ nodes: 1, pinnedLevel: 7 });
-  await bench.create("q");
-  await bench.sendOne("q", "job", REPLACING);
-  const held = await bench.receiveOne("q");
-  const unique = message("unique", UNIQUE);
-  const calls = [
-    () => bench.send("q", [unique]),
-    () => bench.complete("q", held, { messages: [{ queue: "q", message: unique }] }),
-    () => bench.put("q", "n", { message: unique }),
-    () => resultOfSlot(bench),
-  ];
-  for (const call of calls) await expect(call()).rejects.toMatchObject({ code: "UNSUPPORTED" });
-});

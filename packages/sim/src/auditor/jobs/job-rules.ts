@@ -138,7 +138,7 @@ export class JobRules {
     const heads = [...queue.live.values()].filter((each) => this.#isDeliverable(each));
     availability.push({
       index,
-      receivableAt: Math.max(queue.purgeHoldUntil, receivableAt(queue, heads)),
+      receivableAt: receivableAt(queue, heads),
       grants: queue.grants.length,
     });
     const present = new Map<Message["id"], Message>();
