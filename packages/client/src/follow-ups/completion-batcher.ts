@@ -6,6 +6,7 @@
  *   its batch leaves undecided is therefore repeated alone, and takes effect once even if the batch has applied it.
  * - The completions of a batch have the same Raft group and the same targets. The response waits for all of them, so an
  *   unavailable partition or target would otherwise delay unrelated jobs.
+ * - Completions that share a target slot or FIFO group take effect in the order of their turns.
  */
 
 import {
@@ -22,6 +23,7 @@ import {
 import type { CallOptions } from "../api/types.ts";
 import { Batcher, type BatcherConfig } from "../async/batcher.ts";
 import { Semaphore } from "../async/semaphore.ts";
+import type { Turn } from "../async/turns.ts";
 import { type Requirement, requires } from "../compatibility/requirements.ts";
 import { isUniqueJob, UNIQUE_SLOTS } from "../producer/job-options.ts";
 import type { Call } from "../rpc/call.ts";
@@ -29,11 +31,14 @@ import { knownOutcome } from "../rpc/known-outcome.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { RETRYABLE_CODES } from "../rpc/running-call.ts";
-import { timeoutError } from "../rpc/with-deadline.ts";
-import type { CompletionOutcome, CompletionRequest } from "./completion.ts";
+import { timeLeft, timeoutError, withDeadline } from "../rpc/with-deadline.ts";
+import type { CompletionOutcome, CompletionRequest, FollowUps } from "./completion.ts";
+import { HeldCompletions } from "./held-completions.ts";
 
 /** A completion whose caller is waiting. */
-interface Entry extends HotCompletion {
+interface Entry extends CompletionRequest {
+  readonly requestId: HotCompletion["requestId"];
+  wait: "begun" | "overdue" | undefined;
   readonly group: number;
   resolve(outcome: CompletionOutcome): void;
   reject(error: unknown): void;
@@ -69,24 +74,45 @@ export class CompletionBatcher {
   readonly #ids: RequestIds;
   readonly #batchers = new Map<string, Batcher<Entry>>();
   readonly #repeats = new Semaphore(REPEATS_MAX);
+  readonly #held: HeldCompletions<Entry>;
   #isFlushScheduled = false;
 
   constructor(queue: string, rpc: RpcClient, ids: RequestIds) {
     this.#queue = queue;
     this.#rpc = rpc;
     this.#ids = ids;
+    this.#held = new HeldCompletions(rpc, (entry) => {
+      this.#batcherOf(entry).add(entry, sizeOf(entry));
+      this.flushOnNextTick();
+    });
+  }
+
+  /** Fixes the position of a completion among the others. The caller ends the turn after its last attempt. */
+  takeTurn(followUps: FollowUps | undefined): Turn | undefined {
+    return followUps && this.#rpc.completionTurns.take(followUps.orderKeys);
   }
 
   /** Completes a delivery. A caller with its own signal or timeout gets its own call. */
   complete(request: CompletionRequest, options: CallOptions = {}): Promise<CompletionOutcome> {
     return new Promise((resolve, reject) => {
-      const { receiptHandle, result, followUps } = request;
+      const { receiptHandle, result, followUps, holder, turn } = request;
       const group = groupOfReceipt(receiptHandle);
       const requestId = this.#ids.next();
-      const entry = { receiptHandle, result, followUps, requestId, group, resolve, reject };
+      const entry = {
+        receiptHandle,
+        result,
+        followUps,
+        holder,
+        turn,
+        wait: undefined,
+        requestId,
+        group,
+        resolve,
+        reject,
+      };
       if (options.signal === undefined && options.timeoutMs === undefined)
         this.#batcherOf(entry).add(entry, sizeOf(request));
-      else void this.#sendAlone(entry, options);
+      else this.#sendInTurn(entry, options).catch(reject);
     });
   }
 
@@ -119,9 +145,11 @@ export class CompletionBatcher {
   }
 
   /** A call that is being retried counts as done, so that later entries do not linger behind it. */
-  readonly #start = (entries: readonly Entry[], done: () => void): void => {
+  readonly #start = (batched: readonly Entry[], done: () => void): void => {
+    const entries = this.#held.admit(batched);
     const [first] = entries;
-    if (first !== undefined && entries.length === 1)
+    if (first === undefined) done();
+    else if (entries.length === 1)
       void this.#sendAlone(first, {}, { attemptFailed: done }).then(done);
     else this.#sendBatch(entries, done);
   };
@@ -180,6 +208,17 @@ export class CompletionBatcher {
       else giveUp();
     };
     await withPermit(this.#repeats, () => withPermit(this.#rpc.repeats, send)).catch(giveUp);
+  }
+
+  /** Sends an entry alone. The wait for its turn counts against the caller's timeout. */
+  async #sendInTurn(entry: Entry, options: CallOptions): Promise<void> {
+    const { turn } = entry;
+    if (turn?.mustWait() !== true) return this.#sendAlone(entry, options);
+    const { timers } = this.#rpc;
+    const { signal, timeoutMs = this.#rpc.timeoutMs } = options;
+    const endsMs = timers.nowMs() + timeoutMs;
+    await withDeadline(timers, { signal, timeoutMs }, (resolve) => void turn.ready.then(resolve));
+    return this.#sendAlone(entry, { signal, timeoutMs: timeLeft([{ endsMs }], timers.nowMs()) });
   }
 
   /** Resolves when the entry has been settled, and never rejects. */

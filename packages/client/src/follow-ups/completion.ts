@@ -4,6 +4,7 @@ import {
   type HotAttributeInput,
   isBinaryType,
   isFifoQueueName,
+  isRecord,
   JOB_LIMITS,
   KQueueyError,
   RELAXED_LIMITS,
@@ -11,6 +12,7 @@ import {
 import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import { noop } from "../async/noop.ts";
+import type { Turn } from "../async/turns.ts";
 import { type OutgoingMessage, toOutgoingMessage } from "../producer/outgoing-message.ts";
 import type { LeaseHolder } from "../rpc/call.ts";
 import { checkQueueName, checkTopicName } from "../validation/arguments.ts";
@@ -31,6 +33,8 @@ export interface CompletionRequest {
   /** The value to store, from `encodeResult`. */
   readonly result: string | Uint8Array | undefined;
   readonly followUps: readonly FollowUp[];
+  /** From `CompletionBatcher.takeTurn`. */
+  readonly turn: Turn | undefined;
   /** If set, the completion is retried until the cluster answers or this worker has ended. */
   readonly holder?: LeaseHolder | undefined;
 }
@@ -43,6 +47,8 @@ export class InvalidResultError extends KQueueyError {}
 
 /** Collects the follow-up messages of one delivery, in order, and enforces their limits. */
 export class FollowUps {
+  /** Identifies each target slot and FIFO group. */
+  readonly orderKeys: string[] = [];
   readonly #all: (FollowUp | Promise<FollowUp>)[] = [];
   readonly #timers: Timers;
   #bytes = 0;
@@ -62,9 +68,14 @@ export class FollowUps {
 
   /**
    * Adds a message. It throws if the message is invalid. If the message is a promise, because its schema is
-   * asynchronous, `all` rejects instead.
+   * asynchronous, `all` rejects instead, and `input` is the message before its validation.
    */
-  add(kind: FollowUp["kind"], given: string, message: NewMessage | Promise<NewMessage>): void {
+  add(
+    kind: FollowUp["kind"],
+    given: string,
+    message: NewMessage | Promise<NewMessage>,
+    input: unknown = message,
+  ): void {
     if (message instanceof Promise) message.catch(noop);
     const name = kind === "topic" ? checkTopicName(given) : checkQueueName(given);
     const { max } = JOB_LIMITS.followUpMessages;
@@ -78,6 +89,8 @@ export class FollowUps {
       followUp.catch(noop);
       this.#all.push(followUp);
     } else this.#all.push(this.#convert(kind, name, message));
+    const key = isRecord(input) && input[isFifoQueueName(name) ? "groupId" : "slot"];
+    if (typeof key === "string") this.orderKeys.push(`${kind} ${name} ${key}`);
   }
 
   /** Returns the messages. A delay counts from the acknowledgement, so the delay until `at` is computed again now. */

@@ -131,13 +131,19 @@ export abstract class BaseQueue {
     // An invalid result must not count as a failed acknowledgement, which releases the rest of a FIFO group.
     const encoded = encodeResult(result);
     const run = async (): Promise<boolean> => {
-      const request = {
-        receiptHandle,
-        holder: options.timeoutMs === undefined ? job?.holder : undefined,
-        result: encoded,
-        followUps: await followUps.all(),
-      };
-      return (await this.#deps.completions.complete(request, options)) === "effective";
+      const turn = this.#deps.completions.takeTurn(followUps);
+      try {
+        const request = {
+          receiptHandle,
+          turn,
+          holder: options.timeoutMs === undefined ? job?.holder : undefined,
+          result: encoded,
+          followUps: await followUps.all(),
+        };
+        return (await this.#deps.completions.complete(request, options)) === "effective";
+      } finally {
+        turn?.end();
+      }
     };
     return job === undefined ? run() : job.completeWith(run);
   }

@@ -5,6 +5,7 @@ import type { Timers, Transport } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
 import { Semaphore } from "../async/semaphore.ts";
+import { Turns } from "../async/turns.ts";
 import type { Pool } from "../connections/pool.ts";
 import type { Call } from "./call.ts";
 import { cancelled } from "./call.ts";
@@ -36,6 +37,8 @@ export class RpcClient {
   readonly resultPolls: ResultPollScheduler;
   /** Limits the entries of batches that are repeated alone, so that some permits remain for other completions. */
   readonly repeats: Semaphore;
+  /** Orders the completions of all queues by the slots and FIFO groups of their follow-up messages. */
+  readonly completionTurns: Turns = new Turns();
   readonly #permits: Readonly<Record<CallClass, Semaphore>>;
   readonly #longPolls: LongPollScheduler;
   readonly #running = new Set<{ fail(error: KQueueyError): void }>();

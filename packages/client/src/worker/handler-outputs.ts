@@ -91,6 +91,7 @@ export class HandlerOutputs {
       typeof queue !== "string" && "publishBatch" in queue ? "topic" : "queue",
       typeof queue === "string" ? queue : queue.name,
       queue instanceof BaseQueue || queue instanceof ClientTopic ? queue.serialise(traced) : traced,
+      traced,
     );
   }
 
@@ -118,22 +119,38 @@ export class HandlerOutputs {
     const { message, followUps } = handler;
     const { receiptHandle, holder } = message;
     const result = message.keepsResult ? resultFor(message, value) : undefined;
-    for (let attempt = 1; ; attempt++) {
-      const request = { receiptHandle, holder, result, followUps: (await followUps?.all()) ?? [] };
-      const outcome = this.#deps.receipts.completions.complete(request);
-      const isSmall = (followUps?.bytes ?? 0) <= SMALL_OUTPUT_BYTES_MAX;
-      if (attempt === 1 && isSmall) slots.freeSlot(handler);
-      try {
-        return await outcome;
-      } catch (error) {
-        slots.occupySlot(handler);
-        const hasNoRoom = error instanceof KQueueyError && NO_ROOM_CODES.has(error.code);
-        if (!hasNoRoom || handler.abortReason !== undefined) throw error;
-        if (attempt === 1) this.#report(error, message);
+    // The turn lasts through all attempts, so that no later job overtakes this one during a pause.
+    const turn = this.#deps.receipts.completions.takeTurn(followUps);
+    try {
+      for (let attempt = 1; ; attempt++) {
+        const request = {
+          receiptHandle,
+          holder,
+          turn,
+          result,
+          followUps: (await followUps?.all()) ?? [],
+        };
+        const outcome = this.#deps.receipts.completions.complete(request);
+        const isSmall = (followUps?.bytes ?? 0) <= SMALL_OUTPUT_BYTES_MAX;
+        if (attempt === 1 && isSmall) slots.freeSlot(handler);
+        try {
+          return await outcome;
+        } catch (error) {
+          slots.occupySlot(handler);
+          const hasNoRoom = error instanceof KQueueyError && NO_ROOM_CODES.has(error.code);
+          if (!hasNoRoom || handler.abortReason !== undefined) throw error;
+          if (attempt === 1) this.#report(error, message);
+        }
+        await new Promise<void>((resolve) => {
+          const cancel = this.#deps.timers.schedule(NO_ROOM_PAUSE_MS, resolve);
+          handler.cancelTimeout = () => {
+            cancel();
+            turn?.end();
+          };
+        });
       }
-      await new Promise<void>((resolve) => {
-        handler.cancelTimeout = this.#deps.timers.schedule(NO_ROOM_PAUSE_MS, resolve);
-      });
+    } finally {
+      turn?.end();
     }
   }
 }
