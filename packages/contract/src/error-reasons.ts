@@ -9,6 +9,7 @@ export type ErrorReason =
   | "backlog-full"
   | "batch-changed"
   | "batch-expired"
+  | "content-changed"
   | "deduplication-id-required"
   | "deduplication-scope"
   | "partition-unavailable"
@@ -21,6 +22,7 @@ const REASONS: Readonly<Record<ErrorReason, { readonly code: ErrorCode; readonly
     "backlog-full": { code: "THROTTLED", text: /^the backlog of / },
     "batch-changed": { code: "UNSAFE", text: /^the batch key was used / },
     "batch-expired": { code: "UNSAFE", text: /^the batch key is more than / },
+    "content-changed": { code: "OUTCOME_UNKNOWN", text: /^an earlier attempt stored / },
     "deduplication-id-required": { code: "INVALID_ARGUMENT", text: /ContentBasedDeduplication/ },
     "deduplication-scope": { code: "INVALID_ATTRIBUTE", text: /deduplicates .*messageGroup/ },
     "partition-unavailable": { code: "UNAVAILABLE", text: /^partition / },
@@ -46,7 +48,7 @@ export function hasReason(error: unknown, reason: ErrorReason): boolean {
   return stated === undefined ? text.test(error.message) : stated === reason;
 }
 
-/** Rebuilds an error, including its reason, from an engine reply or an admin route. Neither format carries details. */
+/** Rebuilds an error, including its reason, from the response of an admin route, which carries no details. */
 export function errorFromText(code: ErrorCode, message: string): KQueueyError {
   const [reason] =
     Object.entries(REASONS).find(([, row]) => row.code === code && row.text.test(message)) ?? [];

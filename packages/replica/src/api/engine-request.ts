@@ -154,11 +154,31 @@ export interface PartitionDepth extends Pick<QueueView, "available" | "inFlight"
   readonly partition: Partition;
 }
 
-/** The reason why a request failed. Clients see `code`. */
+/**
+ * The causes of failures to which the broker reacts. Nodes exchange these names, so they must not change.
+ *
+ * - `memory-full`: a node's memory budget refuses the command.
+ * - `backlog-full`: the same, because the backlog of a topic has reached its share.
+ * - `content-changed`: an earlier attempt has stored other messages under the request id.
+ * - `partition-unavailable`: one partition of the queue is unavailable.
+ */
+export const FAILURE_REASONS = [
+  "memory-full",
+  "backlog-full",
+  "content-changed",
+  "partition-unavailable",
+] as const;
+
+/** One of {@link FAILURE_REASONS}. */
+export type FailureReason = (typeof FAILURE_REASONS)[number];
+
+/** The reply to a request that failed. Clients see `code`. */
 export interface Failure {
   readonly kind: "failed";
   readonly code: ErrorCode;
   readonly message: string;
+  /** Distinguishes failures that share a code. */
+  readonly reason?: FailureReason;
 }
 
 /** This node is not the group's leader, so the router retries at the leader. This reply never leaves the engine. */
@@ -237,8 +257,15 @@ export type EngineReply =
   | NotLeader;
 
 /** Creates a failure reply. */
-export function failure(code: ErrorCode, message: string): Failure {
-  return { kind: "failed", code, message };
+export function failure(code: ErrorCode, message: string, reason?: FailureReason): Failure {
+  return { kind: "failed", code, message, ...(reason !== undefined && { reason }) };
+}
+
+/** Replaces a rejection if the call may have had an effect. The new failure still reports a lack of memory. */
+export function uncertainFailure(rejection: EngineReply, message: string): Failure {
+  const reason = rejection.kind === "failed" ? rejection.reason : undefined;
+  const lacksMemory = reason === "memory-full" || reason === "backlog-full";
+  return failure("UNAVAILABLE", message, lacksMemory ? "memory-full" : undefined);
 }
 
 /** Identifies a call so that its caller can cancel it. */

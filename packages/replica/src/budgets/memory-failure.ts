@@ -1,21 +1,25 @@
 /**
- * Creates and recognises the failures that the memory budget causes. They share their error codes with the limits that
- * users configure, and a reply between nodes carries only a code and a message. The type of the message therefore
- * requires one of a few fixed phrases, so a message that would not be recognised does not compile.
+ * Creates the failures that the memory budget causes. Nodes of release 1.1.0 neither send nor read the reason of a
+ * failure, and recognise these failures by fixed phrases. The type of the message therefore requires such a phrase.
  */
-import { type Failure, failure } from "../api/engine-request.ts";
+import { type Failure, type FailureReason, failure } from "../api/engine-request.ts";
 
-/** Nodes of other versions send these phrases too, so they must not change. No queue name can contain one. */
+/** No queue name can contain one of these phrases. */
 const PHRASES = ["a node has no memory", "a node's memory"] as const;
 
 type MemoryMessage = `${string}${(typeof PHRASES)[number]}${string}`;
 
 /** Creates the failure of a command for which a node has no memory. */
-export function memoryFailure(code: Failure["code"], message: MemoryMessage): Failure {
-  return failure(code, message);
+export function memoryFailure(
+  code: Failure["code"],
+  message: MemoryMessage,
+  reason: FailureReason = "memory-full",
+): Failure {
+  return failure(code, message, reason);
 }
 
-/** Returns true for a failure from `memoryFailure`, and for an error that quotes its message. */
-export function isMemoryFailure({ message }: Pick<Failure, "message">): boolean {
-  return PHRASES.some((phrase) => message.includes(phrase));
+/** Infers the reason of a failure from a leader of release 1.1.0. The other reasons arise on the caller's own node. */
+export function inferReason(message: string): FailureReason | undefined {
+  if (!PHRASES.some((phrase) => message.includes(phrase))) return undefined;
+  return message.startsWith("the backlog of ") ? "backlog-full" : "memory-full";
 }

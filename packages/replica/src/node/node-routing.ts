@@ -74,6 +74,7 @@ export function createNodeRouting(
         ports.buffers?.endLoan(records);
         responseBudget.release(records);
       },
+      understands: (peer, feature) => peers.features.understands(peer, feature),
       served: (call) => events.served?.(call),
     },
   );

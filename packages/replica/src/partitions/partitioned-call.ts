@@ -110,5 +110,6 @@ export function rejected(reason: RejectionReason): EngineReply {
 /** Adds the partition to the text of a failure that says it is unavailable. */
 export function naming(partition: Partition, reply: EngineReply): EngineReply {
   if (reply.kind !== "failed" || reply.code !== "UNAVAILABLE") return reply;
-  return failure("UNAVAILABLE", describeUnavailablePartition(partition, reply.message));
+  const message = describeUnavailablePartition(partition, reply.message);
+  return failure("UNAVAILABLE", message, "partition-unavailable");
 }

@@ -21,6 +21,7 @@ import {
   type EngineReply,
   failure,
   type SentMessage,
+  uncertainFailure,
 } from "../api/engine-request.ts";
 import { isRevocation } from "./claimed-send.ts";
 import { findNewerList, type PartitionList } from "./partition-list.ts";
@@ -30,6 +31,7 @@ import { isRejected, type PartitionDeps, type PartitionedCall } from "./partitio
 export const OTHER_CONTENT: EngineReply = failure(
   "OUTCOME_UNKNOWN",
   "an earlier attempt stored other messages under this request id: send them in a new call",
+  "content-changed",
 );
 
 /** How a standard send routes the messages that have no routing key. */
@@ -197,7 +199,7 @@ export class SplitSend {
       return;
     }
     const text = `${why}; the messages for other partitions were stored: retry the whole batch`;
-    this.#call.end(failure("UNAVAILABLE", text));
+    this.#call.end(uncertainFailure(reply, text));
   }
 }
 

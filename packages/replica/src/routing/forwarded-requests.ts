@@ -37,6 +37,7 @@ export interface ForwardedRequestsDeps {
   readonly stager?: Pick<CommandStager, "take">;
   replica(group: GroupId): RoutedReplica | undefined;
   send(to: NodeId, frame: readonly Uint8Array[], urgency: Urgency): boolean;
+  understands(peer: NodeId, feature: string): boolean;
   /** Reports the completion of a forwarded request that has a call id. */
   served?(call: ServedCall): void;
   /**
@@ -189,7 +190,9 @@ export class ForwardedRequests {
    */
   #reply(to: Requester, reply: EngineReply, lost: () => void = () => undefined): void {
     const { peer, serial } = to;
-    const frame = controlFrame({ kind: "reply", serial, reply: encodeReply(reply) });
+    const omitsReason = reply.kind === "failed" && !this.#deps.understands(peer, "failure-reasons");
+    const readable = omitsReason ? failure(reply.code, reply.message) : reply;
+    const frame = controlFrame({ kind: "reply", serial, reply: encodeReply(readable) });
     // The outcome of a command must never be rejected for its size.
     const urgency = reply.kind === "outcome" ? "urgent" : urgencyOf(frame);
     const sent = (): void => {

@@ -35,6 +35,7 @@ class Bench {
   readonly served: ServedCall[] = [];
   leader: NodeId | 0 = two;
   isOpen = true;
+  peerFeatures: readonly string[] = [];
 
   constructor() {
     this.router = new Router(
@@ -48,6 +49,7 @@ class Bench {
           this.sent.push({ to, frame, urgency });
           return true;
         },
+        understands: (_peer, feature) => this.peerFeatures.includes(feature),
         served: (call) => this.served.push(call),
         released: () => undefined,
       },
@@ -321,6 +323,17 @@ describe("a forwarded request", () => {
     forward(9, FIND, "c1");
     bench.executed[2]?.ticket.reply(failure("THROTTLED", "later"));
     expect(bench.served[1]).toEqual({ ...call, durationMs: 0, result: "THROTTLED" });
+  });
+
+  test.each([
+    [[], undefined],
+    [["failure-reasons"], "memory-full"],
+  ] as const)("a peer with the features %j is sent the failure reason %s", (features, reason) => {
+    bench.peerFeatures = features;
+    forward(7);
+    bench.executed[0]?.ticket.reply(failure("THROTTLED", "later", "memory-full"));
+    const reply = encodeReply(failure("THROTTLED", "later", reason));
+    expect(bench.sent).toMatchObject([{ frame: { reply } }]);
   });
 
   test("a duplicate of a rejected request is rejected again without being executed", () => {

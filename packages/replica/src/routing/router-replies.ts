@@ -1,7 +1,12 @@
 /** The replies that the router makes itself, and its rules for requests and for the replies of leaders. */
 import type { GroupId } from "@kqueuey/base";
 import { COMMAND } from "@kqueuey/queue";
-import { type EngineReply, type EngineRequest, failure } from "../api/engine-request.ts";
+import {
+  type EngineReply,
+  type EngineRequest,
+  failure,
+  uncertainFailure,
+} from "../api/engine-request.ts";
 import type { Urgency } from "../api/ports.ts";
 import { isUndoGrant } from "../receives/undo-grant.ts";
 import { encodeReply } from "../wire/reply.ts";
@@ -64,8 +69,8 @@ export function asUncertain(reply: EngineReply): EngineReply {
   }
   if (reply.kind !== "failed") return reply;
   if (reply.code === "UNAVAILABLE" || reply.code === "MALFORMED_REQUEST") return reply;
-  return failure(
-    "UNAVAILABLE",
+  return uncertainFailure(
+    reply,
     `${reply.message}; an earlier attempt may have been executed: retry with the same request id`,
   );
 }

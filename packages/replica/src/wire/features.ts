@@ -37,6 +37,7 @@ export const FEATURES: readonly string[] = [
   "lineage",
   "fragments",
   "suspension",
+  "failure-reasons",
   ...LEVELS,
 ];
 

@@ -9,8 +9,6 @@ import {
   custom,
   groupId,
   list,
-  MALFORMED,
-  mapped,
   nodeId,
   oneOf,
   optional,
@@ -20,10 +18,17 @@ import {
   union,
   zeroAs,
 } from "@kqueuey/base";
-import { type ErrorCode, isErrorCode } from "@kqueuey/contract";
+import { isErrorCode } from "@kqueuey/contract";
 import type { CatalogueEntry, CatalogueState } from "@kqueuey/queue";
 import { decodePartitions, encodePartitions, PARTITIONED, queueId, sequence } from "@kqueuey/queue";
-import type { EngineReply, SentMessage } from "../api/engine-request.ts";
+import {
+  type EngineReply,
+  FAILURE_REASONS,
+  type Failure,
+  failure,
+  type SentMessage,
+} from "../api/engine-request.ts";
+import { inferReason } from "../budgets/memory-failure.ts";
 import { decodeGranted, encodeGranted } from "./grant.ts";
 import { INSPECT_RESULT } from "./inspect.ts";
 import { JOB_COUNTS, JOB_RESULT, SCHEDULE } from "./jobs.ts";
@@ -39,25 +44,24 @@ const HAS_REPLACED = 4;
 const OUTCOME = 1;
 const GRANTED = 2;
 // The tag 3 belonged to a reply of release 0.6.0, and must not be reused.
+/** A code and a message. A reason may follow if the receiver has the feature `failure-reasons`. */
+const FAILED = 6;
 const SENT_EACH = 19;
 /** A grant that follows the u16 group of its partition. */
 const GRANTED_BY = 20;
 const CATALOGUE_STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
-const ERROR_CODE = mapped<string, ErrorCode>(
-  text,
-  (code) => (isErrorCode(code) ? code : MALFORMED),
-  String,
-);
 
 type RegularReply =
-  | Exclude<EngineReply, { kind: "outcome" | "granted" | "described" | "sentEach" | "applied" }>
+  | Exclude<
+      EngineReply,
+      { kind: "outcome" | "granted" | "described" | "sentEach" | "applied" } | Failure
+    >
   | Omit<Extract<EngineReply, { kind: "applied" }>, "isCurrent">
   | Omit<Extract<EngineReply, { kind: "described" }>, "depths">;
 
 const REGULAR_REPLY = union<RegularReply>({
   found: [4, { entry: optional(custom(encodeEntry, decodeEntry)) }],
   listed: [5, { names: list(u16, text) }],
-  failed: [6, { code: ERROR_CODE, message: text }],
   "not-leader": [7, { leader: zeroAs(0, u16, nodeId) }],
   tasks: [8, { tasks: optional(MOVE_TASKS) }],
   inspected: [9, { result: INSPECT_RESULT }],
@@ -110,6 +114,11 @@ export function writeReply(writer: ByteWriter, reply: EngineReply): void {
   } else if (reply.kind === "sentEach") {
     writer.u8(SENT_EACH);
     encodeSentEach(writer, reply.messages);
+  } else if (reply.kind === "failed") {
+    writer.u8(FAILED);
+    writer.text(reply.code);
+    writer.text(reply.message);
+    if (reply.reason !== undefined) writer.text(reply.reason);
   } else REGULAR_REPLY.write(writer, reply);
 }
 
@@ -138,9 +147,21 @@ function readReply(reader: ByteReader): EngineReply | undefined {
     case SENT_EACH:
       reader.skip(1);
       return decodeSentEach(reader);
+    case FAILED:
+      reader.skip(1);
+      return decodeFailure(reader);
     default:
       return REGULAR_REPLY.read(reader);
   }
+}
+
+/** Ignores an unknown reason, so that a later release can add one without a new feature name. */
+function decodeFailure(reader: ByteReader): Failure | undefined {
+  const [code, message] = [reader.text(), reader.text()];
+  const stated = reader.remaining > 0 ? reader.text() : undefined;
+  if (!isErrorCode(code) || stated === "") return undefined;
+  const reason = FAILURE_REASONS.find((each) => each === stated);
+  return failure(code, message, reason ?? inferReason(message));
 }
 
 function encodeSentEach(writer: ByteWriter, messages: readonly SentMessage[]): void {

@@ -1,22 +1,23 @@
 /** Tests which refused calls a node reports, and for how long. */
-import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
+import { type ErrorCode, type ErrorDetails, KQueueyError } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
 import { RecentRefusals, reportRefusalsTo } from "./recent-refusals.ts";
 
-test.each<[ErrorCode, string, number]>([
-  ["STORAGE_FULL", "the disk is full", 1],
-  ["LIMIT_REACHED", "a node has no memory left", 1],
-  ["THROTTLED", "a node's memory is almost full", 1],
-  ["QUEUE_FULL", "queue memory has reached its maximum", 0],
-  ["UNAVAILABLE", "no leader", 0],
-])("%s (%s) is reported until it has not recurred for ten seconds", (code, message, shortages) => {
+test.each<[ErrorCode, ErrorDetails, number]>([
+  ["STORAGE_FULL", {}, 1],
+  ["LIMIT_REACHED", { resource: "memory" }, 1],
+  ["THROTTLED", { reason: "backlog-full", resource: "memory" }, 1],
+  ["THROTTLED", { reason: "backlog-full" }, 0],
+  ["QUEUE_FULL", {}, 0],
+  ["UNAVAILABLE", {}, 0],
+])("%s (%j) is reported until it has not recurred for ten seconds", (code, details, shortages) => {
   let nowMs = 0;
   const refusals = new RecentRefusals(() => nowMs);
   const counts = () => [refusals.shortages().length, refusals.others().length];
-  refusals.onRefusal(new KQueueyError(code, message), "orders");
+  refusals.onRefusal(new KQueueyError(code, "refused", { details }), "orders");
   expect(counts()).toEqual([shortages, 0]);
   nowMs += 2_000;
-  refusals.onRefusal(new KQueueyError(code, message), "orders");
+  refusals.onRefusal(new KQueueyError(code, "refused", { details }), "orders");
   nowMs += 9_999;
   expect(counts()).toEqual([shortages, 1 - shortages]);
   nowMs += 1;

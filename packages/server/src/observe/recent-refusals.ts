@@ -4,8 +4,7 @@
  * because clients retry them, and an election or a burst causes a few.
  */
 
-import type { Diagnosis, ErrorCode, KQueueyError } from "@kqueuey/contract";
-import { isMemoryFailure } from "@kqueuey/replica";
+import type { Diagnosis, ErrorCode, ErrorDetails, KQueueyError } from "@kqueuey/contract";
 
 /** A refusal is forgotten when it has not recurred for this long. */
 const QUIET_MS = 10_000;
@@ -37,7 +36,7 @@ export interface Refusal {
 /** Reports the error of a call or of a batch entry. An error that is the caller's mistake is ignored. */
 export type OnRefusal = (error: CallError, target?: string) => void;
 
-type CallError = Pick<KQueueyError, "code" | "message">;
+type CallError = Pick<KQueueyError, "code" | "message"> & { readonly details?: ErrorDetails };
 
 /** The latest refusal of one queue or topic, and the period in which its calls were refused. */
 interface Refusals {
@@ -112,7 +111,7 @@ export class RecentRefusals {
 
 function causeOf(error: CallError): Refusal["cause"] {
   if (error.code === "STORAGE_FULL") return "disk";
-  return isMemoryFailure(error) ? "memory" : "other";
+  return error.details?.["resource"] === "memory" ? "memory" : "other";
 }
 
 function describe({ latest: { target, code, message } }: Refusals): Diagnosis {

@@ -4,7 +4,7 @@ import { queueId, type RejectionReason } from "@kqueuey/queue";
 import type { EngineReply } from "@kqueuey/replica";
 import { describe, expect, test } from "vitest";
 import type { CallSignal } from "../call-signal.ts";
-import { callEngine, rejectionError } from "./engine-call.ts";
+import { callEngine, rejectionError, throwAsPartial } from "./engine-call.ts";
 
 const DESCRIBED: EngineReply = { kind: "described", view: undefined };
 
@@ -48,6 +48,14 @@ function describeQueue(engine: Engine, caller: CallSignal | undefined): Promise<
 }
 
 describe("callEngine", () => {
+  test("a failure's reason sets the error's details, and a partial send keeps the resource", async () => {
+    const reply = { kind: "failed", code: "THROTTLED", message: "reworded" } as const;
+    const call = describeQueue(new Engine({ ...reply, reason: "backlog-full" }), undefined);
+    const resource = "memory";
+    await expect(call).rejects.toHaveProperty("details", { reason: "backlog-full", resource });
+    await expect(call.catch(throwAsPartial)).rejects.toHaveProperty("details", { resource });
+  });
+
   test("a call resolves with the engine's reply and removes its abort listener", async () => {
     const caller = new Caller();
     expect(await describeQueue(new Engine(DESCRIBED), caller)).toBe(DESCRIBED);

@@ -4,15 +4,29 @@
  */
 import type { GroupId } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
-import { errorFromText, KQueueyError } from "@kqueuey/contract";
+import { type ErrorDetails, KQueueyError } from "@kqueuey/contract";
 import type { RejectionReason } from "@kqueuey/queue";
-import type { EngineReply, EngineRequest, NodeEngine } from "@kqueuey/replica";
+import type {
+  EngineReply,
+  EngineRequest,
+  Failure,
+  FailureReason,
+  NodeEngine,
+} from "@kqueuey/replica";
 import type { Host } from "../../host/host-port.ts";
 import type { CallSignal } from "../call-signal.ts";
 import { withRandomRequestId } from "./request-ids.ts";
 
 /** A reply other than a failure. */
 export type SuccessReply = Exclude<EngineReply, { kind: "failed" } | { kind: "not-leader" }>;
+
+/** The details of the error for each reason of a failure. */
+const DETAILS: Readonly<Record<FailureReason, ErrorDetails>> = {
+  "memory-full": { resource: "memory" },
+  "backlog-full": { reason: "backlog-full", resource: "memory" },
+  "content-changed": { reason: "content-changed" },
+  "partition-unavailable": { reason: "partition-unavailable" },
+};
 
 /**
  * Sends a request to the group's leader. Rejects with the engine's failure, or with CANCELLED if the caller's signal
@@ -35,7 +49,7 @@ export function callEngine(
     const handle = engine.call(group, request, (reply) => {
       isDone = true;
       signal?.removeEventListener("abort", onAbort);
-      if (reply.kind === "failed") reject(errorFromText(reply.code, reply.message));
+      if (reply.kind === "failed") reject(errorOfFailure(reply));
       else if (reply.kind === "not-leader")
         reject(
           new KQueueyError(
@@ -58,6 +72,10 @@ export function callEngine(
     }
     if (!isDone) signal?.addEventListener("abort", onAbort);
   });
+}
+
+function errorOfFailure({ code, message, reason }: Failure): KQueueyError {
+  return new KQueueyError(code, message, { details: { ...(reason && DETAILS[reason]) } });
 }
 
 /** Creates the error for a call whose caller has gone. */
@@ -169,7 +187,12 @@ export function rejectionError(reason: RejectionReason, queue: string): KQueueyE
 export function throwAsPartial(error: unknown): never {
   if (!isNothingStored(error)) throw error;
   const text = `${error.message}; some messages may have been stored: retry the whole batch`;
-  throw new KQueueyError("UNAVAILABLE", text);
+  const { resource } = error.details;
+  throw new KQueueyError(
+    "UNAVAILABLE",
+    text,
+    resource === undefined ? {} : { details: { resource } },
+  );
 }
 
 /** Returns true if a leader has rejected a valid command, and has stored none of its messages. */

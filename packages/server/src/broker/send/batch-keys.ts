@@ -2,7 +2,8 @@
 import {
   BATCH_KEY_WINDOW_MS,
   errorWithReason,
-  KQueueyError,
+  hasReason,
+  type KQueueyError,
   timeOfBatchKey,
 } from "@kqueuey/contract";
 import { asBatchHash, type QueueId, type RequestId } from "@kqueuey/queue";
@@ -23,12 +24,7 @@ export async function withBatchKey<T>(
     throw errorWithReason("batch-expired", text);
   }
   return call().catch((error: unknown) => {
-    // Engine replies carry no details, so only the text distinguishes this case from a lost response.
-    const isChanged =
-      KQueueyError.is(error) &&
-      error.code === "OUTCOME_UNKNOWN" &&
-      error.message.includes("an earlier attempt stored");
-    throw isChanged ? batchChanged() : error;
+    throw hasReason(error, "content-changed") ? batchChanged() : error;
   });
 }
 

@@ -1,6 +1,6 @@
 /** Reads the messages from the reply to a send or a publish. */
 import { must } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { errorWithReason, type KQueueyError } from "@kqueuey/contract";
 import { isReplacement, type SentOutcome, sequence } from "@kqueuey/queue";
 import type { EngineReply, SentMessage } from "@kqueuey/replica";
 
@@ -48,8 +48,8 @@ export function storedByCall(reply: SentReply, storedBelow = 0): Stored {
  * were stored but not which, so no message can be reported as stored.
  */
 export function partiallyStoredError(queue: string): KQueueyError {
-  return new KQueueyError(
-    "OUTCOME_UNKNOWN",
+  return errorWithReason(
+    "content-changed",
     `an earlier attempt stored only some of the messages, and queue ${queue} has changed since: send them in a new call`,
   );
 }
