@@ -97,7 +97,6 @@ async function upgrade(rehearsal: Rehearsal): Promise<void> {
   expect(await operator.json("cluster nodes")).toMatchObject({ level: PREVIOUS_RELEASE.level });
   await site.shell(documented("operate/upgrade", "kqueuey cluster upgrade"));
   expect(await operator.json("cluster nodes")).toMatchObject({ level: CURRENT_LEVEL });
-  await site.shell("kqueuey key set prometheus --allow metrics");
 }
 
 async function scheduleBackups({ site, operator, prometheus }: Rehearsal): Promise<void> {

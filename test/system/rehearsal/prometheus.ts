@@ -19,8 +19,7 @@ export class Prometheus {
   }
 
   async start(): Promise<void> {
-    // Release 1.0.0 does not have the right `metrics`.
-    const create = documented("reference/metrics", "key create").replace("metrics", "watch");
+    const create = documented("reference/metrics", "key create");
     const secret = textAt(JSON.parse(await this.#site.shell(`${create} --json`)), "secret");
     const config = [
       "global: { scrape_interval: 3s, evaluation_interval: 3s }",

@@ -10,7 +10,7 @@ import { identityFlags, run } from "../harness/commands.ts";
 import { prepareCluster } from "../harness/fixture.ts";
 import { expectLevel, waitForGroups } from "./cluster-checks.ts";
 import { buildRelease, GROUPS_LEVEL } from "./earlier-program.ts";
-import { LOWEST_LEVEL, TESTED_RELEASES } from "./releases.ts";
+import { CURRENT_LEVEL, LOWEST_LEVEL, TESTED_RELEASES } from "./releases.ts";
 import { startWith, stopNode } from "./rolling-restart.ts";
 
 test.for(TESTED_RELEASES.filter(({ hasBackups }) => hasBackups))(
@@ -46,7 +46,9 @@ test.for(TESTED_RELEASES.filter(({ hasBackups }) => hasBackups))(
     expect(received.map(({ id, text }) => [id, text])).toEqual([[messageId, "first"]]);
 
     const readsFile = release.level >= GROUPS_LEVEL;
-    const refusal = readsFile ? /format 8.*newer version/ : /has version 2, this program reads 1/;
+    const refusal = readsFile
+      ? new RegExp(`format ${CURRENT_LEVEL}.*newer version`)
+      : /has version 2, this program reads 1/;
     if (readsFile) {
       // The format of the file has not changed, so the release still takes a backup, which is restored below.
       await earlier.run(["backup", file, ...at]);

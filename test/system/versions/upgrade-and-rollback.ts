@@ -73,7 +73,7 @@ export async function expectUpgradeAndRollback(
   await earlier.run(["verify", repository]);
 }
 
-/** Makes calls whose commands or effects change at feature level 8, and leaves one message in a new queue. */
+/** Makes calls whose commands or effects depend on the feature level, and leaves one message in a new queue. */
 async function useLevelDependentCalls(
   cluster: Cluster,
   client: ClusterClient,
@@ -81,13 +81,17 @@ async function useLevelDependentCalls(
 ): Promise<void> {
   await client.createQueue(name);
   const queue = client.queue(name);
-  await expect(queue.send({ body: "unique", slot: "s", replace: false })).rejects.toThrow(
-    /level 8/,
-  );
+  // The lease on a worker's last attempt has another form at level 9.
+  const once = client.queue(`${name}-once`);
+  await client.createQueue(once.name, { attributes: { attempts: 1 } });
+  await once.send({ body: "unique", slot: "s", replace: false });
+  const worker = once.work(() => undefined);
+  await expect.poll(() => worker.stats().completed).toBe(1);
+  await worker.stop();
   await moveCallsOf(client).lockExport(name, "", "holder");
   await queue.sendBatch([KEYED_JOB, { body: "purged", slot: "other", key: "other" }]);
   await queue.tombstone(await queue.receive({ maxMessages: 1, waitMs: 20_000 }));
-  // The purge delays deliveries until this lease would have ended.
+  // The purge cancels this running job.
   await queue.receive({ visibilityTimeoutMs: 2_000, waitMs: 20_000 });
   await client.purgeQueue(name);
   await queue.send("postponed");
