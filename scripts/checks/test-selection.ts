@@ -91,6 +91,7 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/cli/src/render/groups.test.ts",
   "packages/cli/src/work/lambda/lease-observer.test.ts",
   "packages/client/src/admin/history.test.ts",
+  "packages/client/src/leases/lease-growth.test.ts",
   "packages/client/src/leases/lease-manager.test.ts",
   "packages/client/src/resource-leaks.test.ts",
   "packages/client/src/rpc/faults.test.ts",

@@ -75,6 +75,7 @@ import { Pool } from "./connections/pool.ts";
 import { simulatedProcessOf } from "./connections/simulated-process.ts";
 import { transportTrusting, webSocketTransport } from "./connections/websocket-transport.ts";
 import { RenewalThread } from "./leases/renewal-thread.ts";
+import { threadHostOf } from "./leases/thread-host.ts";
 import { importMessages } from "./producer/message-imports.ts";
 import { Producer } from "./producer/producer.ts";
 import { senderConfig } from "./producer/sender.ts";
@@ -219,18 +220,19 @@ class PooledClient implements ClusterClient, MoveCalls {
       },
       transport,
     );
-    // The renewal thread uses HTTP, which may not reach the cluster behind a custom transport.
-    if (options.transport === undefined) {
-      this.#renewalThread = new RenewalThread(
-        transport.timers,
-        () => {
+    const host = threadHostOf(options.transport);
+    if (host !== undefined) {
+      this.#renewalThread = new RenewalThread({
+        host,
+        timers: transport.timers,
+        urls: () => {
           // The thread cannot discover nodes while the main thread is blocked.
           this.#pool.prepareFailover();
           return this.#pool.urls();
         },
         authorization,
         ca,
-      );
+      });
     }
     const limits = {
       timeoutMs: checkRange("timeoutMs", options.timeoutMs ?? 30_000, 1, 2 ** 31 - 1),

@@ -171,6 +171,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
       receipts: this.#receipts,
       timers,
       featureLevel: others.featureLevel,
+      sharedCalls: () => renewalThread?.calls,
     };
     this.#receiver = new Receiver(context, rpc, ids, others.simulatedProcess);
     this.#deps = {
@@ -282,8 +283,8 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
     const { receiver, ...others } = this.#deps;
     let preparing: Promise<unknown> = Promise.resolve();
     const preparingReceiver: WorkerDeps["receiver"] = {
-      receive: (options, isUnshared) => {
-        const messages = receiver.receive(options, isUnshared).then(prepare);
+      receive: (options, poll) => {
+        const messages = receiver.receive(options, poll).then(prepare);
         // Discard the results, or this promise chain would retain every message ever received.
         preparing = Promise.all([preparing, messages.catch(noop)]).then(noop);
         return messages;

@@ -222,7 +222,8 @@ export interface WorkOptions {
   /**
    * The length of a lease, both initially and at each renewal, from 1,000 to 43,200,000 ms. The default is the queue's
    * visibility timeout. Once the client's background thread for lease renewal has reached the cluster, the default is
-   * capped at 10,000 ms, so that the messages of a killed process are redelivered quickly.
+   * capped at three times the job's age, within 10,000 and 300,000 ms, so that the messages of a killed process are
+   * redelivered quickly.
    */
   readonly visibilityTimeoutMs?: number | undefined;
   /** How long each long poll waits, from 0 to 20,000 ms. Default: 20,000. */

@@ -25,6 +25,8 @@ const FIRST_LEVELS = {
   lastAttempt: 6,
   /** A worker does not check for cancellations, and a request to cancel a running job is rejected. */
   cancelRunning: 6,
+  /** The renewal thread cancels a poll without asking for provisional leases. */
+  claims: 9,
 } as const;
 
 type Feature = keyof typeof FIRST_LEVELS;

@@ -15,6 +15,7 @@ import {
 } from "@kqueuey/contract";
 import type { Call } from "../rpc/call.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
+import type { EndSharedCall } from "../rpc/shared-calls.ts";
 import type { DeliveredMessage, DeliveryContext } from "./delivered-message.ts";
 
 /** The lease length that is assumed until a response has shown it. This is the default visibility timeout. */
@@ -26,6 +27,8 @@ interface AbandonedReceive extends Pick<Call<DeliveredMessage[]>, "read"> {
   readonly lostAtMs: number | undefined;
   /** The length of the leases, if it is known. */
   readonly leaseMs: number | undefined;
+  /** Set if the renewal thread knows the poll. */
+  readonly endPoll?: EndSharedCall | undefined;
 }
 
 /** How the attempt that was in flight has ended, or undefined if none was. */
@@ -62,6 +65,7 @@ export class AbandonedReceives {
   add(receive: AbandonedReceive): (last: LastAttempt) => void {
     this.#pending += 1;
     const end = (messages: readonly DeliveredMessage[]): void => {
+      receive.endPoll?.();
       this.release(messages);
       this.#onDone();
     };
@@ -78,7 +82,8 @@ export class AbandonedReceives {
   /** Returns messages without counting the receive. If that fails, they are redelivered when their leases expire. */
   release(messages: readonly DeliveredMessage[]): void {
     this.#pending += messages.length;
-    for (const { receipt } of messages) {
+    for (const { receipt, grant } of messages) {
+      grant?.endPoll?.();
       this.#receipts.add("releaseUnprocessed", { receipt, ms: 0, settle: this.#onDone });
     }
   }

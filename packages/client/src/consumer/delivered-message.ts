@@ -13,6 +13,7 @@ import type {
 import { noop } from "../async/noop.ts";
 import { offers } from "../compatibility/feature-levels.ts";
 import type { LeaseHolder } from "../rpc/call.ts";
+import type { SharedCalls } from "../rpc/shared-calls.ts";
 import { withDeadline } from "../rpc/with-deadline.ts";
 import {
   CALL_RULES,
@@ -22,10 +23,11 @@ import {
   RELEASE_RULES,
 } from "../validation/arguments.ts";
 import type { ParsedData } from "../validation/data-schema.ts";
-import type { LeaseBatch, Leased } from "./lease-batch.ts";
+import type { Grant, LeaseBatch, Leased } from "./lease-batch.ts";
 import { type AttributeRecord, attributeRecordOf } from "./message-metadata.ts";
 import { PackedMessage } from "./packed-message.ts";
 import {
+  type LeaseEnding,
   type OperationArguments,
   type ReceiptAction,
   type ReceiptRef,
@@ -45,6 +47,8 @@ export interface DeliveryContext {
   readonly timers: Timers;
   /** Returns the feature level that all nodes of the cluster support. */
   featureLevel(): number;
+  /** Returns the calls that the renewal thread takes over, if the client has such a thread. */
+  sharedCalls?(): SharedCalls | undefined;
   /** The monotonic time of the latest delivery, if its response said that the queue discards stack traces. */
   discardedStacksAtMs?: number | undefined;
 }
@@ -74,17 +78,41 @@ export class DeliveredMessage implements Message, Leased {
   /** The monotonic time from which a prefetched message must be released instead of started. */
   staleAtMs: number | undefined;
   handlerIndex = 0;
+  /** Whether this is a provisional last attempt that the worker has not claimed yet. */
+  needsClaim = false;
+  /** Whether this is a last attempt after two attempts that ended with the loss of their worker. */
+  isSuspect = false;
+  readonly #grant: Grant | undefined;
+  #ending: LeaseEnding | undefined;
   /** Private, so that cloning a message does not try to clone this callback. */
   #onSettled: (isDeleted: boolean) => void = noop;
 
   /** `respondedMs` is the earliest monotonic time at which the node may have sent the response. */
-  constructor(hot: HotReceivedMessage, context: DeliveryContext, respondedMs: number) {
+  constructor(
+    hot: HotReceivedMessage,
+    context: DeliveryContext,
+    respondedMs: number,
+    grant?: Grant,
+  ) {
+    this.#grant = grant;
     this.#hot = hot;
     this.#context = context;
     this.leaseMs = hot.leaseRemainingMs;
     // Round down, because V8 stores small integers inline but allocates for other numbers, and many messages may be
     // held.
     this.deadlineMs = Math.floor(respondedMs) + hot.leaseRemainingMs;
+  }
+
+  get grant(): Grant | undefined {
+    return this.#grant;
+  }
+
+  get ending(): LeaseEnding | undefined {
+    return this.#ending;
+  }
+
+  set ending(ending: LeaseEnding | undefined) {
+    this.#ending = ending;
   }
 
   get batch(): LeaseBatch | undefined {

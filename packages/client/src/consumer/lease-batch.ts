@@ -3,7 +3,16 @@
  * for which a received message is hidden from other consumers. A message that is finished before its first renewal
  * costs only one array slot.
  */
-import type { ReceiptRef } from "./receipt-operation.ts";
+import type { EndSharedCall } from "../rpc/shared-calls.ts";
+import type { LeaseEnding, ReceiptRef } from "./receipt-operation.ts";
+
+/** What the messages of one response have in common. */
+export interface Grant {
+  /** Whether last attempts are provisional until the worker claims them. */
+  readonly requiresClaims: boolean;
+  /** A worker calls this when it gets the messages. They must not start if the renewal thread has taken the poll. */
+  readonly endPoll: EndSharedCall | undefined;
+}
 
 /** The view of a received message that lease tracking needs. */
 export interface Leased {
@@ -24,6 +33,10 @@ export interface Leased {
   handlerIndex: number;
   /** Whether a tombstone or release has been requested. Its response then determines the outcome of the lease. */
   readonly settled: boolean;
+  /** The tombstone or release that a worker has requested. The lease is renewed until the cluster has responded. */
+  readonly ending?: LeaseEnding | undefined;
+  readonly isLastAttempt?: boolean | undefined;
+  readonly grant?: Grant | undefined;
 }
 
 /** When the leases of a batch are renewed, and the callbacks for their changes. */
@@ -34,6 +47,10 @@ export interface LeasePolicy {
   readonly marginMs: number;
   /** Whether a release at process exit lets the queue's retry policy choose the delay. */
   readonly usesRetryPolicy?: boolean;
+  /** Whether the worker has begun a graceful shutdown. */
+  readonly isStopping?: (() => boolean) | undefined;
+  /** The renewal thread has returned a message that had not started. */
+  returned?(message: Leased): void;
   /** A node reported that the lease has ended. */
   ended(message: Leased): void;
   /** A node reported that the message has been cancelled. Its lease continues. */
@@ -53,8 +70,14 @@ export class LeaseBatch {
   progress: Map<number, string> | undefined;
   /** The number of leases that are still tracked. */
   count: number;
-  /** The lease length that the next renewal requests. */
+  /** When the messages were received, in monotonic milliseconds. */
+  readonly receivedMs: number;
+  /** The lease length without growth, which determines how often the leases are renewed. */
   leaseMs: number;
+  /** How much longer than `leaseMs` the latest renewal was. */
+  growthMs = 0;
+  /** Whether a node has refused the latest renewal with a permanent error. */
+  isRefused = false;
   /** A lower bound on the expiry of all leases in the batch. */
   untilMs: number;
   renewAtMs: number;
@@ -71,8 +94,11 @@ export class LeaseBatch {
   threadBatchId = 0;
   /** The number of leases that the renewal thread believes are still held. */
   threadCount: number;
+  /** The position of the first message's start mark, if the renewal thread tracks the batch. */
+  firstMark = 0;
 
-  constructor(messages: readonly Leased[], leaseMs: number, policy: LeasePolicy) {
+  constructor(messages: readonly Leased[], leaseMs: number, policy: LeasePolicy, nowMs: number) {
+    this.receivedMs = nowMs;
     this.policy = policy;
     this.messages = [...messages];
     this.count = messages.length;
@@ -121,7 +147,8 @@ export class LeaseBatch {
   recomputeDeadlines(): void {
     this.untilMs = Number.POSITIVE_INFINITY;
     for (const { deadlineMs } of this.held()) this.untilMs = Math.min(this.untilMs, deadlineMs);
-    this.renewAtMs = this.untilMs - this.leaseMs * (1 - this.policy.renewAfterFraction);
+    this.renewAtMs =
+      this.untilMs - this.growthMs - this.leaseMs * (1 - this.policy.renewAfterFraction);
   }
 
   /**
@@ -131,6 +158,7 @@ export class LeaseBatch {
   shorten(leaseMs: number, nowMs: number): void {
     this.shortenAtMs = Number.POSITIVE_INFINITY;
     this.leaseMs = leaseMs;
+    this.growthMs = 0;
     for (const message of this.held()) {
       // A lease that expires sooner keeps its deadline until the renewal is confirmed.
       message.deadlineMs = Math.min(message.deadlineMs, nowMs + leaseMs);

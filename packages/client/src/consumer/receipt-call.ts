@@ -89,9 +89,10 @@ function writeRequest(
     case "extend": {
       const request = create(ExtendRequestSchema, {
         ...head,
-        entries: entries.map(({ receipt, ms, progress, keepsDeadline }) => ({
+        entries: entries.map(({ receipt, ms, progress, keepsDeadline, isClaim = false }) => ({
           receiptHandle: handleOf(receipt),
           progress,
+          claim: isClaim,
           ...(keepsDeadline ? { keepDeadline: true } : { visibilityTimeoutMs: Math.trunc(ms) }),
         })),
       });
@@ -105,32 +106,30 @@ function writeRequest(
       encodeReleaseRequest(writer, {
         ...head,
         notBegun: action === "releaseUnprocessed",
-        entries: entries.map(
-          ({
-            receipt,
-            ms,
-            failure = "",
-            stack = "",
-            isFinal = false,
-            usesRetryPolicy = false,
-            holdGroupMs = 0,
-            batchCap = 0,
-          }) => ({
-            receiptHandle: handleOf(receipt),
-            delayMs: Math.trunc(ms),
-            failure,
-            final: isFinal,
-            stack,
-            postpone: action === "postpone",
-            useRetryPolicy: usesRetryPolicy,
-            holdGroupMs: Math.ceil(holdGroupMs),
-            batchCap,
-          }),
-        ),
+        entries: entries.map((entry) => releaseEntryOf(action, entry)),
       });
       return;
     }
   }
+}
+
+/** Returns the `ReleaseEntry` of an operation. */
+export function releaseEntryOf(
+  action: ReceiptAction,
+  operation: ReceiptOperation,
+): Parameters<typeof encodeReleaseRequest>[1]["entries"][number] {
+  return {
+    receiptHandle: handleOf(operation.receipt),
+    delayMs: Math.trunc(operation.ms),
+    failure: operation.failure ?? "",
+    final: operation.isFinal ?? false,
+    stack: operation.stack ?? "",
+    postpone: action === "postpone",
+    useRetryPolicy: operation.usesRetryPolicy ?? false,
+    holdGroupMs: Math.ceil(operation.holdGroupMs ?? 0),
+    batchCap: operation.batchCap ?? 0,
+    crashed: operation.hasCrashed ?? false,
+  };
 }
 
 function handleOf(receipt: ReceiptRef): string {

@@ -40,6 +40,15 @@ export interface ReceiptOperation {
   readonly progress?: string | undefined;
   /** For an extension: only checks the lease, so `ms` does not apply. */
   readonly keepsDeadline?: true | undefined;
+  /** For an extension: claims a provisional last attempt. */
+  readonly isClaim?: true | undefined;
+  /** For a release: the process is exiting, and the message may be the cause. */
+  readonly hasCrashed?: boolean | undefined;
+}
+
+/** An acknowledgement or a release. */
+export interface LeaseEnding extends ReceiptOperation {
+  readonly action: ReceiptAction;
 }
 
 /** The arguments of an operation, without its delivery. */

@@ -90,6 +90,7 @@ export class Receipts {
   readonly #groups = new Map<number, GroupBatchers>();
   /** The number of `limitDrain` calls whose entries are still pending. */
   #drainLimits = 0;
+  #isFlushScheduled = false;
 
   /** `deferMs` is how long a tombstone that no caller awaits may be deferred to share a batch. */
   constructor(queue: string, rpc: RpcClient, ids: RequestIds, deferMs = 0) {
@@ -174,6 +175,17 @@ export class Receipts {
   flush(): void {
     this.completions.flushOnNextTick();
     for (const { unawaited } of this.#groups.values()) unawaited.tombstone.flush();
+  }
+
+  /** Like `flush`, but lets the handlers that are ending together share a batch. */
+  flushOnNextTick(): void {
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    process.nextTick(() => {
+      this.#isFlushScheduled = false;
+      this.completions.flush();
+      for (const { unawaited } of this.#groups.values()) unawaited.tombstone.flush();
+    });
   }
 
   /** Applies the action to all receipts and returns their outcomes in order. Rejects if a whole batch fails. */

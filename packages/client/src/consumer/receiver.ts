@@ -11,9 +11,11 @@ import {
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
 import type { ReceiveOptions } from "../api/types.ts";
+import { offers } from "../compatibility/feature-levels.ts";
 import type { Call } from "../rpc/call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
+import type { EndSharedCall } from "../rpc/shared-calls.ts";
 import { AbandonedReceives, mayHaveLeased } from "./abandoned-receives.ts";
 import { DeliveredMessage, type DeliveryContext } from "./delivered-message.ts";
 import { unpackMessages } from "./packed-message.ts";
@@ -32,14 +34,22 @@ const WORKER = `${hostname()}:${process.pid}`;
  */
 export type Pacing = "limited" | "prioritized" | "free";
 
+/** How a worker polls. */
+export interface WorkerPoll {
+  /** Forces a separate call, for a worker that wants several concurrent polls. */
+  readonly isUnshared: boolean;
+  /** Whether the worker claims last attempts. If not, the poll is an ordinary receive. */
+  readonly claims: boolean;
+}
+
 /** Implements `receive` for one queue. */
 export class Receiver {
   readonly #context: DeliveryContext;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
   readonly #worker: string;
-  /** Shared polls by visibility timeout. The key undefined stands for the queue's default. */
-  readonly #shared = new Map<number | undefined, SharedPolls>();
+  /** Shared polls by visibility timeout, and by whether their callers claim last attempts. */
+  readonly #shared = new Map<string, SharedPolls>();
   readonly #abandoned: AbandonedReceives;
   /** The length of the latest lease that was granted with the queue's visibility timeout. */
   #defaultLeaseMs: number | undefined;
@@ -53,19 +63,21 @@ export class Receiver {
     this.#abandoned = new AbandonedReceives(context.receipts, rpc);
   }
 
-  /** `isUnshared` forces a separate call, for a worker that wants several concurrent polls. */
-  receive(options: ReceiveOptions, isUnshared = false): Promise<DeliveredMessage[]> {
-    if (isUnshared) return this.#receive(options);
+  receive(options: ReceiveOptions, poll?: WorkerPoll): Promise<DeliveredMessage[]> {
+    const claims = poll?.claims === true;
+    if (poll?.isUnshared === true) return this.#receive(options, claims);
     const { maxMessages = 1, waitMs = 0, maxBytes, attemptId, visibilityTimeoutMs } = options;
     // FIFO receives are never shared, because one response could give messages of the same group to two callers.
     const isPlain = maxBytes === undefined && attemptId === undefined;
-    if (!isPlain || isFifoQueueName(this.#context.queue)) return this.#receiveAlone(options);
+    if (!isPlain || isFifoQueueName(this.#context.queue))
+      return this.#receiveAlone(options, claims);
     if (!isShareable(maxMessages, 1, RELAXED_LIMITS.batchEntries.max / 10)) {
-      return this.#receiveAlone(options);
+      return this.#receiveAlone(options, claims);
     }
-    if (!isShareable(waitMs, 1, RELAXED_LIMITS.receiveWaitMs.max)) return this.#receive(options);
+    if (!isShareable(waitMs, 1, RELAXED_LIMITS.receiveWaitMs.max))
+      return this.#receive(options, claims);
     const { signal, timeoutMs } = options;
-    return this.#sharedWith(visibilityTimeoutMs).poll(
+    return this.#sharedWith(visibilityTimeoutMs, claims).poll(
       { maxMessages, waitMs },
       { signal, timeoutMs },
     );
@@ -84,60 +96,56 @@ export class Receiver {
     return this.#abandoned.drained();
   }
 
-  #sharedWith(visibilityTimeoutMs: number | undefined): SharedPolls {
-    let shared = this.#shared.get(visibilityTimeoutMs);
+  #sharedWith(visibilityTimeoutMs: number | undefined, claims: boolean): SharedPolls {
+    const key = `${visibilityTimeoutMs} ${claims}`;
+    let shared = this.#shared.get(key);
     if (shared === undefined) {
       // A program that keeps using new timeouts gains nothing from this cache.
       if (this.#shared.size >= SHARED_TIMEOUTS_MAX) this.#shared.clear();
       shared = new SharedPolls({
         timers: this.#context.timers,
-        receive: (request, signal) => this.#receive({ visibilityTimeoutMs, signal, ...request }),
+        receive: (request, signal) =>
+          this.#receive({ visibilityTimeoutMs, signal, ...request }, claims),
         releaseUnprocessed: (messages) => this.#abandoned.release(messages),
       });
-      this.#shared.set(visibilityTimeoutMs, shared);
+      this.#shared.set(key, shared);
     }
     return shared;
   }
 
   /** A retry is empty at once if the leases of the lost response have ended. A new call then waits for the rest. */
-  async #receiveAlone(options: ReceiveOptions): Promise<DeliveredMessage[]> {
+  async #receiveAlone(options: ReceiveOptions, claims: boolean): Promise<DeliveredMessage[]> {
     const { timers } = this.#context;
     const startedMs = timers.nowMs();
     const response = { wasLost: false };
-    const messages = await this.#receive(options, response);
+    const messages = await this.#receive(options, claims, response);
     if (messages.length > 0 || !response.wasLost) return messages;
     const elapsedMs = Math.ceil(timers.nowMs() - startedMs);
     const { waitMs = 0, timeoutMs } = options;
     if (elapsedMs >= Math.min(waitMs, timeoutMs ?? waitMs)) return messages;
     const rest = { waitMs: waitMs - elapsedMs, timeoutMs: timeoutMs && timeoutMs - elapsedMs };
-    return this.#receiveAlone({ ...options, ...rest });
+    return this.#receiveAlone({ ...options, ...rest }, claims);
   }
 
-  #receive(options: ReceiveOptions, response?: { wasLost: boolean }): Promise<DeliveredMessage[]> {
+  #receive(
+    options: ReceiveOptions,
+    claims: boolean,
+    response?: { wasLost: boolean },
+  ): Promise<DeliveredMessage[]> {
     const { queue, timers } = this.#context;
-    const { visibilityTimeoutMs, waitMs, maxBytes, attemptId, signal } = options;
+    const { visibilityTimeoutMs, waitMs, attemptId, signal } = options;
     const isLongPoll = waitMs !== 0;
     const endsMs = timers.nowMs() + (waitMs ?? 0);
     // Recomputed for each attempt. It stays at least 1 ms, because 0 would turn a long poll into a short poll.
     const waitLeft = () =>
       waitMs && Math.min(waitMs, Math.max(1, Math.ceil(endsMs - timers.nowMs())));
-    const request = {
-      queue,
-      maxMessages: options.maxMessages ?? 1,
-      visibilityTimeoutMs,
-      maxBytes,
-      attemptId,
-      bodiesAsData: true,
-      packed: true,
-      packedMetadata: true,
-      firstAttempt: true,
-      worker: this.#worker,
-      requestId: "",
-      waitMs,
-    };
+    const request = this.#requestOf(options, claims);
     // The queue's default wait time is unknown here, so assume the maximum.
     const longestMs = (waitMs ?? RELAXED_LIMITS.receiveWaitMs.max) + TRANSIT_MS;
     let lostAtMs: number | undefined;
+    let endPoll: EndSharedCall | undefined;
+    const readLate = (bytes: Uint8Array, start: number) =>
+      this.#decode(bytes, start, timers.nowMs());
     const call: Call<DeliveredMessage[]> = {
       method: METHOD.receive,
       queue,
@@ -150,6 +158,7 @@ export class Receiver {
         request.firstAttempt = true;
         lostAtMs = undefined;
         call.partitionKey = request.requestId;
+        if (claims) endPoll = this.#share(request);
       },
       // Whether the long poll may be cancelled and sent again later, to let another poll run. It may not if it has an
       // attempt id, because the second request would get the same messages that the cancelled request is releasing.
@@ -160,8 +169,10 @@ export class Receiver {
         encodeReceiveRequest(writer, request);
         request.firstAttempt = false;
       },
-      read: (bytes, start, { roundTripMs }) => {
-        const messages = this.#decode(bytes, start, timers.nowMs() - roundTripMs);
+      read: (bytes, start, { roundTripMs, isLate }) => {
+        if (isLate === true) return readLate(bytes, start);
+        const messages = this.#decode(bytes, start, timers.nowMs() - roundTripMs, endPoll);
+        if (messages.length === 0) endPoll?.();
         if (response !== undefined) response.wasLost = lostAtMs !== undefined;
         if (lostAtMs !== undefined) this.#restoreLeaseLength(messages, request);
         else if (visibilityTimeoutMs === undefined)
@@ -173,26 +184,79 @@ export class Receiver {
       },
       abandoned: () => {
         const leaseMs = visibilityTimeoutMs ?? this.#defaultLeaseMs;
-        return this.#abandoned.add({ request: { ...request }, read: call.read, lostAtMs, leaseMs });
+        return this.#abandoned.add({
+          request: { ...request },
+          read: readLate,
+          lostAtMs,
+          leaseMs,
+          endPoll,
+        });
       },
     };
     const timeoutMs = options.timeoutMs ?? (isLongPoll ? undefined : longestMs);
     return this.#rpc.call(call, { signal, timeoutMs });
   }
 
-  #decode(bytes: Uint8Array, start: number, respondedMs: number): DeliveredMessage[] {
-    const { messages, packed, pacing, lastAttempts, discardsStacks } = decodeReceiveResponse(
-      bytes,
-      start,
-    );
+  #requestOf(
+    { maxMessages = 1, visibilityTimeoutMs, maxBytes, attemptId, waitMs }: ReceiveOptions,
+    claimsLastAttempts: boolean,
+  ) {
+    return {
+      queue: this.#context.queue,
+      maxMessages,
+      visibilityTimeoutMs,
+      maxBytes,
+      attemptId,
+      bodiesAsData: true,
+      packed: true,
+      packedMetadata: true,
+      firstAttempt: true,
+      claimsLastAttempts,
+      worker: this.#worker,
+      requestId: "",
+      waitMs,
+    };
+  }
+
+  /** Stores the request with which the renewal thread cancels a poll if the main thread blocks. */
+  #share(request: HotReceiveRequest): EndSharedCall | undefined {
+    const calls = this.#context.sharedCalls?.();
+    if (calls === undefined) return undefined;
+    const { queue, maxMessages, visibilityTimeoutMs, maxBytes, worker, requestId } = request;
+    const claimsLastAttempts = offers(this.#context.featureLevel(), "claims") || undefined;
+    const repetition = {
+      queue,
+      maxMessages,
+      visibilityTimeoutMs,
+      maxBytes,
+      worker,
+      requestId,
+      claimsLastAttempts,
+      waitMs: 0,
+      bodiesAsData: true,
+    };
+    return calls.add("Receive", Buffer.from(JSON.stringify(repetition)));
+  }
+
+  #decode(
+    bytes: Uint8Array,
+    start: number,
+    respondedMs: number,
+    endPoll?: EndSharedCall,
+  ): DeliveredMessage[] {
+    const response = decodeReceiveResponse(bytes, start);
+    const { messages, packed, pacing, discardsStacks, requiresClaims = false } = response;
     const all = packed === undefined ? messages : unpackMessages(packed);
     if (pacing === "limited" || pacing === "prioritized") this.#pacing = pacing;
     else if (all.length > 0) this.#pacing = "free";
     this.#context.receipts.isLimited = this.#pacing === "limited";
     if (all.length > 0)
       this.#context.discardedStacksAtMs = discardsStacks ? respondedMs : undefined;
-    const delivered = all.map((hot) => new DeliveredMessage(hot, this.#context, respondedMs));
-    if (lastAttempts !== undefined) markLastAttempts(delivered, lastAttempts);
+    const grant = { requiresClaims, endPoll };
+    const delivered = all.map(
+      (hot) => new DeliveredMessage(hot, this.#context, respondedMs, grant),
+    );
+    markLastAttempts(delivered, response);
     return delivered;
   }
 
@@ -203,10 +267,16 @@ export class Receiver {
   }
 }
 
-function markLastAttempts(messages: readonly DeliveredMessage[], indexes: Uint32Array): void {
-  for (const index of indexes) {
+function markLastAttempts(
+  messages: readonly DeliveredMessage[],
+  { lastAttempts, suspects, requiresClaims = false }: ReturnType<typeof decodeReceiveResponse>,
+): void {
+  for (const index of lastAttempts ?? []) {
     const message = messages[index];
-    if (message !== undefined) message.isLastAttempt = true;
+    if (message === undefined) continue;
+    message.isLastAttempt = true;
+    message.needsClaim = requiresClaims;
+    message.isSuspect = suspects?.includes(index) === true;
   }
 }
 

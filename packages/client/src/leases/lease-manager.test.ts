@@ -71,7 +71,7 @@ test("shortening a batch never lengthens a lease that expires sooner", () => {
     extended: () => {},
     done: () => {},
   };
-  const batch = new LeaseBatch(leases, 30_000, policy);
+  const batch = new LeaseBatch(leases, 30_000, policy, 0);
   batch.shorten(10_000, 30_000);
   expect(leases.map(({ deadlineMs }) => deadlineMs)).toEqual([32_000, 40_000]);
   expect(batch).toMatchObject({ untilMs: 32_000, renewAtMs: 30_000 });

@@ -5,13 +5,16 @@
  * renewal-thread.ts).
  */
 
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 import type { ReceiptOutcome } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { LeaseBatch, type Leased, type LeasePolicy } from "../consumer/lease-batch.ts";
 import type { Receipts } from "../consumer/receipts.ts";
+import { RETRYABLE_CODES } from "../rpc/running-call.ts";
+import { LapsedLeases } from "./lapsed-leases.ts";
+import { grownLeaseMs, type LeaseGrowth } from "./lease-growth.ts";
 import type { RenewalThread } from "./renewal-thread.ts";
 import type { SharedLeases } from "./shared-leases.ts";
 
@@ -29,13 +32,20 @@ const COALESCE_MS = 20;
  */
 const USABLE_MIN_MS = 500;
 const LEASE_MIN_MS = 1_000;
+/** The longest pause after a failed renewal. The grace that follows an outage must not pass unused. */
+const RETRY_MS_MAX = 1_500;
 const RENEWAL_FAILED = "the lease is about to expire and could not be renewed";
 /**
  * Once the renewal thread has connected, leases that use the queue's visibility timeout are shortened to this length,
  * so that the messages of a killed process are redelivered quickly. They are renewed early enough to survive a leader
- * election.
+ * election, and they grow with the age of their job (see lease-growth.ts).
  */
 const SHORT_LEASE_MS = 10_000;
+const GROWN_LEASE_MS_MAX = 300_000;
+/** Growth ends before a renewal would exceed the limit on the total length of a lease. */
+const GROWTH_AGE_MS_MAX = RELAXED_LIMITS.visibilityTimeoutMs.max - 60_000;
+/** A worker that requests short leases does not see the queue's visibility timeout, so it reads it this often. */
+const QUEUE_TIMEOUT_AGE_MS = 60_000;
 const SHORT_LEASE_RENEW_FRACTION = 1 / 3;
 /** When to first check whether the renewal thread has connected, and how often to check again. */
 const SHORTEN_FIRST_MS = 500;
@@ -50,7 +60,7 @@ const CHECK_EVERY_MS = 6_000;
  */
 export const BLOCKED_MAX_MS = 600_000;
 
-/** Called at most once per message, when its lease is lost. The lease is no longer tracked afterwards. */
+/** Called when a lease is lost. It is called again if a lapsed lease is recovered and then lost once more. */
 type OnLost = (message: Leased, error: KQueueyError) => void;
 
 /** The collaborators of a `LeaseManager`. */
@@ -61,7 +71,18 @@ export interface LeaseManagerDeps {
   readonly renewalThread: RenewalThread | undefined;
 }
 
+/** What a `LeaseManager` needs from a worker. A `messages()` loop has none of this. */
+interface LeaseWorker {
+  readonly handlerTimeoutMs: number | undefined;
+  readonly isStopping: () => boolean;
+  /** Called for an unstarted message that the renewal thread has returned. Its lease is no longer tracked. */
+  returned(message: Leased): void;
+  /** Resolves to the queue's visibility timeout. */
+  readQueueTimeoutMs(): Promise<number>;
+}
+
 interface LeaseManagerOptions {
+  readonly worker?: LeaseWorker;
   /** How long leases are renewed while the main thread is blocked. */
   readonly blockedMaxMs?: number;
   /**
@@ -93,8 +114,13 @@ export class LeaseManager {
   readonly #shared: SharedLeases | undefined;
   readonly #usesRetryPolicy: LeaseManagerOptions["usesRetryPolicy"];
   readonly #cancellations: LeaseManagerOptions["cancellations"];
-  /** Whether the queue's visibility timeout is long enough to be shortened. */
-  #isLong = false;
+  readonly #worker: LeaseWorker | undefined;
+  readonly #lapsed: LapsedLeases;
+  /** The queue's visibility timeout once it has been long enough to be shortened, and when it was last read. */
+  #queueTimeoutMs = 0;
+  #queueTimeoutReadMs = Number.POSITIVE_INFINITY;
+  /** See `LeaseGrowth.ageMaxMs`. The lease of a handler that ignores its timeout must expire soon after it. */
+  #ageMaxMs: number;
   /** Whether the queue's visibility timeout is too short to be usable. */
   #isShort = false;
   readonly #batches = new Set<LeaseBatch>();
@@ -113,6 +139,14 @@ export class LeaseManager {
     this.#renewalThread = blockedMaxMs > 0 ? deps.renewalThread : undefined;
     this.#blockedMaxMs = blockedMaxMs;
     this.#shared = options.shared;
+    this.#worker = options.worker;
+    const timeoutMs = options.worker?.handlerTimeoutMs ?? GROWTH_AGE_MS_MAX;
+    this.#ageMaxMs = Math.min(GROWTH_AGE_MS_MAX, timeoutMs + SHORT_LEASE_MS);
+    this.#lapsed = new LapsedLeases({
+      timers: deps.timers,
+      receipts: deps.receipts,
+      recovered: (message, leaseMs) => this.#addBatch([message], leaseMs, false),
+    });
     this.#shortensLeases =
       shortensLeases && this.#shared === undefined && this.#renewalThread !== undefined;
   }
@@ -120,30 +154,74 @@ export class LeaseManager {
   /** The visibility timeout that the next receive should request, or undefined for the queue's default. */
   get firstLeaseMs(): number | undefined {
     if (this.#isShort) return LEASE_MIN_MS;
-    return this.#isLong && this.#renewalThread?.isConnected === true ? SHORT_LEASE_MS : undefined;
+    const isLong = this.#queueTimeoutMs > SHORT_LEASE_MS;
+    return isLong && this.#renewalThread?.isConnected === true ? SHORT_LEASE_MS : undefined;
   }
 
   /**
    * Renews the leases of `messages`, which were received together, until they are dropped. If `leaseMs` is undefined,
-   * renewals request the length that was granted.
+   * renewals request the length that was granted. See `RenewalOptions` for `isReturnable`.
    */
-  track(messages: readonly DeliveredMessage[], leaseMs: number | undefined): void {
+  track(
+    messages: readonly DeliveredMessage[],
+    leaseMs: number | undefined,
+    isReturnable = false,
+  ): void {
     const [first] = messages;
     if (first === undefined) return;
     const requestedMs = leaseMs ?? Math.max(LEASE_MIN_MS, first.leaseMs);
     this.#isShort ||= leaseMs === undefined && first.leaseMs < USABLE_MIN_MS;
+    this.#addBatch(messages, requestedMs, isReturnable);
+  }
+
+  #addBatch(messages: readonly Leased[], requestedMs: number, isReturnable: boolean): void {
+    const nowMs = this.#timers.nowMs();
     const shouldShorten = this.#shortensLeases && requestedMs > SHORT_LEASE_MS;
-    this.#isLong ||= shouldShorten;
     const shortMs = shouldShorten ? SHORT_LEASE_MS : requestedMs;
-    const batch = new LeaseBatch(messages, requestedMs, this.#policyFor(shortMs));
-    if (shouldShorten) batch.shortenAtMs = this.#timers.nowMs() + SHORTEN_FIRST_MS;
+    const batch = new LeaseBatch(messages, requestedMs, this.#policyFor(shortMs), nowMs);
+    if (shouldShorten) {
+      batch.shortenAtMs = nowMs + SHORTEN_FIRST_MS;
+      this.#queueTimeoutMs = requestedMs;
+      this.#queueTimeoutReadMs = nowMs;
+    }
     this.#scheduleCheck(batch);
     this.#batches.add(batch);
     this.#wakeBy(batch.dueMs);
     this.#renewalThread?.track(batch, messages, {
-      leaseMs: shortMs,
       blockedMaxMs: this.#blockedMaxMs,
+      isReturnable,
+      ...this.#growthOf(shortMs),
     });
+  }
+
+  #growthOf(leaseMs: number): LeaseGrowth {
+    const longestMs = Math.min(GROWN_LEASE_MS_MAX, this.#queueTimeoutMs);
+    return { leaseMs, longestMs, ageMaxMs: this.#ageMaxMs };
+  }
+
+  /** Returns the leases to their shortest length, because the worker is about to leave them to expire. */
+  endGrowth(): void {
+    this.#ageMaxMs = 0;
+    const nowMs = this.#timers.nowMs();
+    for (const batch of this.#batches) {
+      if (batch.growthMs === 0) continue;
+      batch.shortenAtMs = nowMs;
+      this.#wakeBy(nowMs);
+    }
+  }
+
+  /** Must be called just before a returnable message starts. If it returns false, the message must not start. */
+  mayStart(message: Leased): boolean {
+    return this.#renewalThread?.mayStart(message) ?? true;
+  }
+
+  get lapsed(): Pick<LapsedLeases, "size" | "has"> {
+    return this.#lapsed;
+  }
+
+  /** Whether the lease is tracked, or has lapsed and may still be recovered. */
+  mayHold(message: Leased): boolean {
+    return message.batch !== undefined || this.#lapsed.has(message);
   }
 
   /** Whether enough of the lease is left to start processing the message. */
@@ -166,7 +244,10 @@ export class LeaseManager {
   /** Stops tracking a lease. Returns false if it was not tracked. */
   drop(message: Leased): boolean {
     const { batch } = message;
-    if (batch === undefined) return false;
+    if (batch === undefined) {
+      this.#lapsed.delete(message);
+      return false;
+    }
     batch.drop(message);
     if (batch.count === 0) this.#batches.delete(batch);
     this.#renewalThread?.dropped(batch);
@@ -175,6 +256,7 @@ export class LeaseManager {
 
   /** Stops tracking all leases. */
   close(): void {
+    this.#lapsed.clear();
     for (const batch of this.#batches) for (const message of batch.held()) this.drop(message);
     this.#cancelWake();
     this.#cancelWake = noop;
@@ -184,7 +266,7 @@ export class LeaseManager {
   /** Checks synchronously whether a lease is lost, which also works when timers could not run for a while. */
   checkLease(message: DeliveredMessage): void {
     this.#renewalThread?.collect();
-    if (message.batch !== undefined && this.#isLost(message)) this.#lose(message, RENEWAL_FAILED);
+    if (message.batch !== undefined && this.#isLost(message)) this.#lapse(message);
   }
 
   #policyFor(leaseMs: number): LeasePolicy {
@@ -192,6 +274,11 @@ export class LeaseManager {
       renewAfterFraction: this.#shortensLeases ? SHORT_LEASE_RENEW_FRACTION : 1 / 2,
       marginMs: Math.min(MARGIN_MAX_MS, Math.max(MARGIN_MIN_MS, leaseMs / 10)),
       usesRetryPolicy: this.#usesRetryPolicy?.() === true,
+      isStopping: this.#worker?.isStopping,
+      returned: (message) => {
+        this.drop(message);
+        this.#worker?.returned(message);
+      },
       ended: (message) => this.#onLeaseEnded(message, "the lease has ended"),
       cancelled: this.#cancellations?.cancelled,
       extended: (message) => {
@@ -219,17 +306,14 @@ export class LeaseManager {
     this.#cancelWake();
     this.#wakeAtMs = atMs;
     const delayMs = Math.max(0, atMs - this.#timers.nowMs());
-    this.#cancelWake = this.#timers.schedule(delayMs, () => {
-      this.#wakeAtMs = Number.POSITIVE_INFINITY;
-      this.#wake();
-    });
+    this.#cancelWake = this.#timers.schedule(delayMs, () => this.#wake());
   }
 
   #wake(): void {
     this.#renewalThread?.collect();
     const nowMs = this.#timers.nowMs();
     for (const batch of [...this.#batches]) {
-      for (const message of batch.lostAt(nowMs)) this.#lose(message, RENEWAL_FAILED);
+      for (const message of batch.lostAt(nowMs)) this.#lapse(message);
       if (batch.count === 0) continue;
       if (nowMs >= batch.lostMs) batch.recomputeDeadlines();
       if (batch.renewing > 0) continue;
@@ -237,6 +321,7 @@ export class LeaseManager {
       if (nowMs + COALESCE_MS >= batch.renewAtMs) this.#renew(batch);
       if (nowMs >= batch.checkAtMs) this.#check(batch);
     }
+    this.#wakeAtMs = Number.POSITIVE_INFINITY;
     let nextMs = Number.POSITIVE_INFINITY;
     for (const { dueMs } of this.#batches) nextMs = Math.min(nextMs, dueMs);
     if (this.#batches.size > 0) this.#wakeBy(nextMs);
@@ -278,7 +363,10 @@ export class LeaseManager {
   }
 
   #renew(batch: LeaseBatch): void {
-    const { leaseMs } = batch;
+    const ageMs = this.#timers.nowMs() - batch.receivedMs;
+    const leaseMs = grownLeaseMs(this.#growthOf(batch.leaseMs), ageMs);
+    batch.growthMs = leaseMs - batch.leaseMs;
+    this.#refreshQueueTimeout();
     const due = this.#shorterThan(leaseMs, batch);
     if (due.length === 0) {
       batch.recomputeDeadlines();
@@ -291,26 +379,32 @@ export class LeaseManager {
     const onResponse = (message: Leased, outcome: ReceiptOutcome, sentMs: number): void => {
       const hasRaced = this.#racedRenewal.delete(message);
       anyRaced ||= hasRaced;
+      // This renewal may have replaced a longer one of the thread, whose report must not be applied afterwards.
+      if (batch.renewing === due.length) this.#renewalThread?.collect();
       if (outcome.outcome === "effective") {
         const { deadlineMs } = message;
         // If the handler extended the lease while this renewal was in flight, the node may have applied the two in
         // either order. Assume that the shorter lease is in effect.
         const latestMs = this.#timers.nowMs() + leaseMs;
         const renewedMs = hasRaced ? deadlineMs : Math.max(deadlineMs, sentMs + leaseMs);
-        message.deadlineMs = Math.min(latestMs, renewedMs);
+        if (message.batch === batch) message.deadlineMs = Math.min(latestMs, renewedMs);
         this.#renewalThread?.renewed(message);
         if (outcome.isCancelled) batch.policy.cancelled?.(message);
-      } else if (outcome.outcome === "error") hasFailed = true;
-      else this.#onLeaseEnded(message, `the lease has ended: the receipt is ${outcome.outcome}`);
+      } else if (outcome.outcome === "error") {
+        hasFailed = true;
+        batch.isRefused ||= !RETRYABLE_CODES.has(outcome.error.code);
+      } else this.#onLeaseEnded(message, `the lease has ended: the receipt is ${outcome.outcome}`);
       batch.renewing -= 1;
       if (batch.renewing > 0 || batch.count === 0) return;
       const nowMs = this.#timers.nowMs();
+      batch.isRefused &&= hasFailed;
       // Renew again at once, before the shorter lease is considered lost.
       if (anyRaced) batch.renewAtMs = nowMs;
       else batch.recomputeDeadlines();
       // After a failure, retry with a pause. The retries end when the lease is considered lost, even if the error is
       // permanent.
-      if (hasFailed && !anyRaced) batch.renewAtMs = nowMs + Math.max(100, leaseMs / 20);
+      if (hasFailed && !anyRaced)
+        batch.renewAtMs = nowMs + Math.min(RETRY_MS_MAX, Math.max(100, batch.leaseMs / 20));
       this.#wakeBy(batch.dueMs);
     };
     const extend = (message: Leased): void => {
@@ -333,6 +427,16 @@ export class LeaseManager {
     }
   }
 
+  #refreshQueueTimeout(): void {
+    const nowMs = this.#timers.nowMs();
+    if (nowMs - this.#queueTimeoutReadMs < QUEUE_TIMEOUT_AGE_MS) return;
+    this.#queueTimeoutReadMs = nowMs;
+    // An access key that may not describe the queue keeps the earlier value.
+    this.#worker?.readQueueTimeoutMs().then((ms) => {
+      this.#queueTimeoutMs = ms;
+    }, noop);
+  }
+
   /** Returns the messages whose leases a renewal would lengthen. A handler may have extended its own lease further. */
   #shorterThan(leaseMs: number, batch: LeaseBatch): Leased[] {
     const latestMs = this.#timers.nowMs() + leaseMs;
@@ -347,11 +451,26 @@ export class LeaseManager {
   #onLeaseEnded(message: Leased, reason: string): void {
     // The cause may be the message's own tombstone or release, whose response has not arrived yet.
     if (message.settled || (this.#shared !== undefined && message.isStarted)) this.drop(message);
-    else this.#lose(message, reason);
+    else if (this.drop(message)) this.#reportLoss(message, reason);
   }
 
-  #lose(message: Leased, reason: string): void {
+  /**
+   * Gives up a lease whose deadline is near. A worker keeps trying to renew it, unless the job itself is the cause: it
+   * has blocked the process for too long, or has reached the limit of a lease. Such a job must use its attempt.
+   */
+  #lapse(message: Leased): void {
+    const { batch } = message;
+    if (batch === undefined) return;
+    const toleratedMs = this.#renewalThread?.isConnected === true ? this.#blockedMaxMs : 0;
+    const wasHung =
+      this.#timers.nowMs() - this.#wakeAtMs > Math.max(toleratedMs, batch.leaseMs / 4);
     if (!this.drop(message)) return;
+    if (this.#worker !== undefined && message.isStarted && !wasHung && !batch.isRefused)
+      this.#lapsed.add(message, batch.leaseMs);
+    this.#reportLoss(message, RENEWAL_FAILED);
+  }
+
+  #reportLoss(message: Leased, reason: string): void {
     const details = { messageId: message.id };
     this.#onLost(message, new KQueueyError("RECEIPT_STALE", reason, { details }));
   }

@@ -9,6 +9,11 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Timers } from "../api/transport.ts";
 import { LeaseBatch, type Leased } from "../consumer/lease-batch.ts";
 import { RenewalThread } from "./renewal-thread.ts";
+import { WORKER_THREADS } from "./thread-host.ts";
+
+function createThread(timers: Timers, urls: () => string[], ca?: string): RenewalThread {
+  return new RenewalThread({ host: WORKER_THREADS, timers, urls, authorization: undefined, ca });
+}
 
 function trackLease(thread: RenewalThread, nowMs: number): Leased {
   const lease: Leased = {
@@ -32,8 +37,14 @@ function trackLease(thread: RenewalThread, nowMs: number): Leased {
     extended: () => {},
     done: () => {},
   };
-  const batch = new LeaseBatch([lease], 30_000, policy);
-  thread.track(batch, [lease], { leaseMs: 30_000, blockedMaxMs: 60_000 });
+  const batch = new LeaseBatch([lease], 30_000, policy, nowMs);
+  thread.track(batch, [lease], {
+    leaseMs: 30_000,
+    longestMs: 0,
+    ageMaxMs: 0,
+    isReturnable: false,
+    blockedMaxMs: 60_000,
+  });
   return lease;
 }
 
@@ -44,7 +55,7 @@ test("a renewal thread that has crashed is no longer reported as connected", asy
   let url = `ws://127.0.0.1:${port}${STREAM_PATH}`;
   let nowMs = 10_000;
   const timers: Timers = { nowMs: () => nowMs, schedule: () => () => {} };
-  const thread = new RenewalThread(timers, () => [url], undefined);
+  const thread = createThread(timers, () => [url]);
   const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => {
     warned.mockRestore();
@@ -71,11 +82,7 @@ test("a lease that was renewed just before the machine was suspended for an hour
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
   const timers: Timers = { nowMs: () => performance.now() + suspendedMs, schedule: () => () => {} };
-  const thread = new RenewalThread(
-    timers,
-    () => [`ws://127.0.0.1:${port}${STREAM_PATH}`],
-    undefined,
-  );
+  const thread = createThread(timers, () => [`ws://127.0.0.1:${port}${STREAM_PATH}`]);
   onTestFinished(() => {
     thread.close();
     server.closeAllConnections();
@@ -93,7 +100,7 @@ test("a lease that was renewed just before the machine was suspended for an hour
 test("all clients that hold leases share one exit listener", () => {
   const timers: Timers = { nowMs: () => 0, schedule: () => () => {} };
   const before = process.listenerCount("exit");
-  const threads = [1, 2, 3].map(() => new RenewalThread(timers, () => [], undefined));
+  const threads = [1, 2, 3].map(() => createThread(timers, () => []));
   for (const thread of threads) trackLease(thread, 0);
   expect(process.listenerCount("exit")).toBe(before + 1);
   for (const thread of threads) thread.close();
@@ -114,12 +121,7 @@ async function startWithTls(ca: string | undefined): Promise<RenewalThread> {
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
   const timers: Timers = { nowMs: () => performance.now(), schedule: () => () => {} };
-  const thread = new RenewalThread(
-    timers,
-    () => [`wss://127.0.0.1:${port}${STREAM_PATH}`],
-    undefined,
-    ca,
-  );
+  const thread = createThread(timers, () => [`wss://127.0.0.1:${port}${STREAM_PATH}`], ca);
   onTestFinished(() => {
     thread.close();
     server.closeAllConnections();
@@ -176,11 +178,7 @@ test("the renewal thread sends a handler's progress with its renewals", async ()
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
   const timers: Timers = { nowMs: () => performance.now(), schedule: () => () => {} };
-  const thread = new RenewalThread(
-    timers,
-    () => [`ws://127.0.0.1:${port}${STREAM_PATH}`],
-    undefined,
-  );
+  const thread = createThread(timers, () => [`ws://127.0.0.1:${port}${STREAM_PATH}`]);
   onTestFinished(() => {
     thread.close();
     server.closeAllConnections();

@@ -5,59 +5,59 @@
  * the first lease and ends after an idle period. If the process exits while leases are held, the thread releases the
  * messages first. If no thread can be started, the client emits a warning and works without one.
  */
-import tls from "node:tls";
-import {
-  MessageChannel,
-  type MessagePort,
-  receiveMessageOnPort,
-  Worker,
-} from "node:worker_threads";
 import { STREAM_PATH } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
+import { noop } from "../async/noop.ts";
 import type { LeaseBatch, Leased } from "../consumer/lease-batch.ts";
 import { receiptRunsOf } from "../consumer/packed-message.ts";
-import { defaultRetryDelay } from "../failures/retry-delays.ts";
-import { LEASE_THREAD } from "../gen/lease-thread.ts";
-import { addExitHook, removeExitHook } from "./exit-hooks.ts";
-import type { FromThread, Release, Renewal, ThreadData, ToThread } from "./renewal-thread-main.ts";
+import { SharedCalls } from "../rpc/shared-calls.ts";
+import { exitCallsOf } from "./exit-calls.ts";
+import type { LeaseGrowth } from "./lease-growth.ts";
 import { batchIdAfter, SharedRing } from "./shared-ring.ts";
-import { hrtimeMs, ThreadTime } from "./thread-time.ts";
+import { NO_MARKS, StartMarks } from "./start-marks.ts";
+import type { ThreadHost, ThreadLink, ThreadStart } from "./thread-host.ts";
+import type { FromThread, LeaseRef, Renewal, ToThread } from "./thread-messages.ts";
+import { ThreadTime } from "./thread-time.ts";
 
-/** Ended leases are reported to the thread after this delay, so that one report covers many leases. */
-const REPORT_DELAY_MS = 200;
+/** The interval of the main thread's heartbeat. Ended leases are reported with it, so that one report covers many. */
+const TICK_MS = 200;
 /** How long a thread without leases is kept alive. */
 const IDLE_MS = 10_000;
-/** How long process exit may be delayed to release messages. */
-const EXIT_TIMEOUT_MS = 3_000;
+/** See `headStartMs`. The time is enough for a receive and a claim. */
+const HEAD_START_MS = 100;
 /** Node addresses rarely change, so they are resent with new and renewed leases at most this often. */
 const ADDRESSES_EVERY_MS = 1_000;
-/** The maximum number of entries in one release request. */
-const RELEASE_MAX = 1_000;
 /** At most this many progress reports per window go to the thread, so that a tight loop cannot flood it. */
 const PROGRESS_REPORTS_MAX = 100;
 const PROGRESS_WINDOW_MS = 100;
 
 /** How the thread renews the leases of one batch. */
-export interface RenewalOptions {
-  readonly leaseMs: number;
+export interface RenewalOptions extends LeaseGrowth {
   readonly blockedMaxMs: number;
+  /** Whether the thread may return the jobs that have not started. Their holder must then call `mayStart`. */
+  readonly isReturnable: boolean;
+}
+
+interface RenewalThreadDeps extends Pick<ThreadStart, "authorization" | "ca"> {
+  readonly host: ThreadHost;
+  readonly timers: Timers;
+  /** Returns the nodes' WebSocket URLs in order of preference. */
+  urls(): readonly string[];
 }
 
 interface Thread {
-  readonly worker: Worker;
-  readonly port: MessagePort;
+  readonly link: ThreadLink;
   readonly ring: SharedRing;
-  /** A shared flag that wakes the thread from its sleep. */
-  readonly wakeFlag: Int32Array;
+  readonly marks: StartMarks;
+  readonly heartbeat: Int32Array;
 }
 
 /** The main thread's handle on one client's renewal thread. */
 export class RenewalThread {
   readonly #timers: Timers;
   readonly #time: ThreadTime;
-  readonly #urls: () => readonly string[];
-  readonly #authorization: string | undefined;
-  readonly #ca: string | undefined;
+  readonly #deps: RenewalThreadDeps;
+  #calls: SharedCalls | undefined;
   readonly #batches = new Map<number, LeaseBatch>();
   #lastId = 0;
   #thread: Thread | undefined;
@@ -67,26 +67,25 @@ export class RenewalThread {
   #progressReports = 0;
   #progressWindowEndsMs = Number.NEGATIVE_INFINITY;
   #ended: number[] = [];
-  #changesLater: NodeJS.Timeout | undefined;
-  #idle: NodeJS.Timeout | undefined;
+  #hasDropped = false;
+  #idleMs = 0;
+  #cancelTick: () => void = noop;
+  /** The queue of the job that started last, which has probably caused any block that follows. */
+  #lastStartedQueue = "";
+  #headStart: { readonly over: string; readonly endsMs: number } | undefined;
   #isReportScheduled = false;
   #addressesDueMs = Number.NEGATIVE_INFINITY;
 
-  /**
-   * `urls` returns the nodes' WebSocket URLs in order of preference. `authorization` is the HTTP header value, and `ca`
-   * is the client's `tls.ca`.
-   */
-  constructor(
-    timers: Timers,
-    urls: () => readonly string[],
-    authorization: string | undefined,
-    ca?: string,
-  ) {
-    this.#authorization = authorization;
-    this.#ca = ca;
-    this.#timers = timers;
-    this.#time = new ThreadTime(timers);
-    this.#urls = urls;
+  constructor(deps: RenewalThreadDeps) {
+    this.#deps = deps;
+    this.#timers = deps.timers;
+    this.#time = new ThreadTime(deps.timers, () => deps.host.sharedMs());
+  }
+
+  /** The calls that the thread takes over from a blocked main thread. The table outlives an idle thread. */
+  get calls(): SharedCalls {
+    this.#calls ??= new SharedCalls();
+    return this.#calls;
   }
 
   /** Registers a batch and its messages. When this returns, the thread can see them even if the main thread blocks. */
@@ -99,13 +98,39 @@ export class RenewalThread {
     batch.threadBatchId = id;
     this.#batches.set(id, batch);
     this.#refreshAddresses();
-    const times = { untilMs: this.#time.toShared(batch.untilMs), ...options };
+    const firstMark = options.isReturnable ? thread.marks.add(id, messages.length) : NO_MARKS;
+    batch.firstMark = firstMark;
+    const untilMs = this.#time.toShared(batch.untilMs);
+    const receivedMs = untilMs - batch.untilMs + batch.receivedMs;
+    const spec = { id, queue, firstMark, untilMs, receivedMs, ...options };
     const runs = receiptRunsOf(messages.map(({ receipt }) => receipt)) ?? [];
     const [run] = runs;
     // Nearly always, all messages come from one packed response and fit into the ring.
-    if (runs.length === 1 && run !== undefined && thread.ring.write(id, queue, run, times)) return;
+    if (runs.length === 1 && run !== undefined && thread.ring.write(spec, run)) return;
     const receipts = messages.map(({ receiptHandle }) => receiptHandle);
-    this.#post({ added: { id, queue, receipts, ...times } });
+    this.#post({ added: { receipts, ...spec } });
+  }
+
+  /** Keeps the thread from returning a job. Returns false if it has already done so. */
+  mayStart(message: Leased): boolean {
+    const { batch, batchIndex } = message;
+    if (batch === undefined) return false;
+    if (batch.threadBatchId !== 0 && batch.firstMark !== NO_MARKS) {
+      const mark = this.#thread?.marks.start(batch.threadBatchId, batch.firstMark + batchIndex);
+      if (mark !== "started") this.collect();
+      if (mark === "returned" || message.batch === undefined) return false;
+    }
+    this.#lastStartedQueue = message.queue;
+    return true;
+  }
+
+  /**
+   * Returns how long the workers of a queue should wait before they poll. If their job has blocked the process, and the
+   * thread has returned another queue's jobs, that queue goes first. It could otherwise lose its jobs every time.
+   */
+  headStartMs(queue: string): number {
+    this.collect();
+    return this.#headStart?.over === queue ? this.#headStart.endsMs - this.#timers.nowMs() : 0;
   }
 
   #refreshAddresses(): void {
@@ -129,6 +154,7 @@ export class RenewalThread {
       batch: batch.threadBatchId,
       at,
       untilMs: this.#time.toShared(deadlineMs),
+      growthMs: batch.growthMs,
       progress: batch.progress?.get(at),
     });
     if (this.#isReportScheduled) return;
@@ -156,12 +182,10 @@ export class RenewalThread {
   dropped(batch: LeaseBatch): void {
     const { threadBatchId, count } = batch;
     if (threadBatchId === 0) return;
-    this.#changesLater ??= setTimeout(() => this.#reportChanges(), REPORT_DELAY_MS).unref();
+    this.#hasDropped = true;
     if (count > 0) return;
     this.#batches.delete(threadBatchId);
     this.#ended.push(threadBatchId);
-    if (this.#batches.size > 0) return;
-    this.#idle ??= setTimeout(() => this.#endIdle(), IDLE_MS).unref();
   }
 
   /** Whether the thread has reached a node. Until it has, it may be unable to renew leases. */
@@ -173,78 +197,78 @@ export class RenewalThread {
   /** Applies the renewals and losses that the thread has reported, for example while the main thread was blocked. */
   collect(): void {
     while (this.#thread !== undefined) {
-      const received: { message: FromThread } | undefined = receiveMessageOnPort(this.#thread.port);
-      if (received === undefined) return;
-      const { leases, renewal, isConnected = false, failure } = received.message;
+      const report = this.#thread.link.receive();
+      if (report === undefined) return;
+      const {
+        renewed,
+        ended = [],
+        cancelled = [],
+        returned,
+        isConnected = false,
+        failure,
+      } = report;
       if (failure !== undefined) {
         const text = `a lease could not be renewed while a handler blocked the event loop: ${failure}`;
         process.emitWarning(text, "KQueueyWorkerWarning");
       }
-      const untilMs = renewal && this.#time.toClient(renewal.untilMs, renewal.sentMs);
       this.#isConnected ||= isConnected;
-      const changed = new Set<LeaseBatch>();
-      for (const { batch: id, at } of leases) {
-        const batch = this.#batches.get(id);
-        const message = batch?.messages[at];
-        if (batch === undefined || message === undefined) continue;
-        if (untilMs === undefined) batch.policy.ended(message);
-        else {
-          message.deadlineMs = Math.max(message.deadlineMs, untilMs);
-          changed.add(batch);
-        }
-      }
-      for (const batch of changed) batch.recomputeDeadlines();
-      this.#notifyCancelled(received.message);
+      if (renewed !== undefined) this.#applyRenewals(renewed);
+      if (returned !== undefined && returned.queue !== this.#lastStartedQueue)
+        this.#headStart = {
+          over: this.#lastStartedQueue,
+          endsMs: this.#timers.nowMs() + HEAD_START_MS,
+        };
+      this.#notify("returned", returned?.leases ?? []);
+      this.#notify("ended", ended);
+      this.#notify("cancelled", cancelled);
     }
   }
 
-  #notifyCancelled({ cancelled = [] }: FromThread): void {
-    for (const { batch: id, at } of cancelled) {
+  #applyRenewals({ sentMs, leases }: NonNullable<FromThread["renewed"]>): void {
+    const fromMs = this.#time.toClient(sentMs, sentMs);
+    const changed = new Set<LeaseBatch>();
+    for (const { batch: id, at, lengthMs } of leases) {
+      const batch = this.#batches.get(id);
+      const message = batch?.messages[at];
+      if (batch === undefined || message === undefined) continue;
+      // The node may still apply a shorter renewal that the main thread has in flight.
+      if (batch.renewing === 0) batch.growthMs = Math.max(0, lengthMs - batch.leaseMs);
+      const untilMs = fromMs + Math.min(lengthMs, batch.leaseMs + batch.growthMs);
+      message.deadlineMs = Math.max(message.deadlineMs, untilMs);
+      changed.add(batch);
+    }
+    for (const batch of changed) batch.recomputeDeadlines();
+  }
+
+  #notify(event: "returned" | "ended" | "cancelled", leases: readonly LeaseRef[]): void {
+    for (const { batch: id, at } of leases) {
       const message = this.#batches.get(id)?.messages[at];
-      message?.batch?.policy.cancelled?.(message);
+      message?.batch?.policy[event]?.(message);
     }
   }
 
   close(): void {
-    clearTimeout(this.#changesLater);
-    clearTimeout(this.#idle);
-    this.#idle = undefined;
-    this.#changesLater = undefined;
+    this.#cancelTick();
     for (const batch of this.#batches.values()) batch.threadBatchId = 0;
     this.#batches.clear();
     this.#renewed = [];
     this.#ended = [];
-    const thread = this.#thread;
+    this.#thread?.link.close();
     this.#thread = undefined;
-    removeExitHook(this.#releaseOnExit);
-    thread?.port.close();
-    void thread?.worker.terminate();
   }
 
-  /**
-   * Releases the held messages on an uncaught exception or `process.exit`. No asynchronous code runs on the main thread
-   * at that point, so it blocks while the renewal thread sends the requests.
-   */
-  readonly #releaseOnExit = (): void => {
-    const releases = [...this.#batches.values()].flatMap(releasesOf);
-    if (releases.length === 0) return;
-    const done = new SharedArrayBuffer(4);
-    this.#post({ exit: { releases, done } });
-    if (this.#thread !== undefined) {
-      Atomics.store(this.#thread.wakeFlag, 0, 1);
-      Atomics.notify(this.#thread.wakeFlag, 0);
-    }
-    Atomics.wait(new Int32Array(done), 0, 0, EXIT_TIMEOUT_MS);
+  readonly #tick = (): void => {
+    if (this.#thread === undefined) return;
+    Atomics.add(this.#thread.heartbeat, 0, 1);
+    this.#cancelTick = this.#deps.host.schedule(TICK_MS, this.#tick);
+    this.collect();
+    if (this.#hasDropped) this.#reportChanges();
+    this.#idleMs = this.#batches.size === 0 ? this.#idleMs + TICK_MS : 0;
+    if (this.#idleMs >= IDLE_MS) this.close();
   };
 
-  #endIdle(): void {
-    this.#idle = undefined;
-    if (this.#batches.size === 0) this.close();
-  }
-
   #reportChanges(): void {
-    clearTimeout(this.#changesLater);
-    this.#changesLater = undefined;
+    this.#hasDropped = false;
     const remaining = [...this.#batches.values()].flatMap((batch) => {
       if (batch.count === batch.threadCount) return [];
       batch.threadCount = batch.count;
@@ -259,51 +283,36 @@ export class RenewalThread {
   }
 
   #post(message: ToThread): void {
-    this.#thread?.port.postMessage({ ...message, sentMs: hrtimeMs() });
+    this.#thread?.link.post(message);
   }
 
   /** Returns the nodes' HTTP base URLs. A node serves HTTP and WebSockets on the same port. */
   #addresses(): string[] {
-    return this.#urls().map((url) => url.slice(0, -STREAM_PATH.length).replace(/^ws/, "http"));
+    return this.#deps.urls().map((url) => url.slice(0, -STREAM_PATH.length).replace(/^ws/, "http"));
   }
 
   #start(): Thread | undefined {
-    clearTimeout(this.#idle);
-    this.#idle = undefined;
+    this.#idleMs = 0;
     if (this.#thread !== undefined || this.#failed) return this.#thread;
-    const { port1, port2 } = new MessageChannel();
-    const wakeFlag = new SharedArrayBuffer(4);
-    const ring = new SharedRing();
-    const { memory } = ring;
-    const workerData: ThreadData = {
-      port: port2,
-      ring: memory,
-      authorization: this.#authorization,
-      ca: this.#ca,
-      defaultCas: this.#urls().some((url) => url.startsWith("wss:")) ? defaultCas() : undefined,
-      wakeFlag,
-      createdMs: hrtimeMs(),
-      timeOrigin: performance.timeOrigin,
-    };
+    const { host, authorization, ca } = this.#deps;
     try {
-      const worker = new Worker(LEASE_THREAD, {
-        eval: true,
-        name: "kqueuey leases",
-        workerData,
-        transferList: [port2],
-        // The application's preloaded modules must not run in this thread.
-        execArgv: [],
-        env: tlsEnvironment(),
-        resourceLimits: { maxOldGenerationSizeMb: 64, maxYoungGenerationSizeMb: 4 },
+      const [ring, marks, heartbeat] = [
+        new SharedRing(),
+        new StartMarks(),
+        new SharedArrayBuffer(4),
+      ];
+      const link = host.start({
+        memory: { ring: ring.memory, marks: marks.memory, calls: this.calls.memory, heartbeat },
+        authorization,
+        ca,
+        usesTls: this.#deps.urls().some((url) => url.startsWith("wss:")),
+        failed: (error) => this.#fail(error),
+        exitCalls: () => exitCallsOf([...this.#batches.values()].flatMap((batch) => batch.held())),
       });
-      worker.on("error", (error) => this.#fail(error));
-      worker.unref();
-      port1.unref();
-      addExitHook(this.#releaseOnExit);
       this.#addressesDueMs = Number.NEGATIVE_INFINITY;
-      this.#thread = { worker, port: port1, ring, wakeFlag: new Int32Array(wakeFlag) };
+      this.#thread = { link, ring, marks, heartbeat: new Int32Array(heartbeat) };
+      this.#tick();
     } catch (error) {
-      port1.close();
       this.#fail(error);
     }
     return this.#thread;
@@ -311,6 +320,8 @@ export class RenewalThread {
 
   #fail(error: unknown): void {
     this.#failed = true;
+    // Jobs that the thread has returned must not start.
+    this.collect();
     // Without the thread, leases must not be shortened below the queue's visibility timeout.
     this.#isConnected = false;
     this.close();
@@ -319,40 +330,4 @@ export class RenewalThread {
       `blocks the event loop: ${String(error)}`;
     process.emitWarning(text, "KQueueyWorkerWarning");
   }
-}
-
-/**
- * Builds the releases for process exit. A message whose handler has not started is not counted as received. A message
- * whose handler has started counts as failed and gets the default retry delay or the queue's retry policy.
- */
-function releasesOf(batch: LeaseBatch): Release[] {
-  const held = batch.held();
-  const policy = batch.policy.usesRetryPolicy === true ? { useRetryPolicy: true } : {};
-  return [true, false].flatMap((notBegun) => {
-    const some = held.filter(({ isStarted }) => isStarted !== notBegun);
-    const releases: Release[] = [];
-    for (let at = 0; at < some.length; at += RELEASE_MAX) {
-      const entries = some.slice(at, at + RELEASE_MAX).map((message) => {
-        const { receiptHandle } = message;
-        if (notBegun) return { receiptHandle, delayMs: 0 };
-        const failure = "the worker's process exited while processing this message";
-        return { receiptHandle, delayMs: defaultRetryDelay(message), failure, ...policy };
-      });
-      const queue = some[at]?.queue ?? "";
-      releases.push({ queue, entries, notBegun, omitSuccesses: true });
-    }
-    return releases;
-  });
-}
-
-/** Returns the CAs that this thread trusts by default. Node.js before 22.15 can neither list nor change them. */
-function defaultCas(): unknown {
-  const list: unknown = Reflect.get(tls, "getCACertificates");
-  return typeof list === "function" ? list() : undefined;
-}
-
-function tlsEnvironment(): Record<string, string> {
-  const name = "NODE_TLS_REJECT_UNAUTHORIZED";
-  const value = process.env[name];
-  return value === undefined ? {} : { [name]: value };
 }

@@ -62,6 +62,8 @@ export interface ResponseTiming {
   readonly firstSentMs: number;
   /** An estimate of how long ago the node sent the response, in milliseconds. */
   readonly roundTripMs: number;
+  /** Set if the call had abandoned this request. It may have begun another since. */
+  readonly isLate?: true;
 }
 
 /** Creates the error for a call whose signal was aborted. */

@@ -391,7 +391,10 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
           late(
             end instanceof KQueueyError
               ? end
-              : call.read(end.bytes, end.payloadStart, this.#timing(connection)),
+              : call.read(end.bytes, end.payloadStart, {
+                  ...this.#timing(connection),
+                  isLate: true,
+                }),
           )),
     );
   }

@@ -30,6 +30,8 @@ export class ActiveHandler implements MessageContext {
   cancelTimeout: (() => void) | undefined;
   /** Why the handler was aborted, if it was. */
   abortReason: KQueueyError | undefined;
+  /** Whether `stop` or `handlerTimeoutMs` has asked the handler to end early. */
+  #isInterrupted = false;
   #controller: AbortController | undefined;
 
   constructor(
@@ -79,6 +81,17 @@ export class ActiveHandler implements MessageContext {
     this.#controller?.abort(reason);
   }
 
+  /** Aborts the handler although its job is still wanted. */
+  interrupt(reason: KQueueyError): void {
+    this.#isInterrupted ||= this.abortReason === undefined;
+    this.abort(reason);
+  }
+
+  /** Whether the handler may have ended early because it was interrupted. One that never read its signal cannot know. */
+  get mayBeUnfinished(): boolean {
+    return this.#isInterrupted && this.#controller !== undefined && !this.message.settled;
+  }
+
   /** Called once, when the handler no longer counts as running. */
   end(): void {
     this.span?.end();
@@ -107,6 +120,17 @@ export class ActiveHandlers {
   /** The handlers in no particular order. The array is valid until the next change. */
   get all(): readonly ActiveHandler[] {
     return this.#all;
+  }
+
+  /**
+   * Counts the handlers that occupy a slot. Up to `settlingMax` settling ones do not. Nor does a finished one whose lease
+   * has lapsed, or an unavailable partition would keep the worker from serving the others.
+   */
+  occupiedSlots(settlingMax: number, lapsed: LeaseManager["lapsed"]): number {
+    if (lapsed.size === 0) return this.size - Math.min(this.#settling, settlingMax);
+    const counted = this.#all.filter(({ hasEnded, message }) => !hasEnded || !lapsed.has(message));
+    const settling = counted.filter(({ isSettling }) => isSettling).length;
+    return counted.length - Math.min(settling, settlingMax);
   }
 
   of(message: Leased): ActiveHandler | undefined {

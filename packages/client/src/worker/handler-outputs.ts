@@ -1,6 +1,12 @@
 /** Handles what a handler produces besides its outcome: follow-up messages, progress and a result. */
 
-import { isRecord, KQueueyError } from "@kqueuey/contract";
+import {
+  encodeCompleteRequest,
+  type HotCompletion,
+  isRecord,
+  KQueueyError,
+  WireWriter,
+} from "@kqueuey/contract";
 import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import { offers, warnProgressUnsupported } from "../compatibility/feature-levels.ts";
@@ -10,6 +16,8 @@ import { truncateFailure } from "../failures/failure-text.ts";
 import { type CompletionOutcome, encodeResult, FollowUps } from "../follow-ups/completion.ts";
 import { BaseQueue } from "../handles/base-queue.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
+import type { RenewalThread } from "../leases/renewal-thread.ts";
+import type { EndSharedCall } from "../rpc/shared-calls.ts";
 import { ClientTopic } from "../topics/topic.ts";
 import type { Tracing } from "../tracing/tracing.ts";
 import { invalidValue } from "../validation/arguments.ts";
@@ -38,6 +46,7 @@ export interface HandlerOutputsDeps {
   readonly receipts: Pick<Receipts, "completions">;
   readonly timers: Timers;
   readonly tracing: Tracing | undefined;
+  readonly renewalThread: RenewalThread | undefined;
   /** Returns the feature level that all nodes of the cluster support. */
   featureLevel(): number;
 }
@@ -63,6 +72,7 @@ export class HandlerOutputs {
   readonly #deps: HandlerOutputsDeps;
   readonly #leases: LeaseManager;
   readonly #report: ReportError;
+  #writer: WireWriter | undefined;
 
   constructor(deps: HandlerOutputsDeps, leases: LeaseManager, report: ReportError) {
     this.#report = report;
@@ -107,6 +117,21 @@ export class HandlerOutputs {
   }
 
   /**
+   * Lets the renewal thread complete a job if the main thread blocks before it has done so, because a caller may be
+   * waiting for the result. Only one of the two calls can take effect. Returns undefined if the thread cannot do it.
+   */
+  share(
+    { queue, receiptHandle }: DeliveredMessage,
+    { result, followUps = [] }: Partial<HotCompletion> = {},
+  ): EndSharedCall | undefined {
+    const calls = this.#deps.renewalThread?.calls;
+    if (calls === undefined) return undefined;
+    this.#writer ??= new WireWriter();
+    encodeCompleteRequest(this.#writer, queue, { receiptHandle, result, followUps, requestId: "" });
+    return calls.add("Complete", this.#writer.take());
+  }
+
+  /**
    * Acknowledges the message of a handler that returned `value`, together with its outputs. While the cluster has no
    * room for them, it keeps trying until the handler is aborted, so that its work is not repeated. The handler
    * then occupies a slot again, so that the worker stops starting jobs that it cannot complete.
@@ -128,14 +153,21 @@ export class HandlerOutputs {
           holder,
           turn,
           result,
-          followUps: (await followUps?.all()) ?? [],
+          followUps: followUps === undefined ? [] : await followUps.all(),
         };
         const outcome = this.#deps.receipts.completions.complete(request);
         const isSmall = (followUps?.bytes ?? 0) <= SMALL_OUTPUT_BYTES_MAX;
-        if (attempt === 1 && isSmall) slots.freeSlot(handler);
+        const isAwaited = message.keepsResult && this.#deps.renewalThread !== undefined;
+        // The thread would not keep the order of turns. A result that it lacks must not wait behind the next handler.
+        const endShared =
+          isAwaited && isSmall && turn === undefined ? this.share(message, request) : undefined;
+        const keepsSlot = isAwaited && endShared === undefined && !message.isResultOptional;
+        if (attempt === 1 && isSmall && !keepsSlot) slots.freeSlot(handler);
         try {
-          return await outcome;
+          const answer = await outcome;
+          return endShared?.() === true && answer === "gone" ? "effective" : answer;
         } catch (error) {
+          endShared?.();
           slots.occupySlot(handler);
           const hasNoRoom = error instanceof KQueueyError && NO_ROOM_CODES.has(error.code);
           if (!hasNoRoom || handler.abortReason !== undefined) throw error;

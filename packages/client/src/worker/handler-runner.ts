@@ -13,6 +13,7 @@ import { isPromiseLike } from "../async/promise-like.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { Postpone } from "../failures/postpone.ts";
 import { InvalidResultError } from "../follow-ups/completion.ts";
+import { STOPPED } from "../leases/exit-calls.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
 import { hasActiveHolder } from "../rpc/call.ts";
 import { RETRYABLE_CODES } from "../rpc/running-call.ts";
@@ -33,7 +34,7 @@ import type { Shutdown } from "./shutdown.ts";
 import type { WorkerSettings } from "./worker-settings.ts";
 
 /** The release of a message whose handler was interrupted by `stop`. */
-const INTERRUPTED: Retry = { ms: 0, failure: "the worker stopped while processing this message" };
+const INTERRUPTED: Retry = { ms: 0, failure: STOPPED };
 /** The pause before the dead-letter policy is requested again from a cluster that did not answer. */
 const DEAD_LETTER_PAUSE_MS = 100;
 
@@ -87,7 +88,7 @@ export class HandlerRunner {
         const error = new KQueueyError("DEADLINE_EXCEEDED", text, { details });
         this.failed += 1;
         this.#deps.report(error, message);
-        running.abort(error);
+        running.interrupt(error);
         this.#deps.overdue.timedOut(running);
       });
     }
@@ -104,10 +105,15 @@ export class HandlerRunner {
     }
     if (value instanceof Promise) {
       value.then(
-        (result: unknown) => this.handlerReturned(running, result),
+        (result: unknown) => this.#onReturn(running, result),
         (error: unknown) => this.handlerThrew(running, error),
       );
-    } else this.handlerReturned(running, value);
+    } else this.#onReturn(running, value);
+  }
+
+  #onReturn(running: ActiveHandler, value: unknown): void {
+    if (running.mayBeUnfinished) this.handlerThrew(running, running.abortReason);
+    else this.handlerReturned(running, value);
   }
 
   /** Releases a message for another attempt after `error`. */
@@ -135,7 +141,6 @@ export class HandlerRunner {
   /** Returns a message of a failed batch to the queue. It ends afterwards, so that the next poll can receive it. */
   repeat(running: ActiveHandler, retry: Retry): void {
     running.hasEnded = true;
-    this.#deps.leases.drop(running.message);
     const onSettled = (): void => this.#deps.ended(running);
     this.#deps.settlements.release(running.message, { onSettled, ...retry });
   }
@@ -156,8 +161,11 @@ export class HandlerRunner {
     // A handler that timed out was already counted as failed. Its message is still deleted if the lease has not
     // expired.
     if (running.abortReason?.code !== "DEADLINE_EXCEEDED") this.completed += 1;
-    if (!message.settled)
-      this.#deps.settlements.tombstone(message, running.abortReason === undefined);
+    if (!message.settled) {
+      const isAwaited = message.keepsResult && !message.isResultOptional;
+      const endShared = isAwaited ? this.#deps.outputs.share(message) : undefined;
+      this.#deps.settlements.tombstone(message, running.abortReason === undefined, endShared);
+    }
     this.#deps.ended(running);
   }
 
@@ -203,8 +211,9 @@ export class HandlerRunner {
       this.failed += 1;
       this.#deps.report(error, message);
     }
-    // A message whose lease is lost may already belong to another worker, so it is not released.
-    if (!message.settled && abortReason?.code !== "RECEIPT_STALE") {
+    if (abortReason?.code === "RECEIPT_STALE")
+      this.returnLapsed(message, isPostponed ? error.delayMs : 0);
+    else if (!message.settled) {
       const reason =
         permanentFailure ?? deadLetterReason(message, error, this.#settings.invalidData);
       if (!isInterrupted || isPostponed) {
@@ -219,6 +228,19 @@ export class HandlerRunner {
       else this.#deps.releaser.releaseUnprocessed(message);
     }
     this.#deps.ended(running);
+  }
+
+  /**
+   * Returns a job whose handler was aborted because its lease had lapsed. The cluster accepts a postponement only if the
+   * lease is still in force, so the job uses no attempt after an outage, but does if only this worker was cut off.
+   */
+  returnLapsed(message: DeliveredMessage, ms: number): void {
+    if (
+      !message.settled &&
+      message.grant?.requiresClaims === true &&
+      this.#deps.leases.mayHold(message)
+    )
+      this.#deps.releaser.release(message, { postpone: true, ms });
   }
 
   /** Whether a shutdown or cancellation ended the handler. Libraries wrap abort errors, so any error qualifies. */

@@ -29,7 +29,8 @@ const POLLS_MAX = 3;
 /** A worker whose capacity is below this uses a single poll. */
 const CONCURRENT_POLLS_MIN_CAPACITY = 10;
 
-interface PollerDeps extends Pick<LeaseManagerDeps, "timers"> {
+interface PollerDeps extends Pick<LeaseManagerDeps, "timers" | "renewalThread"> {
+  readonly queue: string;
   readonly receiver: Pick<Receiver, "receive">;
   pacing(): Pacing;
   isClientBusy(): boolean;
@@ -49,6 +50,8 @@ interface PollTarget {
   isSuspended(): boolean;
   waiting(): number;
   hasLastAttempt(): boolean;
+  /** Whether the worker claims last attempts. */
+  claims(): boolean;
   firstLeaseMs(): number | undefined;
   deliver(messages: readonly DeliveredMessage[], requested: number): void;
   failed(error: unknown): void;
@@ -174,6 +177,9 @@ export class Poller {
     const worker = this.#worker;
     const wanted = this.#pollSize(freePolls);
     if (wanted === 0) return false;
+    this.#pause(this.#deps.renewalThread?.headStartMs(this.#deps.queue) ?? 0);
+    // The thread's reports may also have made the application stop the worker.
+    if (this.#isPausing || this.#isStopped) return false;
     const { waitMs } = this.#settings;
     const visibilityTimeoutMs = this.#settings.visibilityTimeoutMs ?? worker.firstLeaseMs();
     const maxMessages = Math.min(wanted, RELAXED_LIMITS.receiveMessages.max);
@@ -187,7 +193,10 @@ export class Poller {
     };
     const { timers, receiver } = this.#deps;
     const startedMs = timers.nowMs();
-    const messages = receiver.receive(options, this.#polls > 0);
+    const messages = receiver.receive(options, {
+      isUnshared: this.#polls > 0,
+      claims: worker.claims(),
+    });
     this.#polls += 1;
     this.#requested += maxMessages;
     const ended = (): void => {

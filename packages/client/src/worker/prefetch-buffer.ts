@@ -62,6 +62,15 @@ export class PrefetchBuffer {
     this.#messages.unshift(message);
   }
 
+  /** Lets a message whose claim is confirmed start before the unclaimed ones. The claim does not count as waiting. */
+  putClaimed(message: DeliveredMessage): void {
+    const at = this.#messages.findIndex(
+      (other) => other.isLastAttempt !== true || other.needsClaim,
+    );
+    this.#messages.splice(at < 0 ? this.length : at, 0, message);
+    if (message.staleAtMs !== undefined) this.limitWait([message], this.#deps.timers.nowMs());
+  }
+
   /** Counts the messages up to and including the first match. Returns undefined if none matches. */
   countThrough(matches: (message: DeliveredMessage) => boolean): number | undefined {
     const index = this.#messages.findIndex(matches);

@@ -1,13 +1,12 @@
 /**
- * Returns a worker's messages to the queue. A release ends the renewal of the lease, and also returns the messages that
- * must not start without it: the later messages of its FIFO group, and the prefetched messages of a group on hold.
+ * Returns a worker's messages to the queue. A release also returns the messages that must not start without it:
+ * the later messages of its FIFO group, and the prefetched messages of a group on hold.
  */
 
 import type { Timers } from "../api/transport.ts";
 import { noop } from "../async/noop.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
-import type { LeaseManager } from "../leases/lease-manager.ts";
 import type { GroupSequencer } from "./group-sequencer.ts";
 import type { PrefetchBuffer } from "./prefetch-buffer.ts";
 import type { Retry, Settlements } from "./settlements.ts";
@@ -22,7 +21,6 @@ interface ReleaserDeps {
   readonly waiting: PrefetchBuffer;
   /** Set for FIFO queues only. */
   readonly groups: GroupSequencer | undefined;
-  readonly leases: LeaseManager;
   readonly settlements: Settlements;
   /** Called when a handler puts a message group on hold. */
   held(groupId: string | undefined): void;
@@ -41,7 +39,6 @@ export class Releaser {
   /** Calls `done` at once, or when a hold is in force, because an earlier poll could get a message of its group. */
   release(message: DeliveredMessage, retry: Retry, done: () => void = noop): void {
     this.removeFromGroup(message);
-    this.#deps.leases.drop(message);
     if (retry.holdGroupMs === undefined) {
       this.#deps.settlements.release(message, retry);
       done();
@@ -61,8 +58,8 @@ export class Releaser {
 
   /** Releases a message that no handler started, or whose handler was interrupted, without counting the receive. */
   releaseUnprocessed(message: DeliveredMessage): void {
+    if (message.ending !== undefined) return;
     this.removeFromGroup(message);
-    this.#deps.leases.drop(message);
     this.#deps.settlements.releaseUnprocessed(message);
   }
 

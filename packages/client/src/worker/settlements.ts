@@ -6,6 +6,7 @@
 import { KQueueyError } from "@kqueuey/contract";
 import type { ReceiptOutcome } from "../api/types.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import { groupOf } from "../consumer/receipt-groups.ts";
 import {
   type ReceiptAction,
   type ReceiptOperation,
@@ -26,7 +27,7 @@ export interface SettlementsDeps {
   /** Called with the outcome of each tombstone. */
   tombstoned(message: DeliveredMessage, outcome: ReceiptOutcome["outcome"]): void;
   /** Called whenever a settlement completes. */
-  ended(): void;
+  ended(message: DeliveredMessage): void;
 }
 
 /** How a failed or postponed message is released. */
@@ -111,6 +112,8 @@ export class Settlements {
   readonly #deps: SettlementsDeps;
   #pending = 0;
   #unconfirmed = 0;
+  /** The number of pending tombstones by Raft group. */
+  readonly #tombstones: number[] = [];
   #isFlushing = false;
 
   constructor(deps: SettlementsDeps) {
@@ -127,6 +130,16 @@ export class Settlements {
     return this.#unconfirmed;
   }
 
+  /** Counts the pending tombstones in the Raft group of a message. An unavailable partition must stop no other. */
+  tombstonesBeside({ receipt }: DeliveredMessage): number {
+    return this.#tombstones[groupOf(receipt)] ?? 0;
+  }
+
+  #countTombstone({ receipt }: DeliveredMessage, change: 1 | -1): void {
+    const group = groupOf(receipt);
+    this.#tombstones[group] = (this.#tombstones[group] ?? 0) + change;
+  }
+
   /** Stops deferring tombstones, because the worker is now waiting for them. */
   flush(): void {
     this.#isFlushing = true;
@@ -134,10 +147,12 @@ export class Settlements {
   }
 
   /** Deletes a message. `expectsLease` is true unless the handler had already been aborted. */
-  tombstone(message: DeliveredMessage, expectsLease: boolean): void {
+  tombstone(message: DeliveredMessage, expectsLease: boolean, onSettled?: () => void): void {
     this.#unconfirmed += 1;
+    this.#countTombstone(message, 1);
+    const details = expectsLease ? EXPECTS_LEASE : NO_DETAILS;
     this.#begin(
-      new Settlement(this, "tombstone", message, expectsLease ? EXPECTS_LEASE : NO_DETAILS),
+      new Settlement(this, "tombstone", message, onSettled ? { onSettled, ...details } : details),
     );
   }
 
@@ -164,6 +179,7 @@ export class Settlements {
 
   #begin(settlement: Settlement): void {
     settlement.message.settled = true;
+    settlement.message.ending = settlement;
     this.#pending += 1;
     this.#deps.receipts.add(settlement.action, settlement, !this.#isFlushing);
   }
@@ -178,10 +194,11 @@ export class Settlements {
     }
     if (expectsLease && outcome.outcome === "stale") this.#deps.late(lateError(message), message);
     if (action === "tombstone") {
+      this.#countTombstone(message, -1);
       if (outcome.outcome !== "error") this.#unconfirmed -= 1;
       this.#deps.tombstoned(message, outcome.outcome);
     }
-    this.#deps.ended();
+    this.#deps.ended(message);
   }
 }
 

@@ -3,11 +3,12 @@
  * take messages from it, and the leases of all these messages are renewed. Stopping cancels the polls, releases the
  * messages that no handler has started, and waits for the running handlers.
  *
- *     received -> waiting -> running -> tombstoned (handler returned) or released (handler threw)
+ *     received -> waiting -> (claimed) -> running -> tombstoned (handler returned) or released (handler threw)
  *                     \-> released (waited too long, worker stopped, lease almost over)
  *
  * A handler that has ended frees its slot while the cluster stores its outputs. At most as many handlers do so as the
  * worker may prefetch, so a crash repeats no more finished jobs than one poll delivers, as with plain acknowledgements.
+ * The lease of a finished job is renewed until the cluster has confirmed its end.
  *
  * With a batch handler, a message joins a batch instead of starting a handler, and each batch occupies one slot.
  */
@@ -34,6 +35,7 @@ import { ActiveHandler, ActiveHandlers } from "./active-handlers.ts";
 import { BatchCollector } from "./batches/batch-collector.ts";
 import type { BatchDefinition } from "./batches/batch-handler.ts";
 import type { InFlightLimitsDeps } from "./batches/in-flight-limits.ts";
+import { Claims } from "./claims.ts";
 import type { DeadLetters } from "./dead-letters.ts";
 import { FailurePolicy } from "./failure-policy.ts";
 import { GroupPrefetch } from "./group-prefetch.ts";
@@ -41,14 +43,15 @@ import { GroupSequencer } from "./group-sequencer.ts";
 import { HandlerOutputs, type HandlerOutputsDeps } from "./handler-outputs.ts";
 import type { WorkerHandler } from "./handler-runner.ts";
 import { HandlerRunner } from "./handler-runner.ts";
+import { Intake } from "./intake.ts";
+import { JobStarter } from "./job-starter.ts";
 import { OverdueHandlers } from "./overdue-handlers.ts";
 import { Poller } from "./poller.ts";
 import { PrefetchTuner } from "./prefetch.ts";
-import { hasExpired, PrefetchBuffer } from "./prefetch-buffer.ts";
+import { PrefetchBuffer } from "./prefetch-buffer.ts";
 import { Releaser } from "./releaser.ts";
 import { Settlements } from "./settlements.ts";
 import { Shutdown } from "./shutdown.ts";
-import { TimeSlice } from "./time-slice.ts";
 import { settingsOf, type WorkerSettings } from "./worker-settings.ts";
 
 /** The collaborators of a worker. */
@@ -78,7 +81,9 @@ export class QueueWorker implements WorkerHandle {
   readonly #poller: Poller;
   readonly #running = new ActiveHandlers();
   readonly #overdue: OverdueHandlers;
-  readonly #timeSlice: TimeSlice;
+  readonly #claims: Claims;
+  readonly #intake: Intake;
+  readonly #starter: JobStarter;
   readonly #context = new CallerContext();
   readonly #failurePolicy: FailurePolicy;
   readonly #settlements: Settlements;
@@ -94,7 +99,6 @@ export class QueueWorker implements WorkerHandle {
   #lost = 0;
   readonly #prefetchTuner: PrefetchTuner;
   readonly #shutdown: Shutdown;
-  #starting = false;
   #isPaused = false;
   #endSignal: () => void = noop;
   #finish: () => void = noop;
@@ -119,35 +123,27 @@ export class QueueWorker implements WorkerHandle {
       isFull: () => this.#occupiedSlots >= concurrency,
       abandoned: (running) => this.#onAbandoned(running),
     });
-    this.#timeSlice = new TimeSlice(deps.timers, () => this.#resume());
+    this.#claims = new Claims(deps.receipts, report);
     this.#failurePolicy = new FailurePolicy(
       { ...this.#settings, shared },
       this.#context,
       report,
       deps.featureLevel,
     );
-    this.#settlements = new Settlements({
-      receipts: deps.receipts,
-      failed: report,
-      late: (error, message) => {
-        this.#lost += 1;
-        this.#report(error, message);
-      },
-      tombstoned: (message, outcome) => this.#onTombstoned(message, outcome),
-      ended: () => this.#shutdown.endIfIdle(),
-    });
+    this.#settlements = this.#createSettlements();
     this.#waiting = this.#createBuffer();
     this.#shutdown = this.#createShutdown();
     this.#releaser = new Releaser({
       timers: deps.timers,
       waiting: this.#waiting,
       groups: this.#groups,
-      leases: this.#leases,
       settlements: this.#settlements,
       held: (groupId) => this.#batches?.holdGroup(groupId),
     });
     this.#runner = this.#createRunner(handler);
     this.#batches = batch && this.#createBatches(batch);
+    this.#intake = this.#createIntake();
+    this.#starter = this.#createStarter(batch);
     this.#poller = this.#createPoller();
     this.finished = new Promise((resolve) => {
       this.#finish = resolve;
@@ -168,7 +164,8 @@ export class QueueWorker implements WorkerHandle {
     const unconfirmed = hasEnded ? completions + this.#settlements.unconfirmed : 0;
     return {
       running: this.#running.size - this.#running.settling - filling,
-      waiting: this.#waiting.length + (this.#groups?.blocked ?? 0) + filling,
+      waiting:
+        this.#waiting.length + (this.#groups?.blocked ?? 0) + filling + this.#starter.claiming,
       completed: this.#runner.completed + completions,
       failed: this.#runner.failed,
       lost: this.#lost,
@@ -198,6 +195,13 @@ export class QueueWorker implements WorkerHandle {
 
   #createLeases(shared: SharedLeases | undefined): LeaseManager {
     return new LeaseManager(this.#deps, (message, error) => this.#onLeaseLost(message, error), {
+      worker: {
+        handlerTimeoutMs: this.#settings.handlerTimeoutMs,
+        isStopping: () => this.#shutdown.hasBegun,
+        returned: (message) => this.#giveUpUnstarted(message),
+        readQueueTimeoutMs: async () =>
+          (await this.#deps.describe()).attributes.visibilityTimeoutMs,
+      },
       blockedMaxMs: this.#settings.blockedMaxMs,
       shortensLeases: this.#settings.visibilityTimeoutMs === undefined,
       shared,
@@ -206,6 +210,68 @@ export class QueueWorker implements WorkerHandle {
         isSupported: () => offers(this.#deps.featureLevel(), "cancelRunning"),
         cancelled: (message) => this.#running.cancel(message),
       },
+    });
+  }
+
+  #createSettlements(): Settlements {
+    return new Settlements({
+      receipts: this.#deps.receipts,
+      failed: (error, message) => this.#report(error, message),
+      late: (error, message) => {
+        this.#lost += 1;
+        this.#report(error, message);
+      },
+      tombstoned: (message, outcome) => this.#onTombstoned(message, outcome),
+      ended: (message) => {
+        this.#leases.drop(message);
+        if (this.#starter.isBehind) this.#resume();
+        this.#shutdown.endIfIdle();
+      },
+    });
+  }
+
+  #createIntake(): Intake {
+    return new Intake({
+      ...this.#deps,
+      settings: this.#settings,
+      waiting: this.#waiting,
+      running: this.#running,
+      overdue: this.#overdue,
+      leases: this.#leases,
+      releaser: this.#releaser,
+      groups: this.#groups,
+      groupPrefetch: this.#groupPrefetch,
+      prefetchTuner: this.#prefetchTuner,
+      batches: this.#batches,
+    });
+  }
+
+  #createStarter(batch: BatchDefinition | undefined): JobStarter {
+    const { concurrency } = this.#settings;
+    const perSlot = batch?.maxMessages ?? 1;
+    return new JobStarter({
+      ...this.#deps,
+      waiting: this.#waiting,
+      leases: this.#leases,
+      releaser: this.#releaser,
+      claims: this.#claims,
+      batches: this.#batches,
+      hasFreeSlot: () => this.#occupiedSlots < concurrency,
+      isBehind: (message) =>
+        this.#settlements.tombstonesBeside(message) >=
+        (concurrency + this.#prefetchTuner.count - this.#occupiedSlots) * perSlot,
+      isActive: (message) => {
+        const running = this.#running.of(message);
+        return (
+          this.#leases.mayHold(message) ||
+          (running !== undefined && !this.#overdue.isAbandoned(running))
+        );
+      },
+      startHandler: (message, nowMs) => this.#startHandler(message, nowMs),
+      lost: () => {
+        this.#lost += 1;
+      },
+      resume: () => this.#resume(),
     });
   }
 
@@ -241,6 +307,7 @@ export class QueueWorker implements WorkerHandle {
       groups: this.#groups,
       releaser: this.#releaser,
       runner: this.#runner,
+      claims: this.#claims,
       failurePolicy: this.#failurePolicy,
       isSuspended: () => this.#isSuspended,
       report: (error) => this.#report(error, undefined),
@@ -261,7 +328,8 @@ export class QueueWorker implements WorkerHandle {
       running: () => this.#occupiedSlots,
       isSuspended: () => this.#isPaused || this.#overdue.isStuck,
       waiting: () => this.#waiting.length,
-      hasLastAttempt: () => this.#countUntilLastAttempt() !== undefined,
+      hasLastAttempt: () => this.#intake.hasLastAttempt,
+      claims: () => this.#claims.isAllowed,
       firstLeaseMs: () => this.#leases.firstLeaseMs,
       deliver: (messages, requested) => this.#deliver(messages, requested),
       failed: (error) => this.#pollFailed(error),
@@ -274,8 +342,8 @@ export class QueueWorker implements WorkerHandle {
 
   get #occupiedSlots(): number {
     if (this.#batches !== undefined) return this.#batches.running;
-    const settling = Math.min(this.#running.settling, this.#prefetchTuner.count);
-    return this.#running.size - settling - this.#overdue.freedSlots;
+    const occupied = this.#running.occupiedSlots(this.#prefetchTuner.count, this.#leases.lapsed);
+    return occupied + this.#starter.claiming - this.#overdue.freedSlots;
   }
 
   #pollFailed(error: unknown): void {
@@ -288,50 +356,17 @@ export class QueueWorker implements WorkerHandle {
 
   #deliver(messages: readonly DeliveredMessage[], requested: number): void {
     for (const message of messages) message.holder = this.#shutdown;
-    if (this.#isSuspended) {
+    const isTakenOver = messages[0]?.grant?.endPoll?.() === true;
+    if (this.#isSuspended || isTakenOver) {
       for (const message of messages) this.#releaser.releaseUnprocessed(message);
       this.#shutdown.endIfIdle();
       return;
     }
-    const nowMs = this.#deps.timers.nowMs();
-    // An aborted handler may still be running when its message is redelivered. A second handler must not start for the
-    // same message.
-    const overdue = this.#overdue.messageIds();
-    // Append all messages to their groups first, so that releasing a message also releases the later messages of its
-    // group.
-    const groups = this.#groups;
-    const heads = groups && new Set(messages.filter((message) => groups.append(message)));
-    if (heads !== undefined)
-      this.#groupPrefetch.recordResponse(messages.length, heads.size, requested);
-    for (const message of messages) {
-      if (message.settled) continue;
-      const isOverdue = overdue.size > 0 && overdue.has(message.id);
-      const isHead = heads === undefined || heads.has(message);
-      if (hasExpired(message, nowMs)) this.#releaser.releaseUnprocessed(message);
-      else if (isHead && isOverdue) this.#releaser.releaseLater(message);
-      else if (isHead) this.#waiting.push(message);
-      else if (isOverdue || this.#isLastAttempt(message))
-        this.#releaser.releaseUnprocessed(message);
-    }
-    const { concurrency, visibilityTimeoutMs } = this.#settings;
-    const free = Math.max(0, concurrency - this.#occupiedSlots);
-    // The poll may have been sent before the handlers became slow.
-    const isSlow = free === 0 && this.#batches === undefined && !this.#prefetchTuner.isActive;
-    const untilLast = isSlow ? 0 : this.#countUntilLastAttempt();
-    if (untilLast !== undefined) {
-      // Releasing the last attempt itself would resume prefetching, which would receive it again at once.
-      this.#waiting.releaseBeyond(Math.max(free, untilLast));
-      this.#releaser.releaseBlocked();
-    } else if (this.#groupPrefetch.isSlow) this.#releaser.releaseBlocked();
-    const kept = messages.filter(({ settled }) => !settled);
-    this.#leases.track(kept, visibilityTimeoutMs);
-    // Only a blocked event loop can delay messages that all have a free handler. A release would waste their tokens.
-    const keepsTokens =
-      this.#batches === undefined &&
-      this.#deps.pacing() === "limited" &&
-      this.#waiting.length <= free &&
-      (groups?.blocked ?? 0) === 0;
-    if (!keepsTokens) this.#waiting.limitWait(kept, nowMs);
+    this.#intake.accept(
+      messages,
+      requested,
+      Math.max(0, this.#settings.concurrency - this.#occupiedSlots),
+    );
     this.#startHandlers();
   }
 
@@ -344,40 +379,40 @@ export class QueueWorker implements WorkerHandle {
     });
   }
 
-  /**
-   * Counts the waiting messages up to the first that is on its last attempt: 0 if it runs, and undefined if there is
-   * none. Prefetching stops there, so if it crashes the process, few other messages use up an attempt with it.
-   */
-  #countUntilLastAttempt(): number | undefined {
-    for (const running of this.#running.all)
-      if (!this.#overdue.isAbandoned(running) && this.#isLastAttempt(running.message)) return 0;
-    return this.#waiting.countThrough((message) => this.#isLastAttempt(message));
-  }
-
-  #isLastAttempt(message: DeliveredMessage): boolean {
-    return this.#batches?.runsAlone(message) ?? this.#deps.deadLetters.isLastAttempt(message);
-  }
-
   #onLeaseLost(message: Leased, error: KQueueyError): void {
-    this.#lost += 1;
     this.#releaser.removeFromGroup(message);
+    this.#pruneOnNextTick();
+    // The outcome of a pending acknowledgement or release shows whether anything was lost.
+    if (message.ending !== undefined) return;
     const running = this.#running.of(message);
-    if (running !== undefined) {
-      this.#overdue.lostLease(running);
-      running.abort(error);
-      this.#report(error, running.message);
+    if (running?.abortReason?.code === "RECEIPT_STALE") return;
+    this.#lost += 1;
+    if (running === undefined) {
+      this.#giveUpUnstarted(message);
       return;
     }
-    // A lease counts as lost shortly before it expires, so a release may still save the attempt.
-    if (message instanceof DeliveredMessage && !message.isStarted && !message.settled)
+    this.#overdue.lostLease(running);
+    running.abort(error);
+    this.#report(error, running.message);
+  }
+
+  /** A lease counts as lost shortly before it expires, and an outage extends it, so a release may still save the attempt. */
+  #giveUpUnstarted(message: Leased): void {
+    if (message instanceof DeliveredMessage && !message.isStarted && !message.settled) {
+      this.#starter.forget(message);
       this.#releaser.releaseUnprocessed(message);
+    }
+    this.#pruneOnNextTick();
+  }
+
+  #pruneOnNextTick(): void {
     if (this.#isPruneScheduled) return;
     this.#isPruneScheduled = true;
     // Leases of one batch are usually lost together, so filter the waiting messages once for all of them.
     process.nextTick(() => {
       this.#isPruneScheduled = false;
       this.#waiting.remove(({ batch }) => batch === undefined);
-      this.#poller.fill();
+      if (!this.#shutdown.hasBegun) this.#resume();
     });
   }
 
@@ -402,32 +437,8 @@ export class QueueWorker implements WorkerHandle {
     this.#poller.fill();
   }
 
-  /**
-   * Starts handlers for waiting messages, up to the concurrency limit. This loops and does not recurse, because
-   * synchronous handlers would otherwise overflow the stack.
-   */
   #startHandlers(): void {
-    if (this.#starting) return;
-    this.#starting = true;
-    const { concurrency } = this.#settings;
-    while (this.#occupiedSlots < concurrency && this.#waiting.length > 0) {
-      const nowMs = this.#deps.timers.nowMs();
-      if (!this.#timeSlice.hasTimeLeft(nowMs)) {
-        // The next handler may block for longer than the leases of the finished messages last.
-        this.#deps.receipts.flush();
-        break;
-      }
-      const message = this.#waiting.take(nowMs);
-      if (message === undefined) break;
-      if (this.#leases.isSafe(message, nowMs)) this.#startHandler(message, nowMs);
-      else {
-        if (this.#leases.drop(message)) this.#lost += 1;
-        if (message.deadlineMs > nowMs && !message.settled)
-          this.#releaser.releaseUnprocessed(message);
-        else this.#releaser.removeFromGroup(message);
-      }
-    }
-    this.#starting = false;
+    if (!this.#starter.run()) return;
     if (this.#waiting.length === 0) this.#batches?.startOrWait();
     this.#overdue.reclaimSlots();
   }
@@ -444,6 +455,7 @@ export class QueueWorker implements WorkerHandle {
   }
 
   #releaseWaiting(): void {
+    this.#starter.releaseClaiming();
     this.#releaser.releaseWaiting();
     this.#batches?.releaseWaiting();
   }
@@ -456,10 +468,6 @@ export class QueueWorker implements WorkerHandle {
   }
 
   #startHandler(message: DeliveredMessage, nowMs: number): void {
-    if (this.#batches !== undefined) {
-      if (!this.#batches.add(message, nowMs)) this.#waiting.putBack(message);
-      return;
-    }
     const running = new ActiveHandler(message, this.#leases, this.#outputs, nowMs);
     this.#running.add(running);
     message.isStarted = true;
@@ -470,6 +478,7 @@ export class QueueWorker implements WorkerHandle {
   }
 
   #freeSlot(running: ActiveHandler): void {
+    if (running.abortReason?.code === "RECEIPT_STALE") this.#pruneOnNextTick();
     // `OverdueHandlers` decides when an aborted handler frees its slot.
     if (this.#batches !== undefined || running.abortReason !== undefined) return;
     this.#running.setSettling(running, true);
@@ -480,7 +489,7 @@ export class QueueWorker implements WorkerHandle {
 
   #handlerEnded(running: ActiveHandler): void {
     running.end();
-    this.#leases.drop(running.message);
+    if (running.message.ending === undefined) this.#leases.drop(running.message);
     this.#running.delete(running);
     this.#overdue.delete(running);
     if (this.#shutdown.hasBegun) {
@@ -531,7 +540,8 @@ export class QueueWorker implements WorkerHandle {
       drained: () => this.#deps.receiver.drained(),
       isIdle: () => this.#running.size === 0 && this.#settlements.pending === 0,
       abortHandlers: (reason) => {
-        for (const running of [...this.#running.all]) running.abort(reason);
+        for (const running of [...this.#running.all]) running.interrupt(reason);
+        this.#leases.endGrowth();
       },
       giveUpOnHandlers: () => this.#postponeLastAttempts(),
       ended: () => this.#end(),
@@ -544,7 +554,13 @@ export class QueueWorker implements WorkerHandle {
    */
   #postponeLastAttempts(): void {
     for (const { message, abortReason } of this.#running.all) {
-      if (abortReason?.code === "CANCELLED" && message.isLastAttempt === true && !message.settled)
+      if (abortReason?.code === "RECEIPT_STALE")
+        this.#runner.returnLapsed(message, message.remainingMs());
+      else if (
+        abortReason?.code === "CANCELLED" &&
+        message.isLastAttempt === true &&
+        !message.settled
+      )
         this.#releaser.release(message, { postpone: true, ms: message.remainingMs() });
     }
   }

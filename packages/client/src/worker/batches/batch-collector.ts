@@ -28,8 +28,6 @@ interface BatchCollectorDeps extends RunningBatchDeps, InFlightLimitsDeps, Unexp
   /** Set for FIFO queues only. */
   readonly groups: GroupSequencer | undefined;
   pacing(): Pacing;
-  /** Called when a batch has freed its slot. */
-  ended(): void;
 }
 
 /** The batches of one worker. */
@@ -57,7 +55,8 @@ export class BatchCollector {
 
   /** The number of batches that occupy a slot. */
   get running(): number {
-    return this.#running.size;
+    if (this.#deps.leases.lapsed.size === 0) return this.#running.size;
+    return [...this.#running].filter((batch) => !batch.awaitsLapsedLease).length;
   }
 
   /** The number of messages in the batch that is filling. */
@@ -80,7 +79,7 @@ export class BatchCollector {
   }
 
   get freeSlots(): number {
-    return Math.ceil(this.#deps.settings.concurrency) - this.running;
+    return Math.max(0, Math.ceil(this.#deps.settings.concurrency) - this.running);
   }
 
   /** A redelivery runs alone on its last attempt, because its earlier batches may have crashed the process. */

@@ -11,6 +11,7 @@ import { noop } from "../../async/noop.ts";
 import { offers } from "../../compatibility/feature-levels.ts";
 import type { Receipts } from "../../consumer/receipts.ts";
 import { Postpone } from "../../failures/postpone.ts";
+import type { Claims } from "../claims.ts";
 import type { FailurePolicy } from "../failure-policy.ts";
 import { hasOutputs } from "../handler-outputs.ts";
 import type { HandlerRunner } from "../handler-runner.ts";
@@ -28,12 +29,15 @@ export interface RunningBatchDeps extends BatchCallDeps {
   readonly settings: WorkerSettings;
   readonly isFifo: boolean;
   readonly runner: HandlerRunner;
+  readonly claims: Claims;
   readonly failurePolicy: FailurePolicy;
   readonly receipts: Pick<Receipts, "flush">;
   /** Whether the worker is stopping, paused or stuck, so that no call may start. */
   isSuspended(): boolean;
   /** Returns the feature level that all nodes of the cluster support. */
   featureLevel(): number;
+  /** Called when a batch has freed its slot. */
+  ended(): void;
 }
 
 /** What all batches of one worker share. */
@@ -53,6 +57,8 @@ export class RunningBatch {
   readonly #waiting: BatchMember[];
   /** For each FIFO group, the position of its first message that ended without being deleted. */
   readonly #blockers = new Map<string | undefined, number>();
+  /** The messages, once the call has ended. */
+  #called: Members = [];
   #endWait: () => void = noop;
 
   constructor(members: Members, shared: SharedBatchState, deps: RunningBatchDeps) {
@@ -61,11 +67,20 @@ export class RunningBatch {
     this.#waiting = [...members];
   }
 
+  /** Whether the call has ended, and a partition is unavailable. The batch then leaves its slot to other partitions. */
+  get awaitsLapsedLease(): boolean {
+    return this.#called.some(({ message }) => this.#deps.leases.lapsed.has(message));
+  }
+
   /** Resolves when every message has been settled. */
   async run(): Promise<void> {
     const { pacer, caps } = this.#shared;
     // A handler may stop or pause its worker, so it must not run while the worker is distributing messages.
     await Promise.resolve();
+    const unclaimed = this.#waiting
+      .map(({ message }) => message)
+      .filter((each) => each.needsClaim && !each.settled);
+    if (unclaimed.length > 0) await this.#deps.claims.claimAll(unclaimed);
     while (!pacer.hasTimeLeft()) await pacer.nextSlice();
     if (this.#deps.isSuspended()) this.releaseWaiting();
     const members = this.#startable(this.#waiting.splice(0));
@@ -94,6 +109,7 @@ export class RunningBatch {
       const { message, schemaError } = member;
       if (!leases.isSafe(message)) leases.checkLease(message);
       if (member.isWithdrawn || member.isOnHold || this.#isBlocked(member)) this.#skip(member);
+      else if (message.needsClaim || !leases.mayStart(message)) this.#skip(member);
       else if (schemaError === undefined || settings.invalidData === "retry")
         startable.push(member);
       else if (isFifo && startable.some((other) => other.message.groupId === message.groupId))
@@ -115,6 +131,8 @@ export class RunningBatch {
       : members.map((member) => this.#settle(call, member, call.verdictOf(member)));
     // The next call may block the event loop for longer than the leases of the finished messages last.
     receipts.flush();
+    this.#called = members;
+    if (this.#deps.leases.lapsed.size > 0) this.#deps.ended();
     await Promise.all(settling.filter((each) => each !== undefined));
     call.span?.end();
     return call;

@@ -1,0 +1,106 @@
+/** Tests how the leases of a worker grow with the age of its job, on both threads and in virtual time. */
+import { expect, test } from "vitest";
+import { startJobCluster } from "../../test/job-cluster.ts";
+import type { Message, WorkOptions } from "../api/types.ts";
+import { noop } from "../async/noop.ts";
+import { createClient } from "../client.ts";
+import { StandbyRenewer } from "./standby-renewer.ts";
+import { THREAD_HOST, type ThreadHost } from "./thread-host.ts";
+import type { FromThread, ToThread } from "./thread-messages.ts";
+
+/** Starts a job that never ends. The thread's requests succeed without reaching the cluster, and are recorded. */
+async function startLongJob(visibilityTimeoutMs: number, options: WorkOptions = {}) {
+  const cluster = await startJobCluster({ visibilityTimeoutMs });
+  const { endpoints, transport: direct } = cluster.kq;
+  const nowMs = (): number => direct.timers.nowMs();
+  const main = { isBlocked: false };
+  const schedule: ThreadHost["schedule"] = (ms, run) =>
+    direct.timers.schedule(ms, () => void (main.isBlocked || run()));
+  const threadRenewals: number[] = [];
+  const start: ThreadHost["start"] = ({ memory }) => {
+    const [inbox, outbox]: [ToThread[], FromThread[]] = [[], []];
+    const renewer = new StandbyRenewer(memory, {
+      nowMs,
+      post: (url, body) => {
+        if (url.endsWith("/Extend"))
+          threadRenewals.push(JSON.parse(String(body)).entries[0].visibilityTimeoutMs);
+        return Promise.resolve({ status: 200, text: "{}" });
+      },
+      receive: () => inbox.shift(),
+      send: (message) => void outbox.push(message),
+      exited: noop,
+    });
+    const run = (): void => {
+      renewer.run();
+      direct.timers.schedule(renewer.sleepMs, run);
+    };
+    run();
+    return {
+      post: (message) => void inbox.push(message),
+      receive: () => outbox.shift(),
+      close: noop,
+    };
+  };
+  const transport = {
+    ...direct,
+    timers: { nowMs, schedule },
+    [THREAD_HOST]: { sharedMs: nowMs, schedule, start },
+  };
+  const started: Message[] = [];
+  await cluster.queue.send("job");
+  const worker = createClient({ endpoints, transport })
+    .queue("q")
+    .work((message) => new Promise(() => started.push(message)), {
+      concurrency: 1,
+      onError: noop,
+      ...options,
+    });
+  await cluster.kq.until(() => started.length === 1);
+  const leftSeconds = (): number => (started[0]?.remainingMs() ?? 0) / 1_000;
+  return { ...cluster, worker, main, threadRenewals, leftSeconds };
+}
+
+test.each([
+  { timeoutMs: 3_600_000, age: 2, least: 6, most: 10 },
+  { timeoutMs: 3_600_000, age: 30, least: 76, most: 90 },
+  { timeoutMs: 3_600_000, age: 120, least: 296, most: 300 },
+  { timeoutMs: 30_000, age: 30, least: 26, most: 30 },
+  { timeoutMs: 6_000, age: 30, least: 3, most: 6 },
+])(
+  "after $age s, a lease has $least to $most s left in a queue with a timeout of $timeoutMs ms",
+  async ({ timeoutMs, age, least, most }) => {
+    const { kq, leftSeconds, threadRenewals } = await startLongJob(timeoutMs);
+    await kq.advance(age * 1_000);
+    expect(leftSeconds()).toBeGreaterThanOrEqual(least);
+    expect(leftSeconds()).toBeLessThanOrEqual(most);
+    expect(threadRenewals).toEqual([]);
+  },
+);
+
+test("a running worker follows a change of the queue's visibility timeout", async () => {
+  const { kq, client, leftSeconds } = await startLongJob(30_000);
+  await client.setQueueAttributes("q", { visibilityTimeoutMs: 100_000 });
+  await kq.advance("75s");
+  expect(leftSeconds()).toBeGreaterThan(96);
+});
+
+test("the thread of a blocked process renews a grown lease every six seconds, and lets it grow further", async () => {
+  const { kq, main, threadRenewals } = await startLongJob(3_600_000);
+  await kq.advance("30s");
+  main.isBlocked = true;
+  await kq.advance("31s");
+  expect(threadRenewals).toHaveLength(5);
+  expect(threadRenewals.at(-1)).toBeGreaterThan(165_000);
+});
+
+test.each(["stop", "handlerTimeoutMs"])(
+  "a long job that ignores %s is redelivered within about ten seconds",
+  async (cause) => {
+    const options = cause === "stop" ? { stopTimeoutMs: 40_000 } : { handlerTimeoutMs: 40_000 };
+    const { kq, worker, queue } = await startLongJob(3_600_000, { ...options, concurrency: 2 });
+    if (cause === "stop") void worker.stop();
+    else worker.pause();
+    await kq.advance("52s");
+    expect(await queue.receive()).toHaveLength(1);
+  },
+);
