@@ -334,6 +334,11 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   "deliver, imported": deliverJob({ movedSlot: { order, ...movedSlot } }),
   "deliver, to another queue": deliverJob({ movedSlot: { changesQueue: true, ...movedSlot } }),
   "settleShipment, slot conflict": command(settle(1, DELIVERY.slotConflict)),
+  "sendJobs, from an outbox": encodeJobCommand({
+    op: "sendJobs",
+    queue,
+    messages: [{ slot: "s", outboxOrder: order, ...inTransit }],
+  }),
 };
 
 /** Returns the cells of a table whose columns are separated by two or more spaces, without its heading. */

@@ -243,6 +243,31 @@ describe("a follow-up message from another Raft group", () => {
     expect(outboxOf(driver)[1]?.envelope.ageMs).toBe(1_234);
   });
 
+  it.each([
+    { rival: "a send", ageMs: 10_021, yields: false },
+    { rival: "a send", ageMs: 10_022, yields: true },
+    { rival: "another outbox", originQueue: 51, ageMs: 11_023, yields: false },
+    { rival: "another outbox", originQueue: 51, ageMs: 11_024, yields: true },
+    { rival: "its predecessor", originQueue: 50, ageMs: 50_000, yields: false },
+    { rival: "its successor", originQueue: 50, originSequence: 3, ageMs: 0, yields: true },
+  ])(
+    "at an age of $ageMs ms, it yields its slot to $rival from 10 s ago: $yields",
+    ({ originQueue, originSequence = 1, ageMs, yields }) => {
+      const first = driverWith({});
+      const options = { slot: "s", keepResultMs: MINUTE };
+      first.advance(MINUTE);
+      if (originQueue === undefined) first.job({ op: "sendJobs", queue: 1, messages: [options] });
+      else first.run([deliver(1, { ...followUp(options), originQueue, originSequence })]);
+      first.leaseOne();
+      const driver = resumed(first);
+      driver.run(
+        [deliver(2, { ...followUp(options, ageMs), originSequence: 2 })],
+        driver.timeMs + 10_000,
+      );
+      expect(driver.machine.memory().messages).toBe(yields ? 1 : 2);
+    },
+  );
+
   it("its delay includes the time in transit", () => {
     const driver = driverWith({});
     driver.run([deliver(1, followUp({ delayMs: 5_000 }, 4_000))]);

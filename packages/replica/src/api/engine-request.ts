@@ -132,6 +132,8 @@ interface Conditional {
   readonly mayBeRetry?: boolean | undefined;
   /** True for a send that delivers a message from an outbox. It frees as much as it stores, so full disks admit it. */
   readonly isTransfer?: boolean | undefined;
+  /** For a delivery to slots, when its ages were measured on this node's clock. Each attempt updates the ages. */
+  readonly agesAtMs?: number | undefined;
   /** True for a `complete` that shares its response with others, so that it must not wait for disk space. */
   readonly mustNotWait?: boolean | undefined;
 }

@@ -249,7 +249,7 @@ export class Courier implements LeaderTask {
       );
       const where = this.#deps.node.metadata()?.transfers.locate(lane.target);
       if (messages.length > 0 && typeof where === "number")
-        this.#keyed.start(lane, where, messages);
+        this.#keyed.start(lane, { group: where, agesAtMs: this.#agesAtMs(messages) }, messages);
     }
   }
 
@@ -362,6 +362,7 @@ export class Courier implements LeaderTask {
     const { transfers } = this.#deps.machine();
     const number = transfers.lastNumber(group);
     const messages = transfers.shipment(group, this.#deps.clusterNow());
+    const agesAtMs = this.#agesAtMs(messages);
     const bodies = new ShipmentBodies();
     const shipment = collectBodies(
       this.#addresses.addressed(group, number, messages),
@@ -379,7 +380,7 @@ export class Courier implements LeaderTask {
         followUps?.prepareDelivery(),
       );
       if (!this.#unansweredSinceMs.has(group)) this.#unansweredSinceMs.set(group, this.#nowMs);
-      this.#call(group, { kind: "command", command }, (reply) =>
+      this.#call(group, { kind: "command", command, agesAtMs }, (reply) =>
         this.#onReply(group, number, reply),
       );
     };
@@ -404,6 +405,14 @@ export class Courier implements LeaderTask {
         dropped: () => this.#busy.delete(group),
       },
     );
+  }
+
+  /** Updating the ages copies the command, so the router does it only if they can decide which message keeps a slot. */
+  #agesAtMs(messages: Shipment): number | undefined {
+    const hasSlot = messages.some(
+      (each) => each?.envelope.job?.followUp?.options.slot !== undefined,
+    );
+    return hasSlot ? this.#nowMs : undefined;
   }
 
   #onReadFailed(group: GroupId, failure: StoreFailure): void {

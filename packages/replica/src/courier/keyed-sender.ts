@@ -18,6 +18,7 @@ import {
   type StoredMessage,
 } from "@kqueuey/queue";
 import { LOST_BODY, type StoreFailure } from "@kqueuey/storage";
+import type { CommandRequest } from "../api/engine-request.ts";
 import type { BudgetedRead } from "../budgets/response-budget.ts";
 import type { CourierSteps } from "./courier-steps.ts";
 import type { DroppedDuplicates } from "./dropped-duplicates.ts";
@@ -39,9 +40,14 @@ interface KeyedSenderDeps extends CourierSteps {
   failed(failure: StoreFailure): void;
 }
 
-/** The send of one message. */
-interface Send {
+/** What the sends from one lane share. */
+interface Route extends Pick<CommandRequest, "agesAtMs"> {
+  /** The Raft group of the target. */
   readonly group: GroupId;
+}
+
+/** The send of one message. */
+interface Send extends Route {
   readonly target: number;
   readonly command: Uint8Array;
 }
@@ -67,8 +73,8 @@ export class KeyedSender {
     return this.#busy.has(lane);
   }
 
-  /** Sends messages from the head of a lane, whose target is in `group`. */
-  start(lane: Lane, group: GroupId, planned: readonly OutboxMessage[]): void {
+  /** Sends messages from the head of a lane. */
+  start(lane: Lane, route: Route, planned: readonly OutboxMessage[]): void {
     const { node, followUps } = this.#deps;
     const messages = followUps?.limit(planned) ?? planned;
     this.#busy.add(lane);
@@ -76,7 +82,7 @@ export class KeyedSender {
       messages,
       positionOf: (message: OutboxMessage) => messages.indexOf(message),
       isStopped: () => this.#deps.isStopped(),
-      send: (records: readonly Uint8Array[]) => this.#sendAll(lane, group, messages, records),
+      send: (records: readonly Uint8Array[]) => this.#sendAll(lane, route, messages, records),
     };
     node.readResponseBodies(
       messages,
@@ -96,7 +102,7 @@ export class KeyedSender {
 
   #sendAll(
     lane: Lane,
-    group: GroupId,
+    route: Route,
     messages: readonly OutboxMessage[],
     records: readonly Uint8Array[],
   ): void {
@@ -118,10 +124,10 @@ export class KeyedSender {
       };
       if (record === LOST_BODY) onSent(undefined);
       else if (this.#deps.followUps?.isForTopic(message))
-        this.#publish(group, message, record, onSent);
+        this.#publish(route.group, message, record, onSent);
       else
         this.#send(
-          { group, target, command: encodeKeyedFollowUp(envelope, record, level) },
+          { target, command: encodeKeyedFollowUp(envelope, record, level), ...route },
           onSent,
         );
     }
@@ -136,7 +142,8 @@ export class KeyedSender {
 
   #send(send: Send, done: OnSent, mayReuseKey = true): void {
     const isTransfer = (this.#deps.node.metadata()?.level ?? 0) >= TRANSFER_MARK_LEVEL;
-    this.#deps.call(send.group, { kind: "command", command: send.command, isTransfer }, (reply) => {
+    const { group, command, agesAtMs } = send;
+    this.#deps.call(group, { kind: "command", command, isTransfer, agesAtMs }, (reply) => {
       const sent =
         reply.kind === "outcome" && reply.outcome.kind === "sent" ? reply.outcome : undefined;
       const stored =

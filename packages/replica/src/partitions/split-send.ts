@@ -173,10 +173,10 @@ export class SplitSend {
     const { queueId, index } = partition;
     const all = this.#parts.filter((part) => this.#indexOf(part, partition) === index);
     const content = contentOfShare(parts, all.length);
-    const { command: whole, precondition, isRetry, isTransfer, caller } = this.#request;
+    const { command: whole, precondition, isRetry, isTransfer, agesAtMs, caller } = this.#request;
     const command = sendForPartition(whole, parts, { partition: queueId, content });
     // The mark of a first attempt is dropped, because the queue's former location may have stored a part already.
-    return { kind: "command", command, precondition, isRetry, isTransfer, caller };
+    return { kind: "command", command, precondition, isRetry, isTransfer, agesAtMs, caller };
   }
 
   /** Records where a partition has stored its messages. Returns the reply if the partition did not decide on them. */

@@ -5,6 +5,7 @@
  */
 import type { GroupId, MonotonicMs, NodeId, Random, Term } from "@kqueuey/base";
 import { ByteReader, between, monotonic, TransientMap } from "@kqueuey/base";
+import { withOlderFollowUps } from "@kqueuey/queue";
 import type { EngineReply, Granted, RequestHandle, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
 import { headroomOf } from "../api/lease-headroom.ts";
@@ -312,8 +313,8 @@ export class Router {
       return;
     }
     const replica = this.#deps.replica(call.group);
-    const request = this.#withTimeLeft(call);
     if (replica?.isLeader === true) {
+      const request = this.#withCurrentTimes(call);
       const ticket: Ticket = {
         reply: (reply) => this.#complete(call, reply),
         cancelled: false,
@@ -328,6 +329,7 @@ export class Router {
     }
     const leader = this.leaderOf(call.group);
     if (leader !== 0 && leader !== this.#deps.id) {
+      const request = this.#withCurrentTimes(call);
       const frame = controlFrame({
         kind: "request",
         serial: call.serial,
@@ -375,7 +377,13 @@ export class Router {
     return group !== METADATA_GROUP || this.#nowMs - startedMs >= CUT_OFF_WAIT_MS;
   }
 
-  #withTimeLeft(call: Call): TracedRequest {
+  #withCurrentTimes(call: Call): TracedRequest {
+    const { request } = call;
+    if (request.kind === "command" && request.agesAtMs !== undefined) {
+      const elapsedMs = Math.floor(this.#nowMs - request.agesAtMs);
+      if (elapsedMs > 0)
+        return { ...request, command: withOlderFollowUps(request.command, elapsedMs) };
+    }
     if (!("waitMs" in call.request)) return call.request;
     const waitMs = Math.max(0, Math.round(call.waitUntilMs - this.#nowMs));
     return waitMs === call.request.waitMs ? call.request : { ...call.request, waitMs };

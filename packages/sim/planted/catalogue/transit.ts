@@ -1,7 +1,7 @@
 /** Planted bugs that make a result depend on whether two queues share a Raft group. */
 import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
-import { withJobLoad } from "../job-tuning.ts";
+import { withJobLoad, withRestarts } from "../job-tuning.ts";
 import { withDataGroups, withDeadLetterQueue, withLoad, withRare, withRates } from "../tuning.ts";
 
 /** Redrives dead letters from another Raft group to a queue that is usually full. */
@@ -89,6 +89,23 @@ export const TRANSIT_BUGS: readonly PlantedBug[] = [
     caughtBy: ["job-state"],
     plan: withRedrives,
     seedsMax: 3,
+  },
+  {
+    name: "delayed-follow-up-replaces-a-newer-message",
+    promise: "a follow-up message yields to a provably newer message of its slot",
+    patches: [
+      {
+        file: "queue/src/apply/messages/slot-precedence.ts",
+        find: "theirs.at - ours.at > errorMs",
+        replace: "false",
+      },
+    ],
+    caughtBy: ["job-state", "message-fate"],
+    plan: (plan) =>
+      withRestarts(
+        withJobLoad(plan, { hasSecondQueue: true, jobRates: { followUp: 4_000, slot: 10_000 } }),
+      ),
+    seedsMax: 5,
   },
   {
     name: "full-target-refuses-the-acknowledgement",

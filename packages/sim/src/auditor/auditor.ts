@@ -72,6 +72,7 @@ const PARTITIONS_LEVEL = 4;
 const UNIFORM_LEVEL = 6;
 const PURGE_CANCELS_LEVEL = 8;
 const MOVES_WAIT_LEVEL = 8;
+const LATER_SEND_LEVEL = 9;
 
 /** Commands that operate on an existing queue. */
 type QueueCommand = Extract<
@@ -326,6 +327,7 @@ export class Auditor {
     this.rules.hasPartitions = level >= PARTITIONS_LEVEL;
     this.rules.isUniform = level >= UNIFORM_LEVEL;
     this.rules.purgeCancels = level >= PURGE_CANCELS_LEVEL;
+    this.rules.slotsKeepLaterSend = level >= LATER_SEND_LEVEL;
     this.rules.movesWaitForMemory = level >= MOVES_WAIT_LEVEL;
     return true;
   }

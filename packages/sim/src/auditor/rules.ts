@@ -89,6 +89,8 @@ export class Rules {
   purgeCancels = false;
   /** Whether a move task waits while its destination is capped. */
   movesWaitForMemory = false;
+  /** Whether a delayed follow-up message yields to a newer message of its slot. */
+  slotsKeepLaterSend = false;
   /** The leader's wall clock in the current entry. */
   wallMs = 0;
   /** The ids of the topics and their partitions. The models of all groups share one set. */

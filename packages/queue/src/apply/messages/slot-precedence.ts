@@ -1,6 +1,6 @@
 /** Decides whether a message from another queue may take its slot. format/messages/send-order.ts defines the order. */
 
-import type { Job } from "../../format/messages/job-record.ts";
+import type { Job, SlotSend } from "../../format/messages/job-record.ts";
 import type { JobOptions } from "../../format/messages/message-options.ts";
 import type { SendOrder } from "../../format/messages/send-order.ts";
 import type { Core } from "../../state/core.ts";
@@ -8,6 +8,11 @@ import { type Located, locate } from "../../state/message-location.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { hasExpired, isCancelled } from "./job-index.ts";
+
+/** An age is measured by another clock than the target's, and each may drift by 0.1 %: 1 ms in this many in total. */
+const DRIFT_PERIOD_MS = 500;
+/** An age omits the last network hop, so a message from an outbox may be this much older than it appears. */
+const LAST_HOP_MS = 1_000;
 
 /** Returns the order of a stored message. */
 export function orderOf({ page, slot }: Located): SendOrder {
@@ -35,6 +40,22 @@ export function whySlotRefuses(
   const { source, sequence } = orderOf(other);
   if (source !== order.source) return "slot-conflict";
   return sequence > order.sequence ? "superseded" : undefined;
+}
+
+/**
+ * Whether a follow-up message from an outbox is provably older than the newest message of its slot. Messages of one
+ * outbox compare by their orders, and others by their send times if these differ by more than their possible errors.
+ */
+export function isOvertaken(core: Core, queue: QueueState, name: string, ours: SlotSend): boolean {
+  if (ours.order === undefined) return false;
+  const newest = newestInSlot(queue, name);
+  const theirs = newest?.page.jobs?.options(newest.slot)?.sent;
+  if (theirs === undefined) return false;
+  if (theirs.order?.source === ours.order.source)
+    return theirs.order.sequence > ours.order.sequence;
+  const driftMs = Math.ceil((core.now - ours.at) / DRIFT_PERIOD_MS);
+  const errorMs = driftMs + (theirs.order === undefined ? 0 : LAST_HOP_MS);
+  return theirs.at > 0 && theirs.at - ours.at > errorMs;
 }
 
 /** Whether a message from elsewhere finds its slot in use, and either it or the slot's newest message is unique. */

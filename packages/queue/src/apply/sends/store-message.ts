@@ -10,7 +10,7 @@ import {
   FIFO_GROUPS_MAX,
   SLOTS_MAX,
 } from "../../format/limits.ts";
-import { type Job, jobFor } from "../../format/messages/job-record.ts";
+import { type Job, jobFor, type SlotSend } from "../../format/messages/job-record.ts";
 import type { MessageOptions } from "../../format/messages/message-options.ts";
 import { sizeClassOf } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
@@ -24,7 +24,7 @@ import { countEvent } from "../../state/statistics/job-events.ts";
 import { lookUpDuplicate, recordDeduplication, recordedId } from "../dedup/fifo-deduplication.ts";
 import { attachJob, hasExpired, startTimeToLive } from "../messages/job-index.ts";
 import { restartRetention } from "../messages/retention.ts";
-import { findOccupant } from "../messages/slot-precedence.ts";
+import { findOccupant, isOvertaken } from "../messages/slot-precedence.ts";
 import {
   appendMessage,
   deleteMessage,
@@ -50,6 +50,8 @@ export interface NewMessage {
   readonly ageMs?: number;
 }
 
+type SentMessage = Omit<NewMessage, "offset" | "length">;
+
 const groupKey: Key = new Uint32Array(KEY_WORDS);
 const deduplicationKey: Key = new Uint32Array(KEY_WORDS);
 const keys = { group: groupKey, deduplication: deduplicationKey, ageMs: 0 };
@@ -73,7 +75,7 @@ export function exceedsHardLimits(
 
 /**
  * Whether storing these messages would exceed the queue's maximum length, if `freed` messages leave it in the same
- * step. Duplicates and replacements need no room.
+ * step. Duplicates, replacements and overtaken follow-up messages need no room.
  */
 export function exceedsLength(
   core: Core,
@@ -89,7 +91,10 @@ export function exceedsLength(
     if (queue.fifo !== undefined) {
       if (findDuplicate(core, queue, options) === undefined) added.add(position);
     } else if (slot === undefined) added.add(position);
-    else if ((waitingInSlot(queue, slot) ?? findOccupant(core, queue, options)) === undefined)
+    else if (
+      (waitingInSlot(queue, slot) ?? findOccupant(core, queue, options)) === undefined &&
+      !isOvertaken(core, queue, slot, slotSendOf(core, { options }))
+    )
       added.add(slot);
   }
   return added.size > Math.max(0, room);
@@ -113,6 +118,12 @@ export function storeMessage(
   let dueAt = sentAt + (options.delayMs ?? queue.attributes.delayMs);
   if (options.groupKey !== undefined) readKey(options.groupKey, 0, groupKey);
   if (job !== undefined && job.slot !== "") {
+    if (core.rules.slotsKeepLaterSend) {
+      const sent = slotSendOf(core, message);
+      if (isOvertaken(core, queue, job.slot, sent))
+        return cancelOnArrival(core, queue, message, job);
+      job = { sent: sent.at < 0 ? { ...sent, at: 0 } : sent, ...job };
+    }
     const waiting = waitingInSlot(queue, job.slot);
     // A message that waits for a retry has already been delivered, so the maximum delay counts from this send.
     const isUntried = waiting !== undefined && waiting.page.receivesHere(waiting.slot) === 0;
@@ -139,8 +150,27 @@ export function storeMessage(
 }
 
 /** The time is negative if the message is older than this Raft group. */
-function sendTimeOf(core: Core, { options, ageMs = options.transitMs ?? 0 }: NewMessage): number {
+function sendTimeOf(core: Core, { options, ageMs = options.transitMs ?? 0 }: SentMessage): number {
   return core.now - ageMs;
+}
+
+function slotSendOf(core: Core, message: SentMessage): SlotSend {
+  const { origin, options } = message;
+  const order = origin ? { source: origin.queue, sequence: origin.sequence } : options.outboxOrder;
+  return { at: sendTimeOf(core, message), order };
+}
+
+/** Ends a message as if it had arrived in time and had been replaced, so that it has an id, a result and a history. */
+function cancelOnArrival(core: Core, queue: QueueState, message: NewMessage, job: Job): number {
+  const stored = append(core, queue, message, 1);
+  const { page, slot } = stored;
+  countEvent(queue, "replaced");
+  // The message does not join its slot, so it must not have that slot when it is deleted.
+  page.setJob(slot, job);
+  storeResult(core, stored, "cancelled");
+  page.setJob(slot, undefined);
+  deleteMessage(core, page, slot);
+  return page.firstSequence + slot;
 }
 
 /** Returns the message of a slot that is not in flight. */

@@ -117,10 +117,12 @@ export function releaseJobsVersion(command: Uint8Array, fields: number): number 
 
 /**
  * A `sendJobs` needs version 7 if a message has an owner, or its retention period counts from its due time. It needs
- * version 8 if a message has a time in transit, and version 9 if one is imported or unique.
+ * version 8 if a message has a time in transit, version 9 if one is imported or unique, and version 10 if one has its
+ * order in an outbox.
  */
 export function sendJobsVersion(command: Uint8Array, fields: number): number {
   const messages = readSendJobs(new ByteReader(command, fields), false);
+  if (messages.some(({ options }) => options.outboxOrder !== undefined)) return 10;
   if (messages.some(({ options }) => options.imported !== undefined || options.isUnique)) return 9;
   if (messages.some(({ options }) => options.transitMs !== undefined)) return 8;
   return messages.some((each) => isRetainedFromDue(each) || each.options.owner !== undefined)

@@ -51,6 +51,14 @@ export interface MovedSlot {
   readonly changesQueue?: true;
 }
 
+/** When and from where a message was sent to its slot. See slot-precedence.ts. */
+export interface SlotSend {
+  /** In cluster time, without the known time in transit. A record stores 0 for a time before its Raft group began. */
+  readonly at: number;
+  /** Set if the message came through an outbox. */
+  readonly order: SendOrder | undefined;
+}
+
 /** Times are in cluster time. A number that is 0 and a text that is empty do not apply. */
 export interface Job {
   readonly priority: Priority;
@@ -67,6 +75,8 @@ export interface Job {
   readonly movedSlot: MovedSlot | undefined;
   /** When the first of the sends that this message has replaced was applied. */
   readonly firstSentAt: number;
+  /** From feature level 9, it is set until the message first leaves its slot. */
+  readonly sent?: SlotSend;
   /** When a message that waits for the in-flight message of its slot is due. */
   readonly dueAt: number;
   readonly progress: string;
@@ -122,6 +132,8 @@ const MOVED_SLOT = 2;
 /** These flags are added to `MOVED_SLOT`, from feature level 8. */
 const HAS_ORDER = 4;
 const CHANGES_QUEUE = 8;
+/** From feature level 9, this tag and a `SlotSend` can precede the last part. */
+const SLOT_SEND = 16;
 
 /** Returns the record of a new message, or undefined if it needs none. */
 export function jobFor(options: JobOptions): Job | undefined {
@@ -175,6 +187,7 @@ export function encodeJob(writer: ByteWriter, job: Job): void {
   writer.u48(job.dueAt);
   writer.text(job.progress);
   encodeAttempts(writer, job.attempts);
+  if (job.sent !== undefined) encodeSlotSend(writer, job.sent);
   if (job.movedSlot !== undefined) {
     encodeMovedSlot(writer, job.movedSlot);
     return;
@@ -183,6 +196,13 @@ export function encodeJob(writer: ByteWriter, job: Job): void {
   if (job.followUp === undefined) return;
   writer.u8(Number(job.followUp.isFifo));
   encodeOptions(writer, job.followUp.options);
+}
+
+function encodeSlotSend(writer: ByteWriter, { at, order }: SlotSend): void {
+  writer.u8(SLOT_SEND);
+  writer.u48(at);
+  writer.u8(Number(order !== undefined));
+  if (order !== undefined) encodeSendOrder(writer, order);
 }
 
 function encodeMovedSlot(
@@ -258,14 +278,21 @@ function decodeAttempts(reader: ByteReader): Attempt[] {
   }));
 }
 
-function decodeLastPart(reader: ByteReader): Pick<Job, "followUp" | "movedSlot"> {
-  const tag = reader.u8();
+function decodeLastPart(reader: ByteReader): Pick<Job, "followUp" | "movedSlot" | "sent"> {
+  const first = reader.u8();
+  const sent = first === SLOT_SEND ? decodeSlotSend(reader) : undefined;
+  const tag = sent === undefined ? first : reader.u8();
   const isMovedSlot = (tag & ~(HAS_ORDER | CHANGES_QUEUE)) === MOVED_SLOT;
   if (tag > FOLLOW_UP && !isMovedSlot) reader.fail();
   return {
     followUp: tag === FOLLOW_UP ? decodeFollowUp(reader) : undefined,
     movedSlot: isMovedSlot ? decodeMovedSlot(reader, tag) : undefined,
+    ...(sent && { sent }),
   };
+}
+
+function decodeSlotSend(reader: ByteReader): SlotSend {
+  return { at: reader.u48(), order: decodeFlag(reader) ? decodeSendOrder(reader) : undefined };
 }
 
 function decodeMovedSlot(reader: ByteReader, tag: number): MovedSlot {

@@ -9,6 +9,8 @@
  *
  * From feature level 8, flags in the priority announce the last fields: [12 bytes order] · [16 bytes lookup key].
  * Another flag marks a unique message, which can have an owner although the time to keep its result is 0.
+ *
+ * From feature level 9, a further flag announces [12 bytes order in the outbox · u48 time in transit] at the very end.
  */
 
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
@@ -47,8 +49,10 @@ export interface MessageOptions extends JobOptions {
   readonly delayMs?: number | undefined;
   /** With `delayMs`, makes the retention period count from the due time. It needs feature level 6. */
   readonly retainsFromDue?: true | undefined;
-  /** With `ttlMs` in a `sendJobs`, how long ago the message was sent. It needs feature level 7. */
+  /** With `ttlMs` or `outboxOrder` in a `sendJobs`, how long ago the message was sent. It needs feature level 7. */
   readonly transitMs?: number | undefined;
+  /** For a keyed follow-up message with a slot, its order in the outbox of its source. It needs feature level 9. */
+  readonly outboxOrder?: SendOrder | undefined;
   /** A 16-byte hash of the message group id. */
   readonly groupKey?: Uint8Array | undefined;
   /** For a FIFO queue, a 16-byte hash of the deduplication id. Without it, the message is never a duplicate. */
@@ -84,6 +88,7 @@ const FROM_DUE_TIME = 0xffff_ffff;
 /** In place of a time to live, this word announces a u48 time in transit, which the time to live follows. */
 const AFTER_TRANSIT = 0;
 
+const FROM_OUTBOX = 0x10;
 const IS_UNIQUE = 0x20;
 const HAS_ORDER = 0x40;
 const HAS_LOOKUP_KEY = 0x80;
@@ -95,7 +100,9 @@ const NO_RESULT = { keepResultMs: undefined };
 /** Appends the options of a message. */
 export function encodeOptions(writer: ByteWriter, options: MessageOptions): void {
   const { delayMs, groupKey, deduplicationKey, ttlMs, slot, isUnique, imported } = options;
+  const { outboxOrder } = options;
   const flags =
+    bit(outboxOrder, FROM_OUTBOX) |
     bit(isUnique, IS_UNIQUE) |
     bit(imported?.order, HAS_ORDER) |
     bit(imported?.lookupKey, HAS_LOOKUP_KEY);
@@ -120,7 +127,7 @@ export function encodeOptions(writer: ByteWriter, options: MessageOptions): void
   if (groupKey !== undefined) writeKey(writer, groupKey);
   if (deduplicationKey !== undefined) writeKey(writer, deduplicationKey);
   if (priority !== undefined) writer.u8(PRIORITIES.indexOf(priority) | flags);
-  if (ttlMs !== undefined && options.transitMs !== undefined) {
+  if (ttlMs !== undefined && options.transitMs !== undefined && outboxOrder === undefined) {
     writer.u32(AFTER_TRANSIT);
     writer.u48(options.transitMs);
   }
@@ -130,6 +137,9 @@ export function encodeOptions(writer: ByteWriter, options: MessageOptions): void
   if (keepResultMs !== undefined) encodeResultOptions(writer, keepResultMs, options.owner);
   if (imported?.order !== undefined) encodeSendOrder(writer, imported.order);
   if (imported?.lookupKey !== undefined) writeKey(writer, imported.lookupKey);
+  if (outboxOrder === undefined) return;
+  encodeSendOrder(writer, outboxOrder);
+  writer.u48(options.transitMs ?? 0);
 }
 
 /** Appends how long a result is kept, and its owner if it has one. */
@@ -180,8 +190,8 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
   const groupKey = (mask & HAS.group) === 0 ? undefined : reader.raw(KEY_BYTES);
   const deduplicationKey = (mask & HAS.deduplication) === 0 ? undefined : reader.raw(KEY_BYTES);
   const priorityByte = (mask & HAS.priority) === 0 ? 0 : reader.u8();
-  if (priorityByte % IS_UNIQUE >= PRIORITIES.length) reader.fail();
-  const priority = (mask & HAS.priority) === 0 ? undefined : PRIORITIES[priorityByte % IS_UNIQUE];
+  if (priorityByte % FROM_OUTBOX >= PRIORITIES.length) reader.fail();
+  const priority = (mask & HAS.priority) === 0 ? undefined : PRIORITIES[priorityByte % FROM_OUTBOX];
   const ttlWord = (mask & HAS.ttl) === 0 ? undefined : reader.u32();
   const transitMs = ttlWord === AFTER_TRANSIT ? reader.u48() : undefined;
   const options: MessageOptions = {
@@ -202,6 +212,10 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
   if ((keepResultMs === 0 && !isUnique) || keepResultMs > KEEP_RESULT_MS_MAX) reader.fail();
   const timed = transitMs === undefined ? options : { transitMs, ...options };
   const marked = isUnique ? { isUnique, ...timed } : timed;
+  if ((priorityByte & FROM_OUTBOX) !== 0) {
+    if (priorityByte >= HAS_ORDER || transitMs !== undefined) reader.fail();
+    return { outboxOrder: decodeSendOrder(reader), transitMs: reader.u48(), ...marked };
+  }
   return priorityByte < HAS_ORDER
     ? marked
     : { imported: decodeImportOptions(reader, priorityByte), ...marked };

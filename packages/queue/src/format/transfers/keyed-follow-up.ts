@@ -7,6 +7,7 @@ import { ByteWriter, must } from "@kqueuey/base";
 import { COMMAND } from "../commands/command.ts";
 import { begin, end } from "../commands/command-encoders.ts";
 import { queueId } from "../ids.ts";
+import { firstLevelWith } from "../level-rules.ts";
 import type { FollowUp } from "../messages/job-record.ts";
 import { encodeOptions } from "../messages/message-options.ts";
 import type { Envelope } from "./transfer-commands.ts";
@@ -21,7 +22,7 @@ export function isKeyedFollowUp(message: FollowUp | undefined): boolean {
 
 /** Encodes the send of a keyed follow-up message. The time in transit counts towards its delay and time to live. */
 export function encodeKeyedFollowUp(
-  { target, job, ageMs }: Envelope,
+  { target, job, ageMs, originQueue, originSequence }: Envelope,
   record: Uint8Array,
   level = 0,
 ): Uint8Array {
@@ -33,7 +34,10 @@ export function encodeKeyedFollowUp(
   const writer = new ByteWriter(record.length + 256);
   const start = begin(writer, COMMAND.sendJobs, { kind: "hash", hash }, queueId(target));
   writer.u16(1);
-  if (options.ttlMs !== undefined && level >= TRANSIT_LEVEL)
+  if (options.slot !== undefined && level >= firstLevelWith("slotsKeepLaterSend")) {
+    const outboxOrder = { source: originQueue, sequence: originSequence };
+    encodeOptions(writer, { delayMs, transitMs: ageMs, outboxOrder, ...options });
+  } else if (options.ttlMs !== undefined && level >= TRANSIT_LEVEL)
     encodeOptions(writer, { delayMs, transitMs: ageMs, ...options });
   else encodeOptions(writer, { delayMs: delayMs && Math.max(0, delayMs - ageMs), ...options });
   writer.raw(record);

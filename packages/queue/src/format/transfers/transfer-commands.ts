@@ -357,6 +357,9 @@ function readItems(reader: ByteReader, countMin = 1): OutboxItem[] {
   return items;
 }
 
+/** The offset of the age within what `writeMessage` appends. */
+export const AGE_OFFSET = 35;
+
 function writeMessage(writer: ByteWriter, { envelope, record, publish }: DeliveredMessage): void {
   const { groupKey, job, notification } = envelope;
   const kind = (envelope.isFifo ? FIFO : 0) | (groupKey === undefined ? 0 : GROUPED);

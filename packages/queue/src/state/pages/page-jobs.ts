@@ -10,7 +10,15 @@ import { TimerColumn } from "../timers/timer-column.ts";
 const SHARED_MAX = 8;
 
 /** Estimates of memory in 64-bit V8, without the texts. test/job-memory.test.ts compares them with the real heap. */
-const BYTES = { page: 600, row: 16, record: 150, slot: 170, attempt: 110, followUp: 600 } as const;
+const BYTES = {
+  page: 600,
+  row: 16,
+  record: 150,
+  slot: 170,
+  sent: 60,
+  attempt: 110,
+  followUp: 600,
+} as const;
 
 /** The job records of a page, by slot. */
 export class PageJobs {
@@ -101,9 +109,10 @@ export function textBytes(text: string): number {
   return /[\u0100-\uffff]/.test(text) ? 2 * text.length : text.length;
 }
 
-function bytesOf({ owner = "", slot, movedSlot, progress, attempts, followUp }: Job): number {
+function bytesOf({ owner = "", slot, sent, movedSlot, progress, attempts, followUp }: Job): number {
   let bytes = BYTES.record + owner.length + textBytes(progress);
   if (slot !== "") bytes += BYTES.slot + slot.length;
+  if (sent !== undefined) bytes += sent.order === undefined ? BYTES.sent : 2 * BYTES.sent;
   if (movedSlot !== undefined) bytes += BYTES.slot + movedSlot.name.length;
   if (followUp !== undefined) bytes += BYTES.followUp;
   for (const { failure } of attempts) bytes += BYTES.attempt + textBytes(failure);

@@ -18,6 +18,8 @@ export interface Job {
   readonly movedSlot?: { readonly name: string; readonly leftAtMs: number } | undefined;
   /** When the first of the sends that this message has replaced was applied. */
   readonly firstSentAt: number;
+  /** When the message was sent to its slot, and its id if it came through an outbox. */
+  readonly sent?: { readonly at: number; readonly outboxId: string | undefined };
   /** When a message that waits for the in-flight message of its slot is due. */
   readonly dueAt: number;
   readonly progress: string;

@@ -58,6 +58,13 @@ export class JobStore {
     if (expired !== undefined) this.#rules.jobs.dropIfObsolete(expired, at);
     const waiting = waitingInSlot(queue, send.slot);
     if (job !== undefined && send.slot !== "") {
+      if (isOvertaken(queue, send, at)) {
+        const overtaken = this.append(queue, send, { ...job, slot: "" }, at);
+        this.#rules.remove(overtaken, "replaced", at);
+        return overtaken.id;
+      }
+      if (this.#rules.slotsKeepLaterSend)
+        job = { sent: { at: sentAt, outboxId: send.id?.toString() }, ...job };
       const untried = waiting === undefined || isRedelivered(waiting) ? undefined : waiting;
       const firstSentAt = untried?.job?.firstSentAt ?? sentAt;
       const latest = firstSentAt + (send.maxDelayMs ?? Number.POSITIVE_INFINITY);
@@ -127,6 +134,17 @@ function overwrite(waiting: Message, job: Job, at: Moment): { readonly job: Job 
   return {
     job: { ...job, keepResultMs: Math.max(job.keepResultMs, waiting.job?.keepResultMs ?? 0) },
   };
+}
+
+/** Whether a follow-up message is older than its slot's newest message, despite clock drift and network delays. */
+function isOvertaken(queue: Queue, { id, slot, ageMs = 0 }: NewMessage, at: Moment): boolean {
+  const rival = messagesInSlot(queue, slot).at(-1)?.job?.sent;
+  if (id === undefined || rival === undefined) return false;
+  const [source, sequence] = String(id).split("/");
+  const [rivalSource, rivalSequence] = rival.outboxId?.split("/") ?? [];
+  if (source === rivalSource) return Number(rivalSequence) > Number(sequence);
+  const rivalAgeMsMax = at.now - rival.at + (rivalSource === undefined ? 0 : 1_000);
+  return rival.at > 0 && Math.floor((ageMs * 998) / 1_000) > rivalAgeMsMax;
 }
 
 function needsMoreThan(room: number, queue: Queue, sends: readonly SendOptions[]): boolean {
