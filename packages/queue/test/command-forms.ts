@@ -334,6 +334,12 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   "deliver, imported": deliverJob({ movedSlot: { order, ...movedSlot } }),
   "deliver, to another queue": deliverJob({ movedSlot: { changesQueue: true, ...movedSlot } }),
   "settleShipment, slot conflict": command(settle(1, DELIVERY.slotConflict)),
+  "complete, with predecessors": encodeJobCommand({
+    op: "complete",
+    queue,
+    lease: [1, 2],
+    predecessors: [keyOf("a"), keyOf("b")],
+  }),
   "sendJobs, from an outbox": encodeJobCommand({
     op: "sendJobs",
     queue,

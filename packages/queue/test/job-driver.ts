@@ -51,6 +51,7 @@ export type JobCommand = { readonly queue: number; readonly id?: string | undefi
       readonly op: "complete";
       readonly lease: TestLease;
       readonly result?: string;
+      readonly predecessors?: readonly Uint8Array[];
       readonly messages?: readonly TestFollowUp[];
     }
   | ({ readonly op: "changeMessage" } & MessageChange)
@@ -136,7 +137,8 @@ export function encodeJobCommand(command: JobCommand): Uint8Array {
         return { ...messageOf(message), target: message.target, isFifo: message.isFifo ?? false };
       });
       const result = encodeUtf8(command.result ?? "");
-      encodeComplete(writer, { ...to, lease, result, messages }, sum32);
+      const { predecessors } = command;
+      encodeComplete(writer, { ...to, lease, result, messages, predecessors }, sum32);
       break;
     }
     case "changeMessage":

@@ -31,9 +31,9 @@ export class Turn {
     });
   }
 
-  /** Whether a predecessor is not over yet. */
-  mustWait(): boolean {
-    return this.#predecessors.some((each) => !each.#isOver);
+  /** Whether a predecessor is not over yet, apart from the turns whose order the caller ensures in another way. */
+  mustWait(except?: ReadonlySet<Turn>): boolean {
+    return this.#predecessors.some((each) => !each.#isOver && except?.has(each) !== true);
   }
 }
 

@@ -25,6 +25,8 @@ const FIRST_LEVELS = {
   lastAttempt: 6,
   /** A worker does not check for cancellations, and a request to cancel a running job is rejected. */
   cancelRunning: 6,
+  /** The client sends the completions that share a slot or FIFO group one at a time. */
+  orderedCompletions: 9,
   /** The renewal thread cancels a poll without asking for provisional leases. */
   claims: 9,
 } as const;

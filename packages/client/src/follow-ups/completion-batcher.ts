@@ -207,6 +207,8 @@ export class CompletionBatcher {
       if (leftMs > 0) await this.#sendAlone(entry, { timeoutMs: leftMs }, { uncertainSinceMs });
       else giveUp();
     };
+    // The predecessors that shared the batch may have to be repeated too, for which they need the permits.
+    await entry.turn?.ready;
     await withPermit(this.#repeats, () => withPermit(this.#rpc.repeats, send)).catch(giveUp);
   }
 

@@ -125,3 +125,13 @@ test("a worker that finds no room blocks the slot for other queues only until it
   await Promise.all([complete(), cluster.advance(6_000)]);
   expect(await textsIn(client, "totals")).toEqual(["last"]);
 });
+
+test("the completions that have waited for one slot share a call", async () => {
+  const { cluster, client, queue, seen } = await start();
+  const jobs = await queue.receive({ maxMessages: 5 });
+  const completions = jobs.map((job, at) =>
+    queue.complete(job, { send: [toSlot(job.text)] }, at === 0 ? { timeoutMs: 1_000 } : {}),
+  );
+  await Promise.all([...completions, cluster.advance(100)]);
+  expect([seen.calls, await textsIn(client, "totals")]).toEqual([2, ["5"]]);
+});

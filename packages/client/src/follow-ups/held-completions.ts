@@ -1,7 +1,10 @@
 /**
  * Keeps completions out of their batches until it is their turn. Two calls can overtake each other, above all when one
  * is retried, so a completion waits for the outcomes of the earlier ones that share a target slot or FIFO group.
+ * It may share their call instead, within which the cluster keeps the order.
  */
+import type { Turn } from "../async/turns.ts";
+import { offers } from "../compatibility/feature-levels.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { timeoutError } from "../rpc/with-deadline.ts";
 import type { CompletionRequest } from "./completion.ts";
@@ -26,11 +29,15 @@ export class HeldCompletions<Entry extends Holdable> {
 
   /** Returns the entries that may be sent now in one call. The others are resubmitted later, or time out. */
   admit(entries: readonly Entry[]): readonly Entry[] {
+    const admitted = offers(this.#rpc.featureLevel, "orderedCompletions")
+      ? new Set<Turn>()
+      : undefined;
     return entries.filter((entry) => {
       const { turn } = entry;
       if (turn === undefined) return true;
-      const mustWait = turn.mustWait();
+      const mustWait = turn.mustWait(admitted);
       if (mustWait) this.#hold(entry);
+      else admitted?.add(turn);
       return !mustWait;
     });
   }
@@ -53,7 +60,11 @@ export class HeldCompletions<Entry extends Holdable> {
     });
   }
 
+  /** Resubmits the other entries too, because the successors of this one may share its call. */
   #release(entry: Entry): void {
-    if (this.#held.delete(entry)) this.#resubmit(entry);
+    if (!this.#held.has(entry)) return;
+    const all = [...this.#held].sort((a, b) => (a.turn?.number ?? 0) - (b.turn?.number ?? 0));
+    this.#held.clear();
+    for (const each of all) this.#resubmit(each);
   }
 }

@@ -45,6 +45,8 @@ const RULES = {
   evictsResultsFairly: [0, 0, 0, 0, 0, 1, 1, 1, 1],
   /** A message can be unique in its slot, and a result can be found by the slot of its message. */
   hasUniqueSlots: [0, 0, 0, 0, 0, 0, 0, 1, 1],
+  /** A `complete` can require that other commands have been applied. */
+  ordersCompletions: [0, 0, 0, 0, 0, 0, 0, 0, 1],
   /** A message in a slot stores when it was sent, and a follow-up message that is provably older yields to it. */
   slotsKeepLaterSend: [0, 0, 0, 0, 0, 0, 0, 0, 1],
 

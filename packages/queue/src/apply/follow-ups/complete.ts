@@ -46,6 +46,11 @@ export function applyComplete(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
   const completion = readComplete(call.reader());
+  // This comes first, so that a recorded outcome also proves that the command's own predecessors have been applied.
+  if (completion.predecessors.some((hash) => core.requests.findHash(hash) === undefined)) {
+    reject(core, call, "not-as-expected");
+    return;
+  }
   const found = locate(queue, completion.sequence);
   const checked = found && checkLease(found.page, found.slot, completion.token);
   // A cancelled message is deleted without its result and follow-up messages.

@@ -8,12 +8,15 @@
  *                             with the mode "split", which needs level 8: u16 batch cap
  *     complete                u48 sequence · u48 token · blob result · u8 count
  *                             for each message: u48 target queue · u8 is FIFO · options · body record
+ *                             for each predecessor, which needs level 9: 16 bytes request id
  *     changeMessage           u8 action · u32 delay · u8 selector · (u48 sequence | text slot)
  *                             with the selector "origin", which needs level 6: u48 queue · u48 sequence
  *                             with `RETAINS_FROM_DUE` added to the action, which needs level 6, the delay is a u48
  *                             `INCLUDES_RUNNING`, which also needs level 6, is added in the same way
  */
+
 import type { ByteReader, ByteWriter, Crc32 } from "@kqueuey/base";
+import { KEY_BYTES } from "../keys.ts";
 import {
   COMMAND_OPERATIONS_MAX,
   DUE_MS_MAX,
@@ -31,6 +34,7 @@ import {
   decodeSlotName,
   encodeOptions,
   type MessageOptions,
+  writeKey,
 } from "../messages/message-options.ts";
 import { decodeFlag } from "../queues/job-attributes.ts";
 import { COMMAND, DEAD_LETTER_NOW, type LeaseReference, type QueueCommand } from "./command.ts";
@@ -98,6 +102,8 @@ export interface CompleteCommand extends QueueCommand {
   /** At most 65,536 bytes. */
   readonly result: Uint8Array;
   readonly messages: readonly (JobMessage & FollowUpTarget)[];
+  /** The 16-byte request ids of up to 100 commands that must have been applied. They need feature level 9. */
+  readonly predecessors?: readonly Uint8Array[] | undefined;
 }
 
 /** The decoded fields of a `complete`. */
@@ -106,6 +112,7 @@ export interface Completion {
   readonly token: number;
   readonly result: Uint8Array;
   readonly messages: readonly (LocatedJob & FollowUpTarget)[];
+  readonly predecessors: readonly Uint8Array[];
 }
 
 /** The order must not change, because the index is persisted. */
@@ -244,6 +251,7 @@ export function encodeComplete(writer: ByteWriter, command: CompleteCommand, crc
     encodeOptions(writer, message);
     encodeBodyRecord(writer, message, crc32);
   }
+  for (const hash of command.predecessors ?? []) writeKey(writer, hash);
   end(writer, start);
 }
 
@@ -261,7 +269,10 @@ export function readComplete(reader: ByteReader): Completion {
     const { options, offset, length } = readMessage(reader, isFifo);
     messages.push({ target, isFifo, options, offset, length });
   }
-  return { sequence, token, result, messages };
+  const predecessors: Uint8Array[] = [];
+  while (reader.remaining > 0 && reader.ok && predecessors.length < FOLLOW_UPS_MAX)
+    predecessors.push(reader.raw(KEY_BYTES));
+  return { sequence, token, result, messages, predecessors };
 }
 
 /** Appends a `changeMessage`. */

@@ -130,9 +130,13 @@ export function sendJobsVersion(command: Uint8Array, fields: number): number {
     : 6;
 }
 
-/** A `complete` needs version 7 if a follow-up message is keyed or retained from its due time, and 9 if it is unique. */
+/**
+ * A `complete` needs version 7 if a follow-up message is keyed or retained from its due time, and 9 if it is unique.
+ * With predecessors, it needs version 10.
+ */
 export function completeVersion(command: Uint8Array, fields: number): number {
-  const { messages } = readComplete(new ByteReader(command, fields));
+  const { messages, predecessors } = readComplete(new ByteReader(command, fields));
+  if (predecessors.length > 0) return 10;
   if (messages.some(({ options }) => options.isUnique)) return 9;
   return messages.some((each) => isRetainedFromDue(each) || isKeyedFollowUp(each)) ? 7 : 6;
 }

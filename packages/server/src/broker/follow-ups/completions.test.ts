@@ -1,10 +1,10 @@
 /** Tests batches of completions, and the lookup of their targets under a read lease on the catalogue. */
 import { must, nodeId } from "@kqueuey/base";
-import { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
+import { COMMAND, LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
-import { context, message, numbered } from "../../../test/partition-bench.ts";
+import { context, FIFO, intercept, message, numbered } from "../../../test/partition-bench.ts";
 import type { MemoryNode } from "../../testing/memory-node.ts";
 import type { QueueAttributeChanges } from "../broker.ts";
 import type { CompletionEntry, CompletionResult, FollowUpMessage } from "../job-api.ts";
@@ -184,4 +184,52 @@ test("a leaseholder still asks the leader for a queue whose messages are in grou
   const calls = vi.spyOn(bench.cluster.node.engine, "call");
   await bench.completeAll(entries.slice(1));
   expect(calls.mock.calls.map(([, { kind }]) => kind)).toContain("find");
+});
+
+test.for([
+  { pinnedLevel: 8, code: "STORAGE_FULL", successor: "THROTTLED" },
+  { pinnedLevel: 9, code: "STORAGE_FULL", successor: "THROTTLED" },
+  { pinnedLevel: 9, code: "UNSUPPORTED", successor: "effective" },
+] as const)(
+  "at level $pinnedLevel, a later entry for the slot of one that fails with $code is $successor",
+  async ({ pinnedLevel, code, successor }) => {
+    const bench = await new Bench({ pinnedLevel }).setUp();
+    const toSlot = (body: string, slot = "s") => ({
+      queue: "next",
+      message: message(body, { job: { slot } }),
+    });
+    const entries = await bench.entriesFor([
+      toSlot("1"),
+      toSlot("2"),
+      toSlot("x".repeat(2_000_000)),
+      toSlot("3"),
+      toSlot("unrelated", "other"),
+    ]);
+    const node = bench.cluster.leader;
+    let commands = 0;
+    intercept(node, (_, request) =>
+      request.kind === "command" && request.command[0] === COMMAND.complete && ++commands === 1
+        ? { kind: "failed", code, message: "refused" }
+        : undefined,
+    );
+    const outcomes = outcomesOf(await bench.completeAll(entries, node));
+    expect(outcomes).toEqual([code, successor, "MESSAGE_TOO_LARGE", successor, "effective"]);
+    if (successor === "THROTTLED") await bench.completeAll(entries);
+    expect((await bench.texts("next")).toSorted()).toEqual(["3", "unrelated"]);
+  },
+);
+
+test("entries for one FIFO group are stored in order without a commit for each", async () => {
+  const bench = await new Bench().setUp();
+  await bench.create("next.fifo", FIFO);
+  const bodies = numbered("m", 20);
+  const entries = await bench.entriesFor(
+    bodies.map((body) => ({ queue: "next.fifo", message: message(body, { groupId: "g" }) })),
+  );
+  const group = bench.groupOf("q");
+  const { machine } = must(bench.cluster.leaderOf(group).engine.replica(group), "a replica");
+  const before = machine.appliedIndex;
+  await bench.completeAll(entries);
+  expect(machine.appliedIndex - before).toBeLessThan(5);
+  expect(await bench.texts("next.fifo")).toEqual(bodies);
 });
