@@ -257,7 +257,8 @@ class PooledClient implements ClusterClient, MoveCalls {
       admin: this.#admin,
       workers: new Set(),
       featureLevel: () => this.#pool.featureLevel,
-      describe: (queue) => this.#admin.describeAttributes(queue, {}),
+      // A worker reads the attributes before it dead-letters a job, which must not wait behind sends.
+      describe: (queue) => this.#admin.describeAttributes(queue, {}, { hasPermit: true }),
       send: (queue, message) => this.queue(queue).send(message),
     };
   }

@@ -69,15 +69,17 @@ export class Admin {
   describeAttributes(
     queue: string,
     options: CallOptions,
+    overrides?: CallOverrides,
   ): Promise<Pick<QueueDescription, "attributes" | "tags">> {
-    return this.#describe({ queue, omitCounts: true }, options);
+    return this.#describe({ queue, omitCounts: true }, options, overrides);
   }
 
   async #describe(
     request: { readonly queue: string; readonly omitCounts: boolean },
     options: CallOptions,
+    overrides?: CallOverrides,
   ): Promise<QueueDescription> {
-    const result = await this.exchange("describeQueue", request, options);
+    const result = await this.exchange("describeQueue", request, options, overrides);
     const { inTransit, topics } = result;
     return {
       name: result.queue,

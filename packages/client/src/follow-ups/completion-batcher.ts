@@ -7,6 +7,7 @@
  * - The completions of a batch have the same Raft group and the same targets. The response waits for all of them, so an
  *   unavailable partition or target would otherwise delay unrelated jobs.
  * - Completions that share a target slot or FIFO group take effect in the order of their turns.
+ * - The completions of workers are retried until the cluster answers, so they share no batch with those that time out.
  */
 
 import {
@@ -26,11 +27,11 @@ import { Semaphore } from "../async/semaphore.ts";
 import type { Turn } from "../async/turns.ts";
 import { type Requirement, requires } from "../compatibility/requirements.ts";
 import { isUniqueJob, UNIQUE_SLOTS } from "../producer/job-options.ts";
-import type { Call } from "../rpc/call.ts";
+import { type Call, hasActiveHolder } from "../rpc/call.ts";
 import { knownOutcome } from "../rpc/known-outcome.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
-import { RETRYABLE_CODES } from "../rpc/running-call.ts";
+import { isRefusal, RETRYABLE_CODES } from "../rpc/running-call.ts";
 import { timeLeft, timeoutError, withDeadline } from "../rpc/with-deadline.ts";
 import type { CompletionOutcome, CompletionRequest, FollowUps } from "./completion.ts";
 import { HeldCompletions } from "./held-completions.ts";
@@ -132,7 +133,7 @@ export class CompletionBatcher {
   }
 
   #batcherOf(entry: Entry): Batcher<Entry> {
-    const key = `${entry.group} ${targetsOf(entry)}`;
+    const key = `${entry.group} ${hasActiveHolder(entry)} ${targetsOf(entry)}`;
     let batcher = this.#batchers.get(key);
     if (batcher !== undefined) return batcher;
     if (this.#batchers.size === BATCHERS_MAX) {
@@ -165,6 +166,7 @@ export class CompletionBatcher {
       requirement: requires("completeBatch"),
       write: (writer) => encodeCompleteBatchRequest(writer, this.#queue, entries),
       read: decodeCompleteBatchResponse,
+      persists: () => entries.some(hasActiveHolder),
       attemptFailed: (error) => {
         batch.isUncertain ||= hasUnknownOutcome(error);
         done();
@@ -193,7 +195,7 @@ export class CompletionBatcher {
     );
   }
 
-  /** Sends an entry alone, in the time that its batch has left. */
+  /** Sends an entry alone, in the time that its batch has left. The time of a worker's entry starts again. */
   async #repeat(entry: Entry, batch: SentBatch, error: KQueueyError): Promise<void> {
     const { timers, timeoutMs } = this.#rpc;
     const isUncertain = batch.isUncertain || hasUnknownOutcome(error);
@@ -202,14 +204,25 @@ export class CompletionBatcher {
       entry.reject(
         !isUncertain && RETRYABLE_CODES.has(error.code) ? error : timeoutError(timeoutMs),
       );
+    const endsMs = (hasActiveHolder(entry) ? timers.nowMs() : batch.startedMs) + timeoutMs;
+    const persists = hasActiveHolder(entry) && !isRefusal(error);
+    let isOverdue = false;
+    // The permits may all belong to calls that have no timeout.
+    const cancelTimeout = timers.schedule(Math.max(0, endsMs - timers.nowMs()), () => {
+      isOverdue = !persists;
+      if (isOverdue) giveUp();
+    });
     const send = async (): Promise<void> => {
-      const leftMs = Math.ceil(batch.startedMs + timeoutMs - timers.nowMs());
-      if (leftMs > 0) await this.#sendAlone(entry, { timeoutMs: leftMs }, { uncertainSinceMs });
+      cancelTimeout();
+      const leftMs = persists ? timeoutMs : Math.ceil(endsMs - timers.nowMs());
+      if (leftMs > 0 && !isOverdue)
+        await this.#sendAlone(entry, { timeoutMs: leftMs }, { uncertainSinceMs });
       else giveUp();
     };
     // The predecessors that shared the batch may have to be repeated too, for which they need the permits.
     await entry.turn?.ready;
     await withPermit(this.#repeats, () => withPermit(this.#rpc.repeats, send)).catch(giveUp);
+    cancelTimeout();
   }
 
   /** Sends an entry alone. The wait for its turn counts against the caller's timeout. */
@@ -219,7 +232,8 @@ export class CompletionBatcher {
     const { timers } = this.#rpc;
     const { signal, timeoutMs = this.#rpc.timeoutMs } = options;
     const endsMs = timers.nowMs() + timeoutMs;
-    await withDeadline(timers, { signal, timeoutMs }, (resolve) => void turn.ready.then(resolve));
+    const limits = hasActiveHolder(entry) ? options : { signal, timeoutMs };
+    await withDeadline(timers, limits, (resolve) => void turn.ready.then(resolve));
     return this.#sendAlone(entry, { signal, timeoutMs: timeLeft([{ endsMs }], timers.nowMs()) });
   }
 
@@ -238,6 +252,7 @@ export class CompletionBatcher {
       requirement: requirementOf(entry),
       write: (writer) => encodeCompleteRequest(writer, this.#queue, entry),
       read: decodeCompleteResponse,
+      persists: () => hasActiveHolder(entry),
       ...retries,
     };
     return this.#rpc.call(call, options).then((outcome) => settle(entry, outcome), entry.reject);

@@ -423,6 +423,6 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
 }
 
 /** Whether a retryable error means that the cluster is reachable, but is overloaded or full. */
-function isRefusal(error: KQueueyError | undefined): boolean {
+export function isRefusal(error: KQueueyError | undefined): boolean {
   return error?.code === "THROTTLED" || error?.code === "STORAGE_FULL";
 }

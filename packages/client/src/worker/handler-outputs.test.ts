@@ -67,7 +67,8 @@ describe("follow-up messages and results", () => {
         onError: (error) => void errors.push(error),
       });
     await cluster.advance(15_000);
-    expect(errors).toMatchObject([{ code }]);
+    // A timeout is no answer, so the call is still being retried and has not failed.
+    expect(errors).toMatchObject(code === "DEADLINE_EXCEEDED" ? [] : [{ code }]);
     hasRoom = true;
     await cluster.advance(2_000);
     expect(await textsIn(client, "other")).toEqual(["run 1"]);
