@@ -1,6 +1,7 @@
 /** Tests what happens to a worker's messages when its process crashes or is killed. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { text as readText } from "node:stream/consumers";
 import { createClient } from "@kqueuey/client";
 import { expect, onTestFinished, test } from "vitest";
 import { shareCluster } from "../harness/fixture.ts";
@@ -85,4 +86,26 @@ test("a killed worker's message is redelivered within seconds, even with a long 
   holder.kill("SIGKILL");
   const again = await client.queue("held").receive({ waitMs: 20_000 });
   expect(again.map(({ text, receiveCount }) => [text, receiveCount])).toEqual([["job", 2]]);
+});
+
+/** A worker without `onError` whose only job fails. */
+const FAILING = `
+import { createClient } from "@kqueuey/client";
+const client = createClient({ endpoints: [process.argv[1]] });
+await client.createQueue("failing-" + process.pid);
+const queue = client.queue("failing-" + process.pid);
+await queue.send("job");
+queue.work(() => {
+  void client.close();
+  throw new Error("a bug in the handler");
+});
+`;
+
+test.each(["0", "1"])("a failure is printed once with NODE_NO_WARNINGS=%s", async (value) => {
+  const cluster = await shared();
+  const worker = spawn(process.execPath, ["--input-type=module", "-e", FAILING, cluster.url(1)], {
+    env: { ...process.env, NODE_NO_WARNINGS: value },
+  });
+  onTestFinished(() => void worker.kill("SIGKILL"));
+  expect((await readText(worker.stderr)).match(/a bug in the handler/g)).toHaveLength(1);
 });

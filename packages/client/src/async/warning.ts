@@ -2,10 +2,17 @@
 import { inspect } from "node:util";
 import { isPromiseLike } from "./promise-like.ts";
 
+const WARNING_NAME = "KQueueyWorkerWarning";
+
 /** Emits `error` with its stack trace, after `context` if that is given. It never throws. */
 export function warn(error: unknown, context?: string): void {
   const text = printable(error);
-  process.emitWarning(context === undefined ? text : `${context}: ${text}`, "KQueueyWorkerWarning");
+  const line = context === undefined ? text : `${context}: ${text}`;
+  process.emitWarning(line, WARNING_NAME);
+  // Node prints warnings with a listener of its own, which NODE_NO_WARNINGS and --no-warnings remove. People set those
+  // to hide notices about experimental features, and do not expect them to hide failing jobs.
+  // biome-ignore lint/suspicious/noConsole: unlike a write to the stream, the console tolerates a closed pipe
+  if (process.listenerCount("warning") === 0) console.error(`${WARNING_NAME}: ${line}`);
 }
 
 /** If a callback returned a promise that nothing awaits, turns its rejection into a warning. */

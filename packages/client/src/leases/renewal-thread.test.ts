@@ -161,6 +161,7 @@ test("a renewal that fails in the thread causes a warning with the reason", asyn
     thread.collect();
     expect(warned.mock.calls.join()).toMatch(/could not be renewed.*certificate/);
   }, 10_000);
+  expect(warned.mock.calls.join()).not.toContain("handler");
 });
 
 test("the renewal thread sends a handler's progress with its renewals", async () => {

@@ -8,6 +8,7 @@
 import { STREAM_PATH } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 import { noop } from "../async/noop.ts";
+import { warn } from "../async/warning.ts";
 import type { LeaseBatch, Leased } from "../consumer/lease-batch.ts";
 import { receiptRunsOf } from "../consumer/packed-message.ts";
 import { SharedCalls } from "../rpc/shared-calls.ts";
@@ -208,8 +209,9 @@ export class RenewalThread {
         failure,
       } = report;
       if (failure !== undefined) {
-        const text = `a lease could not be renewed while a handler blocked the event loop: ${failure}`;
-        process.emitWarning(text, "KQueueyWorkerWarning");
+        warn(
+          `a lease could not be renewed by the renewal thread, because no node accepted its request: ${failure}`,
+        );
       }
       this.#isConnected ||= isConnected;
       if (renewed !== undefined) this.#applyRenewals(renewed);
@@ -328,6 +330,6 @@ export class RenewalThread {
     const text =
       "the lease renewal thread failed, so leases are not renewed while a handler " +
       `blocks the event loop: ${String(error)}`;
-    process.emitWarning(text, "KQueueyWorkerWarning");
+    warn(text);
   }
 }
