@@ -111,7 +111,8 @@ export interface QueueHandle<
   /**
    * Sends a message and waits for its result. Rejects with `JOB_FAILED` if the message is dead-lettered, cancelled,
    * purged or expires, and with `DEADLINE_EXCEEDED` after `timeoutMs`. A timeout does not cancel the message, whose id
-   * is in the error's `details.messageId`. `keepResultMs` defaults to five minutes.
+   * is in the error's `details.messageId`. Give the message a `ttlMs` if it should not run after that.
+   * `keepResultMs` defaults to five minutes.
    */
   call<Value = Result>(
     message: NewMessage<Data, Raw>,
@@ -225,7 +226,7 @@ export interface JobResult<Result = unknown> {
   readonly body: Uint8Array;
   /** The last progress that a worker reported. */
   readonly progress: string | undefined;
-  /** Why the last attempt failed. */
+  /** Why the last attempt failed or, if the job is done, why its result could not be stored. */
   readonly lastError: string | undefined;
 }
 

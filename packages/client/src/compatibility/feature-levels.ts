@@ -29,6 +29,8 @@ const FIRST_LEVELS = {
   orderedCompletions: 9,
   /** The renewal thread cancels a poll without asking for provisional leases. */
   claims: 9,
+  /** A call that joins a unique job does not learn why that job has left no result. */
+  omittedResults: 9,
 } as const;
 
 type Feature = keyof typeof FIRST_LEVELS;

@@ -55,6 +55,44 @@ test("concurrent calls share one run, and the slot then selects its result", asy
   expect(await queue.result(SLOT)).toMatchObject({ data: 2 });
 });
 
+test.each([
+  ["the limit is 65536", "x".repeat(100_000)],
+  ["JSON", 1n],
+])(
+  "a call that joins a job whose result cannot be stored names the cause: %s",
+  async (cause, value) => {
+    const { kq, queue } = await startJobCluster();
+    await queue.send(JOB);
+    const ends: ((result: unknown) => void)[] = [];
+    const worker = queue.work(() => new Promise<unknown>((resolve) => ends.push(resolve)));
+    await kq.until(() => ends.length === 1);
+    const called = queue.call(JOB).catch((error: unknown) => error);
+    await kq.advance(100);
+    ends[0]?.(value);
+    await kq.until(() => worker.stats().completed === 1);
+    const named = expect.stringContaining(cause);
+    expect(await called).toMatchObject({ code: "RESULT_EXPIRED", message: named });
+    expect(await queue.result(SLOT)).toMatchObject({
+      status: "done",
+      body: new Uint8Array(),
+      lastError: named,
+    });
+  },
+);
+
+test("a duplicate keeps the delay and the time to live of the first send", async () => {
+  const { kq, queue } = await startJobCluster();
+  await queue.send({ delayMs: 2_000, ttlMs: 3_000, ...JOB });
+  const called = queue.call({ ttlMs: 60_000, ...JOB }).catch((error: unknown) => error);
+  await kq.advance("1s");
+  expect(await queue.receive({ waitMs: 0 })).toEqual([]);
+  await kq.advance("6s");
+  expect(await called).toMatchObject({
+    code: "JOB_FAILED",
+    message: expect.stringContaining("ttlMs"),
+  });
+});
+
 test("a job can send its own successor, and a wait for its slot ends with the first job", async () => {
   const { kq, client, queue } = await startJobCluster();
   const { messageId } = await queue.send(KEPT);

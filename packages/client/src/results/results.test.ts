@@ -26,6 +26,7 @@ test("call without a worker ends at the default timeout and names the message, w
   const [message] = await queue.receive();
   expect(failure).toMatchObject({
     code: "DEADLINE_EXCEEDED",
+    message: expect.stringContaining("ttlMs"),
     details: { messageId: message?.id },
   });
 });

@@ -9,6 +9,7 @@ import type {
   ResultOptions,
 } from "../api/queue-handle-types.ts";
 import type { CallOptions, Sent } from "../api/types.ts";
+import { isBytes } from "../async/is-bytes.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import { knownOutcome } from "../rpc/known-outcome.ts";
 import type { ResultWait } from "../rpc/result-poll-scheduler.ts";
@@ -34,7 +35,7 @@ const CALL_KEEP_MS = 300_000;
 const FAILURES = {
   dead: "was dead-lettered",
   cancelled: "was cancelled or replaced in its slot",
-  expired: "expired",
+  expired: "expired, because the ttlMs of its first send or its retention period had elapsed",
   unknown: "was purged, or its result is no longer kept",
 } as const;
 const STATUSES: readonly JobStatus[] = [
@@ -97,7 +98,7 @@ export class Results {
     const kept = keepingResult(message);
     const { messageId, duplicate } = await send(kept, { signal, timeoutMs });
     const timedOut = (cause?: unknown): KQueueyError => {
-      const text = `timed out: message ${messageId} has no result after ${timeoutMs} ms, but it may still be processed`;
+      const text = `timed out: message ${messageId} has no result after ${timeoutMs} ms, but it may still be processed: send it with ttlMs if it should expire when its caller gives up`;
       const details = { messageId, timeoutMs, mayHaveHappened: true };
       return new KQueueyError("DEADLINE_EXCEEDED", text, { details, cause });
     };
@@ -115,6 +116,8 @@ export class Results {
       });
       const result = resultOf<Result>(messageId, response);
       const { status } = result;
+      if (status === "done" && result.lastError !== undefined)
+        throw resultOmitted(messageId, result.lastError);
       if (status === "done") return result;
       keepsResult ||= hasJustJoined && status === "waiting";
       hasJustJoined = false;
@@ -163,7 +166,7 @@ function isSlotTarget(target: MessageTarget): target is Exclude<MessageTarget, s
 
 /** Adds the default `keepResultMs`. An invalid message is returned unchanged, so that validation can report it. */
 function keepingResult(message: NewMessage): NewMessage {
-  if (typeof message === "string" || message instanceof Uint8Array) {
+  if (typeof message === "string" || isBytes(message)) {
     return { body: message, keepResultMs: CALL_KEEP_MS };
   }
   if (!isRecord(message) || isPromiseLike(message)) return message;
@@ -205,19 +208,26 @@ function withMessageId(error: KQueueyError, messageId: string): KQueueyError {
 }
 
 function keepMsOf(message: NewMessage): number {
-  if (typeof message === "string" || message instanceof Uint8Array) return CALL_KEEP_MS;
+  if (typeof message === "string" || isBytes(message)) return CALL_KEEP_MS;
   return message.keepResultMs ?? CALL_KEEP_MS;
 }
 
 /** Whether a message can be a duplicate only because of its slot. */
 function hasSlotWithoutKey(message: NewMessage): boolean {
-  if (typeof message === "string" || message instanceof Uint8Array) return false;
+  if (typeof message === "string" || isBytes(message)) return false;
   return message.slot !== undefined && (message.key ?? message.deduplicationId) === undefined;
 }
 
 function resultExpired(messageId: string): KQueueyError {
   const text = `message ${messageId} has ended and may have succeeded, but its result is no longer kept: unless the queue was purged, set a longer keepResultMs on its first send`;
   return new KQueueyError("RESULT_EXPIRED", text, { details: { messageId, status: "unknown" } });
+}
+
+function resultOmitted(messageId: string, lastError: string): KQueueyError {
+  const text = `message ${messageId} has succeeded, but its result could not be stored: ${lastError}`;
+  return new KQueueyError("RESULT_EXPIRED", text, {
+    details: { messageId, status: "done", lastError },
+  });
 }
 
 function jobFailed(

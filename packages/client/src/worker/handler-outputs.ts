@@ -2,6 +2,8 @@
 
 import {
   encodeCompleteRequest,
+  encodeOmittedResult,
+  errorMessage,
   type HotCompletion,
   isRecord,
   KQueueyError,
@@ -143,7 +145,7 @@ export class HandlerOutputs {
   ): Promise<CompletionOutcome> {
     const { message, followUps } = handler;
     const { receiptHandle, holder } = message;
-    const result = message.keepsResult ? resultFor(message, value) : undefined;
+    const result = message.keepsResult ? resultFor(message, value, this.#deps) : undefined;
     // The turn lasts through all attempts, so that no later job overtakes this one during a pause.
     const turn = this.#deps.receipts.completions.takeTurn(followUps);
     try {
@@ -188,12 +190,17 @@ export class HandlerOutputs {
 }
 
 /** A return value that cannot be stored fails its job only if a sender has asked for the result. */
-function resultFor(message: DeliveredMessage, value: unknown): ReturnType<typeof encodeResult> {
+function resultFor(
+  message: DeliveredMessage,
+  value: unknown,
+  deps: HandlerOutputsDeps,
+): ReturnType<typeof encodeResult> {
   try {
     return encodeResult(value);
   } catch (error) {
-    if (message.isResultOptional) return undefined;
-    throw error;
+    if (!message.isResultOptional) throw error;
+    if (!offers(deps.featureLevel(), "omittedResults")) return undefined;
+    return encodeOmittedResult(truncateFailure(errorMessage(error)));
   }
 }
 

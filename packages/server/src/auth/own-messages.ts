@@ -32,7 +32,7 @@ export function senderCheckFor(
     const current = withCurrentPrincipal(context);
     if (sender === current.principal && mayActAsSender(authorizer, current, call, queue)) return;
     authorizer.recordAudit(current, call, queue, rejection);
-    const text = `${rejection.message} The right send covers only the messages that the key has sent.`;
+    const text = `${rejection.message} The right send covers only the messages that the key has sent. If a send was a duplicate, for example of a unique job, its message belongs to the key that sent it first.`;
     throw new KQueueyError(rejection.code, text, { details: rejection.details });
   };
 }

@@ -265,6 +265,21 @@ export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<v
     assert.equal(await code("Tombstone", { receiptHandles }), undefined);
   },
 
+  "a sender that joins the unique job of another key is told why it may not read the result":
+    async (fixture) => {
+      const queue = await newQueue(fixture);
+      const request = {
+        queue,
+        messages: [{ text: "x", job: { uniqueSlot: "s", keepResultMs: 60_000 } }],
+      };
+      await fixture.call("Send", "owner", request);
+      const { id } = await fixture.makeKey(`joiner_${queues}`, ["send"]);
+      assert.equal((await fixture.call("Send", id, request))["code"], undefined);
+      const denial = await fixture.call("GetResult", id, { queue, slot: "s" });
+      assert.equal(denial["code"], "permission_denied");
+      assert.match(JSON.stringify(denial["message"]), /unique job.*sent it first/);
+    },
+
   "results, progress and the messages of follow-ups and schedules count against a key's byte rate":
     async (fixture) => {
       const queue = await newQueue(fixture);
