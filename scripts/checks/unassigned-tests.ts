@@ -13,6 +13,7 @@ import { suites } from "./suites.ts";
 /** These are tests as a user writes them. `examples/shop.test.ts` and `install/install.test.ts` run them. */
 const RUN_BY_SYSTEM_TESTS = [
   "examples/shop/test/payments.test.ts",
+  "test/system/install/programs/jsdom.test.cjs",
   "test/system/install/programs/order.test.cjs",
 ];
 

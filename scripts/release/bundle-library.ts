@@ -38,7 +38,8 @@ export async function bundleLibrary(entries: Entries, folder: string): Promise<M
     metafile: true,
     // Error objects show their class names.
     keepNames: true,
-    plugins: [schemasOnDemand, importedBuiltins],
+    inject: [join(import.meta.dirname, "text-codecs.mjs")],
+    plugins: [schemasOnDemand, importedBuiltins, injectedTextCodecs],
   });
   // The CommonJS files are converted from the ES modules, so that both formats have the same code and chunks.
   for (const path of Object.keys(metafile.outputs)) {
@@ -69,6 +70,16 @@ const importedBuiltins: Plugin = {
       contents: `import builtin from "node:${path}";\nmodule.exports = builtin;\n`,
     }));
     onResolve({ filter: /./, namespace: "builtin" }, ({ path }) => ({ path, external: true }));
+  },
+};
+
+/** Gives the classes of text-codecs.mjs to the protobuf library, which reads them from an alias of `globalThis`. */
+const injectedTextCodecs: Plugin = {
+  name: "injected-text-codecs",
+  setup: ({ onLoad }) => {
+    onLoad({ filter: /protobuf.*wire.text-encoding\.js$/ }, ({ path }) => ({
+      contents: `const globalThis = { TextDecoder, TextEncoder };\n${readFileSync(path, "utf8")}`,
+    }));
   },
 };
 

@@ -220,6 +220,18 @@ test("the in-process test cluster works under Jest", { timeout: 240_000 }, async
   );
 });
 
+test.for([
+  ["jest/bin/jest.js", "--rootDir", ".", "--env=jsdom", "--testMatch", "**/jsdom.test.cjs"],
+  ["vitest/vitest.mjs", "run", "--globals", "--environment=jsdom", "jsdom.test.cjs"],
+])(
+  "under %s with jsdom, the client works or names the setting",
+  { timeout: 240_000 },
+  async ([runner = "", ...flags], { skip }) => {
+    const program = join(modulesOf(TOOLS.jsdom, skip), runner);
+    expect(await project.run("node", program, ...flags)).toContain("1 passed");
+  },
+);
+
 test("TypeScript 5.0 compiles the type declarations with every module resolution mode", {
   timeout: 240_000,
 }, async ({ skip }) => {

@@ -68,6 +68,13 @@ export const TOOLS = {
       }),
   },
   jest: npmTool("jest", "jest@30.5.2"),
+  jsdom: npmTool(
+    "jsdom",
+    "jest@30.5.2",
+    "jest-environment-jsdom@30.5.2",
+    "vitest@4.1.12",
+    "jsdom@29.1.1",
+  ),
   /** The oldest compiler that can read the client's types. */
   oldTypeScript: npmTool("typescript-5", "typescript@5.0.4"),
   nest: npmTool(

@@ -1,9 +1,11 @@
 /** The production transport: WebSockets from the `ws` package, with the host's clock and timers. */
+
 import type { Socket } from "node:net";
 import { FRAME_BYTES_MAX, HANDSHAKE_TIMEOUT_MS, NO_IDENTITY } from "@kqueuey/contract";
 import { WebSocket } from "ws";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { HostTime } from "../async/host-time.ts";
+import { isBytes } from "../async/is-bytes.ts";
 import { clusterFetch } from "./cluster-fetch.ts";
 import { DirectSocket } from "./direct-socket.ts";
 import { httpUrl } from "./endpoint.ts";
@@ -68,7 +70,7 @@ function connectWebSocket(
     events.opened();
   });
   socket.on("message", (data: unknown, isBinary: boolean) => {
-    if (isBinary && data instanceof Uint8Array) events.received(data);
+    if (isBinary && isBytes(data)) events.received(data);
     else socket.close(1003, "binary frames only");
   });
   socket.on("pong", () => events.ponged());

@@ -11,6 +11,7 @@ import {
 } from "@kqueuey/contract";
 import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
+import { isBytes } from "../async/is-bytes.ts";
 import { noop } from "../async/noop.ts";
 import type { Turn } from "../async/turns.ts";
 import { type OutgoingMessage, toOutgoingMessage } from "../producer/outgoing-message.ts";
@@ -135,7 +136,7 @@ function copyAttribute({ name, type, value }: HotAttributeInput): HotAttributeIn
 /** Serialises or copies a result, because the next handler may change it. Throws an `InvalidResultError`. */
 export function encodeResult(result: unknown): CompletionRequest["result"] {
   if (result === undefined) return undefined;
-  const encoded = result instanceof Uint8Array ? new Uint8Array(result) : resultAsJson(result);
+  const encoded = isBytes(result) ? new Uint8Array(result) : resultAsJson(result);
   const bytes = Buffer.byteLength(encoded);
   const { max } = JOB_LIMITS.resultBytes;
   if (bytes <= max) return encoded;

@@ -1,4 +1,5 @@
 /** Validates the messages that users send and converts them to the form that the codec encodes. */
+
 import { Buffer } from "node:buffer";
 import {
   type HotAttributeInput,
@@ -16,6 +17,7 @@ import type {
   NewMessage,
 } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
+import { isBytes } from "../async/is-bytes.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import {
   checkedLater,
@@ -85,7 +87,7 @@ export function toOutgoingMessage(
   input: NewMessage | InvalidMessage,
   queue: QueueTraits,
 ): OutgoingMessage {
-  if (typeof input === "string" || input instanceof Uint8Array) {
+  if (typeof input === "string" || isBytes(input)) {
     if (queue.isFifo) throw missingGroupError(queue);
     const bytes = checkSize(sizeOfBody(input));
     return {
@@ -188,7 +190,7 @@ function bodyOf(message: BodyMessage | DataMessage<unknown>): string | Uint8Arra
       "a message needs data (JSON) or a body (string or Uint8Array), such as { data: { id: 7 } }";
     throw new KQueueyError("INVALID_MESSAGE", text);
   }
-  if (typeof body === "string" || body instanceof Uint8Array) return body;
+  if (typeof body === "string" || isBytes(body)) return body;
   const expected = "a string or a Uint8Array; use data to send JSON";
   throw invalidValue("a message's body", body, expected, "INVALID_MESSAGE");
 }
@@ -262,9 +264,9 @@ function attributesOf(record: Readonly<Record<string, AttributeValue>>): HotAttr
   return Object.keys(record).map((name) => {
     const value = record[name];
     if (typeof value === "string") return { name, type: "String", value };
-    if (value instanceof Uint8Array) return { name, type: "Binary", value };
+    if (isBytes(value)) return { name, type: "Binary", value };
     const { type, value: raw } = isRecord(value) ? value : { type: undefined, value: undefined };
-    if (typeof type === "string" && (typeof raw === "string" || raw instanceof Uint8Array))
+    if (typeof type === "string" && (typeof raw === "string" || isBytes(raw)))
       return { name, type, value: raw };
     const expected = 'a string, a Uint8Array or an object such as { type: "Number", value: "7" }';
     throw invalidValue(`attributes.${name}`, value, expected, "INVALID_MESSAGE");

@@ -1,6 +1,8 @@
 /** Validates new messages against the schema of their queue or topic, and replaces their data with a JSON body. */
+
 import { KQueueyError } from "@kqueuey/contract";
 import type { NewMessage } from "../api/new-message.ts";
+import { isBytes } from "../async/is-bytes.ts";
 import { describeValue } from "../validation/arguments.ts";
 import { type DataSchema, InvalidMessage } from "../validation/data-schema.ts";
 import { checkMessageOptions } from "./outgoing-message.ts";
@@ -11,7 +13,7 @@ export function serialiseMessage(
   schema: DataSchema,
   message: NewMessage,
 ): NewMessage | Promise<NewMessage> {
-  const isObject = typeof message === "object" && !(message instanceof Uint8Array);
+  const isObject = typeof message === "object" && !isBytes(message);
   if (!isObject || message === null || message.data === undefined) {
     const text = `${name} has a schema: send { data: … }, not ${describeValue(message)}`;
     throw new KQueueyError("INVALID_MESSAGE", text, { details: schema.owner });

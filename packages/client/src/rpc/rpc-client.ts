@@ -7,6 +7,7 @@ import { noop } from "../async/noop.ts";
 import { Semaphore } from "../async/semaphore.ts";
 import { Turns } from "../async/turns.ts";
 import type { Pool } from "../connections/pool.ts";
+import { checkNodeGlobals } from "../validation/node-globals.ts";
 import type { Call } from "./call.ts";
 import { cancelled } from "./call.ts";
 import { LongPollScheduler } from "./long-poll-scheduler.ts";
@@ -101,6 +102,7 @@ export class RpcClient {
   call<A>(call: Call<A>, options: CallOptions): Promise<A> {
     return new Promise<A>((resolve, reject) => {
       if (this.#closed) throw new KQueueyError("CANCELLED", "the client is closed");
+      checkNodeGlobals();
       if (options.signal?.aborted === true) throw cancelled(options.signal);
       const timeoutMs = options.timeoutMs ?? call.permitTimeoutMs ?? this.timeoutMs;
       if (!(timeoutMs > 0)) {

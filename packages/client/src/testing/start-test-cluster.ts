@@ -2,6 +2,7 @@
  * `startTestCluster`: the production engine inside the test's process, with an in-memory network and disks and a
  * virtual clock.
  */
+
 import { fileURLToPath } from "node:url";
 import { isRecord, KQueueyError } from "@kqueuey/contract";
 import { declareFile, MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
@@ -12,6 +13,7 @@ import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts"
 import { createClient } from "../client.ts";
 import { streamUrl } from "../connections/endpoint.ts";
 import { checkedLater, invalidValue, type RulesOf } from "../validation/arguments.ts";
+import { checkNodeGlobals } from "../validation/node-globals.ts";
 import { warnUnknownOptions } from "../validation/unknown-options.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { durationMs } from "./duration.ts";
@@ -83,6 +85,7 @@ export function startTestCluster(options?: StartTestClusterOptions): Promise<Loc
 export async function startTestCluster(
   options: StartTestClusterOptions = {},
 ): Promise<InProcessCluster> {
+  checkNodeGlobals();
   if (typeof options === "string")
     throw invalidValue(
       "the argument of startTestCluster",

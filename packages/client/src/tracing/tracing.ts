@@ -10,6 +10,7 @@ import type { MessageContext } from "../api/queue-handle-types.ts";
 import type { OpenTelemetry, TelemetrySpan } from "../api/telemetry-types.ts";
 import type { Message, SendBatchResult, Sent } from "../api/types.ts";
 import { isAbort } from "../async/is-abort.ts";
+import { isBytes } from "../async/is-bytes.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import { failureText } from "../failures/failure-text.ts";
 import { Postpone } from "../failures/postpone.ts";
@@ -259,7 +260,7 @@ async function* withHeadersAsync(
  * invalid message is returned unchanged, so that validation can report it.
  */
 function withHeaders(message: NewMessage, headers: TraceHeaders): NewMessage {
-  if (typeof message === "string" || message instanceof Uint8Array) {
+  if (typeof message === "string" || isBytes(message)) {
     return { body: message, attributes: headers };
   }
   if (!isRecord(message) || isPromiseLike(message) || "receiptHandle" in message) {

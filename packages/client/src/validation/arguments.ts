@@ -2,6 +2,7 @@
  * Validates arguments before anything is sent. JavaScript callers can pass values that the types forbid, and any caller
  * can pass a number that is out of range. Each error names the argument, shows its value and says what is expected.
  */
+
 import {
   type ErrorCode,
   isRecord,
@@ -14,6 +15,7 @@ import {
   TEXT_ID_FORM,
 } from "@kqueuey/contract";
 import type { CallOptions, ExtendOptions, ReleaseOptions } from "../api/types.ts";
+import { isBytes } from "../async/is-bytes.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import { warnUnknownOptions } from "./unknown-options.ts";
 
@@ -225,7 +227,7 @@ export const EXTEND_RULES: RulesOf<ExtendOptions> = { ...CALL_RULES, progress: c
 export function checkMessageCollection(messages: unknown, verb = "send"): void {
   const isIterable =
     isRecord(messages) && (Symbol.iterator in messages || Symbol.asyncIterator in messages);
-  if (Array.isArray(messages) || (isIterable && !(messages instanceof Uint8Array))) return;
+  if (Array.isArray(messages) || (isIterable && !isBytes(messages))) return;
   const expected = `an array or iterable of messages; use ${verb} for a single message`;
   throw invalidValue(`the argument of ${verb}Batch`, messages, expected);
 }

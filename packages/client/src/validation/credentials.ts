@@ -1,4 +1,5 @@
 /** Validates the options with which a client and its cluster authenticate each other. */
+
 import {
   ACCESS_KEY_RULE,
   isAccessKeyId,
@@ -6,6 +7,7 @@ import {
   isRecord,
   KQueueyError,
 } from "@kqueuey/contract";
+import { isBytes } from "../async/is-bytes.ts";
 import { warnUnknownOptions } from "./unknown-options.ts";
 
 /** Validates the access key. The error never shows the value, which may be a secret. */
@@ -22,7 +24,7 @@ export function caOf(tls: unknown): string | undefined {
   if (tls === undefined) return undefined;
   const ca = isRecord(tls) ? tls["ca"] : undefined;
   if (isRecord(tls)) warnUnknownOptions("tls", tls, { ca });
-  const text = ca instanceof Uint8Array ? new TextDecoder().decode(ca) : ca;
+  const text = isBytes(ca) ? new TextDecoder().decode(ca) : ca;
   if (typeof text === "string" && text.includes("CERTIFICATE-----")) return text;
   const why =
     'tls.ca must be the content of a PEM certificate file, such as readFileSync("ca.crt")';
