@@ -29,6 +29,7 @@ import {
 } from "./group-commands.ts";
 import {
   atOnce,
+  deadLettersTo,
   encodeJobCommand,
   FIFO_QUEUE,
   type JobDriver,
@@ -40,6 +41,7 @@ import { arriving, deliver, itemsOf, settle, ship } from "./transfer-commands.ts
 
 const CHECKPOINTS = `
 state                           bytes  CRC-32
+marks of workers and a grace    349    b2c8e2e4
 capped queue                    236    03ec1ab4
 review of parked groups         44474  3a81d1d7
 owners of a job and a result    363    4c43cbbf
@@ -73,6 +75,22 @@ const SCHEDULE = { queue: 1, name: "n" };
 const PUT_SCHEDULE = encodeJobCommand({ op: "putSchedule", ...SCHEDULE });
 
 const STATES: Readonly<Record<string, () => Driver>> = {
+  "marks of workers and a grace"() {
+    const driver = withQueue(deadLettersTo(50, 2, 1), 9);
+    const receive = {
+      op: "receive",
+      queue: 1,
+      limit: 1,
+      visibilityMs: 1_000,
+      claimsLastAttempts: true,
+    } as const;
+    driver.send({}, {});
+    driver.run([receive]);
+    driver.run([receive], driver.timeMs + 1_000);
+    driver.resumeAfter(5_000);
+    expect(driver.depth()).toEqual([1, 1, 0]);
+    return driver;
+  },
   "capped queue"() {
     return apply(withQueue({}), CAP);
   },

@@ -143,6 +143,12 @@ syncQueue, topic                97     03c11763  7              1           []  
 sendJobs, owner                 57     d0cd01f4  7              1           [37]          5
 sendJobs, long delay            61     80ac3a07  7              1           [41]          5
 extendJobs, same deadline       35     6ddd10af  7              1           []            5
+receive, with claims            22     6a3bab7e  10             3           []            3
+extend, claim                   31     018982a8  10             1           []            3
+release, crash                  31     0f6e6a79  10             1           []            3
+fail, crash                     42     3a1ccccd  10             1           []            3
+extendJobs, claim               32     f7447069  10             1           []            5
+releaseJobs, crash              37     1137be0f  10             1           []            5
 releaseJobs, postponing         36     0e219473  7              1           []            5
 releaseJobs, batch cap          38     d44f9255  9              1           []            5
 changeMessage, long delay       26     f8ca5b3a  7              1           []            5

@@ -266,6 +266,23 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
     lease: [1, 2, KEEP_DEADLINE],
     progress: "half",
   }),
+  "receive, with claims": command({ op: "receive", queue, limit: 3, claimsLastAttempts: true }),
+  "extend, claim": command({ op: "extend", queue, leases: [[1, 2, 3]], isFlagged: true }),
+  "release, crash": command({ op: "release", queue, leases: [[1, 2, 3]], isFlagged: true }),
+  "fail, crash": command({ op: "fail", queue, leases: [[1, 1, 3]], isFlagged: true }),
+  "extendJobs, claim": encodeJobCommand({
+    op: "extendJobs",
+    queue,
+    lease: [1, 2, 3],
+    progress: "",
+    isFlagged: true,
+  }),
+  "releaseJobs, crash": encodeJobCommand({
+    op: "releaseJobs",
+    queue,
+    lease: [1, 2, 3],
+    isFlagged: true,
+  }),
   "releaseJobs, postponing": encodeJobCommand({
     op: "releaseJobs",
     queue,

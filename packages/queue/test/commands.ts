@@ -77,12 +77,14 @@ export type TestCommand = { readonly id?: TestRequest } & (
       readonly inFlightMax?: number | undefined;
       readonly maxBytes?: number | undefined;
       readonly visibilityMs?: number | undefined;
+      readonly claimsLastAttempts?: boolean | undefined;
     }
   | {
       readonly op: "tombstone" | "extend" | "release" | "undelivered" | "fail";
       readonly queue: number;
       readonly leases: readonly TestLease[];
       readonly revives?: boolean | undefined;
+      readonly isFlagged?: boolean | undefined;
       /** Encodes a `tombstone` as `tombstoneRanges`. */
       readonly usesRanges?: boolean | undefined;
       /** Encodes a `tombstone` as `tombstoneEarlier`. */
@@ -212,6 +214,7 @@ export function encodeCommand(command: TestCommand): Uint8Array {
         maxBytes: command.maxBytes ?? 4_194_304,
         visibilityTimeoutMs: command.visibilityMs,
         inFlightMax: command.inFlightMax,
+        claimsLastAttempts: command.claimsLastAttempts,
         attemptKey: command.attempt === undefined ? undefined : keyOf(command.attempt),
       });
       break;
@@ -267,6 +270,7 @@ function encodeLeases(
     sequence: sequence(number),
     token: fencingToken(token),
     ms,
+    isFlagged: command.isFlagged,
   }));
   if (command.op === "fail") {
     const { failure } = command;

@@ -1,10 +1,11 @@
 /** Test support: encodes the commands of job control from plain values, and applies them one entry at a time. */
 
-import { ByteWriter, encodeUtf8, groupId, wallTime } from "@kqueuey/base";
+import { ByteWriter, clusterTime, encodeUtf8, groupId, wallTime } from "@kqueuey/base";
 import type { JobRelease, MessageChange } from "../src/format/commands/job-commands.ts";
 import { LEVEL_MAX } from "../src/format/limits.ts";
 import type { ScheduleChange, Tick } from "../src/format/schedules/schedule-commands.ts";
 import {
+  EntryBuilder,
   encodeChangeMessage,
   encodeChangeSchedule,
   encodeComplete,
@@ -28,7 +29,7 @@ import {
   sequence,
 } from "../src/index.ts";
 import { keyOf, requestIdOf, sum32, type TestLease } from "./commands.ts";
-import { Driver, entryOf, type PlainOutcome } from "./driver.ts";
+import { Driver, entryOf, type PlainOutcome, WALL_AHEAD_MS } from "./driver.ts";
 import { leasesOf } from "./fixtures.ts";
 
 /** A message with job options. One for a FIFO queue needs a group. */
@@ -41,7 +42,11 @@ export interface TestJob extends JobOptions {
 /** A follow-up message. */
 export type TestFollowUp = TestJob & { readonly target: number; readonly isFifo?: boolean };
 
-export type JobCommand = { readonly queue: number; readonly id?: string | undefined } & (
+export type JobCommand = {
+  readonly queue: number;
+  readonly id?: string | undefined;
+  readonly isFlagged?: boolean;
+} & (
   | { readonly op: "sendJobs" | "sendFifoJobs"; readonly messages: readonly TestJob[] }
   | { readonly op: "extendJobs"; readonly lease: TestLease; readonly progress: string }
   | ({ readonly op: "releaseJobs"; readonly lease: TestLease } & Partial<
@@ -109,7 +114,12 @@ export function encodeJobCommand(command: JobCommand): Uint8Array {
   const writer = new ByteWriter();
   const to = { requestId: requestIdOf(command.id), queueId: queueId(command.queue) };
   const [number, token, ms = 0] = "lease" in command ? command.lease : [1, 1];
-  const lease = { sequence: sequence(number), token: fencingToken(token), ms };
+  const lease = {
+    sequence: sequence(number),
+    token: fencingToken(token),
+    ms,
+    isFlagged: command.isFlagged,
+  };
   switch (command.op) {
     case "sendJobs":
     case "sendFifoJobs": {
@@ -238,6 +248,16 @@ export class JobDriver extends Driver {
 
   advance(ms: number): void {
     this.run([], this.timeMs + ms);
+  }
+
+  /** Applies an entry that starts a grace, after an outage of `ms`. */
+  resumeAfter(ms: number): void {
+    this.timeMs += ms;
+    const times = {
+      clusterTimeMs: clusterTime(this.timeMs),
+      wallTimeMs: wallTime(this.timeMs + WALL_AHEAD_MS),
+    };
+    this.apply(new EntryBuilder().finish({ startsGrace: true, ...times }));
   }
 
   /** Returns the 16-byte id of a message. */

@@ -8,7 +8,8 @@ import { afterEach, expect, it, vi } from "vitest";
 import { DeadlineIndex } from "../src/state/order/deadline-index.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
 import { checkpoint, Driver, observableState, restored, type UnitStore } from "./driver.ts";
-import { filled, HOUR, leasesIn, leasesOf } from "./fixtures.ts";
+import { filled, HOUR, leasesIn } from "./fixtures.ts";
+import { deadLettersTo } from "./job-driver.ts";
 import { histories, runs, Scenario } from "./scenario.ts";
 
 afterEach(() => vi.restoreAllMocks());
@@ -31,14 +32,18 @@ class Pair {
   }
 }
 
-it("a batch is leased and acknowledged with one range for each page", () => {
-  const inserts = vi.spyOn(DeadlineIndex.prototype, "insert");
-  const removals = vi.spyOn(DeadlineIndex.prototype, "remove");
-  const driver = filled(1_000);
-  driver.run([{ op: "tombstone", queue: 1, leases: leasesOf(driver, 1, 1_000, HOUR) }]);
-  expect(driver.bodies.size).toBe(0);
-  expect([inserts.mock.calls.length, removals.mock.calls.length]).toEqual([2, 2]);
-});
+it.each([false, true])(
+  "a batch is leased and acknowledged with one range for each page (worker: %s)",
+  (claimsLastAttempts) => {
+    const inserts = vi.spyOn(DeadlineIndex.prototype, "insert");
+    const removals = vi.spyOn(DeadlineIndex.prototype, "remove");
+    const driver = filled(1_000);
+    const [grant] = driver.run([{ op: "receive", queue: 1, limit: 1_000, claimsLastAttempts }]);
+    driver.run([{ op: "tombstone", queue: 1, leases: leasesIn(grant) }]);
+    expect(driver.bodies.size).toBe(0);
+    expect([inserts.mock.calls.length, removals.mock.calls.length]).toEqual([2, 2]);
+  },
+);
 
 it("moved messages are leased in ranges, and keep their origins", () => {
   const pair = new Pair();
@@ -90,7 +95,14 @@ it("ranges change nothing when large batches are split by delays, expiry and wro
       const grants: TestLease[][] = [];
       // In some histories, the deadlines cross 2^32.
       let timeMs = random.pick([1_000, 2 ** 32 - 3_000]);
-      pair.run([{ op: "create", queue: 1, attributes: {} }], timeMs);
+      const attributes = random.pick([{}, deadLettersTo(2, 1), deadLettersTo(2, 3)]);
+      pair.run(
+        [
+          { op: "create", queue: 2, attributes: {} },
+          { op: "create", queue: 1, attributes },
+        ],
+        timeMs,
+      );
       for (let step = 0; step < 50; step++) {
         timeMs += random.pick([0, 1, 1, 700]);
         const [outcome] = pair.run([drawCommand(random, grants.slice(-3))], timeMs);
@@ -126,7 +138,14 @@ function drawCommand(random: Prng, grants: readonly TestLease[][]): TestCommand 
   if (kind === 1) {
     const visibilityMs = random.pick([0, 300, 2_000, HOUR, HOUR]);
     const maxBytes = random.chance(1, 3) ? 3_000 : undefined;
-    return { op: "receive", queue: 1, limit: count, visibilityMs, maxBytes };
+    return {
+      op: "receive",
+      queue: 1,
+      limit: count,
+      visibilityMs,
+      maxBytes,
+      claimsLastAttempts: random.chance(1, 2),
+    };
   }
   const grant = random.pick(grants);
   const from = random.pick([0, random.between(0, grant.length - 1)]);
@@ -145,5 +164,6 @@ function drawCommand(random: Prng, grants: readonly TestLease[][]): TestCommand 
     queue: 1,
     leases,
     usesRanges: random.chance(1, 2),
+    isFlagged: random.chance(1, 2),
   };
 }

@@ -268,6 +268,7 @@ export class ReplicaHarness {
       paused: new PausedQueues(),
       released: () => undefined,
       metadata: () => undefined,
+      isMetadataCurrent: () => true,
       others: () => this.others,
       understands: () => true,
       levelMin: LEVEL_MIN,

@@ -26,6 +26,7 @@ import { STORAGE_BUGS } from "./catalogue/storage.ts";
 import { TIME_BUGS } from "./catalogue/time.ts";
 import { TOPIC_BUGS } from "./catalogue/topics.ts";
 import { TRANSIT_BUGS } from "./catalogue/transit.ts";
+import { WORKER_LEASE_BUGS } from "./catalogue/worker-leases.ts";
 
 /** All planted bugs. */
 export const PLANTED_BUGS: readonly PlantedBug[] = [
@@ -48,6 +49,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...SCHEDULE_BUGS,
   ...TRANSIT_BUGS,
   ...RUNNING_JOB_BUGS,
+  ...WORKER_LEASE_BUGS,
   ...PARTITIONED_JOB_BUGS,
   ...TOPIC_BUGS,
   ...PRODUCER_BUGS,

@@ -69,6 +69,8 @@ const RULES = {
   boundsLeaseStart: [0, 0, 0, 0, 0, 0, 0, 1, 1],
   /** A purge cancels the leases that occupy a slot or count towards a concurrency limit, instead of removing them. */
   purgeCancelsRunningJobs: [0, 0, 0, 0, 0, 0, 0, 1, 1],
+  /** Workers claim their last attempts, their crashes are counted, and their leases get a grace after an outage. */
+  marksWorkerLeases: [0, 0, 0, 0, 0, 0, 0, 0, 1],
 
   // Bounds on the work of one entry
   /** The time until which a message group is parked is replicated, so an entry can leave groups to the next. */

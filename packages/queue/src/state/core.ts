@@ -79,6 +79,7 @@ export const STEP = {
   job: 37,
   timeToLive: 38,
   publish: 110,
+  grace: 130,
 } as const;
 
 /** Settings that affect only speed and memory use. Tests vary them to prove that. */
@@ -112,6 +113,10 @@ export class Core {
   endedFreeze: EndedFreeze | undefined = undefined;
   matchVector: MatchVector | undefined = undefined;
   readonly retentionClock: RetentionClock = new RetentionClock();
+  /** The cluster time of the last entry that started a grace, or 0. See lease-grace.ts. */
+  graceStartMs = 0;
+  /** False if no message has had the marks of a worker since the state was loaded. Not replicated. */
+  hasServedWorkers = false;
   /** The last cluster second for which retention was fully enforced. */
   retentionSecond = -1;
   /** The second in which the next message of each queue outlives its retention period. Not replicated. */

@@ -197,6 +197,11 @@ export class ClusterClock {
     if (term === this.#sampledTerm) this.#markSynchronized(term);
   }
 
+  /** Whether the latest known leader has synchronized. */
+  get isSynchronized(): boolean {
+    return this.#synchronizedTerm !== 0 && this.#synchronizedTerm === this.#sampledTerm;
+  }
+
   #markSynchronized(term: number): void {
     this.#synchronizedTerm = term;
     this.#catchUpOffset = Number.NEGATIVE_INFINITY;
@@ -215,8 +220,7 @@ export class ClusterClock {
     wallMs: WallTimeMs,
     trigger: "any" | "wall-clock-set" = "any",
   ): ClockAnchor | undefined {
-    if (this.#synchronizedTerm === 0 || this.#synchronizedTerm !== this.#sampledTerm)
-      return undefined;
+    if (!this.isSynchronized) return undefined;
     const clusterMs = this.now(nowMs);
     const before = this.#anchor;
     const offset = clusterMs - wallMs;

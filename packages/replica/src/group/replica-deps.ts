@@ -33,6 +33,8 @@ export interface ReplicaDeps
   slowDisk(): void;
   /** Returns true if the WAL cannot grow. The remaining space is reserved for commands that free space. */
   isStorageFull(): boolean;
+  /** Returns false while this node refuses calls to data groups. */
+  isMetadataCurrent(): boolean;
   /** The peers that report a full disk. */
   readonly fullPeers: ReadonlySet<NodeId>;
   readonly diskSpace: DiskSpace;

@@ -35,6 +35,7 @@ import { Applier } from "../apply/applier.ts";
 import { ConsistencyChecker } from "../apply/consistency-checker.ts";
 import { AnchorWriter } from "../clock/anchor-writer.ts";
 import { ClusterClock } from "../clock/cluster-clock.ts";
+import { ServiceMonitor } from "../clock/service-monitor.ts";
 import { DedupSync } from "../dedup/dedup-sync.ts";
 import { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { WriteMonitor } from "../health/write-monitor.ts";
@@ -86,6 +87,7 @@ export class Replica {
   readonly #raft: Raft;
   readonly #applier: Applier;
   readonly #clock = new ClusterClock();
+  readonly #service: ServiceMonitor;
   readonly #anchorWriter: AnchorWriter;
   readonly #lost: LostBodies;
   readonly #fullDisks: FullDiskPolicy;
@@ -116,6 +118,11 @@ export class Replica {
     this.#raft = recovered.raft;
     this.#consistency = new ConsistencyChecker({ group: this.group, raft: recovered.raft }, deps);
     this.#applier = this.#createApplier(recovered, now.ms);
+    this.#service = new ServiceMonitor({
+      group: this.group,
+      machine: () => this.machine,
+      isMetadataCurrent: () => deps.isMetadataCurrent(),
+    });
     this.#anchorWriter = new AnchorWriter(this.#clock, deps);
     scrubReplicaFiles(recovered.store, recovered, this.#anchorWriter, deps.crc32);
     this.dedupSync = new DedupSync(() => this.machine, deps);
@@ -188,6 +195,7 @@ export class Replica {
       raft: this.#raft,
       applier: this.#applier,
       clock: this.#clock,
+      service: this.#service,
       fullDisks: this.#fullDisks,
       writes: this.#writes,
       lost: this.#lost,
@@ -341,6 +349,7 @@ export class Replica {
     }
     if (leaderTime !== undefined && message.term >= this.#role.term) {
       this.#clock.observeLeaderTime(leaderTime, message.term, nowMs);
+      if (this.#clock.isSynchronized) this.#service.recordLeaderContact(nowMs);
     }
   }
 

@@ -127,6 +127,12 @@ syncQueue, topic                6        admitted         direct
 sendJobs, owner                 6        STORAGE_FULL     direct
 sendJobs, long delay            6        STORAGE_FULL     direct
 extendJobs, same deadline       6        admitted         direct
+receive, with claims            1        admitted         direct
+extend, claim                   1        admitted         direct
+release, crash                  1        admitted         direct
+fail, crash                     2        admitted         direct
+extendJobs, claim               5        admitted         direct
+releaseJobs, crash              5        admitted         direct
 releaseJobs, postponing         6        admitted         direct
 releaseJobs, batch cap          8        admitted         direct
 changeMessage, long delay       6        admitted         direct

@@ -483,6 +483,7 @@ export class NodeEngine {
       },
       call: (group, request, done) => this.call(group, request, done),
       isStorageFull: () => this.isStorageFull,
+      isMetadataCurrent: () => this.isMetadataCurrent,
       roleChanged: (group, state) => {
         this.#events.roleChanged(group, state);
         this.#replicas.reportLostEntries();

@@ -3,7 +3,8 @@
  *
  *     u48 queue · u8 flags (1 replayed, 2 origins, 4 failures, 8 limited, 16 prioritized, 32 results, 64 last attempts,
  *                 128 envelopes)
- *     u48 first token · u16 messages of the whole grant · u16 count (+ 32,768 batch caps) · u32 lease ms · u48 now
+ *     u48 first token · u16 messages of the whole grant · u16 count (+ 32,768 batch caps, + 16,384 requires claims)
+ *     u32 lease ms · u48 now
  *     per message: u48 sequence · u48 token · u48 deadline · u32 receive count · u48 first received
  *                  [u48 origin queue · u48 origin sequence · u48 source queue] · [text: last error]
  *                  [u8 keeps its result] · [u8 has its last attempt] · [u16 batch cap]
@@ -26,6 +27,8 @@ const LAST_ATTEMPTS = 64;
 const ENVELOPES = 128;
 /** This flag is part of the count, because the byte of flags is full. Only feature level 8 has batch caps. */
 const BATCH_CAPS = 0x8000;
+/** This flag is also part of the count, from feature level 9. */
+const REQUIRES_CLAIMS = 0x4000;
 const MESSAGES_MAX = 1_000;
 
 /** Encodes a grant and its body records. */
@@ -36,7 +39,11 @@ export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): 
   writer.u8(flagsOf(grant));
   writer.u48(grant.grantFirst);
   writer.u16(grant.grantCount);
-  writer.u16(grant.count | (batchCaps === undefined ? 0 : BATCH_CAPS));
+  writer.u16(
+    grant.count |
+      (batchCaps === undefined ? 0 : BATCH_CAPS) |
+      (grant.requiresClaims ? REQUIRES_CLAIMS : 0),
+  );
   writer.u32(grant.leaseMs);
   writer.u48(grant.nowMs);
   for (let i = 0; i < grant.count; i++) {
@@ -90,7 +97,7 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
   const grantFirst = reader.u48();
   const grantCount = reader.u16();
   const countAndFlag = reader.u16();
-  const count = countAndFlag & ~BATCH_CAPS;
+  const count = countAndFlag & ~(BATCH_CAPS | REQUIRES_CLAIMS);
   const leaseMs = reader.u32();
   const nowMs = reader.u48();
   if (!reader.ok || id === 0 || count > MESSAGES_MAX) return undefined;
@@ -112,6 +119,7 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
     deadlines: column(),
     receiveCounts: new Uint32Array(count),
     firstReceived: column(),
+    requiresClaims: (countAndFlag & REQUIRES_CLAIMS) !== 0 || undefined,
     originQueues: origins ? column() : undefined,
     originSequences: origins ? column() : undefined,
     sourceQueues: origins ? column() : undefined,

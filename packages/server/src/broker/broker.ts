@@ -215,6 +215,8 @@ export interface ReceiveOptions {
   readonly attemptId?: string;
   /** The name that the worker gives itself. */
   readonly worker?: string | undefined;
+  /** The caller is a worker that claims each last attempt before it starts it. */
+  readonly claimsLastAttempts?: boolean;
   /** Asks for receipt handles in the alphabet of Amazon SQS. Every call accepts both forms. */
   readonly usesSqsHandles?: boolean;
 }
@@ -275,6 +277,8 @@ export interface LeaseRelease {
   readonly isPostponed?: boolean | undefined;
   /** With `isPostponed`, the size of the largest batch that the message may join from now on. */
   readonly batchCap?: number | undefined;
+  /** The worker's process is exiting while it runs the job. */
+  readonly isCrash?: true | undefined;
 }
 
 /** The messages leased to a receive. The API must call exactly one of `written` and `undelivered`. */
@@ -287,6 +291,10 @@ export interface Delivery {
   readonly pacing?: Pacing | undefined;
   /** The indexes of the messages that are dead-lettered if this attempt fails. */
   readonly lastAttempts?: Uint32Array | undefined;
+  /** Those of `lastAttempts` whose previous two attempts ended in a crash. */
+  readonly suspects?: Uint32Array | undefined;
+  /** True if a last attempt that expires without a claim is not counted. */
+  readonly requiresClaims?: boolean;
   /** True if the queue is known to keep no history, which is where the stack traces of failures are stored. */
   readonly discardsStacks?: boolean;
   /** Built on first access. */
@@ -349,6 +357,8 @@ export interface LeaseExtension {
   readonly visibilityTimeoutMs: number;
   /** Only checks the lease and stores the progress. `visibilityTimeoutMs` does not apply. */
   readonly keepsDeadline?: true | undefined;
+  /** Makes a last attempt count even if its lease expires. */
+  readonly isClaim?: true | undefined;
   /** Shown by `getResult` and `peekMessages`. It is truncated to 256 bytes. */
   readonly progress?: string | undefined;
 }

@@ -33,6 +33,7 @@ import { Rules } from "./rules.ts";
 import type { Subscriptions } from "./topics/subscriptions.ts";
 import { TopicRules } from "./topics/topic-rules.ts";
 import { needsUniformLevel, Transfers } from "./transfers.ts";
+import { grantGrace } from "./worker-leases.ts";
 
 /** The effect of one log entry according to the model. */
 export interface AuditedIndex {
@@ -208,6 +209,8 @@ export class Auditor {
     this.rules.wallMs = read.wallMs;
     const at = { index: entry.index, now: this.#now };
     this.#requests.advance(this.#now);
+    for (const queue of read.startsGrace ? this.rules.queues.values() : [])
+      for (const message of queue.live.values()) grantGrace(message, at.now);
     this.moves.advanceTime(this.rules.advanceTime(at), at);
     let isStored = false;
     for (const command of read.commands) {
@@ -349,9 +352,13 @@ export class Auditor {
           kind: "sent",
           messageIds: this.#fifoRules.send(queue, fifo, command.messages, at),
         };
-      case "receive":
+      case "receive": {
         queue.jobs.history.received(queue.nextToken, command.worker);
-        return this.#receive(queue, command, at);
+        const outcome = this.#receive(queue, command, at);
+        if (command.claimsLastAttempts && outcome.kind === "granted")
+          rules.markWorkerLeases(outcome.grants);
+        return outcome;
+      }
       case "job":
         if (command.step === "storeRuns") {
           this.#raiseLevel(UNIFORM_LEVEL);

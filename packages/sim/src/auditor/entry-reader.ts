@@ -18,6 +18,7 @@ import { type JobCommand, readJobCommand } from "./jobs/job-commands.ts";
 import { readScheduleCommand, type ScheduleCommand } from "./jobs/schedule-commands.ts";
 import { readStoredBatch } from "./stored-batch.ts";
 import { readTopicCommand, type TopicFields } from "./topics/topic-commands.ts";
+import { readFlags } from "./worker-leases.ts";
 
 /** A message sent to a standard queue. */
 export interface AuditedSend {
@@ -49,6 +50,8 @@ export interface AuditedLease {
   readonly ms: number;
   /** For an extension: whether it also applies to an expired lease. */
   readonly revives: boolean;
+  /** Whether an extension is a claim, or a release or a failure reports a crash. */
+  readonly isFlagged?: boolean;
   /** For a failure: whether the message is dead-lettered instead of retried. */
   readonly isDeadLetter?: boolean;
   /** For a failure: the error text that the next consumer sees. */
@@ -104,6 +107,7 @@ interface AuditedReceive {
   /** The hash of the FIFO receive attempt id in hex. */
   readonly attempt: string | undefined;
   readonly worker: string;
+  readonly claimsLastAttempts: boolean;
 }
 
 /** A decoded command. */
@@ -155,6 +159,7 @@ export interface AuditedEntry {
   readonly clusterTimeMs: number;
   /** The leader's wall clock. */
   readonly wallMs: number;
+  readonly startsGrace: boolean;
   readonly commands: readonly AuditedCommand[];
 }
 
@@ -172,7 +177,7 @@ export function readEntry(data: Uint8Array): AuditedEntry | string {
   const reader = new ByteReader(data);
   const version = reader.u8();
   if (version < 1 || version > ENTRY_VERSION_MAX) return "the entry has an unknown version";
-  reader.skip(1);
+  const startsGrace = (reader.u8() & 8) !== 0;
   const clusterTimeMs = reader.u48();
   const wallMs = reader.u48();
   const count = reader.u16();
@@ -184,7 +189,7 @@ export function readEntry(data: Uint8Array): AuditedEntry | string {
       commands.push(command);
     }
   }
-  return reader.ok ? { clusterTimeMs, wallMs, commands } : "the entry is truncated";
+  return reader.ok ? { clusterTimeMs, wallMs, startsGrace, commands } : "the entry is truncated";
 }
 
 /** Decodes the parts of a keyed batch. Its other fields affect only which messages are reported as duplicates. */
@@ -364,7 +369,8 @@ function readReceive(reader: ByteReader): AuditedReceive {
   const attempt = reader.remaining > 0 ? toHex(reader.raw(KEY_BYTES)) : undefined;
   return {
     kind: "receive",
-    limit: limit % 0x2000,
+    limit: limit % 0x1000,
+    claimsLastAttempts: (limit & 0x1000) !== 0,
     worker,
     maxBytes,
     leaseMs,
@@ -403,11 +409,11 @@ function readGrouped(reader: ByteReader): AuditedFifoSend[] {
 
 function readFailures(reader: ByteReader): AuditedLease[] {
   const leases: AuditedLease[] = [];
-  for (let left = reader.u16(); left > 0 && reader.ok; left--) {
+  for (const isFlagged of readFlags(reader)) {
     const [sequence, token, ms] = [reader.u48(), reader.u48(), reader.u32()];
     const isDeadLetter = ms === DEAD_LETTER_DELAY;
     const lease = { sequence, token, ms: isDeadLetter ? 0 : ms, revives: false, isDeadLetter };
-    leases.push({ failure: reader.text(), ...lease });
+    leases.push({ failure: reader.text(), isFlagged, ...lease });
   }
   return leases;
 }
@@ -425,14 +431,13 @@ function readLeaseRanges(reader: ByteReader): AuditedLease[] {
 }
 
 function readLeases(reader: ByteReader, timed: boolean): AuditedLease[] {
-  const count = reader.u16();
   const leases: AuditedLease[] = [];
-  for (let i = 0; i < count && reader.ok; i++) {
+  for (const isFlagged of readFlags(reader)) {
     const sequence = reader.u48();
     const token = reader.u48();
     const word = timed ? reader.u32() : 0;
     const revives = word >= REVIVES;
-    leases.push({ sequence, token, ms: revives ? word - REVIVES : word, revives });
+    leases.push({ sequence, token, ms: revives ? word - REVIVES : word, revives, isFlagged });
   }
   return leases;
 }

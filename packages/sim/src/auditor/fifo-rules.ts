@@ -124,7 +124,8 @@ export class FifoRules {
       return undefined;
     }
     const until = at.now + leaseMs;
-    for (const { message, deadlines } of grants) {
+    for (const { message, deadlines, worker } of grants) {
+      if (worker !== undefined) Object.assign(worker, { startedAt: at.now, graceUntil: 0 });
       this.#rules.touched.add(message.queue);
       message.isRegranted = true;
       deadlines.push(until);

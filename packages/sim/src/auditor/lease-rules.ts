@@ -8,9 +8,7 @@ import { PLAIN_JOB } from "./jobs/job-model.ts";
 import { storeFailure } from "./jobs/job-rules.ts";
 import { endLease, type Message, type Moment, type Queue, reviveLease, setState } from "./model.ts";
 import type { Rules } from "./rules.ts";
-
-/** Longest time from a grant to the end of its lease. */
-const LEASE_TOTAL_MS_MAX = 43_200_000;
+import { endAttempt, forgetCrash, graceUntil, LEASE_TOTAL_MS_MAX } from "./worker-leases.ts";
 
 /** Executes the commands that present receipts. */
 export class LeaseRules {
@@ -37,11 +35,13 @@ export class LeaseRules {
       case "extend":
       case "release":
         if (isExpired(message, at))
-          return lease.revives ? this.#revive(message, lease.ms, at) : "not-in-flight";
+          return lease.revives && !lease.isFlagged
+            ? this.#revive(message, lease.ms, at)
+            : "not-in-flight";
         if (kind === "release") message.failure = "";
         return kind === "extend" && lease.ms > 0
-          ? this.#extend(message, lease.ms, at)
-          : this.#release(message, lease.ms, at);
+          ? this.#extend(message, lease.ms, at, lease.isFlagged)
+          : this.#release(message, lease.ms, at, kind === "release" && lease.isFlagged);
       case "fail":
         if (isExpired(message, at)) return "not-in-flight";
         return this.#fail(message, lease, at);
@@ -71,11 +71,16 @@ export class LeaseRules {
     return "ok";
   }
 
-  #extend(message: Message, ms: number, at: Moment): Settled {
+  #extend(message: Message, ms: number, at: Moment, isClaim = false): Settled {
     const { grant } = message;
     assert(grant !== undefined, "a leased message must have a grant");
     if (at.now + ms - grant.grantedAt > LEASE_TOTAL_MS_MAX) return "too-long";
     grant.deadlines.push(at.now + ms);
+    forgetCrash(message);
+    if (grant.worker !== undefined) {
+      grant.worker.graces = 0;
+      grant.worker.isUnclaimed &&= !isClaim;
+    }
     this.#rules.hold(message, "leased", at.now + ms);
     return message.job?.endsAs ? "cancelled" : "ok";
   }
@@ -95,17 +100,22 @@ export class LeaseRules {
     return settled;
   }
 
-  #fail(message: Message, { failure = "", isDeadLetter, ms }: AuditedLease, at: Moment): Settled {
+  #fail(
+    message: Message,
+    { failure = "", isDeadLetter, isFlagged, ms }: AuditedLease,
+    at: Moment,
+  ): Settled {
     storeFailure(message, failure);
     if (isDeadLetter !== true || !this.#rules.hasDeadLetterQueue(message.queue)) {
-      return this.#release(message, ms, at);
+      return this.#release(message, ms, at, isFlagged && !isDeadLetter);
     }
     endLease(message, "released", at.now);
     this.#rules.deadLetter(message, at);
     return "ok";
   }
 
-  #release(message: Message, ms: number, at: Moment): Settled {
+  #release(message: Message, ms: number, at: Moment, isCrash = false): Settled {
+    endAttempt(message, isCrash);
     endLease(message, "released", at.now);
     if (this.#rules.deadLettersImmediately(message)) this.#rules.deadLetter(message, at);
     else if (this.#rules.jobs.dropIfObsolete(message, at)) return "ok";
@@ -116,6 +126,7 @@ export class LeaseRules {
 
   /** Undoes the grant as if it had never been made. */
   #undo(message: Message, at: Moment): Settled {
+    forgetCrash(message);
     message.count -= 1;
     message.token = 0;
     if (message.state === "delayed") {
@@ -139,5 +150,5 @@ function isLimited({ attributes: { jobs } }: Queue): boolean {
 
 /** Whether the message is no longer leased, or its lease has expired. */
 export function isExpired(message: Message, at: Moment): boolean {
-  return message.state !== "leased" || message.visibleAt <= at.now;
+  return message.state !== "leased" || Math.max(message.visibleAt, graceUntil(message)) <= at.now;
 }

@@ -40,6 +40,18 @@ export type Fate =
 /** The reason why a lease ended. */
 export type LeaseEnd = "deadline" | "released" | "undelivered" | Fate;
 
+/** The state of a lease whose holder claims its last attempts. */
+interface WorkerLease {
+  readonly isLastAttempt: boolean;
+  readonly isSuspect: boolean;
+  isUnclaimed: boolean;
+  /** The cluster time of the grant, or of the FIFO receive attempt that has repeated it. */
+  startedAt: number;
+  graceUntil: number;
+  /** How often a grace has moved the deadline since the last renewal. */
+  graces: number;
+}
+
 /** One delivery of a message under a lease. */
 export interface Grant {
   readonly message: Message;
@@ -58,6 +70,7 @@ export interface Grant {
   /** Cluster time at which the lease ended; undefined while it is active. */
   endedAt: number | undefined;
   end: LeaseEnd | undefined;
+  worker?: WorkerLease;
 }
 
 /** The record of a message while it is in one queue. A message that moves gets a new record with the same id. */
@@ -94,6 +107,8 @@ export interface Message {
   token: number;
   count: number;
   grant: Grant | undefined;
+  /** The fencing tokens of the latest consecutive attempts that ended in a crash. */
+  crashes: number[];
   /** True if a retried FIFO receive attempt returned this lease again. The grant can then no longer be undone. */
   isRegranted: boolean;
   /** The index of the purge that cancelled the message while it was running. */

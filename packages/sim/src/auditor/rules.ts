@@ -22,6 +22,7 @@ import {
   type Queue,
   setState,
 } from "./model.ts";
+import { endAttempt, graceUntil } from "./worker-leases.ts";
 
 /** The maximum number of expirations processed in one entry. The rest wait for the next entry. */
 const TIME_STEPS_MAX = 1_024;
@@ -164,6 +165,7 @@ export class Rules {
       token: 0,
       grant: undefined,
       isRegranted: false,
+      crashes: [],
       fate: undefined,
       leftAt: 0,
       departures: [],
@@ -350,6 +352,7 @@ export class Rules {
       message.job = suspendedJob(this, message);
     });
     queue.fifo?.groups.leave(message);
+    message.crashes = [];
     const history =
       to.purpose === "dead-letter" ? { source: queue.publicId, count } : { source: 0, count: 0 };
     const times = { index: at.index, fromMs: at.now, untilMs: Number.POSITIVE_INFINITY };
@@ -444,13 +447,43 @@ export class Rules {
         if (steps === 0) return 0;
         steps -= 1;
         this.touched.add(message.queue);
-        if (message.state === "leased") this.jobs.expireLease(message, at);
+        if (message.state === "leased") this.#reachDeadline(message, at);
         else setState(message, "ready");
       }
       this.#timers.pop();
     }
     this.jobs.advanceTime(at);
     return this.#applyRetention(steps, at);
+  }
+
+  #reachDeadline(message: Message, at: Moment): void {
+    const { grant } = message;
+    const untilMs = graceUntil(message);
+    if (grant?.worker !== undefined && untilMs > at.now) {
+      grant.worker.graces += 1;
+      grant.deadlines.push(untilMs);
+      message.visibleAt = untilMs;
+      this.#timers.push({ atMs: untilMs, message });
+    } else if (grant?.worker?.isUnclaimed === true) {
+      endLease(message, "deadline", at.now);
+      message.count -= 1;
+      message.token = 0;
+      this.requeue(message, at);
+    } else {
+      endAttempt(message, true);
+      this.jobs.expireLease(message, at);
+    }
+  }
+
+  /** Marks the new grants of a receive as those of a worker. */
+  markWorkerLeases(grants: readonly Grant[]): void {
+    for (const grant of grants) {
+      if (grant.end !== undefined || grant.message.isRegranted) continue;
+      const isLastAttempt = this.isExhausted(grant.message);
+      const isSuspect = isLastAttempt && grant.message.crashes.length >= 2;
+      const grace = { startedAt: grant.grantedAt, graceUntil: 0, graces: 0 };
+      grant.worker = { isLastAttempt, isSuspect, isUnclaimed: isLastAttempt, ...grace };
+    }
   }
 
   #applyRetention(steps: number, at: Moment): number {

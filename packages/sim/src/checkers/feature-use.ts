@@ -5,7 +5,7 @@
 import type { GroupId } from "@kqueuey/base";
 import type { Auditor } from "../auditor/auditor.ts";
 import type { SendOptions } from "../auditor/jobs/job-commands.ts";
-import type { Message } from "../auditor/model.ts";
+import type { Grant, Message } from "../auditor/model.ts";
 import { isBatchKey } from "../auditor/request-table.ts";
 import { isRow } from "../auditor/stored-batch.ts";
 import { JOB_QUEUE_PREFIX } from "../workload/jobs/job-plan.ts";
@@ -29,6 +29,10 @@ const FEATURES: Readonly<Record<string, Evidence>> = {
   ),
   "range tombstones": ({ rangeTombstones }) => rangeTombstones > 0,
   "earlier receipts": ({ rules }) => rules.earlierReceipts > 0,
+  "unclaimed last attempts": hasGrant(
+    ({ worker, end }) => worker?.isUnclaimed === true && end === "deadline",
+  ),
+  "lease graces": hasGrant(({ worker }) => (worker?.graces ?? 0) > 0),
   "batch keys": ({ executions }) =>
     [...executions].some(
       ([key, all]) => isBatchKey(key) && all.some(({ outcome }) => outcome.kind === "sent"),
@@ -56,6 +60,10 @@ export function featuresUsed(audits: ReadonlyMap<GroupId, GroupAudit>): string[]
 
 function hasMessage(test: (message: Message, auditor: Auditor) => boolean): Evidence {
   return (auditor) => auditor.rules.messages.some((message) => test(message, auditor));
+}
+
+function hasGrant(test: (grant: Grant) => boolean): Evidence {
+  return ({ allQueues }) => [...allQueues.values()].some(({ grants }) => grants.some(test));
 }
 
 function hasCopy(test: (options: SendOptions) => boolean): Evidence {

@@ -16,7 +16,10 @@ export const receiveCount: HistoryCheck = unlessMoved({
         if (grant.receiveCount <= before) {
           return `the grant with token ${grant.token} has receive count ${grant.receiveCount}, after count ${before}`;
         }
-        before = wasUndone(message, queue, grant.token) ? before : grant.receiveCount;
+        // The last attempt of a worker counts only if it is claimed. The checker `responses` verifies that exactly.
+        const isProvisional = (grant.lastAttempt ?? 0) > 0;
+        before =
+          isProvisional || wasUndone(message, queue, grant.token) ? before : grant.receiveCount;
       }
     }
     return undefined;

@@ -125,6 +125,17 @@ export class Responses implements Checker {
       if (grant.receiveCount !== observed.receiveCount) {
         return `${observed.body} has receive count ${grant.receiveCount}, but the response says ${observed.receiveCount}`;
       }
+      const lastAttempt =
+        grant.worker && Number(grant.worker.isLastAttempt) + Number(grant.worker.isSuspect);
+      // A replayed response reflects the dead-letter policy at the time of the retry.
+      const isReplayed = observed.grantedAt === undefined;
+      if (
+        isReplayed
+          ? typeof lastAttempt !== typeof observed.lastAttempt
+          : lastAttempt !== observed.lastAttempt
+      ) {
+        return `${observed.body} has the last-attempt value ${lastAttempt}, but the response says ${observed.lastAttempt}`;
+      }
       if (grant.failure !== (observed.failure ?? "")) {
         return `${observed.body} has last error "${grant.failure}", but the response says "${observed.failure ?? ""}"`;
       }

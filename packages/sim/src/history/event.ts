@@ -112,6 +112,8 @@ export interface GrantedMessage {
   readonly messageId: MessageId;
   readonly token: number;
   readonly receiveCount: number;
+  /** Set for the lease of a worker: 0 for an ordinary attempt, 1 for a last attempt, and 2 for a suspect. */
+  readonly lastAttempt?: number;
   /** The sender in the message's body record. */
   readonly sender?: string | undefined;
   /** The error that the previous consumer reported, if any. */

@@ -47,8 +47,19 @@ export function planOfSeed(seed: number, choices: KindChoices = {}, fixedMs?: nu
   if (kind.topics) plan = withTopics(plan);
   if (kind.migration) plan = withMigration(plan);
   if (kind.shortage) plan = withShortage(plan, shortageOf(seed));
+  if (stream(seed, "claims").chance(1, 2)) plan = withClaims(plan);
   // The seed's parity already decides the kind, and every kind needs both sleeping and waking nodes.
   return { ...withScrub(withPooling(plan)), sleeps: stream(seed, "sleeps").chance(1, 2) };
+}
+
+/** Makes the consumers claim last attempts, which also gives their leases a grace after outages. */
+export function withClaims(plan: Plan): Plan {
+  const { workload, jobs } = plan;
+  return {
+    ...plan,
+    workload: { ...workload, hasClaims: true },
+    ...(jobs && { jobs: { ...jobs, hasClaims: true } }),
+  };
 }
 
 /** Keeps the clusters of the expensive kinds small. Returns undefined if the cluster may have any size. */

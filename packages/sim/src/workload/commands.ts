@@ -97,6 +97,8 @@ export interface PresentedLease extends HeldReceipt {
   readonly failure?: string;
   /** Whether an extension also applies to an expired lease. All leases of a call have the same value. */
   readonly revives?: boolean;
+  /** Whether an extension is a claim, or a release or a failure reports a crash. */
+  readonly isFlagged?: boolean;
 }
 
 /** A call without the client that makes it. */
@@ -199,6 +201,7 @@ export interface ReceiveOptions {
   /** For standard queues, the maximum number of in-flight messages, including those of this receive. */
   readonly inFlightMax?: number;
   readonly worker?: string;
+  readonly claimsLastAttempts?: boolean;
 }
 
 /** Builds a receive. */
@@ -215,6 +218,7 @@ export function receiveRequest(
     maxBytes: RECEIVE_BYTES_MAX,
     visibilityTimeoutMs: options.leaseMs,
     inFlightMax: options.inFlightMax,
+    claimsLastAttempts: options.claimsLastAttempts,
     attemptKey: options.attempt === undefined ? undefined : keyOf(options.attempt),
     worker: options.worker === undefined ? undefined : { text: options.worker, isName: true },
   });
@@ -240,6 +244,7 @@ export function settleRequest(
     sequence: sequence(lease.sequence),
     token: fencingToken(lease.token),
     ms: lease.ms ?? 0,
+    isFlagged: lease.isFlagged,
   }));
   const command = { requestId: requestIdAt(queue, id), queueId: queue.id, leases: references };
   const request = commandOf((writer) => {
@@ -270,6 +275,7 @@ export function settleRequest(
             token: fencingToken(lease.token),
             ms: lease.ms ?? DEAD_LETTER_NOW,
             failure: lease.failure ?? "",
+            isFlagged: lease.isFlagged,
           })),
         });
         return;

@@ -91,6 +91,15 @@ export class WorkloadContext {
     return this.level < firstLevelWith("hasTopics");
   }
 
+  /** Whether a receive or a lease gets the flag of a worker. Any varying number decides, so that no draw is needed. */
+  isFlagged(number: number): boolean {
+    return (
+      this.plan.hasClaims === true &&
+      number % 4 !== 0 &&
+      this.level >= firstLevelWith("marksWorkerLeases")
+    );
+  }
+
   get allowsPartitions(): boolean {
     return this.level >= PARTITIONS_LEVEL;
   }

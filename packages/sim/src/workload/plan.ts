@@ -137,6 +137,8 @@ export interface WorkloadPlan {
   readonly managedQueues?: number;
   /** If absent, no send has a batch key. */
   readonly batchKeys?: BatchKeyRates | undefined;
+  /** If true, most receives are those of workers that claim last attempts and report crashes. */
+  readonly hasClaims?: boolean;
   /** If absent, no client uses the rare features. */
   readonly rare?: RarePlan;
   /** If set, a client pauses queues of data groups, each time for at most this many ms. */

@@ -134,6 +134,7 @@ function messagesOf(grant: GrantedOutcome, records: readonly Uint8Array[]): Gran
       token: grant.tokens[i] ?? 0,
       receiveCount: grant.receiveCounts[i] ?? 0,
       ...(grant.failures === undefined ? {} : { failure: grant.failures[i] ?? "" }),
+      ...(grant.requiresClaims && { lastAttempt: grant.isLastAttempt?.[i] ?? 0 }),
       // A replayed response carries the time of the retry, not of the grant.
       ...(grant.replayed ? {} : { grantedAt: grant.nowMs }),
       deadline: grant.deadlines[i] ?? 0,

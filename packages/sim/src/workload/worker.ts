@@ -41,7 +41,8 @@ export class Worker {
     const context = this.#context;
     const { random } = this.#client;
     const queue = this.#pickQueue();
-    const options = this.#options(queue);
+    const plain = this.#options(queue);
+    const options = context.isFlagged(plain.limit) ? { claimsLastAttempts: true, ...plain } : plain;
     const isAttempt =
       !context.isWellBehaved &&
       queue.fifo !== undefined &&
@@ -67,7 +68,10 @@ export class Worker {
         context.later(pauseMs, () => this.#receive(queue, options, callsLeft - 1));
         return;
       }
-      const receipts = receiptsOf(queue, result);
+      const receipts = receiptsOf(queue, result).map((each) => ({
+        isFlagged: context.isFlagged(each.token),
+        ...each,
+      }));
       const workMs = random.between(0, WORK_MS_MAX);
       if (receipts[0] === undefined) context.later(workMs, () => this.#misbehave());
       else this.#work(receipts[0].queue, receipts, workMs);

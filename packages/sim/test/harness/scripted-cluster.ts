@@ -279,7 +279,7 @@ export class ScriptedCluster {
   /** Receives at most one message. */
   receive(
     node: NodeId,
-    more: { id?: RequestId; waitMs?: number; leaseMs?: number } = {},
+    more: { id?: RequestId; waitMs?: number; leaseMs?: number; claimsLastAttempts?: boolean } = {},
   ): GrantedOutcome {
     const writer = new ByteWriter();
     encodeReceive(writer, {
@@ -288,6 +288,7 @@ export class ScriptedCluster {
       limit: 1,
       maxBytes: 1_000_000,
       visibilityTimeoutMs: more.leaseMs,
+      claimsLastAttempts: more.claimsLastAttempts,
     });
     const command = writer.take();
     const reply = this.submit(node, { kind: "receive", command, waitMs: more.waitMs ?? 0 });

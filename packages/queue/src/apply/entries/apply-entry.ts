@@ -4,6 +4,7 @@ import { assert } from "@kqueuey/base";
 import type { OutcomeSink } from "../../format/commands/outcome.ts";
 import {
   FLAG_ENDS_OUTAGE,
+  FLAG_STARTS_GRACE,
   isKnownVersion,
   readEntryHeader,
   readMatchVector,
@@ -13,6 +14,7 @@ import { type Core, STEP } from "../../state/core.ts";
 import { CLOCK_JUMP_MS_MIN } from "../../state/statistics/clock-journal.ts";
 import type { Call } from "../call.ts";
 import { completeRestore } from "../cluster/after-restore.ts";
+import { startGrace } from "../leases/lease-grace.ts";
 import { applyCommands } from "./apply-commands.ts";
 import {
   isHousekeepingPending,
@@ -52,6 +54,7 @@ export function applyEntry(core: Core, call: Call, sink: OutcomeSink | undefined
   core.chain.number(index);
   core.chain.number(core.now);
   core.requests.advance(core.now);
+  if (((data[1] ?? 0) & FLAG_STARTS_GRACE) !== 0 && core.rules.marksWorkerLeases) startGrace(core);
   runHousekeeping(core);
   if (core.clockJournal.isCatchingUp && !isHousekeepingPending(core))
     core.clockJournal.endCatchUp();

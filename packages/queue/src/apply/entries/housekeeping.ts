@@ -24,7 +24,10 @@ import { MARK } from "../../state/units/units.ts";
 import { recordExpiry, requeue } from "../dead-letters/dead-letter.ts";
 import { expireDeduplications } from "../dedup/fifo-deduplication.ts";
 import { expireHistories } from "../history/recording.ts";
+import { extendByGrace } from "../leases/lease-grace.ts";
 import { retryExpiredLease } from "../leases/retry.ts";
+import { undoLease } from "../leases/settle.ts";
+import { isUnclaimed, recordAttemptEnd } from "../leases/worker-leases.ts";
 import { deleteMessage, detach, putReady } from "../messages/state-transitions.ts";
 import { stepMoves } from "../moves/move.ts";
 import { awaitsDelayChange, continueDelayChanges } from "../queues/fifo-delay.ts";
@@ -73,11 +76,18 @@ function expireDeadline(core: Core, page: QueuePage, slot: number): void {
   core.chain.mix(wasLeased ? STEP.expire : STEP.appear);
   core.chain.number(page.queue.id);
   core.chain.number(page.firstSequence + slot);
+  if (wasLeased && extendByGrace(core, page, slot)) return;
+  if (isUnclaimed(page, slot)) {
+    core.chain.mix(STEP.settle);
+    undoLease(core, page, slot);
+    return;
+  }
   detach(core, page, slot);
   if (!wasLeased) {
     putReady(core, page, slot);
     return;
   }
+  recordAttemptEnd(core, page, slot, true);
   countEvent(page.queue, "leaseExpired");
   if (page.queue.jobs === undefined && page.jobs === undefined) requeue(core, page, slot);
   else retryExpiredLease(core, page, slot);

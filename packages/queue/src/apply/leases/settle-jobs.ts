@@ -28,16 +28,18 @@ import { countPostponement, restartRetention } from "../messages/retention.ts";
 import { detach } from "../messages/state-transitions.ts";
 import { policyDelayMs, retryAfter } from "./retry.ts";
 import { checkLease, completeSettle, hasLeaseEnded, settle, uncountReceive } from "./settle.ts";
+import { claimLease, recordAttemptEnd } from "./worker-leases.ts";
 
 /** Applies `extendJobs`. */
 export function applyExtendJobs(core: Core, call: Call): void {
-  settleEach(core, call, readExtendJobs(call.reader()), (queue, { progress, ...lease }) => {
+  settleEach(core, call, readExtendJobs(call.reader()), (queue, lease) => {
+    const { progress } = lease;
     const result =
       lease.ms === KEEP_DEADLINE
         ? keepDeadline(core, queue, lease)
         : settle(core, queue, { kind: "extend", failure: "", ...lease });
-    const found = locate(queue, lease.sequence);
-    if (result !== SETTLED.ok || found === undefined || progress === "") return result;
+    const found = progress === "" ? undefined : locate(queue, lease.sequence);
+    if (result !== SETTLED.ok || found === undefined) return result;
     const { page, slot } = found;
     // An extension of 0 ms ends the lease.
     if (page.state(slot) === STATE.leased && !dropsDetail(core, queue, "progress"))
@@ -46,12 +48,8 @@ export function applyExtendJobs(core: Core, call: Call): void {
   });
 }
 
-/** Returns what an extension would, and leaves the lease as it is. */
-function keepDeadline(
-  core: Core,
-  queue: QueueState,
-  lease: Omit<JobExtension, "progress">,
-): number {
+/** Returns what an extension would, and leaves the deadline as it is. */
+function keepDeadline(core: Core, queue: QueueState, lease: JobExtension): number {
   const found = locate(queue, lease.sequence);
   if (found === undefined) return SETTLED.gone;
   const { page, slot } = found;
@@ -60,6 +58,7 @@ function keepDeadline(
   if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
   // The caller may store a progress report.
   core.touch(page);
+  if (lease.isFlagged === true) claimLease(core, page, slot);
   return isCancelled(page, slot) ? SETTLED.cancelled : SETTLED.ok;
 }
 
@@ -112,6 +111,7 @@ function release(core: Core, queue: QueueState, lease: JobRelease): number {
   const { ms, failure, usesRetryPolicy, holdGroupMs } = lease;
   core.touch(page);
   if (lease.isPostponed === true) return postpone(core, found, lease);
+  recordAttemptEnd(core, page, slot, lease.isFlagged === true && ms !== DEAD_LETTER_NOW);
   storeFailure(core, page, slot, failure);
   if (failure !== "" || usesRetryPolicy || ms === DEAD_LETTER_NOW) {
     countEvent(queue, "failed");

@@ -5,12 +5,14 @@
  */
 
 import { assert } from "@kqueuey/base";
-import { DEAD_LETTER_NOW, EXTEND_REVIVES } from "../../format/commands/command.ts";
+import { DEAD_LETTER_NOW, EXTEND_REVIVES, type LeaseFlag } from "../../format/commands/command.ts";
+import { readLeaseFlags } from "../../format/commands/lease-flags.ts";
 import { SETTLED } from "../../format/commands/outcome.ts";
 import { LEASE_TOTAL_MS_MAX } from "../../format/limits.ts";
 import { hasLimits } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
+import { GRACES_MASK, keepMarks } from "../../state/pages/lease-marks.ts";
 import { FLAG_BACKOFF, FLAG_LEASE, FLAG_REISSUED, STATE } from "../../state/pages/page-layout.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
@@ -31,7 +33,9 @@ import { isAcknowledged, isCancelled, recordFailedAttempt } from "../messages/jo
 import { deleteMessage, detach, putDelayed, putLeased } from "../messages/state-transitions.ts";
 import { hasToken } from "../receives/granting.ts";
 import { storeResult } from "../results/results.ts";
+import { graceEndOf } from "./lease-grace.ts";
 import { policyDelayMs } from "./retry.ts";
+import { claimLease, recordAttemptEnd, uncountCrash } from "./worker-leases.ts";
 
 type SettleKind = "tombstone" | "extend" | "release" | "undelivered" | "fail";
 
@@ -40,7 +44,10 @@ export function applySettle(core: Core, call: Call, kind: Exclude<SettleKind, "t
   const queue = queueOf(core, call);
   if (queue === undefined) return;
   core.touch(queue);
-  const count = call.u16();
+  const reader = call.reader();
+  const flags = readLeaseFlags(reader);
+  const count = flags.length;
+  call.at = reader.position;
   const timed = kind === "extend" || kind === "release" || kind === "fail";
   let allOk = true;
   core.chain.mix(STEP.settle);
@@ -50,7 +57,14 @@ export function applySettle(core: Core, call: Call, kind: Exclude<SettleKind, "t
     const token = call.u48();
     const ms = timed ? call.u32() : 0;
     const failure = kind === "fail" ? call.text() : "";
-    const result = settle(core, queue, { kind, sequence, token, ms, failure });
+    const result = settle(core, queue, {
+      kind,
+      sequence,
+      token,
+      ms,
+      failure,
+      isFlagged: flags[i] === 1,
+    });
     call.results[i] = result;
     if (result !== SETTLED.ok) allOk = false;
     core.chain.mix(sequence * 8 + result);
@@ -69,7 +83,7 @@ export function completeSettle(call: Call, queue: QueueState, count: number, all
   call.outcome = { kind: "settled", queueId: queue.id, results, replayed: false };
 }
 
-interface Lease {
+interface Lease extends LeaseFlag {
   readonly kind: SettleKind;
   readonly sequence: number;
   readonly token: number;
@@ -91,6 +105,7 @@ export function settle(core: Core, queue: QueueState, lease: Lease): number {
   const slot = lease.sequence - page.firstSequence;
   const checked = checkLease(page, slot, lease.token);
   if (checked !== SETTLED.ok) return checked;
+  const isFlagged = lease.isFlagged === true;
   switch (lease.kind) {
     case "tombstone":
       // An expired lease can still be acknowledged until the message is leased again. FIFO queues do not allow this,
@@ -103,22 +118,23 @@ export function settle(core: Core, queue: QueueState, lease: Lease): number {
     case "extend": {
       const revives = lease.ms >= EXTEND_REVIVES;
       const ms = revives ? lease.ms - EXTEND_REVIVES : lease.ms;
-      if (!hasLeaseEnded(core, page, slot)) return extend(core, page, { slot, ms });
-      if (!revives || !isRevivable(page, slot)) return SETTLED.notInFlight;
+      if (!hasLeaseEnded(core, page, slot))
+        return extend(core, page, { slot, ms, claims: isFlagged });
+      if (isFlagged || !revives || !isRevivable(page, slot)) return SETTLED.notInFlight;
       // An extension of 0 has nothing to do if the message is already visible.
       return ms === 0 && !isBackingOff(page, slot) ? SETTLED.ok : extend(core, page, { slot, ms });
     }
     case "release":
       if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
       if (page.failure(slot) !== "") setFailure(core, page, slot, "");
-      return release(core, page, { slot, ms: lease.ms });
+      return release(core, page, { slot, ms: lease.ms, isCrash: isFlagged });
     case "fail":
       if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
       setFailure(core, page, slot, lease.failure);
       countEvent(queue, "failed");
       if (core.rules.hasJobRecords) recordFailedAttempt(core, { page, slot }, lease.failure);
       if (lease.ms === DEAD_LETTER_NOW) return deadLetterNow(core, page, slot);
-      return release(core, page, { slot, ms: lease.ms });
+      return release(core, page, { slot, ms: lease.ms, isCrash: isFlagged });
   }
 }
 
@@ -137,7 +153,9 @@ export function acknowledge(core: Core, page: QueuePage, slot: number): number {
 
 /** Whether the message is no longer leased, or its lease has expired. */
 export function hasLeaseEnded(core: Core, page: QueuePage, slot: number): boolean {
-  return page.state(slot) !== STATE.leased || page.visibleAt(slot) <= core.now;
+  if (page.state(slot) !== STATE.leased) return true;
+  // Housekeeping may need several entries to move the deadlines that a grace protects.
+  return page.visibleAt(slot) <= core.now && graceEndOf(core, page, slot) <= core.now;
 }
 
 /**
@@ -162,7 +180,11 @@ function deadlineOf(core: Core, page: QueuePage, slot: number): number {
   return Math.min(core.now, page.visibleAt(slot) - (policyDelayMs(page, slot) ?? 0));
 }
 
-function extend(core: Core, page: QueuePage, change: { slot: number; ms: number }): number {
+function extend(
+  core: Core,
+  page: QueuePage,
+  change: { slot: number; ms: number; claims?: boolean },
+): number {
   const { slot, ms } = change;
   if (ms === 0) return release(core, page, change);
   // A delay that was ended early has left its due time in place of the deadline, so this may be in the future.
@@ -171,6 +193,9 @@ function extend(core: Core, page: QueuePage, change: { slot: number; ms: number 
   const leaseMs = core.now + ms - grantedAt;
   if (leaseMs > LEASE_TOTAL_MS_MAX) return SETTLED.tooLong;
   core.touch(page);
+  uncountCrash(page, slot);
+  keepMarks(page, slot, ~GRACES_MASK);
+  if (change.claims === true) claimLease(core, page, slot);
   detach(core, page, slot);
   if (leaseMs < 0) page.replayNegativeLeaseMs(slot, leaseMs);
   else page.setLeaseMs(slot, leaseMs);
@@ -179,9 +204,14 @@ function extend(core: Core, page: QueuePage, change: { slot: number; ms: number 
   return isCancelled(page, slot) ? SETTLED.cancelled : SETTLED.ok;
 }
 
-function release(core: Core, page: QueuePage, change: { slot: number; ms: number }): number {
+function release(
+  core: Core,
+  page: QueuePage,
+  change: { slot: number; ms: number; isCrash?: boolean },
+): number {
   const { slot, ms } = change;
   core.touch(page);
+  recordAttemptEnd(core, page, slot, change.isCrash === true);
   detach(core, page, slot);
   if (ms === 0) requeue(core, page, slot);
   else if (deadLettersImmediately(page) && isExhausted(core, page, slot))
@@ -210,6 +240,7 @@ function deadLetterNow(core: Core, page: QueuePage, slot: number): number {
 /** Undoes a lease: restores the receive count and invalidates the fencing token. */
 export function undoLease(core: Core, page: QueuePage, slot: number): number {
   core.touch(page);
+  uncountCrash(page, slot);
   const delayed = page.state(slot) === STATE.delayed;
   if (!delayed) detach(core, page, slot);
   page.clearFlag(slot, FLAG_BACKOFF);

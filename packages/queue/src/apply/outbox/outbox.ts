@@ -8,6 +8,7 @@ import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { type Core, STEP } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
 import { isShipped, movesIn, positionIn, purposeOf } from "../../state/outbox-messages.ts";
+import { setMarks } from "../../state/pages/lease-marks.ts";
 import { FLAG_LEASE, STATE } from "../../state/pages/page-layout.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { countFlow } from "../../state/statistics/flow-tally.ts";
@@ -52,6 +53,7 @@ export function enterLane(core: Core, message: Located, target: number, tag: num
   core.pool.ensureLeasePlane(page);
   page.setState(slot, STATE.outbox);
   page.setLease(slot, entering);
+  setMarks(page, slot, 0);
   page.setTarget(slot, tag, target);
   queue.nextOutboxNumber += 1;
   queue.outbox += 1;

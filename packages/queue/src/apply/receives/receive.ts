@@ -6,6 +6,7 @@ import {
   RECEIVE_BOUNDED,
   RECEIVE_NAMED,
   RECEIVE_WORKER,
+  WORKER_FLAGS,
 } from "../../format/commands/command.ts";
 import type { GrantedOutcome } from "../../format/commands/outcome.ts";
 import type { Key } from "../../format/keys.ts";
@@ -16,8 +17,9 @@ import { envelopeOriginOf } from "../../state/pages/notifications.ts";
 import type { QueueState } from "../../state/queue.ts";
 import type { Call } from "../call.ts";
 import { queueOf, reject } from "../call.ts";
-import { isExhausted, requeue } from "../dead-letters/dead-letter.ts";
+import { requeue } from "../dead-letters/dead-letter.ts";
 import { recordReceiver } from "../history/recording.ts";
+import { isWorkerLease, lastAttemptOf, markWorkerLeases } from "../leases/worker-leases.ts";
 import { chargeQueue, isNearLimit, queueAllowance } from "../limits/delivery-limits.ts";
 import { leaseRange } from "../messages/ranges.ts";
 import { resultDemandOf } from "../messages/unique-slots.ts";
@@ -38,7 +40,7 @@ export function applyReceive(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
   const flags = call.u16();
-  const limit = flags & ~(RECEIVE_WORKER | RECEIVE_NAMED);
+  const limit = flags & ~(RECEIVE_WORKER | RECEIVE_NAMED | WORKER_FLAGS);
   const bytes = call.u32();
   const requestedMs = call.u32();
   const inFlightMax = (limit & RECEIVE_BOUNDED) === 0 ? Number.POSITIVE_INFINITY : call.u32();
@@ -79,6 +81,9 @@ export function applyReceive(core: Core, call: Call): void {
       chargeQueue(core, queue, call.leased.count);
   }
   recordReceiver(core, call, queue, worker);
+  // A lease of 0 ms has ended before its worker could claim it.
+  const isWorker = (flags & WORKER_FLAGS) !== 0 && core.rules.marksWorkerLeases && leaseMs > 0;
+  if (isWorker && call.leased.count > 0) markWorkerLeases(core, call.leased);
   const grant = { grantFirst, leaseMs };
   if (hasAttempt && leaseMs > 0 && call.leased.count > 0) {
     recordAttempt(core, call, { fifo, key: attemptKey, grant });
@@ -164,6 +169,7 @@ export function grantedOutcome(
   const firstReceived = new Float64Array(buffer, wide * 4, count);
   const offsets = new Uint32Array(buffer, wide * 5, count);
   let filled = 0;
+  let requiresClaims: true | undefined;
   call.leased.forEachRange((page, first, length) => {
     const token = page.token(first);
     const deadline = page.visibleAt(first);
@@ -179,6 +185,7 @@ export function grantedOutcome(
       firstReceived[i] = firstReceivedAt;
     }
     filled += length;
+    if (isWorkerLease(page, first)) requiresClaims = true;
   });
   const origins = originColumns(call);
   const outcome: GrantedOutcome = {
@@ -197,6 +204,7 @@ export function grantedOutcome(
     deadlines,
     receiveCounts,
     firstReceived,
+    requiresClaims,
     originQueues: origins?.originQueues,
     originSequences: origins?.originSequences,
     sourceQueues: origins?.sourceQueues,
@@ -229,9 +237,9 @@ function withLastAttempts(
   if (policy === undefined || !core.rules.reportsLastAttempts) return outcome;
   if (outcome.receiveCounts.every((count) => count < policy.maximumReceives)) return outcome;
   const isLastAttempt = new Uint8Array(
-    call.leased.map((page, slot) => Number(isExhausted(core, page, slot))),
+    call.leased.map((page, slot) => lastAttemptOf(core, page, slot)),
   );
-  return isLastAttempt.includes(1) ? { isLastAttempt, ...outcome } : outcome;
+  return isLastAttempt.some(Boolean) ? { isLastAttempt, ...outcome } : outcome;
 }
 
 /** Adds what the worker needs to know about the job features of the queue and of the messages. */

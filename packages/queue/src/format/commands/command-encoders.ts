@@ -45,7 +45,9 @@ import {
   RECEIVE_WORKER,
   REQUEST_HASH,
   REQUEST_NONE,
+  WORKER_FLAGS,
 } from "./command.ts";
+import { writeLeaseFlags } from "./lease-flags.ts";
 import { writeSubscribedQueues } from "./subscribed-queues.ts";
 
 /** Appends the start of a command, and returns its offset for `end`. */
@@ -168,7 +170,10 @@ export function encodeReceive(writer: ByteWriter, command: ReceiveCommand): void
   const start = begin(writer, COMMAND.receive, command.requestId, command.queueId);
   const { inFlightMax, worker } = command;
   const workerFlags = worker ? RECEIVE_WORKER | (worker.isName ? RECEIVE_NAMED : 0) : 0;
-  writer.u16(command.limit | workerFlags | (inFlightMax === undefined ? 0 : RECEIVE_BOUNDED));
+  const claims = command.claimsLastAttempts === true ? WORKER_FLAGS : 0;
+  writer.u16(
+    command.limit | workerFlags | claims | (inFlightMax === undefined ? 0 : RECEIVE_BOUNDED),
+  );
   writer.u32(Math.min(command.maxBytes, 0xffff_ffff));
   writer.u32(command.visibilityTimeoutMs ?? QUEUE_DEFAULT);
   if (inFlightMax !== undefined) writer.u32(inFlightMax);
@@ -189,7 +194,7 @@ function encodeLeases(writer: ByteWriter, kind: number, command: LeasesCommand):
 
 function encodeTimedLeases(writer: ByteWriter, kind: number, command: TimedLeasesCommand): void {
   const start = begin(writer, kind, command.requestId, command.queueId);
-  writer.u16(command.leases.length);
+  writeLeaseFlags(writer, command.leases);
   for (const lease of command.leases) {
     writer.u48(lease.sequence);
     writer.u48(lease.token);
@@ -226,7 +231,7 @@ export function encodeRelease(writer: ByteWriter, command: TimedLeasesCommand): 
 /** Appends a `fail`, which ends leases and records why processing failed. */
 export function encodeFail(writer: ByteWriter, command: FailCommand): void {
   const start = begin(writer, COMMAND.fail, command.requestId, command.queueId);
-  writer.u16(command.leases.length);
+  writeLeaseFlags(writer, command.leases);
   for (const lease of command.leases) {
     writer.u48(lease.sequence);
     writer.u48(lease.token);

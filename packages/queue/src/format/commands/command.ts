@@ -110,6 +110,8 @@ export const RECEIVE_WORKER = 0x4000;
 export const RECEIVE_NAMED = 0x2000;
 /** The maximum size of that text in UTF-8. Its length has one byte. */
 export const WORKER_BYTES_MAX = 100;
+/** In the limit of a receive, this flag marks the leases as a worker's. For a count of leases, see lease-flags.ts. */
+export const WORKER_FLAGS = 0x1000;
 /** The values of the optional last byte of a `setQueue`. */
 export const PAUSE_FLAG = { pause: 1, resume: 2 } as const;
 /** The size of the kind and length fields, which precede the request id. */
@@ -220,6 +222,14 @@ export interface ReceiveCommand extends QueueCommand {
   readonly attemptKey?: Uint8Array | undefined;
   /** Identifies the worker in at most 100 bytes. It needs feature level 6. */
   readonly worker?: { readonly text: string; readonly isName: boolean } | undefined;
+  /** Marks the leases as those of a worker that claims its last attempts. It needs feature level 9. */
+  readonly claimsLastAttempts?: boolean | undefined;
+}
+
+/** The optional flag of a lease in an extension, a release or a failure. */
+export interface LeaseFlag {
+  /** An extension then claims the lease, and the other commands report a crash. It needs feature level 9. */
+  readonly isFlagged?: boolean | undefined;
 }
 
 /** Identifies a lease, as decoded from its receipt handle. */
@@ -240,7 +250,7 @@ export interface LeasesCommand extends QueueCommand {
 export interface TimedLeasesCommand extends QueueCommand {
   /** For `extend` only: also extend an expired lease, provided that the message has not been leased again. */
   readonly revives?: boolean | undefined;
-  readonly leases: readonly (LeaseReference & { readonly ms: number })[];
+  readonly leases: readonly (LeaseReference & LeaseFlag & { readonly ms: number })[];
 }
 
 /** Creates a queue in its Raft group, under an id that the catalogue has reserved. */
@@ -290,12 +300,13 @@ export interface ReserveQueueCommand {
 
 /** Reports failed processing. Each message is redelivered after a delay or dead-lettered, and keeps the reason. */
 export interface FailCommand extends QueueCommand {
-  readonly leases: readonly (LeaseReference & {
-    /** The retry delay: 0 to 43,200,000, or `DEAD_LETTER_NOW`. */
-    readonly ms: number;
-    /** The reason, at most 256 bytes of UTF-8. Empty if unknown. */
-    readonly failure: string;
-  })[];
+  readonly leases: readonly (LeaseReference &
+    LeaseFlag & {
+      /** The retry delay: 0 to 43,200,000, or `DEAD_LETTER_NOW`. */
+      readonly ms: number;
+      /** The reason, at most 256 bytes of UTF-8. Empty if unknown. */
+      readonly failure: string;
+    })[];
 }
 
 /** Starts a move task for the messages that are in the queue now. */

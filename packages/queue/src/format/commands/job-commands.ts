@@ -1,5 +1,6 @@
 /**
- * The job control commands that concern messages. They need feature level 5.
+ * The job control commands that concern messages. They need feature level 5. A count of leases may be followed by
+ * their flags: see lease-flags.ts.
  *
  *     sendJobs, sendFifoJobs  u16 count · for each message: options · body record
  *     extendJobs              u16 count · for each lease: u48 sequence · u48 token · u32 duration · text progress
@@ -37,8 +38,15 @@ import {
   writeKey,
 } from "../messages/message-options.ts";
 import { decodeFlag } from "../queues/job-attributes.ts";
-import { COMMAND, DEAD_LETTER_NOW, type LeaseReference, type QueueCommand } from "./command.ts";
+import {
+  COMMAND,
+  DEAD_LETTER_NOW,
+  type LeaseFlag,
+  type LeaseReference,
+  type QueueCommand,
+} from "./command.ts";
 import { begin, end } from "./command-encoders.ts";
+import { readLeaseFlags, writeLeaseFlags } from "./lease-flags.ts";
 
 /** A message with job options. */
 export type JobMessage = BodyRecord & MessageOptions;
@@ -61,7 +69,7 @@ export interface LocatedJob {
 export const KEEP_DEADLINE = 0xffff_ffff;
 
 /** The extension of one lease to `ms` from now. An empty `progress` leaves the last report as it is. */
-export interface JobExtension {
+export interface JobExtension extends LeaseFlag {
   readonly sequence: number;
   readonly token: number;
   readonly ms: number;
@@ -70,7 +78,7 @@ export interface JobExtension {
 }
 
 /** The end of one lease. It counts as a failed attempt if it has a failure reason or uses the retry policy. */
-export interface JobRelease {
+export interface JobRelease extends LeaseFlag {
   readonly sequence: number;
   readonly token: number;
   /** The delay: 0 to 30 days, or `DEAD_LETTER_NOW`. */
@@ -175,7 +183,7 @@ export function encodeExtendJobs(
   command: QueueCommand & { readonly leases: readonly JobExtension[] },
 ): void {
   const start = begin(writer, COMMAND.extendJobs, command.requestId, command.queueId);
-  writer.u16(command.leases.length);
+  writeLeaseFlags(writer, command.leases);
   for (const lease of command.leases) {
     writer.u48(lease.sequence);
     writer.u48(lease.token);
@@ -187,10 +195,10 @@ export function encodeExtendJobs(
 
 /** Reads the fields of an `extendJobs`. */
 export function readExtendJobs(reader: ByteReader): JobExtension[] {
-  return readEach(reader, () => {
+  return readLeases(reader, (isFlagged) => {
     const [sequence, token, ms] = [reader.u48(), reader.u48(), reader.u32()];
     if (ms > LEASE_MS_MAX && ms !== KEEP_DEADLINE) reader.fail();
-    return { sequence, token, ms, progress: decodeShortText(reader) };
+    return { sequence, token, ms, isFlagged, progress: decodeShortText(reader) };
   });
 }
 
@@ -200,7 +208,7 @@ export function encodeReleaseJobs(
   command: QueueCommand & { readonly leases: readonly JobRelease[] },
 ): void {
   const start = begin(writer, COMMAND.releaseJobs, command.requestId, command.queueId);
-  writer.u16(command.leases.length);
+  writeLeaseFlags(writer, command.leases);
   for (const lease of command.leases) {
     writer.u48(lease.sequence);
     writer.u48(lease.token);
@@ -217,7 +225,7 @@ export function encodeReleaseJobs(
 
 /** Reads the fields of a `releaseJobs`. */
 export function readReleaseJobs(reader: ByteReader): JobRelease[] {
-  return readEach(reader, () => {
+  return readLeases(reader, (isFlagged) => {
     const [sequence, token, ms] = [reader.u48(), reader.u48(), reader.u32()];
     const mode = decodeChoice(reader, RELEASE_MODES);
     const usesRetryPolicy = mode === "policy";
@@ -231,6 +239,7 @@ export function readReleaseJobs(reader: ByteReader): JobRelease[] {
       ms,
       usesRetryPolicy,
       isPostponed,
+      isFlagged,
       holdGroupMs,
       failure: decodeShortText(reader),
       batchCap: mode === "split" ? decodeBatchCap(reader) : undefined,
@@ -317,6 +326,14 @@ export function readChangeMessage(reader: ByteReader): MessageChange {
   const origin =
     selector === "origin" ? { queue: reader.u48(), sequence: reader.u48() } : undefined;
   return { action: action ?? "cancel", delayMs, retainsFromDue, includesRunning, message, origin };
+}
+
+function readLeases<Item>(reader: ByteReader, read: (isFlagged: true | undefined) => Item): Item[] {
+  const flags = readLeaseFlags(reader);
+  const items: Item[] = [];
+  while (items.length < flags.length && reader.ok)
+    items.push(read(flags[items.length] === 1 || undefined));
+  return items;
 }
 
 function readEach<Item>(reader: ByteReader, read: () => Item): Item[] {

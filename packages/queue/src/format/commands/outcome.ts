@@ -160,11 +160,16 @@ export interface GrantedOutcome {
   readonly pacing?: "limited" | "prioritized" | undefined;
   /** The `RESULT_DEMAND` of each message. Absent if it is `none` for all. */
   readonly keepsResult?: Uint8Array | undefined;
-  /** 1 for each message that is dead-lettered if this attempt fails. Absent if none is, and below feature level 6. */
+  /** Set if the leases are a worker's, so that a last attempt counts only once it is claimed. */
+  readonly requiresClaims?: true | undefined;
+  /** The `LAST_ATTEMPT` of each message. Absent if it is `no` for all, and below feature level 6. */
   readonly isLastAttempt?: Uint8Array | undefined;
   /** The `Job.batchCap` of each message, or 0. Absent if no message has one. */
   readonly batchCaps?: Uint16Array | undefined;
 }
+
+/** Whether a message is dead-lettered if this attempt fails. A suspect is, and its previous two attempts crashed. */
+export const LAST_ATTEMPT = { no: 0, yes: 1, suspect: 2 } as const;
 
 /** The outcome of tombstone, extend, release, undelivered and fail: one `SETTLED` value per receipt, in order. */
 export interface SettledOutcome {

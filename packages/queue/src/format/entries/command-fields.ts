@@ -13,7 +13,9 @@ import {
   RECEIVE_NAMED,
   RECEIVE_WORKER,
   WORKER_BYTES_MAX,
+  WORKER_FLAGS,
 } from "../commands/command.ts";
+import { readLeaseFlags } from "../commands/lease-flags.ts";
 import { decodeSubscribedQueues } from "../commands/subscribed-queues.ts";
 import { durationMs } from "../duration.ts";
 import { TASK_ID_BYTES } from "../ids.ts";
@@ -60,7 +62,7 @@ export function walkSendFifo(reader: ByteReader): number {
 export function walkReceive(reader: ByteReader): number {
   const word = reader.u16();
   const workerFlags = (word & RECEIVE_WORKER) === 0 ? 0 : RECEIVE_WORKER | RECEIVE_NAMED;
-  const limit = checkCount(reader, word & ~RECEIVE_BOUNDED & ~workerFlags);
+  const limit = checkCount(reader, word & ~(RECEIVE_BOUNDED | WORKER_FLAGS | workerFlags));
   reader.skip(4);
   walkDuration(reader, true);
   if ((word & RECEIVE_BOUNDED) !== 0) reader.skip(4);
@@ -81,11 +83,12 @@ export function walkLeases(
   kind: "tombstone" | "undelivered" | "extend" | "release" | "fail",
   reader: ByteReader,
 ): number {
-  const count = walkCount(reader);
   if (kind === "tombstone" || kind === "undelivered") {
-    reader.skip(12 * count);
-    return count;
+    const receipts = walkCount(reader);
+    reader.skip(12 * receipts);
+    return receipts;
   }
+  const count = readLeaseFlags(reader).length;
   for (let i = 0; i < count && reader.ok; i++) {
     reader.skip(12);
     if (kind === "fail") walkFailure(reader);

@@ -4,7 +4,7 @@
  *
  *     u8 version (the highest that any of the commands requires, at least 1)
  *     u8 flags (bit 0: a match vector follows the commands; bit 1: the larger limit on stored request ids applies;
- *       bit 2: the entry ends an outage)
+ *       bit 2: the entry ends an outage; bit 3: the entry starts a grace for the leases of workers)
  *     u48 cluster time · u48 wall time · u16 command count
  *     the commands · [u8 member count · for each member (u16 node, u32 incarnation, u48 boot count, u48 match index)]
  *
@@ -45,6 +45,9 @@ export const FLAG_WIDE_WINDOW = 2;
 /** Entry flag, from entry version 8: the group was out of service before this entry. See retention-clock.ts. */
 export const FLAG_ENDS_OUTAGE = 4;
 const OUTAGE_VERSION = 8;
+/** Entry flag, from entry version 10: workers could not renew their leases before this entry. See lease-grace.ts. */
+export const FLAG_STARTS_GRACE = 8;
+const GRACE_VERSION = 10;
 const MATCH_BYTES = 18;
 const MATCH_VECTOR_BYTES_MAX = 1 + MATCH_VECTOR_MAX * MATCH_BYTES;
 /** The leader closes an entry once it has this size, so the command that exceeds it is the entry's last. */
@@ -71,6 +74,8 @@ export interface EntryStamp {
   readonly matchVector?: MatchVector | undefined;
   /** Sets `FLAG_ENDS_OUTAGE`, which needs feature level 7. */
   readonly endsOutage?: boolean;
+  /** Sets `FLAG_STARTS_GRACE`, which needs feature level 9. */
+  readonly startsGrace?: boolean;
   /** Omits `FLAG_WIDE_WINDOW`, as the oldest logs do. A leader that is short of memory sets it. */
   readonly hasNarrowWindow?: boolean;
 }
@@ -141,10 +146,12 @@ export class EntryBuilder {
     const bytes = this.#bytes;
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     const outage = stamp.endsOutage === true ? FLAG_ENDS_OUTAGE : 0;
+    const grace = stamp.startsGrace === true ? FLAG_STARTS_GRACE : 0;
+    if (grace !== 0) this.#version = Math.max(this.#version, GRACE_VERSION);
     view.setUint8(0, outage === 0 ? this.#version : Math.max(this.#version, OUTAGE_VERSION));
     this.#version = 1;
     const wide = stamp.hasNarrowWindow === true ? 0 : FLAG_WIDE_WINDOW;
-    view.setUint8(1, wide | outage | (vector.length > 0 ? FLAG_MATCH_VECTOR : 0));
+    view.setUint8(1, wide | outage | grace | (vector.length > 0 ? FLAG_MATCH_VECTOR : 0));
     setU48(view, 2, stamp.clusterTimeMs);
     setU48(view, 8, stamp.wallTimeMs);
     view.setUint16(14, this.#commands, true);

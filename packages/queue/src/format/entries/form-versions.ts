@@ -15,6 +15,7 @@ import {
   readReleaseJobs,
   readSendJobs,
 } from "../commands/job-commands.ts";
+import { hasWorkerFlags } from "../commands/lease-flags.ts";
 import { entryVersionOfLevel } from "../level-rules.ts";
 import { SHIPMENT_MESSAGES_MAX } from "../limits.ts";
 import { readPartitionQueue } from "../partitions/partition-commands.ts";
@@ -40,6 +41,16 @@ const START_MOVE_BYTES = 26;
 const RECEIVE_BYTES = 10;
 /** The offset, within the fields of an `extend`, of the most significant byte of the first lease's duration. */
 const LEASE_MS_HIGH_BYTE = 2 + 12 + 3;
+
+type FormVersion = (command: Uint8Array, fields: number) => number;
+
+/** A command with the flags of a worker needs version 10. Without them it needs `version`. */
+export function unlessFlagged(version: number | FormVersion): FormVersion {
+  return (command, fields) => {
+    if (hasWorkerFlags(command)) return 10;
+    return typeof version === "number" ? version : version(command, fields);
+  };
+}
 
 /** A `receive` needs version 2 if it has an in-flight limit or an attempt id, and version 7 with a worker. */
 export function receiveVersion(command: Uint8Array, fields: number): number {

@@ -42,6 +42,7 @@ import {
   releaseJobsVersion,
   sendJobsVersion,
   startMoveVersion,
+  unlessFlagged,
 } from "./form-versions.ts";
 
 /** See command-table.ts for the rules that every row must follow. */
@@ -110,7 +111,7 @@ export const MESSAGE_ROWS: CommandRows<
     partitionBy: "messageGroup",
   },
   receive: {
-    version: receiveVersion,
+    version: unlessFlagged(receiveVersion),
     target: "queue",
     walk: walkReceive,
     bodies: "none",
@@ -142,7 +143,7 @@ export const MESSAGE_ROWS: CommandRows<
     isSafeToRepeat: true,
   },
   extend: {
-    version: extendVersion,
+    version: unlessFlagged(extendVersion),
     target: "queue",
     walk: (reader) => walkLeases("extend", reader),
     bodies: "none",
@@ -150,7 +151,7 @@ export const MESSAGE_ROWS: CommandRows<
     isSafeToRepeat: true,
   },
   release: {
-    version: 1,
+    version: unlessFlagged(1),
     target: "queue",
     walk: (reader) => walkLeases("release", reader),
     bodies: "none",
@@ -166,7 +167,7 @@ export const MESSAGE_ROWS: CommandRows<
     isSafeToRepeat: true,
   },
   fail: {
-    version: 3,
+    version: unlessFlagged(3),
     target: "queue",
     walk: (reader) => walkLeases("fail", reader),
     bodies: "none",
@@ -208,7 +209,7 @@ export const MESSAGE_ROWS: CommandRows<
     raisesLevel: firstLevelWith("hasJobRecords"),
   },
   extendJobs: {
-    version: extendJobsVersion,
+    version: unlessFlagged(extendJobsVersion),
     target: "queue",
     walk: (reader) => readExtendJobs(reader).length,
     bodies: "none",
@@ -217,7 +218,7 @@ export const MESSAGE_ROWS: CommandRows<
     raisesLevel: firstLevelWith("hasJobRecords"),
   },
   releaseJobs: {
-    version: releaseJobsVersion,
+    version: unlessFlagged(releaseJobsVersion),
     target: "queue",
     walk: (reader) => readReleaseJobs(reader).length,
     bodies: "none",

@@ -37,6 +37,7 @@ export function packPage(page: Page): void {
   page.lease = pick(page.lease, LEASE_WORDS);
   page.tokenHighs = pickHighs(page.tokenHighs);
   page.firstReceivedHighs = pickHighs(page.firstReceivedHighs);
+  page.marks &&= pickRows(page.marks, new Uint8Array(from.length), from);
   page.origin = pick(page.origin, ORIGIN_WORDS);
   page.notifications = pick(page.notifications, NOTIFICATION_WORDS);
   page.chain = pick(page.chain, 1);
@@ -47,7 +48,7 @@ export function packPage(page: Page): void {
 }
 
 /** Copies the rows listed in `from` to `into`, whose row 0 stays zero. */
-function pickRows<Plane extends Uint16Array | Uint32Array>(
+function pickRows<Plane extends Uint8Array | Uint16Array | Uint32Array>(
   plane: Plane,
   into: Plane,
   from: readonly number[],

@@ -6,6 +6,7 @@ import type { Job } from "../../format/messages/job-record.ts";
 import { encodeOptionalJob } from "../../format/messages/job-record.ts";
 import { writeBaseRows } from "./base-rows.ts";
 import type { FailureReasons } from "./failure-reasons.ts";
+import { type MarkedPage, marksOf } from "./lease-marks.ts";
 import { COUNT_IN_TABLE, LEASE_MS_BITS } from "./lease-plane.ts";
 import type { NotificationPage } from "./notifications.ts";
 import { hasNotifications, notificationRow } from "./notifications.ts";
@@ -33,9 +34,11 @@ export const JOB_PAGE_UNIT_VERSION = 4;
 export const NOTIFICATION_PAGE_UNIT_VERSION = 5;
 /** The unit version of a page that has runs instead of a row for each message. See page-runs.ts. */
 export const RUN_PAGE_UNIT_VERSION = 6;
+/** The unit version of a page with marks. The rows' version follows the header, and marks end a row with a lease. */
+export const MARKED_PAGE_UNIT_VERSION = 7;
 
 /** The parts of a `Page` that are stored. */
-interface StoredPage extends NotificationPage, RunPage {
+interface StoredPage extends MarkedPage, NotificationPage, RunPage {
   readonly queue: { readonly id: number; readonly failures: FailureReasons };
   readonly firstSequence: number;
   readonly size: number;
@@ -65,9 +68,18 @@ export function pageUnitVersion(page: StoredPage): number {
 /** Appends the checkpoint unit of a page. It has runs if they are allowed and can express the page, and else rows. */
 export function encodePage(writer: ByteWriter, page: StoredPage, allowsRuns: boolean): void {
   const version = pageUnitVersion(page);
-  const hasRuns = allowsRuns && version === PAGE_UNIT_VERSION && tryEncodeAsRuns(writer, page);
-  if (!hasRuns) encodeAsRows(writer, page, version);
+  const isMarked = hasMarks(page);
+  const hasRuns =
+    allowsRuns && !isMarked && version === PAGE_UNIT_VERSION && tryEncodeAsRuns(writer, page);
+  if (!hasRuns) encodeAsRows(writer, page, version, isMarked);
   encodeReceivers(writer, page);
+}
+
+/** Whether any live message of the page has marks. */
+export function hasMarks(page: StoredPage): boolean {
+  for (let slot = 0; slot < page.used && page.marks !== undefined; slot++)
+    if (marksOf(page, slot) !== 0 && page.state(slot) !== STATE.dead) return true;
+  return false;
 }
 
 function tryEncodeAsRuns(writer: ByteWriter, page: StoredPage): boolean {
@@ -88,8 +100,14 @@ function encodePageHeader(writer: ByteWriter, page: StoredPage, version: number)
   writer.u16(page.live);
 }
 
-function encodeAsRows(writer: ByteWriter, page: StoredPage, version: number): void {
-  encodePageHeader(writer, page, version);
+function encodeAsRows(
+  writer: ByteWriter,
+  page: StoredPage,
+  version: number,
+  isMarked: boolean,
+): void {
+  encodePageHeader(writer, page, isMarked ? MARKED_PAGE_UNIT_VERSION : version);
+  if (isMarked) writer.u8(version);
   for (let slot = 0; slot < page.used; slot++) {
     if (page.state(slot) === STATE.dead) continue;
     const first = slot;
@@ -100,6 +118,7 @@ function encodeAsRows(writer: ByteWriter, page: StoredPage, version: number): vo
     encodeDetails(writer, page, slot);
     if (version >= JOB_PAGE_UNIT_VERSION) encodeOptionalJob(writer, page.job(slot));
     if (version > JOB_PAGE_UNIT_VERSION) writeNotification(writer, notificationRow(page, slot));
+    if (isMarked && (page.flags(slot) & FLAG_LEASE) !== 0) writer.u8(marksOf(page, slot));
   }
 }
 

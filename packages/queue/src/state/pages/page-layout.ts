@@ -17,6 +17,8 @@
  *
  * lease plane, 20 bytes, from the first lease or delay in the page: see lease-plane.ts.
  *
+ * mark plane, 1 byte, from the first lease of a worker in the page: see lease-marks.ts.
+ *
  * origin plane, 28 bytes, in pages that hold a moved message or one whose retention period was restarted:
  *     0, 1, 2  low 32 bits of origin queue, origin sequence, source queue
  *     3  origin queue, high 16 | origin sequence, high 16 << 16

@@ -6,6 +6,7 @@ import type { Job } from "../../format/messages/job-record.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../units/units.ts";
 import type { FailureReasons } from "./failure-reasons.ts";
+import { CRASHES_MASK, keepMarks } from "./lease-marks.ts";
 import {
   baseFor,
   COUNT_IN_TABLE,
@@ -96,6 +97,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   /** The base of the first-receive time offsets. `firstReceivedHighs` replaces it once the column is wide. */
   firstReceivedBase: number = NO_BASE;
   firstReceivedHighs: Uint16Array | undefined = undefined;
+  marks: Uint8Array | undefined = undefined;
   origin: Uint32Array | undefined = undefined;
   notifications: Uint32Array | undefined = undefined;
   /** False if no message of the page has an origin queue. It may differ between replicas. */
@@ -404,6 +406,8 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
       ? firstReceived
       : this.#farFirstReceived(lease, slot, value.firstReceived);
     this.setFlag(slot, FLAG_LEASE);
+    // The other marks describe the previous token.
+    keepMarks(this, slot, CRASHES_MASK);
   }
 
   /**

@@ -52,6 +52,7 @@ export class HeaderUnit extends TrackedUnit {
     if (version >= LEVELLED_HEADER_VERSION) writer.u8(core.rules.level);
     if (version >= RESTORED_HEADER_VERSION) writer.text(core.restoredFrom ?? "");
     if (core.rules.retentionSkipsOutages) core.retentionClock.encode(writer);
+    if (core.rules.marksWorkerLeases) writer.u48(core.graceStartMs);
     if (version >= GROUPS_HEADER_VERSION) encodeGroupsHeader(writer, core);
   }
 }
@@ -100,6 +101,7 @@ export function decodeHeader(core: Core, bytes: Uint8Array): boolean {
   core.rules = rulesOf(level);
   if (version >= RESTORED_HEADER_VERSION) core.restoredFrom = reader.text() || undefined;
   if (core.rules.retentionSkipsOutages) core.retentionClock.decode(reader);
+  if (core.rules.marksWorkerLeases) core.graceStartMs = reader.u48();
   if (version >= GROUPS_HEADER_VERSION) decodeGroupsHeader(reader, core);
   core.matchVector = vector?.length === 0 ? undefined : vector;
   const reencoded = new HeaderUnit(core);
@@ -108,6 +110,7 @@ export function decodeHeader(core: Core, bytes: Uint8Array): boolean {
     // At least one more entry must be possible.
     core.appliedIndex < ENTRY_INDEX_END - 1 &&
     core.now < CLUSTER_TIME_END &&
+    core.graceStartMs <= core.now &&
     core.nextUnit > 0 &&
     core.catalogue.nextQueueId > 0 &&
     equalBytes(core.units.bytesOf(reencoded), bytes)

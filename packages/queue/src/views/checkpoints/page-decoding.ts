@@ -7,10 +7,13 @@ import { decodeJob } from "../../format/messages/job-record.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { decodeFlag } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
+import { setMarks } from "../../state/pages/lease-marks.ts";
 import { decodeLease } from "../../state/pages/lease-plane.ts";
 import { setNotification } from "../../state/pages/notifications.ts";
 import {
+  hasMarks,
   JOB_PAGE_UNIT_VERSION,
+  MARKED_PAGE_UNIT_VERSION,
   NOTIFICATION_PAGE_UNIT_VERSION,
   PAGE_UNIT_VERSION,
   pageUnitVersion,
@@ -50,7 +53,7 @@ export function decodePage(
 ): DecodedPage | undefined {
   const reader = new ByteReader(unit.bytes);
   const version = reader.u8();
-  if (version < PAGE_UNIT_VERSION || version > RUN_PAGE_UNIT_VERSION) return undefined;
+  if (version < PAGE_UNIT_VERSION || version > MARKED_PAGE_UNIT_VERSION) return undefined;
   if (reader.u48() !== unit.queue.id) return undefined;
   const firstSequence = reader.u48();
   const baseSecond = reader.u48();
@@ -88,7 +91,10 @@ function decodeGroups(page: QueuePage, reader: ByteReader): boolean {
   return true;
 }
 
-function decodeRows(core: Core, page: QueuePage, reader: ByteReader, version: number): boolean {
+function decodeRows(core: Core, page: QueuePage, reader: ByteReader, unitVersion: number): boolean {
+  const isMarked = unitVersion === MARKED_PAGE_UNIT_VERSION;
+  const version = isMarked ? reader.u8() : unitVersion;
+  core.hasServedWorkers ||= isMarked;
   const { queue, used, live } = page;
   page.base.fill(0);
   let least = 0;
@@ -100,12 +106,13 @@ function decodeRows(core: Core, page: QueuePage, reader: ByteReader, version: nu
       page.setJob(slot, decodeJob(reader));
     if (version === NOTIFICATION_PAGE_UNIT_VERSION)
       setNotification(page, slot, readNotification(reader, page.originSequence(slot)));
+    if (isMarked && (page.flags(slot) & FLAG_LEASE) !== 0) setMarks(page, slot, reader.u8());
     if (page.entry(slot) < lastEntry) page.isInLogOrder = false;
     lastEntry = page.entry(slot);
     queue.bodyBytes += sizeOfClass(page.sizeClass(slot));
     least = slot + 1;
   }
-  return version === pageUnitVersion(page);
+  return version === pageUnitVersion(page) && isMarked === hasMarks(page);
 }
 
 function decodeSlot(

@@ -1,6 +1,10 @@
 /** Estimates the memory of a checkpoint unit without loading it, so that a node can refuse a large state. */
 import { ByteReader } from "@kqueuey/base";
-import { PAGE_UNIT_VERSION, RUN_PAGE_UNIT_VERSION } from "../../state/pages/page-encoding.ts";
+import {
+  MARKED_PAGE_UNIT_VERSION,
+  PAGE_UNIT_VERSION,
+  RUN_PAGE_UNIT_VERSION,
+} from "../../state/pages/page-encoding.ts";
 import { BASE_WORDS } from "../../state/pages/page-layout.ts";
 import { RECORD_UNIT_VERSION } from "../../state/units/record-table.ts";
 import { UNIT_KIND } from "../../state/units/units.ts";
@@ -21,9 +25,10 @@ export function unitMemory(
   const kind = key % 8;
   if (kind === UNIT_KIND.page) {
     const reader = new ByteReader(unit);
-    const version = reader.u8();
+    const unitVersion = reader.u8();
     reader.skip(LIVE_OFFSET - 1);
     const live = reader.u16();
+    const version = unitVersion === MARKED_PAGE_UNIT_VERSION ? reader.u8() : unitVersion;
     const isPlain = version === PAGE_UNIT_VERSION || version === RUN_PAGE_UNIT_VERSION;
     const jobBytes = isPlain ? 0 : Math.max(0, unit.length - live * ROW_BYTES);
     const heapBytes = expanded(jobBytes, live * OBJECT_BYTES_MAX.message);

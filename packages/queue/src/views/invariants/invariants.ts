@@ -9,6 +9,7 @@ import { isInReadyHeap } from "../../apply/order/fair.ts";
 import { DUE_MS_MAX } from "../../format/limits.ts";
 import { checkSubscriptions } from "../../state/catalogue/topic-rules.ts";
 import type { Core } from "../../state/core.ts";
+import { CRASHES_MASK, MARK_WORKER, marksOf } from "../../state/pages/lease-marks.ts";
 import { COUNT_IN_TABLE } from "../../state/pages/lease-plane.ts";
 import { FLAG_LEASE, FLAG_ORIGIN, STATE } from "../../state/pages/page-layout.ts";
 import type { PageRuns } from "../../state/pages/page-runs.ts";
@@ -190,7 +191,7 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
     if (isRedelivered) redelivered += 1;
     if (state === STATE.fresh) count.fresh += 1;
     if (state === STATE.redelivered) count.redelivered += 1;
-    const found = checkSlot(core, page, slot);
+    const found = checkSlot(core, page, slot) ?? checkMarks(core, page, slot);
     if (found !== undefined) return `${nameOf(page, slot)} ${found}`;
     if (page.receiveCount(slot) >= COUNT_IN_TABLE) count.inTable += 1;
     if (page.failure(slot) !== "") count.failed += 1;
@@ -228,5 +229,20 @@ function checkSlot(core: Core, page: QueuePage, slot: number): string | undefine
   if (page.receivesHere(slot) < 0) return "has a lower receive count than on arrival";
   if (state !== STATE.outbox && page.token(slot) >= queue.nextToken)
     return "has a fencing token that has not been issued";
+  return undefined;
+}
+
+function checkMarks(core: Core, page: QueuePage, slot: number): string | undefined {
+  const marks = marksOf(page, slot);
+  if (marks === 0) return undefined;
+  if (!core.rules.marksWorkerLeases) return "has marks that its feature level lacks";
+  if ((marks & CRASHES_MASK) > page.receivesHere(slot)) return "has more crashes than receives";
+  const isWorkers = (marks & MARK_WORKER) !== 0;
+  if (isWorkers && page.token(slot) === 0) return "has the mark of a worker but no fencing token";
+  if (
+    (marks & ~(CRASHES_MASK | MARK_WORKER)) !== 0 &&
+    !(isWorkers && page.state(slot) === STATE.leased)
+  )
+    return "is unclaimed or has had a grace, but is not leased to a worker";
   return undefined;
 }

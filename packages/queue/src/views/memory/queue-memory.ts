@@ -97,10 +97,10 @@ function addIndex(usage: MemoryUsage, { pages, fifo, fair, topic, stored }: Queu
 }
 
 function addPage(sum: { heap: number; buffers: number }, page: QueuePage): void {
-  const { ready, lease, origin, notifications, chain, tree, rows } = page;
+  const { ready, lease, marks, origin, notifications, chain, tree, rows } = page;
   sum.heap += HEAP_BYTES.page + HEAP_BYTES.array + 8 * (page.receivers?.length ?? 0);
   sum.buffers += page.baseBytes;
-  for (const array of [ready, lease, origin, notifications, chain, tree, rows]) {
+  for (const array of [ready, lease, marks, origin, notifications, chain, tree, rows]) {
     if (array === undefined) continue;
     sum.heap += HEAP_BYTES.array;
     sum.buffers += array.byteLength;

@@ -42,7 +42,7 @@ export function measureMemory(core: Core): MemoryView {
   let objectBytes = 0;
   let tableBytes = core.deadlines.bytes + core.pool.tableBytes + core.histories.budget.bytes;
   for (const page of core.pool.all()) {
-    planeBytes += page.baseBytes + page.leaseBytes;
+    planeBytes += page.baseBytes + page.leaseBytes + (page.marks?.byteLength ?? 0);
     bitmapBytes += page.ready.byteLength;
     originBytes += (page.origin?.byteLength ?? 0) + (page.notifications?.byteLength ?? 0);
     tableBytes += (page.rows?.byteLength ?? 0) + 8 * (page.receivers?.length ?? 0);
@@ -60,7 +60,7 @@ function arraysOf(page: QueuePage): number {
   const optional = [page.lease, page.tokenHighs, page.firstReceivedHighs, page.origin];
   return (
     2 +
-    [...optional, page.chain, page.tree, page.rows, page.notifications].filter(
+    [...optional, page.chain, page.tree, page.rows, page.notifications, page.marks].filter(
       (array) => array !== undefined,
     ).length
   );

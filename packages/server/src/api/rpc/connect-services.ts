@@ -170,6 +170,8 @@ function registerMessageMethods(router: ConnectRouter, broker: Broker, run: Run)
         messages,
         pacing: delivery.pacing,
         lastAttempts: [...(delivery.lastAttempts ?? [])],
+        requiresClaims: delivery.requiresClaims === true,
+        suspects: [...(delivery.suspects ?? [])],
       };
     }),
   );

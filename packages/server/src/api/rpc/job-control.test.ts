@@ -114,6 +114,28 @@ describe.each([
     expect(await described()).toEqual({ limit, deadLetterExpired: true });
   });
 
+  test("a last attempt after crashes is reported as a suspect that requires a claim", async () => {
+    await send({});
+    const worker = { claimsLastAttempts: true };
+    for (let attempt = 1; attempt < 5; attempt++) {
+      const response = await call("receive", worker);
+      expect([response["requiresClaims"], response["suspects"]]).toEqual([true, undefined]);
+      const { receiptHandle = "" } = first(response, "messages");
+      await call("release", { entries: [{ receiptHandle, crashed: true }] });
+    }
+    const last = { requiresClaims: true, lastAttempts: [0], suspects: [0] };
+    const request = { packed: true, requestId: "the-last-attempt" };
+    expect(await call("receive", { ...worker, ...request })).toMatchObject(last);
+    const replayed = await call("receive", request);
+    expect(replayed).toMatchObject(last);
+    const { receiptHandle = "" } = first(replayed, "messages");
+    await call("extend", { entries: [{ receiptHandle, claim: true, visibilityTimeoutMs: 1 }] });
+    fixture.clock.advance(100);
+    expect(await call("receive", { queue: "other" })).toMatchObject({
+      messages: [{}],
+    });
+  });
+
   test("a valid batch cap is reported with the next delivery", async () => {
     await send({});
     const entry = { ...(await lease()), postpone: true, batchCap: 1_000 };

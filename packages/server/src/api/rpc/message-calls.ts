@@ -177,6 +177,7 @@ export function receive(
     ...(waitMs === undefined ? {} : { waitMs }),
     ...(attemptId === undefined ? {} : { attemptId }),
     ...(request.worker ? { worker: request.worker } : {}),
+    ...(request.claimsLastAttempts === true && { claimsLastAttempts: true }),
   };
   const isFirstReceive = request.firstAttempt === true;
   return broker.receive({ isFirstReceive, ...context }, queue, options);
@@ -210,11 +211,12 @@ export async function extend(
   const context = contextFor(caller, queue, request.requestId);
   checkBatchCount(request.entries.length);
   const entries = request.entries.map(
-    ({ receiptHandle, visibilityTimeoutMs, progress, keepDeadline }) => ({
+    ({ receiptHandle, visibilityTimeoutMs, progress, keepDeadline, claim }) => ({
       receiptHandle,
       visibilityTimeoutMs: visibilityTimeoutMs ?? Number.NaN,
       ...(keepDeadline && { keepsDeadline: keepDeadline }),
       ...(progress !== undefined && { progress }),
+      ...(claim && { isClaim: claim }),
     }),
   );
   return executeValidEntries(entries, validateExtension, (valid) =>
@@ -255,6 +257,7 @@ export async function release(
     ...(entry.useRetryPolicy && { useRetryPolicy: true }),
     ...(entry.holdGroupMs > 0 && { holdGroupMs: entry.holdGroupMs }),
     ...(entry.batchCap > 0 && { batchCap: entry.batchCap }),
+    ...(entry.crashed === true && { isCrash: entry.crashed }),
   }));
   return executeValidEntries(
     entries,

@@ -115,11 +115,20 @@ function fromAttribute(attribute: AttributeMessage): HotAttribute {
 
 /** Converts a ReceiveRequest to the plain type. */
 export function fromReceiveRequest(request: ReceiveRequest): HotReceiveRequest {
-  const { queue, maxMessages, visibilityTimeoutMs, waitMs, maxBytes } = request;
+  const { queue, maxMessages, visibilityTimeoutMs, waitMs, maxBytes, claimsLastAttempts } = request;
   const { bodiesAsData, packed, attemptId, firstAttempt, requestId } = request;
   const times = { visibilityTimeoutMs, waitMs };
   const attempt = { attemptId, firstAttempt, requestId, worker: request.worker || undefined };
-  return { queue, maxMessages, maxBytes, bodiesAsData, packed, ...times, ...attempt };
+  return {
+    queue,
+    maxMessages,
+    maxBytes,
+    bodiesAsData,
+    packed,
+    claimsLastAttempts,
+    ...times,
+    ...attempt,
+  };
 }
 
 /** Converts a TombstoneRequest to the plain type. Throws MALFORMED_REQUEST. */

@@ -11,6 +11,7 @@ import {
   earliestDeadline,
   isFifoTopic,
   isIntactBodyRecord,
+  LAST_ATTEMPT,
   MESSAGE_ID_BYTES,
   messageId,
   queueId,
@@ -34,6 +35,7 @@ export interface DeliveryContext {
   readonly group: GroupId;
   readonly isFifo: boolean;
   readonly discardsStacks?: boolean;
+  readonly claimsLastAttempts?: boolean;
   readonly secret: Uint8Array;
   readonly receipts: Receipts;
   readonly usesSqsHandles?: boolean;
@@ -81,10 +83,16 @@ class GrantDelivery implements Delivery {
   }
 
   get lastAttempts(): Uint32Array | undefined {
-    const { isLastAttempt } = this.#granted.grant;
-    return (
-      isLastAttempt && Uint32Array.from(isLastAttempt.keys()).filter((i) => isLastAttempt[i] === 1)
-    );
+    return indexesFrom(this.#granted.grant.isLastAttempt, LAST_ATTEMPT.yes);
+  }
+
+  get suspects(): Uint32Array | undefined {
+    return indexesFrom(this.#granted.grant.isLastAttempt, LAST_ATTEMPT.suspect);
+  }
+
+  get requiresClaims(): boolean {
+    const { count, requiresClaims } = this.#granted.grant;
+    return (count === 0 ? this.#context.claimsLastAttempts : requiresClaims) === true;
   }
 
   get discardsStacks(): boolean {
@@ -139,6 +147,14 @@ class GrantDelivery implements Delivery {
     this.#settled = true;
     this.#context.undo(grant);
   }
+}
+
+/** Returns the indexes of the values that are at least `least`, or undefined if there are none. */
+function indexesFrom(column: Uint8Array | undefined, least: number): Uint32Array | undefined {
+  if (column === undefined) return undefined;
+  const indexes: number[] = [];
+  for (let i = 0; i < column.length; i++) if ((column[i] ?? 0) >= least) indexes.push(i);
+  return indexes.length === 0 ? undefined : new Uint32Array(indexes);
 }
 
 /**

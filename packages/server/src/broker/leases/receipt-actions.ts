@@ -7,7 +7,6 @@ import { ByteWriter, must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { LeaseRun, QueueId, SettledOutcome } from "@kqueuey/queue";
 import {
-  encodeExtend,
   encodePackedTombstoneRanges,
   encodeTombstone,
   encodeTombstoneEarlier,
@@ -24,6 +23,7 @@ import type {
   ReceiptResult,
   ReceiptRun,
 } from "../broker.ts";
+import { hasReached } from "../calls/call-engine.ts";
 import type { Holder } from "../calls/holders.ts";
 import type { CommandOutcome, MessageCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
@@ -32,11 +32,13 @@ import { invalidReceipt } from "../calls/receipts.ts";
 import { contentOfValues } from "../calls/request-ids.ts";
 import {
   type Encode,
-  jobExtension,
+  extensionOf,
   type ReceiptAction,
   type ReceiptCommand,
   releaseOf,
   stackTraces,
+  withoutClaim,
+  withoutCrash,
 } from "./receipt-commands.ts";
 
 /** One attempt of a call with receipts. */
@@ -104,19 +106,13 @@ export class ReceiptActions {
       revives,
     }: { readonly entries: readonly LeaseExtension[]; readonly revives: boolean },
   ): Promise<readonly ReceiptResult[]> {
-    const hasProgress = entries.some(({ progress = "" }) => progress !== "");
-    if ((hasProgress && !revives) || entries.some(({ keepsDeadline }) => keepsDeadline))
-      return this.#settle(context, queue, jobExtension(entries));
-    return this.#settle(context, queue, {
-      action: "extend",
-      handles: entries.map((entry) => entry.receiptHandle),
-      content: entries,
-      encode: (writer, command, positions) => {
-        const leases = command.leases.map((lease, i) => {
-          return { ms: entries[positions[i] ?? 0]?.visibilityTimeoutMs ?? 0, ...lease };
-        });
-        encodeExtend(writer, { revives, ...command, leases });
-      },
+    const action = extensionOf(entries, revives);
+    if (!entries.some(({ isClaim }) => isClaim)) return this.#settle(context, queue, action);
+    // This node may not know yet that the level has risen, so only the leader may drop a claim. A leader of release
+    // 1.1.0 cannot read one, which proves that no lease needs it.
+    return this.#settle(context, queue, action).catch((error: unknown) => {
+      if (!KQueueyError.is(error) || error.code !== "MALFORMED_REQUEST") throw error;
+      return this.#settle(context, queue, extensionOf(entries.map(withoutClaim), revives));
     });
   }
 
@@ -125,8 +121,9 @@ export class ReceiptActions {
     queue: string,
     entries: readonly LeaseRelease[],
   ): Promise<readonly ReceiptResult[]> {
+    const countsCrashes = hasReached(this.#calls.engine, "marksWorkerLeases");
     const release = (): Promise<readonly ReceiptResult[]> =>
-      this.#settle(context, queue, releaseOf(entries));
+      this.#settle(context, queue, releaseOf(countsCrashes ? entries : entries.map(withoutCrash)));
     const traced = entries.filter(({ stack }) => stack !== undefined);
     if (traced.length === 0 || !this.#keepsHistory(queue)) return release();
     // A stack trace is never a reason to keep a message leased, so the release follows whatever the outcome.

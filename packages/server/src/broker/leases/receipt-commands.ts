@@ -1,9 +1,10 @@
-/** Chooses and encodes the commands that release leases or report progress. */
+/** Chooses and encodes the commands that extend or release leases. */
 import { type ByteWriter, decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
 import { describeOutOfRange, JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { LeaseReference, QueueId, RequestId } from "@kqueuey/queue";
 import {
   DEAD_LETTER_NOW,
+  encodeExtend,
   encodeExtendJobs,
   encodeFail,
   encodeRelease,
@@ -40,21 +41,52 @@ export interface ReceiptCommand {
   readonly leases: readonly LeaseReference[];
 }
 
+/** Returns an extension as a node of release 1.1.0 sees it. A retry must have the same content on such a node. */
+export function withoutClaim(entry: LeaseExtension): LeaseExtension {
+  return entry.isClaim ? { ...entry, isClaim: undefined } : entry;
+}
+
+/** Returns a release as a node of release 1.1.0 sees it. */
+export function withoutCrash(entry: LeaseRelease): LeaseRelease {
+  return entry.isCrash ? { ...entry, isCrash: undefined } : entry;
+}
+
+/** Describes an extension, with the smallest command that can carry its options. */
+export function extensionOf(entries: readonly LeaseExtension[], revives: boolean): ReceiptAction {
+  const hasProgress = entries.some(({ progress = "" }) => progress !== "");
+  if ((hasProgress && !revives) || entries.some(({ keepsDeadline }) => keepsDeadline))
+    return jobExtension(entries);
+  return {
+    action: "extend",
+    handles: entries.map((entry) => entry.receiptHandle),
+    content: entries.map(withoutClaim),
+    encode: (writer, command, positions) => {
+      const leases = command.leases.map((lease, i) => {
+        const { visibilityTimeoutMs: ms = 0, isClaim } = entries[positions[i] ?? 0] ?? {};
+        return { ms, isFlagged: isClaim, ...lease };
+      });
+      encodeExtend(writer, { revives, ...command, leases });
+    },
+  };
+}
+
 /** Describes an extension that also stores progress reports. */
-export function jobExtension(entries: readonly LeaseExtension[]): ReceiptAction {
+function jobExtension(entries: readonly LeaseExtension[]): ReceiptAction {
   return {
     action: "extendJobs",
     handles: entries.map((entry) => entry.receiptHandle),
-    content: entries,
+    content: entries.map(withoutClaim),
     encode: (writer, command, positions) => {
       const leases = command.leases.map((lease, i) => {
         const {
           visibilityTimeoutMs: ms = 0,
           progress = "",
           keepsDeadline,
+          isClaim,
         } = entries[positions[i] ?? 0] ?? {};
         return {
           ms: keepsDeadline ? KEEP_DEADLINE : ms,
+          isFlagged: isClaim,
           progress: truncateText(progress),
           ...lease,
         };
@@ -97,11 +129,15 @@ function usesJobControl({
 function plainRelease(entries: readonly LeaseRelease[]): ReceiptAction {
   const release: Encode = (writer, command, positions) => {
     const leases = command.leases.map((lease, i) => {
-      return { ms: entries[positions[i] ?? 0]?.delayMs ?? 0, ...lease };
+      const { delayMs = 0, isCrash } = entries[positions[i] ?? 0] ?? {};
+      return { ms: delayMs, isFlagged: isCrash, ...lease };
     });
     encodeRelease(writer, { ...command, leases });
   };
-  const common = { handles: entries.map((entry) => entry.receiptHandle), content: entries };
+  const common = {
+    handles: entries.map((entry) => entry.receiptHandle),
+    content: entries.map(withoutCrash),
+  };
   const isFailure = entries.some(({ failure, isFinal }) => failure !== undefined || isFinal);
   if (!isFailure) return { action: "release", encode: release, ...common };
   return {
@@ -109,9 +145,10 @@ function plainRelease(entries: readonly LeaseRelease[]): ReceiptAction {
     ...common,
     encode: (writer, command, positions) => {
       const leases = command.leases.map((lease, i) => {
-        const { delayMs = 0, failure = "", isFinal } = entries[positions[i] ?? 0] ?? {};
+        const { delayMs = 0, failure = "", isFinal, isCrash } = entries[positions[i] ?? 0] ?? {};
         return {
           ms: isFinal === true ? DEAD_LETTER_NOW : delayMs,
+          isFlagged: isCrash,
           failure: truncateText(failure),
           ...lease,
         };
@@ -129,7 +166,7 @@ function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
     action: "releaseJobs",
     handles: entries.map((entry) => entry.receiptHandle),
     // A retry must have the same content on a node of release 1.1.0, which leaves out the batch caps.
-    content: entries.map(({ batchCap: _, ...entry }) => entry),
+    content: entries.map(({ batchCap: _, ...entry }) => withoutCrash(entry)),
     validate: (position) => validateJobRelease(entryAt(position)),
     encode: (writer, command, positions) => {
       const leases = command.leases.map((lease, i) => {
@@ -140,11 +177,13 @@ function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
           useRetryPolicy,
           isPostponed,
           batchCap,
+          isCrash,
           holdGroupMs = 0,
         } = entryAt(positions[i]);
         return {
           ms: isFinal === true ? DEAD_LETTER_NOW : delayMs,
           usesRetryPolicy: useRetryPolicy === true,
+          isFlagged: isCrash,
           isPostponed,
           batchCap,
           holdGroupMs,

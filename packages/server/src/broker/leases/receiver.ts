@@ -8,6 +8,7 @@ import { commandForPartition, encodeReceive, WORKER_BYTES_MAX } from "@kqueuey/q
 import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/replica";
 import { sleep } from "../../host/host-port.ts";
 import type { CallContext, Delivery, ReceiveOptions } from "../broker.ts";
+import { hasReached } from "../calls/call-engine.ts";
 import {
   callEngine,
   queueNotFound,
@@ -72,6 +73,8 @@ export class Receiver {
   async receive(caller: CallContext, queue: string, options: ReceiveOptions): Promise<Delivery> {
     const { bytes: secret, receipts } = this.#calls.secret.get();
     const startedMs = this.#calls.host.monotonicMs();
+    const claimsLastAttempts =
+      options.claimsLastAttempts === true && hasReached(this.#calls.engine, "marksWorkerLeases");
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
       const writer = new ByteWriter(64);
       encodeReceive(writer, {
@@ -85,6 +88,7 @@ export class Receiver {
         inFlightMax: options.inFlightMax,
         attemptKey: options.attemptId === undefined ? undefined : keyOf(options.attemptId),
         worker: workerOf(caller, options),
+        claimsLastAttempts,
       });
       const command = writer.view();
       const isFirstTry = isFirstTryAt(location.group, context);
@@ -104,6 +108,7 @@ export class Receiver {
         discardsStacks: attributes !== undefined && attributes.jobs?.historyMs === undefined,
         group,
         isSoleAttempt,
+        claimsLastAttempts,
         isFifo: queue.endsWith(".fifo"),
         secret,
         receipts,

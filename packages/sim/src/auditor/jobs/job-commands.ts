@@ -2,6 +2,7 @@
 import { type ByteReader, decodeUtf8, must, toHex } from "@kqueuey/base";
 import { longMs } from "../attribute-reader.ts";
 import type { LocatedBody } from "../located-body.ts";
+import { readFlags } from "../worker-leases.ts";
 
 /** The priorities in the order of delivery. */
 export const PRIORITIES = ["high", "normal", "low"] as const;
@@ -59,6 +60,8 @@ export interface JobLease {
   readonly text: string;
   readonly usesRetryPolicy: boolean;
   readonly isPostponed: boolean;
+  /** Whether an extension is a claim, or a release reports a crash. */
+  readonly isFlagged: boolean;
   readonly holdGroupMs: number;
 }
 
@@ -280,13 +283,22 @@ function readResultOptions(reader: ByteReader): Pick<SendOptions, "keepResultMs"
 }
 
 function readLeases(reader: ByteReader, isRelease: boolean): JobLease[] {
-  return Array.from({ length: reader.u16() }, () => {
+  return readFlags(reader).map((isFlagged) => {
     const [sequence, token, word] = [reader.u48(), reader.u48(), reader.u32()];
     const mode = isRelease ? reader.u8() : 0;
     const [usesRetryPolicy, isPostponed] = [mode === 1, mode === 2];
     const holdGroupMs = isRelease ? reader.u32() : 0;
     const ms = word === DEAD_LETTER_DELAY ? undefined : word;
-    return { sequence, token, ms, usesRetryPolicy, isPostponed, holdGroupMs, text: reader.text() };
+    return {
+      sequence,
+      token,
+      ms,
+      usesRetryPolicy,
+      isPostponed,
+      holdGroupMs,
+      isFlagged,
+      text: reader.text(),
+    };
   });
 }
 

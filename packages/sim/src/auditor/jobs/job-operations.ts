@@ -7,6 +7,7 @@ import type { Moment } from "../model.ts";
 import { endLease, isRedelivered, type Message, type Queue } from "../model.ts";
 import { type AuditedOutcome, done, jobOutcome, rejected } from "../outcome.ts";
 import type { Rules } from "../rules.ts";
+import { endAttempt } from "../worker-leases.ts";
 import type { Completion, JobCommand, JobLease, JobSend, MessageChange } from "./job-commands.ts";
 import { PLAIN_JOB } from "./job-model.ts";
 import {
@@ -109,6 +110,8 @@ export class JobOperations {
         ? stateOfLease(queue, lease, at)
         : this.#leases.settle(queue, "extend", { ms, revives: false, ...lease }, at);
     const message = queue.live.get(lease.sequence);
+    const worker = result === "ok" || result === "cancelled" ? message?.grant?.worker : undefined;
+    if (worker !== undefined && lease.isFlagged) worker.isUnclaimed = false;
     if (result === "ok" && message?.state === "leased" && progress !== "" && !queue.jobs.isCapped)
       message.job = { ...(message.job ?? PLAIN_JOB), progress };
     return result;
@@ -125,6 +128,7 @@ export class JobOperations {
       message.token = 0;
       restartRetention(message, at.now + (ms ?? 0));
     } else {
+      endAttempt(message, lease.isFlagged && ms !== undefined);
       storeFailure(message, failure);
       if (failure !== "" || usesRetryPolicy || ms === undefined)
         recordFailedAttempt(message, failure);

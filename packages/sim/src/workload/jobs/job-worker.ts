@@ -44,11 +44,13 @@ export class JobWorker {
     const queue = random.pick(random.chance(1, 12) ? context.queues : context.workQueues);
     const options = { limit: random.between(1, receiveMax), waitMs: random.pick([50, waitMsMax]) };
     const name = !context.writesOldData && { worker: `worker ${this.#client.number}` };
+    const claims = context.isFlagged(options.limit) && { claimsLastAttempts: true };
     context.submit(
       this.#client,
-      receiveRequest(queue, { ...name, ...options }, ids.next()),
+      receiveRequest(queue, { ...name, ...claims, ...options }, ids.next()),
       (result) => {
-        for (const receipt of receiptsOf(queue, result)) {
+        for (const held of receiptsOf(queue, result)) {
+          const receipt = { isFlagged: context.isFlagged(held.token), ...held };
           const workMs = this.#happens(context.plan.rates.late) ? LATE_MS : random.pick(WORK_MS);
           context.later(workMs, () => this.#work(receipt));
         }

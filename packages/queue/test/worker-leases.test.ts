@@ -1,0 +1,223 @@
+/** Tests claims, suspects and the grace after an outage. Every entry is followed by a restore from a checkpoint. */
+import { must } from "@kqueuey/base";
+import { describe, expect, test } from "vitest";
+import { HOUSEKEEPING_STEPS_MAX, LEASE_TOTAL_MS_MAX } from "../src/format/limits.ts";
+import {
+  KEEP_DEADLINE,
+  LAST_ATTEMPT,
+  type QueueAttributeChanges,
+  SETTLED,
+  withoutWorkerFlags,
+} from "../src/index.ts";
+import { encodeCommand, type TestLease } from "./commands.ts";
+import { type PlainOutcome, resumed } from "./driver.ts";
+import { leasesIn } from "./fixtures.ts";
+import { deadLettersTo, FIFO_QUEUE, JobDriver } from "./job-driver.ts";
+
+const LEASE_MS = 1_000;
+const GRACE_MS = 15_000;
+const RECEIVE = {
+  op: "receive",
+  queue: 1,
+  limit: 1_000,
+  visibilityMs: LEASE_MS,
+  claimsLastAttempts: true,
+} as const;
+const RETRY = { initialMs: 5_000, maxMs: 5_000, factorPercent: 100, jitterPercent: 0 };
+
+/** A worker of a queue with one message. */
+class WorkerDriver extends JobDriver {
+  held: TestLease = [1, 1];
+
+  constructor(attempts: number, attributes: QueueAttributeChanges = {}, group?: string) {
+    super({ ...deadLettersTo(2, attempts), ...attributes }, attributes);
+    if (attributes.fifo === undefined)
+      this.run([{ op: "send", queue: 1, messages: [{ size: 1, group }] }]);
+    else
+      this.run([
+        { op: "sendFifo", queue: 1, messages: [{ size: 1, group: "g", deduplicationId: "d" }] },
+      ]);
+  }
+
+  override apply(data: Uint8Array): readonly PlainOutcome[] {
+    const outcomes = super.apply(data);
+    this.replace(resumed(this).machine);
+    return outcomes;
+  }
+
+  receive(
+    fields: { id?: string; claimsLastAttempts?: boolean; visibilityMs?: number } = {},
+  ): PlainOutcome {
+    const [grant = {}] = this.run([{ ...RECEIVE, ...fields }]);
+    this.held = must(leasesIn(grant).at(-1), "a lease");
+    return grant;
+  }
+
+  /** Acts on the lease that was received last. */
+  settle(
+    op: "extend" | "release" | "fail" | "undelivered",
+    ms: number,
+    flags: { isFlagged?: boolean; revives?: boolean } = {},
+  ): unknown {
+    const lease = [this.held[0], this.held[1], ms] as const;
+    if (ms === KEEP_DEADLINE)
+      return this.job({ op: "extendJobs", queue: 1, lease, progress: "", ...flags })["results"];
+    return this.run([{ op, queue: 1, leases: [lease], ...flags }])[0]?.["results"];
+  }
+}
+
+describe.each([
+  ["a plain queue", {}, undefined],
+  ["a fair queue", {}, "g"],
+  ["a FIFO queue", FIFO_QUEUE, undefined],
+  ["a queue with a retry policy", { jobs: { retry: RETRY, historyMs: 60_000 } }, undefined],
+])("a last attempt in %s", (_, attributes, group) => {
+  const LAST = { requiresClaims: true, isLastAttempt: [LAST_ATTEMPT.yes], receiveCounts: [1] };
+
+  test("a lease that was renewed but not claimed is undone when it expires", () => {
+    const driver = new WorkerDriver(1, attributes, group);
+    expect(driver.receive({ id: "a" })).toMatchObject(LAST);
+    expect(driver.receive({ id: "a", claimsLastAttempts: false })).toMatchObject(LAST);
+    driver.settle("extend", LEASE_MS);
+    driver.advance(LEASE_MS);
+    expect(driver.settle("extend", LEASE_MS, { isFlagged: true })).toEqual([SETTLED.stale]);
+    expect(driver.receive()).toMatchObject(LAST);
+  });
+
+  test.each([LEASE_MS, KEEP_DEADLINE])(
+    "a lease that was claimed for %i ms is counted when it expires",
+    (ms) => {
+      const driver = new WorkerDriver(1, attributes, group);
+      driver.receive();
+      for (let i = 0; i < 2; i++)
+        expect(driver.settle("extend", ms, { isFlagged: true })).toEqual([SETTLED.ok]);
+      driver.advance(LEASE_MS);
+      expect([driver.take(), driver.take(1, 2)]).toEqual([[], [1]]);
+    },
+  );
+
+  test("a claimed lease can be returned, and the next consumer's lease is counted without a claim", () => {
+    const driver = new WorkerDriver(1, attributes, group);
+    driver.receive();
+    driver.settle("extend", LEASE_MS, { isFlagged: true });
+    driver.settle("undelivered", 0);
+    expect(driver.receive({ claimsLastAttempts: false })["requiresClaims"]).toBeUndefined();
+    driver.advance(LEASE_MS);
+    expect([driver.take(), driver.take(1, 2)]).toEqual([[], [1]]);
+  });
+});
+
+test("a claim does not revive an expired lease", () => {
+  const driver = new WorkerDriver(3);
+  driver.receive();
+  driver.advance(LEASE_MS);
+  expect(driver.settle("extend", LEASE_MS, { isFlagged: true, revives: true })).toEqual([
+    SETTLED.notInFlight,
+  ]);
+});
+
+const ENDINGS: Readonly<Record<string, (driver: WorkerDriver) => unknown>> = {
+  expire: (driver) => driver.advance(LEASE_MS),
+  crash: (driver) => driver.settle("release", 0, { isFlagged: true }),
+  crashWithReason: (driver) => driver.settle("fail", 0, { isFlagged: true }),
+  crashWithPolicy: (driver) =>
+    driver.job({
+      op: "releaseJobs",
+      queue: 1,
+      lease: driver.held,
+      usesRetryPolicy: true,
+      isFlagged: true,
+    }),
+  fail: (driver) => driver.settle("fail", 0),
+  postpone: (driver) =>
+    driver.job({ op: "releaseJobs", queue: 1, lease: driver.held, isPostponed: true }),
+  undo: (driver) => driver.settle("undelivered", 0),
+  revive: (driver) => driver.settle("extend", LEASE_MS, { revives: true }),
+};
+
+test.each([
+  ["expire, expire", "suspect"],
+  ["crash, crashWithReason", "suspect"],
+  ["crashWithPolicy, postpone, undo, expire, expire, postpone", "suspect"],
+  ["expire, fail", "yes"],
+  ["fail, expire, expire", "yes"],
+  ["fail, expire revive expire", "yes"],
+  ["fail, expire undo, expire", "yes"],
+] as const)(
+  "after the deliveries %s, the third attempt is reported as %s",
+  (deliveries, expected) => {
+    const driver = new WorkerDriver(3);
+    for (const steps of deliveries.split(", ")) {
+      driver.receive();
+      for (const step of steps.split(" ")) must(ENDINGS[step], step)(driver);
+    }
+    expect(driver.receive()).toMatchObject({
+      receiveCounts: [3],
+      isLastAttempt: [LAST_ATTEMPT[expected]],
+    });
+  },
+);
+
+test("a grace protects more leases than two entries can move", () => {
+  const driver = new WorkerDriver(3);
+  for (let leased = 0; leased <= 2 * HOUSEKEEPING_STEPS_MAX; leased += 900) {
+    driver.run([
+      { op: "send", queue: 1, messages: Array.from({ length: 900 }, () => ({ size: 1 })) },
+    ]);
+    driver.receive();
+  }
+  driver.resumeAfter(60_000);
+  expect(driver.settle("extend", 60_000)).toEqual([SETTLED.ok]);
+  expect(driver.machine.pending()).toBe(true);
+  driver.advance(GRACE_MS - 1);
+  expect(driver.depth()[0]).toBe(0);
+  driver.advance(1);
+  expect(driver.depth()[0]).toBe(HOUSEKEEPING_STEPS_MAX);
+});
+
+test("a grace does not extend a lease that is granted after its start", () => {
+  const driver = new WorkerDriver(3);
+  driver.resumeAfter(60_000);
+  driver.receive();
+  driver.advance(LEASE_MS);
+  expect(driver.depth()).toEqual([1, 0, 0]);
+});
+
+test("a grace does not extend a lease beyond 12 hours", () => {
+  const driver = new WorkerDriver(3);
+  driver.receive();
+  driver.resumeAfter(LEASE_TOTAL_MS_MAX - 1);
+  expect(driver.depth()).toEqual([0, 1, 0]);
+  driver.advance(1);
+  expect(driver.depth()).toEqual([1, 0, 0]);
+});
+
+test("a lease gets 15 graces after each renewal", () => {
+  const driver = new WorkerDriver(3);
+  driver.receive();
+  for (let renewals = 0; renewals < 2; renewals++) {
+    driver.settle("extend", LEASE_MS);
+    for (let i = 0; i < 15; i++) driver.resumeAfter(60_000);
+    expect(driver.depth()).toEqual([0, 1, 0]);
+  }
+  driver.resumeAfter(60_000);
+  expect(driver.depth()).toEqual([1, 0, 0]);
+});
+
+test("removing the flags of a worker gives the command that an earlier release encodes", () => {
+  const fail = {
+    op: "fail",
+    queue: 1,
+    id: "a",
+    leases: [
+      [1, 1],
+      [2, 2],
+    ],
+  } as const;
+  expect(withoutWorkerFlags(encodeCommand({ ...fail, isFlagged: true }))).toEqual(
+    encodeCommand(fail),
+  );
+  expect(withoutWorkerFlags(encodeCommand(RECEIVE))).toEqual(
+    encodeCommand({ ...RECEIVE, claimsLastAttempts: false }),
+  );
+});

@@ -1,0 +1,65 @@
+/** Planted bugs in the claims of last attempts and in the grace after an outage. */
+import type { Plan } from "../../src/plan.ts";
+import { withClaims } from "../../src/plans/seed-plan.ts";
+import type { PlantedBug } from "../bug.ts";
+import { withJobLoad } from "../job-tuning.ts";
+import { faultFree, shortLeases, withFaults, withRates } from "../tuning.ts";
+
+function withLastAttempts(plan: Plan): Plan {
+  return withClaims(
+    withJobLoad(plan, { hasDeadLetters: true, rates: { abandon: 3_000, extend: 10_000 } }),
+  );
+}
+
+function withOutage(plan: Plan): Plan {
+  const abandoning = withRates(shortLeases(faultFree(plan)), { abandon: 5_000 });
+  return withFaults(withClaims(abandoning), { everyMs: 1_000, faultyMs: 1_500 }, (atMs) => [
+    { kind: "outage", atMs, durationMs: 3_000 },
+  ]);
+}
+
+/** The planted bugs that concern the leases of workers. */
+export const WORKER_LEASE_BUGS: readonly PlantedBug[] = [
+  {
+    name: "an-unclaimed-last-attempt-is-counted",
+    promise: "a last attempt that no handler has started is not counted",
+    patches: [
+      {
+        file: "queue/src/apply/entries/housekeeping.ts",
+        find: "isUnclaimed(page, slot)",
+        replace: "false",
+      },
+    ],
+    caughtBy: ["counters", "job-state"],
+    plan: withLastAttempts,
+    seedsMax: 5,
+  },
+  {
+    name: "a-claimed-last-attempt-is-refunded",
+    promise: "a job whose last attempt has started is not delivered again",
+    patches: [
+      {
+        file: "queue/src/apply/leases/worker-leases.ts",
+        find: "keepMarks(page, slot, ~MARK_UNCLAIMED);",
+        replace: "",
+      },
+    ],
+    caughtBy: ["counters", "job-state"],
+    plan: withLastAttempts,
+    seedsMax: 5,
+  },
+  {
+    name: "a-lease-expires-during-its-grace",
+    promise: "the lease of a worker outlasts an outage",
+    patches: [
+      {
+        file: "queue/src/apply/entries/housekeeping.ts",
+        find: "wasLeased && extendByGrace(core, page, slot)",
+        replace: "false",
+      },
+    ],
+    caughtBy: ["counters"],
+    plan: withOutage,
+    seedsMax: 5,
+  },
+];

@@ -1,0 +1,42 @@
+/** The reference implementation of claims, crashes and the grace after an outage. */
+
+import type { ByteReader } from "@kqueuey/base";
+import type { Message } from "./model.ts";
+
+/** The longest time from a grant to the end of its lease. */
+export const LEASE_TOTAL_MS_MAX = 43_200_000;
+const GRACE_MS = 15_000;
+const GRACES_MAX = 15;
+
+/** Reads a number of leases, and returns for each whether it is a claim or a crash. */
+export function readFlags(reader: ByteReader): boolean[] {
+  const word = reader.u16();
+  return Array.from({ length: word % 0x1000 }, () => word >= 0x1000 && reader.u8() === 1);
+}
+
+/** Protects a message's last lease if it is a worker's. Unlike the state machine, the model visits every message. */
+export function grantGrace({ grant }: Message, now: number): void {
+  const worker = grant?.worker;
+  if (worker !== undefined && worker.startedAt < now)
+    worker.graceUntil = Math.min(now + GRACE_MS, worker.startedAt + LEASE_TOTAL_MS_MAX);
+}
+
+/** Returns the cluster time until which a grace protects the lease of a message, or 0. */
+export function graceUntil({ grant }: Message): number {
+  return grant?.worker !== undefined && grant.worker.graces < GRACES_MAX
+    ? grant.worker.graceUntil
+    : 0;
+}
+
+/** Records the end of a counted attempt. */
+export function endAttempt(message: Message, isCrash: boolean): void {
+  const { grant } = message;
+  if (grant?.worker !== undefined) grant.worker.isUnclaimed = false;
+  if (!isCrash) message.crashes = [];
+  else if (grant?.worker !== undefined) message.crashes.push(grant.token);
+}
+
+/** Forgets the crash of the message's current lease, which is being revived or undone. */
+export function forgetCrash(message: Message): void {
+  message.crashes = message.crashes.filter((token) => token !== message.token);
+}
