@@ -204,6 +204,8 @@ export class CompletionBatcher {
       entry.reject(
         !isUncertain && RETRYABLE_CODES.has(error.code) ? error : timeoutError(timeoutMs),
       );
+    // A predecessor may wait through an outage, which must not use up the time of a worker's entry.
+    if (hasActiveHolder(entry)) await entry.turn?.ready;
     const endsMs = (hasActiveHolder(entry) ? timers.nowMs() : batch.startedMs) + timeoutMs;
     const persists = hasActiveHolder(entry) && !isRefusal(error);
     let isOverdue = false;
