@@ -58,6 +58,31 @@ test.each(["before", "after"])(
     }, OPTIONS),
 );
 
+// `DescribeQueue` first waits for group 0, by when the old leader has stepped down. `GetResult` reaches it at once.
+test("a leader that resumes from a pause without its peers does not report a cancelled job as waiting", () =>
+  runScenario(async (scenario) => {
+    const { sim, app, stack } = scenario;
+    const old = await sendTenMessages(scenario);
+    const { messageId } = await app
+      .client()
+      .queue(QUEUE)
+      .send({ body: "job", keepResultMs: 600_000 });
+    const read = () => scenario.call(old, "GetResult", { queue: QUEUE, messageId }, "JobService");
+    expect(await read()).toMatchObject({ output: { status: "waiting" } });
+    sim.pause(old);
+    const reconnect = sim.network.isolate(old, sim.ids);
+    const endpoints = [stack.urlOf(await scenario.leaderOf(QUEUE, old))];
+    await app.client({ endpoints, discover: false }).queue(QUEUE).cancel(messageId);
+    const response = read();
+    // The request must be waiting at the node when it resumes.
+    await stack.sleep(10);
+    sim.resume(old);
+    expect(await response).toMatchObject({ status: 503 });
+    reconnect();
+    await scenario.untilHealthy();
+    expect(await read()).toMatchObject({ output: { status: "cancelled" } });
+  }, OPTIONS));
+
 test("a leader that is partitioned from its peers but reachable by clients serves no stale read", () =>
   runScenario(async (scenario) => {
     const { sim } = scenario;

@@ -71,9 +71,14 @@ export class Scenario {
   }
 
   /** Makes one call of the native API in JSON, without the client's retries and routing. */
-  call(node: number, method: string, input: object): Promise<JsonResponse> {
+  call(
+    node: number,
+    method: string,
+    input: object,
+    service = "QueueService",
+  ): Promise<JsonResponse> {
     const headers = { "content-type": "application/json" };
-    return this.#post(node, `/kqueuey.v1.QueueService/${method}`, headers, input);
+    return this.#post(node, `/kqueuey.v1.${service}/${method}`, headers, input);
   }
 
   /** Makes one SQS call. A call with the invocation id of an earlier one is a retry. */
