@@ -33,5 +33,7 @@ test.each([
   // This worker has the address and the queue of the exports, so it needs the memory of a stalled connection.
   const worker = client.queue("large").work(() => undefined);
   await until(() => worker.stats().completed > 0, { what: "a message of the exported queue" });
-  expect(begun()).toBeLessThan(CALLERS);
+  // Stalled exports are replaced too slowly for all callers to begin before their waits are refused. A page in protobuf
+  // can fit into the kernel's socket buffers, though, so all of those exports may have been served by now.
+  if (format === "json") expect(begun()).toBeLessThan(CALLERS);
 });

@@ -1,4 +1,7 @@
 /** Tests the notifications to systemd, with a script in place of `systemd-notify` that records its arguments. */
+import { ChildProcess } from "node:child_process";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,10 +17,19 @@ function setUp(script: string, hasStarted: () => boolean = () => true) {
   writeFileSync(join(folder, "systemd-notify"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   const env = { PATH: folder, NOTIFY_SOCKET: record, WATCHDOG_USEC: "120000" };
   const onFailure = vi.fn();
+  const closed: Promise<unknown>[] = [];
+  const onSpawn = (event: unknown): void => {
+    const shell: unknown = Object(event).process;
+    if (shell instanceof ChildProcess) closed.push(once(shell, "close"));
+  };
+  subscribe("child_process", onSpawn);
   const notifier = new SystemdNotifier({ env, hasStarted, onFailure });
-  onTestFinished(() => {
+  onTestFinished(async () => {
     notifier.close();
-    rmSync(folder, { recursive: true, maxRetries: 5 });
+    unsubscribe("child_process", onSpawn);
+    // A shell still runs the script for the notifications in its pipe, and the script writes to the folder.
+    expect(await Promise.all(closed)).not.toEqual([]);
+    rmSync(folder, { recursive: true });
   });
   return { onFailure, sent: () => readFileSync(record, "utf8").split("\n").slice(0, -1) };
 }

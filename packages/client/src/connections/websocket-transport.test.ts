@@ -137,7 +137,7 @@ test("a worker notices that its leases expired while the machine was suspended",
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(Date, "now").mockImplementation(() => now() + 3_600_000);
   vi.spyOn(os, "uptime").mockImplementation(() => uptime() + 3_600);
-  await expect.poll(() => worker.stats().lost, { timeout: 20_000 }).toBe(2);
+  await expect.poll(() => worker.stats().lost).toBe(2);
 });
 
 test("the error for a closed port names the address and the reason", async () => {

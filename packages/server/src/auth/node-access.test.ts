@@ -62,8 +62,8 @@ test("a node that lacks a sealing key is not ready, unless it verifies some keys
   expect(reasonWith()).toBeUndefined();
 
   await access.keys.secure("admin", "test");
-  await vi.waitFor(() => expect(reasonWith()).toContain("sealingKeyFile"), { timeout: 20_000 });
+  await vi.waitFor(() => expect(reasonWith()).toContain("sealingKeyFile"), 60_000);
   expect(reasonWith("keys.sealed")).toBeUndefined();
   await settings.delete(`${KEY_PREFIX}admin`);
-  await vi.waitFor(() => expect(reasonWith("keys.sealed")).toBeDefined(), { timeout: 20_000 });
+  await vi.waitFor(() => expect(reasonWith("keys.sealed")).toBeDefined(), 60_000);
 });

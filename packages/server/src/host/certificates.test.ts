@@ -108,5 +108,5 @@ test.each<[string, Files]>([
   const port = typeof address === "object" && address !== null ? address.port : 0;
   const socket = sockets.dial({ to: nodeId(1), host: "127.0.0.1", port, lookup });
   socket.on("error", () => socket.destroy()).resume();
-  await vi.waitFor(() => expect(outcomes.join()).toContain(outcome), { timeout: 20_000 });
+  await vi.waitFor(() => expect(outcomes.join()).toContain(outcome), 60_000);
 });

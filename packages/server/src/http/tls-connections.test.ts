@@ -62,8 +62,10 @@ test.each([
 });
 
 test("a client that stalls in the TLS handshake does not block shutdown", async () => {
+  // The limits are longer than the test may take, so the shutdown must end without waiting for them.
+  const limits = { headersTimeoutMs: 3_600_000, requestTimeoutMs: 3_600_000 };
   const listener = createListener(
-    { host: "127.0.0.1", port: 0, certificate: makeCertificate(), allowsPlaintext: true },
+    { limits, host: "127.0.0.1", port: 0, certificate: makeCertificate(), allowsPlaintext: true },
     { requests: [], upgrades: [] },
   );
   const { port } = await listener.listen();
@@ -73,10 +75,10 @@ test("a client that stalls in the TLS handshake does not block shutdown", async 
   await new Promise<void>((resolve) => client.write(Buffer.of(0x16, 3, 1), () => resolve()));
   // Once this response arrives, the server has also read those bytes.
   expect((await fetch(`http://127.0.0.1:${port}`)).status).toBe(404);
-  await listener.stop(60_000);
+  await listener.stop(3_600_000);
   await closed;
   while (listener.connections > 0) await new Promise((resolve) => setImmediate(resolve));
-}, 5_000);
+});
 
 test("a TLS-only listener responds to a plaintext request with a hint to use HTTPS", async () => {
   const listener = createListener(

@@ -40,4 +40,4 @@ test("a client that does not read its response is disconnected, and its messages
   expect((await broker.describeQueue(CONTEXT, "q")).available).toBe(MESSAGES);
   client.destroy();
   await listener.stop(0);
-}, 10_000);
+});

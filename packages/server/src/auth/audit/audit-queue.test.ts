@@ -49,6 +49,6 @@ test("an audit record is stored once even if the response to its send is lost", 
     if (sends === 1) throw new KQueueyError("UNAVAILABLE", "the leader did not respond");
   });
   queue.enqueue(RECORD);
-  await expect.poll(() => sends, { timeout: 20_000 }).toBe(2);
+  await expect.poll(() => sends).toBe(2);
   expect(await stored()).toBe(1);
 });
