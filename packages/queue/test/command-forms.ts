@@ -72,6 +72,7 @@ const owned = { keepResultMs: 9, owner: "o" };
 const longDelay = { delayMs: 2 ** 33, retainsFromDue: true } as const;
 const unique = { slot: "s", isUnique: true } as const;
 const order = { source: 7, sequence: 8 };
+const fromOutbox = { slot: "s", outboxOrder: order };
 const imported = { slot: "s", imported: { order, lookupKey: keyOf("k") } };
 const movedSlot = { name: "s", leftAtMs: 5 };
 const change = { op: "changeMessage", queue, message: 1 } as const;
@@ -360,7 +361,7 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   "sendJobs, from an outbox": encodeJobCommand({
     op: "sendJobs",
     queue,
-    messages: [{ slot: "s", outboxOrder: order, ...inTransit }],
+    messages: [{ ...fromOutbox, ...inTransit }],
   }),
 };
 

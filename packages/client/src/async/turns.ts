@@ -3,41 +3,67 @@
  * latest earlier turns for each of its keys. A turn is over only once its predecessors are, so an operation that gives
  * up early does not let later ones overtake earlier ones.
  */
-import { noop } from "./noop.ts";
 
-/** The position of one operation. Its owner must call `end`. */
+/** The position of one operation. Its owner must call `end`. A turn for which nothing waits creates no promise. */
 export class Turn {
   /** Later turns have higher numbers. */
   readonly number: number;
-  /** Resolves when all predecessors are over. */
-  readonly ready: Promise<unknown>;
-  /** Ends the turn. Further calls have no effect. */
-  end: () => void = noop;
-  readonly #over: Promise<void>;
-  #predecessors: readonly Turn[];
-  #isOver = false;
+  readonly #keys: readonly string[];
+  readonly #latest: Map<string, Turn>;
+  /** The predecessors that are not over yet. */
+  readonly #predecessors: Turn[] = [];
+  readonly #successors: Turn[] = [];
+  #ready: Promise<void> | undefined;
+  #onReady: (() => void) | undefined;
+  #hasEnded = false;
 
-  constructor(number: number, predecessors: readonly Turn[], onOver: () => void) {
+  /** `latest` has the latest turn of each key until that turn is over. */
+  constructor(number: number, keys: readonly string[], latest: Map<string, Turn>) {
     this.number = number;
-    this.#predecessors = predecessors;
-    this.ready = Promise.all(predecessors.map((each) => each.#over));
-    this.#over = new Promise<unknown>((resolve) => {
-      this.end = () => resolve(this.ready);
-    }).then(() => {
-      this.#isOver = true;
-      // A busy key would otherwise keep all of its turns in memory.
-      this.#predecessors = [];
-      onOver();
+    this.#keys = keys;
+    this.#latest = latest;
+    for (const key of keys) {
+      const predecessor = latest.get(key);
+      latest.set(key, this);
+      if (predecessor === undefined || predecessor === this) continue;
+      this.#predecessors.push(predecessor);
+      predecessor.#successors.push(this);
+    }
+  }
+
+  /** Resolves when all predecessors are over. */
+  get ready(): Promise<void> {
+    this.#ready ??= new Promise((resolve) => {
+      if (this.#predecessors.length === 0) resolve();
+      else this.#onReady = resolve;
     });
+    return this.#ready;
   }
 
   /** Whether a predecessor is not over yet, apart from the turns whose order the caller ensures in another way. */
   mustWait(except?: ReadonlySet<Turn>): boolean {
-    return this.#predecessors.some((each) => !each.#isOver && except?.has(each) !== true);
+    return this.#predecessors.some((each) => except?.has(each) !== true);
+  }
+
+  /** Ends the turn. Further calls have no effect. */
+  end(): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    if (this.#predecessors.length === 0) this.#handOver();
+    else void this.ready.then(() => this.#handOver());
+  }
+
+  #handOver(): void {
+    for (const key of this.#keys) if (this.#latest.get(key) === this) this.#latest.delete(key);
+    for (const next of this.#successors) {
+      next.#predecessors.splice(next.#predecessors.indexOf(this), 1);
+      if (next.#predecessors.length === 0) next.#onReady?.();
+    }
+    this.#successors.length = 0;
   }
 }
 
-/** Hands out turns. It keeps only the keys of turns that are not over. */
+/** Hands out turns. */
 export class Turns {
   readonly #latest = new Map<string, Turn>();
   #count = 0;
@@ -45,14 +71,7 @@ export class Turns {
   /** Returns undefined for an operation without keys, which never waits. */
   take(keys: readonly string[]): Turn | undefined {
     if (keys.length === 0) return undefined;
-    const predecessors = keys
-      .map((key) => this.#latest.get(key))
-      .filter((each) => each !== undefined);
     this.#count += 1;
-    const turn = new Turn(this.#count, predecessors, () => {
-      for (const key of keys) if (this.#latest.get(key) === turn) this.#latest.delete(key);
-    });
-    for (const key of keys) this.#latest.set(key, turn);
-    return turn;
+    return new Turn(this.#count, keys, this.#latest);
   }
 }

@@ -118,12 +118,10 @@ export function storeMessage(
   let dueAt = sentAt + (options.delayMs ?? queue.attributes.delayMs);
   if (options.groupKey !== undefined) readKey(options.groupKey, 0, groupKey);
   if (job !== undefined && job.slot !== "") {
-    if (core.rules.slotsKeepLaterSend) {
-      const sent = slotSendOf(core, message);
-      if (isOvertaken(core, queue, job.slot, sent))
-        return cancelOnArrival(core, queue, message, job);
-      job = { sent: sent.at < 0 ? { ...sent, at: 0 } : sent, ...job };
-    }
+    let sent = core.rules.slotsKeepLaterSend ? slotSendOf(core, message) : undefined;
+    if (sent !== undefined && isOvertaken(core, queue, job.slot, sent))
+      return cancelOnArrival(core, queue, message, job);
+    if (sent !== undefined && sent.at < 0) sent = { ...sent, at: 0 };
     const waiting = waitingInSlot(queue, job.slot);
     // A message that waits for a retry has already been delivered, so the maximum delay counts from this send.
     const isUntried = waiting !== undefined && waiting.page.receivesHere(waiting.slot) === 0;
@@ -131,7 +129,7 @@ export function storeMessage(
       (isUntried ? waiting.page.job(waiting.slot)?.firstSentAt : undefined) ?? sentAt;
     dueAt = Math.min(dueAt, firstSentAt + (options.maxDelayMs ?? Number.POSITIVE_INFINITY));
     dueAt = Math.max(dueAt, sentAt);
-    job = { ...job, firstSentAt: Math.max(0, firstSentAt), dueAt: Math.max(0, dueAt) };
+    job = { ...job, sent, firstSentAt: Math.max(0, firstSentAt), dueAt: Math.max(0, dueAt) };
     const order = options.imported?.order;
     if (order !== undefined)
       job = { ...job, movedSlot: { name: job.slot, leftAtMs: core.wall, order } };

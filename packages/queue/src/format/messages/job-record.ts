@@ -76,7 +76,7 @@ export interface Job {
   /** When the first of the sends that this message has replaced was applied. */
   readonly firstSentAt: number;
   /** From feature level 9, it is set until the message first leaves its slot. */
-  readonly sent?: SlotSend;
+  readonly sent: SlotSend | undefined;
   /** When a message that waits for the in-flight message of its slot is due. */
   readonly dueAt: number;
   readonly progress: string;
@@ -101,6 +101,7 @@ export const PLAIN_JOB: Job = {
   slot: "",
   movedSlot: undefined,
   firstSentAt: 0,
+  sent: undefined,
   dueAt: 0,
   progress: "",
   endsAs: undefined,
@@ -287,7 +288,7 @@ function decodeLastPart(reader: ByteReader): Pick<Job, "followUp" | "movedSlot" 
   return {
     followUp: tag === FOLLOW_UP ? decodeFollowUp(reader) : undefined,
     movedSlot: isMovedSlot ? decodeMovedSlot(reader, tag) : undefined,
-    ...(sent && { sent }),
+    sent,
   };
 }
 
