@@ -24,7 +24,8 @@ const SLOW_HOPS = 40;
 const STARTUP_MS = 8_000;
 const INSTANT = { from: 0, to: 0 };
 const MIB = 1_048_576;
-/** With these sizes, a program causes no checkpoint. See "Known differences" in docs/internals/equivalence.md. */
+/** Where nodes fail, checkpoints are frequent, so that a node which restarts during a program loads one. */
+const FREQUENT_CHECKPOINTS = { checkpointEveryBytes: 4_096 };
 const SIZES = {
   walSegmentBytes: 16 * MIB,
   checkpointEveryBytes: 64 * MIB,
@@ -63,7 +64,7 @@ export class Deployment {
         edges: layout.edges,
         network: { delayMs: INSTANT, lossPer10k: 0, duplicatePer10k: 0, reorder: false },
         disk: { readLatencyMs: INSTANT, writeLatencyMs: INSTANT, syncLatencyMs: INSTANT },
-        sizes: SIZES,
+        sizes: layout.hasFailures ? { ...SIZES, ...FREQUENT_CHECKPOINTS } : SIZES,
       },
       {
         config: { limits: "relaxed", sqsUrl: SQS_ORIGIN },

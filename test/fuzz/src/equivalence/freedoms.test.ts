@@ -75,3 +75,15 @@ test("the order of messages counts only within a message group of a FIFO queue",
   expect(labelsIn("q")).toEqual(["a1", "a2", "b1"]);
   expect(labelsIn("q.fifo")).toEqual(["a2", "a1", "b1"]);
 });
+
+test("only a cluster with restarts may forget why a message is gone, and it gives no other reason", () => {
+  const known = { text: "gone: its time to live ended" };
+  const unknown = {
+    text: "gone: it was deleted, its retention period expired, or it was never in this queue",
+  };
+  const restarts = { layout: FAILING };
+  expect(differenceOf(known, unknown, restarts)).toBeUndefined();
+  expect(differenceOf(known, unknown)).toBe("text");
+  expect(differenceOf(unknown, known, restarts)).toBe("text");
+  expect(differenceOf({ text: "finished: it expired" }, unknown, restarts)).toBe("text");
+});

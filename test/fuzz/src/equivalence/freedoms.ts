@@ -38,6 +38,9 @@ const FINISH_TIMES = /^(finishedAtMs|waitMs|runMs)$/;
 const AGE_ERROR_MS_MAX = 2_000;
 /** Covers the delays of the reference itself, and the engine's tick. */
 const SLACK_MS = 50;
+/** How an explanation begins if the replica does not know why a message is gone. */
+const UNKNOWN_FATE =
+  "gone: it was deleted, its retention period expired, or it was never in this queue";
 
 /** Returns the function that says whether a field may have different values on the reference and in a run. */
 export function toleranceOf({ layout, delayMs, mayHaveRetried }: RunConditions): Tolerance {
@@ -47,6 +50,7 @@ export function toleranceOf({ layout, delayMs, mayHaveRetried }: RunConditions):
     if (IDENTIFIERS.test(field) || field === "raftGroup") return typeof expected === typeof actual;
     if (ESTIMATES.test(field)) return isEstimate(field, actual);
     if (mayHaveRetried && omitsDuplicates(field, expected, actual)) return true;
+    if (layout.hasFailures && forgetsFate(field, expected, actual)) return true;
     if (typeof expected !== typeof actual) return false;
     const excess = Number(actual) - Number(expected);
     if (layout.hasPartitions && LATER_WITH_PARTITIONS.test(field) && excess > 0) return true;
@@ -89,6 +93,15 @@ function isEstimate(field: string, value: unknown): boolean {
 /** The retry of an executed send cannot tell which call stored a deduplication key, so it reports fewer duplicates. */
 function omitsDuplicates(field: string, expected: unknown, actual: unknown): boolean {
   return /^duplicates?$/.test(field) && Number(actual ?? 0) < Number(expected);
+}
+
+/** A replica that has loaded a checkpoint cannot explain why an earlier message is gone. */
+function forgetsFate(field: string, expected: unknown, actual: unknown): boolean {
+  return (
+    field === "text" &&
+    String(expected).startsWith("gone: ") &&
+    String(actual).startsWith(UNKNOWN_FATE)
+  );
 }
 
 function dependsOnAge(field: string, owner: Fields): boolean {
