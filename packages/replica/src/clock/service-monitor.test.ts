@@ -1,5 +1,5 @@
 /** Tests the outages that a leader must detect although its group has had a leader. */
-import { groupId, logIndex } from "@kqueuey/base";
+import { clusterTime, groupId, logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { ServiceMonitor } from "./service-monitor.ts";
 
@@ -7,6 +7,7 @@ import { ServiceMonitor } from "./service-monitor.ts";
 function inService() {
   const state = {
     appliedIndex: logIndex(0),
+    now: clusterTime(0),
     graceStartMs: 0,
     mayHaveWorkerLeases: true,
     isCurrent: true,
@@ -16,7 +17,7 @@ function inService() {
     machine: () => state,
     isMetadataCurrent: () => state.isCurrent,
   });
-  for (let ms = 0; ms <= 10_000; ms += 500) monitor.recordLeaderContact(ms);
+  for (let ms = 0; ms <= 10_000; ms += 500) monitor.recordLeaderContact(ms, ms);
   return { state, monitor };
 }
 
@@ -39,8 +40,15 @@ test.each([
 
 test("a leader starts the grace that its briefly resumed predecessor did not commit", () => {
   const { monitor } = inService();
-  monitor.recordLeaderContact(60_000);
+  monitor.recordLeaderContact(60_000, 60_000);
   expect(monitor.startsGrace(61_000, 61_000)).toBe(true);
+});
+
+test("a replica that was cut off alone starts no grace when it takes over", () => {
+  const { state, monitor } = inService();
+  state.now = clusterTime(59_900);
+  monitor.recordLeaderContact(60_000, 60_000);
+  expect(monitor.startsGrace(61_000, 61_000)).toBe(false);
 });
 
 test("a group without the leases of workers gets no grace", () => {

@@ -14,7 +14,7 @@ const GRACE_AGE_MS_MAX = 1_000;
 /** The collaborators of {@link ServiceMonitor}. */
 export interface ServiceMonitorDeps {
   readonly group: GroupId;
-  machine(): Pick<QueueMachine, "appliedIndex" | "graceStartMs" | "mayHaveWorkerLeases">;
+  machine(): Pick<QueueMachine, "appliedIndex" | "now" | "graceStartMs" | "mayHaveWorkerLeases">;
   /** Returns false while this node refuses calls to data groups. See metadata-lag.ts. */
   isMetadataCurrent(): boolean;
 }
@@ -32,10 +32,11 @@ export class ServiceMonitor {
   }
 
   /** Records a message from a leader that has committed an entry with its own time. */
-  recordLeaderContact(nowMs: number): void {
-    if (!this.#recordService(nowMs)) return;
-    // By now the leader has started a grace, or else only this replica was cut off.
-    if (nowMs - (this.#resumedAtMs ?? nowMs) > GAP_MS_MAX) this.#resumedAtMs = undefined;
+  recordLeaderContact(nowMs: number, clusterMs: number): void {
+    if (!this.#recordService(nowMs) || this.#resumedAtMs === undefined) return;
+    const hasRecentEntry = clusterMs - this.#deps.machine().now <= GRACE_AGE_MS_MAX;
+    // In both cases the leader has started a grace, or else only this replica was cut off.
+    if (hasRecentEntry || nowMs - this.#resumedAtMs > GAP_MS_MAX) this.#resumedAtMs = undefined;
   }
 
   /** Records a run of this replica as a ready leader. While commands are waiting, only a commit is proof of service. */

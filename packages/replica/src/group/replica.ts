@@ -349,7 +349,8 @@ export class Replica {
     }
     if (leaderTime !== undefined && message.term >= this.#role.term) {
       this.#clock.observeLeaderTime(leaderTime, message.term, nowMs);
-      if (this.#clock.isSynchronized) this.#service.recordLeaderContact(nowMs);
+      if (this.#clock.isSynchronized)
+        this.#service.recordLeaderContact(nowMs, this.#clock.now(nowMs));
     }
   }
 

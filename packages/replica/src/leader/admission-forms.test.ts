@@ -157,6 +157,8 @@ deliver, unique follow-up       8        STORAGE_FULL     direct
 deliver, imported               8        STORAGE_FULL     direct
 deliver, to another queue       8        STORAGE_FULL     direct
 settleShipment, slot conflict   8        admitted         direct
+complete, with predecessors     9        admitted         direct
+sendJobs, from an outbox        9        STORAGE_FULL     direct
 `;
 
 const LEVELS = Array.from({ length: LEVEL_MAX }, (_, index) => index + 1);
