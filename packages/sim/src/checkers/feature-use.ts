@@ -29,9 +29,7 @@ const FEATURES: Readonly<Record<string, Evidence>> = {
   ),
   "range tombstones": ({ rangeTombstones }) => rangeTombstones > 0,
   "earlier receipts": ({ rules }) => rules.earlierReceipts > 0,
-  "unclaimed last attempts": hasGrant(
-    ({ worker, end }) => worker?.isUnclaimed === true && end === "deadline",
-  ),
+  "last attempts of workers": hasGrant(({ worker }) => worker?.isLastAttempt === true),
   "lease graces": hasGrant(({ worker }) => (worker?.graces ?? 0) > 0),
   "batch keys": ({ executions }) =>
     [...executions].some(

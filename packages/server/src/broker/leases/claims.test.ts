@@ -1,6 +1,7 @@
 /** Tests claims and crashes between nodes, and that a cluster at feature level 8 ignores them. */
 import { must } from "@kqueuey/base";
-import { expect, test } from "vitest";
+import { hasWorkerFlags } from "@kqueuey/queue";
+import { expect, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { context } from "../../../test/partition-bench.ts";
 
@@ -52,3 +53,26 @@ test.each([8, 9])(
     }
   },
 );
+
+test("a claim is an ordinary extension if the leader cannot read it", async () => {
+  const bench = new JobBench({ nodes: 1, pinnedLevel: 8 });
+  await bench.create("q");
+  await bench.sendOne("q", "job");
+  const { receiptHandle } = await bench.receiveOne("q");
+  const { engine } = must(bench.cluster.nodes[0], "a node");
+  const call = engine.call.bind(engine);
+  // A truncated command fails the same validation as a flagged one does in release 1.1.0.
+  const calls = vi.spyOn(engine, "call").mockImplementation((group, request, done) => {
+    const isUnknown = request.kind === "command" && hasWorkerFlags(request.command);
+    return call(
+      group,
+      isUnknown ? { ...request, command: request.command.subarray(0, -1) } : request,
+      done,
+    );
+  });
+  const claim = { receiptHandle, visibilityTimeoutMs: 5_000, isClaim: true } as const;
+  expect(await bench.run((broker) => broker.extend(context(), "q", [claim]))).toMatchObject([
+    { effective: true },
+  ]);
+  expect(calls.mock.calls.filter(([, { kind }]) => kind === "command")).toHaveLength(2);
+});

@@ -8,6 +8,7 @@ import { anyMessage, type LabelledMessage, plainMessage } from "./arguments.ts";
 import type { Generator } from "./choices.ts";
 import { endRound, readAllQueues } from "./inspection.ts";
 import { complete, failOnce } from "./jobs.ts";
+import { loseWorker } from "./lost-worker.ts";
 import { drain, observeDelivery, receiveAll, release, send } from "./messages.ts";
 import { inOwnRound } from "./moves.ts";
 import { JOBS } from "./queue-roles.ts";
@@ -79,6 +80,7 @@ export const SCENARIO_GENERATORS = {
       // What a worker prefetches counts against a rate, and depends on how the responses divide the messages.
       return [
         setAttributes(name, { limit: null, groupLimit: null }),
+        loseWorker(name),
         work(name, next),
         readAllQueues(),
       ];

@@ -1,0 +1,41 @@
+/** Generates the calls of a worker that is lost while it holds leases, which a real worker cannot be made to do. */
+import type { ReceivedMessage } from "../../../../../packages/server/src/broker/broker.ts";
+import { CallAborter } from "../../../../../packages/server/src/broker/call-signal.ts";
+import { inPromisedOrder } from "../freedoms.ts";
+import { callText, type Step, step } from "../step.ts";
+import { DURATIONS } from "../timing.ts";
+
+const LEASE = { visibilityTimeoutMs: DURATIONS.lease[0] };
+const OPTIONS = { maxMessages: 1_000, waitMs: 0, claimsLastAttempts: true, ...LEASE };
+
+/** A step that receives all messages as a worker, claims those whose body ends in an odd byte, and lets all expire. */
+export function loseWorker(queue: string): Step {
+  return step(callText("loseWorker", queue), async ({ deployment, node }) => {
+    // These calls bypass the client, so nothing would retry them.
+    await deployment.avoidFailures();
+    const context = { principal: "anonymous", signal: new CallAborter() };
+    const observed = [];
+    for (;;) {
+      const delivery = await deployment.operation(node, "receive")(context, queue, OPTIONS);
+      const { messages, requiresClaims, lastAttempts, suspects } = delivery;
+      for (const [at, { body, groupId, receiveCount }] of messages.entries()) {
+        const marks = [lastAttempts, suspects].map((indexes) => indexes?.includes(at) === true);
+        // The messages of a schedule share their body, so the label includes everything that is compared.
+        observed.push({
+          label: [Buffer.from(body).toString(), receiveCount, requiresClaims, ...marks].join(),
+          groupId,
+        });
+      }
+      const claims = messages
+        .filter(isClaimed)
+        .map(({ receiptHandle }) => ({ receiptHandle, isClaim: true as const, ...LEASE }));
+      delivery.written();
+      if (messages.length === 0) return inPromisedOrder(queue, observed);
+      if (claims.length > 0) await deployment.operation(node, "extend")(context, queue, claims);
+    }
+  });
+}
+
+function isClaimed({ body }: ReceivedMessage): boolean {
+  return (body.at(-1) ?? 0) % 2 === 1;
+}
