@@ -284,7 +284,12 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
     let preparing: Promise<unknown> = Promise.resolve();
     const preparingReceiver: WorkerDeps["receiver"] = {
       receive: (options, poll) => {
-        const messages = receiver.receive(options, poll).then(prepare);
+        const messages = receiver.receive(options, poll).then(async (received) => {
+          // The renewal thread must not return the messages if their validation blocks.
+          received[0]?.grant?.endPoll?.();
+          await prepare(received.filter(({ needsClaim }) => !needsClaim));
+          return received;
+        });
         // Discard the results, or this promise chain would retain every message ever received.
         preparing = Promise.all([preparing, messages.catch(noop)]).then(noop);
         return messages;
@@ -292,7 +297,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
       // Also wait for messages that are still being validated and have not reached the worker yet.
       drained: async () => void (await Promise.all([receiver.drained(), preparing])),
     };
-    return { ...others, receiver: preparingReceiver };
+    return { ...others, receiver: preparingReceiver, prepare };
   }
 
   /**

@@ -14,9 +14,10 @@ const client = createClient({ endpoints: [process.argv[1]] });
 const queue = client.queue(process.argv[2]);
 // These leases outlast the test, so any redelivered message was returned explicitly.
 const options = { visibilityTimeoutMs: 3_600_000 };
+const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 const blockForever = () => {
   writeSync(1, "blocked");
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+  block();
 };
 `;
 
@@ -106,3 +107,44 @@ test("an exiting process acknowledges the jobs that it has finished", async () =
   const { messages } = await client.peekMessages(queue.name, { state: "all" });
   expect(messages.map(({ text }) => text)).toEqual(["exit"]);
 });
+
+test("an exiting process sends the follow-up messages of the jobs that it has finished", async () => {
+  const { queue, run, expectJobs } = await start("chained", { attempts: 2 });
+  await queue.sendBatch(["first", "exit"]);
+  const child = run(`queue.work(async ({ text }, { send }) => {
+    if (text === "first") return send(queue, { body: "next", slot: "s" });
+    for (let turn = 0; turn < 20; turn++) await null;
+    process.exit(1);
+  }, options);`);
+  await once(child, "close");
+  await expectJobs(["exit 2", "next 1"]);
+});
+
+test.each(["uncaughtException", "unhandledRejection"])(
+  "a crash uses the last attempt although the handler of %s stops the worker",
+  async (event) => {
+    const { queue, run } = await start(event, { attempts: 1 });
+    const { messageId } = await queue.send({ body: "poison", keepResultMs: 600_000 });
+    const child =
+      run(`const worker = queue.work(() => new Promise(() => void Promise.reject(new Error("a bug"))), options);
+    process.on("${event}", () => {
+      void worker.stop();
+      process.exit(1);
+    });`);
+    await once(child, "close");
+    expect(await queue.result(messageId)).toMatchObject({ status: "dead" });
+  },
+);
+
+test.each([1, 3])(
+  "a process that keeps blocking still runs jobs (attempts: %i)",
+  async (attempts) => {
+    const { client, queue, run } = await start(`busy-${attempts}`, { attempts });
+    await queue.sendBatch(["start", "a", "b"]);
+    run(`const compute = () => setImmediate(() => compute(block(1_500)));
+  queue.work(({ text }) => void (text === "start" && compute()), { ...options, concurrency: 1, prefetch: 0 });`);
+    await expect
+      .poll(() => client.describeQueue(queue.name))
+      .toMatchObject({ available: 0, inFlight: 0 });
+  },
+);

@@ -12,6 +12,7 @@ import type {
 } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
 import { offers } from "../compatibility/feature-levels.ts";
+import type { CompletionRequest } from "../follow-ups/completion.ts";
 import type { LeaseHolder } from "../rpc/call.ts";
 import type { SharedCalls } from "../rpc/shared-calls.ts";
 import { withDeadline } from "../rpc/with-deadline.ts";
@@ -84,6 +85,7 @@ export class DeliveredMessage implements Message, Leased {
   isSuspect = false;
   readonly #grant: Grant | undefined;
   #ending: LeaseEnding | undefined;
+  #completion: CompletionRequest | undefined;
   /** Private, so that cloning a message does not try to clone this callback. */
   #onSettled: (isDeleted: boolean) => void = noop;
 
@@ -113,6 +115,14 @@ export class DeliveredMessage implements Message, Leased {
 
   set ending(ending: LeaseEnding | undefined) {
     this.#ending = ending;
+  }
+
+  get completion(): CompletionRequest | undefined {
+    return this.#completion;
+  }
+
+  set completion(completion: CompletionRequest | undefined) {
+    this.#completion = completion;
   }
 
   get batch(): LeaseBatch | undefined {

@@ -3,6 +3,7 @@
  * for which a received message is hidden from other consumers. A message that is finished before its first renewal
  * costs only one array slot.
  */
+import type { CompletionRequest } from "../follow-ups/completion.ts";
 import type { EndSharedCall } from "../rpc/shared-calls.ts";
 import type { LeaseEnding, ReceiptRef } from "./receipt-operation.ts";
 
@@ -35,6 +36,8 @@ export interface Leased {
   readonly settled: boolean;
   /** The tombstone or release that a worker has requested. The lease is renewed until the cluster has responded. */
   readonly ending?: LeaseEnding | undefined;
+  /** The completion that a worker has requested instead. */
+  readonly completion?: CompletionRequest | undefined;
   readonly isLastAttempt?: boolean | undefined;
   readonly grant?: Grant | undefined;
 }
@@ -47,8 +50,8 @@ export interface LeasePolicy {
   readonly marginMs: number;
   /** Whether a release at process exit lets the queue's retry policy choose the delay. */
   readonly usesRetryPolicy?: boolean;
-  /** Whether the worker has begun a graceful shutdown. */
-  readonly isStopping?: (() => boolean) | undefined;
+  /** Returns how long ago the worker began a graceful shutdown, if it has. */
+  readonly stoppingMs?: (() => number | undefined) | undefined;
   /** The renewal thread has returned a message that had not started. */
   returned?(message: Leased): void;
   /** A node reported that the lease has ended. */

@@ -38,9 +38,14 @@ export type Pacing = "limited" | "prioritized" | "free";
 export interface WorkerPoll {
   /** Forces a separate call, for a worker that wants several concurrent polls. */
   readonly isUnshared: boolean;
-  /** Whether the worker claims last attempts. If not, the poll is an ordinary receive. */
-  readonly claims: boolean;
+  readonly kind: PollKind;
 }
+
+/**
+ * An `ordinary` poll is like any receive. The caller of the other kinds claims last attempts, and the renewal thread
+ * cancels a `returnable` poll if the main thread blocks.
+ */
+export type PollKind = "ordinary" | "claiming" | "returnable";
 
 /** Implements `receive` for one queue. */
 export class Receiver {
@@ -48,7 +53,7 @@ export class Receiver {
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
   readonly #worker: string;
-  /** Shared polls by visibility timeout, and by whether their callers claim last attempts. */
+  /** Shared polls by visibility timeout and kind. */
   readonly #shared = new Map<string, SharedPolls>();
   readonly #abandoned: AbandonedReceives;
   /** The length of the latest lease that was granted with the queue's visibility timeout. */
@@ -64,20 +69,19 @@ export class Receiver {
   }
 
   receive(options: ReceiveOptions, poll?: WorkerPoll): Promise<DeliveredMessage[]> {
-    const claims = poll?.claims === true;
-    if (poll?.isUnshared === true) return this.#receive(options, claims);
+    const kind = poll?.kind ?? "ordinary";
+    if (poll?.isUnshared === true) return this.#receive(options, kind);
     const { maxMessages = 1, waitMs = 0, maxBytes, attemptId, visibilityTimeoutMs } = options;
     // FIFO receives are never shared, because one response could give messages of the same group to two callers.
     const isPlain = maxBytes === undefined && attemptId === undefined;
-    if (!isPlain || isFifoQueueName(this.#context.queue))
-      return this.#receiveAlone(options, claims);
+    if (!isPlain || isFifoQueueName(this.#context.queue)) return this.#receiveAlone(options, kind);
     if (!isShareable(maxMessages, 1, RELAXED_LIMITS.batchEntries.max / 10)) {
-      return this.#receiveAlone(options, claims);
+      return this.#receiveAlone(options, kind);
     }
     if (!isShareable(waitMs, 1, RELAXED_LIMITS.receiveWaitMs.max))
-      return this.#receive(options, claims);
+      return this.#receive(options, kind);
     const { signal, timeoutMs } = options;
-    return this.#sharedWith(visibilityTimeoutMs, claims).poll(
+    return this.#sharedWith(visibilityTimeoutMs, kind).poll(
       { maxMessages, waitMs },
       { signal, timeoutMs },
     );
@@ -96,8 +100,8 @@ export class Receiver {
     return this.#abandoned.drained();
   }
 
-  #sharedWith(visibilityTimeoutMs: number | undefined, claims: boolean): SharedPolls {
-    const key = `${visibilityTimeoutMs} ${claims}`;
+  #sharedWith(visibilityTimeoutMs: number | undefined, kind: PollKind): SharedPolls {
+    const key = `${visibilityTimeoutMs} ${kind}`;
     let shared = this.#shared.get(key);
     if (shared === undefined) {
       // A program that keeps using new timeouts gains nothing from this cache.
@@ -105,7 +109,7 @@ export class Receiver {
       shared = new SharedPolls({
         timers: this.#context.timers,
         receive: (request, signal) =>
-          this.#receive({ visibilityTimeoutMs, signal, ...request }, claims),
+          this.#receive({ visibilityTimeoutMs, signal, ...request }, kind),
         releaseUnprocessed: (messages) => this.#abandoned.release(messages),
       });
       this.#shared.set(key, shared);
@@ -114,22 +118,22 @@ export class Receiver {
   }
 
   /** A retry is empty at once if the leases of the lost response have ended. A new call then waits for the rest. */
-  async #receiveAlone(options: ReceiveOptions, claims: boolean): Promise<DeliveredMessage[]> {
+  async #receiveAlone(options: ReceiveOptions, kind: PollKind): Promise<DeliveredMessage[]> {
     const { timers } = this.#context;
     const startedMs = timers.nowMs();
     const response = { wasLost: false };
-    const messages = await this.#receive(options, claims, response);
+    const messages = await this.#receive(options, kind, response);
     if (messages.length > 0 || !response.wasLost) return messages;
     const elapsedMs = Math.ceil(timers.nowMs() - startedMs);
     const { waitMs = 0, timeoutMs } = options;
     if (elapsedMs >= Math.min(waitMs, timeoutMs ?? waitMs)) return messages;
     const rest = { waitMs: waitMs - elapsedMs, timeoutMs: timeoutMs && timeoutMs - elapsedMs };
-    return this.#receiveAlone({ ...options, ...rest }, claims);
+    return this.#receiveAlone({ ...options, ...rest }, kind);
   }
 
   #receive(
     options: ReceiveOptions,
-    claims: boolean,
+    kind: PollKind,
     response?: { wasLost: boolean },
   ): Promise<DeliveredMessage[]> {
     const { queue, timers } = this.#context;
@@ -139,7 +143,7 @@ export class Receiver {
     // Recomputed for each attempt. It stays at least 1 ms, because 0 would turn a long poll into a short poll.
     const waitLeft = () =>
       waitMs && Math.min(waitMs, Math.max(1, Math.ceil(endsMs - timers.nowMs())));
-    const request = this.#requestOf(options, claims);
+    const request = this.#requestOf(options, kind !== "ordinary");
     // The queue's default wait time is unknown here, so assume the maximum.
     const longestMs = (waitMs ?? RELAXED_LIMITS.receiveWaitMs.max) + TRANSIT_MS;
     let lostAtMs: number | undefined;
@@ -158,7 +162,7 @@ export class Receiver {
         request.firstAttempt = true;
         lostAtMs = undefined;
         call.partitionKey = request.requestId;
-        if (claims) endPoll = this.#share(request);
+        if (kind === "returnable") endPoll = this.#share(request);
       },
       // Whether the long poll may be cancelled and sent again later, to let another poll run. It may not if it has an
       // attempt id, because the second request would get the same messages that the cancelled request is releasing.

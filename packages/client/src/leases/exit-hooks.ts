@@ -7,7 +7,23 @@
  */
 import { isMainThread } from "node:worker_threads";
 
+/** Why a process exits: soon after an uncaught exception, with another failing exit code, or on purpose. */
+export type ExitCause = "exception" | "failure" | "success";
+
+/** An application may handle an uncaught exception by shutting down, which takes up to this long. */
+const EXCEPTION_AGE_MS_MAX = 60_000;
+/** A process that ends because of a signal conventionally adds the signal's number to this exit code. */
+const SIGNAL_EXIT_CODE = 128;
+
 const hooks = new Set<() => void>();
+let exceptionMs = Number.NEGATIVE_INFINITY;
+
+/** Returns the cause of the exit that is in progress. */
+export function exitCause(): ExitCause {
+  if (performance.now() - exceptionMs < EXCEPTION_AGE_MS_MAX) return "exception";
+  const code = Number(process.exitCode ?? 0);
+  return code === 0 || code > SIGNAL_EXIT_CODE ? "success" : "failure";
+}
 
 /** Registers a synchronous callback, which runs at most once. */
 export function addExitHook(hook: () => void): void {
@@ -23,12 +39,17 @@ export function removeExitHook(hook: () => void): void {
 function setListeners(change: "on" | "off"): void {
   const emitter: NodeJS.EventEmitter = process;
   emitter[change]("exit", runHooks);
+  emitter[change]("uncaughtExceptionMonitor", recordException);
   const scope = denoScope();
   if (scope === undefined) return;
   emitter[change]("uncaughtExceptionMonitor", onDenoRejection);
   const method = change === "on" ? "addEventListener" : "removeEventListener";
   scope[method]("unload", runHooks);
   scope[method]("error", onDenoError);
+}
+
+function recordException(): void {
+  exceptionMs = performance.now();
 }
 
 function runHooks(): void {

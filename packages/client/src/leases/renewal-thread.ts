@@ -309,7 +309,11 @@ export class RenewalThread {
         ca,
         usesTls: this.#deps.urls().some((url) => url.startsWith("wss:")),
         failed: (error) => this.#fail(error),
-        exitCalls: () => exitCallsOf([...this.#batches.values()].flatMap((batch) => batch.held())),
+        exitCalls: (cause = "success") =>
+          exitCallsOf(
+            [...this.#batches.values()].flatMap((batch) => batch.held()),
+            cause,
+          ),
       });
       this.#addressesDueMs = Number.NEGATIVE_INFINITY;
       this.#thread = { link, ring, marks, heartbeat: new Int32Array(heartbeat) };

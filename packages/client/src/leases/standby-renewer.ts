@@ -172,11 +172,11 @@ export class StandbyRenewer {
   async #exit(calls: readonly ExitCall[]): Promise<void> {
     this.#batches.clear();
     await this.#takeover.cancelPolls(EXIT_POLL_TIMEOUT_MS);
-    await Promise.all(
-      calls.map(({ method, request }) =>
-        this.#calls.call(method, request, EXIT_REQUEST_TIMEOUT_MS),
-      ),
-    );
+    const send = ({ method, request }: ExitCall) =>
+      this.#calls.call(method, request, EXIT_REQUEST_TIMEOUT_MS);
+    const unordered = calls.filter(({ isOrdered }) => isOrdered !== true).map(send);
+    for (const call of calls) if (call.isOrdered === true) await send(call);
+    await Promise.all(unordered);
     this.#ports.exited();
   }
 

@@ -4,7 +4,7 @@ import tls from "node:tls";
 import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
 import type { Transport } from "../api/transport.ts";
 import { LEASE_THREAD } from "../gen/lease-thread.ts";
-import { addExitHook, removeExitHook } from "./exit-hooks.ts";
+import { addExitHook, type ExitCause, exitCause, removeExitHook } from "./exit-hooks.ts";
 import type { ThreadData } from "./renewal-thread-main.ts";
 import type { ExitCall, FromThread, ThreadMemory, ToThread } from "./thread-messages.ts";
 import { hrtimeMs } from "./thread-time.ts";
@@ -15,7 +15,7 @@ export interface ThreadStart extends Pick<ThreadData, "authorization" | "ca"> {
   readonly usesTls: boolean;
   failed(error: unknown): void;
   /** Returns the calls that the thread must make before the process exits. */
-  exitCalls(): readonly ExitCall[];
+  exitCalls(cause?: ExitCause): readonly ExitCall[];
 }
 
 /** The main thread's end of the channel to a running thread. */
@@ -30,7 +30,7 @@ export interface ThreadLink {
 export interface ThreadHost {
   /** Reads the clock that the threads share. */
   sharedMs(): number;
-  /** Starts a timer on the main thread that does not keep the process alive, and returns the function that cancels it. */
+  /** Starts a timer on the main thread that does not keep the process alive. The returned function cancels it. */
   schedule(delayMs: number, run: () => void): () => void;
   /** Runs a `StandbyRenewer`. It throws if no thread can be started. */
   start(thread: ThreadStart): ThreadLink;
@@ -88,7 +88,7 @@ function startWorker({ usesTls, failed, exitCalls, ...data }: ThreadStart): Thre
   const post = (message: ToThread): void => port1.postMessage({ ...message, sentMs: hrtimeMs() });
   // No asynchronous code runs on the main thread at exit, so it blocks while the renewal thread makes the calls.
   const onExit = (): void => {
-    const exit = exitCalls();
+    const exit = exitCalls(exitCause());
     if (exit.length === 0) return;
     post({ exit });
     const wakeFlag = new Int32Array(workerData.wakeFlag);

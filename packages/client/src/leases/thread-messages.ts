@@ -67,9 +67,11 @@ export interface ToThread {
   readonly exit?: readonly ExitCall[];
 }
 
-/** A call that ends leases, with its request in the JSON encoding. */
+/** A call that ends leases, with its request as protobuf bytes or in the JSON encoding. */
 export interface ExitCall {
-  readonly method: "Tombstone" | "Release";
+  readonly method: "Tombstone" | "Release" | "Complete";
+  /** Whether the call must wait for the earlier calls that have this flag. */
+  readonly isOrdered?: boolean;
   readonly request: object;
 }
 

@@ -123,8 +123,8 @@ export class ActiveHandlers {
   }
 
   /**
-   * Counts the handlers that occupy a slot. Up to `settlingMax` settling ones do not. Nor does a finished one whose lease
-   * has lapsed, or an unavailable partition would keep the worker from serving the others.
+   * Counts the handlers that occupy a slot. Up to `settlingMax` settling ones do not. Nor does a finished one whose
+   * lease has lapsed, or an unavailable partition would keep the worker from serving the others.
    */
   occupiedSlots(settlingMax: number, lapsed: LeaseManager["lapsed"]): number {
     if (lapsed.size === 0) return this.size - Math.min(this.#settling, settlingMax);

@@ -157,6 +157,7 @@ export class HandlerOutputs {
           result,
           followUps: followUps === undefined ? [] : await followUps.all(),
         };
+        message.completion = request;
         const outcome = this.#deps.receipts.completions.complete(request);
         const isSmall = (followUps?.bytes ?? 0) <= SMALL_OUTPUT_BYTES_MAX;
         const isAwaited = message.keepsResult && this.#deps.renewalThread !== undefined;

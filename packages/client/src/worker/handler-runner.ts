@@ -231,8 +231,8 @@ export class HandlerRunner {
   }
 
   /**
-   * Returns a job whose handler was aborted because its lease had lapsed. The cluster accepts a postponement only if the
-   * lease is still in force, so the job uses no attempt after an outage, but does if only this worker was cut off.
+   * Returns a job whose handler was aborted because its lease had lapsed. The cluster accepts a postponement only if
+   * the lease is still in force, so the job uses no attempt after an outage, but does if only this worker was cut off.
    */
   returnLapsed(message: DeliveredMessage, ms: number): void {
     if (

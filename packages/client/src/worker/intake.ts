@@ -15,6 +15,7 @@ import type { OverdueHandlers } from "./overdue-handlers.ts";
 import type { PrefetchTuner } from "./prefetch.ts";
 import { hasExpired, type PrefetchBuffer } from "./prefetch-buffer.ts";
 import type { Releaser } from "./releaser.ts";
+import type { Starvation } from "./starvation.ts";
 import type { WorkerSettings } from "./worker-settings.ts";
 
 interface IntakeDeps {
@@ -25,6 +26,7 @@ interface IntakeDeps {
   readonly overdue: OverdueHandlers;
   readonly leases: LeaseManager;
   readonly releaser: Releaser;
+  readonly starvation: Starvation;
   readonly deadLetters: DeadLetters;
   /** Set for FIFO queues only. */
   readonly groups: GroupSequencer | undefined;
@@ -89,7 +91,8 @@ export class Intake {
       this.#deps.pacing() === "limited" &&
       waiting.length <= free &&
       (groups?.blocked ?? 0) === 0;
-    leases.track(kept, this.#deps.settings.visibilityTimeoutMs, !keepsTokens);
+    const isReturnable = !keepsTokens && !this.#deps.starvation.isStarved;
+    leases.track(kept, this.#deps.settings.visibilityTimeoutMs, isReturnable);
     if (!keepsTokens) waiting.limitWait(kept, nowMs);
   }
 

@@ -83,6 +83,28 @@ describe.each(QUEUE_KINDS)("in a %s queue", (kind) => {
   );
 });
 
+test("a job that kills its process during its validation uses its last attempt", async () => {
+  const { kq, client, queue, deadLetters } = await startKindOfQueue("standard", 3);
+  await queue.sendBatch([{ data: "healthy" }, { data: "poison" }]);
+  const handled: unknown[] = [];
+  const start = (): void => {
+    const { client: own, kill } = startProcess(kq);
+    const validate = (value: unknown) => {
+      if (value !== "poison") return { value: "validated" };
+      start();
+      return kill();
+    };
+    const schema = { "~standard": { version: 1, vendor: "test", validate } } as const;
+    own
+      .queue(queue.name, { schema })
+      .work(({ data }) => void handled.push(data), { onError: noop });
+  };
+  start();
+  await kq.advance("3m");
+  expect(await textsIn(client, queue.name)).toEqual([]);
+  expect([handled, await deadLetters()]).toEqual([["validated"], 1]);
+});
+
 test("a worker that is cut off from a healthy cluster uses the attempt of its running job", async () => {
   const { kq, queue } = await startJobCluster({ attempts: 5, visibilityTimeoutMs: 5_000 });
   const { client, state, cutOff } = startProcess(kq);

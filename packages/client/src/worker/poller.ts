@@ -15,7 +15,7 @@ import { reusableAbortController } from "../async/abort-listeners.ts";
 import { ArrivalRate } from "../async/arrival-rate.ts";
 import { noop } from "../async/noop.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
-import type { Pacing, Receiver } from "../consumer/receiver.ts";
+import type { Pacing, PollKind, Receiver } from "../consumer/receiver.ts";
 import type { LeaseManagerDeps } from "../leases/lease-manager.ts";
 import type { BatchCollector } from "./batches/batch-collector.ts";
 import { GROUP_POLLS_MAX, type GroupPrefetch } from "./group-prefetch.ts";
@@ -50,8 +50,7 @@ interface PollTarget {
   isSuspended(): boolean;
   waiting(): number;
   hasLastAttempt(): boolean;
-  /** Whether the worker claims last attempts. */
-  claims(): boolean;
+  pollKind(): PollKind;
   firstLeaseMs(): number | undefined;
   deliver(messages: readonly DeliveredMessage[], requested: number): void;
   failed(error: unknown): void;
@@ -195,7 +194,7 @@ export class Poller {
     const startedMs = timers.nowMs();
     const messages = receiver.receive(options, {
       isUnshared: this.#polls > 0,
-      claims: worker.claims(),
+      kind: worker.pollKind(),
     });
     this.#polls += 1;
     this.#requested += maxMessages;

@@ -31,6 +31,7 @@ interface ShutdownDeps {
 export class Shutdown {
   readonly #deps: ShutdownDeps;
   #state: "running" | "awaiting-poll" | "awaiting-handlers" | "ended" = "running";
+  #begunMs: number | undefined;
   #cancelTimers: readonly (() => void)[] = [];
 
   constructor(deps: ShutdownDeps) {
@@ -39,6 +40,11 @@ export class Shutdown {
 
   get hasBegun(): boolean {
     return this.#state !== "running";
+  }
+
+  /** How long ago the shutdown began, or undefined if it has not. */
+  get elapsedMs(): number | undefined {
+    return this.#begunMs === undefined ? undefined : this.#deps.timers.nowMs() - this.#begunMs;
   }
 
   get hasEnded(): boolean {
@@ -52,6 +58,7 @@ export class Shutdown {
     const graceMs = Math.min(ABORT_GRACE_MS, timeoutMs / 10);
     const text = `the worker is stopping and stopTimeoutMs (${timeoutMs} ms) has almost elapsed`;
     this.#state = "awaiting-poll";
+    this.#begunMs = timers.nowMs();
     this.#cancelTimers = [
       timers.schedule(Math.min(LAST_POLL_MS, timeoutMs), this.#onDrained),
       timers.schedule(timeoutMs - graceMs, () =>

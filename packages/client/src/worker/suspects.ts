@@ -8,9 +8,12 @@
 import type { Timers } from "../api/transport.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 
-/** The bounds of the delay of a suspect that must wait, before jitter. It is half the age of the current turn. */
+/**
+ * The bounds of the delay of a suspect that must wait, before jitter. It is half the age of the current turn, because
+ * every redelivery counts against the queue's rate limit.
+ */
 const DELAY_MIN_MS = 500;
-const DELAY_MAX_MS = 20_000;
+const DELAY_MAX_MS = 200_000;
 
 interface SuspectDeps {
   readonly timers: Timers;
@@ -26,7 +29,7 @@ interface Turn {
   readonly worker: SuspectDeps;
 }
 
-/** The latest turn of each process. All clients of a process share their timers, and a simulated process has its own. */
+/** The latest turn of each process. The clients of a process share their timers, also in the simulator. */
 const turns = new WeakMap<Timers, Turn>();
 
 /** Gives a suspect the turn and returns 0, or returns how long it must be postponed. */

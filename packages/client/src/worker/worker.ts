@@ -35,7 +35,7 @@ import { ActiveHandler, ActiveHandlers } from "./active-handlers.ts";
 import { BatchCollector } from "./batches/batch-collector.ts";
 import type { BatchDefinition } from "./batches/batch-handler.ts";
 import type { InFlightLimitsDeps } from "./batches/in-flight-limits.ts";
-import { Claims } from "./claims.ts";
+import { Claims, type ClaimsDeps } from "./claims.ts";
 import type { DeadLetters } from "./dead-letters.ts";
 import { FailurePolicy } from "./failure-policy.ts";
 import { GroupPrefetch } from "./group-prefetch.ts";
@@ -52,10 +52,15 @@ import { PrefetchBuffer } from "./prefetch-buffer.ts";
 import { Releaser } from "./releaser.ts";
 import { Settlements } from "./settlements.ts";
 import { Shutdown } from "./shutdown.ts";
+import { Starvation } from "./starvation.ts";
 import { settingsOf, type WorkerSettings } from "./worker-settings.ts";
 
 /** The collaborators of a worker. */
-export interface WorkerDeps extends LeaseManagerDeps, HandlerOutputsDeps, InFlightLimitsDeps {
+export interface WorkerDeps
+  extends LeaseManagerDeps,
+    HandlerOutputsDeps,
+    InFlightLimitsDeps,
+    ClaimsDeps {
   readonly queue: string;
   readonly receipts: Receipts;
   readonly receiver: Pick<Receiver, "receive" | "drained">;
@@ -82,6 +87,7 @@ export class QueueWorker implements WorkerHandle {
   readonly #running = new ActiveHandlers();
   readonly #overdue: OverdueHandlers;
   readonly #claims: Claims;
+  readonly #starvation: Starvation;
   readonly #intake: Intake;
   readonly #starter: JobStarter;
   readonly #context = new CallerContext();
@@ -123,7 +129,8 @@ export class QueueWorker implements WorkerHandle {
       isFull: () => this.#occupiedSlots >= concurrency,
       abandoned: (running) => this.#onAbandoned(running),
     });
-    this.#claims = new Claims(deps.receipts, report);
+    this.#claims = new Claims(deps, this.#leases, report);
+    this.#starvation = new Starvation(deps.timers);
     this.#failurePolicy = new FailurePolicy(
       { ...this.#settings, shared },
       this.#context,
@@ -197,8 +204,11 @@ export class QueueWorker implements WorkerHandle {
     return new LeaseManager(this.#deps, (message, error) => this.#onLeaseLost(message, error), {
       worker: {
         handlerTimeoutMs: this.#settings.handlerTimeoutMs,
-        isStopping: () => this.#shutdown.hasBegun,
-        returned: (message) => this.#giveUpUnstarted(message),
+        stoppingMs: () => this.#shutdown.elapsedMs,
+        returned: (message) => {
+          this.#starvation.recordLoss();
+          this.#giveUpUnstarted(message);
+        },
         readQueueTimeoutMs: async () =>
           (await this.#deps.describe()).attributes.visibilityTimeoutMs,
       },
@@ -236,6 +246,7 @@ export class QueueWorker implements WorkerHandle {
       settings: this.#settings,
       waiting: this.#waiting,
       running: this.#running,
+      starvation: this.#starvation,
       overdue: this.#overdue,
       leases: this.#leases,
       releaser: this.#releaser,
@@ -307,6 +318,7 @@ export class QueueWorker implements WorkerHandle {
       groups: this.#groups,
       releaser: this.#releaser,
       runner: this.#runner,
+      starvation: this.#starvation,
       claims: this.#claims,
       failurePolicy: this.#failurePolicy,
       isSuspended: () => this.#isSuspended,
@@ -329,7 +341,10 @@ export class QueueWorker implements WorkerHandle {
       isSuspended: () => this.#isPaused || this.#overdue.isStuck,
       waiting: () => this.#waiting.length,
       hasLastAttempt: () => this.#intake.hasLastAttempt,
-      claims: () => this.#claims.isAllowed,
+      pollKind: () => {
+        if (!this.#claims.isAllowed) return "ordinary";
+        return this.#starvation.isStarved ? "claiming" : "returnable";
+      },
       firstLeaseMs: () => this.#leases.firstLeaseMs,
       deliver: (messages, requested) => this.#deliver(messages, requested),
       failed: (error) => this.#pollFailed(error),
@@ -357,6 +372,7 @@ export class QueueWorker implements WorkerHandle {
   #deliver(messages: readonly DeliveredMessage[], requested: number): void {
     for (const message of messages) message.holder = this.#shutdown;
     const isTakenOver = messages[0]?.grant?.endPoll?.() === true;
+    if (isTakenOver) this.#starvation.recordLoss();
     if (this.#isSuspended || isTakenOver) {
       for (const message of messages) this.#releaser.releaseUnprocessed(message);
       this.#shutdown.endIfIdle();
@@ -396,7 +412,7 @@ export class QueueWorker implements WorkerHandle {
     this.#report(error, running.message);
   }
 
-  /** A lease counts as lost shortly before it expires, and an outage extends it, so a release may still save the attempt. */
+  /** A lease counts as lost before it expires, and an outage extends it, so a release may still save the attempt. */
   #giveUpUnstarted(message: Leased): void {
     if (message instanceof DeliveredMessage && !message.isStarted && !message.settled) {
       this.#starter.forget(message);
@@ -470,6 +486,7 @@ export class QueueWorker implements WorkerHandle {
   #startHandler(message: DeliveredMessage, nowMs: number): void {
     const running = new ActiveHandler(message, this.#leases, this.#outputs, nowMs);
     this.#running.add(running);
+    this.#starvation.recordStart();
     message.isStarted = true;
     if (this.#groups !== undefined) {
       message.whenSettled((isDeleted) => this.#advanceGroup(message, isDeleted));

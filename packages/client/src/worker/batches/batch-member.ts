@@ -15,8 +15,6 @@ export class BatchMember extends ActiveHandler {
   isOnHold = false;
   /** Aborts the call that has this message. */
   abortCall: (reason: KQueueyError) => void = noop;
-  /** The error from the queue's schema. Without a schema, `dataError` appears only when a handler reads the data. */
-  readonly schemaError: KQueueyError | undefined = this.message.dataError;
   /** Resolves when the message has been acknowledged, or released by the handler, to whether it was deleted. */
   readonly deleted: Promise<boolean> = new Promise((resolve) => this.message.whenSettled(resolve));
   #resolveEnded: () => void = noop;

@@ -15,6 +15,7 @@ import type { Claims } from "../claims.ts";
 import type { FailurePolicy } from "../failure-policy.ts";
 import { hasOutputs } from "../handler-outputs.ts";
 import type { HandlerRunner } from "../handler-runner.ts";
+import type { Starvation } from "../starvation.ts";
 import type { WorkerSettings } from "../worker-settings.ts";
 import { BatchCall, type BatchCallDeps, type Verdict } from "./batch-call.ts";
 import type { BatchCaps } from "./batch-caps.ts";
@@ -30,6 +31,7 @@ export interface RunningBatchDeps extends BatchCallDeps {
   readonly isFifo: boolean;
   readonly runner: HandlerRunner;
   readonly claims: Claims;
+  readonly starvation: Starvation;
   readonly failurePolicy: FailurePolicy;
   readonly receipts: Pick<Receipts, "flush">;
   /** Whether the worker is stopping, paused or stuck, so that no call may start. */
@@ -86,6 +88,7 @@ export class RunningBatch {
     const members = this.#startable(this.#waiting.splice(0));
     const [first] = members;
     if (first === undefined) return;
+    this.#deps.starvation.recordStart();
     const isRepeat = caps.has(first.message);
     const call = await this.#call(members);
     this.#recordError(call);
@@ -106,7 +109,9 @@ export class RunningBatch {
     const { leases, runner, settings, isFifo } = this.#deps;
     const startable: BatchMember[] = [];
     for (const member of members) {
-      const { message, schemaError } = member;
+      const { message } = member;
+      // Before a handler has read the data, only the queue's schema can have set this error.
+      const schemaError = message.dataError;
       if (!leases.isSafe(message)) leases.checkLease(message);
       if (member.isWithdrawn || member.isOnHold || this.#isBlocked(member)) this.#skip(member);
       else if (message.needsClaim || !leases.mayStart(message)) this.#skip(member);
