@@ -67,6 +67,12 @@ export const FEATURES: readonly Feature[] = [
     bullmq: () => ({ attempts: 5, removeOnComplete: { age: HISTORY_MS / 1_000 } }),
   },
   {
+    name: "one-attempt",
+    title: "A single attempt",
+    attributes: { attempts: 1 },
+    bullmq: noOptions,
+  },
+  {
     name: "progress",
     title: "Progress",
     handler: "progress",
