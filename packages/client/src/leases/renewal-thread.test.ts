@@ -11,6 +11,9 @@ import { LeaseBatch, type Leased } from "../consumer/lease-batch.ts";
 import { RenewalThread } from "./renewal-thread.ts";
 import { WORKER_THREADS } from "./thread-host.ts";
 
+/** This limit only catches hangs, and must hold on a busy machine. */
+const WAIT_MS = 60_000;
+
 function createThread(timers: Timers, urls: () => string[], ca?: string): RenewalThread {
   return new RenewalThread({ host: WORKER_THREADS, timers, urls, authorization: undefined, ca });
 }
@@ -64,12 +67,12 @@ test("a renewal thread that has crashed is no longer reported as connected", asy
     server.close();
   });
   trackLease(thread, nowMs);
-  await vi.waitFor(() => expect(thread.isConnected).toBe(true), 10_000);
+  await vi.waitFor(() => expect(thread.isConnected).toBe(true), WAIT_MS);
   // An invalid URL crashes the thread.
   url = `nonsense${STREAM_PATH}`;
   nowMs += 5_000;
   trackLease(thread, nowMs);
-  await vi.waitFor(() => expect(warned).toHaveBeenCalled(), 10_000);
+  await vi.waitFor(() => expect(warned).toHaveBeenCalled(), WAIT_MS);
   expect(thread.isConnected).toBe(false);
 });
 
@@ -93,7 +96,7 @@ test("a lease that was renewed just before the machine was suspended for an hour
   await vi.waitFor(() => {
     thread.collect();
     expect(lease.deadlineMs).toBeGreaterThan(firstMs);
-  }, 10_000);
+  }, WAIT_MS);
   expect(lease.deadlineMs).toBeLessThan(timers.nowMs());
 });
 
@@ -133,7 +136,7 @@ async function startWithTls(ca: string | undefined): Promise<RenewalThread> {
 
 test("the renewal thread trusts the client's CA", async () => {
   const thread = await startWithTls(fixture("root.crt"));
-  await vi.waitFor(() => expect(thread.isConnected).toBe(true), 10_000);
+  await vi.waitFor(() => expect(thread.isConnected).toBe(true), WAIT_MS);
 });
 
 test("the renewal thread renews a lease although its clock started later, as on Bun and Deno", async () => {
@@ -149,7 +152,7 @@ test("the renewal thread renews a lease although its clock started later, as on 
   await vi.waitFor(() => {
     thread.collect();
     expect(lease.deadlineMs).toBeGreaterThan(firstMs);
-  }, 10_000);
+  }, WAIT_MS);
   expect(lease.deadlineMs).toBeLessThan(performance.now() + 31_000);
 });
 
@@ -160,7 +163,7 @@ test("a renewal that fails in the thread causes a warning with the reason", asyn
   await vi.waitFor(() => {
     thread.collect();
     expect(warned.mock.calls.join()).toMatch(/could not be renewed.*certificate/);
-  }, 10_000);
+  }, WAIT_MS);
   expect(warned.mock.calls.join()).not.toContain("handler");
 });
 
@@ -186,5 +189,5 @@ test("the renewal thread sends a handler's progress with its renewals", async ()
     server.close();
   });
   thread.progressed(trackLease(thread, timers.nowMs()), "frame 7");
-  await vi.waitFor(() => expect(bodies.join()).toContain('"progress":"frame 7"'), 10_000);
+  await vi.waitFor(() => expect(bodies.join()).toContain('"progress":"frame 7"'), WAIT_MS);
 });

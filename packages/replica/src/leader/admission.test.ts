@@ -148,9 +148,15 @@ describe("a command", () => {
     expect(bench.command(PURGE)).toBe("THROTTLED");
   });
 
+  test("a command that ends leases is admitted beyond the limit that throttles sends", () => {
+    bench.proposedBytes = PROPOSED_BYTES_MAX;
+    expect(bench.command(SEND)).toBe("THROTTLED");
+    expect(bench.command(undelivered(NAMED))).toBeUndefined();
+  });
+
   test("a node's command to undo undelivered leases is never throttled", () => {
     bench.mayUndo = true;
-    bench.proposedBytes = PROPOSED_BYTES_MAX;
+    bench.proposedBytes = 2 * PROPOSED_BYTES_MAX;
     expect(bench.command(undelivered(NO_REQUEST_ID))).toBeUndefined();
     expect(bench.command(undelivered(NAMED))).toBe("THROTTLED");
   });
