@@ -28,7 +28,7 @@ import {
   failure,
   type SentMessage,
 } from "../api/engine-request.ts";
-import { inferReason } from "../budgets/memory-failure.ts";
+import { inferReason } from "../api/memory-failure.ts";
 import { decodeGranted, encodeGranted } from "./grant.ts";
 import { INSPECT_RESULT } from "./inspect.ts";
 import { JOB_COUNTS, JOB_RESULT, SCHEDULE } from "./jobs.ts";

@@ -2,7 +2,7 @@
  * Creates the failures that the memory budget causes. Nodes of release 1.1.0 neither send nor read the reason of a
  * failure, and recognise these failures by fixed phrases. The type of the message therefore requires such a phrase.
  */
-import { type Failure, type FailureReason, failure } from "../api/engine-request.ts";
+import { type Failure, type FailureReason, failure } from "./engine-request.ts";
 
 /** No queue name can contain one of these phrases. */
 const PHRASES = ["a node has no memory", "a node's memory"] as const;
