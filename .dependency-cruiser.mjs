@@ -8,7 +8,7 @@ const TEST = "\\.test\\.ts$|/test/|/testing/";
 /** The client's testing entry point runs the real engine. Programs that do not import it load no server code. */
 const CLIENT_TESTING = "^packages/client/src/testing/";
 const STACK_SEAMS =
-  "^packages/stack/(src/cluster/app-process|test/partial-failures/partial-failures\\.test)\\.ts$";
+  "^packages/stack/(src/cluster/app-process|src/cluster/simulated-threads|test/partial-failures/partial-failures\\.test)\\.ts$";
 const NODE_CORE = { dependencyTypes: ["core"] };
 
 /** A rule that lets a package, or one folder of it, import only the named packages. */
@@ -67,7 +67,7 @@ const FOLDERS = {
     "args process render contexts errors cluster certificates completion backups dev doctor init move outbox statefulset work commands",
   "sim/src":
     "disk faults history cluster workload auditor checkers outages plans report nemesis shrink traffic campaign",
-  "stack/src": "cluster checks workload run",
+  "stack/src": "cluster checks workload incidents run",
   "console/src": "text api stats health components attributes messages shell pages",
   "console/src/pages": "cluster dead-letters find message queues schedules topics overview queue",
 };

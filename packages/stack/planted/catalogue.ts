@@ -1,6 +1,7 @@
 /** The bugs that are planted to test the checks of stack runs. Every check has at least one. */
 import type { Bug, Patch } from "../../sim/planted/bug.ts";
 import { type Check, PROMISES } from "../src/checks/findings.ts";
+import { type IncidentPlan, PLAIN_INCIDENT } from "../src/incidents/incident-plan.ts";
 import type { StackPlan } from "../src/run/stack-plan.ts";
 import type { WorkloadPlan } from "../src/workload/workload-plan.ts";
 
@@ -8,7 +9,9 @@ import type { WorkloadPlan } from "../src/workload/workload-plan.ts";
 export interface StackBug extends Bug {
   /** The changes to a small run on one node. Without them, the ordinary seeds must find the bug. */
   readonly tuning:
-    | Partial<WorkloadPlan & Pick<StackPlan, "faults" | "secured" | "flood" | "unique">>
+    | Partial<
+        WorkloadPlan & Pick<StackPlan, "faults" | "secured" | "flood" | "unique" | "incident">
+      >
     | undefined;
 }
 
@@ -219,7 +222,67 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "? undefined : target;",
     tuning: { flood: { resource: "memory", hops: ["copies", "deadLetters"] } },
   }),
+  bug("prefetched-last-attempt-is-claimed", "last-attempts", {
+    file: "client/src/worker/job-starter.ts",
+    find: "    this.#isStarting = false;\n",
+    replace:
+      "    this.#isStarting = false; deps.waiting.countThrough((each) => void (each.needsClaim && deps.claims.claim(each, () => {})));\n",
+    tuning: incident("lostWorker", 6_000),
+  }),
+  bug("suspects-run-together", "poison-jobs", {
+    file: "client/src/worker/job-starter.ts",
+    find: "message.isSuspect ?",
+    replace: "false ?",
+    tuning: incident("poisonJob", 50, 3),
+  }),
+  bug("renewal-thread-renews-nothing", "blocked-handlers", {
+    file: "client/src/leases/standby-renewer.ts",
+    find: "this.#renewOverdue();",
+    replace: "",
+    tuning: incident("blockedProcess", 35_000),
+  }),
+  bug("acknowledgement-gives-up-during-an-outage", "outages", {
+    file: "client/src/rpc/call.ts",
+    find: "return operation.holder?.hasEnded === false;",
+    replace: "return false;",
+    tuning: incident("longOutage", 45_000),
+  }),
+  bug("lease-does-not-grow", "long-jobs", {
+    file: "client/src/leases/lease-growth.ts",
+    find: "AGE_FACTOR * ageMs,",
+    replace: "0,",
+    tuning: incident("longJobs", 40_000),
+  }),
+  bug("sends-use-up-the-rate-limit-of-renewals", "finishing", {
+    file: "server/src/auth/call-guard.ts",
+    find: "sizeOf?.(...rest) ?? 0, name);",
+    replace: "sizeOf?.(...rest) ?? 0);",
+    tuning: incident("refusedProducer", 10_000),
+  }),
+  bug("completions-of-a-slot-overtake-each-other", "send-order", {
+    file: "client/src/async/turns.ts",
+    find: "if (keys.length === 0) return undefined;",
+    replace: "return undefined;",
+    tuning: incident("competingFollowUps", 300),
+  }),
+  bug("delayed-follow-up-replaces-a-newer-message", "send-order", {
+    file: "queue/src/apply/messages/slot-precedence.ts",
+    find: "theirs.at - ours.at > errorMs",
+    replace: "false",
+    tuning: incident("competingFollowUps", 300),
+  }),
 ];
+
+function incident(
+  kind: IncidentPlan["kind"],
+  durationMs: number,
+  attempts = 1,
+): StackBug["tuning"] {
+  return {
+    senders: [],
+    incident: { ...PLAIN_INCIDENT, kind, durationMs, attempts, concurrency: 4 },
+  };
+}
 
 function bug(
   name: string,

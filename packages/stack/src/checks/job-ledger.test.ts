@@ -1,7 +1,7 @@
 /** Tests the checks on made-up observations: each anomaly is reported, and an unknown outcome is not. */
 import { expect, test } from "vitest";
 import { PLAIN_WORKLOAD, rulesOf } from "../workload/workload-plan.ts";
-import type { LeaseObserver } from "./attempts.ts";
+import { AttemptChecker, type LeaseObserver } from "./attempts.ts";
 import { Findings } from "./findings.ts";
 import type { Job, Run } from "./job.ts";
 import { JobLedger } from "./job-ledger.ts";
@@ -99,7 +99,7 @@ test.each([
           sentMs: n,
           endsMs: n + 1,
         })),
-      wasCutOff: (_from, _until, worker = cutOff) => worker === cutOff,
+      countCutOffs: (_from, _until, worker = cutOff) => Number(worker === cutOff),
       mayHaveMissed: () => false,
       mayHaveSkippedPartition: () => false,
     });
@@ -107,3 +107,21 @@ test.each([
     expect(finish()).toMatch(expected);
   },
 );
+
+test.each([
+  { isClaimed: true, cutOffs: 1, reported: 1 },
+  { isClaimed: true, cutOffs: 0, reported: 3 },
+  { isClaimed: false, cutOffs: 1, reported: 3 },
+])("only a lost worker's claims for its free handlers excuse unstarted jobs: %o", (row) => {
+  const { isClaimed, cutOffs, reported } = row;
+  const checker = new AttemptChecker(rulesOf({ ...PLAIN_WORKLOAD, attempts: 1 }), {
+    leasesOf: () => [{ worker: "a", token: 1, attempt: 1, sentMs: 1, endsMs: 2, isClaimed }],
+    countCutOffs: () => cutOffs,
+    mayHaveMissed: () => true,
+    mayHaveSkippedPartition: () => true,
+  });
+  checker.addWorker("a", 2);
+  const jobs = [1, 2, 3].map((number) => ({ ...oneJob().job, number, deadLetters: 1 }));
+  const checks = jobs.flatMap((job) => [...checker.check(job)].map(([check]) => check));
+  expect(checks).toEqual(new Array(reported).fill("last-attempts"));
+});

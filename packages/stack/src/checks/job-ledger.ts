@@ -2,7 +2,7 @@
  * Holds the records of the jobs of one queue. A job that has ended correctly is forgotten after a while, so memory does
  * not grow with the length of a run. Any later sign of that job is then a violation.
  */
-import { checkAttempts, type LeaseObserver } from "./attempts.ts";
+import { AttemptChecker, type LeaseObserver } from "./attempts.ts";
 import type { Findings } from "./findings.ts";
 import { describeJob, type Job, type JobRules } from "./job.ts";
 import { checkEnding, countEndings } from "./job-ending.ts";
@@ -12,16 +12,17 @@ const KEEP_MS = 120_000;
 
 /** Numbers the jobs, and checks each before it forgets it. */
 export class JobLedger {
+  /** Undefined without an observer of the leases. */
+  readonly attempts: AttemptChecker | undefined;
   readonly #rules: JobRules;
   readonly #findings: Findings;
-  readonly #observer: LeaseObserver | undefined;
   readonly #jobs = new Map<number, Job>();
   #next = 0;
 
   constructor(rules: JobRules, findings: Findings, observer?: LeaseObserver) {
     this.#rules = rules;
     this.#findings = findings;
-    this.#observer = observer;
+    this.attempts = observer && new AttemptChecker(rules, observer);
   }
 
   add(create: (number: number) => Job): Job {
@@ -67,7 +68,7 @@ export class JobLedger {
   }
 
   #close(job: Job): void {
-    const attempts = this.#observer ? checkAttempts(job, this.#rules, this.#observer) : [];
+    const attempts = this.attempts?.check(job) ?? [];
     for (const [check, what] of [...checkEnding(job, this.#rules), ...attempts])
       this.#findings.report(check, `a job ${what}: ${describeJob(job)}`);
     this.#jobs.delete(job.number);

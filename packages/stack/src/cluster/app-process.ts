@@ -9,18 +9,21 @@ import {
 import type { AccessKey } from "@kqueuey/contract";
 import type { PlainRequest, PlainResponse } from "@kqueuey/server/testing";
 import { SIMULATED_PROCESS } from "../../../client/src/connections/simulated-process.ts";
+import { THREAD_HOST } from "../../../client/src/leases/thread-host.ts";
 import { sqsConfig } from "../../../client/src/testing/sqs-config.ts";
 import { signHeader } from "../../../server/test/sqs/request-signer.ts";
 import type { ClientNetwork, CloseEvents, Connection, Dialer } from "./client-network.ts";
 import { EventLoop } from "./event-loop.ts";
-import { requestIdentity, sendRequest } from "./http-exchange.ts";
+import { type HttpRequest, requestIdentity, sendRequest } from "./http-exchange.ts";
 import { nodeOf, urlOf } from "./node-server.ts";
+import { SimulatedThreads } from "./simulated-threads.ts";
 import { SimulatedSocket } from "./stream-socket.ts";
 
 /** The environment of an application process. */
 export interface AppProcessDeps {
   readonly network: ClientNetwork;
   readonly random: Prng;
+  readonly hasRenewalThread: boolean;
   wallMs(): number;
   /** Returns the default access key, if the cluster is secured. */
   accessKey(): AccessKey | undefined;
@@ -30,15 +33,6 @@ export interface AppProcessDeps {
 export interface AwsOptions {
   readonly node?: number | undefined;
   readonly key?: AccessKey | undefined;
-}
-
-/** An HTTP request. The names of its headers are in lower case. */
-export interface HttpRequest {
-  readonly method: string;
-  readonly path: string;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly body: string | Uint8Array;
-  readonly signal?: AbortSignal;
 }
 
 /** An HTTP response with its body as text. */
@@ -66,17 +60,24 @@ export class AppProcess {
   readonly transport: Transport & { readonly [SIMULATED_PROCESS]: string };
   /** Called when a node writes a native frame to this process, whether or not the frame arrives. */
   onFrame: Dialer["onFrame"] | undefined;
+  /** Called when this process writes a native frame. */
+  onRequest: Dialer["onRequest"] | undefined;
   readonly #deps: AppProcessDeps;
   readonly #dialer: Dialer;
+  readonly #threadDialer: Dialer;
+  readonly #threads: SimulatedThreads;
   #frozenUntilMs = 0;
+  #blockedUntilMs = 0;
   #isDead = false;
 
   constructor(name: string, deps: AppProcessDeps) {
     const { world } = deps.network.sim;
-    const loop = new EventLoop(world, () => {
-      if (this.#isDead) return "ended";
-      return world.nowMs < this.#frozenUntilMs ? "paused" : "running";
-    });
+    const loopOf = (pausedUntilMs: () => number): EventLoop =>
+      new EventLoop(world, () => {
+        if (this.#isDead) return "ended";
+        return world.nowMs < pausedUntilMs() ? "paused" : "running";
+      });
+    const loop = loopOf(() => Math.max(this.#frozenUntilMs, this.#blockedUntilMs));
     this.name = name;
     this.#deps = deps;
     this.#dialer = {
@@ -84,8 +85,18 @@ export class AppProcess {
       loop,
       random: deps.random.fork(),
       onFrame: (bytes, method) => this.onFrame?.(bytes, method),
+      onRequest: (bytes) => this.onRequest?.(bytes),
     };
+    this.#threadDialer = { ...this.#dialer, loop: loopOf(() => this.#frozenUntilMs) };
+    this.#threads = new SimulatedThreads({
+      mainLoop: loop,
+      threadLoop: this.#threadDialer.loop,
+      nowMs: () => world.nowMs,
+      log: (text) => deps.network.sim.log(undefined, `the renewal thread of ${name} ${text}`),
+      request: (node, request) => this.#send(plainRequestOf(node, request), this.#threadDialer),
+    });
     this.transport = {
+      ...(deps.hasRenewalThread && { [THREAD_HOST]: this.#threads }),
       [SIMULATED_PROCESS]: name,
       timers: {
         nowMs: () => world.nowMs,
@@ -133,24 +144,31 @@ export class AppProcess {
     this.#frozenUntilMs = Math.max(this.#frozenUntilMs, sim.world.nowMs + durationMs);
   }
 
+  /** Holds back the main thread only, as a long computation does. */
+  block(durationMs: number): void {
+    const { sim } = this.#deps.network;
+    sim.log(undefined, `${this.name} is blocked for ${durationMs} ms`);
+    this.#blockedUntilMs = Math.max(this.#blockedUntilMs, sim.world.nowMs + durationMs);
+  }
+
+  /** Ends the process after its exit hooks, as an uncaught exception does. */
+  async crash(): Promise<void> {
+    this.block(Number.POSITIVE_INFINITY);
+    await this.#threads.runExitHooks();
+    this.kill();
+  }
+
   /** Ends the process. What it has already sent still arrives, but its calls and timers never complete. */
   kill(): void {
     const { network } = this.#deps;
     network.sim.log(undefined, `${this.name} is killed`);
     this.#isDead = true;
-    network.reset(({ dialer }) => dialer === this.#dialer);
+    network.reset(({ dialer }) => dialer === this.#dialer || dialer === this.#threadDialer);
   }
 
   /** Makes one HTTP request. Rejects if no response arrives. */
   request(node: number, request: HttpRequest): Promise<PlainResponse> {
-    return this.#send({
-      query: "",
-      signal: new AbortController().signal,
-      ...request,
-      header: (name) => request.headers[name],
-      body: Buffer.from(request.body),
-      origin: urlOf(node),
-    });
+    return this.#send(plainRequestOf(node, request));
   }
 
   /** Makes one signed SQS request in the JSON protocol. */
@@ -220,11 +238,22 @@ export class AppProcess {
     return { ...response, body: Buffer.from(response.body).toString() };
   }
 
-  #send(request: PlainRequest): Promise<PlainResponse> {
-    return sendRequest(this.#dial(request.origin), request);
+  #send(request: PlainRequest, dialer = this.#dialer): Promise<PlainResponse> {
+    return sendRequest(this.#dial(request.origin, dialer), request);
   }
 
-  #dial(url: string): (closed: CloseEvents) => Connection {
-    return (closed) => this.#deps.network.connect(this.#dialer, nodeOf(url), closed);
+  #dial(url: string, dialer = this.#dialer): (closed: CloseEvents) => Connection {
+    return (closed) => this.#deps.network.connect(dialer, nodeOf(url), closed);
   }
+}
+
+function plainRequestOf(node: number, request: HttpRequest): PlainRequest {
+  return {
+    query: "",
+    signal: new AbortController().signal,
+    ...request,
+    header: (name) => request.headers[name],
+    body: Buffer.from(request.body),
+    origin: urlOf(node),
+  };
 }

@@ -16,6 +16,7 @@ export interface Dialer {
   readonly loop: EventLoop;
   readonly random: Prng;
   onFrame(bytes: Uint8Array, method: string | undefined): void;
+  onRequest(bytes: Uint8Array): void;
 }
 
 /** A frame or an HTTP message, as the faults and the trace see it. */

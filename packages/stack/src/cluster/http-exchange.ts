@@ -3,6 +3,15 @@ import { type PlainRequest, type PlainResponse, runDeliveryHooks } from "@kqueue
 import type { CloseEvents, Connection, Packet } from "./client-network.ts";
 import type { Listener } from "./node-server.ts";
 
+/** An HTTP request. The names of its headers are in lower case. */
+export interface HttpRequest {
+  readonly method: string;
+  readonly path: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string | Uint8Array;
+  readonly signal?: AbortSignal;
+}
+
 type Connect = (closed: CloseEvents) => Connection;
 
 /** A client gives up on a silent node after the longest poll, the node's request timeout and a margin. */

@@ -161,9 +161,10 @@ export class StackCluster {
   }
 
   /** Starts an application process. The name of a killed process may be used again. */
-  spawn(name: string): AppProcess {
+  spawn(name: string, { hasRenewalThread = false } = {}): AppProcess {
     const app = new AppProcess(name, {
       network: this.#network,
+      hasRenewalThread,
       random: this.#randomOf(`application ${name}`),
       wallMs: () => this.wallMs,
       accessKey: () => this.#adminKey,
@@ -190,6 +191,13 @@ export class StackCluster {
     }
     this.#earlierFaults.push(faults);
     this.#faults = new FaultInjector(this.#network, this.#plan);
+  }
+
+  /** Turns authentication on through a node. Only the clients that are created afterwards have the access key. */
+  async secure(node: number): Promise<void> {
+    const { keys } = must(this.served(node), "a running node");
+    const { id, secret } = await keys.secure("admin", "simulator");
+    this.#adminKey = { id, secret };
   }
 
   /** Returns the server of a node, or undefined unless the node is running. */
@@ -248,8 +256,7 @@ export class StackCluster {
       whyUnsettled(sim) === undefined;
     assert(await this.until(isSettled), "the cluster did not start within the time limit");
     if (!this.#plan.secured) return;
-    const { id, secret } = await must(this.served(1), "node 1").keys.secure("admin", "simulator");
-    this.#adminKey = { id, secret };
+    await this.secure(1);
     assert(await this.until(isSettled), "the first access key did not reach all nodes");
   }
 

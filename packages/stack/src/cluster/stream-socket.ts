@@ -40,6 +40,7 @@ export class SimulatedSocket implements StreamSocket {
 
   send(bytes: Uint8Array, release?: () => void): void {
     const frame = new Uint8Array(bytes);
+    this.#connection.ends.dialer.onRequest(frame);
     this.#connection.toServer(() => this.#server?.onMessage(frame), packetOf("request", frame));
     if (release !== undefined) queueMicrotask(release);
   }

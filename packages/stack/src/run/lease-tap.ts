@@ -1,9 +1,12 @@
 /** Records the leases that nodes send to workers, and the periods in which a worker could not call the cluster. */
+import { fromBinary } from "@bufbuild/protobuf";
 import {
   decodeFrame,
   decodeReceiveResponse,
   FRAME_KIND,
   METHOD,
+  RECEIPT_PART_BYTES,
+  RPC,
   uuidText,
 } from "@kqueuey/contract";
 import type { LeaseObserver, SentLease } from "../checks/attempts.ts";
@@ -33,6 +36,8 @@ export class LeaseTap implements LeaseObserver {
   readonly #cutOffs: Period[] = [];
   /** The periods in which a lease may have been granted without a frame to a worker. */
   readonly #blindPeriods: Period[] = [];
+  readonly #byReceipt = new Map<string, SentLease>();
+  #isWatching = true;
 
   constructor(stack: StackCluster, hasPartitions: boolean) {
     this.#hasPartitions = hasPartitions;
@@ -43,12 +48,12 @@ export class LeaseTap implements LeaseObserver {
     return this.#leases.get(messageId) ?? [];
   }
 
-  wasCutOff(fromMs: number, untilMs: number, worker?: string): boolean {
-    return this.#cutOffs.some(
+  countCutOffs(fromMs: number, untilMs: number, worker?: string): number {
+    return this.#cutOffs.filter(
       (each) =>
         overlaps(each, fromMs - RECONNECT_MS, untilMs) &&
         (!worker || !each.worker || each.worker === worker),
-    );
+    ).length;
   }
 
   mayHaveMissed(fromMs: number, untilMs: number): boolean {
@@ -70,20 +75,40 @@ export class LeaseTap implements LeaseObserver {
     if (kind !== FRAME_KIND.response || method !== METHOD.receive) return;
     const { messages, packed } = decodeReceiveResponse(bytes, payloadStart);
     const sentMs = this.#stack.nowMs;
-    const add = (id: string, token: number, attempt: number, leaseMs: number): void => {
+    const add = (id: string, token: number, attempt: number, leaseMs: number): SentLease => {
       const leases = this.leasesOf(id);
-      if (leases.some((each) => each.token === token)) return;
-      this.#leases.set(id, [
-        ...leases,
-        { worker, token, attempt, sentMs, endsMs: sentMs + leaseMs },
-      ]);
+      const known = leases.find((each) => each.token === token);
+      const lease = known ?? { worker, token, attempt, sentMs, endsMs: sentMs + leaseMs };
+      if (known === undefined) this.#leases.set(id, [...leases, lease]);
+      return lease;
     };
-    for (const each of messages)
-      add(each.messageId, each.fencingToken, each.receiveCount, each.leaseRemainingMs);
+    for (const each of messages) {
+      const lease = add(
+        each.messageId,
+        each.fencingToken,
+        each.receiveCount,
+        each.leaseRemainingMs,
+      );
+      this.#byReceipt.set(each.receiptHandle, lease);
+    }
     packed?.receiveCounts.forEach((attempt, at) => {
       const id = uuidText(packed.messageIds, at * MESSAGE_ID_BYTES);
-      add(id, packed.fencingToken + at, attempt, packed.leaseRemainingMs);
+      const lease = add(id, packed.fencingToken + at, attempt, packed.leaseRemainingMs);
+      const { head, parts, tail } = packed.receipts;
+      const part = parts.subarray(at * RECEIPT_PART_BYTES, (at + 1) * RECEIPT_PART_BYTES);
+      this.#byReceipt.set(Buffer.concat([head, part, tail]).toString("base64url"), lease);
     });
+  }
+
+  /** Records the claims in a frame that a worker has written. */
+  readRequest(bytes: Uint8Array): void {
+    const { kind, method, payloadStart } = decodeFrame(bytes);
+    if (kind !== FRAME_KIND.request || method !== METHOD.extend) return;
+    const { entries } = fromBinary(RPC.extend.input, bytes.subarray(payloadStart));
+    for (const { receiptHandle, claim } of entries) {
+      const lease = this.#byReceipt.get(receiptHandle);
+      if (claim && lease !== undefined) lease.isClaimed = true;
+    }
   }
 
   /** Records that a worker, or every worker, cannot call the cluster from now on, for the given time. */
@@ -97,10 +122,10 @@ export class LeaseTap implements LeaseObserver {
     this.#blindPeriods.push({ fromMs, untilMs: this.#stack.nowMs });
   }
 
-  /** Records the periods in which the nodes have faults, until the run ends. */
+  /** Records the periods in which the nodes have faults, until `stopWatching` is called. */
   async watchNodes(): Promise<void> {
     const stack = this.#stack;
-    for (let period: Period | undefined; ; await stack.sleep(SAMPLE_EVERY_MS)) {
+    for (let period: Period | undefined; this.#isWatching; await stack.sleep(SAMPLE_EVERY_MS)) {
       if (areNodesHealthy(stack)) continue;
       if (period === undefined || period.untilMs < stack.nowMs) {
         period = { fromMs: stack.nowMs - SAMPLE_EVERY_MS, untilMs: 0 };
@@ -109,6 +134,10 @@ export class LeaseTap implements LeaseObserver {
       }
       period.untilMs = stack.nowMs + BACKOFF_MS;
     }
+  }
+
+  stopWatching(): void {
+    this.#isWatching = false;
   }
 }
 

@@ -2,28 +2,44 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Simulator } from "@kqueuey/sim/campaign";
 import { PLAIN_CLUSTER, simplerClusters } from "../cluster/cluster-plan.ts";
+import { INCIDENTS, PLAIN_INCIDENT } from "../incidents/incident-plan.ts";
 import { FEATURES, PLAIN_WORKLOAD, type WorkloadPlan } from "../workload/workload-plan.ts";
-import { planOfSeed, type StackPlan, withBystander, withUniqueJobs } from "./stack-plan.ts";
+import {
+  planOfSeed,
+  type StackPlan,
+  withBystander,
+  withIncident,
+  withRenewalThreads,
+  withUniqueJobs,
+} from "./stack-plan.ts";
 import { runStack } from "./stack-run.ts";
 import { UNIQUE_FEATURES } from "./unique-jobs.ts";
 
 /** The simulator of the whole stack. */
 export const STACK_SIMULATOR: Simulator<StackPlan> = {
   parts: { cluster: "three nodes and the nemesis", edges: "edge processes on every node" },
-  planOfSeed: (...draw) => withUniqueJobs(withBystander(planOfSeed(...draw))),
+  planOfSeed: (...draw) =>
+    withIncident(withRenewalThreads(withUniqueJobs(withBystander(planOfSeed(...draw))))),
   sample: { ...PLAIN_CLUSTER, workload: PLAIN_WORKLOAD, faultyMs: 0 },
   execute: runStack,
-  simplifications: [shorterRuns, simplerNodes, simplerWorkloads, simplerUniqueJobs],
+  simplifications: [
+    simplerIncidents,
+    shorterRuns,
+    simplerNodes,
+    simplerWorkloads,
+    simplerUniqueJobs,
+  ],
   describeSize: ({ nodes, faults, workload: { workers, features } }) =>
     `${nodes} nodes, ${faults.length} faults, ${workers.length} workers, ${features.length} features`,
   features: [
     ...FEATURES,
     ...UNIQUE_FEATURES,
+    ...INCIDENTS,
     ...["bystander", "memoryFlood", "diskFlood"],
     "ownAcknowledgements",
     ...["singleHandlers", "batchHandlers", "sqsConsumers", "sqsSenders", "snsSenders"],
     ...["cluster", "edges", "secured", "key-change", "partitions", "repartition", "deadLetters"],
-    ...["kill-worker", "freeze-worker", "pause-worker", "stop-worker", "kill-edge"],
+    ...["kill-worker", "freeze-worker", "block-worker", "pause-worker", "stop-worker", "kill-edge"],
     ...[
       "lost-response",
       "late-frame",
@@ -48,6 +64,14 @@ function shorterRuns(plan: StackPlan): StackPlan[] {
 function simplerNodes(plan: StackPlan): StackPlan[] {
   const keepsSizes = plan.flood?.resource === "disk";
   return simplerClusters(plan).filter(({ sizes }) => !keepsSizes || sizes === plan.sizes);
+}
+
+function simplerIncidents({ incident, ...plan }: StackPlan): StackPlan[] {
+  if (incident === undefined) return [];
+  const simpler = Object.entries(PLAIN_INCIDENT)
+    .map(([name, value]) => ({ ...incident, [name]: value }))
+    .filter((each) => !isDeepStrictEqual(each, incident));
+  return [plan, ...simpler.map((each) => ({ ...plan, incident: each }))];
 }
 
 function simplerUniqueJobs({ unique, ...plan }: StackPlan): StackPlan[] {

@@ -10,6 +10,7 @@ import type {
   LostResponse,
   Unreachable,
 } from "../cluster/stack-fault.ts";
+import { drawIncident, type IncidentPlan } from "../incidents/incident-plan.ts";
 import type { WorkerAction } from "../workload/job-workload.ts";
 import { allowsPartitions, drawWorkload, type WorkloadPlan } from "../workload/workload-plan.ts";
 import type { KeyChange } from "./access-keys.ts";
@@ -41,9 +42,13 @@ export interface StackPlan extends ClusterPlan {
   readonly faultyMs: number;
   readonly faults: readonly PlannedFault[];
   readonly hasBystander?: boolean;
+  /** Whether the workers of the workload have renewal threads. Those of an incident always do. */
+  readonly hasRenewalThreads?: boolean;
   /** A flood follows once the workload has drained. */
   readonly flood?: FloodPlan;
   readonly unique?: UniquePlan;
+  /** An incident ends the run. */
+  readonly incident?: IncidentPlan;
 }
 
 const FAULTY_MS = 4_000;
@@ -137,6 +142,28 @@ export function withUniqueJobs(plan: StackPlan): StackPlan {
   if (plan.seed % 2 === 0) return plan;
   const partitions = stream(plan.seed, "unique plan").pick([[1], [1], [3], [1, 2], [2, 3, 1]]);
   return { ...plan, unique: { partitions } };
+}
+
+/** Gives the workers of most seeds their renewal threads, and blocks some of their main threads. */
+export function withRenewalThreads(plan: StackPlan): StackPlan {
+  const random = stream(plan.seed, "renewal threads");
+  if (random.chance(1, 4)) return plan;
+  const blocks = Array.from({ length: random.pick([0, 0, 1, 2]) }, (): PlannedFault => {
+    const action = {
+      kind: "block",
+      worker: random.between(0, 5),
+      ms: random.between(500, 3_500),
+    } as const;
+    return { kind: "worker-action", atMs: random.between(1, plan.faultyMs - 1), action };
+  });
+  const faults = [...plan.faults, ...blocks].sort((a, b) => a.atMs - b.atMs);
+  return { ...plan, faults, hasRenewalThreads: true };
+}
+
+/** Adds an incident to four of every ten seeds. */
+export function withIncident(plan: StackPlan): StackPlan {
+  const incident = drawIncident(plan.seed, plan.nodes);
+  return incident === undefined ? plan : { ...plan, incident };
 }
 
 /** Adds a flood and the bystander to a plan, and makes the nodes small enough for the flood. */

@@ -9,6 +9,7 @@ import {
 import type { RunReport } from "@kqueuey/sim/campaign";
 import { PROMISES } from "../checks/findings.ts";
 import { StackCluster } from "../cluster/stack-cluster.ts";
+import { runIncident } from "../incidents/run-incident.ts";
 import { JobWorkload } from "../workload/job-workload.ts";
 import type { Application } from "../workload/ports.ts";
 import { changeKey, setUpKeys } from "./access-keys.ts";
@@ -46,9 +47,9 @@ class StackRun {
 
   async execute(): Promise<RunReport> {
     const stack = this.#stack;
-    const { faultyMs, edges, secured, nodes, workload } = this.#plan;
+    const { faultyMs, edges, secured, nodes, workload, incident } = this.#plan;
     const hang = async (): Promise<void> => {
-      await stack.sleep(faultyMs + HANG_MS);
+      await stack.sleep(faultyMs + HANG_MS + (incident ? incident.durationMs + HANG_MS : 0));
       stack.report({
         checker: "drains",
         promise: PROMISES.drains,
@@ -69,6 +70,7 @@ class StackRun {
     return {
       ...result,
       features: [...result.features, ...counts.keys(), ...this.#features],
+      faults: result.faults + (incident ? (counts.get(incident.kind) ?? 0) : 0),
       acknowledged: counts.get("confirmed") ?? 0,
       tombstones: counts.get("ended") ?? 0,
     };
@@ -106,18 +108,22 @@ class StackRun {
     await Promise.all([load.drain(DRAIN_MS), uniqueJobs?.drain()]);
     if (flood !== undefined) await runFlood(stack, flood, load.findings);
     await bystander?.stop();
+    this.#tap.stopWatching();
+    const { incident } = this.#plan;
+    if (incident !== undefined) await runIncident(stack, incident, load.findings, seed);
   }
 
   #startApplication(name: string): Application {
     const stack = this.#stack;
     const tap = this.#tap;
-    const app = stack.spawn(name);
+    const app = stack.spawn(name, { hasRenewalThread: this.#plan.hasRenewalThreads === true });
     const accessKey = this.#keys[name.replace(/-\d+$/, "")];
     app.onFrame = (bytes) => {
       const { kind, payloadStart } = decodeFrame(bytes);
       if (kind === FRAME_KIND.error) this.#countRefusal(decodeErrorPayload(bytes, payloadStart));
       else if (name.startsWith("worker")) tap.readFrame(name, bytes);
     };
+    app.onRequest = (bytes) => tap.readRequest(bytes);
     const watchReceive =
       (fromMs = stack.nowMs) =>
       () => {
@@ -132,6 +138,11 @@ class StackRun {
       freeze: (ms) => {
         tap.cutOff(name, ms);
         app.freeze(ms);
+      },
+      block: (ms) => {
+        // The renewal thread starts only with the first lease, so it may be unable to stand in.
+        tap.cutOff(name, ms);
+        app.block(ms);
       },
       kill: () => {
         tap.cutOff(name, Number.POSITIVE_INFINITY);

@@ -18,10 +18,10 @@ import type { WorkerKind, WorkloadPlan } from "./workload-plan.ts";
 
 /** Something that happens to a worker. A new process replaces one that is killed or stopped. */
 export interface WorkerAction {
-  readonly kind: "kill" | "freeze" | "pause" | "stop";
+  readonly kind: "kill" | "freeze" | "block" | "pause" | "stop";
   /** The position in the plan's workers, modulo their number. */
   readonly worker: number;
-  /** The length of a freeze or a pause. */
+  /** The length of a freeze, a block or a pause. */
   readonly ms: number;
 }
 
@@ -138,7 +138,7 @@ export class JobWorkload {
     const { app, handle, name } = worker;
     this.#context.ports.log?.(`${kind} ${name}`);
     this.findings.add(`${kind}-worker`);
-    if (kind === "freeze") app.freeze?.(ms);
+    if (kind === "freeze" || kind === "block") app[kind]?.(ms);
     else if (kind === "pause") void this.#pauseWorker(app, handle, ms);
     else {
       if (kind === "kill" && app.kill !== undefined) {
@@ -209,6 +209,7 @@ export class JobWorkload {
     const app = context.ports.start(name);
     if (kind === "single" || kind === "batch")
       return { name, kind, app, handle: startManagedWorker(context, name, app, kind === "batch") };
+    context.ledger.attempts?.addPlainConsumer();
     const api = kind === "sqs" ? sqsConsumer(context, app) : nativeConsumer(context, app);
     return { name, kind, app, handle: new PollingWorker(context, name, app, api) };
   }

@@ -67,6 +67,8 @@ export function startManagedWorker(
     }
   };
   const batchOptions = { maxMessages: 8, maxWaitMs: plan.seed % 2 === 0 ? 0 : 50 };
+  const capacity = plan.concurrency * (isBatch ? batchOptions.maxMessages : 1);
+  context.ledger.attempts?.addWorker(worker, capacity);
   return app.client
     .queue(context.names.queue)
     .work(isBatch ? batchHandler(batch, batchOptions) : single, {

@@ -41,6 +41,8 @@ export interface Application {
   /** Ends the process after a graceful shutdown. */
   exit?(): void;
   freeze?(ms: number): void;
+  /** Blocks the main thread, but not the renewal thread. */
+  block?(ms: number): void;
 }
 
 /** A message as a worker gets it. The checks skip what is absent. */
