@@ -2,6 +2,7 @@
 
 import { KQueueyError } from "@kqueuey/contract";
 import type { MessageContext } from "../api/queue-handle-types.ts";
+import type { Turn } from "../async/turns.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
 import type { FollowUps } from "../follow-ups/completion.ts";
@@ -17,6 +18,8 @@ export class ActiveHandler implements MessageContext {
   readonly #leases: LeaseManager;
   readonly #outputs: HandlerOutputs;
   followUps: FollowUps | undefined;
+  /** The turn of a completion that has yet to start. It must be ended if the completion never does. */
+  reservedTurn: Turn | undefined;
   span: HandlerSpan | undefined;
   /** Whether the handler has returned or thrown. */
   hasEnded = false;

@@ -11,6 +11,7 @@ import {
 } from "@kqueuey/contract";
 import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
+import type { Turn } from "../async/turns.ts";
 import { offers, warnProgressUnsupported } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Receipts } from "../consumer/receipts.ts";
@@ -58,6 +59,7 @@ interface RunningHandler {
   readonly message: DeliveredMessage;
   /** Undefined until the handler adds a follow-up message. */
   followUps: FollowUps | undefined;
+  reservedTurn: Turn | undefined;
   /** Whether the handler has returned or thrown. */
   readonly hasEnded: boolean;
   /** Why the handler was aborted, if it was. */
@@ -147,7 +149,8 @@ export class HandlerOutputs {
     const { receiptHandle, holder } = message;
     const result = message.keepsResult ? resultFor(message, value, this.#deps) : undefined;
     // The turn lasts through all attempts, so that no later job overtakes this one during a pause.
-    const turn = this.#deps.receipts.completions.takeTurn(followUps);
+    const turn = handler.reservedTurn ?? this.#deps.receipts.completions.takeTurn(followUps);
+    handler.reservedTurn = undefined;
     try {
       for (let attempt = 1; ; attempt++) {
         const request = {

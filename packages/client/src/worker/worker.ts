@@ -586,6 +586,7 @@ export class QueueWorker implements WorkerHandle {
     if (this.#settlements.pending > 0 || this.#running.size > 0) this.#deps.receipts.limitDrain();
     // The timers of handlers that are still running would keep the process alive.
     for (const running of this.#running.all) running.cancelTimeout?.();
+    for (const running of this.#running.all) running.reservedTurn?.end();
     this.#running.clear();
     this.#leases.close();
     this.#finish();

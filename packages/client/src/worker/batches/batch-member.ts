@@ -34,6 +34,7 @@ export class BatchMember extends ActiveHandler {
   }
 
   override end(): void {
+    this.reservedTurn?.end();
     this.#resolveEnded();
   }
 }

@@ -33,7 +33,7 @@ export interface RunningBatchDeps extends BatchCallDeps {
   readonly claims: Claims;
   readonly starvation: Starvation;
   readonly failurePolicy: FailurePolicy;
-  readonly receipts: Pick<Receipts, "flush">;
+  readonly receipts: Pick<Receipts, "flush" | "completions">;
   /** Whether the worker is stopping, paused or stuck, so that no call may start. */
   isSuspended(): boolean;
   /** Returns the feature level that all nodes of the cluster support. */
@@ -131,6 +131,9 @@ export class RunningBatch {
     const { definition, settings, isFifo, receipts } = this.#deps;
     const call = new BatchCall(members, this.#deps);
     await call.run(definition.handler, settings.handlerTimeoutMs);
+    // The completions of a FIFO group start one by one, and those of later jobs must not overtake the waiting ones.
+    for (const member of isFifo ? members : [])
+      member.reservedTurn = receipts.completions.takeTurn(member.followUps);
     const settling = isFifo
       ? groupsOf(members).map((group) => this.#settleInOrder(call, group))
       : members.map((member) => this.#settle(call, member, call.verdictOf(member)));
@@ -221,7 +224,10 @@ export class RunningBatch {
       const isPlain =
         !member.isWithdrawn && verdict.kind === "succeeded" && !hasOutputs(member, verdict.result);
       if (!isPlain) await this.#confirm(unconfirmed.splice(0));
-      if (verdict.kind === "undecided" || this.#isBlocked(member)) return;
+      if (verdict.kind === "undecided" || this.#isBlocked(member)) {
+        for (const { reservedTurn } of group) reservedTurn?.end();
+        return;
+      }
       void this.#settle(call, member, verdict);
       if (isPlain) unconfirmed.push(member);
       else await this.#confirm([member]);
