@@ -15,7 +15,7 @@ export async function competingFollowUps(incident: Incident): Promise<void> {
   await delayFollowUp(incident);
 }
 
-/** One worker numbers the updates of each account. The targets of its jobs differ, so their completions share no batch. */
+/** One worker numbers the updates of each account. Jobs with different targets share no batch of completions. */
 async function updateAccounts(incident: Incident): Promise<void> {
   const { plan, random, operator, findings } = incident;
   const queue = await new IncidentQueue(incident, "payments").create();
