@@ -4,8 +4,8 @@
  *
  * One record describes the leases of one receive. It starts with six 32-bit integers: the record length, the batch id,
  * and the lengths of four byte strings. The batch's other numbers follow as 64-bit floats. Then come the byte strings:
- * the queue name, the prefix that all receipts share (`head`), their individual parts, and their shared suffix (`tail`).
- * A record length of 0 tells the reader to wrap to the start.
+ * the queue name, the prefix that all receipts share (`head`), their individual parts, and their shared suffix
+ * (`tail`). A record length of 0 tells the reader to wrap to the start.
  */
 import type { HotReceiptRun } from "@kqueuey/contract";
 import type { ThreadBatch } from "./thread-messages.ts";

@@ -254,10 +254,12 @@ export class StandbyRenewer {
       progress: lease.progress,
     }));
     for (const lease of due) lease.busy = true;
+    // A slow node gets half of the time that is left, and another node the rest. After the deadline there is no hurry.
+    const leftMs = Math.min(...due.map(({ untilMs }) => untilMs)) - sentMs;
     const response = await this.#calls.call(
       "Extend",
       { queue, entries, omitSuccesses: true },
-      leaseMs / 5,
+      leftMs > 0 ? Math.max(leaseMs / 5, leftMs / 2) : leaseMs / 2,
     );
     const retryAtMs = this.#ports.nowMs() + Math.min(RETRY_MS_MAX, leaseMs / 20);
     for (const lease of due) {

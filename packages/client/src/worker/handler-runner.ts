@@ -112,6 +112,10 @@ export class HandlerRunner {
   }
 
   #onReturn(running: ActiveHandler, value: unknown): void {
+    const { message } = running;
+    // The acknowledgement would not reveal that a blocked handler has lost its last attempt, because the job is gone.
+    if (message.isLastAttempt === true && !this.#deps.leases.isSafe(message))
+      this.#deps.leases.checkLease(message);
     if (running.mayBeUnfinished) this.handlerThrew(running, running.abortReason);
     else this.handlerReturned(running, value);
   }

@@ -35,6 +35,8 @@ interface IntakeDeps {
   /** Set for a batch handler only. */
   readonly batches: BatchCollector | undefined;
   pacing(): Pacing;
+  /** Returns the messages whose claims are in flight. */
+  claiming(): Iterable<DeliveredMessage>;
 }
 
 /** Accepts the responses to one worker's polls. */
@@ -101,6 +103,7 @@ export class Intake {
    * none. Prefetching stops there, so if it crashes the process, few other messages use up an attempt with it.
    */
   #countUntilLastAttempt(): number | undefined {
+    for (const message of this.#deps.claiming()) if (this.#isLastAttempt(message)) return 0;
     for (const running of this.#deps.running.all)
       if (!this.#deps.overdue.isAbandoned(running) && this.#isLastAttempt(running.message))
         return 0;

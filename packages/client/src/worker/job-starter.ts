@@ -54,9 +54,9 @@ export class JobStarter {
     this.#timeSlice = new TimeSlice(deps.timers, deps.resume);
   }
 
-  /** The number of messages whose claims are in flight. */
-  get claiming(): number {
-    return this.#claiming.size;
+  /** The messages whose claims are in flight. */
+  get claiming(): ReadonlySet<DeliveredMessage> {
+    return this.#claiming;
   }
 
   /**

@@ -7,7 +7,7 @@ import type { Transport } from "../api/transport.ts";
 import type { Message } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
 import { createClient } from "../client.ts";
-import type { InProcessCluster } from "../testing/index.ts";
+import { createTestCluster, type InProcessCluster } from "../testing/index.ts";
 import { batchHandler } from "./batches/batch-handler.ts";
 
 /** Returns a client with timers of its own. After `kill`, it runs no timer and has no connection. */
@@ -123,6 +123,18 @@ test("a worker that is cut off from a healthy cluster uses the attempt of its ru
   state.isCutOff = false;
   await kq.advance("20s");
   expect(attempts).toEqual([1, 2]);
+});
+
+test("a handler that blocks beyond the lease of its last attempt is reported", async () => {
+  const cluster = createTestCluster({ time: "manual" });
+  const client = createClient(cluster);
+  await client.createQueue("jobs", { attributes: { attempts: 1 } });
+  await client.queue("jobs").send("job");
+  const errors: unknown[] = [];
+  client.queue("jobs").work(() => cluster.jump(60_000), { onError: (error) => errors.push(error) });
+  await cluster.advance(1_000);
+  expect(errors).toContainEqual(expect.objectContaining({ code: "RECEIPT_STALE" }));
+  await client.close();
 });
 
 describe.each(["stop", "handlerTimeoutMs"] as const)("a handler that %s has aborted", (cause) => {

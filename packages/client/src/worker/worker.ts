@@ -172,7 +172,7 @@ export class QueueWorker implements WorkerHandle {
     return {
       running: this.#running.size - this.#running.settling - filling,
       waiting:
-        this.#waiting.length + (this.#groups?.blocked ?? 0) + filling + this.#starter.claiming,
+        this.#waiting.length + (this.#groups?.blocked ?? 0) + filling + this.#starter.claiming.size,
       completed: this.#runner.completed + completions,
       failed: this.#runner.failed,
       lost: this.#lost,
@@ -246,6 +246,7 @@ export class QueueWorker implements WorkerHandle {
       settings: this.#settings,
       waiting: this.#waiting,
       running: this.#running,
+      claiming: () => this.#starter.claiming,
       starvation: this.#starvation,
       overdue: this.#overdue,
       leases: this.#leases,
@@ -358,7 +359,7 @@ export class QueueWorker implements WorkerHandle {
   get #occupiedSlots(): number {
     if (this.#batches !== undefined) return this.#batches.running;
     const occupied = this.#running.occupiedSlots(this.#prefetchTuner.count, this.#leases.lapsed);
-    return occupied + this.#starter.claiming - this.#overdue.freedSlots;
+    return occupied + this.#starter.claiming.size - this.#overdue.freedSlots;
   }
 
   #pollFailed(error: unknown): void {
