@@ -16,9 +16,9 @@ import { type AuditedRecord, readRecord } from "./body-record.ts";
 import { type GroupCommand, readGroupCommand } from "./group-commands.ts";
 import { type JobCommand, readJobCommand } from "./jobs/job-commands.ts";
 import { readScheduleCommand, type ScheduleCommand } from "./jobs/schedule-commands.ts";
+import { readFlags } from "./lease-flags.ts";
 import { readStoredBatch } from "./stored-batch.ts";
 import { readTopicCommand, type TopicFields } from "./topics/topic-commands.ts";
-import { readFlags } from "./worker-leases.ts";
 
 /** A message sent to a standard queue. */
 export interface AuditedSend {

@@ -1,18 +1,11 @@
 /** The reference implementation of claims, crashes and the grace after an outage. */
 
-import type { ByteReader } from "@kqueuey/base";
 import type { Message } from "./model.ts";
 
 /** The longest time from a grant to the end of its lease. */
 export const LEASE_TOTAL_MS_MAX = 43_200_000;
 const GRACE_MS = 15_000;
 const GRACES_MAX = 15;
-
-/** Reads a number of leases, and returns for each whether it is a claim or a crash. */
-export function readFlags(reader: ByteReader): boolean[] {
-  const word = reader.u16();
-  return Array.from({ length: word % 0x1000 }, () => word >= 0x1000 && reader.u8() === 1);
-}
 
 /** Protects a message's last lease if it is a worker's. Unlike the state machine, the model visits every message. */
 export function grantGrace({ grant }: Message, now: number): void {

@@ -1,8 +1,8 @@
 /** Decodes the commands of job control (feature level 5), independently of the state machine's decoders. */
 import { type ByteReader, decodeUtf8, must, toHex } from "@kqueuey/base";
 import { longMs } from "../attribute-reader.ts";
+import { readFlags } from "../lease-flags.ts";
 import type { LocatedBody } from "../located-body.ts";
-import { readFlags } from "../worker-leases.ts";
 
 /** The priorities in the order of delivery. */
 export const PRIORITIES = ["high", "normal", "low"] as const;
