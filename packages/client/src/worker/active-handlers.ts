@@ -90,7 +90,7 @@ export class ActiveHandler implements MessageContext {
     this.abort(reason);
   }
 
-  /** Whether the handler may have ended early because it was interrupted. One that never read its signal cannot know. */
+  /** Whether an interruption may have ended the handler early. That requires it to have read its signal. */
   get mayBeUnfinished(): boolean {
     return this.#isInterrupted && this.#controller !== undefined && !this.message.settled;
   }
