@@ -11,7 +11,7 @@ function compute(ms: number): void {
 
 test.each([
   { leaseMs: 6_000, computeMs: 7_500 },
-  // The worker shortens longer leases to 10 s soon after it receives the message.
+  // The worker shortens longer leases to 10 s, or to three times the job's age if its thread connects late.
   { leaseMs: 600_000, computeMs: 11_000 },
 ])("a handler that blocks the event loop keeps its lease of $leaseMs ms", async (times) => {
   const { leaseMs, computeMs } = times;
@@ -33,9 +33,9 @@ test.each([
       // This receive waits on the node while the thread is blocked, and would get any message whose lease expired.
       stolen = other.queue("jobs").receive({ maxMessages: 2, waitMs: computeMs + 1_500 });
       await other.describeQueue("jobs");
-      await until(() => message.remainingMs() <= 10_000, { what: "the lease to be shortened" });
-      const startedMs = performance.now();
-      while (performance.now() - startedMs < computeMs && !context.signal.aborted) compute(50);
+      await until(() => message.remainingMs() <= 300_000, { what: "the lease to be shortened" });
+      const endsMs = performance.now() + Math.max(computeMs, message.remainingMs() + 1_000);
+      while (performance.now() < endsMs && !context.signal.aborted) compute(50);
     },
     { concurrency: 2 },
   );
