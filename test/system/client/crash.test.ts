@@ -89,3 +89,25 @@ test("a killed worker's message is redelivered within seconds, even with a long 
   client.queue("held").work(({ text, receiveCount }) => void again.push([text, receiveCount]));
   await expect.poll(() => again).toEqual([["job", 2]]);
 });
+
+/** A worker without `onError` whose only job fails. */
+const FAILING = `
+import { createClient } from "@kqueuey/client";
+const client = createClient({ endpoints: [process.argv[1]] });
+await client.createQueue("failing-" + process.pid);
+const queue = client.queue("failing-" + process.pid);
+await queue.send("job");
+queue.work(() => {
+  void client.close();
+  throw new Error("a bug in the handler");
+});
+`;
+
+test.each(["0", "1"])("a failure is printed once with NODE_NO_WARNINGS=%s", async (value) => {
+  const cluster = await shared();
+  const worker = spawn(process.execPath, ["--input-type=module", "-e", FAILING, cluster.url(1)], {
+    env: { ...process.env, NODE_NO_WARNINGS: value },
+  });
+  onTestFinished(() => void worker.kill("SIGKILL"));
+  expect((await readText(worker.stderr)).match(/a bug in the handler/g)).toHaveLength(1);
+});
