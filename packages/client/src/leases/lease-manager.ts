@@ -47,7 +47,7 @@ const GROWTH_AGE_MS_MAX = RELAXED_LIMITS.visibilityTimeoutMs.max - 60_000;
 /** A worker that requests short leases does not see the queue's visibility timeout, so it reads it this often. */
 const QUEUE_TIMEOUT_AGE_MS = 60_000;
 const SHORT_LEASE_RENEW_FRACTION = 1 / 3;
-/** When to first check whether the renewal thread has connected, and how often to check again. */
+/** When to first check whether the renewal thread has connected, and the longest pause between further checks. */
 const SHORTEN_FIRST_MS = 500;
 const SHORTEN_RETRY_MS = 5_000;
 /**
@@ -359,7 +359,7 @@ export class LeaseManager {
     if (this.#renewalThread?.isConnected === true) {
       batch.shorten(SHORT_LEASE_MS, nowMs);
       for (const message of batch.held()) this.#renewalThread.renewed(message);
-    } else batch.shortenAtMs = nowMs + SHORTEN_RETRY_MS;
+    } else batch.shortenAtMs = nowMs + Math.min(SHORTEN_RETRY_MS, (nowMs - batch.receivedMs) / 4);
   }
 
   #renew(batch: LeaseBatch): void {
