@@ -93,12 +93,16 @@ export class CompletionBatcher {
     return followUps && this.#rpc.completionTurns.take(followUps.orderKeys);
   }
 
+  nextRequestId(): string {
+    return this.#ids.next();
+  }
+
   /** Completes a delivery. A caller with its own signal or timeout gets its own call. */
   complete(request: CompletionRequest, options: CallOptions = {}): Promise<CompletionOutcome> {
     return new Promise((resolve, reject) => {
       const { receiptHandle, result, followUps, holder, turn } = request;
       const group = groupOfReceipt(receiptHandle);
-      const requestId = this.#ids.next();
+      const requestId = request.requestId ?? this.nextRequestId();
       const entry = {
         receiptHandle,
         result,

@@ -34,6 +34,8 @@ export interface CompletionRequest {
   /** The value to store, from `encodeResult`. */
   readonly result: string | Uint8Array | undefined;
   readonly followUps: readonly FollowUp[];
+  /** Set if another thread may send the same completion. Both calls then get the outcome of the first. */
+  readonly requestId?: string;
   /** From `CompletionBatcher.takeTurn`. */
   readonly turn: Turn | undefined;
   /** If set, the completion is retried until the cluster answers or this worker has ended. */

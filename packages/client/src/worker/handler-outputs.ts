@@ -126,12 +126,12 @@ export class HandlerOutputs {
    */
   share(
     { queue, receiptHandle }: DeliveredMessage,
-    { result, followUps = [] }: Partial<HotCompletion> = {},
+    { result, followUps = [], requestId = "" }: Partial<HotCompletion> = {},
   ): EndSharedCall | undefined {
     const calls = this.#deps.renewalThread?.calls;
     if (calls === undefined) return undefined;
     this.#writer ??= new WireWriter();
-    encodeCompleteRequest(this.#writer, queue, { receiptHandle, result, followUps, requestId: "" });
+    encodeCompleteRequest(this.#writer, queue, { receiptHandle, result, followUps, requestId });
     return calls.add("Complete", this.#writer.take());
   }
 
@@ -155,6 +155,7 @@ export class HandlerOutputs {
       for (let attempt = 1; ; attempt++) {
         const request = {
           receiptHandle,
+          requestId: this.#deps.receipts.completions.nextRequestId(),
           holder,
           turn,
           result,
@@ -171,7 +172,8 @@ export class HandlerOutputs {
         if (attempt === 1 && isSmall && !keepsSlot) slots.freeSlot(handler);
         try {
           const answer = await outcome;
-          return endShared?.() === true && answer === "gone" ? "effective" : answer;
+          endShared?.();
+          return answer;
         } catch (error) {
           endShared?.();
           slots.occupySlot(handler);
