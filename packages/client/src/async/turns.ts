@@ -1,7 +1,7 @@
 /**
  * Orders the operations that share a key, and no others. Each operation takes a *turn*, whose predecessors are the
- * latest earlier turns for each of its keys. A turn is over only once its predecessors are, so an operation that gives
- * up early does not let later ones overtake earlier ones.
+ * latest earlier turns for each of its keys. A turn is complete only when it has ended and its predecessors are
+ * complete, so an operation that fails early does not let later ones overtake earlier ones.
  */
 
 /** The position of one operation. Its owner must call `end`. A turn for which nothing waits creates no promise. */
@@ -10,14 +10,14 @@ export class Turn {
   readonly number: number;
   readonly #keys: readonly string[];
   readonly #latest: Map<string, Turn>;
-  /** The predecessors that are not over yet. */
+  /** The predecessors that are not complete yet. */
   readonly #predecessors: Turn[] = [];
   readonly #successors: Turn[] = [];
   #ready: Promise<void> | undefined;
   #onReady: (() => void) | undefined;
   #hasEnded = false;
 
-  /** `latest` has the latest turn of each key until that turn is over. */
+  /** `latest` has the latest turn of each key until that turn is complete. */
   constructor(number: number, keys: readonly string[], latest: Map<string, Turn>) {
     this.number = number;
     this.#keys = keys;
@@ -26,12 +26,13 @@ export class Turn {
       const predecessor = latest.get(key);
       latest.set(key, this);
       if (predecessor === undefined || predecessor === this) continue;
+      if (predecessor.#successors.at(-1) === this) continue;
       this.#predecessors.push(predecessor);
       predecessor.#successors.push(this);
     }
   }
 
-  /** Resolves when all predecessors are over. */
+  /** Resolves when all predecessors are complete. */
   get ready(): Promise<void> {
     this.#ready ??= new Promise((resolve) => {
       if (this.#predecessors.length === 0) resolve();
@@ -40,7 +41,7 @@ export class Turn {
     return this.#ready;
   }
 
-  /** Whether a predecessor is not over yet, apart from the turns whose order the caller ensures in another way. */
+  /** Whether a predecessor is incomplete, apart from the turns whose order the caller ensures in another way. */
   mustWait(except?: ReadonlySet<Turn>): boolean {
     return this.#predecessors.some((each) => except?.has(each) !== true);
   }

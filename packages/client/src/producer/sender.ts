@@ -25,6 +25,7 @@ import type {
 } from "../api/types.ts";
 import type { BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
+import { Turns } from "../async/turns.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { timeLeft, timeoutError, withDeadline } from "../rpc/with-deadline.ts";
@@ -35,7 +36,7 @@ import { readKeyedBatch } from "./keyed-batch.ts";
 import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing-message.ts";
 import { divideRejected } from "./rejected-batches.ts";
 import { type PartitionChoice, SendLanes } from "./send-lanes.ts";
-import { SendOrder } from "./send-order.ts";
+import { takeSendTurn } from "./send-order.ts";
 import { sendRequirementOf, writeSendRequest } from "./send-request.ts";
 
 /**
@@ -84,7 +85,7 @@ export class Sender {
   readonly #ids: RequestIds;
   readonly #config: BatcherConfig;
   readonly #lanes: SendLanes<SendEntry>;
-  readonly #order = new SendOrder();
+  readonly #turns = new Turns();
   /** The batches that wait for an earlier one with the same slot or key. */
   readonly #held = new Set<readonly SendEntry[]>();
   readonly #traits: QueueTraits;
@@ -233,12 +234,15 @@ export class Sender {
     done: () => void,
     partition: PartitionChoice | undefined,
   ): void {
-    const turn = this.#order.enter(entries.map(({ message }) => message));
+    const turn = takeSendTurn(
+      this.#turns,
+      entries.map(({ message }) => message),
+    );
     const end = (): void => {
       turn?.end();
       done();
     };
-    if (turn?.ready === undefined) {
+    if (turn?.mustWait() !== true) {
       this.#runBatches([entries], end, partition);
       return;
     }
@@ -446,12 +450,12 @@ function sequentially(send: ChunkedSenderDeps["send"]): ChunkedSenderDeps["send"
 
 /** After a failure, no later chunk with a slot or a key is sent, because the caller may repeat the failed one. */
 function inSlotAndKeyOrder(send: ChunkedSenderDeps["send"]): ChunkedSenderDeps["send"] {
-  const order = new SendOrder();
+  const turns = new Turns();
   let failure: { readonly error: unknown; readonly first: number } | undefined;
   return async (messages, first) => {
-    const turn = order.enter(messages);
+    const turn = takeSendTurn(turns, messages);
     try {
-      if (turn?.ready !== undefined) await turn.ready;
+      if (turn?.mustWait() === true) await turn.ready;
       if (turn !== undefined && failure !== undefined && failure.first < first) throw failure.error;
       await send(messages, first);
     } catch (error) {

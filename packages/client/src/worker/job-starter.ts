@@ -82,7 +82,7 @@ export class JobStarter {
     return true;
   }
 
-  /** Frees the slot of a message that the worker has given up while its claim was in flight. */
+  /** Frees the slot of a message that the worker has released while its claim was in flight. */
   forget(message: DeliveredMessage): void {
     this.#claiming.delete(message);
   }

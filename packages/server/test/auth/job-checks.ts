@@ -265,7 +265,7 @@ export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<v
     assert.equal(await code("Tombstone", { receiptHandles }), undefined);
   },
 
-  "a sender that joins the unique job of another key is told why it may not read the result":
+  "a sender that joins the unique job of another key gets the reason why it may not read the result":
     async (fixture) => {
       const queue = await newQueue(fixture);
       const request = {
