@@ -145,7 +145,6 @@ export type {
   SchemaMethod,
 } from "./methods.ts";
 export { RPC } from "./methods.ts";
-export { decodeOmittedResult, encodeOmittedResult } from "./omitted-result.ts";
 export {
   describeDraining,
   describeUnavailablePartition,

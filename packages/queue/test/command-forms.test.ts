@@ -174,6 +174,7 @@ deliver, imported               149    f892c5ac  9              1           [131
 deliver, to another queue       137    44605b7c  9              1           [119]         6
 settleShipment, slot conflict   23     cfe7de57  9              1           []            3
 complete, with predecessors     58     5f7d489a  10             1           []            5
+complete, result omitted        36     6299a9cc  10             1           []            5
 sendJobs, from an outbox        76     7a125eaa  10             1           [56]          5
 `;
 

@@ -358,6 +358,12 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
     lease: [1, 2],
     predecessors: [keyOf("a"), keyOf("b")],
   }),
+  "complete, result omitted": encodeJobCommand({
+    op: "complete",
+    queue,
+    lease: [1, 2],
+    omissionReason: "too large",
+  }),
   "sendJobs, from an outbox": encodeJobCommand({
     op: "sendJobs",
     queue,

@@ -56,6 +56,7 @@ export type JobCommand = {
       readonly op: "complete";
       readonly lease: TestLease;
       readonly result?: string;
+      readonly omissionReason?: string;
       readonly predecessors?: readonly Uint8Array[];
       readonly messages?: readonly TestFollowUp[];
     }
@@ -147,8 +148,12 @@ export function encodeJobCommand(command: JobCommand): Uint8Array {
         return { ...messageOf(message), target: message.target, isFifo: message.isFifo ?? false };
       });
       const result = encodeUtf8(command.result ?? "");
-      const { predecessors } = command;
-      encodeComplete(writer, { ...to, lease, result, messages, predecessors }, sum32);
+      const { omissionReason, predecessors } = command;
+      encodeComplete(
+        writer,
+        { ...to, lease, result, omissionReason, messages, predecessors },
+        sum32,
+      );
       break;
     }
     case "changeMessage":

@@ -129,6 +129,7 @@ function jobSamples(queue: string, [receiptHandle = ""]: readonly string[]): rea
       queue,
       entries: [
         { receiptHandle, text: "ok", messages: followUps, requestId: "r" },
+        { receiptHandle, omissionReason: "too large" },
         { receiptHandle },
       ],
     }),

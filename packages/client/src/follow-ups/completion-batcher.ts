@@ -100,12 +100,13 @@ export class CompletionBatcher {
   /** Completes a delivery. A caller with its own signal or timeout gets its own call. */
   complete(request: CompletionRequest, options: CallOptions = {}): Promise<CompletionOutcome> {
     return new Promise((resolve, reject) => {
-      const { receiptHandle, result, followUps, holder, turn } = request;
+      const { receiptHandle, result, omissionReason, followUps, holder, turn } = request;
       const group = groupOfReceipt(receiptHandle);
       const requestId = request.requestId ?? this.nextRequestId();
       const entry = {
         receiptHandle,
         result,
+        omissionReason,
         followUps,
         holder,
         turn,
@@ -271,8 +272,8 @@ function requirementOf({ followUps }: Entry): Requirement {
   return hasTopic ? requires("topics") : requires("jobControl", "complete");
 }
 
-function sizeOf({ result, followUps }: CompletionRequest): number {
-  let bytes = OVERHEAD_BYTES + (result?.length ?? 0);
+function sizeOf({ result, omissionReason, followUps }: CompletionRequest): number {
+  let bytes = OVERHEAD_BYTES + ((result ?? omissionReason)?.length ?? 0);
   for (const { message } of followUps)
     bytes += message.bytes + OVERHEAD_BYTES * (1 + (message.attributes?.length ?? 0));
   return bytes;

@@ -33,6 +33,8 @@ export interface CompletionRequest {
   readonly receiptHandle: string;
   /** The value to store, from `encodeResult`. */
   readonly result: string | Uint8Array | undefined;
+  /** Why `result` is undefined although the handler returned a value. */
+  readonly omissionReason?: string | undefined;
   readonly followUps: readonly FollowUp[];
   /** Set if another thread may send the same completion. Both calls then get the outcome of the first. */
   readonly requestId?: string;

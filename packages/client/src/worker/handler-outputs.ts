@@ -2,7 +2,6 @@
 
 import {
   encodeCompleteRequest,
-  encodeOmittedResult,
   errorMessage,
   type HotCompletion,
   isRecord,
@@ -126,12 +125,13 @@ export class HandlerOutputs {
    */
   share(
     { queue, receiptHandle }: DeliveredMessage,
-    { result, followUps = [], requestId = "" }: Partial<HotCompletion> = {},
+    { result, omissionReason, followUps = [], requestId = "" }: Partial<HotCompletion> = {},
   ): EndSharedCall | undefined {
     const calls = this.#deps.renewalThread?.calls;
     if (calls === undefined) return undefined;
     this.#writer ??= new WireWriter();
-    encodeCompleteRequest(this.#writer, queue, { receiptHandle, result, followUps, requestId });
+    const completion = { receiptHandle, result, omissionReason, followUps, requestId };
+    encodeCompleteRequest(this.#writer, queue, completion);
     return calls.add("Complete", this.#writer.take());
   }
 
@@ -147,7 +147,7 @@ export class HandlerOutputs {
   ): Promise<CompletionOutcome> {
     const { message, followUps } = handler;
     const { receiptHandle, holder } = message;
-    const result = message.keepsResult ? resultFor(message, value, this.#deps) : undefined;
+    const output = message.keepsResult ? resultFor(message, value, this.#deps) : undefined;
     // The turn lasts through all attempts, so that no later job overtakes this one during a pause.
     const turn = handler.reservedTurn ?? this.#deps.receipts.completions.takeTurn(followUps);
     handler.reservedTurn = undefined;
@@ -158,7 +158,8 @@ export class HandlerOutputs {
           requestId: this.#deps.receipts.completions.nextRequestId(),
           holder,
           turn,
-          result,
+          result: output?.result,
+          omissionReason: output?.omissionReason,
           followUps: followUps === undefined ? [] : await followUps.all(),
         };
         message.completion = request;
@@ -200,13 +201,13 @@ function resultFor(
   message: DeliveredMessage,
   value: unknown,
   deps: HandlerOutputsDeps,
-): ReturnType<typeof encodeResult> {
+): Pick<HotCompletion, "result" | "omissionReason"> | undefined {
   try {
-    return encodeResult(value);
+    return { result: encodeResult(value) };
   } catch (error) {
     if (!message.isResultOptional) throw error;
     if (!offers(deps.featureLevel(), "omittedResults")) return undefined;
-    return encodeOmittedResult(truncateFailure(errorMessage(error)));
+    return { result: undefined, omissionReason: truncateFailure(errorMessage(error)) };
   }
 }
 

@@ -10,6 +10,8 @@ import type { WireWriter } from "./writer.ts";
 export interface HotCompletion {
   readonly receiptHandle: string;
   readonly result: string | Uint8Array | undefined;
+  /** Why the job has no result. It is sent only if `result` is undefined. */
+  readonly omissionReason?: string | undefined;
   readonly followUps: readonly {
     readonly kind: "queue" | "topic";
     readonly name: string;
@@ -69,10 +71,11 @@ export function decodeCompleteBatchResponse(
 
 /** Writes the fields that a CompleteRequest and a CompleteEntry have in common. */
 function encodeCompletion(writer: WireWriter, completion: HotCompletion): void {
-  const { receiptHandle, result, followUps, requestId } = completion;
+  const { receiptHandle, result, omissionReason, followUps, requestId } = completion;
   writer.textFieldUnlessEmpty(2, receiptHandle);
   if (typeof result === "string") writer.textField(3, result);
   else if (result !== undefined) writer.bytesField(4, result);
+  else if (omissionReason !== undefined) writer.textField(6, omissionReason);
   for (const { kind, name, message } of followUps) {
     const mark = writer.begin(5, name.length + message.body.length + 8);
     writer.textField(kind === "queue" ? 1 : 3, name);

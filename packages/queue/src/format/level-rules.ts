@@ -47,6 +47,8 @@ const RULES = {
   hasUniqueSlots: [0, 0, 0, 0, 0, 0, 0, 1, 1],
   /** A `complete` can require that other commands have been applied. */
   ordersCompletions: [0, 0, 0, 0, 0, 0, 0, 0, 1],
+  /** A `complete` can say why it has no result, which is stored as the failure reason of the result. */
+  explainsOmittedResults: [0, 0, 0, 0, 0, 0, 0, 0, 1],
   /** A message in a slot stores when it was sent, and a follow-up message that is provably older yields to it. */
   slotsKeepLaterSend: [0, 0, 0, 0, 0, 0, 0, 0, 1],
 

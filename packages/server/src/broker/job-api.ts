@@ -47,6 +47,8 @@ export interface Completion {
   readonly receiptHandle: string;
   /** It is discarded unless the message was sent with `keepResultMs`. */
   readonly result?: Uint8Array | undefined;
+  /** Replaces `result` with the reason why there is none. It is ignored below feature level 9. */
+  readonly omissionReason?: string | undefined;
   readonly messages: readonly FollowUpMessage[];
 }
 

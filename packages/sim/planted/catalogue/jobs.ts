@@ -494,7 +494,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/follow-ups/complete.ts",
-        find: 'storeResult(core, found, "done", completion.result);',
+        find: 'storeResult(core, found, "done", completion);',
         replace: 'storeResult(core, found, "done");',
       },
     ],

@@ -79,7 +79,7 @@ export function applyComplete(core: Core, call: Call): void {
     message.local === undefined ? addToOutbox(core, found, message) : undefined,
   );
   detach(core, page, slot);
-  storeResult(core, found, "done", completion.result);
+  storeResult(core, found, "done", completion);
   deleteMessage(core, page, slot);
   const stored = messages.flatMap((message, i) => shipped[i] ?? storeLocally(core, queue, message));
   finishJob(core, call, "completed", stored);

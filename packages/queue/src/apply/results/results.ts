@@ -1,6 +1,7 @@
 /** Stores the results of messages that have ended, and keeps them within their size limit. */
 
 import { toHex } from "@kqueuey/base";
+import type { Completion } from "../../format/commands/job-commands.ts";
 import type { StoredMessage } from "../../format/commands/outcome.ts";
 import { sequence as asSequence, queueId } from "../../format/ids.ts";
 import { RESULTS_BYTES_MAX } from "../../format/limits.ts";
@@ -14,7 +15,7 @@ import type { Ending, ResultKey } from "../../state/results/result-record.ts";
 import { ResultRecord } from "../../state/results/result-record.ts";
 import { recordFinished } from "../history/recording.ts";
 
-const NO_VALUE = new Uint8Array(0);
+const NO_OUTPUT = { result: new Uint8Array(0), omissionReason: "" };
 
 /** Returns the sequence number with which a message was sent, or 0 if this queue does not report its result. */
 export function firstSequenceOf(core: Core, page: QueuePage, slot: number): number {
@@ -42,7 +43,7 @@ export function storeResult(
   core: Core,
   { page, slot }: Located,
   status: Ending,
-  value: Uint8Array = NO_VALUE,
+  output: Pick<Completion, "result" | "omissionReason"> = NO_OUTPUT,
 ): void {
   recordFinished(core, page, slot, status);
   const job = page.jobs?.options(slot);
@@ -59,10 +60,10 @@ export function storeResult(
   // A dead letter that was retried has a result already.
   const earlier = jobs.results.get(key);
   if (earlier !== undefined) dropResult(jobs, earlier);
-  const failure = status === "done" ? "" : page.failure(slot);
+  const failure = status === "done" ? output.omissionReason : page.failure(slot);
   const result = {
     status,
-    value: new Uint8Array(value),
+    value: new Uint8Array(output.result),
     progress: job.progress,
     failure,
     owner: job.owner,

@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import { expect, it } from "vitest";
 import { encodeCommand, sum32 } from "../../../test/commands.ts";
-import { entryOf } from "../../../test/driver.ts";
+import { checkpoint, entryOf, restored, type UnitStore } from "../../../test/driver.ts";
 import {
   atOnce,
   encodeJobCommand,
@@ -61,4 +61,28 @@ it("a command with a changed byte is either malformed or applied without breakin
     driver.run([{ op: "purge", queue: 1 }]);
   }
   expect(malformed).toBeGreaterThan(200);
+});
+
+it.each([
+  [256, "", true],
+  [257, "", false],
+  [1, "value", false],
+])("an omission reason of %i bytes with the result '%s' is valid: %s", (bytes, result, isValid) => {
+  const fields = { result, omissionReason: "x".repeat(bytes) };
+  const command = encodeJobCommand({ op: "complete", queue: 1, lease: [1, 2], ...fields });
+  expect(validateCommand(command).ok).toBe(isValid);
+});
+
+it("an omission reason is stored as the failure of the result, and survives a checkpoint", () => {
+  const driver = new JobDriver({});
+  driver.send({ keepResultMs: 60_000 });
+  driver.job({ op: "complete", queue: 1, lease: driver.leaseOne(), omissionReason: "too large" });
+  const store: UnitStore = new Map();
+  checkpoint(driver.machine, store, { mode: "changed" });
+  driver.replace(restored(store));
+  expect(driver.result(1)).toMatchObject({
+    status: "done",
+    value: new Uint8Array(),
+    failure: "too large",
+  });
 });

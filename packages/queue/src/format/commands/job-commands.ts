@@ -8,6 +8,7 @@
  *                             u8 mode · u32 hold of the group · text failure reason
  *                             with the mode "split", which needs level 8: u16 batch cap
  *     complete                u48 sequence · u48 token · blob result · u8 count
+ *                             with `OMITS_RESULT` added to the count, which needs level 9: text omission reason
  *                             for each message: u48 target queue · u8 is FIFO · options · body record
  *                             for each predecessor, which needs level 9: 16 bytes request id
  *     changeMessage           u8 action · u32 delay · u8 selector · (u48 sequence | text slot)
@@ -109,16 +110,23 @@ export interface CompleteCommand extends QueueCommand {
   readonly lease: LeaseReference;
   /** At most 65,536 bytes. */
   readonly result: Uint8Array;
+  /** Why `result` is empty, in at most 256 bytes of UTF-8. A reason that is not empty needs feature level 9. */
+  readonly omissionReason?: string | undefined;
   readonly messages: readonly (JobMessage & FollowUpTarget)[];
   /** The 16-byte request ids of up to 100 commands that must have been applied. They need feature level 9. */
   readonly predecessors?: readonly Uint8Array[] | undefined;
 }
+
+/** The flag for `omissionReason` in the count of follow-up messages. */
+const OMITS_RESULT = 128;
 
 /** The decoded fields of a `complete`. */
 export interface Completion {
   readonly sequence: number;
   readonly token: number;
   readonly result: Uint8Array;
+  /** Empty unless the result was omitted. */
+  readonly omissionReason: string;
   readonly messages: readonly (LocatedJob & FollowUpTarget)[];
   readonly predecessors: readonly Uint8Array[];
 }
@@ -253,7 +261,9 @@ export function encodeComplete(writer: ByteWriter, command: CompleteCommand, crc
   writer.u48(command.lease.sequence);
   writer.u48(command.lease.token);
   writer.blob(command.result);
-  writer.u8(command.messages.length);
+  const { omissionReason = "" } = command;
+  writer.u8(command.messages.length + (omissionReason === "" ? 0 : OMITS_RESULT));
+  if (omissionReason !== "") writer.text(omissionReason);
   for (const message of command.messages) {
     writer.u48(message.target);
     writer.u8(Number(message.isFifo));
@@ -268,7 +278,11 @@ export function encodeComplete(writer: ByteWriter, command: CompleteCommand, crc
 export function readComplete(reader: ByteReader): Completion {
   const [sequence, token] = [reader.u48(), reader.u48()];
   const result = reader.blob();
-  const count = reader.u8();
+  const byte = reader.u8();
+  const count = byte % OMITS_RESULT;
+  const omitsResult = byte >= OMITS_RESULT;
+  const omissionReason = omitsResult ? decodeShortText(reader) : "";
+  if (omitsResult && (omissionReason === "" || result.length > 0)) reader.fail();
   if (result.length > RESULT_BYTES_MAX || count > FOLLOW_UPS_MAX) reader.fail();
   const messages: (LocatedJob & FollowUpTarget)[] = [];
   while (messages.length < count && reader.ok) {
@@ -281,7 +295,7 @@ export function readComplete(reader: ByteReader): Completion {
   const predecessors: Uint8Array[] = [];
   while (reader.remaining > 0 && reader.ok && predecessors.length < FOLLOW_UPS_MAX)
     predecessors.push(reader.raw(KEY_BYTES));
-  return { sequence, token, result, messages, predecessors };
+  return { sequence, token, result, omissionReason, messages, predecessors };
 }
 
 /** Appends a `changeMessage`. */

@@ -143,11 +143,11 @@ export function sendJobsVersion(command: Uint8Array, fields: number): number {
 
 /**
  * A `complete` needs version 7 if a follow-up message is keyed or retained from its due time, and 9 if it is unique.
- * With predecessors, it needs version 10.
+ * With predecessors or an omission reason, it needs version 10.
  */
 export function completeVersion(command: Uint8Array, fields: number): number {
-  const { messages, predecessors } = readComplete(new ByteReader(command, fields));
-  if (predecessors.length > 0) return 10;
+  const { messages, predecessors, omissionReason } = readComplete(new ByteReader(command, fields));
+  if (predecessors.length > 0 || omissionReason !== "") return 10;
   if (messages.some(({ options }) => options.isUnique)) return 9;
   return messages.some((each) => isRetainedFromDue(each) || isKeyedFollowUp(each)) ? 7 : 6;
 }

@@ -19,6 +19,7 @@ export interface Result {
   readonly status: Ending;
   readonly value: Uint8Array;
   readonly progress: string;
+  /** The last failure reason or, for the status "done", the reason why the value was omitted. */
   readonly failure: string;
   readonly owner?: string | undefined;
 }

@@ -3,7 +3,7 @@
  * these sizes for admission control when the disks run low. A body that several messages share counts for each.
  */
 
-import { ByteReader } from "@kqueuey/base";
+import { ByteReader, encodeUtf8 } from "@kqueuey/base";
 import { fieldsOffset } from "../../format/commands/command.ts";
 import { readComplete } from "../../format/commands/job-commands.ts";
 import { partsOf } from "../../format/commands/keyed-batch.ts";
@@ -57,7 +57,7 @@ export class DiskUsageView {
 
   /** Measures a validated `complete` for a queue or partition. */
   measureCompletion(id: number, command: Uint8Array): CompletionSize {
-    const { sequence, token, result, messages } = readComplete(fieldsOf(command));
+    const { sequence, token, result, omissionReason, messages } = readComplete(fieldsOf(command));
     const queue = this.#core.queues.get(id);
     const found = queue && locate(queue, sequence);
     const targets = new Map<number, number>();
@@ -68,7 +68,7 @@ export class DiskUsageView {
       found?.page.state(found.slot) === STATE.leased && found.page.token(found.slot) === token;
     return {
       freedBytes: found === undefined ? 0 : sizeOfClass(found.page.sizeClass(found.slot)),
-      resultBytes: result.length,
+      resultBytes: omissionReason === "" ? result.length : encodeUtf8(omissionReason).length,
       targets,
       inTransit,
       lease: isHeld

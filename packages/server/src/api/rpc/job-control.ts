@@ -247,11 +247,14 @@ function fromTarget(target: CancelMessageRequest["target"]): MessageTarget {
   }
 }
 
-function fromCompletion(given: Pick<RpcRequest<"complete">, keyof Completion>): Completion {
+function fromCompletion(
+  given: Pick<RpcRequest<"complete">, "receiptHandle" | "result" | "messages">,
+): Completion {
   const { receiptHandle, result, messages } = given;
   return {
     receiptHandle,
-    result: result.case === undefined ? undefined : bytesOf(result),
+    result: result.case === "text" || result.case === "data" ? bytesOf(result) : undefined,
+    omissionReason: result.case === "omissionReason" ? result.value : undefined,
     messages: fromFollowUps(messages),
   };
 }

@@ -58,9 +58,12 @@ export function progressBytes(entries: readonly LeaseExtension[]): number {
   return bytes;
 }
 
-/** The bytes of a result and of its follow-up messages. */
-export function completionBytes({ result, messages }: Completion): number {
-  return (result?.length ?? 0) + messageBytes(messages.map(({ message }) => message));
+/** The bytes of a result or its omission reason, and of the follow-up messages. */
+export function completionBytes({ result, omissionReason, messages }: Completion): number {
+  return (
+    (result?.length ?? textBytes(omissionReason)) +
+    messageBytes(messages.map(({ message }) => message))
+  );
 }
 
 /** The bytes of a queue's tags, of its text attributes, such as its policy, and of the ids in its group overrides. */

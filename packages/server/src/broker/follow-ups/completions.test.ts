@@ -233,3 +233,35 @@ test("entries for one FIFO group are stored in order without a commit for each",
   expect(machine.appliedIndex - before).toBeLessThan(5);
   expect(await bench.texts("next.fifo")).toEqual(bodies);
 });
+
+test.each([
+  [8, undefined],
+  [9, "€".repeat(85)],
+])(
+  "at level %i, a completion with an omission reason takes effect, and only level 9 stores the reason",
+  async (pinnedLevel, failure) => {
+    const bench = await new Bench({ pinnedLevel }).setUp();
+    const id = await bench.sendOne("q", "job", { job: { keepResultMs: 60_000 } });
+    const { receiptHandle } = await bench.receiveOne("q");
+    const entry = { receiptHandle, omissionReason: "€".repeat(100), messages: [TO_QUEUE] };
+    expect(outcomesOf(await bench.completeAll([{ requestId: "id", ...entry }]))).toEqual([
+      "effective",
+    ]);
+    expect(await bench.result("q", id)).toEqual({ status: "done", failure });
+    expect(await bench.texts("next")).toEqual(["follow-up"]);
+  },
+);
+
+test.each([LEVEL_MIN, LEVEL_MAX])(
+  "at level %i, a result that looks like an omission reason is returned unchanged",
+  async (pinnedLevel) => {
+    const bench = await new Bench({ pinnedLevel }).setUp();
+    const messageId = await bench.sendOne("q", "job", { job: { keepResultMs: 60_000 } });
+    const { receiptHandle } = await bench.receiveOne("q");
+    const result = new Uint8Array(Buffer.from("\xffkqueuey.omitted:too large", "latin1"));
+    await bench.completeAll([{ receiptHandle, requestId: "id", result, messages: [] }]);
+    const query = { messageIds: [messageId], waitMs: 0 };
+    const found = await bench.run((broker) => broker.getResult(context(), "q", query));
+    expect(found).toEqual([{ messageId, status: "done", result }]);
+  },
+);

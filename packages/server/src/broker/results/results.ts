@@ -4,12 +4,7 @@
  * lookups have found and cancels the others, so neither a slow job nor an unavailable partition delays a result.
  */
 
-import {
-  decodeOmittedResult,
-  describeOutOfRange,
-  JOB_LIMITS,
-  KQueueyError,
-} from "@kqueuey/contract";
+import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
 import { mayHaveReturned } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { CallAborter, type CallSignal, IdentifiedSignal } from "../call-signal.ts";
@@ -109,13 +104,12 @@ async function lookUp(
       checkSender(senderOf(message));
     }
   }
-  const omission = decodeOmittedResult(value);
   return {
     messageId,
     status,
-    result: value.length === 0 || omission !== undefined ? undefined : value,
+    result: value.length === 0 ? undefined : value,
     progress: progress === "" ? undefined : progress,
-    failure: failure === "" ? omission : failure,
+    failure: failure === "" ? undefined : failure,
   };
 }
 
