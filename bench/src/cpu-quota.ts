@@ -35,6 +35,12 @@ export class CpuQuota {
     this.#write("cgroup.procs", pid);
   }
 
+  /** Lets the processes in the cgroup run without a limit. */
+  lift(): void {
+    if (this.#has("cpu.max")) this.#write("cpu.max", "max");
+    else this.#write("cpu.cfs_quota_us", -1);
+  }
+
   /** Returns the number of periods so far in which the process used up its quota. */
   throttledPeriods(): number {
     const statistics = readFileSync(join(this.#folder, "cpu.stat"), "utf8");

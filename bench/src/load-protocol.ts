@@ -58,10 +58,14 @@ export interface FailoverSpec {
 export type Load =
   | { readonly kind: "batches" | "single-messages" | "jobs" | "shop" }
   | { readonly kind: "feature" | "lone-job"; readonly feature: string }
-  | { readonly kind: "latency" | "job-latency"; readonly rate: number }
+  | { readonly kind: "latency" | "job-latency" | "excess-sends"; readonly rate: number }
   | { readonly kind: "fill"; readonly messages: number }
   | { readonly kind: "fill-queues"; readonly queues: number; readonly batches: number }
   | { readonly kind: "before-fault" | "after-fault" | "count-losses" }
+  | { readonly kind: "start-call-workers" | "steady-calls" | "count-lost-leases" }
+  | { readonly kind: "call-burst"; readonly calls: number }
+  | { readonly kind: "connect-senders"; readonly connections: number }
+  | { readonly kind: "send-capacity" | "count-stored" }
   | FailoverSpec
   | QueuesSpec
   | SqsSpec;

@@ -11,6 +11,8 @@ import {
   QUEUE,
 } from "./load-protocol.ts";
 import { BullmqApplications } from "./loads/bullmq-applications.ts";
+import { Callers, CallWorkers } from "./loads/call-burst.ts";
+import { ExcessSends } from "./loads/excess-sends.ts";
 import { FailoverLoad } from "./loads/failover-load.ts";
 import { JobLoad } from "./loads/job-load.ts";
 import { KqueueyApplications } from "./loads/kqueuey-applications.ts";
@@ -26,6 +28,9 @@ const { target, tuning }: LoadOptions = JSON.parse(process.argv[2] ?? "");
 const native = new NativeLoad();
 const sqs = new SqsLoad(target.addresses, QUEUE);
 const failover = new FailoverLoad(target);
+const sends = new ExcessSends(target);
+const callers = lazy(() => new Callers(target));
+const callWorkers = lazy(() => new CallWorkers(target));
 const driver = lazy(() => openDriver(target));
 const worker = lazy(async () => new WorkerLoad(await driver()));
 const queues = lazy(() => new QueuesLoad(target));
@@ -78,6 +83,22 @@ async function execute({ load, ms }: LoadCommand): Promise<Measurements> {
       return failover.measurePauses(ms);
     case "count-losses":
       return failover.countLosses(ms);
+    case "start-call-workers":
+      return callWorkers().start();
+    case "steady-calls":
+      return callers().warmUp(ms);
+    case "call-burst":
+      return callers().burst(load.calls);
+    case "count-lost-leases":
+      return callWorkers().countLostLeases(ms);
+    case "connect-senders":
+      return sends.connect(load.connections);
+    case "send-capacity":
+      return sends.measureCapacity(ms);
+    case "excess-sends":
+      return sends.offer(load.rate, ms);
+    case "count-stored":
+      return sends.countStored();
   }
 }
 

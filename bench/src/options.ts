@@ -53,7 +53,7 @@ Peers that are not installed are skipped, and bench/README.md explains how to in
   --samples COUNT     the samples of each case and system in one run
   --seconds SECONDS   the duration of one sample; these three defaults depend on the workload
   --runs COUNT        repeat each workload on new servers (default: 1)
-  --scale PERCENT     scale the backlogs (default: 100)
+  --scale PERCENT     scale the backlogs, bursts and fleets (default: 100)
   --smoke             take one tiny sample, only to check that a workload runs
   --cgroup FOLDER     the cgroup in which to create CPU quotas (default: the cgroup of this process)
   --json FILE         where to save the samples (default: bench/dist/results.json)

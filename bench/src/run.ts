@@ -5,6 +5,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { CpuQuota, ownCgroup } from "./cpu-quota.ts";
 import { waitForIdleDisk } from "./idle-disk.ts";
 import type { Measurements } from "./load-protocol.ts";
 import type { Sample } from "./results.ts";
@@ -23,7 +24,7 @@ export interface Timing {
 export interface Settings extends Timing {
   /** The names of the selected cases. */
   readonly cases: readonly string[];
-  /** The size of backlogs, in percent of the default. */
+  /** The size of backlogs, bursts and fleets, in percent of the default. */
   readonly scalePercent: number;
   /** The cgroup in which CPU quotas are created. The default is the cgroup of this process. */
   readonly cgroup: string | undefined;
@@ -54,6 +55,11 @@ export class Run {
     return cases.filter(({ name }) => this.settings.cases.includes(name));
   }
 
+  /** Applies `--scale` to a default size. */
+  scaled(size: number): number {
+    return Math.ceil((size * this.settings.scalePercent) / 100);
+  }
+
   /** Starts a subject that lives until `stopAll`. */
   async start(system: System, options: StartOptions = {}): Promise<Subject> {
     const folder = mkdtempSync(join(tmpdir(), "kqueuey-bench-"));
@@ -72,6 +78,23 @@ export class Run {
       );
     }
     return subjects;
+  }
+
+  /** Creates a CPU quota for each server, by its process id. A quota applies once the caller has added the process. */
+  createQuotas({ running }: Subject): ReadonlyMap<number, CpuQuota> {
+    const quotas = new Map<number, CpuQuota>();
+    for (const pid of running.pids) {
+      try {
+        const quota = new CpuQuota(this.settings.cgroup ?? ownCgroup(), pid);
+        this.afterStop(() => quota.remove());
+        quotas.set(pid, quota);
+      } catch (cause) {
+        throw new Error("cannot create a CPU quota: name a writable Linux cgroup with --cgroup", {
+          cause,
+        });
+      }
+    }
+    return quotas;
   }
 
   /** Runs `work`, reports its failure instead of throwing, and returns whether it succeeded. */

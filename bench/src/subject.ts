@@ -25,6 +25,7 @@ const QUIET = { probeMs: 50, cpuSecondsMax: 0.025, probesMax: 10 } as const;
 export class Subject {
   readonly system: System;
   readonly running: RunningSystem;
+  readonly #added: Subject[] = [];
   #loadProcess: ChildProcess | undefined;
 
   constructor(system: System, running: RunningSystem) {
@@ -76,7 +77,15 @@ export class Subject {
     };
   }
 
+  /** Returns a subject for the same servers with another load process, which stops together with this one. */
+  addLoadProcess(): Subject {
+    const subject = new Subject(this.system, this.running);
+    this.#added.push(subject);
+    return subject;
+  }
+
   stopLoadProcess(): void {
+    for (const subject of this.#added) subject.stopLoadProcess();
     this.#loadProcess?.kill("SIGKILL");
     this.#loadProcess = undefined;
   }

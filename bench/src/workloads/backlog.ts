@@ -53,7 +53,7 @@ export async function measureRestart(run: Run): Promise<void> {
 
 /** Stores a backlog, and returns the title of its case. */
 async function fill(run: Run, subject: Subject, defaultMessages: number): Promise<string> {
-  const messages = Math.ceil((defaultMessages * run.settings.scalePercent) / 100);
+  const messages = run.scaled(defaultMessages);
   await subject.fill({ kind: "fill", messages });
   return `${messages.toLocaleString("en-US")} messages`;
 }

@@ -7,7 +7,7 @@ import { createClient } from "@kqueuey/client";
 import type { Cluster } from "../../../test/system/harness/cluster.ts";
 import { Program } from "../../../test/system/harness/node-process.ts";
 import { until } from "../../../test/system/harness/until.ts";
-import { CpuQuota, ownCgroup, QUOTA_PERIOD_MS } from "../cpu-quota.ts";
+import { type CpuQuota, QUOTA_PERIOD_MS } from "../cpu-quota.ts";
 import type { Measurements, QueuesSpec } from "../load-protocol.ts";
 import { printProgress } from "../report.ts";
 import { allocatedBytes } from "../resource-usage.ts";
@@ -51,7 +51,7 @@ export async function measureScaling(run: Run): Promise<void> {
     for (const nodes of [3, 9]) {
       const started = await startCluster(run, system, nodes);
       printProgress(`storing a backlog on ${nodes} nodes`);
-      const disk = await measureDisk(started.subject, run.settings.scalePercent);
+      const disk = await measureDisk(started.subject, run.scaled(BACKLOG_BATCHES));
       cases.push({ title: `${nodes} nodes`, load: BUSY_QUEUES, disk, ...started });
     }
   }
@@ -78,18 +78,7 @@ async function startCluster(
   nodes: number,
 ): Promise<Pick<ScalingCase, "subject" | "quotas">> {
   const subject = await run.start(system, { nodes, edges: 0, flags: FLAGS });
-  const quotas = new Map<number, CpuQuota>();
-  for (const pid of subject.running.pids) {
-    try {
-      const quota = new CpuQuota(run.settings.cgroup ?? ownCgroup(), pid);
-      run.afterStop(() => quota.remove());
-      quotas.set(pid, quota);
-    } catch (cause) {
-      throw new Error("cannot create a CPU quota: name a writable Linux cgroup with --cgroup", {
-        cause,
-      });
-    }
-  }
+  const quotas = run.createQuotas(subject);
   printProgress(`balancing the data groups of ${nodes} nodes`);
   await balanceGroups(subject.cluster);
   return { subject, quotas };
@@ -122,7 +111,7 @@ function throttledSeries({ subject, quotas, title, load, disk }: ScalingCase): S
 }
 
 /** Measures growth instead of size, because an empty node already has preallocated WAL segments and a reserve file. */
-async function measureDisk(subject: Subject, scalePercent: number): Promise<Measurements> {
+async function measureDisk(subject: Subject, batches: number): Promise<Measurements> {
   const { nodes } = subject.cluster;
   const meanBytes = (): number =>
     nodes.reduce((sum, { directory }) => sum + allocatedBytes(directory), 0) / nodes.length;
@@ -133,7 +122,6 @@ async function measureDisk(subject: Subject, scalePercent: number): Promise<Meas
   };
   const what = "the data directories to stop growing";
   const emptyBytes = await until(readIfStable, { what });
-  const batches = Math.ceil((BACKLOG_BATCHES * scalePercent) / 100);
   const { storedBytes = 0 } = await subject.fill({
     kind: "fill-queues",
     queues: BUSY_QUEUES.queues,

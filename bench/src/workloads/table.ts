@@ -4,6 +4,7 @@ import type { Workload } from "../workload.ts";
 import { measureBacklog, measureRestart } from "./backlog.ts";
 import { compareFeatures, compareLoad, compareSqs } from "./comparisons.ts";
 import { FAULTS, measureFailover } from "./failover.ts";
+import { measureOverload, OVERLOADS } from "./overload.ts";
 import { measurePartitions, measureScaling } from "./scaling.ts";
 
 const THROUGHPUT = { perSecond: "Throughput, messages/s" };
@@ -181,5 +182,26 @@ export const WORKLOADS: readonly Workload[] = [
     },
     timing: { warmUpSeconds: 4, samples: 3, seconds: 15 },
     measure: measureFailover,
+  },
+  {
+    name: "overload",
+    title: "more work than the cluster can do",
+    peers: [],
+    cases: OVERLOADS,
+    metrics: {
+      successPercent: "Succeeded, % of the calls or of the capacity",
+      elections: "Elections",
+      lostLeases: "Lost leases",
+      burstSeconds: "Duration, s",
+      capacity: "Capacity, sends/s",
+      offeredPerSecond: "Offered, sends/s",
+      confirmed: "Confirmed",
+      refused: "Refused",
+      timedOut: "Timed out",
+      failed: "Other errors",
+      refusedButStored: "Refused but stored",
+    },
+    timing: { warmUpSeconds: 8, samples: 1, seconds: 10 },
+    measure: measureOverload,
   },
 ];
