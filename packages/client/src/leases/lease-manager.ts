@@ -1,7 +1,7 @@
 /**
  * Renews the leases (visibility timeouts) of received messages before they expire. If a lease cannot be renewed, the
- * holder is notified shortly before it expires. One timer serves all leases, and leases that are due together are
- * renewed in one batch. While the main thread is blocked, a background thread renews them instead (see
+ * holder is notified shortly before it expires. One timer serves all leases, and when one is due, the others are
+ * renewed in the same call. While the main thread is blocked, a background thread renews them instead (see
  * renewal-thread.ts).
  */
 
@@ -24,8 +24,13 @@ import type { SharedLeases } from "./shared-leases.ts";
  */
 const MARGIN_MIN_MS = 50;
 const MARGIN_MAX_MS = 5_000;
-/** Renewals that are due within this time of each other are sent together. */
+/** A renewal that is due within this time counts as due. */
 const COALESCE_MS = 20;
+/**
+ * A renewal or a check is made early by up to this fraction of its interval, to share a call with one that is due. The
+ * newest leases are left out, because most of them end before they need a renewal.
+ */
+const EARLY_FRACTION = 3 / 4;
 /**
  * If the queue's visibility timeout is below this, leases expire before they can be used. Later receives then request
  * `LEASE_MIN_MS` instead.
@@ -312,14 +317,25 @@ export class LeaseManager {
   #wake(): void {
     this.#renewalThread?.collect();
     const nowMs = this.#timers.nowMs();
+    let isRenewalDue = false;
+    let isCheckDue = false;
     for (const batch of [...this.#batches]) {
       for (const message of batch.lostAt(nowMs)) this.#lapse(message);
       if (batch.count === 0) continue;
       if (nowMs >= batch.lostMs) batch.recomputeDeadlines();
       if (batch.renewing > 0) continue;
       if (nowMs >= batch.shortenAtMs) this.#shorten(batch, nowMs);
-      if (nowMs + COALESCE_MS >= batch.renewAtMs) this.#renew(batch);
-      if (nowMs >= batch.checkAtMs) this.#check(batch);
+      isRenewalDue ||= nowMs + COALESCE_MS >= batch.renewAtMs;
+      isCheckDue ||= nowMs >= batch.checkAtMs;
+    }
+    // A shared lease is not renewed early, because that would lengthen its retry delay.
+    const earlyFraction = isRenewalDue && this.#shared === undefined ? EARLY_FRACTION : 0;
+    for (const batch of this.#batches) {
+      if (batch.renewing > 0) continue;
+      const earlyMs = earlyFraction * batch.leaseMs * batch.policy.renewAfterFraction;
+      if (nowMs + Math.max(COALESCE_MS, earlyMs) >= batch.renewAtMs) this.#renew(batch);
+      if (isCheckDue && nowMs + EARLY_FRACTION * CHECK_EVERY_MS >= batch.checkAtMs)
+        this.#check(batch);
     }
     this.#wakeAtMs = Number.POSITIVE_INFINITY;
     let nextMs = Number.POSITIVE_INFINITY;
