@@ -1,51 +1,16 @@
 /** Tests how the leases of a worker grow with the age of its job, on both threads and in virtual time. */
 import { expect, test } from "vitest";
 import { startJobCluster } from "../../test/job-cluster.ts";
+import { withVirtualThread } from "../../test/virtual-thread.ts";
 import type { Message, WorkOptions } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
 import { createClient } from "../client.ts";
-import { StandbyRenewer } from "./standby-renewer.ts";
-import { THREAD_HOST, type ThreadHost } from "./thread-host.ts";
-import type { FromThread, ToThread } from "./thread-messages.ts";
 
-/** Starts a job that never ends. The thread's requests succeed without reaching the cluster, and are recorded. */
+/** Starts a job that never ends. */
 async function startLongJob(visibilityTimeoutMs: number, options: WorkOptions = {}) {
   const cluster = await startJobCluster({ visibilityTimeoutMs });
-  const { endpoints, transport: direct } = cluster.kq;
-  const nowMs = (): number => direct.timers.nowMs();
-  const main = { isBlocked: false };
-  const schedule: ThreadHost["schedule"] = (ms, run) =>
-    direct.timers.schedule(ms, () => void (main.isBlocked || run()));
-  const threadRenewals: number[] = [];
-  const start: ThreadHost["start"] = ({ memory }) => {
-    const [inbox, outbox]: [ToThread[], FromThread[]] = [[], []];
-    const renewer = new StandbyRenewer(memory, {
-      nowMs,
-      post: (url, body) => {
-        if (url.endsWith("/Extend"))
-          threadRenewals.push(JSON.parse(String(body)).entries[0].visibilityTimeoutMs);
-        return Promise.resolve({ status: 200, text: "{}" });
-      },
-      receive: () => inbox.shift(),
-      send: (message) => void outbox.push(message),
-      exited: noop,
-    });
-    const run = (): void => {
-      renewer.run();
-      direct.timers.schedule(renewer.sleepMs, run);
-    };
-    run();
-    return {
-      post: (message) => void inbox.push(message),
-      receive: () => outbox.shift(),
-      close: noop,
-    };
-  };
-  const transport = {
-    ...direct,
-    timers: { nowMs, schedule },
-    [THREAD_HOST]: { sharedMs: nowMs, schedule, start },
-  };
+  const { endpoints } = cluster.kq;
+  const { transport, main, threadRenewals } = withVirtualThread(cluster.kq.transport);
   const started: Message[] = [];
   await cluster.queue.send("job");
   const worker = createClient({ endpoints, transport })

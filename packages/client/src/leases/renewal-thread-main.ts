@@ -15,7 +15,7 @@ import { isDeepStrictEqual } from "node:util";
 import { type MessagePort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import { StandbyRenewer } from "./standby-renewer.ts";
 import type { Post } from "./thread-calls.ts";
-import type { ThreadMemory, ToThread } from "./thread-messages.ts";
+import { type ThreadMemory, type ToThread, WAKE } from "./thread-messages.ts";
 
 /**
  * The interval between checks while a request is in flight. The thread then waits on a timer and does not block,
@@ -29,7 +29,7 @@ export interface ThreadData {
   readonly memory: ThreadMemory;
   /** An Int32 that this thread sets to 1, with a notification, when the exiting process may end. */
   readonly exitFlag: SharedArrayBuffer;
-  /** An Int32 that the main thread sets to 1, with a notification, to wake this thread immediately. */
+  /** An Int32 that the main thread sets to a value of `WAKE`, with a notification, to wake this thread immediately. */
   readonly wakeFlag: SharedArrayBuffer;
   /** The value of the HTTP `Authorization` header. */
   readonly authorization: string | undefined;
@@ -94,7 +94,8 @@ function runLoop(): void {
     setTimeout(runLoop, BUSY_INTERVAL_MS);
     return;
   }
-  Atomics.wait(wakeFlag, 0, 0, renewer.sleepMs);
+  Atomics.wait(wakeFlag, 0, WAKE.none, renewer.sleepMs);
+  Atomics.compareExchange(wakeFlag, 0, WAKE.once, WAKE.none);
   // Let the event loop notice connections that were closed during the sleep.
   setImmediate(runLoop);
 }

@@ -17,13 +17,22 @@ import type { LeaseGrowth } from "./lease-growth.ts";
 import { batchIdAfter, SharedRing } from "./shared-ring.ts";
 import { NO_MARKS, StartMarks } from "./start-marks.ts";
 import type { ThreadHost, ThreadLink, ThreadStart } from "./thread-host.ts";
-import type { FromThread, LeaseRef, Renewal, ToThread } from "./thread-messages.ts";
+import {
+  type FromThread,
+  HEARTBEAT,
+  IDLE_TICK_MS,
+  type LeaseRef,
+  type Renewal,
+  type ToThread,
+} from "./thread-messages.ts";
 import { ThreadTime } from "./thread-time.ts";
 
 /** The interval of the main thread's heartbeat. Ended leases are reported with it, so that one report covers many. */
 const TICK_MS = 200;
-/** How long a thread without leases is kept alive. */
-const IDLE_MS = 10_000;
+/** The client is idle after this long without leases. A busy worker is never idle, so it never wakes the thread. */
+const IDLE_AFTER_MS = 600;
+/** How long a thread without leases is kept alive. Starting one takes as much CPU time as minutes of idle checks. */
+const KEEP_MS = 600_000;
 /** See `headStartMs`. The time is enough for a receive and a claim. */
 const HEAD_START_MS = 100;
 /** Node addresses rarely change, so they are resent with new and renewed leases at most this often. */
@@ -261,13 +270,22 @@ export class RenewalThread {
 
   readonly #tick = (): void => {
     if (this.#thread === undefined) return;
-    Atomics.add(this.#thread.heartbeat, 0, 1);
-    this.#cancelTick = this.#deps.host.schedule(TICK_MS, this.#tick);
+    const intervalMs = this.#beat(this.#thread);
     this.collect();
     if (this.#hasDropped) this.#reportChanges();
-    this.#idleMs = this.#batches.size === 0 ? this.#idleMs + TICK_MS : 0;
-    if (this.#idleMs >= IDLE_MS) this.close();
+    this.#idleMs = this.#batches.size === 0 ? this.#idleMs + intervalMs : 0;
+    if (this.#idleMs >= KEEP_MS) this.close();
   };
+
+  /** Shows the thread that the main thread is running, and schedules the next tick. Returns the time until then. */
+  #beat({ heartbeat }: Thread): number {
+    const isIdle = this.#idleMs >= IDLE_AFTER_MS;
+    const intervalMs = isIdle ? IDLE_TICK_MS : TICK_MS;
+    Atomics.add(heartbeat, HEARTBEAT.count, 1);
+    Atomics.store(heartbeat, HEARTBEAT.isIdle, Number(isIdle));
+    this.#cancelTick = this.#deps.host.schedule(intervalMs, this.#tick);
+    return intervalMs;
+  }
 
   #reportChanges(): void {
     this.#hasDropped = false;
@@ -295,13 +313,18 @@ export class RenewalThread {
 
   #start(): Thread | undefined {
     this.#idleMs = 0;
+    if (this.#thread?.heartbeat[HEARTBEAT.isIdle] === 1) {
+      this.#cancelTick();
+      this.#beat(this.#thread);
+      this.#thread.link.wake();
+    }
     if (this.#thread !== undefined || this.#failed) return this.#thread;
     const { host, authorization, ca } = this.#deps;
     try {
       const [ring, marks, heartbeat] = [
         new SharedRing(),
         new StartMarks(),
-        new SharedArrayBuffer(4),
+        new SharedArrayBuffer(8),
       ];
       const link = host.start({
         memory: { ring: ring.memory, marks: marks.memory, calls: this.calls.memory, heartbeat },

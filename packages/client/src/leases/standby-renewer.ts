@@ -4,6 +4,10 @@
  * The thread knows every lease and when the main thread should renew it. If a renewal is overdue, this thread makes it
  * instead. It does so until the main thread resumes or has been blocked for longer than `blockedMaxMs`. It also keeps
  * trying after a lease's deadline, because the cluster extends the leases of workers after an outage.
+ *
+ * If the main thread is running, a late renewal usually means that the cluster is slow, and a second call would add to
+ * its load. The thread then waits longer if the lease has time to spare. It still renews the lease before it is at risk,
+ * because the main thread may be too busy, or its connection may be congested.
  */
 import { SharedCalls } from "../rpc/shared-calls.ts";
 import { grownLeaseMs } from "./lease-growth.ts";
@@ -11,13 +15,15 @@ import { SharedRing } from "./shared-ring.ts";
 import { NO_MARKS, StartMarks } from "./start-marks.ts";
 import { Takeover, type UnstartedJobs } from "./takeover.ts";
 import { type Post, ThreadCalls } from "./thread-calls.ts";
-import type {
-  ExitCall,
-  FromThread,
-  LeaseRef,
-  ThreadBatch,
-  ThreadMemory,
-  ToThread,
+import {
+  type ExitCall,
+  type FromThread,
+  HEARTBEAT,
+  IDLE_TICK_MS,
+  type LeaseRef,
+  type ThreadBatch,
+  type ThreadMemory,
+  type ToThread,
 } from "./thread-messages.ts";
 
 /** The clock and the I/O of the renewal thread. */
@@ -47,6 +53,8 @@ interface Lease extends LeaseRef {
   dueMs: number;
   /** When this thread renews the lease. */
   renewAtMs: number;
+  /** How much later it does so while the main thread is running. */
+  slackMs: number;
   busy: boolean;
   progress?: string | undefined;
 }
@@ -71,8 +79,6 @@ const BLOCKED_MS = 1_000;
 
 /** Stands in for the main thread of one client. */
 export class StandbyRenewer {
-  /** How long the thread may sleep before the next `run`. */
-  sleepMs: number = SLEEP_MS;
   readonly #ports: StandbyPorts;
   readonly #ring: SharedRing;
   readonly #marks: StartMarks;
@@ -82,7 +88,9 @@ export class StandbyRenewer {
   readonly #batches = new Map<number, Batch>();
   #lastContactMs: number;
   #lastRunMs: number;
+  #sleepMs = SLEEP_MS;
   #lastBeat = 0;
+  #lastBeatMs = 0;
   /** How long this thread has run since the heartbeat last changed. */
   #silentMs = 0;
   /** The earliest time of the next connectivity probe. It is infinite once a node has responded. */
@@ -109,6 +117,15 @@ export class StandbyRenewer {
     return this.#calls.inFlight > 0;
   }
 
+  /** How long the thread may sleep before the next `run`. The main thread wakes it when the client stops being idle. */
+  get sleepMs(): number {
+    return this.#isIdle ? IDLE_TICK_MS : this.#sleepMs;
+  }
+
+  get #isIdle(): boolean {
+    return Atomics.load(this.#heartbeat, HEARTBEAT.isIdle) === 1;
+  }
+
   /** Reads everything that the main thread has reported, and starts the requests that are due. */
   run(): void {
     for (;;) {
@@ -130,7 +147,7 @@ export class StandbyRenewer {
     const renewAtMs = spec.untilMs - spec.leaseMs * LEFT_MIN;
     this.#batches.set(spec.id, { spec, renewAtMs, leases: undefined });
     this.#silentMs = 0;
-    this.sleepMs = Math.min(this.sleepMs, spec.leaseMs / 20);
+    this.#sleepMs = Math.min(this.#sleepMs, spec.leaseMs / 20);
     if (this.#lastContactMs >= this.#probeMs) void this.#probe();
   }
 
@@ -151,6 +168,7 @@ export class StandbyRenewer {
       lease.progress = renewal.progress;
       lease.dueMs = untilMs - growthMs - lease.spec.leaseMs / 2;
       lease.renewAtMs = untilMs - growthMs - lease.spec.leaseMs * LEFT_MIN;
+      lease.slackMs = Math.min(growthMs / 2, lease.spec.leaseMs);
       // The main thread may have shortened the lease.
       batch.renewAtMs = Math.min(batch.renewAtMs, lease.renewAtMs);
     }
@@ -180,12 +198,13 @@ export class StandbyRenewer {
     this.#ports.exited();
   }
 
-  /** Returns true once for each `BLOCKED_MS` without a heartbeat. */
+  /** Returns true once for each `BLOCKED_MS` without a heartbeat, or for twice that time if the client is idle. */
   #hasJustBlocked(): boolean {
     const nowMs = this.#ports.nowMs();
-    const beat = Atomics.load(this.#heartbeat, 0);
+    const beat = Atomics.load(this.#heartbeat, HEARTBEAT.count);
+    if (beat !== this.#lastBeat) this.#lastBeatMs = nowMs;
     // After a pause of the whole process, the main thread is about to continue too.
-    const passedMs = Math.min(nowMs - this.#lastRunMs, BLOCKED_MS / 2);
+    const passedMs = Math.min((nowMs - this.#lastRunMs) / (this.#isIdle ? 2 : 1), BLOCKED_MS / 2);
     this.#silentMs = beat === this.#lastBeat ? this.#silentMs + passedMs : 0;
     this.#lastBeat = beat;
     this.#lastRunMs = nowMs;
@@ -210,13 +229,15 @@ export class StandbyRenewer {
   }
 
   #renewOverdue(): void {
-    if (this.#batches.size === 0) this.sleepMs = SLEEP_MS;
+    if (this.#batches.size === 0) this.#sleepMs = SLEEP_MS;
     const nowMs = this.#ports.nowMs();
+    const isMainRunning = nowMs - this.#lastBeatMs < BLOCKED_MS / 2;
     const byCall = new Map<string, Lease[]>();
     for (const batch of this.#batches.values()) {
       if (nowMs < batch.renewAtMs) continue;
       for (const lease of leasesOf(batch).values()) {
         if (lease.busy || nowMs < lease.renewAtMs || nowMs > this.#hungAtMs(lease)) continue;
+        if (isMainRunning && nowMs < lease.renewAtMs + lease.slackMs) continue;
         // The first characters of a receipt name its Raft group. One call for two groups would fail if either is down.
         const key = `${batch.spec.leaseMs} ${batch.spec.queue} ${handleOf(lease).slice(0, 4)}`;
         const due = byCall.get(key) ?? [];
@@ -264,6 +285,7 @@ export class StandbyRenewer {
     const retryAtMs = this.#ports.nowMs() + Math.min(RETRY_MS_MAX, leaseMs / 20);
     for (const lease of due) {
       lease.busy = false;
+      lease.slackMs = 0;
       lease.renewAtMs = Math.max(lease.renewAtMs, retryAtMs);
     }
     if (response === undefined) {
@@ -312,6 +334,7 @@ function leasesOf(batch: Batch): Map<number, Lease> {
       untilMs,
       dueMs,
       renewAtMs: batch.renewAtMs,
+      slackMs: 0,
       busy: false,
     });
   }

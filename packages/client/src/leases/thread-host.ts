@@ -6,7 +6,13 @@ import type { Transport } from "../api/transport.ts";
 import { LEASE_THREAD } from "../gen/lease-thread.ts";
 import { addExitHook, type ExitCause, exitCause, removeExitHook } from "./exit-hooks.ts";
 import type { ThreadData } from "./renewal-thread-main.ts";
-import type { ExitCall, FromThread, ThreadMemory, ToThread } from "./thread-messages.ts";
+import {
+  type ExitCall,
+  type FromThread,
+  type ThreadMemory,
+  type ToThread,
+  WAKE,
+} from "./thread-messages.ts";
 import { hrtimeMs } from "./thread-time.ts";
 
 /** What a new thread needs, and the callbacks of its owner. */
@@ -22,6 +28,8 @@ export interface ThreadStart extends Pick<ThreadData, "authorization" | "ca"> {
 export interface ThreadLink {
   post(message: ToThread): void;
   receive(): FromThread | undefined;
+  /** Ends the thread's current sleep. */
+  wake(): void;
   /** Ends the thread. */
   close(): void;
 }
@@ -86,20 +94,24 @@ function startWorker({ usesTls, failed, exitCalls, ...data }: ThreadStart): Thre
   worker.on("error", failed);
   worker.unref();
   const post = (message: ToThread): void => port1.postMessage({ ...message, sentMs: hrtimeMs() });
+  const wake = (reason: number): void => {
+    const wakeFlag = new Int32Array(workerData.wakeFlag);
+    Atomics.store(wakeFlag, 0, reason);
+    Atomics.notify(wakeFlag, 0);
+  };
   // No asynchronous code runs on the main thread at exit, so it blocks while the renewal thread makes the calls.
   const onExit = (): void => {
     const exit = exitCalls(exitCause());
     if (exit.length === 0) return;
     post({ exit });
-    const wakeFlag = new Int32Array(workerData.wakeFlag);
-    Atomics.store(wakeFlag, 0, 1);
-    Atomics.notify(wakeFlag, 0);
+    wake(WAKE.exiting);
     Atomics.wait(new Int32Array(workerData.exitFlag), 0, 0, EXIT_TIMEOUT_MS);
   };
   addExitHook(onExit);
   return {
     post,
     receive: () => receiveMessageOnPort(port1)?.message,
+    wake: () => wake(WAKE.once),
     close: () => {
       removeExitHook(onExit);
       port1.close();

@@ -1,6 +1,13 @@
 /** The messages and the memory that the main thread and the renewal thread exchange. */
 import type { LeaseGrowth } from "./lease-growth.ts";
 
+/** The indexes in `ThreadMemory.heartbeat`. */
+export const HEARTBEAT = { count: 0, isIdle: 1 } as const;
+/** The interval of the heartbeat, and of the thread's checks, while the client is idle because it holds no leases. */
+export const IDLE_TICK_MS = 1_000;
+/** The values of the flag that ends the thread's sleep. The thread resets `once`, and never sleeps after `exiting`. */
+export const WAKE = { none: 0, once: 1, exiting: 2 } as const;
+
 /** The memory that both threads use. */
 export interface ThreadMemory {
   /** See shared-ring.ts. */
@@ -9,7 +16,7 @@ export interface ThreadMemory {
   readonly marks: SharedArrayBuffer;
   /** See shared-calls.ts. */
   readonly calls: SharedArrayBuffer;
-  /** An Int32 that the main thread keeps incrementing while its event loop runs. */
+  /** Two Int32s: a count that the main thread increments while its event loop runs, and 1 if the client is idle. */
   readonly heartbeat: SharedArrayBuffer;
 }
 

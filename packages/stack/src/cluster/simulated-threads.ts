@@ -81,6 +81,10 @@ export class SimulatedThreads implements ThreadHost {
     return {
       post: (message) => void toThread.push(message),
       receive: () => fromThread.shift(),
+      wake: () => {
+        cancelSleep();
+        cancelSleep = threadLoop.after(0, run);
+      },
       close: () => {
         this.#exitHooks.delete(onExit);
         cancelSleep();
