@@ -124,7 +124,8 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 20,
-    schemas: "ab05ff6e582e7004",
-    summary: "Claims of last attempts, suspects, and releases that report a crash.",
+    schemas: "16ce71d44016ca2c",
+    summary:
+      "Claims of last attempts, suspects, releases that report a crash, and the roles of polls.",
   },
 ];

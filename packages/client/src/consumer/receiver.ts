@@ -39,7 +39,11 @@ export interface WorkerPoll {
   /** Forces a separate call, for a worker that wants several concurrent polls. */
   readonly isUnshared: boolean;
   readonly kind: PollKind;
+  /** A worker's one primary poll shares a small backlog with other workers. The polls of a batch handler have no role. */
+  readonly role?: "primary" | "spare" | undefined;
 }
+
+const PLAIN_RECEIVE: WorkerPoll = { isUnshared: false, kind: "ordinary" };
 
 /**
  * An `ordinary` poll is like any receive. The caller of the other kinds claims last attempts, and the renewal thread
@@ -53,7 +57,7 @@ export class Receiver {
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
   readonly #worker: string;
-  /** Shared polls by visibility timeout and kind. */
+  /** Shared polls by visibility timeout, kind and role. */
   readonly #shared = new Map<string, SharedPolls>();
   readonly #abandoned: AbandonedReceives;
   /** The length of the latest lease that was granted with the queue's visibility timeout. */
@@ -68,20 +72,19 @@ export class Receiver {
     this.#abandoned = new AbandonedReceives(context.receipts, rpc);
   }
 
-  receive(options: ReceiveOptions, poll?: WorkerPoll): Promise<DeliveredMessage[]> {
-    const kind = poll?.kind ?? "ordinary";
-    if (poll?.isUnshared === true) return this.#receive(options, kind);
+  receive(options: ReceiveOptions, poll: WorkerPoll = PLAIN_RECEIVE): Promise<DeliveredMessage[]> {
+    if (poll.isUnshared) return this.#receive(options, poll);
     const { maxMessages = 1, waitMs = 0, maxBytes, attemptId, visibilityTimeoutMs } = options;
     // FIFO receives are never shared, because one response could give messages of the same group to two callers.
     const isPlain = maxBytes === undefined && attemptId === undefined;
-    if (!isPlain || isFifoQueueName(this.#context.queue)) return this.#receiveAlone(options, kind);
+    if (!isPlain || isFifoQueueName(this.#context.queue)) return this.#receiveAlone(options, poll);
     if (!isShareable(maxMessages, 1, RELAXED_LIMITS.batchEntries.max / 10)) {
-      return this.#receiveAlone(options, kind);
+      return this.#receiveAlone(options, poll);
     }
     if (!isShareable(waitMs, 1, RELAXED_LIMITS.receiveWaitMs.max))
-      return this.#receive(options, kind);
+      return this.#receive(options, poll);
     const { signal, timeoutMs } = options;
-    return this.#sharedWith(visibilityTimeoutMs, kind).poll(
+    return this.#sharedWith(visibilityTimeoutMs, poll).poll(
       { maxMessages, waitMs },
       { signal, timeoutMs },
     );
@@ -100,8 +103,8 @@ export class Receiver {
     return this.#abandoned.drained();
   }
 
-  #sharedWith(visibilityTimeoutMs: number | undefined, kind: PollKind): SharedPolls {
-    const key = `${visibilityTimeoutMs} ${kind}`;
+  #sharedWith(visibilityTimeoutMs: number | undefined, poll: WorkerPoll): SharedPolls {
+    const key = `${visibilityTimeoutMs} ${poll.kind} ${poll.role}`;
     let shared = this.#shared.get(key);
     if (shared === undefined) {
       // A program that keeps using new timeouts gains nothing from this cache.
@@ -109,7 +112,7 @@ export class Receiver {
       shared = new SharedPolls({
         timers: this.#context.timers,
         receive: (request, signal) =>
-          this.#receive({ visibilityTimeoutMs, signal, ...request }, kind),
+          this.#receive({ visibilityTimeoutMs, signal, ...request }, poll),
         releaseUnprocessed: (messages) => this.#abandoned.release(messages),
       });
       this.#shared.set(key, shared);
@@ -118,22 +121,22 @@ export class Receiver {
   }
 
   /** A retry is empty at once if the leases of the lost response have ended. A new call then waits for the rest. */
-  async #receiveAlone(options: ReceiveOptions, kind: PollKind): Promise<DeliveredMessage[]> {
+  async #receiveAlone(options: ReceiveOptions, poll: WorkerPoll): Promise<DeliveredMessage[]> {
     const { timers } = this.#context;
     const startedMs = timers.nowMs();
     const response = { wasLost: false };
-    const messages = await this.#receive(options, kind, response);
+    const messages = await this.#receive(options, poll, response);
     if (messages.length > 0 || !response.wasLost) return messages;
     const elapsedMs = Math.ceil(timers.nowMs() - startedMs);
     const { waitMs = 0, timeoutMs } = options;
     if (elapsedMs >= Math.min(waitMs, timeoutMs ?? waitMs)) return messages;
     const rest = { waitMs: waitMs - elapsedMs, timeoutMs: timeoutMs && timeoutMs - elapsedMs };
-    return this.#receiveAlone({ ...options, ...rest }, kind);
+    return this.#receiveAlone({ ...options, ...rest }, poll);
   }
 
   #receive(
     options: ReceiveOptions,
-    kind: PollKind,
+    poll: WorkerPoll,
     response?: { wasLost: boolean },
   ): Promise<DeliveredMessage[]> {
     const { queue, timers } = this.#context;
@@ -143,7 +146,7 @@ export class Receiver {
     // Recomputed for each attempt. It stays at least 1 ms, because 0 would turn a long poll into a short poll.
     const waitLeft = () =>
       waitMs && Math.min(waitMs, Math.max(1, Math.ceil(endsMs - timers.nowMs())));
-    const request = this.#requestOf(options, kind !== "ordinary");
+    const request = this.#requestOf(options, poll);
     // The queue's default wait time is unknown here, so assume the maximum.
     const longestMs = (waitMs ?? RELAXED_LIMITS.receiveWaitMs.max) + TRANSIT_MS;
     let lostAtMs: number | undefined;
@@ -162,7 +165,7 @@ export class Receiver {
         request.firstAttempt = true;
         lostAtMs = undefined;
         call.partitionKey = request.requestId;
-        if (kind === "returnable") endPoll = this.#share(request);
+        if (poll.kind === "returnable") endPoll = this.#share(request);
       },
       // Whether the long poll may be cancelled and sent again later, to let another poll run. It may not if it has an
       // attempt id, because the second request would get the same messages that the cancelled request is releasing.
@@ -203,7 +206,7 @@ export class Receiver {
 
   #requestOf(
     { maxMessages = 1, visibilityTimeoutMs, maxBytes, attemptId, waitMs }: ReceiveOptions,
-    claimsLastAttempts: boolean,
+    { kind, role }: WorkerPoll,
   ) {
     return {
       queue: this.#context.queue,
@@ -215,7 +218,8 @@ export class Receiver {
       packed: true,
       packedMetadata: true,
       firstAttempt: true,
-      claimsLastAttempts,
+      claimsLastAttempts: kind !== "ordinary",
+      pollRole: role,
       worker: this.#worker,
       requestId: "",
       waitMs,

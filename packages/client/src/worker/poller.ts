@@ -67,6 +67,7 @@ export class Poller {
   /** The number of polls in flight, and the total number of messages that they requested. */
   #polls = 0;
   #requested = 0;
+  #hasPrimaryPoll = false;
   #isTrafficSparse = false;
   /** True during the pause after a poll that failed or returned empty immediately. */
   #isPausing = false;
@@ -192,13 +193,17 @@ export class Poller {
     };
     const { timers, receiver } = this.#deps;
     const startedMs = timers.nowMs();
+    const role = this.#hasPrimaryPoll ? "spare" : "primary";
+    this.#hasPrimaryPoll = true;
     const messages = receiver.receive(options, {
       isUnshared: this.#polls > 0,
       kind: worker.pollKind(),
+      role: worker.batches === undefined ? role : undefined,
     });
     this.#polls += 1;
     this.#requested += maxMessages;
     const ended = (): void => {
+      if (role === "primary") this.#hasPrimaryPoll = false;
       this.#polls -= 1;
       this.#requested -= maxMessages;
     };

@@ -262,6 +262,7 @@ describe("receive", () => {
       attemptId: maybe(text),
       firstAttempt: fc.boolean(),
       claimsLastAttempts: maybe(fc.constant(true)),
+      pollRole: maybe(fc.constantFrom("primary", "spare")),
       requestId: text,
     });
     fc.assert(

@@ -31,6 +31,8 @@ export interface HotReceiveRequest {
   readonly firstAttempt?: boolean | undefined;
   /** True if the caller is a worker that claims each last attempt before it starts it. */
   readonly claimsLastAttempts?: boolean | undefined;
+  /** "primary" or "spare" for a worker that shares a small backlog with others. Other values are ignored. */
+  readonly pollRole?: string | undefined;
   /** The name that the worker gives itself. */
   readonly worker?: string | undefined;
   /** Empty if the request has no id. */
@@ -78,6 +80,7 @@ export function encodeReceiveRequest(writer: WireWriter, request: HotReceiveRequ
   writer.boolFieldUnlessFalse(9, request.firstAttempt === true);
   writer.boolFieldUnlessFalse(10, request.packedMetadata === true);
   writer.boolFieldUnlessFalse(11, request.claimsLastAttempts === true);
+  writer.textFieldUnlessEmpty(12, request.pollRole ?? "");
   writer.textFieldUnlessEmpty(14, request.worker ?? "");
   writer.textFieldUnlessEmpty(15, request.requestId);
 }
@@ -96,6 +99,7 @@ export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRe
     packedMetadata: undefined,
     firstAttempt: false,
     claimsLastAttempts: undefined,
+    pollRole: undefined,
     worker: undefined,
     requestId: "",
   };
@@ -133,6 +137,9 @@ export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRe
         break;
       case 11:
         request.claimsLastAttempts = reader.bool() || undefined;
+        break;
+      case 12:
+        request.pollRole = reader.text() || undefined;
         break;
       case 14:
         request.worker = reader.text() || undefined;

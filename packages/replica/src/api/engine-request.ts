@@ -130,6 +130,8 @@ interface Conditional {
   readonly route?: number | undefined;
   /** For a receive from a partitioned queue: true if a partition may have granted an earlier attempt. */
   readonly mayBeRetry?: boolean | undefined;
+  /** For the long poll of a worker that handles one message per call. */
+  readonly role?: PollRole | undefined;
   /** True for a send that delivers a message from an outbox. It frees as much as it stores, so full disks admit it. */
   readonly isTransfer?: boolean | undefined;
   /** For a delivery to slots, when its ages were measured on this node's clock. Each attempt updates the ages. */
@@ -137,6 +139,12 @@ interface Conditional {
   /** True for a `complete` that shares its response with others, so that it must not wait for disk space. */
   readonly mustNotWait?: boolean | undefined;
 }
+
+/**
+ * Lets a small backlog reach many workers. Each worker has one *primary* poll, which takes only its share of the
+ * messages while other receives wait. Its further polls are *spare*, and are served after all other receives.
+ */
+export type PollRole = "primary" | "spare";
 
 /** Where one message of a send to a partitioned FIFO queue is stored. */
 export interface SentMessage {

@@ -6,7 +6,12 @@
  * - `sweeping`: the receive tries each partition once. Short polls do this, and any receive after a failure.
  * - `waiting`: a long poll waits in line until a watch reports messages.
  */
-import { attemptKeyBytes, commandForPartition, type QueueId } from "@kqueuey/queue";
+import {
+  attemptKeyBytes,
+  commandForPartition,
+  type QueueId,
+  withReceiveLimit,
+} from "@kqueuey/queue";
 import { type EngineReply, failure, type ReceiveRequest } from "../api/engine-request.ts";
 import { CUT_OFF } from "../health/isolation.ts";
 import { emptyGrant } from "../receives/empty-grant.ts";
@@ -22,6 +27,8 @@ import { WaitingWorkers } from "./waiting-workers.ts";
 
 /** A shorter wait might end before the watches have been answered, so such a receive begins with a sweep. */
 const SWEEP_BELOW_MS = 1_000;
+/** A node cannot see the polls at other nodes. It assumes as many as its own at each leader, or at this many nodes. */
+const POLLED_NODES_MIN = 3;
 
 const NO_LEADER = failure(
   "UNAVAILABLE",
@@ -66,6 +73,8 @@ export class Poll {
   /** False once an attempt may have been executed without this node knowing. */
   isFirstTry: boolean;
   hasWaited = false;
+  /** Whether its latest request to a partition asked only for a share of the messages. */
+  isShare = false;
 
   constructor(call: PartitionedCall, request: ReceiveRequest, maxMessages: number) {
     this.call = call;
@@ -82,8 +91,8 @@ export class PollLine {
   readonly #sources: Sources;
   /** The receives that are not in line: new, asking, sweeping or at a partition. */
   readonly #active = new Set<Poll>();
-  /** The long polls in line that have had their turn in vain, and those that have not had one yet. */
-  readonly #lines = [new Set<Poll>(), new Set<Poll>()] as const;
+  /** The long polls in line that have had their turn in vain, those that have not had one yet, and the spare ones. */
+  readonly #lines = [new Set<Poll>(), new Set<Poll>(), new Set<Poll>()] as const;
   readonly #workers = new WaitingWorkers();
   /** No long poll in line ends its wait before this time. */
   #nextEndMs = Number.POSITIVE_INFINITY;
@@ -109,7 +118,7 @@ export class PollLine {
   }
 
   get #waiting(): number {
-    return this.#lines[0].size + this.#lines[1].size;
+    return this.#lines[0].size + this.#lines[1].size + this.#lines[2].size;
   }
 
   add(poll: Poll): void {
@@ -120,7 +129,7 @@ export class PollLine {
   /** Forgets a receive that has ended. */
   remove(poll: Poll): void {
     this.#active.delete(poll);
-    if (this.#leaveLine(poll)) this.#router.changed();
+    if (this.#leaveLine(poll) || poll.isShare) this.#router.changed();
   }
 
   /** Ends the wait of every long poll. */
@@ -240,7 +249,7 @@ export class PollLine {
     poll.result = undefined;
     poll.tried.clear();
     this.#active.delete(poll);
-    line.add(poll);
+    (poll.request.role === "spare" ? this.#lines[2] : line).add(poll);
     this.#count(poll, 1);
     this.#nextEndMs = Math.min(this.#nextEndMs, poll.untilMs);
   }
@@ -259,15 +268,30 @@ export class PollLine {
 
   /** Sends the first long polls in line to the partitions that are expected to have messages. */
   #dispatch(): void {
+    if (this.#waiting === 0 || !this.#sources.all.some(({ expected }) => expected > 0)) return;
+    const polls = this.#lines[0].size + this.#lines[1].size + this.#countShares();
+    const shares = polls > 1 ? polls * Math.max(POLLED_NODES_MIN, this.#sources.leaderCount) : 1;
     for (const line of this.#lines) {
+      // Spare polls would take the messages that the shares have left for the workers at other nodes.
+      if (line === this.#lines[2] && this.#countShares() > 0) return;
       for (const poll of line) {
         const source = this.#sources.choose(poll.request.route, ({ expected }) => expected > 0);
         if (source === undefined) return;
         this.#leaveLine(poll);
         this.#active.add(poll);
-        this.#send(poll, source);
+        const isShare = shares > 1 && poll.request.role === "primary";
+        const share = Math.max(1, Math.floor(source.expected / shares));
+        this.#send(poll, source, isShare ? Math.min(share, poll.maxMessages) : undefined);
       }
     }
+  }
+
+  /** Counts the receives that are fetching a share from a partition that can respond. */
+  #countShares(): number {
+    let count = 0;
+    for (const { at, isShare } of this.#active)
+      if (isShare && at !== undefined && this.#sources.hasLeader(at)) count += 1;
+    return count;
   }
 
   #endExpiredWaits(): void {
@@ -287,15 +311,17 @@ export class PollLine {
     }
   }
 
-  #send(poll: Poll, source: Source): void {
+  #send(poll: Poll, source: Source, limit = poll.maxMessages): void {
     const { group, queueId } = source.partition;
-    const { precondition, isRetry, caller } = poll.request;
+    const { precondition, isRetry, role, caller } = poll.request;
     // The only partition can hold the long poll itself, and grant it in the same entry as a send.
     const isOnly = this.#sources.all.length === 1;
     const waitMs = isOnly ? Math.max(0, Math.round(poll.untilMs - this.#nowMs)) : 0;
-    const command = commandForPartition(poll.request.command, queueId);
+    const whole = commandForPartition(poll.request.command, queueId);
+    poll.isShare = limit < poll.maxMessages;
+    const command = poll.isShare ? withReceiveLimit(whole, limit) : whole;
     const { isFirstTry } = poll;
-    source.expected = Math.max(0, source.expected - poll.maxMessages);
+    source.expected = Math.max(0, source.expected - limit);
     poll.at = source;
     poll.tried.add(source);
     const request = {
@@ -305,6 +331,7 @@ export class PollLine {
       precondition,
       isFirstTry,
       isRetry,
+      role,
       caller,
     } as const;
     poll.call.inner.call(group, request, (reply) => {
@@ -354,7 +381,7 @@ export class PollLine {
   }
 
   #all(): readonly Poll[] {
-    return [...this.#active, ...this.#lines[0], ...this.#lines[1]];
+    return [...this.#active, ...this.#lines[0], ...this.#lines[1], ...this.#lines[2]];
   }
 }
 

@@ -95,6 +95,11 @@ export class Sources {
     );
   }
 
+  /** The number of nodes that lead the partitions. */
+  get leaderCount(): number {
+    return new Set(this.all.map(({ partition }) => this.#deps.leaderOf(partition.group))).size;
+  }
+
   get hasWatches(): boolean {
     return this.all.some(({ watchedAt }) => watchedAt !== 0);
   }

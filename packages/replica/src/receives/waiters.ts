@@ -5,16 +5,19 @@
  * A queue's *reserved* messages are those that proposed receives will take, and its *incoming* messages are those that
  * proposed commands will add or free from a limit. Waiters are dispatched in FIFO order, and only for unreserved
  * messages. A waiter that is proposed but gets no messages returns to the front of its wait queue.
+ * Spare polls wait behind all others, and a primary poll reserves only its share (see `PollRole`).
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import { assert, Heap } from "@kqueuey/base";
 import type { QueueId } from "@kqueuey/queue";
+import type { PollRole } from "../api/engine-request.ts";
 
 /** A receive that is waiting or has been proposed. */
 export interface Waiter {
   readonly queue: QueueId;
   /** The number of messages requested, at least 1. */
   readonly maxMessages: number;
+  readonly role?: PollRole | undefined;
   readonly deadlineMs: MonotonicMs;
   /** Identifies the receive. */
   readonly serial: number;
@@ -24,6 +27,8 @@ export interface Waiter {
 }
 
 interface QueueWaiters {
+  /** The spare polls, which are not in `line`. The set is created for the first one. */
+  spares: Set<Waiter> | undefined;
   line: Waiter[];
   /** The waiters before this position have been dequeued. */
   head: number;
@@ -86,14 +91,13 @@ export class Waiters {
 
   /** Returns true if any receive is waiting on the queue. */
   isAwaited(queue: QueueId): boolean {
-    const waiters = this.#queues.get(queue);
-    return waiters !== undefined && waiters.line.length - waiters.head > waiters.cancelled;
+    return this.waitingFor(queue) > 0;
   }
 
   /** Returns the number of receives that are waiting on the queue. */
   waitingFor(queue: QueueId): number {
     const waiters = this.#queues.get(queue);
-    return waiters === undefined ? 0 : waiters.line.length - waiters.head - waiters.cancelled;
+    return waiters === undefined ? 0 : lineLength(waiters) + (waiters.spares?.size ?? 0);
   }
 
   /** Records a proposed send of `count` messages. */
@@ -112,7 +116,9 @@ export class Waiters {
   /** Adds a receive to the end of its wait queue. */
   wait(waiter: Waiter): void {
     assert(waiter.state === "waiting", "only a waiting receive can be enqueued");
-    this.#of(waiter.queue).line.push(waiter);
+    const waiters = this.#of(waiter.queue);
+    if (waiter.role === "spare") waiters.spares = (waiters.spares ?? new Set<Waiter>()).add(waiter);
+    else waiters.line.push(waiter);
     this.#trackDeadline(waiter);
   }
 
@@ -122,7 +128,8 @@ export class Waiters {
     if (waiters === undefined || available <= waiters.reserved) return undefined;
     const next = this.#shift(waiters);
     if (next === undefined) return undefined;
-    this.reserve(next, available);
+    const shares = next.role === "primary" ? lineLength(waiters) + 1 : 1;
+    this.reserve(next, waiters.reserved + Math.ceil((available - waiters.reserved) / shares));
     return next;
   }
 
@@ -150,6 +157,10 @@ export class Waiters {
   putBack(waiter: Waiter): void {
     assert(waiter.state === "over", "only a settled receive can be put back");
     waiter.state = "waiting";
+    if (waiter.role === "spare") {
+      this.wait(waiter);
+      return;
+    }
     const waiters = this.#of(waiter.queue);
     if (waiters.head === 0) {
       // Thousands may return at once, so add many free slots to avoid shifting the array for each of them.
@@ -194,9 +205,10 @@ export class Waiters {
   takeAllOf(queue: QueueId): Waiter[] {
     const waiters = this.#queues.get(queue);
     if (waiters === undefined) return [];
-    const all = waiters.line.slice(waiters.head).filter(({ state }) => state === "waiting");
+    const all = allWaiting(waiters);
     for (const waiter of all) waiter.state = "over";
     this.#waiting -= all.length;
+    waiters.spares = undefined;
     waiters.line.length = 0;
     waiters.head = 0;
     waiters.cancelled = 0;
@@ -207,7 +219,15 @@ export class Waiters {
   #of(queue: QueueId): QueueWaiters {
     let waiters = this.#queues.get(queue);
     if (waiters === undefined) {
-      waiters = { line: [], head: 0, reserved: 0, proposed: 0, incoming: 0, cancelled: 0 };
+      waiters = {
+        spares: undefined,
+        line: [],
+        head: 0,
+        reserved: 0,
+        proposed: 0,
+        incoming: 0,
+        cancelled: 0,
+      };
       this.#queues.set(queue, waiters);
     }
     return waiters;
@@ -220,8 +240,8 @@ export class Waiters {
     if (this.#deadlines.size <= this.#waiting * 2 + HEAP_SLACK) return;
     // Rebuild the heap, because served waiters pile up behind a long poll on an idle queue.
     this.#deadlines.clear();
-    for (const { line, head } of this.#queues.values()) {
-      for (const each of line.slice(head)) if (each.state === "waiting") this.#deadlines.push(each);
+    for (const waiters of this.#queues.values()) {
+      for (const each of allWaiting(waiters)) this.#deadlines.push(each);
     }
   }
 
@@ -239,7 +259,9 @@ export class Waiters {
       }
       waiters.cancelled -= 1;
     }
-    return undefined;
+    const [spare] = waiters.spares ?? [];
+    if (spare !== undefined && waiters.spares?.delete(spare) === true) this.#waiting -= 1;
+    return spare;
   }
 
   /** Removes a waiter from the middle of its wait queue, and compacts the array if it is mostly gaps. */
@@ -247,7 +269,8 @@ export class Waiters {
     waiter.state = "over";
     this.#waiting -= 1;
     const waiters = this.#of(waiter.queue);
-    waiters.cancelled += 1;
+    if (waiters.spares?.delete(waiter) === true) this.#dropIfIdle(waiter.queue, waiters);
+    else waiters.cancelled += 1;
     if (waiters.cancelled * 2 <= waiters.line.length - waiters.head) return;
     waiters.line = waiters.line.slice(waiters.head).filter((other) => other.state === "waiting");
     waiters.head = 0;
@@ -257,6 +280,14 @@ export class Waiters {
 
   #dropIfIdle(queue: QueueId, waiters: QueueWaiters): void {
     const hasProposals = waiters.reserved > 0 || waiters.incoming > 0;
-    if (!hasProposals && waiters.head === waiters.line.length) this.#queues.delete(queue);
+    if (!hasProposals && !this.isAwaited(queue)) this.#queues.delete(queue);
   }
+}
+
+function lineLength({ line, head, cancelled }: QueueWaiters): number {
+  return line.length - head - cancelled;
+}
+
+function allWaiting({ line, head, spares }: QueueWaiters): Waiter[] {
+  return [...line.slice(head), ...(spares ?? [])].filter(({ state }) => state === "waiting");
 }

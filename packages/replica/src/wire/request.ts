@@ -69,6 +69,8 @@ const MAY_BE_RETRY = 2;
 const IS_TRANSFER = 4;
 /** It is set from feature level 8, also for a queue without partitions. */
 const MUST_NOT_WAIT = 8;
+/** A receive has at most one of these flags, which need feature level 9. */
+const ROLE = { primary: 16, spare: 32 } as const;
 const HASH_BYTES = 16;
 
 const QUERY = union<Exclude<EngineRequest, { kind: "command" | "receive" }>>({
@@ -131,13 +133,14 @@ export function writeRequest(writer: ByteWriter, request: EngineRequest): void {
 
 function encodeRouting(
   writer: ByteWriter,
-  { route, mayBeRetry, isTransfer, mustNotWait }: CommandRequest | ReceiveRequest,
+  { route, mayBeRetry, isTransfer, mustNotWait, role }: CommandRequest | ReceiveRequest,
 ): void {
   const flags =
     (route === undefined ? 0 : HAS_ROUTE) |
     (mayBeRetry === true ? MAY_BE_RETRY : 0) |
     (isTransfer === true ? IS_TRANSFER : 0) |
-    (mustNotWait === true ? MUST_NOT_WAIT : 0);
+    (mustNotWait === true ? MUST_NOT_WAIT : 0) |
+    (role === undefined ? 0 : ROLE[role]);
   if (flags === 0) return;
   writer.u8(ROUTED);
   writer.u8(flags);
@@ -153,7 +156,7 @@ export function decodeRequest(bytes: Uint8Array, precondition?: number): EngineR
   if (bytes[0] !== ROUTED) return readCommand(reader, precondition) ?? decodeWith(QUERY, bytes);
   reader.skip(1);
   const [flags, route] = [reader.u8(), reader.u32()];
-  if (flags === 0 || flags > (HAS_ROUTE | MAY_BE_RETRY | IS_TRANSFER | MUST_NOT_WAIT))
+  if (flags === 0 || flags > (HAS_ROUTE | MAY_BE_RETRY | IS_TRANSFER | MUST_NOT_WAIT | ROLE.spare))
     return undefined;
   const request = readCommand(reader, precondition);
   if (request === undefined) return undefined;
@@ -164,6 +167,7 @@ export function decodeRequest(bytes: Uint8Array, precondition?: number): EngineR
     mayBeRetry,
     isTransfer,
     mustNotWait: (flags & MUST_NOT_WAIT) === 0 ? undefined : true,
+    role: flags >= ROLE.spare ? "spare" : flags >= ROLE.primary ? "primary" : undefined,
     ...request,
   };
 }

@@ -217,6 +217,8 @@ export interface ReceiveOptions {
   readonly worker?: string | undefined;
   /** The caller is a worker that claims each last attempt before it starts it. */
   readonly claimsLastAttempts?: boolean;
+  /** Set by a worker that shares a small backlog with the other waiting workers. */
+  readonly pollRole?: "primary" | "spare";
   /** Asks for receipt handles in the alphabet of Amazon SQS. Every call accepts both forms. */
   readonly usesSqsHandles?: boolean;
 }

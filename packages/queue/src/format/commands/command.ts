@@ -152,6 +152,15 @@ export function receiveFlags(command: Uint8Array): number {
   return (command[at] ?? 0) | ((command[at + 1] ?? 0) << 8);
 }
 
+/** Returns a copy of a validated receive with a lower limit. The copy has the same request id. */
+export function withReceiveLimit(command: Uint8Array, limit: number): Uint8Array {
+  const flags = RECEIVE_BOUNDED | RECEIVE_WORKER | RECEIVE_NAMED | WORKER_FLAGS;
+  const word = (receiveFlags(command) & flags) | limit;
+  const copy = new Uint8Array(command);
+  copy.set([word & 0xff, word >> 8], fieldsOffset(command));
+  return copy;
+}
+
 /** Returns the offset at which a validated receive has its worker, or would have it. */
 export function workerOffset(command: Uint8Array): number {
   return fieldsOffset(command) + ((receiveFlags(command) & RECEIVE_BOUNDED) === 0 ? 10 : 14);

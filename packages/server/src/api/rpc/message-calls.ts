@@ -157,7 +157,7 @@ export function receive(
   request: HotReceiveRequest,
   responseBytesMax?: number,
 ): Promise<Delivery> {
-  const { queue, visibilityTimeoutMs, waitMs, attemptId } = request;
+  const { queue, visibilityTimeoutMs, waitMs, attemptId, pollRole } = request;
   const context = contextFor(caller, queue, request.requestId);
   const problem = validateId("attempt_id", attemptId);
   if (problem !== undefined) throw problem;
@@ -178,6 +178,7 @@ export function receive(
     ...(attemptId === undefined ? {} : { attemptId }),
     ...(request.worker ? { worker: request.worker } : {}),
     ...(request.claimsLastAttempts === true && { claimsLastAttempts: true }),
+    ...((pollRole === "primary" || pollRole === "spare") && { pollRole }),
   };
   const isFirstReceive = request.firstAttempt === true;
   return broker.receive({ isFirstReceive, ...context }, queue, options);

@@ -126,6 +126,7 @@ export function fromReceiveRequest(request: ReceiveRequest): HotReceiveRequest {
     bodiesAsData,
     packed,
     claimsLastAttempts,
+    pollRole: request.pollRole || undefined,
     ...times,
     ...attempt,
   };

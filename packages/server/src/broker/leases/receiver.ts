@@ -48,6 +48,7 @@ interface Poll {
   readonly isFirstTry: boolean;
   /** When the call arrived. The queue may have been deleted and recreated since then. */
   readonly startedMs: MonotonicMs;
+  readonly role: ReceiveOptions["pollRole"];
 }
 
 /**
@@ -75,6 +76,10 @@ export class Receiver {
     const startedMs = this.#calls.host.monotonicMs();
     const claimsLastAttempts =
       options.claimsLastAttempts === true && hasReached(this.#calls.engine, "marksWorkerLeases");
+    // A node of release 1.1.0 cannot read a role. A FIFO receive is not limited, because it takes whole message groups.
+    const hasRole = options.pollRole !== undefined && !queue.endsWith(".fifo");
+    const role =
+      hasRole && hasReached(this.#calls.engine, "marksWorkerLeases") ? options.pollRole : undefined;
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
       const writer = new ByteWriter(64);
       encodeReceive(writer, {
@@ -92,7 +97,7 @@ export class Receiver {
       });
       const command = writer.view();
       const isFirstTry = isFirstTryAt(location.group, context);
-      const poll = { context, queue, location, command, isFirstTry, startedMs };
+      const poll = { context, queue, location, command, isFirstTry, startedMs, role };
       let granted: Granted;
       try {
         granted = await this.#poll(poll, await this.#waitTime(poll, options.waitMs));
@@ -170,6 +175,7 @@ export class Receiver {
         command,
         waitMs: leftMs,
         precondition,
+        role: poll.role,
         isFirstTry: poll.isFirstTry,
         isRetry: context.isRetry,
         caller: context.signal,
