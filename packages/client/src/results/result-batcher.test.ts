@@ -1,12 +1,16 @@
 /** Tests that concurrent waits for results share requests, and that each caller keeps its own outcome. */
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
+  beginFrame,
   decodeFrame,
+  encodeErrorPayload,
   FRAME_KIND,
   GetResultRequestSchema,
+  KQueueyError,
   METHOD,
   PROTOCOL_VERSION,
   StreamWelcomeSchema,
+  WireWriter,
 } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
 import { startJobCluster } from "../../test/job-cluster.ts";
@@ -15,7 +19,10 @@ import { createClient, type Transport } from "../index.ts";
 const WAIT = { waitMs: 20_000 };
 
 /** Sends `count` jobs. `requests` then records the number of ids in each request for results. */
-async function start(count: number, { protocolVersion = PROTOCOL_VERSION, nodes = 1 } = {}) {
+async function start(
+  count: number,
+  { protocolVersion = PROTOCOL_VERSION, nodes = 1, refusals = 0 } = {},
+) {
   const { kq } = await startJobCluster({ partitions: nodes }, { nodes });
   const requests: number[] = [];
   const connect: Transport["connect"] = (url, events) => {
@@ -23,10 +30,17 @@ async function start(count: number, { protocolVersion = PROTOCOL_VERSION, nodes 
     const socket = kq.transport.connect(url, { ...events, received });
     const send = socket.send.bind(socket);
     socket.send = (bytes, release) => {
-      const { kind, method, payloadStart } = decodeFrame(bytes);
+      const { kind, method, payloadStart, requestId } = decodeFrame(bytes);
       if (kind === FRAME_KIND.request && method === METHOD.getResult) {
         const { messageIds } = fromBinary(GetResultRequestSchema, bytes.subarray(payloadStart));
         requests.push(Math.max(1, messageIds.length));
+        if (requests.length <= refusals) {
+          const writer = new WireWriter();
+          beginFrame(writer, { kind: FRAME_KIND.error, requestId });
+          writer.raw(encodeErrorPayload(new KQueueyError("THROTTLED", "overloaded")));
+          queueMicrotask(() => received(writer.take()));
+          return;
+        }
       }
       send(bytes, release);
     };
@@ -56,6 +70,17 @@ test("the results of 100 jobs that end together take two requests", async () => 
   await queue.tombstone(await queue.receive({ maxMessages: 100 }));
   expect(await waits).toMatchObject(ids.map(() => ({ status: "done" })));
   expect(requests).toEqual([64, 36]);
+});
+
+test("throttled waits stay in one request, which is repeated after a pause", async () => {
+  const { kq, queue, ids, requests } = await start(20, { refusals: 2 });
+  await queue.tombstone(await queue.receive({ maxMessages: 20 }));
+  const waits = Promise.all(ids.map((id) => queue.result(id, WAIT)));
+  await kq.advance(500);
+  expect(requests).toEqual([20]);
+  await kq.advance(5_000);
+  expect(await waits).toMatchObject(ids.map(() => ({ status: "done" })));
+  expect(requests).toEqual([20, 20, 20]);
 });
 
 test("jobs that end one at a time return at once, and each is in at most three requests", async () => {

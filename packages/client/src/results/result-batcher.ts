@@ -2,9 +2,10 @@
  * Combines the polls for results that start in the same event-loop iteration into shared requests.
  *
  * A node responds as soon as it has the first results, and the batcher repeats the other polls in smaller batches. If
- * jobs end one at a time, a poll is therefore part of at most three requests. If a shared request fails, or one of its
- * callers leaves, each poll continues alone, so that its retries and its error are its own. That also covers a node of
- * an earlier release, which accepts only one id per request.
+ * jobs end one at a time, a poll is therefore part of at most three requests. A shared request that is throttled is
+ * repeated whole, after a pause. After another transient failure, or if a caller leaves, it is divided in the same way.
+ * After any other error each poll continues alone, so that its error is its own. That also covers a node of an earlier
+ * release, which accepts only one id per request.
  */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
@@ -22,6 +23,8 @@ import type { RpcClient } from "../rpc/rpc-client.ts";
 
 /** A batch is split into up to this many parts when few of its jobs have ended together. */
 const SPLIT_FACTOR = 8;
+/** Quick retries would take the time that an overloaded node needs for the jobs themselves. */
+const REFUSAL_PAUSE_MS = 1_000;
 
 /** One caller's request for the status of a message. The times are monotonic. */
 export interface ResultPoll {
@@ -131,10 +134,13 @@ export class ResultBatcher {
     const dueMs = this.#rpc.timers.nowMs() + 1;
     const mayBeTimeout =
       KQueueyError.is(error) && (error.retryable || error.code === "DEADLINE_EXCEEDED");
-    for (const { poll, resolve, reject } of batch) {
-      if (mayBeTimeout && poll.deadlineMs <= dueMs) reject(error);
-      else resolve(this.sendAlone(poll));
+    const remaining: Entry[] = [];
+    for (const entry of batch) {
+      if (mayBeTimeout && entry.poll.deadlineMs <= dueMs) entry.reject(error);
+      else remaining.push(entry);
     }
+    const isTransient = mayBeTimeout || batch.some(({ poll }) => poll.signal?.aborted);
+    this.#send(remaining, isTransient ? Math.ceil(batch.length / SPLIT_FACTOR) : 1);
   }
 
   #request(
@@ -162,7 +168,8 @@ export class ResultBatcher {
             : requires(isShared ? "resultBatches" : "jobControl", "results"),
         isLongPoll,
         hasPermit: isLongPoll,
-        isTriedOnce: isShared,
+        retriesOnlyRefusals: isShared,
+        refusalPauseMs: REFUSAL_PAUSE_MS,
         permitTimeoutMs: this.#rpc.timeoutMs,
         write: (writer) => {
           const request = create(GetResultRequestSchema, { queue, waitMs: waitLeft(), ...ids });

@@ -16,8 +16,10 @@ export interface Call<A> {
   readonly isLongPoll: boolean;
   /** Whether the caller already holds a permit for this call. */
   readonly hasPermit?: boolean;
-  /** Whether the first failed attempt ends the call, because the caller retries it in another form. */
-  readonly isTriedOnce?: boolean;
+  /** If true, any error other than a refusal ends the call, and the caller decides how to retry. */
+  readonly retriesOnlyRefusals?: boolean;
+  /** The minimum backoff after a refusal that states none. */
+  readonly refusalPauseMs?: number;
   /** The call is never sent to a node that does not meet this requirement. */
   readonly requirement?: Requirement | undefined;
   /** A timeout that starts when the call gets its permit. It applies unless the caller gave an overall timeout. */

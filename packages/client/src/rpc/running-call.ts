@@ -216,7 +216,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     else if (connection !== undefined && error.code === "UNAVAILABLE") {
       this.#pool.forgetLeader(this.#call.queue, connection);
     }
-    if (this.#call.isTriedOnce === true) {
+    if (this.#call.retriesOnlyRefusals === true && !isRefusal(error)) {
       this.fail(error);
       return;
     }
@@ -229,9 +229,10 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     const isImmediate =
       (hinted || connection?.closed === true) && this.#immediateRetries < IMMEDIATE_RETRIES_MAX;
     if (isImmediate) this.#immediateRetries += 1;
+    const pauseMs = isRefusal(error) ? (this.#call.refusalPauseMs ?? 0) : 0;
     const delayMs = isImmediate
       ? 0
-      : this.#backoff(typeof retryAfterMs === "number" ? retryAfterMs : 0);
+      : this.#backoff(typeof retryAfterMs === "number" ? retryAfterMs : pauseMs);
     const avoid = error.code === "UNAVAILABLE" && !hinted ? connection : undefined;
     this.#cancelWait = this.#transport.timers.schedule(delayMs, () => this.#retry(avoid));
     const { permits } = this.#options;

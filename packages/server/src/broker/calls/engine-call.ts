@@ -28,6 +28,9 @@ const DETAILS: Readonly<Record<FailureReason, ErrorDetails>> = {
   "partition-unavailable": { reason: "partition-unavailable" },
 };
 
+/** One response to a batch of waits cancels all the others, and a stack trace for each would cost more than its wait. */
+const CANCELLED = cancelled();
+
 /**
  * Sends a request to the group's leader. Rejects with the engine's failure, or with CANCELLED if the caller's signal
  * aborts. A first attempt whose request id the leader already knows is sent again with a random id.
@@ -68,7 +71,7 @@ export function callEngine(
     function onAbort(): void {
       if (isDone) return;
       engine.cancel(handle);
-      reject(cancelled());
+      reject(CANCELLED);
     }
     if (!isDone) signal?.addEventListener("abort", onAbort);
   });
