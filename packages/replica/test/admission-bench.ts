@@ -88,6 +88,7 @@ export class AdmissionBench {
         results: { submit: () => undefined },
         raft: { readIndex: () => this.read },
         reads: {
+          size: 0,
           add: (read) => {
             this.reads.set(this.reads.size, read);
             return this.reads.size - 1;

@@ -259,6 +259,12 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "sizeOf?.(...rest) ?? 0);",
     tuning: incident("refusedProducer", 10_000),
   }),
+  bug("refused-send-is-stored", "overload", {
+    file: "replica/src/leader/new-work.ts",
+    find: "else ticket.reply(this.#refusal);",
+    replace: "else { ticket.reply(this.#refusal); start(); }",
+    tuning: incident("overload", 1_000),
+  }),
   bug("completions-of-a-slot-overtake-each-other", "send-order", {
     file: "client/src/async/turns.ts",
     find: "if (keys.length === 0) return undefined;",

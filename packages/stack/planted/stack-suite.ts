@@ -3,7 +3,7 @@ import { shrink } from "@kqueuey/sim/campaign";
 import type { Suite } from "../../sim/planted/suite.ts";
 import { PLAIN_CLUSTER } from "../src/cluster/cluster-plan.ts";
 import { STACK_SIMULATOR } from "../src/run/simulator.ts";
-import { planOfSeed, type StackPlan, withFlood } from "../src/run/stack-plan.ts";
+import { planOfSeed, type StackPlan, withFlood, withIncident } from "../src/run/stack-plan.ts";
 import { PLAIN_WORKLOAD, type WorkloadPlan } from "../src/workload/workload-plan.ts";
 import { STACK_BUGS, type StackBug } from "./catalogue.ts";
 
@@ -29,7 +29,7 @@ export const STACK_SUITE: Suite<StackBug, StackPlan> = {
     const { faults = [], secured = false, flood, unique, incident, ...changes } = tuning;
     const workload = { ...SMALL_WORKLOAD, seed, ...changes };
     const plan = { ...PLAIN_CLUSTER, seed, secured, workload, faults, faultyMs: 2_000 };
-    if (incident !== undefined) return { ...plan, incident, faultyMs: 1 };
+    if (incident !== undefined) return withIncident({ ...plan, faultyMs: 1 }, incident);
     if (unique !== undefined) return { ...plan, unique };
     return flood === undefined ? plan : withFlood(plan, flood);
   },

@@ -84,6 +84,15 @@ export interface ReplicaLimits {
   readonly skipsIdleTime?: boolean;
   /** How long a sealed partition recognises repeated sends. Only tests shorten the times that the guarantees state. */
   readonly drainWindows?: DrainWindows | undefined;
+  /** Only tests set these limits, so that a few clients overload a leader. */
+  readonly pacing?: PacingLimits | undefined;
+}
+
+/** How much new work a leader starts, and how long the rest may wait. See leader/new-work.ts. */
+export interface PacingLimits {
+  readonly callsPerRun: number;
+  readonly runsInFlight: number;
+  readonly waitMs: number;
 }
 
 /** The callbacks through which the engine notifies its host. */

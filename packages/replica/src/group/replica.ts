@@ -448,6 +448,7 @@ export class Replica {
     const isFull = this.#deps.isStorageFull();
     const upTo = isFull ? this.#store.stats().durableIndex : Number.POSITIVE_INFINITY;
     this.#applier.beginRun(nowMs, upTo);
+    this.#leadership?.admission.run(nowMs);
     for (let round = 0; round < ROUNDS_MAX && this.#applier.canContinue; round++) {
       this.#leadership?.run();
       const had = this.handleReady();
@@ -455,7 +456,10 @@ export class Replica {
       const applied = this.#applySome();
       if (!had && !applied) {
         this.#snapshots.checkpointIfDue(nowMs);
-        return this.machine.archiveIfDue(this.#clock.now(nowMs));
+        return (
+          this.machine.archiveIfDue(this.#clock.now(nowMs)) ||
+          this.#leadership?.admission.isDue === true
+        );
       }
     }
     return true;

@@ -35,7 +35,7 @@ export interface QueryHandlerDeps {
   readonly barrier: DeliveryBarrier;
   readonly deletions?: Pick<DeletionBarrier, "recordLease">;
   readonly samples: InspectorDeps["samples"];
-  readonly reads: Pick<PendingReads, "add" | "remove">;
+  readonly reads: Pick<PendingReads, "add" | "remove" | "size">;
   readonly later: InspectorDeps["later"];
   role(): SoftState;
   machine(): QueueMachine;

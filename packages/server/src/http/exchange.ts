@@ -72,11 +72,25 @@ export type BodyRejection =
   /** The body exceeds the size limit. */
   | { readonly reason: "too-large"; readonly bytesMax: number }
   /** Too many body bytes are in flight. The client should retry. */
-  | { readonly reason: "busy" };
+  | { readonly reason: "busy" }
+  /** The request has waited too long behind others of its kind. */
+  | { readonly reason: "overloaded" };
+
+/** Requests wait only behind others of their kind. The first three kinds are new work, which a node may refuse. */
+export type RequestKind =
+  | "send"
+  | "result"
+  | "other"
+  | "receive"
+  | "lease"
+  | "completion"
+  | "operator";
 
 /** Handles requests. If it throws, the listener logs the error and responds with 500. */
 export interface PlainHandler {
   handle(request: PlainRequest): Promise<PlainResponse>;
+  /** Classifies a request without parsing it. The default is `operator`. */
+  kindOf?(head: RequestHead, body: Uint8Array): RequestKind;
   /** Formats a rejection by the listener in the handler's own protocol. Without it, the response is plain text. */
   formatRejection?(head: RequestHead, rejection: BodyRejection): PlainResponse;
 }

@@ -15,6 +15,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import { KQueueyError } from "@kqueuey/contract";
 import { CallAborter } from "../broker/call-signal.ts";
 import type { AddressRange } from "../config/parse.ts";
+import { nodeHost } from "../host/node-host.ts";
 import type { OnRefusal } from "../observe/recent-refusals.ts";
 import { readBody, type SharedBodyLimits } from "./body.ts";
 import { BodyBudget } from "./body-budget.ts";
@@ -31,7 +32,7 @@ import { handleParserErrors } from "./parser-errors.ts";
 import { PendingConnections } from "./pending-connections.ts";
 import { PipelinedResponses } from "./pipelined-responses.ts";
 import { type ProtocolHandlers, rejectPlaintext, routeConnection } from "./protocol-detection.ts";
-import { RequestCoalescer } from "./request-coalescer.ts";
+import { OVERLOADED, RequestScheduler } from "./request-scheduler.ts";
 import { chargeFor, isGone, rejectUpgrade, respond } from "./respond.ts";
 import { findRoute, type PlainRoute, type Routes } from "./router.ts";
 import type { ResponseCharge, WriteBudget } from "./write-budget.ts";
@@ -93,6 +94,7 @@ export function createListener(options: ListenerOptions, routes: Routes): Adopti
   return new HttpListener(options, routes);
 }
 
+const REQUESTS_PER_ITERATION = 64;
 /** How often a stopping listener closes connections that have become idle. */
 const IDLE_SWEEP_MS = 50;
 /** How long a stopping listener waits for a partially received handshake or request head. */
@@ -106,7 +108,7 @@ class HttpListener implements AdoptingListener {
   readonly #routes: Routes;
   readonly #origins: Origins;
   readonly #bodyLimits: SharedBodyLimits;
-  readonly #coalescer = new RequestCoalescer();
+  readonly #scheduler = new RequestScheduler(nodeHost, REQUESTS_PER_ITERATION);
   readonly #pipelined = new PipelinedResponses();
   /** The only server that listens on the port. */
   readonly #http1: Server;
@@ -347,17 +349,16 @@ class HttpListener implements AdoptingListener {
     const body = await readBody(request, this.#limits, this.#bodyLimits);
     if (body.kind === "gone") return;
     if (body.kind === "rejected") {
-      if (body.rejection.reason === "busy") this.#options.onRefusal?.(BUSY);
-      const rejection =
-        handler.formatRejection?.(head, body.rejection) ?? plainRejection(body.rejection);
-      this.#respond(response, rejection);
+      this.#reject(response, matched, body.rejection);
       return;
     }
     const { bytes, releasePermit } = body;
-    await this.#coalescer.join(bytes.length);
-    if (isGone(response)) {
+    const kind = handler.kindOf?.(head, bytes) ?? "operator";
+    const isAdmitted = await this.#scheduler.join(kind, bytes.length);
+    if (!isAdmitted || isGone(response)) {
       this.#bodyLimits.budget.release(bytes.length);
       releasePermit?.();
+      if (!isGone(response)) this.#reject(response, matched, { reason: "overloaded" });
       return;
     }
     const signal = new CallAborter();
@@ -391,6 +392,19 @@ class HttpListener implements AdoptingListener {
     const result = await handler.handle(plain);
     hasResponded = true;
     this.#respond(response, result, charge);
+  }
+
+  #reject(
+    response: NodeResponse,
+    { route, head }: { readonly route: PlainRoute; readonly head: RequestHead },
+    rejection: BodyRejection,
+  ): void {
+    const { reason } = rejection;
+    if (reason !== "too-large") this.#options.onRefusal?.(reason === "busy" ? BUSY : OVERLOADED);
+    this.#respond(
+      response,
+      route.handler.formatRejection?.(head, rejection) ?? plainRejection(rejection),
+    );
   }
 
   #fail(response: NodeResponse, error: unknown, head: RequestHead): void {
@@ -438,6 +452,8 @@ function plainRejection(rejection: BodyRejection): PlainResponse {
       const body = `The body is larger than ${rejection.bytesMax} bytes.\n`;
       return { status: 413, headers: TEXT, body };
     }
+    case "overloaded":
+      return { status: 429, headers: TEXT, body: `${OVERLOADED.message}\n` };
     case "busy":
       return {
         status: 503,

@@ -41,6 +41,7 @@ export interface ClusterOptions {
   readonly requestTimeoutMs?: number;
   /** Short windows make the nodes retire sealed partitions in short runs. */
   readonly drainWindows?: DrainWindows | undefined;
+  readonly pacing?: NodeConfig["limits"]["pacing"];
   /** Whether every node starts with the flag that allows it to bootstrap a cluster. */
   readonly bootstrap?: boolean;
   /** Whether data directories record the cluster's members, as they do when nodes have addresses. */
@@ -412,6 +413,7 @@ export class SimCluster {
         proposedBytesMax: 16 * 1024 * 1024,
         checkpointEveryBytes: options.checkpointEveryBytes ?? 64 * 1024,
         slowSyncMs: 600,
+        pacing: options.pacing,
         ...(options.memoryBytes !== undefined && { memoryBytesMax: options.memoryBytes }),
         ...(options.drainWindows !== undefined && { drainWindows: options.drainWindows }),
       },

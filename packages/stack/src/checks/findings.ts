@@ -15,6 +15,8 @@ export const PROMISES = {
   outages: "an outage of the cluster makes no dead letter, and repeats no finished job",
   "long-jobs": "a long job outlasts a network stall that is short compared with its age",
   finishing: "ending or renewing a lease never waits behind new work",
+  overload:
+    "an overloaded cluster stores each send that it confirms once, and none that it refuses",
   "send-order": "a provably older message neither replaces nor follows a newer one",
   "exclusive-leases": "one handler at a time has a valid lease of a job, and none after its end",
   repeats: "the jobs of a failed batch run again in smaller batches, after that call was aborted",

@@ -21,6 +21,8 @@ export interface ClusterPlan
   readonly secured: boolean;
   /** The memory budget of each node. By default there is none. */
   readonly memoryBytes?: number;
+  /** Whether a leader has only one send in flight, and refuses the others after a few milliseconds. */
+  readonly hasLowCapacity?: boolean;
 }
 
 const MIB = 1_048_576;

@@ -93,6 +93,9 @@ export class StackCluster {
       diskFaults: plan.disk,
       ...plan.sizes,
       ...(memoryBytes !== undefined && { memoryBytes }),
+      ...(plan.hasLowCapacity === true && {
+        pacing: { callsPerRun: 1, runsInFlight: 1, waitMs: 10 },
+      }),
       requestTimeoutMs: options.config?.requestTimeoutMs ?? REQUEST_TIMEOUT_MS,
       observers: this.#observersOf(groupId(0)),
       groups: {

@@ -6,7 +6,7 @@
 import { must } from "@kqueuey/base";
 import { stream } from "@kqueuey/sim";
 
-/** The kinds of incidents. A run counts each under its name when it has taken effect. */
+/** The kinds of incidents that need no special cluster. A run counts each under its name when it has taken effect. */
 export const INCIDENTS = [
   "lostWorker",
   "poisonJob",
@@ -19,7 +19,7 @@ export const INCIDENTS = [
 
 /** The settings of an incident. Its script draws the remaining details from the run's seed. */
 export interface IncidentPlan {
-  readonly kind: (typeof INCIDENTS)[number];
+  readonly kind: (typeof INCIDENTS)[number] | "overload";
   readonly isFifo: boolean;
   readonly partitions: number;
   /** The size of a batch handler's batches, or 1 for a handler of single messages. */
@@ -42,7 +42,7 @@ const VARIANTS: Readonly<Record<number, string>> = {
   8: "batches",
 };
 
-const DURATIONS_MS: Readonly<Record<IncidentPlan["kind"], readonly number[]>> = {
+const DURATIONS_MS: Readonly<Record<(typeof INCIDENTS)[number], readonly number[]>> = {
   lostWorker: [6_000, 12_000],
   poisonJob: [50, 1_500, 0],
   blockedProcess: [15_000, 35_000],
@@ -57,6 +57,17 @@ const CLUSTER_JOB_MS_MAX = 40_000;
 
 /** Returns the incident of a seed, if it has one. Any 70 consecutive seeds have every kind in every variant. */
 export function drawIncident(seed: number, nodes: number): IncidentPlan | undefined {
+  if (seed % 10 === 9) {
+    const queue = { isFifo: seed % 20 === 19, partitions: seed % 40 < 20 ? 1 : 3 };
+    return {
+      ...PLAIN_INCIDENT,
+      ...queue,
+      kind: "overload",
+      concurrency: 4,
+      attempts: 1,
+      durationMs: 3_000,
+    };
+  }
   const variant = VARIANTS[seed % 10];
   if (variant === undefined) return undefined;
   const random = stream(seed, "incident plan");

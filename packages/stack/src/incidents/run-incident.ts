@@ -6,6 +6,7 @@ import { competingFollowUps } from "./competing-follow-ups.ts";
 import type { IncidentPlan } from "./incident-plan.ts";
 import type { Incident } from "./incident-queue.ts";
 import { longJobs, longOutage } from "./outages.ts";
+import { overload } from "./overload.ts";
 import { blockedProcess, lostWorker, poisonJob } from "./process-failures.ts";
 import { refusedProducer } from "./refused-producer.ts";
 
@@ -17,6 +18,7 @@ const SCRIPTS: Readonly<Record<IncidentPlan["kind"], (incident: Incident) => Pro
   longJobs,
   refusedProducer,
   competingFollowUps,
+  overload,
 };
 
 /** Runs an incident on a healthy cluster. Its workers keep running, so it must be the last part of a run. */

@@ -35,7 +35,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     ...FEATURES,
     ...UNIQUE_FEATURES,
     ...INCIDENTS,
-    ...["bystander", "memoryFlood", "diskFlood"],
+    ...["bystander", "memoryFlood", "diskFlood", "refusedSends"],
     "ownAcknowledgements",
     ...["singleHandlers", "batchHandlers", "sqsConsumers", "sqsSenders", "snsSenders"],
     ...["cluster", "edges", "secured", "key-change", "partitions", "repartition", "deadLetters"],

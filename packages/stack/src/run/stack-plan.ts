@@ -160,9 +160,12 @@ export function withRenewalThreads(plan: StackPlan): StackPlan {
   return { ...plan, faults, hasRenewalThreads: true };
 }
 
-/** Adds an incident to four of every ten seeds. */
-export function withIncident(plan: StackPlan): StackPlan {
-  const incident = drawIncident(plan.seed, plan.nodes);
+/** Adds an incident to every second seed. The low capacity of an overload also applies to the workload before it. */
+export function withIncident(
+  plan: StackPlan,
+  incident: IncidentPlan | undefined = drawIncident(plan.seed, plan.nodes),
+): StackPlan {
+  if (incident?.kind === "overload") return { ...plan, incident, hasLowCapacity: true };
   return incident === undefined ? plan : { ...plan, incident };
 }
 

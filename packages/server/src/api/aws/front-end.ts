@@ -16,9 +16,11 @@ import type {
   PlainResponse,
   RequestHead,
 } from "../../http/exchange.ts";
+import { OVERLOADED } from "../../http/request-scheduler.ts";
 import { AwsError } from "./aws-error.ts";
 import type { Protocol } from "./protocol.ts";
 import { peekParameter } from "./query-parameters.ts";
+import { awsRequestKind } from "./request-kind.ts";
 
 /** The description of an AWS service. */
 export interface AwsService {
@@ -80,6 +82,7 @@ export function createFrontEnd(deps: FrontEndDeps, services: Services): PlainHan
         return protocol.writeError(awsError, requestId, request);
       }
     },
+    kindOf: awsRequestKind,
     formatRejection(head, rejection) {
       const service = signedService(head, services);
       const error = service.errorOf(rejectionError(rejection));
@@ -138,6 +141,8 @@ function senderOf(request: PlainRequest): string {
   return credential?.[1] ?? "anonymous";
 }
 
+const THROTTLED = new AwsError("RequestThrottled", OVERLOADED.message);
+
 function rejectionError(rejection: BodyRejection): AwsError {
   switch (rejection.reason) {
     case "too-large":
@@ -145,6 +150,8 @@ function rejectionError(rejection: BodyRejection): AwsError {
         "RequestTooLarge",
         `The request body must not be longer than ${rejection.bytesMax} bytes.`,
       );
+    case "overloaded":
+      return THROTTLED;
     case "busy":
       return new AwsError(
         "ServiceUnavailable",

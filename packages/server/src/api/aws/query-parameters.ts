@@ -44,7 +44,10 @@ const PEEK_BYTES_MAX = 64;
  * Finds a short top-level parameter without parsing the request, which is too costly before the caller has been
  * authenticated. The value is not percent-decoded.
  */
-export function peekParameter(request: PlainRequest, name: string): string | undefined {
+export function peekParameter(
+  request: Pick<PlainRequest, "method" | "query" | "body">,
+  name: string,
+): string | undefined {
   const { body, query } = request;
   const inBody = isForm(request)
     ? peekForm(Buffer.from(body.buffer, body.byteOffset, body.length), name)
@@ -61,7 +64,7 @@ function peekForm(form: Buffer, name: string): string | undefined {
   return form.toString("latin1", start, start + PEEK_BYTES_MAX).split("&", 1)[0];
 }
 
-function isForm(request: PlainRequest): boolean {
+function isForm(request: Pick<PlainRequest, "method" | "body">): boolean {
   return request.body.length > 0 && request.method !== "GET";
 }
 

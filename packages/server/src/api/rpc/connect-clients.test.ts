@@ -18,9 +18,10 @@ import {
   LookService,
   QueueService,
 } from "@kqueuey/contract";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { startConnectFixture } from "../../../test/rpc/connect-fixture.ts";
 import { until } from "../../../test/until.ts";
+import { OVERLOADED, RequestScheduler } from "../../http/request-scheduler.ts";
 
 async function failure(call: Promise<unknown>): Promise<{ code: Code; detail: string }> {
   try {
@@ -34,6 +35,27 @@ async function failure(call: Promise<unknown>): Promise<{ code: Code; detail: st
 }
 
 describe("native API with generated clients", () => {
+  it.each([createConnectTransport, createGrpcTransport, createGrpcWebTransport])(
+    "a send that has waited too long is throttled and not stored (transport %#)",
+    async (connect) => {
+      await using t = await startConnectFixture();
+      const queues = createClient(
+        QueueService,
+        connect({ baseUrl: t.server.url, httpVersion: "1.1" }),
+      );
+      await queues.createQueue({ queue: "q" });
+      using join = vi.spyOn(RequestScheduler.prototype, "join").mockResolvedValueOnce(false);
+      const sent = queues.send({ queue: "q", messages: [{ body: { case: "text", value: "1" } }] });
+      expect(await failure(sent)).toEqual({
+        code: Code.ResourceExhausted,
+        detail: `THROTTLED: ${OVERLOADED.message}`,
+      });
+      expect(join).toHaveBeenCalledWith("send", expect.any(Number));
+      expect(t.server.refusals).toEqual([OVERLOADED.message]);
+      expect(await queues.describeQueue({ queue: "q" })).toMatchObject({ available: 0 });
+    },
+  );
+
   it("the deprecated LookService returns the same results as InspectService", async () => {
     await using t = await startConnectFixture();
     const transport = createGrpcTransport({ baseUrl: t.server.url });

@@ -27,12 +27,13 @@ import { decodeBody } from "../../http/body-text.ts";
 import { CHALLENGE } from "../../http/guard.ts";
 import { HTTP_LIMITS } from "../../http/limits.ts";
 import type { NodeHandler, NodeRequest, NodeResponse } from "../../http/node-types.ts";
+import { OVERLOADED, RequestScheduler } from "../../http/request-scheduler.ts";
 import { chargedBody, chargeFor, isGone, setWriteTimeout } from "../../http/respond.ts";
 import { type ResponseCharge, WriteBudget } from "../../http/write-budget.ts";
 import type { OnRefusal } from "../../observe/recent-refusals.ts";
 import type { Caller } from "./caller.ts";
 import { addErrorDetail, connectErrorJson } from "./connect-errors.ts";
-import { capTimeout, checkedBody } from "./connect-request.ts";
+import { capTimeout, checkedBody, ENVELOPED_TYPE } from "./connect-request.ts";
 import {
   CALL_ID,
   CALLER,
@@ -42,9 +43,14 @@ import {
   type RegisterService,
   registerServices,
 } from "./connect-services.ts";
+import { rpcRequestKind } from "./request-kind.ts";
 
 /** The handler serves every path with this prefix. */
 export const RPC_PATH_PREFIX = "/kqueuey.v1.";
+
+/** A call through the Connect library costs about four times as much as an SQS call. */
+const REQUESTS_PER_ITERATION = 16;
+const OVERLOADED_JSON = connectErrorJson(OVERLOADED);
 
 type Identity = Omit<Caller, "signal">;
 
@@ -76,6 +82,7 @@ export function createConnectHandler(broker: Broker, options: ConnectOptions): N
   const newCallId = createUuidSource(options.host);
   const budget = new BodyBudget(options.bodyBytesInFlightMax, options.host.monotonicMs);
   const { onRefusal, writeBudget = new WriteBudget(options.host) } = options;
+  const scheduler = new RequestScheduler(options.host, REQUESTS_PER_ITERATION);
   return (request, response) => {
     const path = request.url?.split("?", 1)[0] ?? "";
     const handler = handlerOf(path);
@@ -92,6 +99,7 @@ export function createConnectHandler(broker: Broker, options: ConnectOptions): N
       limits,
       identify,
       newCallId,
+      scheduler,
       onRefusal,
     }).catch((error: unknown) => {
       // The client disconnected or the connection broke, so no error response can be sent.
@@ -136,6 +144,7 @@ interface Exchange {
   readonly identify: ConnectOptions["identify"];
   readonly onRefusal: OnRefusal | undefined;
   readonly newCallId: () => string;
+  readonly scheduler: RequestScheduler;
 }
 
 async function serve(exchange: Exchange): Promise<void> {
@@ -143,6 +152,19 @@ async function serve(exchange: Exchange): Promise<void> {
   const given = request.headers[CALL_ID_HEADER];
   const callId = callIdOf(typeof given === "string" ? given : undefined, exchange.newCallId);
   response.setHeader(CALL_ID_HEADER, callId);
+  const kind = rpcRequestKind("method" in handler ? handler.method.localName : "");
+  const bytes = Math.min(limits.bodyBytesMax, Number(request.headers["content-length"]) || 0);
+  const refusal = (await exchange.scheduler.join(kind, bytes)) ? undefined : OVERLOADED;
+  if (isGone(response)) return;
+  if (refusal !== undefined) exchange.onRefusal?.(refusal);
+  // The library would spend as much time on the refusal as on the call, so it encodes only the errors of gRPC and streams.
+  if (refusal !== undefined && !ENVELOPED_TYPE.test(request.headers["content-type"] ?? "")) {
+    await drainBody(request, limits.bodyBytesMax);
+    response.statusCode = ERRORS.THROTTLED.http;
+    response.setHeader("content-type", "application/json");
+    response.end(OVERLOADED_JSON);
+    return;
+  }
   const values = createContextValues()
     .set(DELIVERY_TRACKER, (delivery) => trackDelivery(response, delivery))
     .set(RESPONSE_MEMORY, charge)
@@ -153,7 +175,8 @@ async function serve(exchange: Exchange): Promise<void> {
     if (caller !== undefined) values.set(CALLER, caller instanceof Promise ? await caller : caller);
     const universal = universalRequestFromNodeRequest(request, response, undefined, values);
     capTimeout(universal.header);
-    const body = "method" in handler ? bodyOf(exchange, handler, universal.header) : universal.body;
+    const body =
+      "method" in handler ? bodyOf(exchange, handler, universal.header, refusal) : universal.body;
     reply = await withErrorDetail(await handler({ ...universal, body }));
   } catch (error) {
     reply = rejectionResponse(error);
@@ -173,12 +196,13 @@ function bodyOf(
   { request, response, budget, limits, onRefusal }: Exchange,
   { method }: UniversalHandler,
   header: Headers,
+  refusal: KQueueyError | undefined,
 ): AsyncIterable<Uint8Array> {
   const upload = new Upload(budget, Number(request.headers["content-length"]));
   if (isGone(response)) upload.release();
   else response.once("close", () => upload.release());
   const { bodyBytesMax } = limits;
-  return checkedBody({ request, method, upload, bodyBytesMax, onRefusal }, header);
+  return checkedBody({ request, method, upload, bodyBytesMax, onRefusal, refusal }, header);
 }
 
 /** Returns the response to a request that failed before it reached its method. */

@@ -28,11 +28,14 @@ export interface UnreadRequest {
   readonly upload: Upload;
   readonly bodyBytesMax: number;
   readonly onRefusal?: OnRefusal | undefined;
+  /** If set, the call fails with this error, and its body is not read. */
+  readonly refusal?: KQueueyError | undefined;
 }
 
 /** In gRPC and in Connect streams, a message is preceded by one byte of flags and four bytes of length. */
 const ENVELOPE_BYTES = 5;
-const ENVELOPED_TYPE = /^application\/(?:grpc|connect\+)/i;
+/** Matches the content types that use envelopes. */
+export const ENVELOPED_TYPE: RegExp = /^application\/(?:grpc|connect\+)/i;
 const COMPRESSED_FLAG = 1;
 
 const { send, publish, tombstone, extend, release, complete } = RPC;
@@ -90,6 +93,7 @@ interface BodyFormat {
 
 async function* readChecked(unread: UnreadRequest, format: BodyFormat): AsyncGenerator<Uint8Array> {
   try {
+    if (unread.refusal !== undefined) throw unread.refusal;
     const body = await readAll(unread, format.isEnveloped ? ENVELOPE_BYTES : 0);
     if (!format.isEnveloped) {
       yield checked(unread, format.isGzip ? decompress(unread, body) : body, format);

@@ -14,7 +14,7 @@
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { TransientMap } from "@kqueuey/base";
-import type { Frame, FrameHeader, Method, StreamHello } from "@kqueuey/contract";
+import type { Frame, FrameHeader, Method, MethodName, StreamHello } from "@kqueuey/contract";
 import {
   beginFrame,
   CONNECTION_HEADROOM,
@@ -34,8 +34,10 @@ import {
 import type { Delivery } from "../../../broker/broker.ts";
 import { withCallId } from "../../../broker/call-id.ts";
 import { CallAborter, IdentifiedSignal } from "../../../broker/call-signal.ts";
+import { OVERLOADED } from "../../../http/request-scheduler.ts";
 import { ResponseCharge, type ResponseSink } from "../../../http/write-budget.ts";
 import type { Caller } from "../caller.ts";
+import { rpcRequestKind } from "../request-kind.ts";
 import type { StreamResponse } from "./stream-calls.ts";
 import type { StreamContext } from "./stream-context.ts";
 import { StreamHandshake } from "./stream-handshake.ts";
@@ -255,7 +257,7 @@ export class StreamConnection {
     if (this.#calls.has(requestId)) {
       throw malformed(`request id ${requestId} is already in flight`);
     }
-    const { limits, calls } = this.#context;
+    const { limits, scheduler } = this.#context;
     if (this.#calls.size >= limits.requestsInFlightMax * CONNECTION_HEADROOM[callClassOf(method)]) {
       const text = `this connection has reached its limit of ${limits.requestsInFlightMax} calls in flight`;
       const details = { retryAfterMs: 10 };
@@ -272,12 +274,29 @@ export class StreamConnection {
     this.#calls.set(requestId, call);
     this.#requestBytes += call.bytes;
     this.#applyBackpressure();
+    const kind = rpcRequestKind(name);
+    // A client may close its connection right after it has ended its leases, so those calls never wait.
+    if (kind === "lease" || kind === "completion") this.#execute(name, frame, call, signal);
+    else {
+      scheduler.submit(kind, call.bytes, (isAdmitted) => {
+        if (isAdmitted && !signal.aborted) {
+          this.#execute(name, frame, call, signal);
+          return;
+        }
+        this.#endCall(requestId);
+        this.#refuse(requestId, signal.aborted ? CANCELLED : OVERLOADED, METHOD[name]);
+      });
+    }
+  }
+
+  #execute(name: MethodName, frame: Frame, call: Call, signal: IdentifiedSignal): void {
+    const { requestId } = frame;
     const { principal, currentPrincipal, from, isEncrypted } = this.#caller;
-    calls[name]({ principal, currentPrincipal, from, isEncrypted, signal }, frame)
+    this.#context.calls[name]({ principal, currentPrincipal, from, isEncrypted, signal }, frame)
       .then((response) => this.#onResponse(requestId, METHOD[name], response, call))
       .catch((error: unknown) => {
         this.#endCall(requestId);
-        charge.release();
+        call.charge.release();
         const known = KQueueyError.from(error);
         const { callId } = signal;
         if (known.code === "INTERNAL") this.#context.onFault(error, name, callId);
@@ -381,8 +400,7 @@ export class StreamConnection {
     if (this.#draining) queueMicrotask(() => this.#maybeClose());
   }
 
-  /** Sends an error response for one call. */
-  /** Fails a call that exceeds a limit of this connection. */
+  /** Fails a call that exceeds a limit, and reports it. */
   #refuse(requestId: number, error: KQueueyError, method: Method): void {
     this.#context.onRefusal?.(error);
     this.#fail(requestId, error, method);

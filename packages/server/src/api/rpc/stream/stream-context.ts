@@ -9,6 +9,7 @@ import {
 } from "@kqueuey/contract";
 import type { Broker } from "../../../broker/broker.ts";
 import type { Host } from "../../../host/host-port.ts";
+import { RequestScheduler } from "../../../http/request-scheduler.ts";
 import { WriteBudget } from "../../../http/write-budget.ts";
 import type { ClusterDirectory } from "../../../members/cluster-directory.ts";
 import type { OnRefusal } from "../../../observe/recent-refusals.ts";
@@ -38,6 +39,8 @@ export interface StreamLimits {
 
 /** The interval at which the owner of a connection calls its `sweep`. */
 export const SWEEP_INTERVAL_MS = 1_000;
+
+const REQUESTS_PER_ITERATION = 256;
 
 /** The default limits, sized for a small machine. */
 export const STREAM_LIMITS: StreamLimits = {
@@ -78,6 +81,7 @@ export interface StreamContext {
   readonly calls: Readonly<Record<keyof typeof METHOD, StreamCall>>;
   /** Frames are encoded synchronously, so all connections can share one writer. */
   readonly writer: WireWriter;
+  readonly scheduler: RequestScheduler;
   readonly writeBudget: WriteBudget;
   readonly host: Host;
   readonly onFault: OnFault;
@@ -106,5 +110,6 @@ export function createStreamContext(broker: Broker, options: StreamOptions): Str
     writeBudget,
     calls: createStreamCalls(broker),
     writer: new WireWriter(),
+    scheduler: new RequestScheduler(host, REQUESTS_PER_ITERATION),
   };
 }

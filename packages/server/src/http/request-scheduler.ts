@@ -1,0 +1,107 @@
+/**
+ * Decides when a transport handles each request. Every kind of request has its own queue and about 5 ms of each
+ * event-loop iteration. New work that has waited too long is refused before it is decoded, which keeps refusals cheap.
+ *
+ * An HTTP request also waits as long as each iteration brings more requests, so that they all go into one Raft log
+ * entry. This separates socket I/O from request handling, so each runs with warm CPU caches.
+ */
+import { WORK_WAIT_MS_MAX, WorkQueue } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import type { Host } from "../host/host-port.ts";
+import type { RequestKind } from "./exchange.ts";
+
+/** The error of a request that has waited too long. */
+export const OVERLOADED: KQueueyError = new KQueueyError(
+  "THROTTLED",
+  "this node is overloaded and has not executed the call: retry later, send in batches, or add nodes",
+);
+
+/** The longest that a request waits for others, in event-loop iterations. An idle iteration takes 2.5 µs. */
+const ITERATIONS_MAX = 8;
+const BYTES_PER_ITERATION = 1_024 * 1_024;
+/** These bytes hold about as many message ids as a leader looks up in one run. */
+const RESULT_BYTES_PER_ITERATION = 4_096;
+const MS_PER_ITERATION = 5;
+/** Limits the memory of the frames that wait, to 64 MiB of each kind. HTTP bodies have a budget of their own. */
+const WAITING_ITERATIONS_MAX = 64;
+const NEW_WORK: ReadonlySet<RequestKind> = new Set(["send", "result", "other"]);
+
+/** The waiting requests of one transport. */
+export class RequestScheduler {
+  readonly #host: Pick<Host, "monotonicMs" | "yield">;
+  readonly #requestsPerIteration: number;
+  readonly #queues = new Map<RequestKind, WorkQueue>();
+  #isScheduled = false;
+  #hasJoined = false;
+  #iterations = 0;
+
+  constructor(host: Pick<Host, "monotonicMs" | "yield">, requestsPerIteration: number) {
+    this.#host = host;
+    this.#requestsPerIteration = requestsPerIteration;
+  }
+
+  /** Resolves to true when an HTTP request should be handled, or to false if it must be refused. */
+  join(kind: RequestKind, bytes: number): Promise<boolean> {
+    this.#hasJoined = true;
+    return new Promise((resolve) => this.#add(kind, this.#costOf(kind, bytes), resolve));
+  }
+
+  /** Calls `handle` at once if the budget allows it. Its time is charged, because small frames can be costly. */
+  submit(kind: RequestKind, bytes: number, handle: (isAdmitted: boolean) => void): void {
+    const queue = this.#queueOf(kind);
+    const cost = this.#costOf(kind, bytes);
+    const settle = (isAdmitted: boolean): void => {
+      const beganMs = this.#host.monotonicMs();
+      handle(isAdmitted);
+      queue.charge(Math.max(0, (this.#host.monotonicMs() - beganMs) / MS_PER_ITERATION - cost));
+      // Light traffic needs no callback in most iterations.
+      if (queue.spent > 1 / 2) this.#schedule();
+    };
+    if (queue.tryStart(cost)) settle(true);
+    else if (queue.waitingCost >= WAITING_ITERATIONS_MAX && NEW_WORK.has(kind)) handle(false);
+    else this.#add(kind, cost, settle);
+  }
+
+  #costOf(kind: RequestKind, bytes: number): number {
+    const bytesMax = kind === "result" ? RESULT_BYTES_PER_ITERATION : BYTES_PER_ITERATION;
+    return Math.max(1 / this.#requestsPerIteration, bytes / bytesMax);
+  }
+
+  #queueOf(kind: RequestKind): WorkQueue {
+    const queue = this.#queues.get(kind) ?? new WorkQueue();
+    this.#queues.set(kind, queue);
+    return queue;
+  }
+
+  #add(kind: RequestKind, cost: number, settle: (isAdmitted: boolean) => void): void {
+    const deadlineMs = NEW_WORK.has(kind)
+      ? this.#host.monotonicMs() + WORK_WAIT_MS_MAX
+      : Number.POSITIVE_INFINITY;
+    this.#queueOf(kind).add({ cost, deadlineMs, settle });
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (!this.#isScheduled) this.#host.yield(this.#endIteration);
+    this.#isScheduled = true;
+  }
+
+  readonly #endIteration = (): void => {
+    this.#isScheduled = false;
+    this.#iterations += 1;
+    let waitingCost = 0;
+    for (const queue of this.#queues.values()) waitingCost += queue.waitingCost;
+    const expectsMore = this.#hasJoined && waitingCost < 1 && this.#iterations < ITERATIONS_MAX;
+    this.#hasJoined = false;
+    if (expectsMore) {
+      this.#schedule();
+      return;
+    }
+    this.#iterations = 0;
+    const nowMs = this.#host.monotonicMs();
+    for (const queue of this.#queues.values()) {
+      queue.run(nowMs);
+      if (queue.isDue) this.#schedule();
+    }
+  };
+}
