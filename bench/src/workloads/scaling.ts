@@ -18,14 +18,10 @@ import type { Subject } from "../subject.ts";
 import type { System } from "../systems/system.ts";
 
 const REPLICAS = 3;
+/** Each node leads one group. The load grows with the cluster, so that a group's batches are as large at every size. */
+const BUSY_QUEUES_PER_NODE = 8;
 /** The number of queues divides evenly among three and nine groups. */
-const BUSY_QUEUES: QueuesSpec = {
-  kind: "queues",
-  name: "busy",
-  queues: 72,
-  partitions: 1,
-  callersPerQueue: 4,
-};
+const BACKLOG_QUEUES = 72;
 const BACKLOG_BATCHES = 15;
 /** Timeouts are long, because a throttled node pauses for most of each period. Small segments resolve the disk use. */
 const FLAGS = [
@@ -52,7 +48,15 @@ export async function measureScaling(run: Run): Promise<void> {
       const started = await startCluster(run, system, nodes);
       printProgress(`storing a backlog on ${nodes} nodes`);
       const disk = await measureDisk(started.subject, run.scaled(BACKLOG_BATCHES));
-      cases.push({ title: `${nodes} nodes`, load: BUSY_QUEUES, disk, ...started });
+      const queues = nodes * BUSY_QUEUES_PER_NODE;
+      const load = {
+        kind: "queues",
+        name: "busy",
+        queues,
+        partitions: 1,
+        callersPerQueue: 4,
+      } as const;
+      cases.push({ title: `${nodes} nodes`, load, disk, ...started });
     }
   }
   await compareUnderQuota(run, cases);
@@ -86,10 +90,12 @@ async function startCluster(
 
 async function compareUnderQuota(run: Run, cases: readonly ScalingCase[]): Promise<void> {
   printProgress("warming up without the quota");
-  await warmUp(
-    run,
-    cases.map(({ subject, load, title }) => seriesOf(subject, load, title)),
+  // The nodes of a cluster share the cores, so a cluster of three times the size needs three turns in each round.
+  const nodesMin = Math.min(...cases.map(({ quotas }) => quotas.size));
+  const turns = cases.flatMap(({ subject, quotas, load, title }) =>
+    Array.from({ length: quotas.size / nodesMin }, () => seriesOf(subject, load, title)),
   );
+  await warmUp(run, turns);
   // Queues are created without the quota, even if there was no warm-up.
   for (const { subject, load } of cases) await subject.apply(load, 0);
   for (const [pid, quota] of cases.flatMap(({ quotas }) => [...quotas])) quota.add(pid);
@@ -124,7 +130,7 @@ async function measureDisk(subject: Subject, batches: number): Promise<Measureme
   const emptyBytes = await until(readIfStable, { what });
   const { storedBytes = 0 } = await subject.fill({
     kind: "fill-queues",
-    queues: BUSY_QUEUES.queues,
+    queues: BACKLOG_QUEUES,
     batches,
   });
   return { diskShare: ((await until(readIfStable, { what })) - emptyBytes) / storedBytes };
