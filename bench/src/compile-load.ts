@@ -10,8 +10,17 @@ import { build, type Plugin } from "esbuild";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
+/** Each program is compiled once, so that no load process reads it while it is being written again. */
+const programs = new Map<string, Promise<string>>();
+
 /** Compiles the load process with the client library of a built checkout, and returns its path. */
-export async function compileLoad(checkout: string = ROOT): Promise<string> {
+export function compileLoad(checkout: string = ROOT): Promise<string> {
+  const program = programs.get(checkout) ?? compile(checkout);
+  programs.set(checkout, program);
+  return program;
+}
+
+async function compile(checkout: string): Promise<string> {
   const path = pathToFileURL(join(checkout, "packages/client/dist/index.js")).href;
   const client: Plugin = {
     name: "client-of-checkout",

@@ -54,6 +54,26 @@ export interface FailoverSpec {
   readonly targetQueue: string | undefined;
 }
 
+/** Producers and workers that each have their own client. They are spread over queues whose names start with `name`. */
+export interface FleetSpec {
+  readonly name: string;
+  readonly queues: number;
+  readonly producers: number;
+  readonly workers: number;
+  readonly concurrency: number;
+  /** The duration of a job. If it is undefined, jobs run until the fleet is closed. */
+  readonly handlerMs: number | undefined;
+  /** Whether KQueuey's workers keep their lease renewal threads. Hundreds of them would take the servers' cores. */
+  readonly hasRenewalThreads: boolean;
+}
+
+/** One step in the life of a fleet. */
+export type FleetCommand = { readonly kind: "fleet" } & (
+  | { readonly step: "create-queues" | "open"; readonly spec: FleetSpec }
+  | { readonly step: "pace" | "burst"; readonly jobs: number }
+  | { readonly step: "saturate" | "close" }
+);
+
 /** The work that a load process does for one command. */
 export type Load =
   | { readonly kind: "batches" | "single-messages" | "jobs" | "shop" }
@@ -67,6 +87,7 @@ export type Load =
   | { readonly kind: "connect-senders"; readonly connections: number }
   | { readonly kind: "send-capacity" | "count-stored" }
   | FailoverSpec
+  | FleetCommand
   | QueuesSpec
   | SqsSpec;
 

@@ -14,6 +14,7 @@ import { BullmqApplications } from "./loads/bullmq-applications.ts";
 import { Callers, CallWorkers } from "./loads/call-burst.ts";
 import { ExcessSends } from "./loads/excess-sends.ts";
 import { FailoverLoad } from "./loads/failover-load.ts";
+import { FleetLoad } from "./loads/fleet-load.ts";
 import { JobLoad } from "./loads/job-load.ts";
 import { KqueueyApplications } from "./loads/kqueuey-applications.ts";
 import { measureLatency } from "./loads/latency.ts";
@@ -31,6 +32,7 @@ const failover = new FailoverLoad(target);
 const sends = new ExcessSends(target);
 const callers = lazy(() => new Callers(target));
 const callWorkers = lazy(() => new CallWorkers(target));
+const fleet = lazy(() => new FleetLoad(target));
 const driver = lazy(() => openDriver(target));
 const worker = lazy(async () => new WorkerLoad(await driver()));
 const queues = lazy(() => new QueuesLoad(target));
@@ -83,6 +85,8 @@ async function execute({ load, ms }: LoadCommand): Promise<Measurements> {
       return failover.measurePauses(ms);
     case "count-losses":
       return failover.countLosses(ms);
+    case "fleet":
+      return fleet().execute(load, ms);
     case "start-call-workers":
       return callWorkers().start();
     case "steady-calls":

@@ -35,18 +35,19 @@ export interface Options extends Pick<Settings, "scalePercent" | "cgroup"> {
 }
 
 const PEERS = [kqueueyWithEdges, bullmq, ...kafkaSystems, elasticmq, ...natsSystems, rabbitmq];
+const DEFAULT_WORKLOADS = "features,fleet";
 const QUICK_WORKLOADS = "batches,single-messages,latency,sqs";
 const SMOKE_TIMING: Timing = { warmUpSeconds: 0, samples: 1, seconds: 0.2 };
 
 const HELP = `npm run bench -- [flags]
 
-Benchmarks KQueuey on this machine. Without flags it measures the cost of each feature, which takes a few minutes.
+Benchmarks KQueuey on this machine. Without flags it measures each feature and a fleet of clients, in about ten minutes.
 Peers that are not installed are skipped, and bench/README.md explains how to install them.
 
-  --workloads NAME,…  the workloads to run (default: features)
+  --workloads NAME,…  the workloads to run (default: ${DEFAULT_WORKLOADS})
   --full              run all workloads, which takes about an hour with all peers
   --quick             use one variant of each peer; the default workloads are then ${QUICK_WORKLOADS}
-  --cases NAME,…      the features or faults to measure (default: all)
+  --cases NAME,…      the cases to measure (default: all); a workload with other cases only is left out
   --peers NAME,…      "none", or any of ${namesOf(PEERS).join(", ")} (default: those of the workload)
   --baseline FOLDER   also measure the version in this built checkout
   --warm-up SECONDS   the load on each case and system before its first sample
@@ -106,14 +107,18 @@ export function readOptions(): Options {
   const workloads =
     flags.full && named === undefined
       ? WORKLOADS
-      : selectByName("workloads", named ?? (quick ? QUICK_WORKLOADS : "features"), WORKLOADS);
+      : selectByName(
+          "workloads",
+          named ?? (quick ? QUICK_WORKLOADS : DEFAULT_WORKLOADS),
+          WORKLOADS,
+        );
   const versions =
     flags.baseline === undefined ? [kqueuey] : [baselineAt(builtCheckout(flags.baseline)), kqueuey];
   return {
-    selections: workloads.map((workload) => ({
+    selections: selectCases(workloads, flags.cases ?? flags.faults).map(({ workload, cases }) => ({
       workload,
       systems: [...versions, ...selectPeers(workload, flags.peers ?? flags.systems, quick)],
-      cases: selectCases(workload, flags.cases ?? flags.faults),
+      cases,
     })),
     timing: {
       ...(flags.smoke && SMOKE_TIMING),
@@ -166,9 +171,19 @@ function selectPeers(workload: Workload, list: string | undefined, quick: boolea
   return quick ? [...new Set(peers.map(mainVariant))] : peers;
 }
 
-function selectCases({ cases }: Workload, list: string | undefined): string[] {
-  if (cases === undefined) return [];
-  return namesOf(list === undefined ? cases : selectByName("cases", list, cases));
+/** Each listed case must belong to one of the workloads. A workload without cases runs whatever the list says. */
+function selectCases(
+  workloads: readonly Workload[],
+  list: string | undefined,
+): Omit<Selection, "systems">[] {
+  const all = workloads.flatMap(({ cases = [] }) => cases);
+  const selected = list === undefined || all.length === 0 ? all : selectByName("cases", list, all);
+  return workloads
+    .map((workload) => ({
+      workload,
+      cases: namesOf(workload.cases?.filter((each) => selected.includes(each)) ?? []),
+    }))
+    .filter(({ workload, cases }) => workload.cases === undefined || cases.length > 0);
 }
 
 type Named = Pick<Workload, "name" | "aliases">;

@@ -62,3 +62,13 @@ test("publishing replaces one section, shows its failures and leaves out the bas
   expect(replaceSection(published, TABLE, result)).toBe(published);
   expect(() => replaceSection("no markers", TABLE, result)).toThrow("<!-- jobs: begin -->");
 });
+
+test("cases with different units are compared with the peers but not with each other", () => {
+  const result = resultOf(
+    series("kqueuey", "rate", [80]),
+    series("kqueuey", "cost", [6]),
+    series("peer", "cost", [2]),
+  );
+  const table = formatResult({ ...TABLE, caseRatio: false }, result);
+  expect(table.replaceAll(/ +/g, " ")).toContain("| cost | 6 | 2 | 3 |");
+});

@@ -85,12 +85,13 @@ function formatTable({ metrics, caseRatio }: TableOptions, samples: readonly Sam
     );
   }
   const firstCase = inCase(ours, ours);
+  const caseRatios: Column[] =
+    caseRatio === false
+      ? []
+      : [[caseRatio, (row) => summarize(ratiosOf(inCase(ours, row), firstCase, main))]];
   return layOut(cases, [
     caseColumn,
-    ...metricColumns((row) => inCase(ours, row)).toSpliced(1, 0, [
-      caseRatio,
-      (row) => summarize(ratiosOf(inCase(ours, row), firstCase, main)),
-    ]),
+    ...metricColumns((row) => inCase(ours, row)).toSpliced(1, 0, ...caseRatios),
     ...groupBy(others, systemLabel).flatMap((peer): Column[] => [
       [
         `${peer[0]?.system.title}: ${mainLabel}`,

@@ -15,9 +15,9 @@ export interface Workload {
   readonly metrics: Readonly<Record<string, string>>;
   /**
    * The heading of a column that divides each case by the first one. A table with this column has one row per case, and
-   * shows the other systems in further columns.
+   * shows the other systems in further columns. With `false`, the table has that layout without the column.
    */
-  readonly caseRatio?: string;
+  readonly caseRatio?: string | false;
   readonly timing: Timing;
   readonly measure: (run: Run) => Promise<void>;
 }

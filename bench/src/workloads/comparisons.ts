@@ -11,7 +11,7 @@ import { kafkaSystems } from "../systems/kafka.ts";
 import type { StartOptions } from "../systems/system.ts";
 
 /** Plain jobs first warm up the code that all features share, for this many times the warm-up of one feature. */
-const SHARED_WARM_UPS = 4;
+const SHARED_WARM_UPS = 8;
 /** The JVM's own warm-up has few callers, because many request threads would take the cores from its compiler. */
 const JVM_WARM_UP = { callers: 6, stepSeconds: 5, warmUpsMax: 6 } as const;
 /** A JVM is warm when its compiler uses less than this share of its CPU time in consecutive steps. */

@@ -11,6 +11,7 @@ const CALLS_TIMEOUT_MS = 120_000;
 const DRAIN_TIMEOUT_MS = 30_000;
 const OVERLOAD_FACTOR = 5;
 const CONNECTIONS = 9_000;
+const CONNECT_TIMEOUT_MS = 60_000;
 
 /** The kinds of overload. */
 export const OVERLOADS = [
@@ -55,7 +56,10 @@ async function sampleSends(run: Run, system: System): Promise<Measurements> {
   const flags = ["--connections-max", String(CONNECTIONS)];
   const subject = await run.start(system, { edges: 0, flags });
   const quotas = run.createQuotas(subject);
-  await subject.apply({ kind: "connect-senders", connections: run.scaled(CONNECTIONS) }, 0);
+  await subject.apply(
+    { kind: "connect-senders", connections: run.scaled(CONNECTIONS) },
+    CONNECT_TIMEOUT_MS,
+  );
   await subject.apply({ kind: "send-capacity" }, warmUpSeconds * 1_000);
   for (const [pid, quota] of quotas) quota.add(pid);
   const { capacity = 0 } = await subject.apply({ kind: "send-capacity" }, seconds * 500);

@@ -4,6 +4,8 @@ import type { Workload } from "../workload.ts";
 import { measureBacklog, measureRestart } from "./backlog.ts";
 import { compareFeatures, compareLoad, compareSqs } from "./comparisons.ts";
 import { FAULTS, measureFailover } from "./failover.ts";
+import { FLEET_CASES, measureFleet } from "./fleet.ts";
+import { measureManyWorkers } from "./many-workers.ts";
 import { measureOverload, OVERLOADS } from "./overload.ts";
 import { measurePartitions, measureScaling } from "./scaling.ts";
 
@@ -22,8 +24,18 @@ export const WORKLOADS: readonly Workload[] = [
     cases: FEATURES,
     metrics: { perSecond: "Jobs/s", serverMicros: "Server CPU, µs per job" },
     caseRatio: "Relative to the first row",
-    timing: { warmUpSeconds: 1, samples: 3, seconds: 1 },
+    timing: { warmUpSeconds: 2, samples: 4, seconds: 1.5 },
     measure: (run) => compareFeatures(run, "feature"),
+  },
+  {
+    name: "fleet",
+    title: "many clients that each do little, 200 B",
+    peers: ["bullmq"],
+    cases: FLEET_CASES,
+    metrics: { result: "Result" },
+    caseRatio: false,
+    timing: { warmUpSeconds: 12, samples: 4, seconds: 1.5 },
+    measure: measureFleet,
   },
   {
     name: "shop",
@@ -147,7 +159,7 @@ export const WORKLOADS: readonly Workload[] = [
   },
   {
     name: "scaling",
-    title: "72 busy queues, with 0.12 cores per node, 128 B",
+    title: "eight busy queues and 0.12 cores per node, 128 B",
     peers: [],
     metrics: { ...THROUGHPUT, diskShare: "A node's disk use per byte of backlog", ...QUOTA },
     caseRatio: "Relative to 3 nodes",
@@ -203,5 +215,21 @@ export const WORKLOADS: readonly Workload[] = [
     },
     timing: { warmUpSeconds: 8, samples: 1, seconds: 10 },
     measure: measureOverload,
+  },
+  {
+    name: "many-workers",
+    title: "idle workers on 50 queues, before and after a leader is killed",
+    peers: [],
+    metrics: {
+      pollsBefore: "Polling before",
+      pollsAfter: "Polling after",
+      recoverySeconds: "Recovery, s",
+      healthChecks: "Health checks",
+      failedHealthChecks: "Failed checks",
+      residentBeforeMiB: "Largest node before, MiB",
+      residentMiB: "Largest node after, MiB",
+    },
+    timing: { warmUpSeconds: 0, samples: 1, seconds: 60 },
+    measure: measureManyWorkers,
   },
 ];
