@@ -91,11 +91,13 @@ export class Raft {
 
   /**
    * The latest time for the next `tick`. A heartbeat may be up to one interval late, if five still fit into the election
-   * timeout. An idle node then sends it when another group's heartbeat wakes the node anyway.
+   * timeout. An idle node then sends it when another group's heartbeat wakes the node anyway. A leadership transfer
+   * needs every tick.
    */
   get nextTimerMs(): number {
     const { role, electionDueMs, config } = this.#core;
     if (role.kind !== "leader") return electionDueMs;
+    if (role.lead.transfer !== undefined) return this.#core.nowMs;
     const slackMs = config.electionTimeoutMinMs / 5 - config.heartbeatMs;
     return role.lead.heartbeatDueMs + Math.max(0, Math.min(slackMs, config.heartbeatMs));
   }

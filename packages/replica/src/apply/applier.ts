@@ -144,6 +144,11 @@ export class Applier {
     for (const { data } of committed.entries) this.#batchBytes += data.length;
   }
 
+  /** True if committed entries have not been applied yet. */
+  get hasBacklog(): boolean {
+    return !this.#committed.isEmpty;
+  }
+
   /** False while a follower should collect more entries. The first entry after a quiet period never waits. */
   get isBatchDue(): boolean {
     return this.#batchBytes >= BATCH_BYTES || this.#nowMs - this.#caughtUpAtMs >= BATCH_MS;

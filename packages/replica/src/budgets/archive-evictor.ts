@@ -22,6 +22,10 @@ export class ArchiveEvictor {
     if (archivedBytes(archives) > allowance) this.#eviction ??= evict(archives, allowance);
   }
 
+  get isEvicting(): boolean {
+    return this.#eviction !== undefined;
+  }
+
   tick(): void {
     for (let step = 0; step < STEPS_PER_TICK && this.#eviction !== undefined; step++)
       if (this.#eviction.next().done === true) this.#eviction = undefined;

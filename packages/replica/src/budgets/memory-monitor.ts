@@ -144,6 +144,10 @@ export class MemoryMonitor {
     return this.#nowMs;
   }
 
+  get isEvicting(): boolean {
+    return this.#evictor.isEvicting;
+  }
+
   /** Makes the next tick measure. */
   invalidate(): void {
     this.#measureAtMs = 0;

@@ -36,6 +36,7 @@ import { ConsistencyChecker } from "../apply/consistency-checker.ts";
 import { AnchorWriter } from "../clock/anchor-writer.ts";
 import { ClusterClock } from "../clock/cluster-clock.ts";
 import { ServiceMonitor } from "../clock/service-monitor.ts";
+import { IDLE_AFTER_MS } from "../clock/tick-intervals.ts";
 import { DedupSync } from "../dedup/dedup-sync.ts";
 import { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { WriteMonitor } from "../health/write-monitor.ts";
@@ -54,6 +55,7 @@ import type { FreezeSnapshot } from "../snapshot/freeze-snapshot.ts";
 import type { RecoveredReplica } from "../startup/open-replica.ts";
 import type { RaftPacket } from "../wire/frame.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
+import { hasLeaderWork } from "./leader-work.ts";
 import type { ReplicaDeps } from "./replica-deps.ts";
 import { ReplicaSnapshots } from "./replica-snapshots.ts";
 import { scrubReplicaFiles } from "./scrubbed-files.ts";
@@ -102,6 +104,7 @@ export class Replica {
   #role: SoftState;
   #hasInput = true;
   #activeAtMs: MonotonicMs;
+  #polledAtMs = Number.NEGATIVE_INFINITY;
   #nowMs: MonotonicMs;
   #wallMs: WallTimeMs;
 
@@ -273,11 +276,22 @@ export class Replica {
     return this.#clock.now(nowMs);
   }
 
-  /** Returns the time until a Raft timer, a message's timer or a schedule is due. Without a leader, it returns 0. */
+  /** Returns the time until this replica needs a tick. It is 0 during elections and work without a deadline. */
   untilDeadlineMs(): number {
-    if (this.#role.leader === 0) return 0;
-    const untilRaftMs = this.#raft.nextTimerMs - this.#nowMs;
-    return this.isLeader ? Math.min(untilRaftMs, this.untilWorkMs()) : untilRaftMs;
+    const isInUse = this.#nowMs - Math.max(this.#activeAtMs, this.#polledAtMs) < IDLE_AFTER_MS;
+    if (this.#role.leader === 0 || (isInUse && this.#needsTicks())) return 0;
+    const untilTimerMs = Math.min(this.#raft.nextTimerMs, this.pollDeadlineMs) - this.#nowMs;
+    return this.isLeader ? Math.min(untilTimerMs, this.untilWorkMs()) : untilTimerMs;
+  }
+
+  /** No long poll for messages ends before this time. */
+  get pollDeadlineMs(): number {
+    return this.#leadership?.receives.nextDeadlineMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  #needsTicks(): boolean {
+    if (!this.#writes.isIdle || this.#applier.hasBacklog || this.history.isSampling) return true;
+    return this.machine.sweep(0) || hasLeaderWork(this.#leadership, this.machine);
   }
 
   /** Returns the time until the next deadline or schedule of the state machine. */
@@ -288,7 +302,7 @@ export class Replica {
     return Math.min(dueMs - this.#clock.now(this.#nowMs), untilScheduleMs);
   }
 
-  /** When this replica last had a request, a write, a commit, a change of role or a snapshot transfer. */
+  /** When this replica last had a write, a commit, a new role, a snapshot or a request other than an empty poll. */
   get activeAtMs(): MonotonicMs {
     return this.#activeAtMs;
   }
@@ -381,10 +395,12 @@ export class Replica {
 
   /** Submits a request. The ticket gets one reply, possibly synchronously. */
   submit(ticket: Ticket, request: EngineRequest): void {
-    this.#activeAtMs = this.#nowMs;
+    this.#hasInput = true;
     if (this.#leadership === undefined)
       ticket.reply({ kind: "not-leader", leader: this.#role.leader });
     else this.#leadership.admission.submit(ticket, request, this.#nowMs);
+    if (request.kind === "receive" && !this.#needsTicks()) this.#polledAtMs = this.#nowMs;
+    else this.#activeAtMs = this.#nowMs;
   }
 
   /**

@@ -34,7 +34,7 @@ const QUEUED_BYTES_MAX: Readonly<Record<Urgency, number>> = {
 const IDS_PER_PROCESS = 2 ** 20;
 /** The links count as busy for this long after a fragment has arrived or has been confirmed. */
 const BUSY_MS = 2_000;
-/** An engine that has work and is not stalled runs at least this often. */
+/** An engine that has transfers and is not stalled runs at least this often. */
 const RUN_EVERY_MS = 10;
 const STALL_MS_MAX = 60_000;
 
@@ -164,6 +164,13 @@ export class PeerLinks implements Net {
   /** True while large frames are making progress on a slow link to or from this node. */
   get isBusy(): boolean {
     return this.#deps.nowMs() < this.#busyUntilMs;
+  }
+
+  /** True while large frames are in flight. The measurement of stalls then needs a run every 10 ms. */
+  get hasTransfers(): boolean {
+    for (const { sender } of this.#outgoing.values())
+      if (sender.hasBacklog || sender.window.awaitedProbe !== undefined) return true;
+    return this.isBusy;
   }
 
   /** Returns true if a large frame of the kind that `isWanted` recognises is arriving from a peer. */

@@ -1,12 +1,13 @@
 /**
- * Decides how long the host may wait before it runs the engine again without an input. A busy node ticks every 10 ms,
- * which paces its background work and its retries. An idle node sleeps until its next deadline.
+ * Decides how long the host may wait before it runs the engine again without an input. A node sleeps until its next
+ * deadline. It ticks every 10 ms only during work that reports no deadline, and after a rare event that may start some.
  *
  * A node that stays idle in a healthy cluster becomes *quiescent*: it ticks only to send its status, and otherwise just
  * exchanges heartbeats. After each tick, the node remains quiescent only if nothing can become due before the next one.
  * A host that never asks how long it may sleep never has a quiescent node.
  */
 
+import type { EngineReply } from "../api/engine-request.ts";
 import { IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
 import type { Replica } from "../group/replica.ts";
 import { STATUS_EVERY_MS } from "../health/peer-status.ts";
@@ -39,6 +40,10 @@ export interface IdleDetectorDeps {
   diskChanges(): number;
   /** Returns true while the node is starting, or a call is waiting for its retry. */
   isWaiting(): boolean;
+  /** Returns true while a call other than a receive or a large frame is in flight, or group 0 is changing. */
+  needsTicks(): boolean;
+  /** Returns the next deadline of the router and the storage. */
+  nextDeadlineMs(): number;
   /** Returns true if the cluster is healthy, and no component other than the replicas needs a tick within `ms`. */
   maySkipTicksFor(ms: number): boolean;
   /** Returns true if long polls on partitioned queues may be waiting at this node. */
@@ -49,11 +54,13 @@ export interface IdleDetectorDeps {
 /** Tracks when the engine last had work to do. */
 export class IdleDetector {
   readonly #deps: IdleDetectorDeps;
-  #hasActivity = true;
   #isQuiescent = false;
   /** True if a tick has seen every event so far, and `sleepMs` has not been called since. */
   #hasTicked = false;
-  #activeAtMs = 0;
+  /** When each kind of event last occurred. A time is infinite from the event until the next call of `sleepMs`. */
+  #inputAtMs = Number.POSITIVE_INFINITY;
+  #activeAtMs = Number.POSITIVE_INFINITY;
+  #rareEventAtMs = Number.POSITIVE_INFINITY;
   #diskChanges = 0;
   #sleepMs = 0;
 
@@ -70,13 +77,35 @@ export class IdleDetector {
     return this.#sleepMs;
   }
 
+  /** Records an input that may belong to an empty poll, so it does not end quiescence by itself. */
+  recordInput(): void {
+    this.#inputAtMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** Records ordinary work, such as a call or a disk write. */
   recordActivity(): void {
-    this.#hasActivity = true;
+    this.#activeAtMs = Number.POSITIVE_INFINITY;
+    this.recordInput();
     this.endQuiescence();
   }
 
+  /** Records an event such as an election, a new connection, or a step of a snapshot, a repair or a backup. */
+  recordRareEvent(): void {
+    this.#rareEventAtMs = Number.POSITIVE_INFINITY;
+    this.recordActivity();
+  }
+
+  /** Records the reply to a call. A failure is a rare event, because background tasks retry after short pauses. */
+  recordReply(reply: EngineReply): void {
+    const { kind } = reply.kind === "outcome" ? reply.outcome : reply;
+    if (kind === "failed" || kind === "rejected") this.recordRareEvent();
+    else if (kind !== "granted") this.recordActivity();
+  }
+
   recordFrame(kind: Frame["kind"]): void {
-    if (!ROUTINE_FRAMES.has(kind)) this.recordActivity();
+    if (kind === "request" || kind === "reply") this.recordInput();
+    else if (kind === "cancel" || kind === "hash") this.recordActivity();
+    else if (!ROUTINE_FRAMES.has(kind)) this.recordRareEvent();
   }
 
   recordTick(): void {
@@ -97,20 +126,35 @@ export class IdleDetector {
 
   #plan(nowMs: number): number {
     const diskChanges = this.#deps.diskChanges();
-    if (this.#hasActivity || diskChanges !== this.#diskChanges) this.#activeAtMs = nowMs;
-    this.#hasActivity = false;
+    if (diskChanges !== this.#diskChanges) this.recordActivity();
     this.#diskChanges = diskChanges;
-    if (nowMs - this.#activeAtMs < IDLE_AFTER_MS || this.#deps.isWaiting()) {
+    this.#inputAtMs = Math.min(this.#inputAtMs, nowMs);
+    this.#activeAtMs = Math.min(this.#activeAtMs, nowMs);
+    this.#rareEventAtMs = Math.min(this.#rareEventAtMs, nowMs);
+    if (this.#needsEveryTick(nowMs)) {
       this.endQuiescence();
       return TICK_EVERY_MS;
     }
     if (this.#hasTicked) this.#isQuiescent = this.#mayBeQuiescent(nowMs);
     this.#hasTicked = false;
-    if (this.#isQuiescent) return this.#untilRaftTimerMs(nowMs);
+    const sleepMs = this.#isQuiescent ? this.#untilRaftTimerMs(nowMs) : this.#untilDeadlineMs();
+    return Math.max(TICK_EVERY_MS, Math.min(sleepMs, this.#deps.nextDeadlineMs() - nowMs));
+  }
+
+  #needsEveryTick(nowMs: number): boolean {
+    const deps = this.#deps;
+    if (deps.isWaiting() || nowMs - this.#rareEventAtMs < IDLE_AFTER_MS) return true;
+    if (nowMs - this.#inputAtMs >= IDLE_AFTER_MS) return false;
+    if (deps.needsTicks() || deps.hasPartitionPolls()) return true;
+    // The last tick of a quiescent node has already asked this question.
+    return !this.#isQuiescent && !deps.maySkipTicksFor(QUIESCENT_TICK_MS_MAX);
+  }
+
+  #untilDeadlineMs(): number {
     let sleepMs = SLEEP_MS_MAX;
     for (const replica of this.#deps.replicas())
       sleepMs = Math.min(sleepMs, replica.untilDeadlineMs());
-    return Math.max(TICK_EVERY_MS, sleepMs);
+    return sleepMs;
   }
 
   #mayBeQuiescent(nowMs: number): boolean {
@@ -126,11 +170,12 @@ export class IdleDetector {
 
   #untilRaftTimerMs(nowMs: number): number {
     let sleepMs = this.#deps.hasPartitionPolls() ? SLEEP_MS_MAX : QUIESCENT_SLEEP_MS_MAX;
-    for (const { group, isLeader, raft, waitingPolls } of this.#deps.replicas()) {
+    for (const { group, isLeader, raft, waitingPolls, pollDeadlineMs } of this.#deps.replicas()) {
       const headStartMs = isLeader && group === METADATA_GROUP ? HEAD_START_MS : 0;
       const dueMs = Math.max(raft.timerDueMs, raft.quiescentTimerMs - headStartMs);
-      sleepMs = Math.min(sleepMs, dueMs - nowMs, waitingPolls > 0 ? SLEEP_MS_MAX : sleepMs);
+      sleepMs = Math.min(sleepMs, dueMs - nowMs);
+      if (waitingPolls > 0) sleepMs = Math.min(sleepMs, SLEEP_MS_MAX, pollDeadlineMs - nowMs);
     }
-    return Math.max(TICK_EVERY_MS, sleepMs);
+    return sleepMs;
   }
 }

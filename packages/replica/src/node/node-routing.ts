@@ -12,6 +12,7 @@ import { FrameDispatcher } from "../routing/frame-dispatcher.ts";
 import type { GroupTable } from "../routing/group-table.ts";
 import { Router } from "../routing/router.ts";
 import type { Startup } from "../startup/startup.ts";
+import type { IdleDetector } from "./idle-detector.ts";
 import type { NodePeers } from "./node-peers.ts";
 import type { ReplicaSet } from "./replica-set.ts";
 
@@ -28,6 +29,7 @@ interface RoutingNode {
 interface NodeRoutingDeps {
   readonly ports: EnginePorts;
   readonly events: NodeEvents;
+  readonly idle: IdleDetector;
   readonly peers: NodePeers;
   readonly replicas: ReplicaSet;
   readonly migration: Migration;
@@ -68,6 +70,7 @@ export function createNodeRouting(
       isCutOffFrom: (group) => node.health.isolation.isCutOffFrom(node.leaderOf(group)),
       isStopped: (group) => node.groups.isStopped(group, replicas.layout),
       mustWait: (request) => migration.delays(request),
+      completed: (reply) => deps.idle.recordReply(reply),
       reportedLeader: (group) => node.groups.leaderOf(group),
       send: (to, frame, urgency) => ports.net.send(to, "main", frame, urgency),
       released: (records) => {

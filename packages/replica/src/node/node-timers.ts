@@ -86,9 +86,10 @@ export class NodeTimers {
 
   /** Returns true if the cluster is healthy, and no component other than the replicas needs a tick within `ms`. */
   maySkipTicksFor(ms: number): boolean {
-    const { health, placement, startup } = this.#deps;
+    const { health, placement, replicas, startup } = this.#deps;
     const { storage } = startup;
     if (storage === undefined || storage.isLogFull || storage.hasBackgroundWork) return false;
+    if (replicas.memoryMonitor.isEvicting) return false;
     return placement.isStable && health.staysHealthyFor(ms);
   }
 
@@ -128,13 +129,14 @@ export class NodeTimers {
   /** Returns true if the placement is stable, group 0 is not changing and no group is electing a leader. */
   #isSteady(nowMs: MonotonicMs): boolean {
     const { placement, replicas } = this.#deps;
-    if (!placement.isStable || this.#isMetadataChanging(nowMs)) return false;
+    if (!placement.isStable || this.isMetadataChanging(nowMs)) return false;
     for (const replica of replicas.values())
       if (replica.isLeader ? !replica.isServing : replica.role.leader === 0) return false;
     return true;
   }
 
-  #isMetadataChanging(nowMs: MonotonicMs): boolean {
+  /** Returns true if group 0 has recently had a request or an entry. */
+  isMetadataChanging(nowMs: MonotonicMs): boolean {
     const metadata = this.#deps.replicas.get(METADATA_GROUP);
     return metadata === undefined || nowMs - metadata.activeAtMs < IDLE_AFTER_MS;
   }
@@ -142,7 +144,7 @@ export class NodeTimers {
   /** Adapts the node to its copy of group 0: on every tick while that is changing, and otherwise every 100 ms. */
   #followMetadata(nowMs: MonotonicMs): void {
     const { addressBook, lineage, replicas, startup } = this.#deps;
-    if (nowMs < this.#nextMetadataMs && !this.#isMetadataChanging(nowMs)) return;
+    if (nowMs < this.#nextMetadataMs && !this.isMetadataChanging(nowMs)) return;
     this.#nextMetadataMs = nowMs + SLEEP_MS_MAX;
     lineage.refresh();
     addressBook.addLogMembers();

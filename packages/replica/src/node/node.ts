@@ -82,6 +82,12 @@ export class NodeEngine {
   readonly #idle = new IdleDetector({
     diskChanges: () => this.#startup.storage?.diskChanges ?? 0,
     isWaiting: () => this.phase !== "running" || this.#router.hasWaitingCalls,
+    needsTicks: () =>
+      this.#router.needsTicks ||
+      this.#peers.links.hasTransfers ||
+      this.#timers.isMetadataChanging(this.#nowMs),
+    nextDeadlineMs: () =>
+      Math.min(this.#router.nextScanMs, this.#startup.storage?.confirmDueMs ?? Infinity),
     maySkipTicksFor: (ms) => this.#timers.maySkipTicksFor(ms),
     hasPartitionPolls: () => this.partitions.hasPolls,
     replicas: () => this.replicas(),
@@ -103,6 +109,7 @@ export class NodeEngine {
     const { stager, router, dispatcher } = createNodeRouting(config, this, {
       ports,
       events,
+      idle: this.#idle,
       peers: this.#peers,
       replicas: this.#replicas,
       migration: this.#migration,
@@ -183,7 +190,8 @@ export class NodeEngine {
       done(failure("UNAVAILABLE", "this node is stopping: retry on another node"));
       return 0;
     }
-    this.#idle.recordActivity();
+    if (request.kind === "receive") this.#idle.recordInput();
+    else this.#idle.recordActivity();
     this.#ports.wake();
     if (group === PARTITIONED) return this.partitions.call(request, done);
     return this.#router.call(group, request, done);
@@ -193,8 +201,11 @@ export class NodeEngine {
   released(records: readonly Uint8Array[]): void {
     this.#ports.buffers?.endLoan(records);
     if (!this.#responseBudget.holds(records)) return;
-    this.#later(() => this.#responseBudget.release(records));
-    this.#ports.wake();
+    this.#idle.recordActivity();
+    this.#enqueue(() => {
+      this.#responseBudget.release(records);
+      this.#replicas.recordInput();
+    });
   }
 
   /** Cancels a call whose caller has gone. */
@@ -269,7 +280,7 @@ export class NodeEngine {
     if (more || this.#inbox.length > 0 || this.#router.hasUnstartedCalls) this.#ports.wake();
   }
 
-  /** Returns how long after the last run the next one is due if no `wake` comes first: 10 ms, or up to 200 ms if idle. */
+  /** Returns how long after the last run the next one is due if no `wake` comes first: 10 to 200 ms. */
   sleepMs(): number {
     return this.#idle.sleepMs(this.#nowMs);
   }
@@ -489,6 +500,7 @@ export class NodeEngine {
         this.#replicas.reportLostEntries();
         this.#peers.statusReporter.sendTo(this.#peers.addressBook.others);
         this.#router.leaderChanged();
+        this.#idle.recordRareEvent();
         this.#ports.wake();
       },
       removed: (group) => this.#repair.forget(group),
@@ -568,7 +580,7 @@ export class NodeEngine {
 
   /** Schedules a task that may give work to any replica, including an idle one. */
   #later(task: () => void): void {
-    this.#idle.recordActivity();
+    this.#idle.recordRareEvent();
     this.#enqueue(() => {
       task();
       this.#replicas.recordInput();

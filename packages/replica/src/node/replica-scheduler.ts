@@ -4,7 +4,7 @@
  * only for a tick or an input.
  */
 import type { MonotonicMs, WallTimeMs } from "@kqueuey/base";
-import { IDLE_AFTER_MS, SLEEP_MS_MAX } from "../clock/tick-intervals.ts";
+import { IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
 import type { Replica } from "../group/replica.ts";
 
 /** The bytes that a checkpoint copies per tick, which takes a few milliseconds at most. */
@@ -15,6 +15,7 @@ export class ReplicaScheduler {
   readonly #replicas: ReadonlyMap<unknown, Replica>;
   /** When the idle replicas are ticked next, unless one has an earlier deadline. */
   #idleTickMs = 0;
+  #tickedAtMs = 0;
   /** True if the current engine run includes a tick. */
   #hasTicked = false;
 
@@ -25,7 +26,10 @@ export class ReplicaScheduler {
   /** Fires the replicas' timers and advances their checkpoints. */
   tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
     this.#hasTicked = true;
-    const ticksAll = nowMs >= this.#idleTickMs || !this.#hasBusyReplica(nowMs);
+    // After a sleep, all groups send their heartbeats together, so that they do not wake the nodes one by one.
+    const hasSlept = nowMs - this.#tickedAtMs > 3 * TICK_EVERY_MS;
+    this.#tickedAtMs = nowMs;
+    const ticksAll = hasSlept || nowMs >= this.#idleTickMs || !this.#hasBusyReplica(nowMs);
     if (ticksAll) this.#idleTickMs = nowMs + SLEEP_MS_MAX;
     for (const replica of this.#replicas.values()) {
       if (ticksAll || isBusy(replica, nowMs) || replica.untilDeadlineMs() <= 0)
@@ -62,6 +66,8 @@ export class ReplicaScheduler {
   #runQuiescent(nowMs: MonotonicMs, wallMs: WallTimeMs): boolean {
     let more = false;
     for (const replica of this.#replicas.values()) {
+      // A write must wait for the full run, whose tick brings the clock of the storage up to date.
+      if (isBusy(replica, nowMs)) return true;
       if (replica.waitingPolls === 0) replica.handleReady();
       else if (replica.hasInput && replica.run(nowMs, wallMs)) more = true;
       more ||= isBusy(replica, nowMs);

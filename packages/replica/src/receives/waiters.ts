@@ -66,6 +66,11 @@ export class Waiters {
     return this.#waiting;
   }
 
+  /** No waiting receive expires before this time. */
+  get nextDeadlineMs(): number {
+    return this.#deadlines.peek()?.deadlineMs ?? Number.POSITIVE_INFINITY;
+  }
+
   /** True if the limit on waiting receives is reached. */
   get full(): boolean {
     return this.#waiting + this.#waitingElsewhere() >= this.#limit;

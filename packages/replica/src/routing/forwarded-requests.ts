@@ -53,6 +53,7 @@ interface Forwarded {
   readonly requester: Requester;
   readonly group: GroupId;
   readonly ticket: Ticket;
+  readonly isReceive: boolean;
 }
 
 /** The peer that forwarded a request, and its serial for it. */
@@ -72,11 +73,18 @@ export class ForwardedRequests {
   readonly #backlog = new ResponseBacklog();
   /** The requests whose response could not be sent, by the same key. The peer is told to retry when it reconnects. */
   readonly #unsentReplies = new Map<string, Requester>();
+  /** How many of the requests in progress are receives. */
+  #receives = 0;
   #nowMs: MonotonicMs = monotonic(0);
 
   constructor(callsMax: number, deps: ForwardedRequestsDeps) {
     this.#callsMax = callsMax;
     this.#deps = deps;
+  }
+
+  /** True if a request other than a receive is in progress, or a response is buffered. */
+  get needsTicks(): boolean {
+    return this.#forwarded.size > this.#receives || !this.#backlog.isEmpty;
   }
 
   /** Advances the clock by which the duration of a request is measured. */
@@ -133,7 +141,7 @@ export class ForwardedRequests {
             this.#deps.served?.({ callId, from, requestKind: request.kind, durationMs, result });
           }
           if (isWanted) {
-            this.#forwarded.delete(key);
+            this.#forget(key);
             if (reply.kind === "failed") this.#rejections.set(key, reply);
             this.#reply(requester, reply, lost);
           } else lost();
@@ -143,7 +151,9 @@ export class ForwardedRequests {
         receive: 0,
       };
       const { group } = frame;
-      this.#forwarded.set(key, { key, requester, group, ticket });
+      const isReceive = request.kind === "receive";
+      if (isReceive) this.#receives += 1;
+      this.#forwarded.set(key, { key, requester, group, ticket, isReceive });
       if (this.#deps.stager?.take(group, ticket, request) !== true) replica.submit(ticket, request);
     }
   }
@@ -154,7 +164,7 @@ export class ForwardedRequests {
     this.#backlog.drop(key);
     const found = this.#forwarded.get(key);
     if (found === undefined) return;
-    this.#forwarded.delete(key);
+    this.#forget(key);
     this.#deps.replica(found.group)?.cancel(found.ticket);
   }
 
@@ -178,10 +188,15 @@ export class ForwardedRequests {
     }
     for (const { key, requester, group, ticket } of this.#forwarded.values()) {
       if (ticket.origin !== peer) continue;
-      this.#forwarded.delete(key);
+      this.#forget(key);
       this.#deps.replica(group)?.cancel(ticket);
       this.#unsentReplies.set(key, requester);
     }
+  }
+
+  #forget(key: string): void {
+    if (this.#forwarded.get(key)?.isReceive === true) this.#receives -= 1;
+    this.#forwarded.delete(key);
   }
 
   /**

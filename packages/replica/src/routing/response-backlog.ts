@@ -38,6 +38,10 @@ export class ResponseBacklog {
     return true;
   }
 
+  get isEmpty(): boolean {
+    return this.#responses.size === 0;
+  }
+
   /** Tries to send each peer's responses in order, stopping at the first one that its connection rejects. */
   run(send: (response: BackloggedResponse) => boolean): void {
     if (this.#responses.size === 0) return;

@@ -1,7 +1,16 @@
 /** Tests the life cycle of a call in one router: routing, retries, timeouts and cancellation. */
-import { ByteReader, groupId, monotonic, type NodeId, nodeId, Prng, term } from "@kqueuey/base";
+import {
+  ByteReader,
+  groupId,
+  monotonic,
+  type NodeId,
+  nodeId,
+  Prng,
+  TransientMap,
+  term,
+} from "@kqueuey/base";
 import { COMMAND } from "@kqueuey/queue";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import {
   type EngineReply,
   type EngineRequest,
@@ -93,6 +102,31 @@ beforeEach(() => {
 });
 
 describe("a call", () => {
+  test("a waiting poll is visited only after a change of leader and at its deadline", () => {
+    const scans = vi.spyOn(TransientMap.prototype, "values");
+    bench.call(RECEIVE);
+    for (let ms = 0; ms <= 1_000; ms += 10) bench.run(ms);
+    expect(scans).not.toHaveBeenCalled();
+    scans.mockRestore();
+    expect(bench.router.needsTicks).toBe(false);
+    bench.leader = three;
+    bench.run(1_010);
+    expect(bench.router.nextScanMs).toBe(1_050);
+    for (const ms of [1_050, 1_100]) bench.run(ms);
+    expect(bench.take()).toEqual(["request to 2", "request to 3"]);
+    expect(bench.router.nextScanMs).toBe(6_000);
+    bench.run(6_000);
+    expect(bench.replies).toMatchObject([{ code: "UNAVAILABLE" }]);
+  });
+
+  test("a call other than a receive needs ticks until its reply", () => {
+    bench.router.cancel(bench.call(RECEIVE));
+    const serial = bench.call();
+    expect(bench.router.needsTicks).toBe(true);
+    bench.respond(serial, NOT_FOUND);
+    expect(bench.router.needsTicks).toBe(false);
+  });
+
   test("a node that is full of sends still forwards a renewal, up to a limit", () => {
     const call = (kind: number) => bench.call({ kind: "command", command: Uint8Array.of(kind, 0) });
     for (let at = 0; at < 4; at++) call(COMMAND.send);

@@ -44,6 +44,9 @@ const CUT_OFF_WAIT_MS = 2_000;
 /** A call whose data is still crossing a slow link may exceed its deadline by this long. */
 const TRANSFER_MS_MAX = 120_000;
 
+/** The shortest time between two scans of all calls. */
+const SCAN_INTERVAL_MS = 50;
+
 /** Each process starts its call serials at a random multiple of this. All serials stay below 2^53. */
 const SERIALS_PER_PROCESS = 2 ** 20;
 
@@ -62,6 +65,8 @@ export interface RouterDeps extends ForwardedRequestsDeps {
   isStopped?(group: GroupId): boolean;
   /** Returns true if the request must wait for the migration of older data. See migration.ts. */
   mustWait?(request: TracedRequest): boolean;
+  /** Reports the reply to a call, just before its caller gets it. */
+  completed?(reply: EngineReply): void;
 }
 
 interface Call {
@@ -114,7 +119,13 @@ export class Router {
   /** The serial of the last call. */
   #serial: number;
   #nowMs: MonotonicMs = monotonic(0);
-  #nextExpiryMs = 0;
+  /** How many of the calls are receives. */
+  #receives = 0;
+  /** The last seen leader of each group that has had a call since the last scan. */
+  readonly #leaders = new Map<GroupId, NodeId | 0>();
+  /** No call expires before this time. It is 0 after an event that may affect any call. */
+  #scanDueMs = Number.POSITIVE_INFINITY;
+  #nextCheckMs = 0;
 
   /** A call fails with UNAVAILABLE after `timeoutMs`, in addition to any wait time of a receive. */
   constructor(limits: { readonly timeoutMs: number; readonly callsMax: number }, deps: RouterDeps) {
@@ -134,6 +145,16 @@ export class Router {
   /** True if calls are waiting for a leader, for their retry delay or at the metadata barrier. */
   get hasWaitingCalls(): boolean {
     return this.#waiting.size + this.#barrier.size > 0;
+  }
+
+  /** True if a call other than a receive is in progress, whether it is this node's or a peer's. */
+  get needsTicks(): boolean {
+    return this.#calls.size > this.#receives || this.forwarded.needsTicks;
+  }
+
+  /** When `run` must next look for calls that have timed out or lost their leader. */
+  get nextScanMs(): number {
+    return Math.max(this.#scanDueMs, this.#nextCheckMs);
   }
 
   /** True if calls are waiting only for the next `run`. */
@@ -184,6 +205,8 @@ export class Router {
       mayHaveExecuted: false,
     };
     this.#calls.set(serial, call);
+    if (request.kind === "receive") this.#receives += 1;
+    this.#scanDueMs = Math.min(this.#scanDueMs, call.deadlineMs);
     this.#newCalls.push(call);
     if (group === METADATA_GROUP) this.#attempt(call);
     else this.#unchecked.push(call);
@@ -226,9 +249,29 @@ export class Router {
     for (const call of this.#waiting) {
       if (call.state.kind === "waiting" && call.state.untilMs <= nowMs) this.#attempt(call);
     }
-    if (nowMs < this.#nextExpiryMs) return;
-    this.#nextExpiryMs = nowMs + 50;
+    for (const group of this.#leaders.keys()) this.#observeLeader(group);
+    if (nowMs < this.#nextCheckMs) return;
+    this.#nextCheckMs = nowMs + SCAN_INTERVAL_MS;
+    for (const group of this.#leaders.keys())
+      if (this.#deps.isStopped?.(group) || this.#deps.isCutOffFrom?.(group)) this.#scanDueMs = 0;
+    if (nowMs >= this.#scanDueMs) this.#scan(nowMs);
+  }
+
+  /** Returns a group's leader, and makes a scan due if the leader has changed. */
+  #observeLeader(group: GroupId): NodeId | 0 {
+    const leader = this.leaderOf(group);
+    if (leader !== (this.#leaders.get(group) ?? leader)) this.#scanDueMs = 0;
+    this.#leaders.set(group, leader);
+    return leader;
+  }
+
+  /** Visits every call. While calls get their replies in time, this happens about once per request timeout. */
+  #scan(nowMs: MonotonicMs): void {
+    this.#scanDueMs = Number.POSITIVE_INFINITY;
+    this.#leaders.clear();
     for (const call of this.#calls.values()) {
+      this.#scanDueMs = Math.min(this.#scanDueMs, call.deadlineMs);
+      if (!this.#leaders.has(call.group)) this.#observeLeader(call.group);
       if (call.deadlineMs <= nowMs && !this.#isTransferring(call)) this.#expire(call);
       else if (this.#deps.isStopped?.(call.group) === true) this.#end(call, whyStopped(call.group));
       else if (this.#isCutOff(call)) this.#end(call, CUT_OFF);
@@ -236,6 +279,7 @@ export class Router {
     }
     for (const call of this.#abandoned.values()) {
       if (call.untilMs <= nowMs) this.#abandoned.delete(call.serial);
+      else this.#scanDueMs = Math.min(this.#scanDueMs, call.untilMs);
     }
   }
 
@@ -308,6 +352,7 @@ export class Router {
   }
 
   #attempt(call: Call): void {
+    const leader = this.#observeLeader(call.group);
     if (this.#deps.mustWait?.(call.request) === true) {
       this.#retryLater(call);
       return;
@@ -327,7 +372,6 @@ export class Router {
         replica.submit(ticket, request);
       return;
     }
-    const leader = this.leaderOf(call.group);
     if (leader !== 0 && leader !== this.#deps.id) {
       const request = this.#withCurrentTimes(call);
       const frame = controlFrame({
@@ -407,6 +451,7 @@ export class Router {
       return;
     }
     this.#forget(call);
+    this.#deps.completed?.(reply);
     if (reply.kind === "granted" && hasDeadLetters(reply.grant)) this.#deferGrant(call, reply);
     else call.done(call.mayHaveExecuted ? asUncertain(reply) : reply);
   }
@@ -446,7 +491,9 @@ export class Router {
 
   #end(call: Call, why: string): void {
     this.#abandon(call, this.#nowMs + this.#timeoutMs);
-    call.done(failure("UNAVAILABLE", why));
+    const reply = failure("UNAVAILABLE", why);
+    this.#deps.completed?.(reply);
+    call.done(reply);
   }
 
   /** Abandons a call. A late response to a receive is still handled until `untilMs`. */
@@ -470,7 +517,7 @@ export class Router {
   }
 
   #forget(call: Call): void {
-    this.#calls.delete(call.serial);
+    if (this.#calls.delete(call.serial) && call.request.kind === "receive") this.#receives -= 1;
     this.#waiting.delete(call);
   }
 }

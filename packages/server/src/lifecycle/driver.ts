@@ -14,7 +14,7 @@ const CPU_SAMPLE_INTERVAL_MS = 50;
 /** The minimum number of runs between two samples. The runs of an idle node add little to the baseline's error. */
 const CPU_SAMPLE_RUNS = 16;
 /** The timer is postponed by at least this much or not at all. A busy node would otherwise move it in every run. */
-const POSTPONEMENT_MS_MIN = 50;
+const POSTPONEMENT_MS_MIN = 20;
 /** Node's timers can fire this much too early, when the engine would find nothing due. */
 const TIMER_PRECISION_MS = 1;
 /** Iterations shorter than this are not recorded. */

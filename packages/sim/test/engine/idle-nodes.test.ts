@@ -1,7 +1,7 @@
 /** Tests real engines that run only when they are woken or have slept for as long as they asked. */
 import { must } from "@kqueuey/base";
 import { encodeReceive, NO_REQUEST_ID } from "@kqueuey/queue";
-import { encoded, HEAD_START_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "@kqueuey/replica/testing";
+import { encoded, HEAD_START_MS, TICK_EVERY_MS } from "@kqueuey/replica/testing";
 import { expect, test, vi } from "vitest";
 import { GROUP, QUEUE, receiveOf, sendOf } from "../../../replica/test/engine-inputs.ts";
 import { runningCluster, ScriptedCluster } from "../harness/scripted-cluster.ts";
@@ -47,10 +47,27 @@ test.each([
   },
 );
 
-test("a send makes every node tick again", () => {
+test("a write to group 0 makes every node tick again", () => {
   const { cluster, followers } = idleCluster();
   cluster.call(followers[0], sendOf(QUEUE));
   expect(cluster.nodes.map(({ engine }) => engine.sleepMs())).toEqual([10, 10, 10]);
+});
+
+test.each([0, 130])("empty polls that wait %i ms leave the nodes quiescent", (waitMs) => {
+  const { cluster } = idleCluster();
+  for (const node of cluster.nodes) {
+    expect(cluster.call(node, receiveOf(QUEUE, waitMs))).toMatchObject({ grant: { count: 0 } });
+    expect(cluster.nodes.map(({ engine }) => engine.isQuiescent)).toEqual([true, true, true]);
+  }
+});
+
+test("a quiescent leader grants a forwarded receive without waiting for a tick", () => {
+  const { cluster, leader, followers } = idleCluster();
+  cluster.call(leader, sendOf(QUEUE));
+  expect(cluster.pass(5_000, () => leader.engine.isQuiescent)).toBe(true);
+  const calledMs = cluster.now;
+  expect(cluster.call(followers[0], receiveOf(QUEUE))).toMatchObject({ grant: { count: 1 } });
+  expect(cluster.now).toBe(calledMs);
 });
 
 test.each([2_030, 4_070, 4_330])(
@@ -72,7 +89,7 @@ test.each([3_050, 3_300])("a quiescent leader ends a long poll of %i ms on time"
   const untilMs = cluster.now + waitMs;
   expect(cluster.call(leader, receiveOf(QUEUE, waitMs))).toMatchObject({ grant: { count: 0 } });
   expect(leader.engine.isQuiescent).toBe(true);
-  expect(cluster.now - untilMs).toBeLessThanOrEqual(SLEEP_MS_MAX);
+  expect(cluster.now - untilMs).toBeLessThanOrEqual(TICK_EVERY_MS);
 });
 
 test("idle followers replace a leader that has stalled", () => {

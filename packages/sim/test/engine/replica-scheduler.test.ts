@@ -24,11 +24,12 @@ const [BUSY, IDLE] = [groupId(1), groupId(2)];
 
 /** Three nodes, whose group {@link BUSY} gets a send on every tick. */
 class LoadedCluster {
-  readonly cluster = ScriptedCluster.stopped(3, WITH_GROUPS);
+  readonly cluster: ScriptedCluster;
   readonly idleQueue: QueueId;
   readonly #busyQueue: QueueId;
 
-  constructor() {
+  constructor({ sleeps = false } = {}) {
+    this.cluster = ScriptedCluster.stopped(3, WITH_GROUPS, { sleeps });
     const { nodes } = this.cluster;
     for (const node of nodes) node.start();
     this.cluster.pass(30_000, () =>
@@ -151,4 +152,35 @@ test("a follower applies small entries in batches, and catches up when the load 
   const { appliedIndex } = follower.machine;
   expect(appliedIndex).toBe(replicaOf(leader, BUSY).machine.appliedIndex);
   expect(batches.mock.calls.length).toBeLessThan(0.6 * (appliedIndex - before));
+});
+
+test("nodes sleep between the sends of a light load", () => {
+  const it = new LoadedCluster({ sleeps: true });
+  const spies = it.cluster.nodes.map(({ engine }) => vi.spyOn(engine, "run"));
+  for (let sends = 0; sends < 20; sends++) {
+    it.cluster.call(it.leaderOf(BUSY), sendOf(it.idleQueue), IDLE);
+    it.cluster.pass(200);
+  }
+  for (const { mock } of spies) {
+    const times = new Set(mock.calls.map(([nowMs]) => nowMs));
+    expect(times.size).toBeLessThan(4_000 / TICK_EVERY_MS / 3);
+  }
+});
+
+test("a node that sleeps between calls ends polls and leases on time", () => {
+  const it = new LoadedCluster({ sleeps: true });
+  const { cluster, idleQueue } = it;
+  const call = (request: EngineRequest) => cluster.call(it.leaderOf(BUSY), request, IDLE);
+  const receive = { requestId: NO_REQUEST_ID, queueId: idleQueue, limit: 1, maxBytes: 1_000 };
+  for (const ms of [30, 80, 170, 230]) {
+    const polledMs = cluster.now;
+    expect(call(receiveOf(idleQueue, ms))).toMatchObject({ grant: { count: 0 } });
+    expect(cluster.now - polledMs - ms).toBeLessThanOrEqual(TICK_EVERY_MS);
+    call(sendOf(idleQueue));
+    const command = encoded(encodeReceive, { visibilityTimeoutMs: ms, ...receive });
+    call({ kind: "receive", command, waitMs: 0 });
+    const leasedMs = cluster.now;
+    expect(call(receiveOf(idleQueue, 5_000))).toMatchObject({ grant: { count: 1 } });
+    expect(cluster.now - leasedMs - ms).toBeLessThanOrEqual(TICK_EVERY_MS);
+  }
 });

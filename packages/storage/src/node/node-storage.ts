@@ -116,6 +116,8 @@ export interface NodeStorage {
   readonly diskChanges: number;
   /** Whether any group has work in progress that advances with each tick. */
   readonly hasBackgroundWork: boolean;
+  /** See `Wal.confirmDueMs`. */
+  readonly confirmDueMs: number;
   walStats(): WalStats;
   scrubStats(): ScrubStats;
   /** Drives all timers and background work. Call it every 10 to 50 ms. */
@@ -474,6 +476,10 @@ class OpenStorage implements NodeStorage {
   get hasBackgroundWork(): boolean {
     for (const engine of this.#engines.values()) if (engine.hasBackgroundWork) return true;
     return this.#scrubber.isRunning;
+  }
+
+  get confirmDueMs(): number {
+    return this.#wal.confirmDueMs;
   }
 
   get diskChanges(): number {

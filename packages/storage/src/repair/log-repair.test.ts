@@ -92,6 +92,7 @@ function unused(): never {
 }
 
 const UNUSED: Wal = {
+  confirmDueMs: Number.POSITIVE_INFINITY,
   ...{ append: unused, tick: unused, read: unused, repair: unused, pin: unused, unpin: unused },
   ...{ has: unused, segments: unused, cover: unused, coveredSegments: unused, reclaim: unused },
   ...{ space: unused, surrenderSegment: unused, detach: unused, retire: unused },

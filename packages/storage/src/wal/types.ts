@@ -257,6 +257,8 @@ export interface Wal {
   compacted(group: GroupId): LogPoint;
   /** Whether the disk is too full for another segment. Cheap enough for every loop iteration, unlike `stats`. */
   readonly isFull: boolean;
+  /** When `tick` will confirm the last write group, or infinity if that is not needed. */
+  readonly confirmDueMs: number;
   /**
    * Bytes of entries that are guaranteed to fit, after the queued appends, without allocating a segment. A few blocks
    * are set aside for votes and a snapshot marker; the result is negative once those are in use.

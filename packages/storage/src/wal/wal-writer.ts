@@ -157,6 +157,10 @@ export class WalWriter implements Wal {
     return "accepted";
   }
 
+  get confirmDueMs(): number {
+    return this.#unconfirmed ? this.#durableAtMs + this.#config.idleMs : Number.POSITIVE_INFINITY;
+  }
+
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     if (this.#state.kind === "failed" || this.#state.kind === "closed") return;
