@@ -141,6 +141,9 @@ export class TestGroup extends Log {
           harness.network.push({ to, command: request.command, done });
         else if (request.kind === "describe")
           done({ kind: "described", view: harness.group(to).machine.describe(request.queueId) });
+        // A repeated keyed send asks whether its original was cancelled, which no test does.
+        else if (request.kind === "inspect")
+          done({ kind: "inspected", result: { kind: "results", messages: [] } });
       },
     });
     return new Courier({

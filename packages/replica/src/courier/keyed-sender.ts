@@ -3,7 +3,7 @@
  * and leaves the outbox once that send has succeeded. The key makes the send safe to repeat after any failure.
  * A message for a standard topic becomes a publish in the same way.
  *
- * A lane keeps its order: a shipment ends before a keyed message, and only the keyed messages at its head are sent.
+ * These sends take turns with the shipments of their lane. shipment-plan.ts decides which messages may pass others.
  */
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import {
@@ -73,7 +73,7 @@ export class KeyedSender {
     return this.#busy.has(lane);
   }
 
-  /** Sends messages from the head of a lane. */
+  /** Sends messages of a lane. */
   start(lane: Lane, route: Route, planned: readonly OutboxMessage[]): void {
     const { node, followUps } = this.#deps;
     const messages = followUps?.limit(planned) ?? planned;

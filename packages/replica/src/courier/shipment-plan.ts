@@ -14,7 +14,7 @@ import type { PrepareMessage } from "./topic-follow-ups.ts";
 export const SHIPMENT_BYTES_MAX: number = 1024 * 1024;
 /** The maximum number of held-back messages that one plan skips in a lane. */
 export const HELD_BACK_MAX = 5_000;
-/** The maximum number of messages for other groups that one plan skips in a lane. */
+/** The maximum number of messages for other groups, or for the other route, that one plan skips in a lane. */
 const PASSED_OVER_MAX = 1_000;
 
 /** The maximum number of keyed follow-up messages that a lane sends at a time. */
@@ -52,7 +52,7 @@ export function planShipment(
     const heldBack = new HeldBack();
     const end = messages.length + share;
     let passedOver = 0;
-    for (const message of untilKeyed(transfers.messages(lane), options.statusOf)) {
+    for (const message of selectForRoute("shipment", transfers.messages(lane), options.statusOf)) {
       if (options.goesElsewhere?.(message) === true) {
         passedOver += 1;
         if (passedOver === PASSED_OVER_MAX) break;
@@ -71,17 +71,49 @@ export function planShipment(
   return plan;
 }
 
-/** Yields the messages of a lane that precede the first keyed follow-up message that can be sent. */
-function* untilKeyed(lane: Iterable<OutboxMessage>, statusOf: StatusOf): Iterable<OutboxMessage> {
+/**
+ * Yields the messages of a lane that may leave by a route now. Keyed follow-up messages leave as sends, and all others
+ * in shipments. The lane's oldest message decides which route has its turn, so neither can starve the other. A
+ * follow-up message passes those that stay behind, unless it shares a key, a slot or a message group with one of them.
+ */
+function* selectForRoute(
+  route: "send" | "shipment",
+  lane: Iterable<OutboxMessage>,
+  statusOf: StatusOf,
+): Iterable<OutboxMessage> {
+  const blocked = new Set<string>();
+  let passedOver = 0;
+  let hasTurn = false;
   for (const message of lane) {
-    if (isKeyedFollowUp(message.envelope.job?.followUp) && statusOf(message) === "intact") return;
-    yield message;
+    // A message without a body takes neither route, and the caller decides what it holds back.
+    if (statusOf(message) !== "intact") {
+      yield message;
+      continue;
+    }
+    const followUp = message.envelope.job?.followUp;
+    const isOnRoute = isKeyedFollowUp(followUp) === (route === "send");
+    if (isOnRoute && passedOver === 0) {
+      hasTurn = true;
+      yield message;
+      continue;
+    }
+    // Dead letters and moved messages keep their positions in the lane.
+    if (!hasTurn || followUp === undefined || passedOver === PASSED_OVER_MAX) return;
+    const { deduplicationKey, slot, groupKey } = followUp.options;
+    const names = [deduplicationKey?.join(), slot, groupKey?.join()].filter(
+      (name) => name !== undefined,
+    );
+    if (isOnRoute && !names.some((name) => blocked.has(name))) yield message;
+    else {
+      passedOver += 1;
+      for (const name of names) blocked.add(name);
+    }
   }
 }
 
 /**
- * Takes the keyed follow-up messages at the head of a lane (see keyed-sender.ts). They are sent concurrently, so the
- * list ends before a repeated key or slot, for which the order decides the result. With `isByGroup`, the target's
+ * Takes the next keyed follow-up messages of a lane (see keyed-sender.ts). They are sent concurrently, so the list
+ * ends before a repeated key or slot, for which the order decides the result. With `isByGroup`, the target's
  * partitions are divided by message group, and the same applies to a repeated group.
  */
 export function planKeyedSends(
@@ -92,7 +124,7 @@ export function planKeyedSends(
   const messages: OutboxMessage[] = [];
   const names = new Set<string>();
   let [bytes, visited] = [0, 0];
-  for (const message of lane) {
+  for (const message of selectForRoute("send", lane, statusOf)) {
     visited += 1;
     if (
       visited > HELD_BACK_MAX ||
@@ -100,9 +132,8 @@ export function planKeyedSends(
       bytes >= SHIPMENT_BYTES_MAX
     )
       break;
-    if (statusOf(message) !== "intact") continue;
     const followUp = message.envelope.job?.followUp;
-    if (followUp === undefined || !isKeyedFollowUp(followUp)) break;
+    if (followUp === undefined || statusOf(message) !== "intact") continue;
     const key = followUp.options.deduplicationKey?.join() ?? "";
     const { slot = key, groupKey } = followUp.options;
     const group = (isByGroup ? groupKey?.join() : undefined) ?? key;

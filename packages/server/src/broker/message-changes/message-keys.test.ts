@@ -89,7 +89,7 @@ test("a key that has been archived is freed by a cancellation, and then belongs 
   expect(await bench.texts("q")).toEqual(["second"]);
 });
 
-test("keyed and other follow-up messages arrive in order, and keep their results", async () => {
+test("keyed and other follow-up messages of one group arrive in order, and keep their results", async () => {
   const bench = new JobBench();
   await bench.create("source");
   await bench.create("q");
@@ -97,7 +97,7 @@ test("keyed and other follow-up messages arrive in order, and keep their results
   const job = { keepResultMs: 60_000 };
   const messages = ["a", "b", "c", "d"].map((body, at) => ({
     queue: "q",
-    message: message(body, at % 2 === 0 ? { job } : { job, deduplicationId: body }),
+    message: message(body, { job, groupId: "g", ...(at % 2 === 1 && { deduplicationId: body }) }),
   }));
   const { receiptHandle } = await bench.receiveOne("source");
   const { messageIds } = await bench.run((broker) =>
