@@ -32,6 +32,7 @@ export class PlacementModel {
   readonly nodes: Map<NodeId, NodeView> = new Map();
   readonly groups: Map<GroupId, ModelGroup> = new Map();
   readonly leaderlessMs: Map<GroupId, number> = new Map();
+  readonly queues: Map<GroupId, number> = new Map();
   layout: Layout;
   /** Called before each step of the planner. */
   onStep: (step: Step) => void = () => undefined;
@@ -49,8 +50,15 @@ export class PlacementModel {
   get view(): ClusterView {
     const led = [...this.groups].filter(([, { membership }]) => this.spareVoters(membership) >= 0);
     const leader = nodeId(1);
-    const { nodes, leaderlessMs } = this;
-    return { nodes, groups: new Map(led), leaderlessMs, leader, deadAfterMs: DEAD_AFTER_MS };
+    const { nodes, leaderlessMs, queues } = this;
+    return {
+      nodes,
+      groups: new Map(led),
+      leaderlessMs,
+      queues,
+      leader,
+      deadAfterMs: DEAD_AFTER_MS,
+    };
   }
 
   /** The voters of group 0. */
@@ -79,6 +87,20 @@ export class PlacementModel {
   counts(first?: number): number[] {
     const all = this.layout.groups.flatMap(({ nodes }) => nodes.slice(0, first));
     return [...this.nodes.keys()].map((id) => all.filter((node) => node === id).length);
+  }
+
+  /** Counts the queues that each node stores or, if `first` is 1, that prefer it as their leader. */
+  queueCounts(first?: number): number[] {
+    return [...this.nodes.keys()].map((node) =>
+      this.layout.groups
+        .filter(({ nodes }) => nodes.slice(0, first).includes(node))
+        .reduce((sum, { id }) => sum + (this.queues.get(id) ?? 0), 0),
+    );
+  }
+
+  /** Sets the numbers of queues in the first groups, and empties the other groups. */
+  setQueues(counts: readonly number[]): void {
+    for (const [at, { id }] of this.layout.groups.entries()) this.queues.set(id, counts[at] ?? 0);
   }
 
   /** Returns how many more voters may fail. It is negative without a quorum. */

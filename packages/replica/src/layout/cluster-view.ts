@@ -37,6 +37,8 @@ export interface ClusterView {
   readonly groups: ReadonlyMap<GroupId, GroupView>;
   /** For how long the observer has seen each of the other data groups without a leader. */
   readonly leaderlessMs: ReadonlyMap<GroupId, number>;
+  /** The number of queues, partitions and topics in each data group. */
+  readonly queues: ReadonlyMap<GroupId, number>;
   /** The leader of group 0, or 0 if it is unknown. */
   readonly leader: NodeId | 0;
   /** A node that is down for this long is dead, and loses its replicas. */

@@ -39,7 +39,10 @@ class Watcher {
   /** Observes `times` times, each after `stepMs`, and returns the last view of node 2. */
   watch(times: number, stepMs = 1_000): NodeView {
     const membership = { index: logIndex(0), membership: bootstrapMembership([nodeId(1), PEER]) };
-    const machine = { setting: (name: string) => this.settings.get(name) };
+    const machine = {
+      setting: (name: string) => this.settings.get(name),
+      remoteQueues: { loadOf: () => 0 },
+    };
     const replica = { role: this.role, raft: { membership }, machine };
     let peer: NodeView | undefined;
     for (let left = times; left > 0; left--) {

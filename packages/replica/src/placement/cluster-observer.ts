@@ -30,7 +30,9 @@ export interface ClusterObserverDeps {
 /** The part of group 0's replica that the observer reads. */
 export interface ObservedReplica extends Pick<Replica, "role"> {
   readonly raft: Pick<Replica["raft"], "membership">;
-  readonly machine: Pick<Replica["machine"], "setting">;
+  readonly machine: Pick<Replica["machine"], "setting"> & {
+    readonly remoteQueues: Pick<Replica["machine"]["remoteQueues"], "loadOf">;
+  };
 }
 
 /** Observes the cluster from one node. */
@@ -82,13 +84,16 @@ export class ClusterObserver {
     this.#downMs = new Map([...nodes].map(([id, { downMs }]) => [id, downMs]));
     const groups = new Map<GroupId, GroupView>();
     const leaderlessMs = new Map<GroupId, number>();
+    const queues = new Map<GroupId, number>();
     for (const { id } of layout.groups) {
+      queues.set(id, machine.remoteQueues.loadOf(id));
       const leader = this.#deps.groups.leaderOf(id);
       if (leader !== undefined) groups.set(id, leader);
       else leaderlessMs.set(id, (this.#leaderlessMs.get(id) ?? 0) + elapsedMs);
     }
     this.#leaderlessMs = leaderlessMs;
-    return { nodes, groups, leaderlessMs, leader: role.leader, deadAfterMs: this.#deadAfterMs };
+    const { leader } = role;
+    return { nodes, groups, leaderlessMs, queues, leader, deadAfterMs: this.#deadAfterMs };
   }
 }
 

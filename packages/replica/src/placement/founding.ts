@@ -10,7 +10,7 @@ import {
   type NodeView,
 } from "../layout/cluster-view.ts";
 import type { GroupPlacement, Layout } from "../layout/layout.ts";
-import { countLeaders, countReplicas, groupSize } from "./load.ts";
+import { countLeaders, countReplicas, groupSize, QueueLoad } from "./load.ts";
 import type { FoundStep, RecordStep } from "./steps.ts";
 
 /** Founding waits this long for a node that is down, or for the new group to have a leader. */
@@ -46,6 +46,11 @@ export function nextFounding(layout: Layout, view: ClusterView): FoundStep | und
   if (members.some((node) => !isUp(node) && node.downMs < FOUNDING_WAIT_MS)) return undefined;
   const leaders = countLeaders(layout);
   const replicas = countReplicas(layout);
+  const queues = new QueueLoad(layout, view, "stored");
+  // A node that takes a replica of the new, empty group then gives one with queues to a new node. It has about `size`
+  // replicas to give, so more empty ones than that would only have to move again.
+  const queuesPerReplica = (id: NodeId): number =>
+    replicas(id) < 2 * size ? queues.of(id) / Math.max(size, replicas(id)) : 0;
   const founder = cheapest(usable, (node) => [Number(node.isDrained), leaders(node.id)]);
   if (founder?.boot === undefined) return undefined;
   const nodes: NodeId[] = [founder.id];
@@ -55,6 +60,7 @@ export function nextFounding(layout: Layout, view: ClusterView): FoundStep | und
       ({ id, isDrained }) => [
         countInZone(view, nodes, id),
         Number(isDrained),
+        -queuesPerReplica(id),
         // A node that leads no group is about to found one, which adds a replica.
         replicas(id) + Number(leaders(id) === 0),
         Number(id < founder.id),

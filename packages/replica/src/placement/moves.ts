@@ -2,6 +2,7 @@
  * The planner's rules for moving replicas. A repair gives a group the right number of replicas on usable nodes. An
  * improvement lowers the sum of the squared replica counts per zone of one group or, without raising that, the sum of
  * the squared replica counts per node. Neither sum depends on which nodes are up, so improvements cannot oscillate.
+ * Among equally good moves, the planner takes the one that spreads the queues best.
  */
 import type { NodeId } from "@kqueuey/base";
 import {
@@ -17,13 +18,14 @@ import {
   type NodeView,
 } from "../layout/cluster-view.ts";
 import type { GroupPlacement, Layout } from "../layout/layout.ts";
-import { countReplicas, groupSize, type NodeCounts } from "./load.ts";
+import { countReplicas, groupSize, type NodeCounts, QueueLoad } from "./load.ts";
 import type { MoveReason, MoveStep } from "./steps.ts";
 
 interface Situation {
   readonly view: ClusterView;
   readonly size: number;
   readonly replicas: NodeCounts;
+  readonly queues: QueueLoad;
   /** The nodes that may be receiving a copy now. */
   readonly receiving: ReadonlySet<NodeId>;
 }
@@ -34,6 +36,7 @@ export function nextRepair(layout: Layout, view: ClusterView): MoveStep | undefi
     view,
     size: groupSize(layout, view),
     replicas: countReplicas(layout),
+    queues: new QueueLoad(layout, view, "stored"),
     receiving: new Set(layout.groups.flatMap((placement) => receivingNodes(view, placement))),
   };
   const repairs = layout.groups.flatMap((placement) => {
@@ -53,9 +56,13 @@ export function nextRepair(layout: Layout, view: ClusterView): MoveStep | undefi
  */
 export function nextImprovement(layout: Layout, view: ClusterView): MoveStep | undefined {
   const replicas = countReplicas(layout);
+  const queues = new QueueLoad(layout, view, "stored");
   const targets = [...view.nodes.values()]
     .filter((node) => acceptsReplicas(node) && !node.isDrained)
-    .sort((one, other) => replicas(one.id) - replicas(other.id));
+    .sort(
+      (one, other) =>
+        replicas(one.id) - replicas(other.id) || queues.of(one.id) - queues.of(other.id),
+    );
   const options: { readonly step: MoveStep; readonly cost: readonly number[] }[] = [];
   for (const { id: group, nodes } of layout.groups) {
     for (const from of nodes) {
@@ -70,7 +77,13 @@ export function nextImprovement(layout: Layout, view: ClusterView): MoveStep | u
       const isWorking = isUp(view.nodes.get(from));
       // The target inherits the preference for leadership, which is welcome only if the preferred leader is down.
       const isPreferred = from === nodes[0];
-      const cost = [zoneChange, Number(isWorking), loadChange, Number(isPreferred === isWorking)];
+      const cost = [
+        zoneChange,
+        Number(isWorking),
+        loadChange,
+        ...queues.costOfMove(group, from, to),
+        Number(isPreferred === isWorking),
+      ];
       options.push({ step: { kind: "move", group, from, to, reason }, cost });
     }
   }
@@ -103,7 +116,7 @@ function receivingNodes(view: ClusterView, placement: GroupPlacement): readonly 
 }
 
 function repair(situation: Situation, placement: GroupPlacement): MoveStep | undefined {
-  const { view, size, replicas } = situation;
+  const { view, size, replicas, queues } = situation;
   const { id: group, nodes } = placement;
   const settled = isSettled(view, placement);
   const unfit = nodes.flatMap((from) => {
@@ -118,6 +131,7 @@ function repair(situation: Situation, placement: GroupPlacement): MoveStep | und
         Number(isUp(view.nodes.get(node))),
         -countInZone(view, nodes, node),
         -replicas(node),
+        -queues.of(node),
         Number(node === nodes[0]),
       ]);
     // The node that an operator is removing goes first, even if a dead node is in the group too.
@@ -147,7 +161,7 @@ function whyUnfit(
 
 /** Chooses the node for a new replica. A leaving node that still votes is best, because it needs no copy. */
 function chooseTarget(
-  { view, replicas, receiving }: Situation,
+  { view, replicas, queues, receiving }: Situation,
   placement: GroupPlacement,
   from: NodeId | undefined,
 ): NodeId | undefined {
@@ -163,6 +177,7 @@ function chooseTarget(
     Number(isDrained),
     Number(receiving.has(id)),
     replicas(id),
+    queues.of(id),
   ]);
   // Waiting for a busy node in the right zone is better than copying the group twice.
   if (best === undefined || (receiving.has(best.id) && !isVoter(membership, best.id)))

@@ -30,7 +30,13 @@ const NODE_CHANGES: readonly Partial<NodeView>[] = [
 const zone = fc.constantFrom("a", "b", "c", "d");
 const zones = fc.string({ unit: zone, minLength: 1, maxLength: 9 });
 const replicas = fc.constantFrom(3, 3, 4, 5);
+const queues = fc.array(fc.constantFrom(0, 0, 1, 8, 100));
 const event = fc.oneof(
+  queues.map(
+    (counts): ClusterEvent =>
+      (model) =>
+        model.setQueues(counts),
+  ),
   fc.tuple(fc.nat(), fc.constantFrom(...NODE_CHANGES)).map(
     ([at, changes]): ClusterEvent =>
       (model) =>
@@ -49,7 +55,7 @@ const event = fc.oneof(
   ),
 );
 /** Each event is followed by a few rounds of work, so that the next one often interrupts a move. */
-const history = fc.array(fc.tuple(event, fc.nat(12)), { maxLength: 14 });
+const history = fc.array(fc.tuple(event, fc.nat(12)), { maxLength: 18 });
 
 function replay(model: PlacementModel, events: readonly [ClusterEvent, number][]): void {
   model.converge();
@@ -163,6 +169,48 @@ describe("the planner", () => {
         model.set((at % model.nodes.size) + 1, isDown ? DOWN : UP);
         expect(model.converge()).toEqual([]);
       }
+    });
+    fc.assert(property, { numRuns: 30 });
+  });
+
+  test("queues that come and go cause no step, and neither does an earlier release that counts no queues", () => {
+    const property = fc.property(zones, history, fc.array(queues), (letters, events, changes) => {
+      const model = new PlacementModel(letters);
+      replay(model, events);
+      heal(model);
+      for (const counts of [...changes, []]) {
+        model.setQueues(counts);
+        expect(model.converge()).toEqual([]);
+      }
+    });
+    fc.assert(property, { numRuns: 20 });
+  });
+
+  test("a growing cluster converges even if its queues change before every step", () => {
+    const property = fc.property(zones, zones, fc.infiniteStream(queues), (old, added, changes) => {
+      const model = new PlacementModel(old);
+      model.converge();
+      model.onStep = () => model.setQueues(changes.next().value);
+      for (const name of added) model.add(name);
+      model.converge();
+      for (const { nodes } of model.layout.groups) expectSpread(model, nodes);
+    });
+    fc.assert(property, { numRuns: 15 });
+  });
+
+  test("after three nodes have grown to six at any pace, each stores 8 or 16 of their 24 queues", () => {
+    const layouts = fc.constantFrom("aaaaaa", "abcabc", "abccba", "abcdef");
+    const property = fc.property(layouts, fc.nat(24), fc.nat(24), (letters, ...pauses) => {
+      const model = new PlacementModel(letters.slice(0, 3));
+      model.converge();
+      model.setQueues([8, 8, 8]);
+      replay(
+        model,
+        [...letters.slice(3)].map((name, at) => [() => model.add(name), pauses[at] ?? 0]),
+      );
+      model.converge();
+      expect(new Set(model.queueCounts())).toEqual(new Set([8, 16]));
+      expect(Math.max(...model.queueCounts(1))).toBe(8);
     });
     fc.assert(property, { numRuns: 30 });
   });

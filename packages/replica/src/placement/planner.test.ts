@@ -295,3 +295,24 @@ describe("the plan", () => {
     expect(describePlan(model.layout, model.view).next).toEqual([]);
   });
 });
+
+describe("spreading queues", () => {
+  test("the group of a drained leader goes to the node that leads the fewest queues", () => {
+    const model = settledModel("abc");
+    model.setQueues([8, 8, 0]);
+    model.set(1, { isDrained: true });
+    model.converge();
+    expect(model.queueCounts(1)).toEqual([0, 8, 8]);
+  });
+
+  test("a few queues in the new groups do not keep the old nodes full", () => {
+    const model = settledModel("aaa");
+    for (const [at, count] of [8, 8, 8, 1, 1, 1].entries())
+      model.queues.set(groupId(at + 1), count);
+    for (const zone of "aaa") {
+      model.add(zone);
+      model.converge();
+    }
+    expect(Math.max(...model.queueCounts())).toBe(17);
+  });
+});

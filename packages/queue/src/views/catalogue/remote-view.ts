@@ -21,6 +21,11 @@ export class RemoteQueuesView {
     return this.#catalogue.remotes.counts;
   }
 
+  /** Returns the number of queues, partitions and topics in a data group. */
+  loadOf(group: GroupId): number {
+    return this.#catalogue.remotes.loadOf(group);
+  }
+
   /** For each data group that has not confirmed every change, the queues concerned. */
   get unconfirmed(): ReadonlyMap<GroupId, ReadonlySet<QueueId>> {
     return this.#catalogue.remotes.unconfirmed;
