@@ -102,6 +102,8 @@ describe("contexts", () => {
     expect((await t.run("context", "add", "prod", "-e", "h:1", "--use")).out).toBe(
       "changed context prod (previously 10.0.0.1:9324,10.0.0.1:9334)\n",
     );
+    for (const line of ["context add prod -e h:1", "context use prod"])
+      expect((await t.run(...line.split(" "))).out).toMatch(/^nothing changed: /);
     await t.run("context", "add", "test", "--endpoint", "h:2");
     expect((await t.run("context", "list")).out).toBe(
       [

@@ -55,9 +55,9 @@ test.each([
   [504, { code: "OUTCOME_UNKNOWN", message: "node 1 did not respond to the forwarded request" }],
 ])("cluster remove is retried after HTTP %i with %j during an election", async (status, body) => {
   let attempts = 0;
-  const { url: clientUrl, close } = await startAdminNode((_, response) => {
-    attempts += 1;
-    if (attempts <= 2) response.writeHead(status).end(JSON.stringify(body));
+  const { url: clientUrl, close } = await startAdminNode((request, response) => {
+    if (request.url?.endsWith("/ListMembers") === true) response.end('{"nodes":[{"id":1}]}');
+    else if (++attempts <= 2) response.writeHead(status).end(JSON.stringify(body));
     else response.end(JSON.stringify({ votersAfter: 2, mayFailAfter: 0 }));
   });
   onTestFinished(close);

@@ -3,7 +3,7 @@
  * or its feature level (the version of the replicated features that all nodes have agreed to use).
  */
 
-import type { ClusterMember } from "@kqueuey/client";
+import type { ClusterMember, ClusterMembers } from "@kqueuey/client";
 import { errorMessage } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { Option } from "commander";
@@ -11,6 +11,7 @@ import { UsageError } from "../../args/usage-error.ts";
 import { countParser, durationParser } from "../../args/values.ts";
 import { adminFor } from "../../cluster/admin-command.ts";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
+import { printChange, tryRead } from "../../cluster/unchanged.ts";
 import { contextFolderOf } from "../../contexts/ca-file.ts";
 import { learnMembers } from "../../contexts/learn-members.ts";
 import { targetOf } from "../../contexts/target.ts";
@@ -47,10 +48,13 @@ export function addClusterInvite(parent: Command, context: CliContext): void {
       const { revoke } = options;
       if (revoke === undefined) return invite(context, options, host, undefined);
       if (host !== undefined) throw new UsageError("give either a host or --revoke, not both");
+      const before = await readMembers(context, options);
       await adminFor(context, options).revokeInvitation(revoke, { signal: context.signal });
       const note = await forgetMember(context, options, revoke);
       const text = `node ${revoke} has no valid invitation any more\n${note}`;
-      print(context, options, { json: { node: revoke, revoked: true }, text });
+      const hadNone = before?.invitations.some((each) => each.node === revoke) === false;
+      const unchanged = hadNone && `node ${revoke} had no valid invitation\n${note}`;
+      printChange(context, options, { json: { node: revoke, revoked: true }, text, unchanged });
     },
   );
 }
@@ -108,11 +112,15 @@ export function addClusterDrain(parent: Command, context: CliContext): void {
   addClusterOptions(command, ["kqueuey cluster drain 2", "kqueuey cluster drain 2 --undo"]).action(
     async (drained: number, options: ClusterOptions & { readonly undo?: boolean }) => {
       const undo = options.undo === true;
+      const before = (await readMembers(context, options))?.nodes.find(({ id }) => id === drained);
       await adminFor(context, options).drainMember(drained, { undo, signal: context.signal });
-      const next = undo
-        ? `node ${drained} is back in service`
-        : `node ${drained} is drained and can be stopped; --undo returns it to service`;
-      print(context, options, { json: { node: drained, drained: !undo }, text: `${next}\n` });
+      const text = undo
+        ? `node ${drained} is ${before?.drained === false ? "" : "back "}in service\n`
+        : `node ${drained} is drained and can be stopped; --undo returns it to service\n`;
+      // An undo also cancels a pending removal, which the role of the leader does not show.
+      const mayCancel = undo && (before?.role === "leaving" || before?.role === "leader");
+      const unchanged = before?.drained === !undo && !mayCancel && text;
+      printChange(context, options, { json: { node: drained, drained: !undo }, text, unchanged });
     },
   );
 }
@@ -129,8 +137,11 @@ export function addClusterTransfer(parent: Command, context: CliContext): void {
     .argument("<node>", "id of the new leader (see kqueuey cluster nodes)", node);
   addClusterOptions(command, ["kqueuey cluster transfer 2"]).action(
     async (to: number, options: ClusterOptions) => {
+      const before = await readMembers(context, options);
       await adminFor(context, options).transferLeadership(to, { signal: context.signal });
-      print(context, options, { json: { leader: to }, text: `node ${to} is the leader\n` });
+      const text = `node ${to} is the leader\n`;
+      const unchanged = before?.nodes.find(({ id }) => id === to)?.role === "leader" && text;
+      printChange(context, options, { json: { leader: to }, text, unchanged });
     },
   );
 }
@@ -147,13 +158,20 @@ export function addClusterUpgrade(parent: Command, context: CliContext): void {
     );
   addClusterOptions(command, ["kqueuey cluster upgrade"]).action(
     async (options: ClusterOptions) => {
+      const before = await readMembers(context, options);
       const { level } = await adminFor(context, options).upgradeCluster({ signal: context.signal });
-      print(context, options, {
-        json: { level },
-        text: `the cluster is at feature level ${level}\n`,
-      });
+      const text = `the cluster is at feature level ${level}\n`;
+      const unchanged = before?.level === level && text;
+      printChange(context, options, { json: { level }, text, unchanged });
     },
   );
+}
+
+function readMembers(
+  context: CliContext,
+  options: ClusterOptions,
+): Promise<ClusterMembers | undefined> {
+  return tryRead(context, (call) => adminFor(context, options, () => undefined).listMembers(call));
 }
 
 function addInviteOptions(command: Command): Command {
@@ -307,6 +325,7 @@ async function remove(
   removed: number,
 ): Promise<void> {
   const dryRun = options.dryRun === true;
+  const before = await readMembers(context, options);
   const { votersAfter, mayFailAfter, risk } = dryRun
     ? await adminFor(context, options).removeMember(removed, { dryRun, signal: context.signal })
     : await removeAndWait(context, options, removed);
@@ -318,7 +337,9 @@ async function remove(
   const warning = risk === undefined ? "" : `${risk}\n`;
   const json = { node: removed, dryRun, votersAfter, mayFailAfter, risk: risk ?? null };
   const note = dryRun ? "" : await forgetMember(context, options, removed);
-  print(context, options, { json, text: text + warning + note });
+  const wasGone = before?.nodes.some(({ id }) => id === removed) === false;
+  const unchanged = wasGone && `node ${removed} was already removed\n${warning}${note}`;
+  printChange(context, options, { json, text: text + warning + note, unchanged });
 }
 
 /** Drops a removed or revoked node from the context and the Prometheus targets, and returns the user's next step. */

@@ -40,8 +40,11 @@ test("cluster plan says what happens to a node that is down, instead of that not
 });
 
 test.each([
-  [["--stop"], ['ChangePlan {"stopped":true}']],
-  [["--resume", "--replicas", "5"], ['ChangePlan {"stopped":false,"replicas":5}']],
+  [["--stop"], ["GetPlan {}", 'ChangePlan {"stopped":true}']],
+  [
+    ["--resume", "--replicas", "5"],
+    ["GetPlan {}", 'ChangePlan {"stopped":false,"replicas":5}'],
+  ],
   [["--replicas", "4"], []],
   [["--stop", "--resume"], []],
 ])("cluster plan %j sends %j", async (args, expected) => {

@@ -2,7 +2,8 @@
 import type { PlacementPlan, PlacementStep } from "@kqueuey/client";
 import { type Command, Option } from "commander";
 import { adminFor } from "../../cluster/admin-command.ts";
-import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
+import { addClusterOptions, type ClusterOptions } from "../../cluster/cluster-command.ts";
+import { hasSameFields, printChange, tryRead } from "../../cluster/unchanged.ts";
 import type { CliContext } from "../../environment.ts";
 import { escapeControls } from "../../render/table.ts";
 
@@ -44,11 +45,14 @@ async function clusterPlan(context: CliContext, options: PlanOptions): Promise<v
   const { signal } = context;
   const stopped = options.resume === true ? false : options.stop;
   const replicas = options.replicas === undefined ? undefined : Number(options.replicas);
-  const plan =
-    stopped === undefined && replicas === undefined
-      ? await admin.getPlan({ signal })
-      : await admin.changePlan({ stopped, replicas, signal });
-  print(context, options, { json: plan, text: renderPlan(plan) });
+  const isChange = stopped !== undefined || replicas !== undefined;
+  const before = isChange ? await tryRead(context, (call) => admin.getPlan(call)) : undefined;
+  const plan = isChange
+    ? await admin.changePlan({ stopped, replicas, signal })
+    : await admin.getPlan({ signal });
+  const text = renderPlan(plan);
+  const unchanged = hasSameFields(before, plan, ["stopped", "replicas"]) && text;
+  printChange(context, options, { json: plan, text, unchanged });
 }
 
 function renderPlan(plan: PlacementPlan): string {

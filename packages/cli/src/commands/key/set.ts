@@ -5,7 +5,8 @@ import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { OFF, type OrOff, orOff } from "../../args/values.ts";
 import { adminFor } from "../../cluster/admin-command.ts";
-import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
+import { addClusterOptions, type ClusterOptions } from "../../cluster/cluster-command.ts";
+import { hasSameFields, printChange } from "../../cluster/unchanged.ts";
 import type { CliContext } from "../../environment.ts";
 import { collectRights, LIMIT_OPTIONS } from "./create.ts";
 import { limitsOf } from "./format.ts";
@@ -48,7 +49,9 @@ export function addKeySet(parent: Command, context: CliContext): void {
     if (allow.length > 0)
       text += `old rights  ${before.allow.join(", ")}\nnew rights  ${key.allow.join(", ")}\n`;
     if (changesLimits) text += `old limits  ${limitsOf(before)}\nnew limits  ${limitsOf(key)}\n`;
-    print(context, options, { json: key, text });
+    const isSame = hasSameFields(before, key, ["allow", "limits"]);
+    const unchanged = isSame && `access key ${id} already has these rights and limits\n`;
+    printChange(context, options, { json: key, text, unchanged });
   });
 }
 

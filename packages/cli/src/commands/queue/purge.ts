@@ -1,6 +1,7 @@
 /** `kqueuey queue purge`: deletes all messages of a queue after confirmation. */
 import type { Command } from "commander";
 import { addClusterOptions, print, withClient } from "../../cluster/cluster-command.ts";
+import { tryRead } from "../../cluster/unchanged.ts";
 import type { CliContext } from "../../environment.ts";
 import { addYesOption, type ConfirmOptions, confirm } from "./confirm.ts";
 
@@ -15,10 +16,14 @@ export function addQueuePurge(parent: Command, context: CliContext): void {
     "kqueuey queue purge orders",
     "kqueuey queue purge orders --yes",
   ]).action(async (name: string, options: ConfirmOptions) => {
-    await withClient(context, options, async (client) => {
+    const wasEmpty = await withClient(context, options, async (client) => {
       await confirm(context, client, { verb: "purge", queue: name, options });
+      const before = await tryRead(context, (call) => client.describeQueue(name, call));
       await client.purgeQueue(name, { signal: context.signal });
+      return before !== undefined && before.available + before.inFlight + before.delayed === 0;
     });
-    print(context, options, { json: { queue: name }, text: `purged queue ${name}\n` });
+    // A message may have arrived after the count, so the output does not promise that nothing changed.
+    const text = `purged queue ${name}${wasEmpty ? ", which had no messages" : ""}\n`;
+    print(context, options, { json: { queue: name }, text });
   });
 }

@@ -119,7 +119,7 @@ test("queue set changes only the given attributes; purge empties a queue and del
   });
   expect((await t.run("queue", "delete", "q")).out).toBe("deleted queue q\n");
   expect((await client.listQueues()).queues).toEqual(["d"]);
-  expect(t.spy.calls).toEqual([
+  expect(t.spy.calls.filter(([method]) => method !== "describeQueue")).toEqual([
     ["setQueueAttributes", "q", { delayMs: 5_000 }],
     ["setQueueAttributes", "q", { deadLetter: null }],
     ["purgeQueue", "q"],

@@ -6,9 +6,9 @@ import { UsageError } from "../../args/usage-error.ts";
 import {
   addClusterOptions,
   type ClusterOptions,
-  print,
   withClient,
 } from "../../cluster/cluster-command.ts";
+import { hasSameFields, printChange, tryRead } from "../../cluster/unchanged.ts";
 import type { CliContext } from "../../environment.ts";
 import {
   type AttributeOptions,
@@ -76,27 +76,28 @@ async function setQueue(context: CliContext, name: string, options: Options): Pr
     throw new UsageError("nothing to change: give an attribute, such as --visibility-timeout 2m");
   }
   const { signal } = context;
-  const { changed, draining } = await withClient(context, options, async (client) => {
-    const current = isMerged ? (await client.describeQueue(name, { signal })).attributes : {};
-    const merged = { ...changes, ...jobChangesOf(options, current) };
+  const { changed, before, after } = await withClient(context, options, async (client) => {
+    const describe = () => tryRead(context, (call) => client.describeQueue(name, call));
+    const current = await (isMerged ? client.describeQueue(name, { signal }) : describe());
+    const merged = { ...changes, ...jobChangesOf(options, current?.attributes ?? {}) };
     const all = changesFifo
       ? { ...merged, ...(await fifoChangesOf(client, name, options, signal)) }
       : merged;
     await client
       .setQueueAttributes(name, all, { signal })
       .catch(adviseOnScope(name, "--deduplication-scope messageGroup"));
-    // The change is complete, so a failure to read its progress must not be reported as its failure.
-    const after =
-      changes.partitions === undefined
-        ? undefined
-        : await client.describeQueue(name, { signal }).catch(() => undefined);
-    return { changed: Object.keys(all), draining: describeDraining(after?.partitions ?? []) };
+    return { changed: Object.keys(all), before: current, after: await describe() };
   });
+  const draining =
+    changes.partitions === undefined ? undefined : describeDraining(after?.partitions ?? []);
   const progress =
     draining === undefined ? "" : `${draining}; kqueuey queue show ${name} shows the progress\n`;
-  print(context, options, {
+  printChange(context, options, {
     json: { queue: name, changed },
     text: `changed queue ${name}\n${progress}`,
+    unchanged:
+      hasSameFields(before, after, ["attributes", "raftGroup"]) &&
+      `queue ${name} already has these attributes\n${progress}`,
   });
 }
 

@@ -4,12 +4,14 @@
  */
 
 import { resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import type { AccessKey } from "@kqueuey/client";
 import { decodeText, errorMessage } from "@kqueuey/contract";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { parseEndpoints } from "../../args/values.ts";
 import { exampleText, print } from "../../cluster/cluster-command.ts";
+import { printChange } from "../../cluster/unchanged.ts";
 import { parseAccessKey } from "../../contexts/access-key.ts";
 import { readCaFile } from "../../contexts/ca-file.ts";
 import { contextsPath, readContexts, writeContexts } from "../../contexts/contexts-file.ts";
@@ -156,7 +158,10 @@ function addAdd(parent: Command, context: CliContext): void {
     writeContexts(context, { current, contexts, accessKeys, caFiles });
     const was = before === undefined ? "" : ` (previously ${before.join(",")})`;
     const text = `${before === undefined ? "added" : "changed"} context ${name}${was}\n`;
-    print(context, options, { json: { context: name, endpoints: options.endpoint }, text });
+    const isSame = isDeepStrictEqual(saved, readContexts(context));
+    const unchanged = isSame && `context ${name} already has these settings\n`;
+    const json = { context: name, endpoints: options.endpoint };
+    printChange(context, options, { json, text, unchanged });
     if (options.use === true) warnIfOverridden(context, name);
   });
 }
@@ -202,7 +207,8 @@ function addUse(parent: Command, context: CliContext): void {
     if (name !== undefined) savedEndpoints(saved, name);
     writeContexts(context, { ...saved, current: name });
     const text = name === undefined ? "no context is in use\n" : `using context ${name}\n`;
-    print(context, options, { json: { current: name ?? null }, text });
+    const unchanged = saved.current === name && text;
+    printChange(context, options, { json: { current: name ?? null }, text, unchanged });
     if (name !== undefined) warnIfOverridden(context, name);
   });
 }

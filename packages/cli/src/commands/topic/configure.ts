@@ -10,6 +10,7 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
+import { hasSameFields, printChange, tryRead } from "../../cluster/unchanged.ts";
 import type { CliContext } from "../../environment.ts";
 
 interface Options extends ClusterOptions, TopicAttributes {
@@ -75,10 +76,15 @@ export function addTopicSet(parent: Command, context: CliContext): void {
     );
     if (changed.length === 0)
       throw new UsageError("nothing to change: give an attribute, such as --partitions 6");
-    await withClient(context, options, (client) =>
-      client.updateTopic(topic, { attributes, tags, signal: context.signal }),
-    );
-    print(context, options, { json: { topic, changed }, text: `changed topic ${topic}\n` });
+    const isSame = await withClient(context, options, async (client) => {
+      const describe = () => tryRead(context, (call) => client.describeTopic(topic, call));
+      const before = await describe();
+      await client.updateTopic(topic, { attributes, tags, signal: context.signal });
+      return hasSameFields(before, await describe(), ["attributes", "tags"]);
+    });
+    const text = `changed topic ${topic}\n`;
+    const unchanged = isSame && `topic ${topic} already has these attributes and tags\n`;
+    printChange(context, options, { json: { topic, changed }, text, unchanged });
   });
 }
 
