@@ -36,7 +36,7 @@ export type Pacing = "limited" | "prioritized" | "free";
 
 /** How a worker polls. */
 export interface WorkerPoll {
-  /** Forces a separate call, for a worker that wants several concurrent polls. */
+  /** Forces a separate call, for a worker that wants several concurrent polls. It is not retried if throttled. */
   readonly isUnshared: boolean;
   readonly kind: PollKind;
   /** A worker's one primary poll shares a small backlog with other workers. The polls of a batch handler have no role. */
@@ -159,6 +159,7 @@ export class Receiver {
       partitionKey: "",
       mutates: true,
       isLongPoll,
+      isOptional: poll.isUnshared,
       permitTimeoutMs: isLongPoll ? longestMs : undefined,
       begin: () => {
         request.requestId = this.#ids.next();

@@ -20,6 +20,8 @@ export interface Call<A> {
   readonly retriesOnlyRefusals?: boolean;
   /** The minimum backoff after a refusal that states none. */
   readonly refusalPauseMs?: number;
+  /** Whether THROTTLED ends the call, unless an earlier attempt may have taken effect. */
+  readonly isOptional?: boolean;
   /** The call is never sent to a node that does not meet this requirement. */
   readonly requirement?: Requirement | undefined;
   /** A timeout that starts when the call gets its permit. It applies unless the caller gave an overall timeout. */

@@ -202,7 +202,8 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     const connection = this.#connection;
     this.#id = undefined;
     this.#mayHaveHappened ||= mayHaveHappened;
-    if (!RETRYABLE_CODES.has(error.code)) {
+    const mayDrop = this.#call.isOptional === true && !this.#mayHaveHappened;
+    if (!RETRYABLE_CODES.has(error.code) || (mayDrop && error.code === "THROTTLED")) {
       this.fail(error);
       return;
     }

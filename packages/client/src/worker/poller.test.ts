@@ -1,4 +1,5 @@
 /** Tests how many polls a worker makes, and when. */
+import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import type { JobQueue } from "../api/deprecated-types.ts";
 import { createClient } from "../client.ts";
@@ -103,3 +104,32 @@ test.each([5_000, 12_000, 18_000])(
     await worker.stop();
   },
 );
+
+test.each([
+  { when: "its messages are rare", gapMs: 500, extraPolls: 0 },
+  { when: "its extra polls have been refused", gapMs: 50, extraPolls: 2 },
+])("a worker uses a single poll and reports no error if $when", async ({ gapMs, extraPolls }) => {
+  let polls = 0;
+  const cluster = createTestCluster({
+    time: "manual",
+    intercept: ({ method }) => {
+      if (method !== "receive") return "answer";
+      polls += 1;
+      const isExtra = polls > 1 && polls <= 1 + extraPolls;
+      return isExtra ? new KQueueyError("THROTTLED", "too many receives are waiting") : "answer";
+    },
+  });
+  const client = createClient({ endpoints: cluster.endpoints, transport: cluster.transport });
+  await client.createQueue("q");
+  const queue = client.queue("q");
+  const errors: unknown[] = [];
+  const worker = queue.work(() => {}, { concurrency: 50, onError: (error) => errors.push(error) });
+  for (let sent = 0; sent < 5; sent++) {
+    await cluster.advance(gapMs);
+    await queue.send("x");
+  }
+  await cluster.advance(5_000);
+  expect({ polls, errors }).toEqual({ polls: 6 + extraPolls, errors: [] });
+  expect(worker.stats().completed).toBe(5);
+  await worker.stop();
+});

@@ -10,7 +10,7 @@
  * limit planned, and in bursts.
  */
 
-import { RELAXED_LIMITS } from "@kqueuey/contract";
+import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import { reusableAbortController } from "../async/abort-listeners.ts";
 import { ArrivalRate } from "../async/arrival-rate.ts";
 import { noop } from "../async/noop.ts";
@@ -28,6 +28,10 @@ import type { WorkerSettings } from "./worker-settings.ts";
 const POLLS_MAX = 3;
 /** A worker whose capacity is below this uses a single poll. */
 const CONCURRENT_POLLS_MIN_CAPACITY = 10;
+/** If a worker waits longer than this for a message, the next one is unlikely to arrive between two of its polls. */
+const CONCURRENT_POLLS_MAX_GAP_MS = 100;
+/** How long a worker uses a single poll after a node has refused one of its extra polls. */
+const SINGLE_POLL_MS = 30_000;
 
 interface PollerDeps extends Pick<LeaseManagerDeps, "timers" | "renewalThread"> {
   readonly queue: string;
@@ -69,6 +73,8 @@ export class Poller {
   #requested = 0;
   #hasPrimaryPoll = false;
   #isTrafficSparse = false;
+  #lastPollMs = 0;
+  #refusedAtMs = Number.NEGATIVE_INFINITY;
   /** True during the pause after a poll that failed or returned empty immediately. */
   #isPausing = false;
   #cancelPause: () => void = noop;
@@ -195,8 +201,10 @@ export class Poller {
     const startedMs = timers.nowMs();
     const role = this.#hasPrimaryPoll ? "spare" : "primary";
     this.#hasPrimaryPoll = true;
+    this.#lastPollMs = startedMs;
+    const isExtra = this.#polls > 0;
     const messages = receiver.receive(options, {
-      isUnshared: this.#polls > 0,
+      isUnshared: isExtra,
       kind: worker.pollKind(),
       role: worker.batches === undefined ? role : undefined,
     });
@@ -220,7 +228,12 @@ export class Poller {
       },
       (error: unknown) => {
         ended();
-        if (options.signal.aborted && !this.#isStopped) this.fill();
+        const isRefused = isExtra && KQueueyError.is(error) && error.code === "THROTTLED";
+        if (isRefused) {
+          this.#refusedAtMs = timers.nowMs();
+          this.#isTrafficSparse = false;
+        }
+        if ((isRefused || options.signal.aborted) && !this.#isStopped) this.fill();
         else worker.failed(error);
       },
     );
@@ -228,8 +241,11 @@ export class Poller {
   }
 
   #isSparse(received: number, requested: number): boolean {
+    const nowMs = this.#deps.timers.nowMs();
+    if (nowMs - this.#refusedAtMs < SINGLE_POLL_MS) return false;
     if (this.#worker.groups !== undefined) return received > 0;
-    if (received > 0) this.#arrivals.record(received, this.#deps.timers.nowMs());
+    if (received > 0) this.#arrivals.record(received, nowMs);
+    if (nowMs - this.#lastPollMs > CONCURRENT_POLLS_MAX_GAP_MS) return false;
     return received === 1 && requested > 1 && this.#arrivals.isSparse;
   }
 
