@@ -225,7 +225,8 @@ const context: CliContext = {
   connect: (endpoints, { timeoutMs, accessKey, ca, onWaiting }) =>
     createClient({
       endpoints,
-      name: "kqueuey-cli",
+      // A node at its connection limit admits operators by the first name.
+      name: worker === undefined ? "kqueuey-cli" : "kqueuey-work",
       ...(timeoutMs === undefined ? {} : { timeoutMs }),
       ...(accessKey === undefined ? {} : { accessKey }),
       ...(ca === undefined ? {} : { tls: { ca } }),

@@ -5,6 +5,7 @@
 
 import { isLoopback } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
+import type { ConnectionLimit } from "../http/connection-limit.ts";
 import { CrossOriginPolicy } from "../http/cross-origin.ts";
 import type { PlainHandler } from "../http/exchange.ts";
 import { HTTP_LIMITS } from "../http/limits.ts";
@@ -36,10 +37,8 @@ export interface RouteDeps extends Required<Pick<ConnectOptions, "identify">> {
 }
 
 /** How the listener accepts connections. */
-export interface AcceptOptions
-  extends Pick<ListenerOptions, "onConnectionRefused" | "onAcceptError"> {
+export interface AcceptOptions extends Pick<ListenerOptions, "connectionLimit" | "onAcceptError"> {
   readonly certificate: Certificate | undefined;
-  readonly connectionsMax: number;
 }
 
 /** The reason that a stopping node gives its stream clients. */
@@ -64,11 +63,12 @@ export class ClientApis {
   }
 
   /** Creates the endpoint of the native API's WebSocket stream. */
-  stream(): StreamEndpoint {
+  stream(connectionLimit?: ConnectionLimit): StreamEndpoint {
     return new StreamEndpoint(this.#backend.broker, {
       ...nativeOptionsOf(this.#backend),
       writeBudget: this.#writeBudget,
       limits: { partialMessageBytesMax: this.#shareOf(STREAM_LIMITS.partialMessageBytesMax) },
+      connectionLimit,
     });
   }
 
@@ -95,7 +95,7 @@ export class ClientApis {
   /** Creates the listener, which does not listen yet. */
   listener(routes: Routes, options: AcceptOptions): AdoptingListener {
     const { clientListen, requestBodyBytesMax: bodyBytesMax, trustedProxies } = this.#config;
-    const { certificate, connectionsMax, ...callbacks } = options;
+    const { certificate, ...accepting } = options;
     const bodyBytesInFlightMax = this.#shareOf(HTTP_LIMITS.bodyBytesInFlightMax);
     return createListener(
       {
@@ -105,10 +105,10 @@ export class ClientApis {
         crossOrigin: this.#crossOriginPolicy(),
         ...(certificate === undefined ? {} : { certificate }),
         allowsPlaintext: this.#config.tlsOptional,
-        limits: { connectionsMax, bodyBytesMax, bodyBytesInFlightMax },
+        limits: { bodyBytesMax, bodyBytesInFlightMax },
         onFailure: (error, head) => this.#backend.onFault("http.fault", { path: head.path, error }),
         onRefusal: this.#backend.onRefusal,
-        ...callbacks,
+        ...accepting,
       },
       routes,
     );

@@ -5,7 +5,10 @@
  */
 import { describeUnusualSpace, KQueueyError } from "@kqueuey/contract";
 import { parse as parseYaml } from "yaml";
+import { descriptorsMax } from "../host/descriptors.ts";
+import { memoryLimits } from "../host/memory.ts";
 import { readAccessKeys } from "./access-keys.ts";
+import { defaultClientLimits } from "./client-limits.ts";
 import { expandHome } from "./home-path.ts";
 import type { Address, PeerConfig } from "./parse.ts";
 import { formatAddress, isLoopback, isWildcard, parseClientUrl } from "./parse.ts";
@@ -250,7 +253,9 @@ function complete(
   // A loopback address has no load balancer in front of it that needs to be notified.
   const noticeMs = isLoopback(raw.clientListen.host) ? 0 : DRAIN_NOTICE_MS;
   const drainNoticeMs = raw.drainNoticeMs ?? Math.min(noticeMs, raw.drainTimeoutMs);
-  return { ...raw, clientUrl, peers: withUrl, drainNoticeMs };
+  const limits = defaultClientLimits(memoryLimits(), descriptorsMax());
+  const { connectionsMax = limits.connectionsMax, waitingPollsMax = limits.waitingPollsMax } = raw;
+  return { ...raw, clientUrl, peers: withUrl, drainNoticeMs, connectionsMax, waitingPollsMax };
 }
 
 function ownClientUrl(

@@ -157,13 +157,18 @@ function key<T>(parse: (value: unknown) => Parsed<T>, meta: Meta): z.ZodType<T> 
 }
 
 function numberKey(range: NumberRange, fallback: string, doc: string): z.ZodType<number> {
+  return key((value) => parseNumber(value, range), numberMeta(range, fallback, doc));
+}
+
+/** Creates a numeric key whose default `load.ts` derives. */
+function derivedKey(range: NumberRange, doc: string): z.ZodType<number | undefined> {
+  const parse = optional((value) => parseNumber(value, range));
+  return key(parse, numberMeta(range, undefined, doc));
+}
+
+function numberMeta(range: NumberRange, fallback: string | undefined, doc: string): Meta {
   const argument = range.kind === "count" ? "<number>" : `<${range.kind}>`;
-  return key((value) => parseNumber(value, range), {
-    argument,
-    fallback,
-    form: rangeText(range),
-    doc,
-  });
+  return { argument, fallback, form: rangeText(range), doc };
 }
 
 function choiceKey<T extends string>(
@@ -464,15 +469,13 @@ const shape = {
     form: EDGES_FORM,
     doc: "The number of edge processes, which handle TLS, HTTP and signatures on further cores. auto starts one for every two cores, at most four. It starts none with fewer than four cores, with too little memory, on a loopback address, or if another node has the same host.",
   }),
-  connectionsMax: numberKey(
+  connectionsMax: derivedKey(
     { kind: "count", min: 1, max: 100_000 },
-    "2000",
-    "The maximum number of concurrent client connections. Further connections are rejected.",
+    "The maximum number of client connections. Defaults to 2000 or more, depending on memory and the open file limit.",
   ),
-  waitingPollsMax: numberKey(
+  waitingPollsMax: derivedKey(
     { kind: "count", min: 1, max: 1_000_000 },
-    "10000",
-    "The maximum number of receives that wait for a message and, separately, of calls that wait for a result. Further ones are throttled.",
+    "The maximum number of receives that wait for a message and, separately, of calls that wait for a result. Further ones are throttled. Defaults to 10000 or more, depending on memory.",
   ),
   proposedBytesMax: numberKey(
     { kind: "bytes", min: 8 * MIB, max: 1_024 * MIB },
@@ -489,14 +492,9 @@ const shape = {
     "10s",
     "How long a call waits for a leader or a response before it fails with a retryable error.",
   ),
-  drainNoticeMs: key(
-    optional((value) => parseNumber(value, DRAIN)),
-    {
-      argument: "<ms>",
-      fallback: undefined,
-      form: rangeText(DRAIN),
-      doc: "How long a stopping node keeps accepting connections after /readyz starts failing, so that load balancers can remove it first. Defaults to 3s, or 0 if the client address is loopback.",
-    },
+  drainNoticeMs: derivedKey(
+    DRAIN,
+    "How long a stopping node keeps accepting connections after /readyz starts failing, so that load balancers can remove it first. Defaults to 3s, or 0 if the client address is loopback.",
   ),
   drainTimeoutMs: numberKey(
     DRAIN,
@@ -569,10 +567,11 @@ export interface FieldProblem {
   readonly problem: string;
 }
 
+type DerivedKey = "peers" | "drainNoticeMs" | "connectionsMax" | "waitingPollsMax";
+
 /** The parsed values, before defaults and checks that depend on several keys are applied. */
-export type RawConfig = Omit<ServerConfig, "peers" | "drainNoticeMs"> & {
-  readonly peers: readonly PeerConfig[] | undefined;
-  readonly drainNoticeMs: number | undefined;
+export type RawConfig = Omit<ServerConfig, DerivedKey> & {
+  readonly [Key in DerivedKey]: ServerConfig[Key] | undefined;
 };
 
 /** Parses raw strings or YAML values by key. The caller must fill in the defaults first. */

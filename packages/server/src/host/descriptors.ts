@@ -5,7 +5,9 @@
 import fs from "node:fs";
 
 /** Descriptors reserved for files, peer connections and Node itself. */
-const RESERVED = 128;
+export const RESERVED_DESCRIPTORS = 128;
+/** The maximum number of connections that are open beyond the connection limit. */
+export const EXCESS_CONNECTIONS_MAX = 1_024;
 /** The maximum share of a small descriptor limit that is reserved. */
 const RESERVED_SHARE_MAX = 0.5;
 
@@ -24,8 +26,20 @@ export function descriptorsMax(): number | undefined {
 /** Returns the client connection limit that leaves enough descriptors for everything else. */
 export function connectionsFor(wanted: number, descriptors: number | undefined): number {
   if (descriptors === undefined) return wanted;
-  const reserved = Math.min(RESERVED, Math.floor(descriptors * RESERVED_SHARE_MAX));
+  const reserved = Math.min(RESERVED_DESCRIPTORS, Math.floor(descriptors * RESERVED_SHARE_MAX));
   return Math.max(1, Math.min(wanted, descriptors - reserved));
+}
+
+/** Returns how many connections may exceed the limit. If need be, they take an eighth of the reserved descriptors. */
+export function excessConnectionsFor(
+  connectionsMax: number,
+  descriptors: number = Infinity,
+): number {
+  const free = descriptors - connectionsMax;
+  return Math.min(
+    EXCESS_CONNECTIONS_MAX,
+    Math.max(free - RESERVED_DESCRIPTORS, Math.floor(free / 8)),
+  );
 }
 
 /** The number of spare descriptors. A checkpoint or a new WAL segment opens at most two files at a time. */

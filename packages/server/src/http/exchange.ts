@@ -71,8 +71,8 @@ export interface DeliveryHooks {
 export type BodyRejection =
   /** The body exceeds the size limit. */
   | { readonly reason: "too-large"; readonly bytesMax: number }
-  /** Too many body bytes are in flight. The client should retry. */
-  | { readonly reason: "busy" }
+  /** Too many body bytes are in flight, unless `message` names another limit. The client should retry. */
+  | { readonly reason: "busy"; readonly message?: string }
   /** The request has waited too long behind others of its kind. */
   | { readonly reason: "overloaded" };
 

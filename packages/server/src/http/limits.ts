@@ -1,7 +1,5 @@
-/** The limits of the HTTP listener. Every resource that an unauthenticated client can consume is bounded here. */
+/** The limits of the HTTP listener. With `ConnectionLimit`, they bound what an unauthenticated client can consume. */
 export interface HttpLimits {
-  /** The maximum number of open connections. Further connections are closed immediately. */
-  readonly connectionsMax: number;
   /** The maximum size of one request body. 8 MiB holds a 1 MiB message with every character escaped. */
   readonly bodyBytesMax: number;
   /** The maximum total size of the bodies being read or handled. Beyond it, new bodies are rejected as "busy". */
@@ -28,7 +26,6 @@ export interface HttpLimits {
 
 /** The default limits. */
 export const HTTP_LIMITS: HttpLimits = {
-  connectionsMax: 10_000,
   bodyBytesMax: 8 * 1_048_576,
   bodyBytesInFlightMax: 256 * 1_048_576,
   largeBodyBytesMax: 24 * 1_048_576,

@@ -302,19 +302,6 @@ describe("listener limits", () => {
     },
   );
 
-  test("a connection beyond the limit is closed immediately", async () => {
-    const { port, listener } = await start(
-      plain(async () => text("ok")),
-      { connectionsMax: 1 },
-    );
-    const first = net.connect(port, "127.0.0.1");
-    first.on("error", () => undefined);
-    await new Promise((resolve) => first.once("connect", resolve));
-    expect(await exchangeBytes(port, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")).toBe("");
-    expect(listener.connections).toBe(1);
-    first.destroy();
-  });
-
   test.each([
     ["nothing at all", "", ""],
     ["a partial HTTP/2 preface", "PR", ""],

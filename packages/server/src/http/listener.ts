@@ -20,7 +20,9 @@ import type { OnRefusal } from "../observe/recent-refusals.ts";
 import { readBody, type SharedBodyLimits } from "./body.ts";
 import { BodyBudget } from "./body-budget.ts";
 import { BodySemaphore } from "./body-semaphore.ts";
+import { ACCEPT_BACKLOG, type ConnectionLimit } from "./connection-limit.ts";
 import type { CrossOriginPolicy } from "./cross-origin.ts";
+import { refusalOfExcess } from "./excess-requests.ts";
 import type { BodyRejection, PlainResponse, RequestHead } from "./exchange.ts";
 import { connectionOf } from "./guard.ts";
 import { readHead } from "./head.ts";
@@ -57,8 +59,8 @@ export interface ListenerOptions {
   readonly onFailure?: (error: unknown, head: RequestHead) => void;
   /** Called when a request is refused because too many request bytes are in flight. */
   readonly onRefusal?: OnRefusal | undefined;
-  /** Called when a connection is dropped because of the connection limit. */
-  readonly onConnectionRefused?: () => void;
+  /** An edge has none, because its node counts the connections. */
+  readonly connectionLimit?: ConnectionLimit;
   /** Called when accepting a connection fails, for example for lack of file descriptors. The listener keeps running. */
   readonly onAcceptError?: (error: Error) => void;
 }
@@ -160,10 +162,9 @@ class HttpListener implements AdoptingListener {
     return new Promise((resolve, reject) => {
       const onError = (error: Error): void => reject(listenError(host, port, error));
       this.#http1.once("error", onError);
-      this.#http1.listen({ host, port, backlog: 1_024 }, () => {
+      this.#http1.listen({ host, port, backlog: ACCEPT_BACKLOG }, () => {
         this.#http1.off("error", onError);
         this.#http1.on("error", (error) => this.#options.onAcceptError?.(error));
-        this.#http1.on("drop", () => this.#options.onConnectionRefused?.());
         const address = this.#http1.address();
         resolve({ host, port: isAddressInfo(address) ? address.port : port });
       });
@@ -219,7 +220,6 @@ class HttpListener implements AdoptingListener {
   /** Creates the listening server, which counts connections and passes each to the server for its protocol. */
   #makeListeningServer(): Server {
     const server = this.#makeHttp1();
-    server.maxConnections = this.#limits.connectionsMax;
     server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) =>
       this.#onUpgrade(request, socket, head),
     );
@@ -264,6 +264,7 @@ class HttpListener implements AdoptingListener {
     // A plaintext HTTP/2 client could not read an HTTP/1.1 response, so it only fails the handshake.
     const outer = isStrict ? { ...mixed, http1: rejectPlaintext, http2: startTls } : mixed;
     server.on("connection", (socket: Socket) => {
+      if (!this.#hasAdopted) this.#options.connectionLimit?.accept(socket, this.#sockets.size);
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
       route(socket, outer);
@@ -317,6 +318,17 @@ class HttpListener implements AdoptingListener {
     return server;
   }
 
+  /** Makes this the last request of a connection that exceeds the limit, and returns its refusal if it is refused. */
+  #screenExcess(response: NodeResponse, head: RequestHead): PlainResponse | undefined {
+    const limit = this.#options.connectionLimit;
+    if (limit?.isExcess(response.req.socket) !== true) return undefined;
+    const refusal = refusalOfExcess(head, findRoute(this.#routes, head), limit.reason);
+    if (refusal === undefined) limit.admit(response.req.socket);
+    if ("stream" in response) response.stream.session?.close();
+    else response.setHeader("Connection", "close");
+    return refusal;
+  }
+
   #onRequest(request: NodeRequest, response: NodeResponse): void {
     this.#pipelined.watch(request, response);
     const head = readHead(request);
@@ -326,7 +338,8 @@ class HttpListener implements AdoptingListener {
     if (cors !== undefined) {
       for (const [name, value] of Object.entries(cors)) response.setHeader(name, value);
     }
-    const intercepted = policy?.intercept(head, route?.onGet === "acts");
+    const intercepted =
+      policy?.intercept(head, route?.onGet === "acts") ?? this.#screenExcess(response, head);
     if (route === undefined || intercepted !== undefined) {
       request.resume();
       this.#respond(response, intercepted ?? NOT_FOUND);

@@ -44,7 +44,8 @@ export class PendingConnections {
   }
 }
 
-function addressKey({ remoteAddress, remotePort, localAddress }: Socket): string {
+/** Identifies a connection to the client port by its addresses. */
+export function addressKey({ remoteAddress, remotePort, localAddress }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }
 

@@ -40,7 +40,8 @@ import { type EdgeOptions, EdgePool } from "../edge/node/edge-pool.ts";
 import type { ProxiedHandlers } from "../edge/node/node-services.ts";
 import { builtFiles } from "../host/built-files.ts";
 import { nodeClock } from "../host/clock.ts";
-import { connectionsFor, descriptorsMax } from "../host/descriptors.ts";
+import { connectionsFor, descriptorsMax, excessConnectionsFor } from "../host/descriptors.ts";
+import { ConnectionLimit } from "../http/connection-limit.ts";
 import type { PlainHandler, RequestHead } from "../http/exchange.ts";
 import { credentialsOf, type Guard, guardPlain, guardRaw, guardUpgrade } from "../http/guard.ts";
 import type { Certificate, Listener } from "../http/listener.ts";
@@ -100,8 +101,9 @@ export class ClientPort {
     this.#backend = new NodeBackend(config, deps);
     this.#apis = new ClientApis(this.#backend.api);
     this.#origins = new Origins(config.trustedProxies);
-    this.#stream = this.#apis.stream();
-    const { listener, edges } = this.#makeListener();
+    const connectionLimit = this.#connectionLimit();
+    this.#stream = this.#apis.stream(connectionLimit);
+    const { listener, edges } = this.#makeListener(connectionLimit);
     this.#listener = listener;
     this.#edges = edges;
   }
@@ -171,13 +173,13 @@ export class ClientPort {
   }
 
   /** Creates the listener, which passes its connections to the edges if there are any. */
-  #makeListener(): { readonly listener: Listener; readonly edges?: EdgePool } {
-    const { certificate, conditions, edges: options, onAcceptError } = this.#deps;
-    const connectionsMax = this.#connectionsMax();
-    const onConnectionRefused = (): void =>
-      conditions.record("connections.refused", { connectionsMax });
+  #makeListener(connectionLimit: ConnectionLimit): {
+    readonly listener: Listener;
+    readonly edges?: EdgePool;
+  } {
+    const { certificate, edges: options, onAcceptError } = this.#deps;
     const { routes, ...services } = this.#routes();
-    const accepting = { connectionsMax, onConnectionRefused, onAcceptError };
+    const accepting = { connectionLimit, onAcceptError };
     const listener = this.#apis.listener(routes, { certificate, ...accepting });
     if (options === undefined) return { listener };
     const edges = new EdgePool(
@@ -299,7 +301,7 @@ export class ClientPort {
   }
 
   /** Returns the connection limit, lowered if necessary to leave file descriptors for the write-ahead log. */
-  #connectionsMax(): number {
+  #connectionLimit(): ConnectionLimit {
     const wanted = this.#config.connectionsMax;
     const descriptors = descriptorsMax();
     const connectionsMax = connectionsFor(wanted, descriptors);
@@ -308,6 +310,9 @@ export class ClientPort {
       const { logger } = this.#deps;
       logger.warn("connections.limited", { connectionsMax, wanted, descriptors, advice });
     }
-    return connectionsMax;
+    const reserve = excessConnectionsFor(connectionsMax, descriptors);
+    return new ConnectionLimit(connectionsMax, reserve, () =>
+      this.#deps.conditions.record("connections.refused", { connectionsMax }),
+    );
   }
 }

@@ -10,7 +10,8 @@ import { EDGE_BYTES } from "../observe/metrics/memory-budget.ts";
 const MIB = 1_048_576;
 /** The sum of the defaults of `proposedBytesMax` and `recentBodiesBytesMax`, for which the budget leaves room. */
 const DEFAULT_BUFFER_BYTES = 96 * MIB;
-const CALLS_MAX = 100_000;
+/** The engine has room for this many calls when waiting receives and waits for results are both at their limit. */
+const OTHER_CALLS_MAX = 100_000;
 const CHECKPOINT_EVERY_BYTES = 64 * MIB;
 
 /** The part of the engine's configuration that is only known at run time. */
@@ -49,7 +50,7 @@ export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): Node
     store: { cacheBytesMax: config.recentBodiesBytesMax },
     walSegmentBytes: config.walSegmentBytes,
     requestTimeoutMs: config.requestTimeoutMs,
-    callsMax: CALLS_MAX,
+    callsMax: OTHER_CALLS_MAX + 2 * config.waitingPollsMax,
     ...runtime,
   };
 }

@@ -49,7 +49,9 @@ test("the connections of an edge count against connectionsMax until they close",
       const socket = connect(Number(new URL(node.clientUrl).port), "127.0.0.1");
       socket.write("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n");
       socket.on("error", () => undefined).on("close", () => resolve(undefined));
-      socket.on("data", () => resolve(socket));
+      socket.on("data", (response) =>
+        resolve(response.includes("Connection: close") ? undefined : socket),
+      );
     });
   const first = await open();
   if (first === undefined) throw new Error("the first connection was refused");

@@ -155,7 +155,7 @@ function rejectionError(rejection: BodyRejection): AwsError {
     case "busy":
       return new AwsError(
         "ServiceUnavailable",
-        "The server is reading too many requests. Retry the request.",
+        rejection.message ?? "The server is reading too many requests. Retry the request.",
       );
   }
 }

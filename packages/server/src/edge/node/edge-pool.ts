@@ -8,6 +8,7 @@ import type { MonotonicMs } from "@kqueuey/base";
 import { errorMessage } from "@kqueuey/contract";
 import type { ServerConfig } from "../../config/spec.ts";
 import { nodeClock } from "../../host/clock.ts";
+import { ACCEPT_BACKLOG, type ConnectionLimit } from "../../http/connection-limit.ts";
 import {
   type AdoptingListener,
   type Certificate,
@@ -40,8 +41,7 @@ export interface EdgePoolOptions extends EdgeOptions {
 export interface AcceptDeps {
   /** Serves connections in this process. */
   readonly listener: AdoptingListener;
-  readonly connectionsMax: number;
-  onConnectionRefused(): void;
+  readonly connectionLimit: ConnectionLimit;
   onAcceptError(error: Error): void;
 }
 
@@ -103,7 +103,7 @@ export class EdgePool implements Listener {
     try {
       await new Promise<void>((resolve, reject) => {
         server.once("error", (error) => reject(listenError(host, port, error)));
-        server.listen({ host, port, backlog: 1_024 }, resolve);
+        server.listen({ host, port, backlog: ACCEPT_BACKLOG }, resolve);
       });
     } catch (error) {
       await this.stop(0);
@@ -180,16 +180,12 @@ export class EdgePool implements Listener {
 
   #onConnection(socket: Socket): void {
     socket.on("error", () => socket.destroy());
-    if (this.connections >= this.#accept.connectionsMax) {
-      socket.destroy();
-      this.#accept.onConnectionRefused();
-      return;
-    }
+    const isWithinLimit = this.#accept.connectionLimit.accept(socket, this.connections);
     let chosen: EdgeProcess | undefined;
     for (const edge of this.#edges) {
       if (edge.isAvailable && edge.connections < (chosen?.connections ?? Infinity)) chosen = edge;
     }
-    if (chosen === undefined || this.#areEdgesStopping) {
+    if (chosen === undefined || !isWithinLimit || this.#areEdgesStopping) {
       this.#accept.listener.adopt(socket);
       return;
     }

@@ -53,7 +53,7 @@ export class EdgeServer {
       );
     const requests = apis.routes({ identify, adminRoute: proxy.adminRoute }, proxy.routes());
     const routes = { requests, upgrades: [{ path: STREAM_PATH, handle: upgrade }] };
-    this.listener = apis.listener(routes, { certificate, connectionsMax: config.connectionsMax });
+    this.listener = apis.listener(routes, { certificate });
   }
 
   /** Serves a connection. `number` is the node's number for it. */

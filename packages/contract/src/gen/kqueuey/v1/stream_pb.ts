@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/stream.proto.
  */
 export const file_kqueuey_v1_stream: GenFile = /*@__PURE__*/
-  fileDesc("ChdrcXVldWV5L3YxL3N0cmVhbS5wcm90bxIKa3F1ZXVleS52MSJ9CgtTdHJlYW1IZWxsbxIYChBwcm90b2NvbF92ZXJzaW9uGAEgASgNEhwKFHByb3RvY29sX3ZlcnNpb25fbWluGAIgASgNEg4KBmNsaWVudBgDIAEoCRIXCgpjbHVzdGVyX2lkGAQgASgJSACIAQFCDQoLX2NsdXN0ZXJfaWQijwIKDVN0cmVhbVdlbGNvbWUSGAoQcHJvdG9jb2xfdmVyc2lvbhgBIAEoDRISCgpjbHVzdGVyX2lkGAIgASgJEg8KB25vZGVfaWQYAyABKA0SFwoKbGVhZGVyX3VybBgEIAEoCUgAiAEBEh4KFm1heF9yZXF1ZXN0c19pbl9mbGlnaHQYBSABKA0SFwoPbWF4X2ZyYW1lX2J5dGVzGAYgASgNEhUKDWZlYXR1cmVfbGV2ZWwYByABKA0SHQoQY2x1c3Rlcl9pZGVudGl0eRgIIAEoCUgBiAEBEhMKC21lbWJlcl91cmxzGAkgAygJQg0KC19sZWFkZXJfdXJsQhMKEV9jbHVzdGVyX2lkZW50aXR5IkYKDFN0cmVhbUdvQXdheRIOCgZyZWFzb24YASABKAkSFwoKbGVhZGVyX3VybBgCIAEoCUgAiAEBQg0KC19sZWFkZXJfdXJsQhZaFGtxdWV1ZXkvdjE7a3F1ZXVleXYxYgZwcm90bzM");
+  fileDesc("ChdrcXVldWV5L3YxL3N0cmVhbS5wcm90bxIKa3F1ZXVleS52MSKTAQoLU3RyZWFtSGVsbG8SGAoQcHJvdG9jb2xfdmVyc2lvbhgBIAEoDRIcChRwcm90b2NvbF92ZXJzaW9uX21pbhgCIAEoDRIOCgZjbGllbnQYAyABKAkSFwoKY2x1c3Rlcl9pZBgEIAEoCUgAiAEBEhQKDGhvbGRzX2xlYXNlcxgFIAEoCEINCgtfY2x1c3Rlcl9pZCKPAgoNU3RyZWFtV2VsY29tZRIYChBwcm90b2NvbF92ZXJzaW9uGAEgASgNEhIKCmNsdXN0ZXJfaWQYAiABKAkSDwoHbm9kZV9pZBgDIAEoDRIXCgpsZWFkZXJfdXJsGAQgASgJSACIAQESHgoWbWF4X3JlcXVlc3RzX2luX2ZsaWdodBgFIAEoDRIXCg9tYXhfZnJhbWVfYnl0ZXMYBiABKA0SFQoNZmVhdHVyZV9sZXZlbBgHIAEoDRIdChBjbHVzdGVyX2lkZW50aXR5GAggASgJSAGIAQESEwoLbWVtYmVyX3VybHMYCSADKAlCDQoLX2xlYWRlcl91cmxCEwoRX2NsdXN0ZXJfaWRlbnRpdHkiRgoMU3RyZWFtR29Bd2F5Eg4KBnJlYXNvbhgBIAEoCRIXCgpsZWFkZXJfdXJsGAIgASgJSACIAQFCDQoLX2xlYWRlcl91cmxCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw");
 
 /**
  * The client's first frame.
@@ -37,6 +37,11 @@ export type StreamHello = Message<"kqueuey.v1.StreamHello"> & {
    * If set, the server rejects the connection unless it belongs to this cluster.
    */
   clusterId?: string | undefined;
+
+  /**
+   * The client has failed to reach a leader to renew or end leases, so a node at its connection limit admits it.
+   */
+  holdsLeases: boolean;
 };
 
 /**

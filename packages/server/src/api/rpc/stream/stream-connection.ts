@@ -91,12 +91,16 @@ export class StreamConnection {
   #lastHeartbeatMs = 0;
   #draining = false;
   #isGoAwaySent = false;
+  /** Throws if the node has no room for this client. */
+  readonly #admit: ((hello: StreamHello) => void) | undefined;
 
   constructor(
     context: StreamContext,
     socket: FrameSocket,
     caller: Omit<Caller, "signal"> = ANONYMOUS_CALLER,
+    admit?: (hello: StreamHello) => void,
   ) {
+    this.#admit = admit;
     this.#context = context;
     this.#socket = socket;
     this.#sink = {
@@ -236,6 +240,7 @@ export class StreamConnection {
   }
 
   #onHello(hello: StreamHello): void {
+    this.#admit?.(hello);
     this.#handshake = new StreamHandshake(this.#context, hello);
     this.#state = "open";
     this.#sendWelcome(this.#handshake);

@@ -2,10 +2,12 @@
  * The WebSocket endpoint of the native API's stream. It takes over upgrade requests from the listener and manages the
  * resulting connections.
  */
-import { FRAME_BYTES_MAX } from "@kqueuey/contract";
+import { Socket } from "node:net";
+import { FRAME_BYTES_MAX, KQueueyError, type StreamHello } from "@kqueuey/contract";
 import { type WebSocket, WebSocketServer } from "ws";
 import type { Broker } from "../../../broker/broker.ts";
 import { BodyBudget } from "../../../http/body-budget.ts";
+import type { ConnectionLimit } from "../../../http/connection-limit.ts";
 import { WebSocketReads } from "../../../http/websocket-reads.ts";
 import type { Caller } from "../caller.ts";
 import { PartialMessage } from "./partial-message.ts";
@@ -17,19 +19,28 @@ import { StreamSocket } from "./stream-socket.ts";
 
 type UpgradeArguments = Parameters<WebSocketServer["handleUpgrade"]>;
 
+interface StreamEndpointOptions extends StreamOptions {
+  readonly connectionLimit?: ConnectionLimit | undefined;
+}
+
+/** The name under which the `kqueuey` command of every release connects. */
+const OPERATOR_CLIENT = "kqueuey-cli";
+
 /** Accepts stream connections, enforces their timeouts and drains them on shutdown. */
 export class StreamEndpoint {
   readonly #context: StreamContext;
   readonly #connections = new Map<StreamConnection, StreamSocket>();
   readonly #server: WebSocketServer;
   readonly #partialMessages: BodyBudget;
+  readonly #limit: ConnectionLimit | undefined;
   readonly #reads = new WebSocketReads();
   /** The sweep runs only while there are connections, so that it does not wake an idle node. */
   #cancelSweep: (() => void) | undefined;
   /** Set during shutdown, and called when the last connection has closed. */
   #onEmpty: (() => void) | undefined;
 
-  constructor(broker: Broker, options: StreamOptions) {
+  constructor(broker: Broker, options: StreamEndpointOptions) {
+    this.#limit = options.connectionLimit;
     this.#server = new WebSocketServer({
       noServer: true,
       clientTracking: false,
@@ -98,13 +109,23 @@ export class StreamEndpoint {
     });
   }
 
+  /** Refuses in the handshake and not in the upgrade, because clients of every release report a handshake's error. */
+  #admit(socket: UpgradedSocket, { client, holdsLeases }: StreamHello): void {
+    const limit = this.#limit;
+    if (!(socket instanceof Socket) || limit?.isExcess(socket) !== true) return;
+    if (holdsLeases || client === OPERATOR_CLIENT) limit.admit(socket);
+    else throw new KQueueyError("UNAVAILABLE", limit.reason);
+  }
+
   #onConnection(
     webSocket: WebSocket,
     socket: UpgradedSocket,
     caller?: Omit<Caller, "signal">,
   ): void {
     const streamSocket = new StreamSocket(webSocket, socket);
-    const connection = new StreamConnection(this.#context, streamSocket, caller);
+    const connection = new StreamConnection(this.#context, streamSocket, caller, (hello) =>
+      this.#admit(socket, hello),
+    );
     if (this.#connections.size === 0) this.#scheduleSweep();
     this.#connections.set(connection, streamSocket);
     const partial = new PartialMessage(this.#partialMessages, () => streamSocket.terminate());
