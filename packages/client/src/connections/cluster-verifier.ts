@@ -7,7 +7,7 @@ import type { Connection } from "./connection.ts";
 import type { KnownNode, KnownNodes } from "./known-nodes.ts";
 
 interface ClusterVerifierDeps {
-  /** Connects to the known nodes that have not been tried. */
+  /** Connects to the known nodes that are on standby. */
   connectStandbys(): void;
   /** Called when the pool starts to use another cluster, which has taken over an endpoint. */
   clusterReplaced(): void;

@@ -50,6 +50,7 @@ function describeNodes(known: KnownNodes): string {
   const tried = [...known.values()].filter((node) => node.isConfigured || !isStandby(node));
   const parts = tried.map(({ url, reason, connection }) => {
     if (connection?.usable === true) return `${url}: connected`;
+    if (connection === undefined && reason === "") return `${url}: not in use`;
     return `${url}: ${reason === "" ? "connecting" : reason}`;
   });
   return parts.join("; ");

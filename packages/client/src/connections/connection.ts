@@ -35,6 +35,10 @@ const CHECK_INTERVAL_MS = 1_000;
 /** How long the node may be silent before it is pinged, with and without calls in flight. */
 const PING_BUSY_MS = 2_000;
 const PING_IDLE_MS = 15_000;
+/** If only long polls are in flight, the node is pinged at every third check. */
+const PING_POLLING_MS = 2_500;
+/** The connection is unused after this many checks without a call. */
+const UNUSED_AFTER_CHECKS = 3;
 /** The connection is considered dead if a ping gets no response within this time. */
 const PONG_MS = 4_000;
 /** A process that was paused for this long, as a serverless function is, has often lost its connections. */
@@ -48,6 +52,8 @@ const UNSENT_BYTES_MAX = 16_777_216;
 
 /** Receives the result of one call. Exactly one method is called once, unless the call is cancelled. */
 export interface ResponseSink {
+  /** Whether the node may hold the call for a long time, so that its silence is expected. */
+  readonly isLongPoll: boolean;
   /** The frame has a `leaderUrl` if the node forwarded the call to the leader. */
   response(frame: Frame): void;
   /** `mayHaveHappened` is true if the call may have taken effect despite the error. */
@@ -66,8 +72,12 @@ export interface ConnectionEvents {
   goingAway(connection: Connection, leaderUrl: string | undefined): void;
   /** Returns true if the pool knows another node to which it could fail over. */
   hasAlternative(): boolean;
+  /** Returns true if calls that end or renew leases have failed to reach a leader. */
+  isNeededForLeases(): boolean;
   /** The node has stopped responding. The event repeats until the node responds. */
   suspected(connection: Connection): void;
+  /** The connection has had no call for a few seconds. The event repeats at every liveness check. */
+  unused(connection: Connection): void;
   /** The node requires a valid access key. A `closed` event follows. */
   refused(): void;
   /** `wasReady` distinguishes a lost connection from a failed connection attempt. */
@@ -110,6 +120,7 @@ export class Connection {
   /** The socket's count of received bytes at the last liveness check. */
   #checkedBytes = 0;
   #lastCheckMs = 0;
+  #idleChecks = 0;
   /**
    * When the latest stall of this process began. It stays set until the next liveness check, because frames that
    * arrived during the stall are still being read.
@@ -148,9 +159,9 @@ export class Connection {
       timers: transport.timers,
       // A node of an earlier release sends nothing while it receives a large request, so its silence proves less.
       isNeeded: () =>
-        !this.#isIdle &&
         this.protocolVersion >= UPLOAD_HEARTBEAT_VERSION &&
-        events.hasAlternative(),
+        events.hasAlternative() &&
+        (this.#pingSentMs === undefined ? this.#isResponseDue : !this.#isIdle),
       progress: () => this.#arrivals + (this.#socket.receivedBytes?.() ?? 0),
       ping: () => this.probe(undefined),
       suspected: () => events.suspected(this),
@@ -189,6 +200,12 @@ export class Connection {
     return this.#calls.size === 0 && this.#abandoned.size === 0;
   }
 
+  /** Whether the node should respond promptly, to a cancellation or to a call that is not a long poll. */
+  get #isResponseDue(): boolean {
+    for (const call of this.#calls.values()) if (!call.isLongPoll) return true;
+    return this.#abandoned.size > 0;
+  }
+
   /**
    * Estimates how long ago the node sent a response that is read now. That is the last ping's round-trip time or, if
    * this process has just stalled, the length of the stall.
@@ -223,7 +240,8 @@ export class Connection {
     this.#calls.set(id, sink);
     const frame = writer.take();
     this.#socket.send(frame, () => writer.giveBack(frame));
-    this.#silence.start();
+    this.#idleChecks = 0;
+    if (!sink.isLongPoll) this.#silence.start();
     return id;
   }
 
@@ -251,6 +269,7 @@ export class Connection {
     }
     beginFrame(this.#writer, { requestId: id, kind: FRAME_KIND.cancel });
     this.#socket.send(this.#writer.take());
+    this.#silence.start();
   }
 
   /** Closes the connection and fails its calls in flight. */
@@ -274,6 +293,7 @@ export class Connection {
       protocolVersionMin: PROTOCOL_VERSION_MIN,
       client: clientName,
       clusterId,
+      holdsLeases: this.#events.isNeededForLeases(),
     });
     beginFrame(this.#writer, { requestId: 0, kind: FRAME_KIND.hello });
     this.#writer.raw(toBinary(StreamHelloSchema, hello));
@@ -399,8 +419,12 @@ export class Connection {
         this.#close(`no response to a ping within ${this.#pongTimeoutMs} ms`);
         return;
       }
-      const silenceMaxMs = this.#calls.size > 0 ? PING_BUSY_MS : PING_IDLE_MS;
+      const busyMs = this.#isResponseDue ? PING_BUSY_MS : PING_POLLING_MS;
+      const silenceMaxMs = this.#calls.size > 0 ? busyMs : PING_IDLE_MS;
       if (pingedMs === undefined && nowMs - this.#lastReceivedMs >= silenceMaxMs) this.#ping();
+      this.#silence.start();
+      this.#idleChecks = this.#isIdle ? this.#idleChecks + 1 : 0;
+      if (this.#idleChecks >= UNUSED_AFTER_CHECKS) this.#events.unused(this);
     }
     this.#scheduleCheck();
   }

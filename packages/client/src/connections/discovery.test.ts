@@ -168,12 +168,12 @@ test("an endpoint that has always belonged to another cluster is not used during
   expect(await t.hostAfter()).toBeUndefined();
 });
 
-test("after a long pause of the process, only a dropped connection is replaced, within two seconds", async () => {
+test("after a long pause of the process, only a dropped connection is closed, within two seconds", async () => {
   const t = await setUp(["http://a", "http://b"], { a: PROD, b: PROD });
   t.dropSilently("a");
   t.time.jump(40_000);
-  await t.time.advance(2_000);
-  expect(t.dialled).toEqual(["a", "b", "a"]);
+  expect(await t.hostAfter(2_000)).toBe("b");
+  expect(t.dialled).toEqual(["a", "b"]);
 });
 
 test("a call that waits on a connected node is reported as timing out, not as unreachable", async () => {
@@ -181,4 +181,17 @@ test("a call that waits on a connected node is reported as timing out, not as un
   expect(t.pool.unreachableError().code).toBe("DEADLINE_EXCEEDED");
   t.replace("a");
   expect(t.pool.unreachableError().code).toBe("UNAVAILABLE");
+});
+
+test("prepareFailover verifies each member once, and its address stays known after the connection has closed", async () => {
+  const a = { ...PROD, leaderUrl: "http://a", memberUrls: ["http://a", "http://b"] };
+  const t = await setUp(["http://a"], { a, b: PROD });
+  for (let round = 0; round < 3; round++) {
+    t.pool.prepareFailover();
+    expect(await t.hostAfter(1)).toBe("a");
+    await t.time.advance(10_000);
+  }
+  expect(t.dialled).toEqual(["a", "b"]);
+  expect(t.pool.unreachableError().message).not.toContain("//b");
+  expect(t.pool.urls()).toEqual(streamUrls(["http://a", "http://b"]));
 });

@@ -14,6 +14,8 @@ export interface KnownNode {
   readonly url: string;
   connection: Connection | undefined;
   failures: number;
+  /** The number of liveness checks for which an unused connection stays open, because a call has wanted this node. */
+  graceChecks: number;
   cancelRetry: (() => void) | undefined;
   /** Why the last connection attempt failed. */
   reason: string;
@@ -100,6 +102,7 @@ export class KnownNodes {
       url,
       connection: undefined,
       failures: 0,
+      graceChecks: 0,
       cancelRetry: undefined,
       reason: "",
       requiresAccessKey: false,
@@ -128,7 +131,12 @@ export class KnownNodes {
   }
 }
 
-/** Whether the pool knows the node but has not tried to connect to it. */
+/** Whether the pool has no connection to the node, and may open one as soon as it needs it. */
 export function isStandby({ connection, cancelRetry, sameAs }: KnownNode): boolean {
   return connection === undefined && cancelRetry === undefined && sameAs === undefined;
+}
+
+/** Whether the address may get the client's credentials without a further check of its cluster. */
+export function isTrusted({ isForeign, isConfigured, wasAccepted }: KnownNode): boolean {
+  return !isForeign && (isConfigured || wasAccepted);
 }

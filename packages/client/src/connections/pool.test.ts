@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import type { Transport } from "../api/transport.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster, startTestCluster } from "../testing/index.ts";
+import { failedSocket } from "../testing/memory-transport.ts";
 import { streamUrl } from "./endpoint.ts";
 import { Pool } from "./pool.ts";
 
@@ -74,4 +75,82 @@ test("the feature level is remembered while no node is reachable", async () => {
   expect(pool.pick("", undefined)).toBeUndefined();
   expect(pool.featureLevel).toBe(known);
   pool.close();
+});
+
+/** Connects a client to three nodes, and counts its connection attempts and pings. A `full` node refuses it. */
+async function connectToThree(full?: string) {
+  const served: number[] = [];
+  const cluster = createTestCluster({
+    time: "manual",
+    nodes: 3,
+    intercept: ({ nodeId }) => {
+      served.push(nodeId);
+      return "answer";
+    },
+  });
+  const seen = { attempts: 0, pings: 0 };
+  const connect: Transport["connect"] = (url, events) => {
+    seen.attempts += 1;
+    if (full !== undefined && url.includes(full)) return failedSocket(events, "the node is full");
+    const ponged = (): void => {
+      seen.pings += 1;
+      events.ponged();
+    };
+    return cluster.transport.connect(url, { ...events, ponged });
+  };
+  const transport = { ...cluster.transport, connect };
+  const client = createClient({ endpoints: cluster.endpoints, transport });
+  await client.createQueue("q");
+  const connections = (): number[] => cluster.nodes.map((node) => node.connections);
+  return { cluster, queue: client.queue("q"), seen, served, connections };
+}
+
+test("an idle worker keeps only its connection to the leader, and pings it every three seconds", async () => {
+  const { cluster, queue, seen, connections } = await connectToThree();
+  const worker = queue.work(() => {});
+  await cluster.advance(5_000);
+  expect(connections()).toEqual([1, 0, 0]);
+  seen.pings = 0;
+  await cluster.advance(12_000);
+  expect(seen).toEqual({ attempts: 3, pings: 4 });
+  cluster.elect(3);
+  await cluster.advance(100_000);
+  expect(connections()).toEqual([0, 0, 1]);
+  expect(seen.attempts).toBe(4);
+  await worker.stop();
+});
+
+test("an idle worker leaves a frozen node within five seconds", async () => {
+  const { cluster, queue, served } = await connectToThree();
+  const worker = queue.work(() => {});
+  await cluster.advance(6_001);
+  cluster.nodes[0]?.pause();
+  cluster.elect(2);
+  await cluster.advance(5_000);
+  expect(served.at(-1)).not.toBe(1);
+  await worker.stop();
+});
+
+test("an idle client keeps its last connection, and fails over without a backoff", async () => {
+  const { cluster, queue, served, connections } = await connectToThree();
+  await cluster.advance(100_000);
+  expect(connections().toSorted()).toEqual([0, 0, 1]);
+  const connected = connections().indexOf(1);
+  cluster.nodes[connected]?.crash();
+  await cluster.settle();
+  expect(connections().toSorted()).toEqual([0, 1, 1]);
+  await queue.send("x");
+  expect(served.at(-1)).not.toBe(connected + 1);
+});
+
+test("a client whose leader is full uses another node, and retries the leader only while it makes calls", async () => {
+  const { cluster, queue, seen } = await connectToThree("node-1");
+  for (let sent = 0; sent < 100; sent++) {
+    await queue.send("x");
+    await cluster.advance(100);
+  }
+  const { attempts } = seen;
+  expect(attempts).toBeLessThan(15);
+  await cluster.advance(60_000);
+  expect(seen.attempts).toBe(attempts);
 });

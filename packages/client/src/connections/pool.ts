@@ -3,7 +3,9 @@
  * leader if the pool knows it from an earlier response. Otherwise the call goes to any node, which forwards it to the
  * leader.
  *
- * The pool connects to the advertised leader at once, and to the other members only when it needs to fail over.
+ * The pool connects to its endpoints and the advertised leader at once, and to the other members only when it needs to
+ * fail over. It closes unused connections, so that a cluster serves more clients as it grows. It keeps the last one,
+ * over which it learns of changes to the members.
  *
  * The pool leaves a silent node early only when another node has responded since the silence was detected. A slow
  * network delays all nodes alike and therefore causes no failover, and the only reachable node keeps its connection.
@@ -17,7 +19,7 @@ import { authenticationError, tlsError, unreachableCluster } from "./connection-
 import { httpUrl } from "./endpoint.ts";
 import { checkingIdentity } from "./identity-check.ts";
 import type { KnownNode } from "./known-nodes.ts";
-import { isStandby, KnownNodes } from "./known-nodes.ts";
+import { isStandby, isTrusted, KnownNodes } from "./known-nodes.ts";
 import { PartitionLeaders } from "./partition-leaders.ts";
 
 /** The bounds of the backoff between connection attempts. */
@@ -30,6 +32,10 @@ const RECONNECT_MAX_MS = 5_000;
 const URGENT_RECONNECT = { periodMs: 30_000, backoffMaxMs: 500 };
 /** The maximum number of queues whose leader is cached. A full cache is cleared. */
 const LEADERS_MAX = 10_000;
+/** A connection that was opened too late for one long poll must still be open for the next. Checks are 1 s apart. */
+const GRACE_CHECKS = 30;
+/** The reason for closing an unused connection. It is empty because the node has not failed. */
+const UNUSED = "";
 
 /** The settings of a connection pool. */
 export interface PoolConfig {
@@ -85,9 +91,10 @@ export class Pool {
   pick(queue: string, avoid: Connection | undefined, key?: PartitionKey): Connection | undefined {
     this.#start();
     if (avoid !== undefined) return this.#nextAfter(avoid);
-    const leader = this.#nodes.find(
-      this.#partitionLeaders.get(queue, key) ?? this.#leaderOfQueue.get(queue) ?? this.#leader,
-    );
+    const url = this.#partitionLeaders.get(queue, key) ?? this.#leaderOfQueue.get(queue);
+    const leader = this.#nodes.find(url ?? this.#leader);
+    // For a queue, the cluster's leader is only a guess, which is not worth another connection.
+    if (leader !== undefined && (url !== undefined || queue === "")) this.#keepConnected(leader);
     if (leader?.connection?.usable === true) return leader.connection;
     for (const { connection } of this.#nodes.values()) {
       if (connection?.usable === true) return connection;
@@ -98,14 +105,22 @@ export class Pool {
 
   /** Returns the next usable connection in a fixed cycle, so that the retries of a call reach every node. */
   #nextAfter(failed: Connection): Connection | undefined {
-    this.#connectStandbys();
+    for (const node of this.#nodes.values()) this.#keepConnected(node);
     const usable = this.#nodes.usable();
     return usable[usable.indexOf(failed) + 1] ?? usable[0];
   }
 
-  /** Connects to the other members if only one node is connected, so that `urls` can name a second one. */
+  #keepConnected(node: KnownNode): void {
+    node.graceChecks = GRACE_CHECKS;
+    if (isStandby(node)) this.#connect(node);
+  }
+
+  /** Verifies the other members if only one node is connected, so that `urls` can name a second one. */
   prepareFailover(): void {
-    if (this.#nodes.usable().length === 1) this.#connectStandbys();
+    if (this.#nodes.usable().length !== 1) return;
+    for (const node of this.#nodes.values()) {
+      if (isStandby(node) && !isTrusted(node)) this.#connect(node);
+    }
   }
 
   /** The highest feature level that the cluster has reported. It never decreases. */
@@ -205,6 +220,8 @@ export class Pool {
 
   /** Drops the cached leader after that node reported that it is not the leader and knows of no leader. */
   forgetLeader(queue: string, connection: Connection): void {
+    // The retry needs another node, so the handshake overlaps with its backoff.
+    this.#connectStandbys();
     const url = this.#leaderOfQueue.get(queue);
     if (url !== undefined && this.#nodes.find(url)?.connection === connection) {
       this.#leaderOfQueue.delete(queue);
@@ -213,18 +230,17 @@ export class Pool {
   }
 
   /**
-   * Returns the nodes' WebSocket URLs, with the leader first and unreachable nodes last. An advertised address is
+   * Returns the nodes' WebSocket URLs, with connected nodes first and unreachable nodes last. An advertised address is
    * included only once it is known to lead to this cluster.
    */
   urls(): string[] {
     const leader = this.#nodes.find(this.#leader);
     const rank = (node: KnownNode): number => {
-      if (node === leader) return 0;
-      return node.connection?.usable === true ? 1 : 2;
+      if (node.connection?.usable === true) return node === leader ? 0 : 1;
+      return node.reason === "" ? 2 : 3;
     };
     const nodes = [...this.#nodes.values()].filter(
-      (node) =>
-        node.sameAs === undefined && !node.isForeign && (node.isConfigured || node.wasAccepted),
+      (node) => node.sameAs === undefined && isTrusted(node),
     );
     return nodes.sort((a, b) => rank(a) - rank(b)).map(({ url }) => url);
   }
@@ -275,7 +291,9 @@ export class Pool {
         if (leaderUrl !== undefined) this.learnLeader("", leaderUrl);
       },
       hasAlternative: () => this.#nodes.size > 1,
+      isNeededForLeases: () => this.#urgentCalls.size > 0,
       suspected: (connection) => this.#findAlternative(connection),
+      unused: (connection) => this.#closeUnused(node, connection),
       refused: () => {
         node.requiresAccessKey = true;
       },
@@ -283,8 +301,15 @@ export class Pool {
     });
   }
 
+  #closeUnused(node: KnownNode, connection: Connection): void {
+    if (node.graceChecks > 0) node.graceChecks -= 1;
+    else if (this.#urgentCalls.size === 0 && this.#nodes.usable().length > 1) {
+      connection.terminate(UNUSED);
+    }
+  }
+
   #findAlternative(silent: Connection): void {
-    this.#connectStandbys();
+    for (const node of this.#nodes.values()) this.#keepConnected(node);
     const askedMs = this.#transport.timers.nowMs();
     for (const other of this.#nodes.usable()) {
       if (other !== silent) other.probe(() => this.#failOverTo(other, askedMs));
@@ -340,14 +365,13 @@ export class Pool {
     node.connection = undefined;
     node.reason = reason;
     if (this.#closed) return;
-    if (connection !== undefined) this.#forgetAsLeader(node);
+    if (connection !== undefined && reason !== UNUSED) this.#forgetAsLeader(node);
     if (node.sameAs !== undefined) return;
     // Aliases of this node need their own connections again.
     for (const other of this.#nodes.values()) {
-      if (other.sameAs !== node) continue;
-      other.sameAs = undefined;
-      this.#connect(other);
+      if (other.sameAs === node) other.sameAs = undefined;
     }
+    if (reason === UNUSED && wasReady && this.isConnected) return;
     const nowMs = this.#transport.timers.nowMs();
     if (wasReady && !node.isForeign) this.#lostAtMs = nowMs;
     const isUrgent =
@@ -357,8 +381,16 @@ export class Pool {
     const backoffMs = Math.min(backoffMaxMs, RECONNECT_FIRST_MS * 2 ** node.failures);
     node.failures = wasReady && !node.isForeign ? 0 : node.failures + 1;
     const delayMs = backoffMs * (0.5 + this.#transport.random() / 2);
-    node.cancelRetry = this.#transport.timers.schedule(delayMs, () => this.#connect(node));
-    if (!this.isConnected) this.#connectStandbys();
+    node.cancelRetry = this.#transport.timers.schedule(delayMs, () => {
+      node.cancelRetry = undefined;
+      // A node that is full or has just restarted is spared the connections of the clients that do not need it.
+      if (!this.isConnected) this.#connect(node);
+    });
+    if (!this.isConnected) {
+      // The failures of a standby may be long past, and must not make the verifier assume that the cluster is gone.
+      for (const other of this.#nodes.values()) if (isStandby(other)) other.failures = 0;
+      this.#connectStandbys();
+    }
     if (this.configurationError() !== undefined) this.#wake();
   }
 

@@ -233,20 +233,23 @@ describe("connections", () => {
     cluster.jump(10_000);
     await cluster.advance(2_000);
     expect(requests.length).toBe(1);
-    expect(cluster.nodes.map(({ connections }) => connections)).toEqual([1, 1, 1]);
+    expect(cluster.nodes.map(({ connections }) => connections)).toEqual([1, 0, 0]);
     await cluster.advance(60_000);
     expect(await code).toBe("DEADLINE_EXCEEDED");
   });
 
-  test("the client reconnects to a crashed node with backoff once it restarts", async () => {
+  test("the client reconnects to a restarted node only when it needs that node", async () => {
     const { cluster, queue } = await start();
     node(cluster, 2).crash();
     await cluster.advance(60_000);
     expect(node(cluster, 2).connections).toBe(0);
     node(cluster, 2).restart();
     await cluster.advance(5_000);
-    expect(node(cluster, 2).connections).toBe(1);
+    expect(node(cluster, 2).connections).toBe(0);
+    cluster.elect(2);
     await queue.send("x");
+    await cluster.settle();
+    expect(node(cluster, 2).connections).toBe(1);
   });
 
   test("when no node is reachable, the error gives the reason for each", async () => {

@@ -120,6 +120,10 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     this.#options = options;
   }
 
+  get isLongPoll(): boolean {
+    return this.#call.isLongPoll;
+  }
+
   start(): void {
     const { signal, isTimedPerPermit } = this.#options;
     if (!isTimedPerPermit) this.#startTimeout();
