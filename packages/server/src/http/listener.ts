@@ -22,7 +22,7 @@ import { BodyBudget } from "./body-budget.ts";
 import { BodySemaphore } from "./body-semaphore.ts";
 import { ACCEPT_BACKLOG, type ConnectionLimit } from "./connection-limit.ts";
 import type { CrossOriginPolicy } from "./cross-origin.ts";
-import { refusalOfExcess } from "./excess-requests.ts";
+import { routeExcess } from "./excess-requests.ts";
 import type { BodyRejection, PlainResponse, RequestHead } from "./exchange.ts";
 import { connectionOf } from "./guard.ts";
 import { readHead } from "./head.ts";
@@ -318,28 +318,20 @@ class HttpListener implements AdoptingListener {
     return server;
   }
 
-  /** Makes this the last request of a connection that exceeds the limit, and returns its refusal if it is refused. */
-  #screenExcess(response: NodeResponse, head: RequestHead): PlainResponse | undefined {
-    const limit = this.#options.connectionLimit;
-    if (limit?.isExcess(response.req.socket) !== true) return undefined;
-    const refusal = refusalOfExcess(head, findRoute(this.#routes, head), limit.reason);
-    if (refusal === undefined) limit.admit(response.req.socket);
-    if ("stream" in response) response.stream.session?.close();
-    else response.setHeader("Connection", "close");
-    return refusal;
-  }
-
   #onRequest(request: NodeRequest, response: NodeResponse): void {
     this.#pipelined.watch(request, response);
     const head = readHead(request);
-    const route = findRoute(this.#routes, head);
+    let route = findRoute(this.#routes, head);
+    const limit = this.#options.connectionLimit;
+    if (route !== undefined && limit?.isExcess(request.socket) === true) {
+      route = routeExcess(limit, route, head, response);
+    }
     const policy = route?.onGet === "static" ? undefined : this.#options.crossOrigin;
     const cors = policy?.corsHeaders(head);
     if (cors !== undefined) {
       for (const [name, value] of Object.entries(cors)) response.setHeader(name, value);
     }
-    const intercepted =
-      policy?.intercept(head, route?.onGet === "acts") ?? this.#screenExcess(response, head);
+    const intercepted = policy?.intercept(head, route?.onGet === "acts");
     if (route === undefined || intercepted !== undefined) {
       request.resume();
       this.#respond(response, intercepted ?? NOT_FOUND);
