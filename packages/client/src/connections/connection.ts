@@ -37,6 +37,8 @@ const PING_BUSY_MS = 2_000;
 const PING_IDLE_MS = 15_000;
 /** If only long polls are in flight, the node is pinged at every third check. */
 const PING_POLLING_MS = 2_500;
+/** A worker is idle, and not just between two jobs, after this many checks with no call other than long polls. */
+const POLLING_AFTER_CHECKS = 3;
 /** The connection is unused after this many checks without a call. */
 const UNUSED_AFTER_CHECKS = 3;
 /** The connection is considered dead if a ping gets no response within this time. */
@@ -121,6 +123,7 @@ export class Connection {
   #checkedBytes = 0;
   #lastCheckMs = 0;
   #idleChecks = 0;
+  #pollingChecks = POLLING_AFTER_CHECKS;
   /**
    * When the latest stall of this process began. It stays set until the next liveness check, because frames that
    * arrived during the stall are still being read.
@@ -159,9 +162,10 @@ export class Connection {
       timers: transport.timers,
       // A node of an earlier release sends nothing while it receives a large request, so its silence proves less.
       isNeeded: () =>
+        !this.#isIdle &&
         this.protocolVersion >= UPLOAD_HEARTBEAT_VERSION &&
         events.hasAlternative() &&
-        (this.#pingSentMs === undefined ? this.#isResponseDue : !this.#isIdle),
+        (this.#pingSentMs !== undefined || this.#isBusy),
       progress: () => this.#arrivals + (this.#socket.receivedBytes?.() ?? 0),
       ping: () => this.probe(undefined),
       suspected: () => events.suspected(this),
@@ -200,8 +204,9 @@ export class Connection {
     return this.#calls.size === 0 && this.#abandoned.size === 0;
   }
 
-  /** Whether the node should respond promptly, to a cancellation or to a call that is not a long poll. */
-  get #isResponseDue(): boolean {
+  /** Whether a cancellation is in flight, or a call other than a long poll is in flight or was sent recently. */
+  get #isBusy(): boolean {
+    if (this.#pollingChecks < POLLING_AFTER_CHECKS) return true;
     for (const call of this.#calls.values()) if (!call.isLongPoll) return true;
     return this.#abandoned.size > 0;
   }
@@ -241,7 +246,8 @@ export class Connection {
     const frame = writer.take();
     this.#socket.send(frame, () => writer.giveBack(frame));
     this.#idleChecks = 0;
-    if (!sink.isLongPoll) this.#silence.start();
+    if (!sink.isLongPoll) this.#pollingChecks = 0;
+    this.#silence.start();
     return id;
   }
 
@@ -419,10 +425,11 @@ export class Connection {
         this.#close(`no response to a ping within ${this.#pongTimeoutMs} ms`);
         return;
       }
-      const busyMs = this.#isResponseDue ? PING_BUSY_MS : PING_POLLING_MS;
+      const busyMs = this.#isBusy ? PING_BUSY_MS : PING_POLLING_MS;
       const silenceMaxMs = this.#calls.size > 0 ? busyMs : PING_IDLE_MS;
       if (pingedMs === undefined && nowMs - this.#lastReceivedMs >= silenceMaxMs) this.#ping();
       this.#silence.start();
+      this.#pollingChecks += 1;
       this.#idleChecks = this.#isIdle ? this.#idleChecks + 1 : 0;
       if (this.#idleChecks >= UNUSED_AFTER_CHECKS) this.#events.unused(this);
     }

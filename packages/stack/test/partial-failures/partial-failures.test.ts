@@ -6,6 +6,7 @@
 
 import { must, type NodeId, nodeId } from "@kqueuey/base";
 import { afterEach, describe, expect, test, vi } from "vitest";
+import { Connection } from "../../../client/src/connections/connection.ts";
 import { SilenceDetector } from "../../../client/src/connections/silence-detector.ts";
 import { CLIENTS } from "../../src/cluster/links.ts";
 import { type StackCluster, simulate } from "../../src/cluster/stack-cluster.ts";
@@ -31,8 +32,10 @@ interface Scenario {
   readonly partitions?: number;
   /** The clients know only the leader's address. */
   readonly hasOneAddress?: boolean;
-  /** The clients must not close a connection. */
+  /** The clients must not close a connection, unless it is unused. */
   readonly staysConnected?: boolean;
+  /** The clients close their unused connections before the fault. */
+  readonly isSettled?: boolean;
   readonly inject: (cluster: StackCluster, roles: Roles) => void;
 }
 
@@ -60,6 +63,8 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   "the leader is frozen": FROZEN,
   "the leader of a partition is frozen": { partitions: 3, ...FROZEN },
   "the leader loses its peers": ISOLATED,
+  "the leader is frozen after unused connections have closed": { isSettled: true, ...FROZEN },
+  "the leader is isolated after unused connections have closed": { isSettled: true, ...ISOLATED },
   "the leader of a partition loses its peers": { partitions: 3, ...ISOLATED },
   "two of five nodes lose the others": {
     pauseMsMax: 3_000,
@@ -136,15 +141,20 @@ async function run(scenario: Scenario, cluster: StackCluster): Promise<string[]>
   const endpoints = (discover ? cluster.sim.ids : [roles.leader]).map(cluster.urlOf);
   const workload = new Workload(cluster, { endpoints, discover });
   await workload.start();
+  if (scenario.isSettled === true) await cluster.sleep(3_000);
   await cluster.sleep((SEED * 137) % 500);
   const fromMs = cluster.nowMs;
   workload.disconnects = 0;
+  const terminate = vi.spyOn(Connection.prototype, "terminate");
   scenario.inject(cluster, roles);
   await cluster.sleep(FAULT_MS);
   workload.checkProgress(fromMs, (stage) =>
     stage === "follow-ups" ? FOLLOW_UP_PAUSE_MS_MAX : scenario.pauseMsMax,
   );
-  const isNeedless = scenario.staysConnected === true && workload.disconnects > 0;
+  // The pool gives no reason when it closes an unused connection.
+  const unused = terminate.mock.calls.filter(([reason]) => reason === "").length;
+  terminate.mockRestore();
+  const isNeedless = scenario.staysConnected === true && workload.disconnects > unused;
   await cluster.heal();
   await cluster.sleep(1_000);
   return [...(await workload.finish()), ...(isNeedless ? ["a client failed over needlessly"] : [])];
