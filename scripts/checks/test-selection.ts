@@ -93,6 +93,7 @@ export const CAMPAIGN_TESTS: readonly string[] = [
   "packages/client/src/admin/history.test.ts",
   "packages/client/src/leases/lease-growth.test.ts",
   "packages/client/src/leases/lease-manager.test.ts",
+  "packages/client/src/leases/renewal-cost.test.ts",
   "packages/client/src/resource-leaks.test.ts",
   "packages/client/src/rpc/faults.test.ts",
   "packages/client/src/rpc/long-poll-scheduler.test.ts",

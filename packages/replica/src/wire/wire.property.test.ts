@@ -38,6 +38,8 @@ const requests: EngineRequest[] = [
   { kind: "receive", command: new Uint8Array([9]), waitMs: 20_000 },
   { kind: "command", command: new Uint8Array([1, 2, 3]), isFirstTry: true },
   { kind: "receive", command: new Uint8Array([9]), waitMs: 0, isFirstTry: true },
+  { kind: "receive", command: new Uint8Array([9]), waitMs: 1, role: "primary" },
+  { kind: "receive", command: new Uint8Array([9]), waitMs: 1, role: "spare", route: 7 },
   { kind: "command", command: new Uint8Array([1, 2, 3]), isRetry: true },
   { kind: "receive", command: new Uint8Array([9]), waitMs: 0, isRetry: true },
   { kind: "isKnown", hash: new Uint8Array(16).fill(4) },
