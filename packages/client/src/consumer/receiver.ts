@@ -39,7 +39,7 @@ export interface WorkerPoll {
   /** Forces a separate call, for a worker that wants several concurrent polls. It is not retried if throttled. */
   readonly isUnshared: boolean;
   readonly kind: PollKind;
-  /** A worker's one primary poll shares a small backlog with other workers. The polls of a batch handler have no role. */
+  /** A worker's one primary poll shares a small backlog with other workers. A batch handler's polls have no role. */
   readonly role?: "primary" | "spare" | undefined;
 }
 

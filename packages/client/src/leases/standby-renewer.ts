@@ -6,8 +6,8 @@
  * trying after a lease's deadline, because the cluster extends the leases of workers after an outage.
  *
  * If the main thread is running, a late renewal usually means that the cluster is slow, and a second call would add to
- * its load. The thread then waits longer if the lease has time to spare. It still renews the lease before it is at risk,
- * because the main thread may be too busy, or its connection may be congested.
+ * its load. The thread then waits longer if the lease has time to spare. It still renews the lease before it is at
+ * risk, because the main thread may be too busy, or its connection may be congested.
  */
 import { SharedCalls } from "../rpc/shared-calls.ts";
 import { grownLeaseMs } from "./lease-growth.ts";
