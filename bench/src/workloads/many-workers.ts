@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { watchElections } from "../../../test/system/harness/log-events.ts";
 import type { Measurements } from "../load-protocol.ts";
 import { NodeMonitor } from "../node-monitor.ts";
-import { formatValue } from "../report.ts";
+import { formatValue, printProgress } from "../report.ts";
 import { memoryOf } from "../resource-usage.ts";
 import { median } from "../results.ts";
 import type { Run } from "../run.ts";
@@ -38,11 +38,13 @@ async function sample(run: Run, system: System, limitMs: number): Promise<Measur
     const subject = await run.start(system);
     const { cluster, running } = subject;
     for (const { id, clientUrl } of cluster.nodes) monitors.set(id, new NodeMonitor(clientUrl));
+    printProgress("starting the workers");
     const workers = await startWorkers(subject, run.scaled(WORKERS_PER_PROCESS));
     const before = await waitForPolls(() => total("polls"), workers, limitMs);
     const { residentMiB } = memoryOf(running.pids);
     // Polls wait at the leaders of their queues, so this node leads the queues of the most workers.
     const [victim, monitor] = [...monitors].reduce((a, b) => (b[1].polls > a[1].polls ? b : a));
+    printProgress(`${before.polls} of ${workers} workers poll; killing node ${victim}`);
     const countElections = watchElections(cluster);
     monitor.stop();
     const [after] = await Promise.all([
