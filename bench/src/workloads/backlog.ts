@@ -23,12 +23,11 @@ export async function measureBacklog(run: Run): Promise<void> {
   const series: Series[] = [];
   for (const system of run.systems) {
     const [empty, full] = [await run.start(system), await run.start(system)];
-    // The load processes start here, so that their start does not count as filling.
-    for (const subject of [empty, full]) await subject.apply(BATCHES, 0);
-    const startedMs = performance.now();
+    // Filling compiles code and grows heaps and buffer pools, so both clusters are filled and one is then purged.
+    await fill(run, empty, BACKLOG_MESSAGES);
+    const [url = ""] = empty.running.target.addresses;
+    await call(url, "QueueService/PurgeQueue", { queue: QUEUE });
     const title = await fill(run, full, BACKLOG_MESSAGES);
-    // Filling also warms up a cluster, so the empty one gets load for the same time.
-    await empty.apply(BATCHES, performance.now() - startedMs);
     series.push(seriesOf(empty, BATCHES, NO_BACKLOG), seriesOf(full, BATCHES, title));
   }
   await sampleInTurns(run, await warmUp(run, series));

@@ -140,7 +140,7 @@ export const WORKLOADS: readonly Workload[] = [
     peers: [],
     metrics: { ...THROUGHPUT, ...MEMORY },
     caseRatio: "Relative to no backlog",
-    timing: { warmUpSeconds: 10, samples: 4, seconds: 2 },
+    timing: { warmUpSeconds: 30, samples: 6, seconds: 2 },
     measure: measureBacklog,
   },
   {
