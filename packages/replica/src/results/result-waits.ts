@@ -41,6 +41,8 @@ export class ResultWaits {
   readonly #watches = new Map<Wait, () => boolean>();
   #watchCursor: Iterator<[Wait, () => boolean], undefined> | undefined;
   #nextSearchMs = 0;
+  /** No lookup is due before this time. */
+  #firstLookupMs = 0;
   #nowMs = 0;
 
   constructor(deps: ResultWaitsDeps) {
@@ -84,6 +86,7 @@ export class ResultWaits {
     }
     for (const waits of ofQueue.values()) for (const wait of waits) wait.lookupAtMs = 0;
     this.#nextSearchMs = 0;
+    this.#firstLookupMs = 0;
   }
 
   /** Ends the waits whose watched messages have ended. Call it after applying entries. */
@@ -104,9 +107,11 @@ export class ResultWaits {
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     this.checkWatches();
-    if (this.size === 0 || nowMs < this.#nextSearchMs) return;
+    if (this.size === 0 || nowMs < Math.max(this.#nextSearchMs, this.#firstLookupMs)) return;
+    this.#firstLookupMs = Number.POSITIVE_INFINITY;
     const due: Wait[] = [];
     for (const wait of this.#byTicket.values()) {
+      this.#firstLookupMs = Math.min(this.#firstLookupMs, wait.lookupAtMs);
       if (wait.lookupAtMs <= nowMs && due.push(wait) === TICK_LOOKUPS_MAX) break;
     }
     if (due.length < TICK_LOOKUPS_MAX) this.#nextSearchMs = nowMs + SEARCH_EVERY_MS;
@@ -154,6 +159,7 @@ export class ResultWaits {
   #continueWaiting(wait: Wait, { keepsResult }: ResultView): void {
     const { queueId, id } = wait.request;
     wait.lookupAtMs = wait.untilMs;
+    this.#firstLookupMs = Math.min(this.#firstLookupMs, wait.untilMs);
     if (keepsResult) this.#watches.delete(wait);
     else if (this.#byTicket.has(wait.ticket))
       this.#watches.set(wait, this.#deps.machine().jobs.watchMessage(queueId, id));
