@@ -86,3 +86,16 @@ test.each([1, 4])(
     expect([(await received).length, ...sizes]).toEqual([10, 10]);
   },
 );
+
+test.each([1, 4])(
+  "workers that have just had a job get full batches (partitions: %i)",
+  async (partitions) => {
+    const cluster = await startJobCluster({ partitions });
+    const started = await startWorkers(cluster);
+    await cluster.queue.sendBatch(jobs(WORKERS));
+    await cluster.kq.advance(100);
+    await cluster.queue.sendBatch(jobs(WORKERS));
+    await cluster.kq.until(() => started.flat().length === 2 * WORKERS);
+    expect(started.filter(({ length }) => length > 1).length).toBeLessThan(WORKERS / 2);
+  },
+);

@@ -15,6 +15,7 @@ import {
 import { type EngineReply, failure, type ReceiveRequest } from "../api/engine-request.ts";
 import { CUT_OFF } from "../health/isolation.ts";
 import { emptyGrant } from "../receives/empty-grant.ts";
+import { SHARE_AFTER_MS } from "../receives/waiters.ts";
 import {
   isRejected,
   naming,
@@ -279,7 +280,8 @@ export class PollLine {
         if (source === undefined) return;
         this.#leaveLine(poll);
         this.#active.add(poll);
-        const isShare = shares > 1 && poll.request.role === "primary";
+        const isIdle = this.#nowMs - poll.startedMs >= SHARE_AFTER_MS;
+        const isShare = isIdle && shares > 1 && poll.request.role === "primary";
         const share = Math.max(1, Math.floor(source.expected / shares));
         this.#send(poll, source, isShare ? Math.min(share, poll.maxMessages) : undefined);
       }

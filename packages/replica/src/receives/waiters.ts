@@ -12,12 +12,19 @@ import { assert, Heap } from "@kqueuey/base";
 import type { QueueId } from "@kqueuey/queue";
 import type { PollRole } from "../api/engine-request.ts";
 
+/**
+ * A primary poll that has waited less than this takes its full batch. Its worker is not idle, and shares would double
+ * the number of calls for a busy queue.
+ */
+export const SHARE_AFTER_MS = 500;
+
 /** A receive that is waiting or has been proposed. */
 export interface Waiter {
   readonly queue: QueueId;
   /** The number of messages requested, at least 1. */
   readonly maxMessages: number;
   readonly role?: PollRole | undefined;
+  readonly arrivedMs?: MonotonicMs;
   readonly deadlineMs: MonotonicMs;
   /** Identifies the receive. */
   readonly serial: number;
@@ -128,12 +135,13 @@ export class Waiters {
   }
 
   /** Dequeues the next waiter and reserves messages for it, if any of the `available` messages are unreserved. */
-  dispatch(queue: QueueId, available: number): Waiter | undefined {
+  dispatch(queue: QueueId, available: number, nowMs = 0): Waiter | undefined {
     const waiters = this.#queues.get(queue);
     if (waiters === undefined || available <= waiters.reserved) return undefined;
     const next = this.#shift(waiters);
     if (next === undefined) return undefined;
-    const shares = next.role === "primary" ? lineLength(waiters) + 1 : 1;
+    const isIdle = nowMs - (next.arrivedMs ?? nowMs) >= SHARE_AFTER_MS;
+    const shares = isIdle && next.role === "primary" ? lineLength(waiters) + 1 : 1;
     this.reserve(next, waiters.reserved + Math.ceil((available - waiters.reserved) / shares));
     return next;
   }
