@@ -90,9 +90,9 @@ export class Raft {
   }
 
   /**
-   * The latest time for the next `tick`. A heartbeat may be up to one interval late, if five still fit into the election
-   * timeout. An idle node then sends it when another group's heartbeat wakes the node anyway. A leadership transfer
-   * needs every tick.
+   * The latest time for the next `tick`. A heartbeat may be up to one interval late, if five still fit into the
+   * election timeout. An idle node then sends it when another group's heartbeat wakes the node anyway. A leadership
+   * transfer needs every tick.
    */
   get nextTimerMs(): number {
     const { role, electionDueMs, config } = this.#core;

@@ -85,10 +85,9 @@ export class AdmissionBench {
           read: (_ticket, _topics, serve) => serve(),
           reply: (ticket, reply) => ticket.reply(reply),
         },
-        results: { submit: () => undefined },
+        results: { submit: () => undefined, submitBatch: () => undefined },
         raft: { readIndex: () => this.read },
         reads: {
-          size: 0,
           add: (read) => {
             this.reads.set(this.reads.size, read);
             return this.reads.size - 1;

@@ -49,6 +49,8 @@ const RULES = {
   ordersCompletions: [0, 0, 0, 0, 0, 0, 0, 0, 1],
   /** A `complete` can say why it has no result, which is stored as the failure reason of the result. */
   explainsOmittedResults: [0, 0, 0, 0, 0, 0, 0, 0, 1],
+  /** A leader accepts one request for the results of several messages. */
+  batchesResultWaits: [0, 0, 0, 0, 0, 0, 0, 0, 1],
   /** A message in a slot stores when it was sent, and a follow-up message that is provably older yields to it. */
   slotsKeepLaterSend: [0, 0, 0, 0, 0, 0, 0, 0, 1],
 

@@ -61,6 +61,7 @@ export type EngineRequest =
   | { readonly kind: "catchUp" }
   | SchedulesRequest
   | ResultRequest
+  | ResultsRequest
   | {
       readonly kind: "list";
       readonly prefix: string;
@@ -87,6 +88,18 @@ export interface ResultRequest {
   /** The 16-byte message id. */
   readonly id: Uint8Array;
   readonly waitMs: number;
+}
+
+/** Like a `ResultRequest` for each id, but it ends with the first replies. It needs level 9, and a single partition. */
+export interface ResultsRequest extends Pick<ResultRequest, "queueId" | "waitMs"> {
+  readonly kind: "results";
+  readonly ids: readonly Uint8Array[];
+}
+
+/** The reply for the id at `index` of a `ResultsRequest`. */
+export interface FoundResult {
+  readonly index: number;
+  readonly result: ResultView | undefined;
 }
 
 /** A request with an optional call id, which identifies it in log output. */
@@ -259,6 +272,7 @@ export type EngineReply =
     }
   /** The result is undefined if the queue is not in this group. */
   | { readonly kind: "result"; readonly result: ResultView | undefined }
+  | { readonly kind: "results"; readonly found: readonly FoundResult[] }
   | { readonly kind: "found"; readonly entry: CatalogueEntry | undefined }
   | { readonly kind: "known"; readonly isKnown: boolean }
   | { readonly kind: "listed"; readonly names: readonly string[] }

@@ -4,7 +4,12 @@
  * because a renewal that follows them in the log is applied only after them.
  */
 import { WORK_WAIT_MS_MAX, WorkQueue } from "@kqueuey/base";
-import { type EngineReply, failure } from "../api/engine-request.ts";
+import {
+  type EngineReply,
+  failure,
+  type ResultRequest,
+  type ResultsRequest,
+} from "../api/engine-request.ts";
 import type { PacingLimits } from "../api/node-config.ts";
 import type { Ticket } from "../api/ticket.ts";
 
@@ -15,8 +20,6 @@ const DEFAULT_LIMITS: PacingLimits = {
 };
 /** This many messages cost about as much as one call. */
 const MESSAGES_PER_CALL = 16;
-/** A lookup inverts a message id, and all lookups in flight may be served in one run. */
-export const LOOKUP_WEIGHT = 3;
 const OVERLOADED = failure(
   "THROTTLED",
   "the queue's leader is overloaded and has not executed the call: retry later, send in batches, or add partitions",
@@ -34,6 +37,11 @@ interface WaitingCall {
 /** Returns the number of calls that a send of so many messages counts for. */
 export function weightOf(messages: number): number {
   return Math.max(1, messages / MESSAGES_PER_CALL);
+}
+
+/** Like `weightOf`, for a lookup of results. It counts for more, because all those in flight may be served in one run. */
+export function weightOfLookup(request: ResultRequest | ResultsRequest): number {
+  return 2 + (request.kind === "result" ? 1 : request.ids.length);
 }
 
 /** The calls of one kind that wait at a leader. */

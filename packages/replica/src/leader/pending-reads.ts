@@ -14,10 +14,6 @@ export class PendingReads {
   /** The confirmed reads that wait for the state machine, ordered by index. */
   readonly #confirmed: { readonly index: LogIndex; readonly read: PendingRead }[] = [];
 
-  get size(): number {
-    return this.#unconfirmed.size + this.#confirmed.length;
-  }
-
   /** Registers a read and returns the context to pass to Raft. */
   add(read: PendingRead): number {
     const context = this.#nextContext++;

@@ -13,6 +13,7 @@ import {
   validateCommand,
 } from "@kqueuey/queue";
 import type { Raft, SoftState } from "@kqueuey/raft";
+import type { ResultRequest, ResultsRequest } from "../api/engine-request.ts";
 import { type EngineReply, type EngineRequest, failure } from "../api/engine-request.ts";
 import type { InspectQuery } from "../api/inspect-query.ts";
 import type { Ticket } from "../api/ticket.ts";
@@ -24,6 +25,7 @@ import type { DeletionBarrier } from "../metadata/deletion-barrier.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import type { ResultWaits } from "../results/result-waits.ts";
 import { readSchedules } from "../schedules/schedule-page.ts";
+import { weightOfLookup } from "./new-work.ts";
 import type { PendingReads } from "./pending-reads.ts";
 
 /** The collaborators of {@link QueryHandler}. */
@@ -31,11 +33,11 @@ export interface QueryHandlerDeps {
   readonly receives: Pick<ReceiveHandler, "watch" | "knows"> & InspectorDeps["receives"];
   readonly publishes: Pick<PublishBarrier, "reply" | "read">;
   readonly raft: Pick<Raft, "readIndex">;
-  readonly results: Pick<ResultWaits, "submit">;
+  readonly results: Pick<ResultWaits, "submit" | "submitBatch">;
   readonly barrier: DeliveryBarrier;
   readonly deletions?: Pick<DeletionBarrier, "recordLease">;
   readonly samples: InspectorDeps["samples"];
-  readonly reads: Pick<PendingReads, "add" | "remove" | "size">;
+  readonly reads: Pick<PendingReads, "add" | "remove">;
   readonly later: InspectorDeps["later"];
   role(): SoftState;
   machine(): QueueMachine;
@@ -66,6 +68,8 @@ const DRAIN_WINDOWS: DrainWindows = { retryMs: RETRY_WINDOW_MS, keyMs: KEY_WINDO
 
 /** The queries of one period of leadership. */
 export class QueryHandler {
+  /** The total weight of the lookups of results that are waiting for their linearizable read. */
+  lookupsInFlight = 0;
   readonly #deps: QueryHandlerDeps;
   readonly #drainWindows: DrainWindows;
   readonly #inspector: Inspector;
@@ -97,9 +101,8 @@ export class QueryHandler {
         this.read(ticket, request);
         return;
       case "result":
-        this.#submitRead(ticket, () =>
-          this.#deps.results.submit(ticket, request, nowMs + request.waitMs),
-        );
+      case "results":
+        this.#lookUpResults(ticket, request, nowMs + request.waitMs);
         return;
       case "watch":
         this.#deps.receives.watch(
@@ -125,6 +128,16 @@ export class QueryHandler {
         this.#submitRead(ticket, () => this.#inspect(ticket, request.query));
         return;
     }
+  }
+
+  #lookUpResults(ticket: Ticket, request: ResultRequest | ResultsRequest, untilMs: number): void {
+    const weight = weightOfLookup(request);
+    const isStarted = this.#submitRead(ticket, () => {
+      this.lookupsInFlight -= weight;
+      if (request.kind === "result") this.#deps.results.submit(ticket, request, untilMs);
+      else this.#deps.results.submitBatch(ticket, request, untilMs);
+    });
+    if (isStarted) this.lookupsInFlight += weight;
   }
 
   /** Answers a linearizable read without waiting for the messages in transit. */
@@ -190,18 +203,19 @@ export class QueryHandler {
     return this.#deps.machine().partitions.drainStage(queueId, at) ?? "sealed";
   }
 
-  /** Calls `serve` once leadership is confirmed and all entries committed before this call are applied. */
-  #submitRead(ticket: Ticket, serve: () => void): void {
+  /** Calls `serve` once leadership is confirmed and all earlier commits are applied. Returns false if it fails at once. */
+  #submitRead(ticket: Ticket, serve: () => void): boolean {
     const context = this.#deps.reads.add({
       serve,
       lost: () => ticket.reply({ kind: "not-leader", leader: this.#deps.role().leader }),
     });
     const result = this.#deps.raft.readIndex(context);
-    if (result.ok) return;
+    if (result.ok) return true;
     this.#deps.reads.remove(context);
     if (result.reason === "full")
       ticket.reply(failure("THROTTLED", "too many reads are waiting: retry shortly"));
     else ticket.reply({ kind: "not-leader", leader: this.#deps.role().leader });
+    return false;
   }
 
   #read(request: Read): EngineReply {

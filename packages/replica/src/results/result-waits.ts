@@ -4,9 +4,10 @@
  */
 import type { NodeId } from "@kqueuey/base";
 import type { QueueMachine, ResultView } from "@kqueuey/queue";
-import { failure, type ResultRequest } from "../api/engine-request.ts";
+import { failure, type ResultRequest, type ResultsRequest } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { DeliveryBarrier } from "../courier/delivery-barrier.ts";
+import { ResultBatch } from "./result-batch.ts";
 
 /** The maximum number of watched messages that one pass checks. Further ones have their turn in the next passes. */
 const WATCHES_PER_PASS = 256;
@@ -21,6 +22,7 @@ export interface ResultWaitsDeps {
   machine(): Pick<QueueMachine, "jobs">;
   /** Returns true if the node has as many waits for results as it allows. */
   isFull(): boolean;
+  later(task: () => void): void;
 }
 
 interface Wait {
@@ -35,6 +37,7 @@ interface Wait {
 export class ResultWaits {
   readonly #deps: ResultWaitsDeps;
   readonly #byTicket = new Map<Ticket, Wait>();
+  readonly #batches = new Map<Ticket, ResultBatch>();
   /** The waits by queue and sequence number. */
   readonly #byMessage = new Map<number, Map<number, Set<Wait>>>();
   /** The state machine does not report the end of a message that keeps no result, so its wait watches the message. */
@@ -74,6 +77,19 @@ export class ResultWaits {
     ofQueue.set(sequence, (ofQueue.get(sequence) ?? new Set<Wait>()).add(wait));
     this.#byTicket.set(ticket, wait);
     this.#continueWaiting(wait, result);
+  }
+
+  /** Like `submit`, for several messages. The reply has all those that end in the same run as the first one. */
+  submitBatch(ticket: Ticket, { queueId, ids, waitMs }: ResultsRequest, untilMs: number): void {
+    if (ticket.cancelled) return;
+    const respond = (): void => {
+      this.cancel(ticket);
+      if (!ticket.cancelled) ticket.reply(batch.reply);
+    };
+    const batch = new ResultBatch(() => this.#deps.later(respond));
+    this.#batches.set(ticket, batch);
+    for (const id of ids)
+      this.submit(batch.add(ticket), { kind: "result", queueId, id, waitMs }, untilMs);
   }
 
   /** Reports a message that may have ended. The sequence number 0 stands for all messages of the queue. */
@@ -122,6 +138,8 @@ export class ResultWaits {
   cancel(ticket: Ticket): void {
     const wait = this.#byTicket.get(ticket);
     if (wait !== undefined) this.#remove(wait);
+    for (const each of this.#batches.get(ticket)?.tickets ?? []) this.cancel(each);
+    this.#batches.delete(ticket);
   }
 
   /** Ends every wait with the current status of its message. */

@@ -322,7 +322,7 @@ export class Router {
    */
   endPolls(): void {
     for (const call of this.#calls.values()) {
-      const isPoll = call.request.kind === "receive" || call.request.kind === "result";
+      const isPoll = ["receive", "result", "results"].includes(call.request.kind);
       if (!isPoll || call.waitUntilMs <= this.#nowMs) continue;
       call.waitUntilMs = this.#nowMs;
       if (call.state.kind !== "forwarded") continue;

@@ -293,6 +293,7 @@ test("a message with an invalid enum value is rejected", () => {
 
 test.each<EngineRequest>([
   { kind: "result", queueId: queueId(1), id: id16, waitMs: 9 },
+  { kind: "results", queueId: queueId(1), ids: [id16, id16], waitMs: 9 },
   { kind: "inspect", query: { kind: "explain", queueId: queueId(1), id: id16 } },
 ])("a decoded $kind request does not retain the frame's buffer", (request) => {
   const bytes = encodeRequest(request);

@@ -489,6 +489,7 @@ pin("a reply of job control", REPLY, [
     { kind: "schedules", schedules: schedulesOf(), hasMore: true },
   ],
   ["16 00", { kind: "result", result: undefined }],
+  ["18 01 05 00", { kind: "results", found: [{ index: 5, result: undefined }] }],
   ["16 01 03 020000000000 01 020506 0170 0166", { kind: "result", result: RESULT }],
 ]);
 

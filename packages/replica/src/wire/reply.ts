@@ -12,7 +12,9 @@ import {
   nodeId,
   oneOf,
   optional,
+  struct,
   text,
+  u8,
   u16,
   u48,
   union,
@@ -25,6 +27,7 @@ import {
   type EngineReply,
   FAILURE_REASONS,
   type Failure,
+  type FoundResult,
   failure,
   type SentMessage,
 } from "../api/engine-request.ts";
@@ -70,6 +73,10 @@ const REGULAR_REPLY = union<RegularReply>({
   drained: [18, { stage: oneOf(["sealed", "quiet", "finished", "accepting"]) }],
   schedules: [21, { hasMore: bool, schedules: optional(list(u16, SCHEDULE)) }],
   result: [22, { result: optional(JOB_RESULT) }],
+  results: [
+    24,
+    { found: list(u8, struct<FoundResult>({ index: u8, result: optional(JOB_RESULT) })) },
+  ],
   applied: [30, { index: u48 }],
   described: [
     23,

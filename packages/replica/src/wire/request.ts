@@ -12,6 +12,7 @@ import {
   raw,
   struct,
   text,
+  u8,
   u16,
   u32,
   union,
@@ -95,6 +96,7 @@ const QUERY = union<Exclude<EngineRequest, { kind: "command" | "receive" }>>({
   drainStage: [22, { queueId: QUEUE_ID }],
   schedules: [24, { queueId: QUEUE_ID, name: text, after: text, limit: u16 }],
   result: [25, { queueId: QUEUE_ID, id: MESSAGE_ID, waitMs: u32 }],
+  results: [26, { queueId: QUEUE_ID, ids: list(u8, MESSAGE_ID), waitMs: u32 }],
   catchUp: [40, {}],
 });
 

@@ -20,7 +20,7 @@ export const OVERLOADED: KQueueyError = new KQueueyError(
 const ITERATIONS_MAX = 8;
 const BYTES_PER_ITERATION = 1_024 * 1_024;
 /** These bytes hold about as many message ids as a leader looks up in one run. */
-const RESULT_BYTES_PER_ITERATION = 4_096;
+const RESULT_BYTES_PER_ITERATION = 8_192;
 const MS_PER_ITERATION = 5;
 /** Limits the memory of the frames that wait, to 64 MiB of each kind. HTTP bodies have a budget of their own. */
 const WAITING_ITERATIONS_MAX = 64;

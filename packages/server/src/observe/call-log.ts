@@ -14,7 +14,12 @@ import { RecentRefusals } from "./recent-refusals.ts";
 
 /** A call that takes this long is logged. Long polls are exempt, because they wait by design. */
 const SLOW_MS = 1_000;
-const LONG_POLLS: ReadonlySet<ServedCall["requestKind"]> = new Set(["receive", "watch", "result"]);
+const LONG_POLLS: ReadonlySet<ServedCall["requestKind"]> = new Set([
+  "receive",
+  "watch",
+  "result",
+  "results",
+]);
 /** The maximum number of lines per window. Further calls are only counted. */
 const LINES_MAX = 20;
 const WINDOW_MS = 10_000;

@@ -55,6 +55,7 @@ export function responseOf(reply: EngineReply, triedBefore: boolean): ClientResp
       const { status, value, progress, failure, owner } = reply.result;
       return { kind: "result", status, value: decodeUtf8(value) ?? "", progress, failure, owner };
     }
+    case "results":
     case "tasks":
     case "watched":
     case "applied":

@@ -157,7 +157,8 @@ async function serve(exchange: Exchange): Promise<void> {
   const refusal = (await exchange.scheduler.join(kind, bytes)) ? undefined : OVERLOADED;
   if (isGone(response)) return;
   if (refusal !== undefined) exchange.onRefusal?.(refusal);
-  // The library would spend as much time on the refusal as on the call, so it encodes only the errors of gRPC and streams.
+  // The library would spend as much time on the refusal as on the call, so it encodes only the errors of gRPC and
+  // streams.
   if (refusal !== undefined && !ENVELOPED_TYPE.test(request.headers["content-type"] ?? "")) {
     await drainBody(request, limits.bodyBytesMax);
     response.statusCode = ERRORS.THROTTLED.http;

@@ -1,13 +1,16 @@
 /**
- * Implements `getResult`, a long poll for one or more messages. Each message has its own lookup, which waits at the
- * leader of its Raft group and counts against the limit on waiting calls there. The call returns what the first
- * lookups have found and cancels the others, so neither a slow job nor an unavailable partition delays a result.
+ * Implements `getResult`, a long poll for one or more messages. Each message has its own wait at the leader of its
+ * Raft group, which counts against the limit there. The call returns what the first waits have found and cancels the
+ * others, so neither a slow job nor an unavailable partition delays a result.
  */
 
+import { must } from "@kqueuey/base";
 import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
-import { mayHaveReturned } from "@kqueuey/replica";
+import type { ResultView } from "@kqueuey/queue";
+import { mayHaveReturned, RESULTS_BYTES_MAX } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { CallAborter, type CallSignal, IdentifiedSignal } from "../call-signal.ts";
+import { hasReached } from "../calls/call-engine.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "../calls/engine-call.ts";
 import { findMessage, parseMessageId, type QueueCall } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
@@ -15,8 +18,10 @@ import type { JobResult, ResultQuery } from "../job-api.ts";
 import { senderOf } from "../messages/ownership.ts";
 import { findIdOfSlot } from "./slot-lookup.ts";
 
-/** A response takes no further result once its results have this size. */
-const RESPONSE_BYTES_MAX = 256 * 1_024;
+interface Sought {
+  readonly messageId: string;
+  readonly id: Uint8Array;
+}
 
 const UNKNOWN: Omit<JobResult, "messageId"> = {
   status: "unknown",
@@ -39,6 +44,9 @@ export async function readResults(
     withChildSignal(context.signal, (signal) => {
       const call = { context: { ...context, signal }, queue, location };
       if (query.slot !== undefined) return lookUpSlot(calls, call, query, query.slot);
+      const isBatch = messages.length > 1 && location.partitions === undefined;
+      if (isBatch && hasReached(calls.engine, "batchesResultWaits"))
+        return lookUpBatch(calls, call, query, messages);
       const lookups = messages.map((message) => lookUp(calls, call, query, message));
       return firstResults(lookups);
     }),
@@ -74,25 +82,55 @@ async function lookUpSlot(
   return [await lookUp(calls, call, query, { messageId, id: parseMessageId(messageId) })];
 }
 
+async function lookUpBatch(
+  calls: QueueCalls,
+  call: QueueCall,
+  query: ResultQuery,
+  messages: readonly Sought[],
+): Promise<JobResult[]> {
+  const reply = await callEngine(calls.engine, call.location.group, {
+    kind: "results",
+    queueId: call.location.queueId,
+    ids: messages.map(({ id }) => id),
+    waitMs: query.waitMs,
+    caller: call.context.signal,
+  });
+  if (reply.kind !== "results") throw unexpectedReply(reply);
+  return firstResults(
+    reply.found.map(({ index, result }) =>
+      toJobResult(calls, call, query, { result, ...must(messages[index], "a requested id") }),
+    ),
+  );
+}
+
 async function lookUp(
   calls: QueueCalls,
   call: QueueCall,
-  { waitMs, checkSender }: ResultQuery,
-  { messageId, id }: { readonly messageId: string; readonly id: Uint8Array },
+  query: ResultQuery,
+  message: Sought,
 ): Promise<JobResult> {
-  const { context, queue, location } = call;
-  const reply = await callEngine(calls.engine, location.group, {
+  const reply = await callEngine(calls.engine, call.location.group, {
     kind: "result",
-    queueId: location.queueId,
-    id,
-    waitMs,
-    caller: context.signal,
+    queueId: call.location.queueId,
+    id: message.id,
+    waitMs: query.waitMs,
+    caller: call.context.signal,
   });
   if (reply.kind !== "result") throw unexpectedReply(reply);
-  if (reply.result === undefined) throw queueNotFound(queue);
-  const { status, value, progress, failure, owner, keepsResult } = reply.result;
+  return toJobResult(calls, call, query, { result: reply.result, ...message });
+}
+
+async function toJobResult(
+  calls: QueueCalls,
+  call: QueueCall,
+  { checkSender }: ResultQuery,
+  { messageId, id, result }: Sought & { readonly result: ResultView | undefined },
+): Promise<JobResult> {
+  const { context, queue, location } = call;
+  if (result === undefined) throw queueNotFound(queue);
+  const { status, value, progress, failure, owner, keepsResult } = result;
   // The message may be in a partition that this node does not know yet.
-  if (mayHaveReturned(reply.result) && location.partitions === undefined)
+  if (mayHaveReturned(result) && location.partitions === undefined)
     await calls.confirmPartitions(context, queue, location);
   if (checkSender !== undefined) {
     if (status === "unknown") return { messageId, ...UNKNOWN };
@@ -128,7 +166,7 @@ function firstResults(lookups: readonly Promise<JobResult>[]): Promise<JobResult
       else if (ended === 1) process.nextTick(respond);
     };
     const onResult = (found: JobResult): void => {
-      if (bytes < RESPONSE_BYTES_MAX) results.push(found);
+      if (bytes < RESULTS_BYTES_MAX) results.push(found);
       bytes += found.result?.length ?? 0;
       onEnd();
     };
