@@ -291,7 +291,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
           return received;
         });
         // Discard the results, or this promise chain would retain every message ever received.
-        preparing = Promise.all([preparing, messages.catch(noop)]).then(noop);
+        preparing = Promise.all([preparing, messages.then(noop, noop)]).then(noop);
         return messages;
       },
       // Also wait for messages that are still being validated and have not reached the worker yet.
