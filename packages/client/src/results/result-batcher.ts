@@ -2,8 +2,8 @@
  * Combines the polls for results that start in the same event-loop iteration into shared requests.
  *
  * A node responds as soon as it has the first results, and the batcher repeats the other polls in smaller batches. If
- * jobs end one at a time, a poll is therefore part of at most three requests. A shared request that is throttled is
- * repeated whole, after a pause. After another transient failure, or if a caller leaves, it is divided in the same way.
+ * jobs end one at a time, a poll is therefore part of at most three requests. A shared request is retried whole,
+ * with backoff. If a partition is unavailable, or a caller leaves or times out, it is divided in the same way.
  * After any other error each poll continues alone, so that its error is its own. That also covers a node of an earlier
  * release, which accepts only one id per request.
  */
@@ -168,7 +168,7 @@ export class ResultBatcher {
             : requires(isShared ? "resultBatches" : "jobControl", "results"),
         isLongPoll,
         hasPermit: isLongPoll,
-        retriesOnlyRefusals: isShared,
+        spansPartitions: isShared,
         refusalPauseMs: REFUSAL_PAUSE_MS,
         permitTimeoutMs: this.#rpc.timeoutMs,
         write: (writer) => {

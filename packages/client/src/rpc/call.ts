@@ -16,8 +16,8 @@ export interface Call<A> {
   readonly isLongPoll: boolean;
   /** Whether the caller already holds a permit for this call. */
   readonly hasPermit?: boolean;
-  /** If true, any error other than a refusal ends the call, and the caller decides how to retry. */
-  readonly retriesOnlyRefusals?: boolean;
+  /** If true, an unavailable partition ends the call, and the caller decides how to retry. */
+  readonly spansPartitions?: boolean;
   /** The minimum backoff after a refusal that states none. */
   readonly refusalPauseMs?: number;
   /** Whether THROTTLED ends the call, unless an earlier attempt may have taken effect. */

@@ -10,6 +10,7 @@
 import {
   callClassOf,
   type Frame,
+  hasReason,
   KQueueyError,
   METHOD,
   REQUEST_ID_WINDOW_MS,
@@ -221,7 +222,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     else if (connection !== undefined && error.code === "UNAVAILABLE") {
       this.#pool.forgetLeader(this.#call.queue, connection);
     }
-    if (this.#call.retriesOnlyRefusals === true && !isRefusal(error)) {
+    if (this.#call.spansPartitions === true && hasReason(error, "partition-unavailable")) {
       this.fail(error);
       return;
     }
