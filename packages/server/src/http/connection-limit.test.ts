@@ -37,5 +37,10 @@ test("silent connections beyond the limit displace each other, and neither a hea
   const send = async () => (await fetch(`${url}/kqueuey.v1.QueueService/Send`)).status;
   expect(await send()).toBe(503);
   regular.destroy();
+  for (const socket of silent) socket.destroy();
+  await expect.poll(() => listener.connections).toBe(1);
+  // The backup takes the free place before any newcomer.
+  expect(await send()).toBe(503);
+  backup.destroy();
   await expect.poll(send).toBe(200);
 });

@@ -5,7 +5,8 @@
  * Excess connections share a fixed reserve: one half for the admitted ones, and the other half for the rest. When a
  * half is full, its oldest connection is closed, so that stalled clients cannot lock out a health check.
  */
-import type { Socket } from "node:net";
+import { Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import { addressKey } from "./pending-connections.ts";
 
 /** After a failover, all clients of a node arrive at once. The operating system lowers this to its own maximum. */
@@ -31,14 +32,22 @@ export class ConnectionLimit {
 
   /** Records a new connection, and returns whether it is within the limit. `open` counts all other connections. */
   accept(socket: Socket, open: number): boolean {
-    if (open - this.#unadmitted.size - this.#admitted.size < this.#connectionsMax) return true;
+    let free = this.#connectionsMax - (open - this.#unadmitted.size - this.#admitted.size);
+    // The admitted connections get free places first, after which they can no longer be displaced.
+    for (const key of this.#admitted.keys()) {
+      if (free <= 0) break;
+      this.#admitted.delete(key);
+      free -= 1;
+    }
+    if (free > 0) return true;
     this.#add(this.#unadmitted, socket);
     this.#onExcess();
     return false;
   }
 
-  isExcess(socket: Socket): boolean {
-    if (this.#unadmitted.size + this.#admitted.size === 0) return false;
+  isExcess(socket: Duplex): socket is Socket {
+    if (this.#unadmitted.size + this.#admitted.size === 0 || !(socket instanceof Socket))
+      return false;
     const key = addressKey(socket);
     return this.#unadmitted.has(key) || this.#admitted.has(key);
   }

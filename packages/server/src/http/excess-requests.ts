@@ -27,7 +27,8 @@ export function routeExcess(
     return exactPath(head.path, { handle: () => Promise.resolve(nativeRefusal(head, message)) });
   }
   if (route.kind === "raw") {
-    limit.admit(socket);
+    // Long polls would displace the workers that hold leases.
+    if (!head.path.endsWith("/Receive")) limit.admit(socket);
     return route;
   }
   const { handler } = route;

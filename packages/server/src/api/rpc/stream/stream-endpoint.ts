@@ -2,7 +2,6 @@
  * The WebSocket endpoint of the native API's stream. It takes over upgrade requests from the listener and manages the
  * resulting connections.
  */
-import { Socket } from "node:net";
 import { FRAME_BYTES_MAX, KQueueyError, type StreamHello } from "@kqueuey/contract";
 import { type WebSocket, WebSocketServer } from "ws";
 import type { Broker } from "../../../broker/broker.ts";
@@ -112,7 +111,7 @@ export class StreamEndpoint {
   /** Refuses in the handshake and not in the upgrade, because clients of every release report a handshake's error. */
   #admit(socket: UpgradedSocket, { client, holdsLeases }: StreamHello): void {
     const limit = this.#limit;
-    if (!(socket instanceof Socket) || limit?.isExcess(socket) !== true) return;
+    if (limit === undefined || !limit.isExcess(socket)) return;
     if (holdsLeases || client === OPERATOR_CLIENT) limit.admit(socket);
     else throw new KQueueyError("UNAVAILABLE", limit.reason);
   }
