@@ -80,7 +80,7 @@ test("follow-up messages arrive once, and in order within a slot or group, despi
       const mayBeReplaced = slot && all.slice(at + 1).some((later) => later.slot === slot);
       if (!mayBeReplaced) expect(arrived).toContain(at + 1);
     }
-    for (const name of ["a", "b", 1, 2]) {
+    for (const name of ["a", "b", 1, 2] as const) {
       const ids = arrived.filter((id) => Object.values(must(all[id - 1], "an id")).includes(name));
       expect(ids).toEqual(ids.toSorted((one, other) => one - other));
     }

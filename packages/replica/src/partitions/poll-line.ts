@@ -338,6 +338,8 @@ export class PollLine {
     } as const;
     poll.call.inner.call(group, request, (reply) => {
       if (waitMs > 0 && reply.kind === "granted") poll.untilMs = 0;
+      const isGrant = reply.kind === "granted" && (reply.grant.count > 0 || reply.grant.replayed);
+      if (isGrant && reply.grant.count < limit) source.expected = 0;
       poll.hasWaited ||= isRejected(reply, "queue-deleted");
       this.#onReply(poll, source, reply);
     });
@@ -347,7 +349,6 @@ export class PollLine {
     poll.at = undefined;
     this.#router.changed();
     if (reply.kind === "granted" && (reply.grant.count > 0 || reply.grant.replayed)) {
-      if (reply.grant.count < poll.maxMessages) source.expected = 0;
       poll.call.end({ group: source.partition.group, ...reply });
       return;
     }
