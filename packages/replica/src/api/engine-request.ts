@@ -184,12 +184,14 @@ export interface PartitionDepth extends Pick<QueueView, "available" | "inFlight"
  * - `backlog-full`: the same, because the backlog of a topic has reached its share.
  * - `content-changed`: an earlier attempt has stored other messages under the request id.
  * - `partition-unavailable`: one partition of the queue is unavailable.
+ * - `overloaded`: the request has waited too long at the leader.
  */
 export const FAILURE_REASONS = [
   "memory-full",
   "backlog-full",
   "content-changed",
   "partition-unavailable",
+  "overloaded",
 ] as const;
 
 /** One of {@link FAILURE_REASONS}. */

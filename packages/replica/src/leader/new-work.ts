@@ -23,6 +23,7 @@ const MESSAGES_PER_CALL = 16;
 const OVERLOADED = failure(
   "THROTTLED",
   "the queue's leader is overloaded and has not executed the call: retry later, send in batches, or add partitions",
+  "overloaded",
 );
 
 /** A call that has to wait. */

@@ -14,6 +14,7 @@ import type { RequestKind } from "./exchange.ts";
 export const OVERLOADED: KQueueyError = new KQueueyError(
   "THROTTLED",
   "this node is overloaded and has not executed the call: retry later, send in batches, or add nodes",
+  { details: { resource: "cpu" } },
 );
 
 /** The longest that a request waits for others, in event-loop iterations. An idle iteration takes 2.5 µs. */
@@ -22,8 +23,8 @@ const BYTES_PER_ITERATION = 1_024 * 1_024;
 /** These bytes hold about as many message ids as a leader looks up in one run. */
 const RESULT_BYTES_PER_ITERATION = 8_192;
 const MS_PER_ITERATION = 5;
-/** Limits the memory of the frames that wait, to 64 MiB of each kind. HTTP bodies have a budget of their own. */
-const WAITING_ITERATIONS_MAX = 64;
+/** Limits the waiting frames of each kind. A small send counts as 4 KiB. HTTP bodies have a budget of their own. */
+const WAITING_BYTES_MAX = 64 * BYTES_PER_ITERATION;
 const NEW_WORK: ReadonlySet<RequestKind> = new Set(["send", "result", "other"]);
 
 /** The waiting requests of one transport. */
@@ -58,13 +59,13 @@ export class RequestScheduler {
       if (queue.spent > 1 / 2) this.#schedule();
     };
     if (queue.tryStart(cost)) settle(true);
-    else if (queue.waitingCost >= WAITING_ITERATIONS_MAX && NEW_WORK.has(kind)) handle(false);
+    else if (queue.waitingCost * bytesPerIteration(kind) >= WAITING_BYTES_MAX && NEW_WORK.has(kind))
+      handle(false);
     else this.#add(kind, cost, settle);
   }
 
   #costOf(kind: RequestKind, bytes: number): number {
-    const bytesMax = kind === "result" ? RESULT_BYTES_PER_ITERATION : BYTES_PER_ITERATION;
-    return Math.max(1 / this.#requestsPerIteration, bytes / bytesMax);
+    return Math.max(1 / this.#requestsPerIteration, bytes / bytesPerIteration(kind));
   }
 
   #queueOf(kind: RequestKind): WorkQueue {
@@ -104,4 +105,8 @@ export class RequestScheduler {
       if (queue.isDue) this.#schedule();
     }
   };
+}
+
+function bytesPerIteration(kind: RequestKind): number {
+  return kind === "result" ? RESULT_BYTES_PER_ITERATION : BYTES_PER_ITERATION;
 }

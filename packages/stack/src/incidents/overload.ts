@@ -20,8 +20,10 @@ export async function overload(incident: Incident): Promise<void> {
   for (let atMs = 0; atMs < plan.durationMs; atMs += BURST_EVERY_MS) {
     for (let left = SENDS_PER_BURST; left > 0; left--) {
       const body = String(sends.length);
-      const message = { body, groupId: plan.isFifo ? body : undefined };
-      const sent = producer.sendBatch([message], { timeoutMs: random.pick(TIMEOUTS_MS) });
+      const groupId = plan.isFifo ? body : undefined;
+      const keyed = [body, `${body}+`].map((key) => ({ body: key, key, groupId }));
+      const messages = random.chance(1, 3) ? keyed : [{ body, groupId }];
+      const sent = producer.sendBatch(messages, { timeoutMs: random.pick(TIMEOUTS_MS) });
       sends.push(
         sent.then(
           () => "confirmed",

@@ -26,6 +26,7 @@ const DETAILS: Readonly<Record<FailureReason, ErrorDetails>> = {
   "backlog-full": { reason: "backlog-full", resource: "memory" },
   "content-changed": { reason: "content-changed" },
   "partition-unavailable": { reason: "partition-unavailable" },
+  overloaded: { resource: "cpu" },
 };
 
 /** One response to a batch of waits cancels all the others, and a stack trace for each would cost more than its wait. */
