@@ -6,6 +6,11 @@ import { Ring } from "./ring.ts";
 
 /** New work that has waited this long is refused, because its caller might time out before the response. */
 export const WORK_WAIT_MS_MAX = 1_000;
+/**
+ * Deadlines are this much earlier for a second after each refusal. The overload is then more than a burst, and a long
+ * queue would only bring the admitted work closer to its callers' timeouts.
+ */
+const SHORTENING_MS = 900;
 /** A refusal is cheap, but not free. */
 const REFUSALS_PER_ITERATION = 512;
 
@@ -22,7 +27,9 @@ export class WorkQueue {
   readonly #waiting = new Ring<Work>(Number.MAX_SAFE_INTEGER);
   readonly #hasRoom: () => boolean;
   #waitingCost = 0;
+  #budget = 1;
   #spent = 0;
+  #overloadedUntilMs = Number.NEGATIVE_INFINITY;
 
   /** No work starts while `hasRoom` returns false. */
   constructor(hasRoom: () => boolean = () => true) {
@@ -65,8 +72,9 @@ export class WorkQueue {
     this.#waitingCost += work.cost;
   }
 
-  /** Renews the budget, starts the work that fits into it, and refuses the other work that is overdue. */
-  run(nowMs: number): void {
+  /** Renews `share` of the budget, starts the work that fits into it, and refuses the other work that is overdue. */
+  run(nowMs: number, share = 1): void {
+    this.#budget = share;
     this.#spent = 0;
     for (
       let next = this.#waiting.peek();
@@ -76,9 +84,11 @@ export class WorkQueue {
       this.charge(next.cost);
       this.#settle(next, true);
     }
+    const dueMs = nowMs < this.#overloadedUntilMs ? nowMs + SHORTENING_MS : nowMs;
     for (let left = REFUSALS_PER_ITERATION; left > 0; left--) {
       const next = this.#waiting.peek();
-      if (next === undefined || next.deadlineMs > nowMs) return;
+      if (next === undefined || next.deadlineMs > dueMs) return;
+      this.#overloadedUntilMs = nowMs + WORK_WAIT_MS_MAX;
       this.#settle(next, false);
     }
   }
@@ -89,7 +99,7 @@ export class WorkQueue {
   }
 
   #fits(cost: number): boolean {
-    return (this.#spent === 0 || this.#spent + cost <= 1) && this.#hasRoom();
+    return (this.#spent === 0 || this.#spent + cost <= this.#budget) && this.#hasRoom();
   }
 
   #settle(first: Work, isAdmitted: boolean): void {

@@ -97,14 +97,29 @@ describe("RequestScheduler", () => {
 });
 
 describe("overload", () => {
-  it("overdue sends are refused, and later ones keep their place", async () => {
+  it.each([
+    [0, true],
+    [WORK_WAIT_MS_MAX, false],
+  ])("%i ms after a refusal, a wait of 100 ms is too long: %s", async (pauseMs, isRefused) => {
+    const loop = new FakeEventLoop();
+    await loop.next(200);
+    loop.nowMs += WORK_WAIT_MS_MAX;
+    await loop.next();
+    loop.nowMs += pauseMs;
+    await loop.next(200);
+    loop.nowMs += 100;
+    await loop.next();
+    expect(loop.refused.includes(399)).toBe(isRefused);
+  });
+
+  it("a slow iteration admits few sends, refuses the overdue ones, and keeps later ones", async () => {
     const loop = new FakeEventLoop();
     await loop.next(200);
     loop.nowMs += WORK_WAIT_MS_MAX;
     await loop.next(2);
-    expect(loop.refused).toEqual(Array.from({ length: 72 }, (_, at) => 128 + at));
+    expect(loop.refused).toEqual(Array.from({ length: 128 }, (_, at) => 72 + at));
     await loop.next();
-    expect(loop.handled.slice(127)).toEqual([127, 200, 201]);
+    expect(loop.handled.slice(71)).toEqual([71, 200, 201]);
     expect(loop.idle).toBe(true);
   });
 

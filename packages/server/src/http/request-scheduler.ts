@@ -23,6 +23,8 @@ const BYTES_PER_ITERATION = 1_024 * 1_024;
 /** These bytes hold about as many message ids as a leader looks up in one run. */
 const RESULT_BYTES_PER_ITERATION = 8_192;
 const MS_PER_ITERATION = 5;
+/** Slower iterations reduce the budget of sends, because an admitted send needs several more of them to finish. */
+const SLOW_ITERATION = { ms: 50, shareMin: 1 / 8 };
 /** Limits the waiting frames of each kind. A small send counts as 4 KiB. HTTP bodies have a budget of their own. */
 const WAITING_BYTES_MAX = 64 * BYTES_PER_ITERATION;
 const NEW_WORK: ReadonlySet<RequestKind> = new Set(["send", "result", "other"]);
@@ -33,6 +35,7 @@ export class RequestScheduler {
   readonly #requestsPerIteration: number;
   readonly #queues = new Map<RequestKind, WorkQueue>();
   #isScheduled = false;
+  #scheduledMs = 0;
   #hasJoined = false;
   #iterations = 0;
 
@@ -83,8 +86,10 @@ export class RequestScheduler {
   }
 
   #schedule(): void {
-    if (!this.#isScheduled) this.#host.yield(this.#endIteration);
+    if (this.#isScheduled) return;
     this.#isScheduled = true;
+    this.#scheduledMs = this.#host.monotonicMs();
+    this.#host.yield(this.#endIteration);
   }
 
   readonly #endIteration = (): void => {
@@ -100,8 +105,9 @@ export class RequestScheduler {
     }
     this.#iterations = 0;
     const nowMs = this.#host.monotonicMs();
-    for (const queue of this.#queues.values()) {
-      queue.run(nowMs);
+    const share = Math.min(1, SLOW_ITERATION.ms / (nowMs - this.#scheduledMs));
+    for (const [kind, queue] of this.#queues) {
+      queue.run(nowMs, kind === "send" ? Math.max(SLOW_ITERATION.shareMin, share) : 1);
       if (queue.isDue) this.#schedule();
     }
   };
