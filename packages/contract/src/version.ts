@@ -124,8 +124,9 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 20,
-    schemas: "16ce71d44016ca2c",
+    schemas: "3e45c9daaff21a96",
     summary:
-      "Claims of last attempts, suspects, releases that report a crash, and the roles of polls.",
+      "Claims of last attempts, suspects, releases that report a crash, the roles of polls, " +
+      "reasons for omitted results, and holds_leases in the hello.",
   },
 ];
