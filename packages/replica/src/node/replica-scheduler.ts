@@ -1,7 +1,7 @@
 /**
  * Decides which replicas take part in an engine run. A busy group makes the engine run a thousand times a second, and
  * the node's other replicas must not add to the cost of each run. They are ticked as rarely as on an idle node, and run
- * only for a tick or an input.
+ * only for a tick, an input or a deadline.
  */
 import type { MonotonicMs, WallTimeMs } from "@kqueuey/base";
 import { IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
@@ -53,7 +53,10 @@ export class ReplicaScheduler {
     for (const replica of this.#replicas.values()) {
       // The node's timers call Raft directly, for example to transfer leadership.
       const isDue =
-        replica.hasInput || isBusy(replica, nowMs) || (this.#hasTicked && replica.raft.hasReady());
+        replica.hasInput ||
+        isBusy(replica, nowMs) ||
+        (this.#hasTicked && replica.raft.hasReady()) ||
+        (replica.isLeader && replica.untilWorkMs() <= 0);
       if (!isDue || !replica.run(nowMs, wallMs)) continue;
       replica.recordInput();
       more = true;
