@@ -1,6 +1,6 @@
 /** Tests the reserve for connections beyond the limit. */
 import { once } from "node:events";
-import { connect, type Socket } from "node:net";
+import { connect, Socket } from "node:net";
 import type { Writable } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
 import { ConnectionLimit } from "./connection-limit.ts";
@@ -43,4 +43,15 @@ test("silent connections beyond the limit displace each other, and neither a hea
   expect(await send()).toBe(503);
   backup.destroy();
   await expect.poll(send).toBe(200);
+});
+
+test("other admitted connections are displaced before a worker that holds leases", () => {
+  const limit = new ConnectionLimit(0, 4, () => undefined);
+  const sockets = [true, false, false].map((holdsLeases, open) => {
+    const socket = Object.defineProperty(new Socket(), "remotePort", { value: open + 1 });
+    limit.accept(socket, open);
+    limit.admit(socket, holdsLeases);
+    return socket;
+  });
+  expect(sockets.map(({ destroyed }) => destroyed)).toEqual([false, true, false]);
 });

@@ -4,6 +4,7 @@
  *
  * Excess connections share a fixed reserve: one half for the admitted ones, and the other half for the rest. When a
  * half is full, its oldest connection is closed, so that stalled clients cannot lock out a health check.
+ * The stream of a worker that holds leases is closed last.
  */
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
@@ -22,6 +23,7 @@ export class ConnectionLimit {
   /** Both maps are keyed by the addresses that a raw socket shares with its TLS socket and HTTP/2 streams. */
   readonly #unadmitted = new Map<string, Socket>();
   readonly #admitted = new Map<string, Socket>();
+  readonly #leaseHolders = new WeakSet<Socket>();
 
   constructor(connectionsMax: number, reserve: number, onExcess: () => void) {
     this.reason = `the node has reached its limit of ${connectionsMax} connections: use another node, or raise connectionsMax`;
@@ -53,18 +55,23 @@ export class ConnectionLimit {
   }
 
   /** Protects an excess connection from being displaced by connections that will be refused. */
-  admit(socket: Socket): void {
+  admit(socket: Socket, holdsLeases = false): void {
     const key = addressKey(socket);
     const raw = this.#unadmitted.get(key);
     this.#unadmitted.delete(key);
-    if (raw !== undefined) this.#add(this.#admitted, raw);
+    if (raw === undefined) return;
+    if (holdsLeases) this.#leaseHolders.add(raw);
+    this.#add(this.#admitted, raw);
   }
 
   #add(sockets: Map<string, Socket>, socket: Socket): void {
-    for (const [oldestKey, oldest] of sockets) {
-      if (sockets.size < this.#reserve / 2) break;
-      sockets.delete(oldestKey);
-      oldest.destroy();
+    for (const sparesHolders of [true, false]) {
+      for (const [oldestKey, oldest] of sockets) {
+        if (sockets.size < this.#reserve / 2) break;
+        if (sparesHolders && this.#leaseHolders.has(oldest)) continue;
+        sockets.delete(oldestKey);
+        oldest.destroy();
+      }
     }
     const key = addressKey(socket);
     sockets.set(key, socket);

@@ -112,7 +112,7 @@ export class StreamEndpoint {
   #admit(socket: UpgradedSocket, { client, holdsLeases }: StreamHello): void {
     const limit = this.#limit;
     if (limit === undefined || !limit.isExcess(socket)) return;
-    if (holdsLeases || client === OPERATOR_CLIENT) limit.admit(socket);
+    if (holdsLeases || client === OPERATOR_CLIENT) limit.admit(socket, holdsLeases);
     else throw new KQueueyError("UNAVAILABLE", limit.reason);
   }
 
