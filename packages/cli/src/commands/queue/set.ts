@@ -86,7 +86,12 @@ async function setQueue(context: CliContext, name: string, options: Options): Pr
     await client
       .setQueueAttributes(name, all, { signal })
       .catch(adviseOnScope(name, "--deduplication-scope messageGroup"));
-    return { changed: Object.keys(all), before: current, after: await describe() };
+    // The change is complete, so a failure to read its progress must not be reported as its failure.
+    const next =
+      changes.partitions === undefined
+        ? current && describe()
+        : client.describeQueue(name, { signal }).catch(() => undefined);
+    return { changed: Object.keys(all), before: current, after: await next };
   });
   const draining =
     changes.partitions === undefined ? undefined : describeDraining(after?.partitions ?? []);
