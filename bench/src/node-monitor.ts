@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 const HEALTH = { intervalMs: 1_000, timeoutMs: 3_000 };
 const SCRAPE = { intervalMs: 250, timeoutMs: 30_000 };
 
-/** Checks a node's health and reads its metrics until `stop`. The figures do not change after that. */
+/** Checks a node's health and reads its metrics until `stop`. The counters then keep their values. */
 export class NodeMonitor {
   healthChecks = 0;
   failedHealthChecks = 0;

@@ -90,10 +90,12 @@ export class ExcessSends {
     const client = connectKqueuey(this.#target);
     const queue = client.queue(QUEUE);
     const stored = new Set<number>();
+    const ids = new Set<string>();
     for (;;) {
       const messages = await queue.receive({ maxMessages: 1_000, waitMs: TIMEOUT_MS });
       if (messages.length === 0) break;
       for (const { text } of messages) stored.add(Number.parseInt(text, 10));
+      for (const { id } of messages) ids.add(id);
       await queue.tombstone(messages);
     }
     await client.close();
@@ -102,6 +104,8 @@ export class ExcessSends {
         ([number, outcome]) => outcome === wanted && stored.has(number) === isStored,
       ).length;
     const lost = count("confirmed", false);
+    if (ids.size > stored.size)
+      throw new Error(`${ids.size - stored.size} messages are duplicates`);
     if (lost > 0) throw new Error(`${lost} confirmed messages are not in the queue`);
     return { refusedButStored: count("refused", true), timedOutButStored: count("timedOut", true) };
   }

@@ -17,12 +17,14 @@ export async function overload(incident: Incident): Promise<void> {
   await queue.untilStarted();
   const producer = incident.spawn().client.queue(bulk.name);
   const sends: Promise<string>[] = [];
+  const bodies: string[][] = [];
   for (let atMs = 0; atMs < plan.durationMs; atMs += BURST_EVERY_MS) {
     for (let left = SENDS_PER_BURST; left > 0; left--) {
       const body = String(sends.length);
       const groupId = plan.isFifo ? body : undefined;
       const keyed = [body, `${body}+`].map((key) => ({ body: key, key, groupId }));
       const messages = random.chance(1, 3) ? keyed : [{ body, groupId }];
+      bodies.push(messages.map((message) => message.body));
       const sent = producer.sendBatch(messages, { timeoutMs: random.pick(TIMEOUTS_MS) });
       sends.push(
         sent.then(
@@ -38,9 +40,14 @@ export async function overload(incident: Incident): Promise<void> {
   queue.requireUndisturbed("finishing");
   const stored = await takeAll(operator, bulk.name);
   outcomes.forEach((outcome, number) => {
-    const copies = stored.filter((body) => body === String(number)).length;
     if (outcome === "THROTTLED") findings.add("refusedSends");
-    if (copies > (outcome === "THROTTLED" ? 0 : 1) || (outcome === "confirmed" && copies === 0))
-      findings.report("overload", `send ${number} was ${outcome}, and was stored ${copies} times`);
+    for (const body of bodies[number] ?? []) {
+      const copies = stored.filter((each) => each === body).length;
+      if (copies > (outcome === "THROTTLED" ? 0 : 1) || (outcome === "confirmed" && copies === 0))
+        findings.report(
+          "overload",
+          `message ${body} was ${outcome}, and was stored ${copies} times`,
+        );
+    }
   });
 }
