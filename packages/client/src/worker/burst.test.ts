@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { type JobCluster, startJobCluster } from "../../test/job-cluster.ts";
 import { noop } from "../async/noop.ts";
+import { createClient } from "../index.ts";
 import { batchHandler } from "./batches/batch-handler.ts";
 
 const WORKERS = 30;
@@ -99,3 +100,21 @@ test.each([1, 4])(
     expect(started.filter(({ length }) => length > 1).length).toBeLessThan(WORKERS / 2);
   },
 );
+
+test("the only worker at a node leaves a share of a partitioned queue for those at other nodes", async () => {
+  const { kq, queue } = await startJobCluster({ partitions: 3 }, { nodes: 3 });
+  const workers = kq.endpoints.map((endpoint) => {
+    const client = createClient({
+      endpoints: [endpoint],
+      discover: false,
+      transport: kq.transport,
+    });
+    const options = { concurrency: 10, stopTimeoutMs: 0, onError: noop };
+    return client.queue("q").work(() => new Promise<void>(noop), options);
+  });
+  const running = () => workers.map((worker) => worker.stats().running);
+  await kq.advance("2s");
+  await queue.sendBatch(jobs(9));
+  await kq.until(() => running().reduce((sum, count) => sum + count) === 9, "1s");
+  expect(running()).not.toContain(0);
+});

@@ -271,7 +271,7 @@ export class PollLine {
   #dispatch(): void {
     if (this.#waiting === 0 || !this.#sources.all.some(({ expected }) => expected > 0)) return;
     const polls = this.#lines[0].size + this.#lines[1].size + this.#countShares();
-    const shares = polls > 1 ? polls * Math.max(POLLED_NODES_MIN, this.#sources.leaderCount) : 1;
+    const shares = polls * Math.max(POLLED_NODES_MIN, this.#sources.leaderCount);
     for (const line of this.#lines) {
       // Spare polls would take the messages that the shares have left for the workers at other nodes.
       if (line === this.#lines[2] && this.#countShares() > 0) return;
@@ -281,7 +281,7 @@ export class PollLine {
         this.#leaveLine(poll);
         this.#active.add(poll);
         const isIdle = this.#nowMs - poll.startedMs >= SHARE_AFTER_MS;
-        const isShare = isIdle && shares > 1 && poll.request.role === "primary";
+        const isShare = isIdle && poll.request.role === "primary";
         const share = Math.max(1, Math.floor(source.expected / shares));
         this.#send(poll, source, isShare ? Math.min(share, poll.maxMessages) : undefined);
       }
