@@ -13,7 +13,7 @@ const KINDS: ReadonlyMap<string, RequestKind> = new Map([
   ["ChangeMessageVisibility", "lease"],
   ["ChangeMessageVisibilityBatch", "lease"],
 ]);
-/** A send with this attribute ends a lease. If the text is only in a message's body, that send is never refused here. */
+/** A send with this attribute ends a lease. A body with the same text only exempts its send from refusals here. */
 const COMPLETES = Buffer.from("kqueuey.completes");
 
 /** Returns the kind of a request. One without an action may be meant for an administrative route. */

@@ -29,7 +29,7 @@ const DETAILS: Readonly<Record<FailureReason, ErrorDetails>> = {
   overloaded: { resource: "cpu" },
 };
 
-/** One response to a batch of waits cancels all the others, and a stack trace for each would cost more than its wait. */
+/** The first result of a batch cancels the other waits, and a stack trace for each would be costly. */
 const CANCELLED = cancelled();
 
 /**
