@@ -55,6 +55,7 @@ export const EXTENDED_TESTS: readonly string[] = [
   "packages/sim/test/recovery/stopped-group.test.ts",
   "packages/sim/test/storage/store-snapshot.test.ts",
   "packages/sim/test/storage/store.property.test.ts",
+  "packages/sim/test/topic-situations.test.ts",
   "scripts/flags.test.ts",
   "test/fuzz/src/equivalence/campaign.test.ts",
   "test/fuzz/src/equivalence/planted-bugs.test.ts",

@@ -1,41 +1,16 @@
 /** Runs tuned plans and all recorded regressions through the full simulator. Campaigns run the plans of seeds. */
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { withJobLoad, withRestarts } from "../planted/job-tuning.ts";
-import { SITUATION_PLANS, withTopicLoad } from "../planted/topic-tuning.ts";
+import { withTopicLoad } from "../planted/topic-tuning.ts";
 import { faultFree } from "../planted/tuning.ts";
+import { useSimulatorThread } from "../test/simulator-thread.ts";
 import { ENGINE_SIMULATOR } from "./campaign/engine-simulator.ts";
-import type { Outcome } from "./campaign/job.ts";
-import { Pool } from "./campaign/pool.ts";
 import { readRegressions } from "./campaign/regressions.ts";
-import { makeWorkerFile, type WorkerFile } from "./campaign/worker-file.ts";
-import { SITUATION_NAMES } from "./checkers/topics/situations.ts";
-import { type Plan, planOf } from "./plan.ts";
+import { planOf } from "./plan.ts";
 
-/** The plan of this situation runs twice, to check that the topic workload is deterministic. */
-const REPEATED_SITUATION = 7;
-/** A change of timing may move a situation out of the first seed of its plan. */
-const SITUATION_SEEDS_MAX = 6;
 const FAULTY_MS = 4_000;
-const RUN_LIMIT_MS = 110_000;
-
-/** The tests run the bundled simulator in a thread, which is three times faster than loading it module by module. */
-let file: WorkerFile;
-let pool: Pool;
-
-beforeAll(async () => {
-  file = await makeWorkerFile(ENGINE_SIMULATOR.worker);
-  pool = new Pool({ threads: 1, jobLimitMs: RUN_LIMIT_MS, workerPath: file.path });
-});
-
-afterAll(async () => {
-  await pool.close();
-  await file.remove();
-});
-
-function run(plan: Plan, twice = false): Promise<Outcome> {
-  return pool.run({ plan, twice, trace: false });
-}
+const run = useSimulatorThread();
 
 describe("the features that a run reports", () => {
   test("a run with one group uses the commands of the highest level", async () => {
@@ -56,23 +31,6 @@ describe("the features that a run reports", () => {
     const { features } = await run(plan);
     expect(features).toContain("data groups");
     expect(features).not.toContain("topics");
-  });
-});
-
-describe("simulation of topics", () => {
-  const rows = new Set(SITUATION_NAMES.map((name) => Number.parseInt(name, 10)));
-
-  test.each([...rows])("every form of situation %i occurs without a violation", async (row) => {
-    const missing = new Set(SITUATION_NAMES.filter((name) => name.startsWith(`${row}.`)));
-    for (let seed = 1; seed <= SITUATION_SEEDS_MAX && missing.size > 0; seed++) {
-      for (const tune of SITUATION_PLANS[row] ?? []) {
-        const plan = tune(planOf(seed, { faultyMs: FAULTY_MS }));
-        const { violations, situations } = await run(plan, row === REPEATED_SITUATION);
-        expect(violations).toEqual([]);
-        for (const name of situations) missing.delete(name);
-      }
-    }
-    expect([...missing]).toEqual([]);
   });
 });
 
