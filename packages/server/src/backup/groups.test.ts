@@ -183,10 +183,12 @@ describe("a restored cluster with data groups", () => {
     const copy = await restored(user, await backUp(user.cluster), { nodes: 4 });
     expect(await copy.texts("orders")).toEqual(["kept"]);
     expect(copy.node.engine.layout?.groups).toHaveLength(4);
+    const replicas = () => copy.cluster.nodes.flatMap(({ engine }) => [...engine.replicas()]);
+    const positions = () =>
+      new Set(replicas().map(({ group, machine }) => `${group} ${machine.appliedIndex}`));
     copy.cluster.advance(500);
-    const states = copy.cluster.nodes.flatMap(({ engine }) =>
-      [...engine.replicas()].map(({ group, machine }) => `${group} ${machine.stateHash()}`),
-    );
+    copy.cluster.advanceUntil("no replica is behind", () => positions().size === 5);
+    const states = replicas().map(({ group, machine }) => `${group} ${machine.stateHash()}`);
     expect(new Set(states).size).toBe(5);
   });
 });

@@ -1,6 +1,6 @@
 /** Tests calls that wait for the results of several messages. */
 import { JOB_LIMITS } from "@kqueuey/contract";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { context, intercept } from "../../../test/partition-bench.ts";
 
@@ -12,22 +12,26 @@ test.each([1, 3])(
     const bench = new JobBench();
     await bench.create("q", { partitions });
     const slow = await bench.sendOne("q", "slow", KEEP);
-    for (const { broker, engine } of bench.cluster.nodes) {
+    const waits = () =>
+      bench.cluster.nodes
+        .flatMap(({ engine }) => [...engine.replicas()])
+        .reduce((sum, { waitingPolls }) => sum + waitingPolls, 0);
+    for (const { broker } of bench.cluster.nodes) {
       const fast = await bench.sendOne("q", "fast", KEEP);
-      const lookups = vi.spyOn(engine, "call");
       const call = broker.getResult(context(), "q", { messageIds: [slow, fast], waitMs: 20_000 });
       await bench.describe("q");
-      const cancel = vi.spyOn(engine, "cancel");
+      expect(waits()).toBe(2);
       await bench.cancel("q", fast);
       expect(await bench.finish(call)).toMatchObject([{ messageId: fast, status: "cancelled" }]);
-      expect(cancel).toHaveBeenCalledWith(lookups.mock.results[0]?.value);
+      await bench.describe("q");
+      expect(waits()).toBe(0);
     }
   },
 );
 
-test("a lookup whose leader does not respond delays no other result", async () => {
+test("a lookup whose partition does not respond delays no other result", async () => {
   const bench = new JobBench({ nodes: 1 });
-  await bench.create("q");
+  await bench.create("q", { partitions: 2 });
   const messageIds = [await bench.sendOne("q", "a", KEEP), await bench.sendOne("q", "b", KEEP)];
   let lookups = 0;
   intercept(bench.cluster.leader, (_, { kind }) =>
