@@ -245,7 +245,9 @@ export class Poller {
     if (nowMs - this.#refusedAtMs < SINGLE_POLL_MS) return false;
     if (this.#worker.groups !== undefined) return received > 0;
     if (received > 0) this.#arrivals.record(received, nowMs);
-    if (nowMs - this.#lastPollMs > CONCURRENT_POLLS_MAX_GAP_MS) return false;
+    // A gap that is longer than the poll's wait comes from a stall, and says nothing about the traffic.
+    const gapMs = nowMs - this.#lastPollMs;
+    if (gapMs > CONCURRENT_POLLS_MAX_GAP_MS && gapMs <= this.#settings.waitMs) return false;
     return received === 1 && requested > 1 && this.#arrivals.isSparse;
   }
 
