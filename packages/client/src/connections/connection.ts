@@ -123,6 +123,12 @@ export class Connection {
   #checkedBytes = 0;
   #lastCheckMs = 0;
   #idleChecks = 0;
+  /** The id of the oldest call other than a long poll, at the last liveness check. */
+  #oldestCall: number | undefined;
+  /** Whether such a call was in flight at both of the last two checks. */
+  hasSlowCall = false;
+  /** Whether the node has answered the hello with an error, for example because it is full. */
+  wasRejected = false;
   #pollingChecks = POLLING_AFTER_CHECKS;
   /**
    * When the latest stall of this process began. It stays set until the next liveness check, because frames that
@@ -328,6 +334,7 @@ export class Connection {
       case FRAME_KIND.error: {
         const error = decodeErrorPayload(bytes, payloadStart);
         if (this.#state === "connecting") {
+          this.wasRejected = true;
           this.#close(`the node rejected the handshake: ${error.message}`);
           return;
         }
@@ -415,6 +422,7 @@ export class Connection {
       return;
     }
     this.#recordTransfer(nowMs);
+    this.#recordOldestCall();
     if (nowMs - this.#lastCheckMs >= LONG_PAUSE_MS) {
       // Responses may be waiting to be read, so the connection is not closed at once. It has until the next check to
       // deliver a frame.
@@ -434,6 +442,13 @@ export class Connection {
       if (this.#idleChecks >= UNUSED_AFTER_CHECKS) this.#events.unused(this);
     }
     this.#scheduleCheck();
+  }
+
+  #recordOldestCall(): void {
+    const previous = this.#oldestCall;
+    this.#oldestCall = undefined;
+    for (const [id, { isLongPoll }] of this.#calls) if (!isLongPoll) this.#oldestCall ??= id;
+    this.hasSlowCall = previous !== undefined && previous === this.#oldestCall;
   }
 
   /** Counts bytes that completed no frame as a sign of life, because a pong may be queued behind a large frame. */

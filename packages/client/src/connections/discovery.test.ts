@@ -168,12 +168,12 @@ test("an endpoint that has always belonged to another cluster is not used during
   expect(await t.hostAfter()).toBeUndefined();
 });
 
-test("after a long pause of the process, only a dropped connection is closed, within two seconds", async () => {
+test("after a long pause of the process, only a dropped connection is replaced, within two seconds", async () => {
   const t = await setUp(["http://a", "http://b"], { a: PROD, b: PROD });
   t.dropSilently("a");
   t.time.jump(40_000);
-  expect(await t.hostAfter(2_000)).toBe("b");
-  expect(t.dialled).toEqual(["a", "b"]);
+  await t.time.advance(2_000);
+  expect(t.dialled).toEqual(["a", "b", "a"]);
 });
 
 test("a call that waits on a connected node is reported as timing out, not as unreachable", async () => {

@@ -16,6 +16,8 @@ export interface KnownNode {
   failures: number;
   /** The number of liveness checks for which an unused connection stays open, because a call has wanted this node. */
   graceChecks: number;
+  /** Whether an established connection has failed, and the node has not responded since. */
+  wasLost: boolean;
   cancelRetry: (() => void) | undefined;
   /** Why the last connection attempt failed. */
   reason: string;
@@ -103,6 +105,7 @@ export class KnownNodes {
       connection: undefined,
       failures: 0,
       graceChecks: 0,
+      wasLost: false,
       cancelRetry: undefined,
       reason: "",
       requiresAccessKey: false,

@@ -303,8 +303,11 @@ export class Pool {
 
   #closeUnused(node: KnownNode, connection: Connection): void {
     if (node.graceChecks > 0) node.graceChecks -= 1;
-    else if (this.#urgentCalls.size === 0 && this.#nodes.usable().length > 1) {
-      connection.terminate(UNUSED);
+    else if (this.#urgentCalls.size === 0) {
+      const usable = this.#nodes.usable();
+      // A slow call may soon need another node.
+      if (usable.length > 1 && !usable.some(({ hasSlowCall }) => hasSlowCall))
+        connection.terminate(UNUSED);
     }
   }
 
@@ -364,6 +367,8 @@ export class Pool {
     if (wasReady && !node.isForeign) this.#featureLevel = this.featureLevel;
     node.connection = undefined;
     node.reason = reason;
+    if (wasReady) node.wasLost = reason !== UNUSED && !node.isForeign;
+    else if (connection?.wasRejected === true) node.wasLost = false;
     if (this.#closed) return;
     if (connection !== undefined && reason !== UNUSED) this.#forgetAsLeader(node);
     if (node.sameAs !== undefined) return;
@@ -383,8 +388,9 @@ export class Pool {
     const delayMs = backoffMs * (0.5 + this.#transport.random() / 2);
     node.cancelRetry = this.#transport.timers.schedule(delayMs, () => {
       node.cancelRetry = undefined;
-      // A node that is full or has just restarted is spared the connections of the clients that do not need it.
-      if (!this.isConnected) this.#connect(node);
+      // A lost node will probably lead again when it returns. Any other is tried only if the client needs it.
+      if (node.wasLost) node.graceChecks = GRACE_CHECKS;
+      if (node.wasLost || !this.isConnected) this.#connect(node);
     });
     if (!this.isConnected) {
       // The failures of a standby may be long past, and must not make the verifier assume that the cluster is gone.

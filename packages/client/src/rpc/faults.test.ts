@@ -233,23 +233,20 @@ describe("connections", () => {
     cluster.jump(10_000);
     await cluster.advance(2_000);
     expect(requests.length).toBe(1);
-    expect(cluster.nodes.map(({ connections }) => connections)).toEqual([1, 0, 0]);
+    expect(cluster.nodes.map(({ connections }) => connections)).toEqual([1, 1, 1]);
     await cluster.advance(60_000);
     expect(await code).toBe("DEADLINE_EXCEEDED");
   });
 
-  test("the client reconnects to a restarted node only when it needs that node", async () => {
+  test("the client reconnects to a crashed node with backoff once it restarts", async () => {
     const { cluster, queue } = await start();
     node(cluster, 2).crash();
     await cluster.advance(60_000);
     expect(node(cluster, 2).connections).toBe(0);
     node(cluster, 2).restart();
     await cluster.advance(5_000);
-    expect(node(cluster, 2).connections).toBe(0);
-    cluster.elect(2);
-    await queue.send("x");
-    await cluster.settle();
     expect(node(cluster, 2).connections).toBe(1);
+    await queue.send("x");
   });
 
   test("when no node is reachable, the error gives the reason for each", async () => {
