@@ -282,7 +282,10 @@ export class Receipts {
   ): void {
     const receipts = entries.map(({ receipt }) => receipt);
     const call = receiptCall(action, this.#head(), receipts, () => entries);
-    call.persists = () => entries.some(hasActiveHolder);
+    // V8 allocates a function literal that is assigned to a property in the old generation, where it would keep the
+    // messages alive until a full collection.
+    const persists = (): boolean => entries.some(hasActiveHolder);
+    call.persists = persists;
     this.#rpc.call(call, options).then(
       ({ exceptions, sentMs }) => {
         done();
