@@ -41,6 +41,8 @@ const PING_POLLING_MS = 2_500;
 const POLLING_AFTER_CHECKS = 3;
 /** The connection is unused after this many checks without a call. */
 const UNUSED_AFTER_CHECKS = 3;
+/** A connection with this many calls between two checks is under load. A node can serve only a few hundred of those. */
+const LOADED_CALLS_MIN = 50;
 /** The connection is considered dead if a ping gets no response within this time. */
 const PONG_MS = 4_000;
 /** A process that was paused for this long, as a serverless function is, has often lost its connections. */
@@ -125,8 +127,9 @@ export class Connection {
   #idleChecks = 0;
   /** The id of the oldest call other than a long poll, at the last liveness check. */
   #oldestCall: number | undefined;
-  /** Whether such a call was in flight at both of the last two checks. */
-  hasSlowCall = false;
+  #checkedId = 1;
+  /** Whether such a call was in flight at both of the last two checks, or the connection was under load between them. */
+  needsStandby = false;
   /** Whether the node has answered the hello with an error, for example because it is full. */
   wasRejected = false;
   #pollingChecks = POLLING_AFTER_CHECKS;
@@ -422,7 +425,7 @@ export class Connection {
       return;
     }
     this.#recordTransfer(nowMs);
-    this.#recordOldestCall();
+    this.#recordCalls();
     if (nowMs - this.#lastCheckMs >= LONG_PAUSE_MS) {
       // Responses may be waiting to be read, so the connection is not closed at once. It has until the next check to
       // deliver a frame.
@@ -444,11 +447,13 @@ export class Connection {
     this.#scheduleCheck();
   }
 
-  #recordOldestCall(): void {
+  #recordCalls(): void {
     const previous = this.#oldestCall;
     this.#oldestCall = undefined;
     for (const [id, { isLongPoll }] of this.#calls) if (!isLongPoll) this.#oldestCall ??= id;
-    this.hasSlowCall = previous !== undefined && previous === this.#oldestCall;
+    const hasSlowCall = previous !== undefined && previous === this.#oldestCall;
+    this.needsStandby = hasSlowCall || this.#nextId - this.#checkedId >= LOADED_CALLS_MIN;
+    this.#checkedId = this.#nextId;
   }
 
   /** Counts bytes that completed no frame as a sign of life, because a pong may be queued behind a large frame. */

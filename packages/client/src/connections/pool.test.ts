@@ -154,3 +154,14 @@ test("a client whose leader is full uses another node, and retries the leader on
   await cluster.advance(60_000);
   expect(seen.attempts).toBe(attempts);
 });
+
+test("a client keeps its standby connections while it is under load", async () => {
+  const { cluster, queue, connections } = await connectToThree();
+  for (let sent = 0; sent < 600; sent++) {
+    await queue.send("x");
+    await cluster.advance(10);
+  }
+  expect(connections()).toEqual([1, 1, 1]);
+  await cluster.advance(5_000);
+  expect(connections()).toEqual([1, 0, 0]);
+});

@@ -305,8 +305,8 @@ export class Pool {
     if (node.graceChecks > 0) node.graceChecks -= 1;
     else if (this.#urgentCalls.size === 0) {
       const usable = this.#nodes.usable();
-      // A slow call may soon need another node.
-      if (usable.length > 1 && !usable.some(({ hasSlowCall }) => hasSlowCall))
+      // A slow call may soon need another node, and under load many calls would wait for a new handshake.
+      if (usable.length > 1 && !usable.some(({ needsStandby }) => needsStandby))
         connection.terminate(UNUSED);
     }
   }
