@@ -3,7 +3,7 @@
  * chunks that a checkpoint must rewrite, and removal of entries.
  */
 import { Prng } from "@kqueuey/base";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { type EntryLocation, EntryMap } from "./entry-map.ts";
 import { bodySegmentRef } from "./segment-ledger.ts";
 
@@ -34,6 +34,29 @@ describe("EntryMap", () => {
     expect(restored.ledger.allLiveBytes).toBe(1000);
     restored.releaseBodies(1, 3);
     expect(restored.ledger.allLiveBytes).toBe(250);
+  });
+
+  test("advancing the log over a billion indexes looks up only the chunks that exist", () => {
+    const map = new EntryMap(0);
+    for (const index of [7, 1e9, 1e9 + 1]) map.setLocation(index, location(1));
+    const spies = [vi.spyOn(Map.prototype, "get"), vi.spyOn(Map.prototype, "has")];
+    map.advanceLog(1e9);
+    const lookups = spies.reduce((sum, spy) => sum + spy.mock.calls.length, 0);
+    vi.restoreAllMocks();
+    expect(lookups).toBeLessThan(20);
+    expect(map.entries).toBe(1);
+  });
+
+  test("the chunks of a segment follow its entries through a move, and exclude distant chunks", () => {
+    const map = new EntryMap(1e6);
+    for (const chunk of [9, 2, 3, 700]) {
+      map.setLocation(chunk * 1024, location(1, chunk < 700 ? 1 : 2));
+      map.addBodies(chunk * 1024, 1);
+    }
+    expect(map.chunkNumbersOf(1)).toEqual([2, 3, 9]);
+    map.move(700 * 1024, 2, { bodies: 1, ...location(1, bodySegmentRef(1)) });
+    expect(map.chunkNumbersOf(2)).toEqual([]);
+    expect(map.chunkNumbersOf(bodySegmentRef(1))).toEqual([700]);
   });
 
   test("locate finds entries that were added with gaps and out of order", () => {

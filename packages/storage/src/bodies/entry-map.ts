@@ -203,9 +203,8 @@ export class EntryMap {
     const first = Math.floor((this.#logBase + 1) / CHUNK_ENTRIES);
     const last = Math.floor(index / CHUNK_ENTRIES);
     this.#logBase = index;
-    for (let number = first; number <= last; number++) {
-      const chunk = this.#chunks.get(number);
-      if (chunk === undefined) continue;
+    for (const number of this.#chunkNumbersBetween(first, last)) {
+      const chunk = must(this.#chunks.get(number), "a listed chunk");
       const { count, bytes } = chunk;
       chunk.removeRowsWithoutBodies(index - number * CHUNK_ENTRIES);
       this.#rowsRemoved(chunk, count - chunk.count, bytes);
@@ -301,7 +300,13 @@ export class EntryMap {
 
   /** Chunk numbers, ascending. */
   chunkNumbers(): number[] {
-    return [...this.#chunks.keys()].sort((a, b) => a - b);
+    return this.#chunkNumbersBetween(0, Number.POSITIVE_INFINITY);
+  }
+
+  /** The numbers of the chunks that may have entries with bodies in the segment, ascending. */
+  chunkNumbersOf(segment: SegmentRef): number[] {
+    const use = this.ledger.useOf(segment);
+    return use === undefined ? [] : this.#chunkNumbersBetween(use.firstChunk, use.lastChunk);
   }
 
   /** Yields the chunk's entries with bodies, ascending, including those that died since the checkpoint. */
@@ -314,6 +319,16 @@ export class EntryMap {
       const location = locationOf(chunk, row);
       yield { index, location, total: chunk.total(row), live: chunk.live(row) };
     }
+  }
+
+  /** Walks the range or the map, whichever is smaller, because a range can span the whole history of the log. */
+  #chunkNumbersBetween(first: number, last: number): number[] {
+    if (last - first < this.#chunks.size) {
+      const range = Array.from({ length: last - first + 1 }, (_, offset) => first + offset);
+      return range.filter((number) => this.#chunks.has(number));
+    }
+    const numbers = [...this.#chunks.keys()].filter((number) => number >= first && number <= last);
+    return numbers.sort((a, b) => a - b);
   }
 
   #chunkFor(index: number): MapChunk {
@@ -358,7 +373,7 @@ export class EntryMap {
     const total = chunk.total(row);
     if (total === 0) return;
     const share = Math.floor((chunk.length(row) * Math.min(chunk.live(row), total)) / total);
-    this.ledger.add(segmentOf(chunk, row), sign, sign * share);
+    this.ledger.add(segmentOf(chunk, row), sign, sign * share, chunk.number);
   }
 }
 

@@ -36,6 +36,9 @@ export interface SegmentUse {
   bodyEntries: number;
   /** Estimated live bytes: each entry's length times the fraction of its bodies that are live. */
   liveBytes: number;
+  /** The lowest and highest chunk of the entry map that has had an entry in the segment. */
+  firstChunk: number;
+  lastChunk: number;
 }
 
 /** Usage per segment. A segment that nothing references has no row. */
@@ -43,13 +46,15 @@ export class SegmentLedger {
   readonly #uses = new Map<SegmentRef, SegmentUse>();
   #allLiveBytes = 0;
 
-  /** Adjusts a segment's usage, creating or deleting its row as needed. */
-  add(ref: SegmentRef, bodyEntries: number, liveBytes: number): void {
+  /** Adjusts a segment's usage by an entry of the given chunk, creating or deleting its row as needed. */
+  add(ref: SegmentRef, bodyEntries: number, liveBytes: number, chunk: number): void {
     let use = this.#uses.get(ref);
     if (use === undefined) {
-      use = { bodyEntries: 0, liveBytes: 0 };
+      use = { bodyEntries: 0, liveBytes: 0, firstChunk: chunk, lastChunk: chunk };
       this.#uses.set(ref, use);
     }
+    if (chunk < use.firstChunk) use.firstChunk = chunk;
+    if (chunk > use.lastChunk) use.lastChunk = chunk;
     use.bodyEntries += bodyEntries;
     use.liveBytes += liveBytes;
     this.#allLiveBytes += liveBytes;
@@ -58,6 +63,10 @@ export class SegmentLedger {
       assert(use.liveBytes === 0, "a segment without entries has no live bytes");
       this.#uses.delete(ref);
     }
+  }
+
+  useOf(ref: SegmentRef): Readonly<SegmentUse> | undefined {
+    return this.#uses.get(ref);
   }
 
   bodyEntries(ref: SegmentRef): number {
