@@ -78,6 +78,13 @@ export class RepositoryLock {
     }
   }
 
+  /** Returns the time of the lock's last renewal according to the store's clock. */
+  async renewedAtMs(): Promise<number> {
+    const own = (await this.#store.list("running")).find(({ name }) => name === this.#name);
+    if (own === undefined) throw this.expiredError;
+    return own.changedAtMs;
+  }
+
   async #others(): Promise<readonly { readonly name: string; readonly isExpired: boolean }[]> {
     const files = await this.#store.list("running");
     const own = files.find(({ name }) => name === this.#name);

@@ -8,12 +8,13 @@
 import { randomBytes } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
 import { type BackupHead, BackupReader } from "./backup-file.ts";
-import type { BackupStore } from "./backup-store.ts";
+import type { BackupStore, StoredFile } from "./backup-store.ts";
 import { ChunkWriter } from "./chunk-writer.ts";
 import { Chunker } from "./chunker.ts";
 import type { BackupDamage } from "./damage-scan.ts";
 import { KnownParts } from "./known-parts.ts";
 import { QueueCounter } from "./queue-counter.ts";
+import { repack } from "./repack.ts";
 import {
   type BackupSummary,
   inconsistentStoreError,
@@ -25,6 +26,9 @@ import {
 } from "./repository-format.ts";
 import { RepositoryLock } from "./repository-lock.ts";
 import { newestOf } from "./repository-reader.ts";
+
+/** A backup references a partly used chunk file only if the file is younger than this. */
+const PARTIAL_REUSE_MS_MAX = 7 * 86_400_000;
 
 /** A backup stream and the id of the node that produces it. */
 export interface BackupSource {
@@ -67,6 +71,8 @@ interface RepositoryState {
   readonly node: number | undefined;
   /** The size of each chunk file, by digest. */
   readonly pieces: ReadonlyMap<string, number>;
+  /** The digests of the chunk files that are too old to be used in part, or whose date is in the future. */
+  readonly old: ReadonlySet<string>;
 }
 
 /** Takes a backup into the repository, which is initialised if it is empty. */
@@ -75,17 +81,18 @@ export async function backUpTo(store: BackupStore, plan: BackupPlan): Promise<Ba
   const lock = await RepositoryLock.acquire(store, "backup");
   try {
     await lock.waitForPrunes(plan.signal);
-    const before = await scanRepository(store, plan);
-    const { known, node } = before;
+    const before = await scanRepository(store, plan, await lock.renewedAtMs());
+    const { known, node, old } = before;
     const written = await plan.withSource(
       (stream) => writeChunks(store, { plan, known, stream }),
       node,
     );
-    const summary = summaryOf(written, before, plan.clusterId);
+    const recipe = await repack(store, written.recipe, { old, signal: plan.signal });
+    const summary = summaryOf({ ...written, recipe }, before, plan.clusterId);
     await lock.check();
     throwIfAborted(plan.signal);
-    await checkChunksListed(store, written.recipe);
-    await commit(store, lock, { summary, recipe: written.recipe });
+    await checkChunksListed(store, recipe);
+    await commit(store, lock, { summary, recipe });
     return summary;
   } finally {
     // If this fails, the lock expires by itself.
@@ -94,7 +101,7 @@ export async function backUpTo(store: BackupStore, plan: BackupPlan): Promise<Ba
 }
 
 async function checkChunksListed(store: BackupStore, recipe: Recipe): Promise<void> {
-  const sizes = await chunkSizes(store);
+  const sizes = sizesOf(await store.list("pieces"));
   const missing = recipe.pieces.find(({ digest, length }) => sizes.get(digest) !== length);
   if (missing === undefined) return;
   throw inconsistentStoreError(store, `pieces/${missing.digest} was not stored in full`);
@@ -177,8 +184,13 @@ function summaryOf(written: Written, before: RepositoryState, clusterId: string)
 async function scanRepository(
   store: BackupStore,
   { clusterId, identity = "" }: BackupPlan,
+  nowMs: number,
 ): Promise<RepositoryState> {
-  const pieces = await chunkSizes(store);
+  const files = await store.list("pieces");
+  const pieces = sizesOf(files);
+  const old = files.filter(
+    ({ changedAtMs }) => changedAtMs > nowMs || nowMs - changedAtMs >= PARTIAL_REUSE_MS_MAX,
+  );
   const known = new KnownParts();
   const own = (await readSummaries(store)).filter(
     ({ summary }) =>
@@ -187,11 +199,10 @@ async function scanRepository(
   const last = await newestOf(store, own);
   const recipe = last === undefined ? undefined : await readRecipe(store, last.id);
   if (recipe !== undefined) known.add(recipe, (chunk) => pieces.get(chunk.digest) === chunk.length);
-  return { known, node: last?.node, pieces };
+  return { known, node: last?.node, pieces, old: new Set(old.map(({ name }) => name)) };
 }
 
-async function chunkSizes(store: BackupStore): Promise<ReadonlyMap<string, number>> {
-  const files = await store.list("pieces");
+function sizesOf(files: readonly StoredFile[]): ReadonlyMap<string, number> {
   return new Map(files.map(({ name, bytes }) => [name, bytes]));
 }
 
