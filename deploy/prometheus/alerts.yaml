@@ -89,6 +89,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is running out of disk space ({{ $value | humanize1024 }}B free now or predicted in four hours)."
           description: Sends are rejected when no quorum has free space. Free disk space, or find out why the queues are not draining.
+      - alert: KQueueyErasureLate
+        expr: kqueuey_erasure_pending_seconds > 2 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has been due to erase ended messages for {{ $value | humanizeDuration }}."
+          description: Their bodies may stay on its disk for more than seven days. Free disk space, and run `kqueuey doctor`.
       - alert: KQueueySlowDisk
         expr: histogram_quantile(0.99, rate(kqueuey_log_sync_seconds_bucket[5m])) > 0.1
         for: 10m

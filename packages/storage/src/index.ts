@@ -55,6 +55,7 @@ export {
 export type { StoreDone, StoreFailure, StoreResult } from "./io/store-result.ts";
 export { newerFailure } from "./io/store-result.ts";
 export { type DiskRoom, diskShareOf, WAL_SEGMENTS } from "./node/disk-room.ts";
+export type { ErasureStats } from "./node/eraser.ts";
 export type { KnownMembers, MemberAddress } from "./node/members-file.ts";
 export {
   decodeNodeMeta,

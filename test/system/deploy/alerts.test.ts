@@ -52,6 +52,11 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     [{ ...LEADER, 'kqueuey_peer_up peer="3"': "1x5 0x25" }, FOLLOWER, GONE],
     ["KQueueyPeerDown"],
   ],
+  [
+    "a late erasure",
+    [{ ...LEADER, kqueuey_erasure_pending_seconds: "200000x30" }],
+    ["KQueueyErasureLate"],
+  ],
   ["an old backlog", [{ ...LEADER, ...OLD_MESSAGE, [AVAILABLE]: "1x30" }], ["KQueueyMessagesWait"]],
   ["an old message that is in flight", [{ ...LEADER, ...OLD_MESSAGE, [AVAILABLE]: "0x30" }], []],
   [

@@ -106,7 +106,7 @@ export class NodeTimers {
     deps.diskSpace.tick(nowMs);
     const { storage } = deps.startup;
     storage?.requireFormat(deps.replicas.get(METADATA_GROUP)?.machine.level ?? 1);
-    if (!isBrief) storage?.tick(nowMs);
+    if (!isBrief) storage?.tick(nowMs, wallMs);
     if (!isBrief) this.#followMetadata(nowMs);
     if (!isBrief) deps.replicas.memoryMonitor.tick(nowMs);
     deps.replicas.tick(nowMs, wallMs);

@@ -14,7 +14,7 @@ import type {
 import { incarnation, monotonic, wallTime } from "@kqueuey/base";
 import { LEVEL_MIN, PARTITIONED } from "@kqueuey/queue";
 import type { StepDownReason } from "@kqueuey/raft";
-import type { MemberAddress, ScrubStats } from "@kqueuey/storage";
+import type { ErasureStats, MemberAddress, ScrubStats } from "@kqueuey/storage";
 import type { EngineReply, Failure, RequestHandle, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
 import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
@@ -366,6 +366,10 @@ export class NodeEngine {
   /** The progress of the background scrub, once the data directory is open. */
   get scrub(): ScrubStats | undefined {
     return this.#startup.storage?.scrubStats();
+  }
+
+  get erasure(): ErasureStats | undefined {
+    return this.#startup.storage?.erasure;
   }
 
   /** True if the disk has no space to extend the WAL. */

@@ -6,6 +6,7 @@ import {
   bodyRecordCrc,
   bodyRecordLength,
   bodyRecordsOf,
+  countBodies,
   extractMessages,
   isIntactBodyRecord,
 } from "@kqueuey/queue";
@@ -18,6 +19,7 @@ export const BODY_FRAMING: BodyFraming = {
   verify: isIntactBodyRecord,
   statedCrc: bodyRecordCrc,
   records: bodyRecordsOf,
+  countBodies,
   rowBytes: BATCH_ROW_BYTES,
   batchOffset: batchRecordOffset,
   rowCount: batchRowCount,

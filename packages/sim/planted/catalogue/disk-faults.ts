@@ -99,7 +99,7 @@ export const DISK_FAULT_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "storage/src/checkpoint/checkpointer.ts",
-        find: "generation.meta === undefined || isRepair",
+        find: "generation.meta === undefined || generation.isRewriteDue",
         replace: "generation.meta === undefined",
       },
     ],

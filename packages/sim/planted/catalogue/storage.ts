@@ -129,9 +129,9 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         replace: "const covered = true;",
       },
       {
-        file: "storage/src/wal/wal-writer.ts",
-        find: "last > (this.#covered.get(group) ?? 0);",
-        replace: "last < 0;",
+        file: "storage/src/wal/segments.ts",
+        find: "last <= (covered.get(group) ?? 0)",
+        replace: "last >= 0",
       },
     ],
     caughtBy: ["run", "log-matching"],

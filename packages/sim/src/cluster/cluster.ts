@@ -423,6 +423,7 @@ export class SimCluster {
         ...(options.reserveBytes !== undefined && { reserveBytes: options.reserveBytes }),
         // Allow compaction immediately, so that it happens in short runs.
         sparseObservationMs: 0,
+        erasureIntervalMs: Number.POSITIVE_INFINITY,
         scrubDelayMs: options.scrub?.delayMs ?? Number.POSITIVE_INFINITY,
         scrubIntervalMs: options.scrub?.intervalMs ?? Number.POSITIVE_INFINITY,
       },

@@ -13,5 +13,6 @@ test("the default limits of a group's store match their documentation", () => {
     sparseObservationMs: 2_000,
     scrubDelayMs: 10_000,
     scrubIntervalMs: 86_400_000,
+    erasureIntervalMs: 259_200_000,
   });
 });

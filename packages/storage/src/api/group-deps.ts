@@ -41,6 +41,8 @@ export interface GroupStoreLimits {
   readonly scrubDelayMs: number;
   /** The pause between two passes of the scrub. Default one day. */
   readonly scrubIntervalMs: number;
+  /** The time between two passes of erasure. The default of three days leaves four for delays and the pass itself. */
+  readonly erasureIntervalMs: number;
 }
 
 const MIB = 1024 * 1024;
@@ -56,6 +58,7 @@ export const DEFAULT_LIMITS: GroupStoreLimits = {
   sparseObservationMs: 2_000,
   scrubDelayMs: 10_000,
   scrubIntervalMs: 86_400_000,
+  erasureIntervalMs: 3 * 86_400_000,
 };
 
 /** Dependencies of a group's store. */
@@ -75,6 +78,7 @@ export interface GroupDeps {
   readonly peers: RepairPeers | undefined;
   /** Called when this node starts or stops leading the group. */
   readonly leadingChanged?: () => void;
+  readonly snapshotInstalled?: () => void;
   /** Called for corruption that the store repairs from memory. */
   readonly rewriting?: (corruption: StoreFailure) => void;
   readonly failed: (failure: StoreFailure) => void;

@@ -41,6 +41,8 @@ export interface BodyFraming {
   statedCrc(bytes: Uint8Array, at: number): number;
   /** Returns the offsets of the records in an entry's data, ascending, or undefined if the data is malformed. */
   records(entry: Uint8Array): readonly number[] | undefined;
+  /** Counts the bodies in an intact entry. Returns undefined if it may hold other contents, such as a job's result. */
+  countBodies(entry: Uint8Array): number | undefined;
   /** Length of a row. */
   readonly rowBytes: number;
   /** Returns the offset of the batch record if a row starts at `at`, and undefined if a record starts there. */

@@ -306,15 +306,15 @@ describe("compaction", () => {
     expect(allIntact(harness, refs)).toBe(true);
   });
 
-  test("compaction scans eight map chunks per step and ends if the segment has no entries", () => {
+  test("compaction does not scan the map chunks of other segments", () => {
     const harness = new Harness();
     for (let at = 0; at < 80; at++) {
       harness.fixture.add(2, at * 200);
       harness.fixture.last += 1_023;
     }
     harness.compact(1);
-    // Ten steps of eight chunks, one step to find that none is left, and one to finish.
-    expect([harness.steps, harness.compactor.writing]).toEqual([12, undefined]);
+    // One step finds that no chunk is left, and one finishes.
+    expect([harness.steps, harness.compactor.writing]).toEqual([2, undefined]);
   });
 });
 

@@ -34,12 +34,20 @@ import type { SegmentSource } from "./segment-source.ts";
 
 /** Bytes read at a time; a larger entry is read alone. */
 const READ_BYTES = 256 * 1024;
+/** During erasure, a run also ends after this many bodies, because each may have to be extracted from its batch. */
+const EXPANDED_BODIES_MAX = 1_000;
 /** Entries separated by a larger gap are read separately. */
 const READ_GAP = 32 * 1024;
 /** Chunks of the entry map that are scanned in one step. */
 const CHUNKS_PER_STEP = 8;
 /** Bytes copied between two fsyncs. */
 const SYNC_BYTES = 4 * 1024 * 1024;
+
+/**
+ * The `kind` in the location of a block that holds nothing but the bodies that the entry map counts for it. No log entry
+ * has this kind. Snapshots, repairs and earlier releases write blocks of kind 0, which may hold anything.
+ */
+export const EXACT_BLOCK = 15;
 
 /** Dependencies of `Compactor`. */
 export interface CompactorDeps {
@@ -77,6 +85,7 @@ interface Move {
   /** CRC-32 of the whole block. */
   readonly crc: number;
   readonly bodies: number;
+  readonly kind: number;
   /** The source location, if it is intact and holds dead bodies that were not copied. */
   readonly previous: EntryLocation | undefined;
 }
@@ -106,6 +115,8 @@ interface Task {
 
 /** Compacts one segment at a time, in small steps that the caller drives with `pump`. */
 export class Compactor {
+  /** While this is set, no dead body is copied, even if the entry becomes larger without it. */
+  isErasing = false;
   readonly #deps: CompactorDeps;
   #task: Task | undefined;
   #target: Target | undefined;
@@ -140,7 +151,7 @@ export class Compactor {
     const { map, live } = this.#deps;
     this.#task = {
       segment,
-      chunks: map.chunkNumbers().reverse(),
+      chunks: map.chunkNumbersOf(segment).reverse(),
       entries: [],
       liveOffsets: new LiveOffsets(map, live),
       done,
@@ -272,7 +283,10 @@ export class Compactor {
     const run: BodyEntry[] = [];
     let start = 0;
     let end = 0;
+    let bodies = 0;
     for (const entry of task.entries) {
+      if (this.isErasing && bodies >= EXPANDED_BODIES_MAX) break;
+      bodies += entry.total;
       const { position, length } = entry.location;
       if (run.length > 0 && (position - end > READ_GAP || position + length - start > READ_BYTES)) {
         break;
@@ -298,14 +312,20 @@ export class Compactor {
     const offsets = [...new Set(io.offsets.get(entry.index))].sort((a, b) => a - b);
     const { index } = entry;
     const { crc32 } = this.#deps;
-    const { records, areAllLocal } = this.#extractRecords(entry, io.read, offsets);
+    const isAllLive = this.#countBodies(io.read) === offsets.length;
+    const mayCopyWhole = isAllLive || !this.isErasing;
+    const { records, areAllLocal } = this.#extractRecords(entry, io.read, offsets, mayCopyWhole);
+    let isExact = areAllLocal;
     let block = encodeBlock(index, records, crc32);
     // Small messages take more space as records than in their batch, and compaction must not make an entry larger.
-    if (io.read.isIntact && areAllLocal && io.read.verifiedBatches.size > 0) {
+    if (mayCopyWhole && io.read.isIntact && areAllLocal && io.read.verifiedBatches.size > 0) {
       const { bytes } = io.read;
       const isBlock = isBodySegment(entry.location.segment);
       const whole = isBlock ? [bytes] : encodeBlock(index, [{ offset: 0, bytes }], crc32);
-      if (lengthOf(whole) < lengthOf(block)) block = whole;
+      if (lengthOf(whole) < lengthOf(block)) {
+        block = whole;
+        isExact = isAllLive;
+      }
     }
     const target = must(this.#target, "a body segment is open");
     const position = target.appender.length + lengthOf(io.chunks);
@@ -316,7 +336,14 @@ export class Compactor {
     // An entry that is copied whole also counts as entirely live, so it is not copied again until more of it has died.
     const bodies = areAllLocal ? offsets.length : records.length;
     const previous = io.read.isIntact && bodies < entry.total ? entry.location : undefined;
-    this.#moves.push({ index, from: task.segment, position, length, crc, bodies, previous });
+    const kind = isExact ? EXACT_BLOCK : 0;
+    this.#moves.push({ index, from: task.segment, position, length, crc, bodies, kind, previous });
+  }
+
+  /** See `BodyFraming.countBodies`. The result is undefined unless the data is a whole and intact entry. */
+  #countBodies({ bytes, table, isIntact }: VerifiedRead): number | undefined {
+    if (!isIntact || (table !== undefined && table.ranges[0]?.offset !== 0)) return undefined;
+    return this.#deps.framing.countBodies(bytes.subarray(table?.tableBytes));
   }
 
   /**
@@ -328,6 +355,7 @@ export class Compactor {
     entry: BodyEntry,
     read: VerifiedRead,
     offsets: readonly number[],
+    mayCopyWhole: boolean,
   ): { readonly records: readonly OffsetRecord[]; readonly areAllLocal: boolean } {
     const records: OffsetRecord[] = [];
     const isRepaired = (offset: number): boolean =>
@@ -344,7 +372,7 @@ export class Compactor {
       if (bytes !== undefined) records.push({ offset, bytes });
       extractedBytes += bytes?.length ?? 0;
       const isWholeSmaller = read.verifiedBatches.size > 0 && extractedBytes > read.bytes.length;
-      if (hasAllRecords && areAllLocal && isWholeSmaller) break;
+      if (mayCopyWhole && hasAllRecords && areAllLocal && isWholeSmaller) break;
     }
     return { records, areAllLocal };
   }
@@ -448,8 +476,8 @@ export class Compactor {
       if (!readsPast(task.lastRead)) return;
       const number = must(this.#target, "a body segment is open").number;
       const segment = bodySegmentRef(number);
-      for (const { index, from, position, length, crc, bodies, previous } of this.#moves) {
-        const isMoved = map.move(index, from, { segment, position, length, kind: 0, crc, bodies });
+      for (const { index, from, previous, ...block } of this.#moves) {
+        const isMoved = map.move(index, from, { segment, ...block });
         if (isMoved && previous !== undefined) map.previous.note(index, previous);
       }
       source.holdUntil(task.segment, nextSequence());

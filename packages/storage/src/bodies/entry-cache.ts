@@ -119,3 +119,13 @@ export class EntryCache {
 function weightOf(entry: Entry): number {
   return ENTRY_BYTES + entry.data.length;
 }
+
+const FOLLOWER_CACHE_FRACTION = 1 / 32;
+
+/**
+ * Returns the cache size of a follower, which serves no bodies. The cache is kept small because cached entries survive
+ * into the garbage collector's old generation, where every 64 MiB would cause a full heap marking.
+ */
+export function followerCacheBytes(cacheBytesMax: number): number {
+  return cacheBytesMax * FOLLOWER_CACHE_FRACTION;
+}

@@ -121,8 +121,7 @@ export class Checkpointer {
   /** Starts a checkpoint of the current state of `source`. No other run may be in progress. */
   begin(source: CheckpointSource, meta: CheckpointMeta, done: StoreDone<CheckpointMeta>): void {
     const { generation } = this.#deps;
-    const isRepair = generation.corruption !== undefined;
-    const mode = generation.meta === undefined || isRepair ? "full" : "changed";
+    const mode = generation.meta === undefined || generation.isRewriteDue ? "full" : "changed";
     source.beginCheckpoint(mode);
     this.#deps.map.beginCheckpoint();
     if (mode === "full") this.#deps.map.markAllDirty();

@@ -27,6 +27,8 @@ export class Generation {
   mapUnits: UnitTable = new UnitTable();
   /** The index of the last corrupt entry that the scrub has found. A restart needs it until a checkpoint covers it. */
   lastCorruptEntry = 0;
+  /** Whether the next checkpoint must share no file with this one, because of corruption or for erasure. */
+  isRewriteDue = false;
   /** Called when the checkpoint is first found to be corrupt. */
   onCorruption: ((corruption: StoreFailure) => void) | undefined;
   #corruption: StoreFailure | undefined;
@@ -67,6 +69,7 @@ export class Generation {
   markCorrupt(corruption: StoreFailure): void {
     if (this.#corruption !== undefined) return;
     this.#corruption = corruption;
+    this.isRewriteDue = true;
     this.onCorruption?.(corruption);
   }
 
@@ -146,7 +149,10 @@ export class Generation {
     for (const number of this.#pageFiles.keys()) {
       if (!named.has(number)) this.#garbage.push(number);
     }
-    if (!files.some(({ number }) => this.#pageFiles.has(number))) this.#corruption = undefined;
+    if (!files.some(({ number }) => this.#pageFiles.has(number))) {
+      this.#corruption = undefined;
+      this.isRewriteDue = false;
+    }
     this.#pageFiles = named;
     this.#meta = manifest.meta;
     this.#sequence = manifest.sequence;

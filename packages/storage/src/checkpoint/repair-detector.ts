@@ -1,8 +1,8 @@
-/** Detects when a checkpoint is needed because a restart would otherwise read corrupt data. */
+/** Detects when a checkpoint is needed for erasure, or because a restart would otherwise read corrupt data. */
 import type { Wal } from "../wal/types.ts";
 import type { Generation } from "./generation.ts";
 
-/** Whether a checkpoint at `applied` would replace a corrupt one, or cover a corrupt entry or a retired WAL segment. */
+/** Whether a checkpoint at `applied` is due for a rewrite, or would cover a corrupt entry or a retired WAL segment. */
 export function needsRepairCheckpoint(
   generation: Generation,
   wal: Pick<Wal, "segments">,
@@ -10,8 +10,7 @@ export function needsRepairCheckpoint(
 ): boolean {
   const covered = generation.meta?.index ?? 0;
   const becomesCovered = (index = 0): boolean => index > covered && index <= applied;
-  if (generation.corruption !== undefined || becomesCovered(generation.lastCorruptEntry))
-    return true;
+  if (generation.isRewriteDue || becomesCovered(generation.lastCorruptEntry)) return true;
   return wal
     .segments()
     .some(

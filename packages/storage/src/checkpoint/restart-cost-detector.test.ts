@@ -19,6 +19,7 @@ function checkOf(...lasts: readonly number[]) {
       lastGroup: 1,
       isDetached: false,
       isRetired: false,
+      isCorrupt: false,
       lastIndexes: new Map([[GROUP, logIndex(last)]]),
     }),
   );

@@ -16,10 +16,11 @@ describe("SparseLogDetector", () => {
     lastGroup: 1,
     isDetached: false,
     isRetired: false,
+    isCorrupt: false,
     lastIndexes: new Map([[GROUP, logIndex(20)]]),
   };
   const state = { covered: 19, applied: 20 };
-  const few = { live: 449, isFull: false, covered: 19 };
+  const few = { live: 499, isFull: false, covered: 19 };
 
   /** Returns the detector's result at each time, for a WAL with one segment that has `live` live bytes. */
   function resultsAt(
@@ -49,7 +50,7 @@ describe("SparseLogDetector", () => {
     for (const last of [19, 21])
       expect(resultsAt({ lastIndexes: new Map([[GROUP, logIndex(last)]]) }, times)).toEqual(none);
     expect(resultsAt({ lastIndexes: new Map() }, times, { ...few, covered: 0 })).toEqual(none);
-    expect(resultsAt({}, times, { ...few, live: 450 })).toEqual(none);
+    expect(resultsAt({}, times, { ...few, live: 500 })).toEqual(none);
   });
 
   test("the five-second delay restarts when the segment stops being sparse", () => {

@@ -39,7 +39,7 @@ export class SparseLogDetector {
       const last = segment.lastIndexes.get(this.#group) ?? 0;
       const becomesCovered = segment.state === "sealed" && last > covered && last <= applied;
       // Less than half is live, so compaction will move the live bodies out.
-      return becomesCovered && (isSpaceLow || ledger.liveBytes(segment.id) * 2 < segment.dataBytes);
+      return becomesCovered && (isSpaceLow || ledger.liveBytes(segment.id) * 2 < segment.bytes);
     });
     if (!hasSparseSegment) {
       this.#sinceMs = undefined;

@@ -28,7 +28,7 @@ import type {
   ScrubbedFile,
 } from "../api/store-types.ts";
 import type { Compactor } from "../bodies/compactor.ts";
-import { EntryCache } from "../bodies/entry-cache.ts";
+import { EntryCache, followerCacheBytes } from "../bodies/entry-cache.ts";
 import { type SegmentRef, segmentNumber } from "../bodies/segment-ledger.ts";
 import { type LoadedGeneration, loadUnits } from "../checkpoint/load-generation.ts";
 import { needsRepairCheckpoint } from "../checkpoint/repair-detector.ts";
@@ -47,6 +47,7 @@ import {
   type IdleBodySegment,
 } from "./components.ts";
 import { writeCorruptionMarker } from "./corruption-reset.ts";
+import type { ErasureTarget } from "./group-erasure.ts";
 import type { OpenedGroup } from "./log-recovery.ts";
 
 /** Checkpoint bytes that each `tick` writes, so that a checkpoint progresses even without calls to `pump`. */
@@ -62,6 +63,8 @@ const MAINTENANCE_MS = 5_000;
 /** One group's store, plus the methods through which the node's storage drives it and reclaims segments. */
 export class GroupEngine implements GroupStore {
   readonly recovered: GroupRecovered;
+  /** Whether this node leads the group, and cannot reach one of its followers. */
+  isFollowerAway = false;
   readonly #deps: GroupDeps;
   readonly #cache: EntryCache;
   readonly #snapshotProvider: SnapshotProvider;
@@ -210,6 +213,7 @@ export class GroupEngine implements GroupStore {
   }
 
   isCheckpointWorthwhile(applied: LogIndex, isFollowerAway = false): boolean {
+    this.isFollowerAway = isFollowerAway;
     const { map, generation } = this.#components;
     const covered = generation.meta?.index ?? 0;
     if (needsRepairCheckpoint(generation, this.#deps.wal, applied)) return true;
@@ -401,6 +405,13 @@ export class GroupEngine implements GroupStore {
     return { failed, rewriteCurrent, disk: this.disk, fileLists, ...this.#components };
   }
 
+  erasureTarget(): ErasureTarget | undefined {
+    const [compactor, live] = [this.#compactor, this.#live];
+    if (compactor === undefined || live === undefined || this.#stopped) return undefined;
+    const compact = (ref: SegmentRef): boolean => this.compact(ref);
+    return { compactor, live, compact, disk: this.disk, ...this.#components };
+  }
+
   get isLeading(): boolean {
     return this.#isLeading;
   }
@@ -517,6 +528,7 @@ export class GroupEngine implements GroupStore {
     this.#bytesToCover = 0;
     this.#movedAtMs = undefined;
     this.#deps.wal.cover(this.group, index);
+    this.#deps.snapshotInstalled?.();
   }
 
   #dataBytes(after: number, upTo: number): number {
@@ -573,14 +585,4 @@ export class GroupEngine implements GroupStore {
       this.#deps.failed(failure),
     );
   }
-}
-
-const FOLLOWER_CACHE_FRACTION = 1 / 32;
-
-/**
- * Returns the cache size of a follower, which serves no bodies. The cache is kept small because cached entries survive
- * into the garbage collector's old generation, where every 64 MiB would cause a full heap marking.
- */
-function followerCacheBytes(cacheBytesMax: number): number {
-  return cacheBytesMax * FOLLOWER_CACHE_FRACTION;
 }

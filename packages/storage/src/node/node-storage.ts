@@ -2,7 +2,14 @@
  * The entry point to a node's storage: its identity, the WAL that all groups share, and each group's store. Opening it
  * validates that this node may use the data directory, and runs recovery.
  */
-import { assert, type GroupId, type MonotonicMs, must, type NodeId } from "@kqueuey/base";
+import {
+  assert,
+  type GroupId,
+  type MonotonicMs,
+  must,
+  type NodeId,
+  type WallTimeMs,
+} from "@kqueuey/base";
 import { DEFAULT_LIMITS, type GroupStoreLimits } from "../api/group-deps.ts";
 import type { GroupStore } from "../api/group-store.ts";
 import type { RepairPeers } from "../api/repair-peers.ts";
@@ -25,6 +32,7 @@ import { LOG_START } from "../wal/group-log.ts";
 import { openWal, quarantineWal } from "../wal/open.ts";
 import type { RecoveredGroup, Wal, WalConfig, WalFailure, WalStats } from "../wal/types.ts";
 import type { DiskRoom } from "./disk-room.ts";
+import { Eraser, type ErasureStats } from "./eraser.ts";
 import { GroupStores } from "./group-stores.ts";
 import type { KnownMembers, MemberAddress } from "./members-file.ts";
 import { MembersFileWriter } from "./members-file-writer.ts";
@@ -120,8 +128,9 @@ export interface NodeStorage {
   readonly confirmDueMs: number;
   walStats(): WalStats;
   scrubStats(): ScrubStats;
-  /** Drives all timers and background work. Call it every 10 to 50 ms. */
-  tick(nowMs: MonotonicMs): void;
+  readonly erasure: ErasureStats;
+  /** Drives all timers and background work. Call it every 10 to 50 ms. Offline tools omit `wallMs`, and erase nothing. */
+  tick(nowMs: MonotonicMs, wallMs?: WallTimeMs): void;
   /**
    * Finishes the accepted writes, then closes every file. Later requests fail with `closed`. After completion the
    * directory is no longer modified, and another process may open it.
@@ -319,8 +328,9 @@ function openGroups(opening: Opening, log: OpenedLog): void {
   const shared = { disk, crc32, digest, framing, limits, reserve, pacer, repairPeers, failed };
   let storage: OpenStorage | undefined;
   const rewriting = (corruption: StoreFailure): void => storage?.rewriting(corruption);
+  const snapshotInstalled = (): void => storage?.eraser.snapshotInstalled();
   const stores = new GroupStores(
-    { wal: log.wal, buffers, rewriting, ...shared },
+    { wal: log.wal, buffers, rewriting, snapshotInstalled, ...shared },
     opening.folders.dropped,
   );
   const next = (at: number): void => {
@@ -344,6 +354,7 @@ class OpenStorage implements NodeStorage {
   readonly corruption: StoreFailure | undefined;
   /** Counts and reports corruption that the node repairs from memory. */
   readonly rewriting: (corruption: StoreFailure) => void;
+  readonly eraser: Eraser;
   readonly #ports: Opening["ports"];
   readonly #wal: Wal;
   readonly #stores: GroupStores;
@@ -395,6 +406,12 @@ class OpenStorage implements NodeStorage {
     });
     this.#reclaimer = new Reclaimer(log.wal, engines, sparseObservationMs, this.#meter);
     const { ports, limits, config } = opening;
+    this.eraser = new Eraser({
+      wal: log.wal,
+      engines,
+      intervalMs: limits.erasureIntervalMs,
+      ...ports,
+    });
     this.rewriting = (corruption) => {
       this.#scrubber.foundCorruption();
       config.onRewrite?.(corruption);
@@ -475,7 +492,7 @@ class OpenStorage implements NodeStorage {
 
   get hasBackgroundWork(): boolean {
     for (const engine of this.#engines.values()) if (engine.hasBackgroundWork) return true;
-    return this.#scrubber.isRunning;
+    return this.#scrubber.isRunning || this.eraser.isRunning;
   }
 
   get confirmDueMs(): number {
@@ -494,7 +511,11 @@ class OpenStorage implements NodeStorage {
     return this.#scrubber.stats();
   }
 
-  tick(nowMs: MonotonicMs): void {
+  get erasure(): ErasureStats {
+    return { ...this.eraser.stats };
+  }
+
+  tick(nowMs: MonotonicMs, wallMs?: WallTimeMs): void {
     if (this.#lifecycle.isClosed) return;
     this.#pacer.tick(nowMs);
     this.#reserve.tick(nowMs);
@@ -502,6 +523,7 @@ class OpenStorage implements NodeStorage {
     this.#meter.tick(nowMs);
     for (const engine of this.#engines.values()) engine.tick(nowMs, this.room !== undefined);
     this.#stores.tick(nowMs);
+    if (wallMs !== undefined) this.eraser.tick(nowMs, wallMs, this.room !== undefined);
     this.#reclaimer.tick(nowMs);
     this.#scrubber.tick(nowMs);
     this.#updateMeta();

@@ -37,6 +37,7 @@ function setUp(observationMs: number) {
     lastGroup: 1,
     isDetached: false,
     isRetired: false,
+    isCorrupt: false,
     lastIndexes: new Map([[GROUP, logIndex(9)]]),
   };
   const group = {
@@ -122,6 +123,7 @@ describe("segments shared by several groups", () => {
         lastGroup: 1,
         isDetached: false,
         isRetired: false,
+        isCorrupt: false,
         lastIndexes: new Map([
           [GROUP, logIndex(id * 10)],
           [OTHER, logIndex(id * 10 + 1)],
@@ -180,9 +182,13 @@ describe("segments shared by several groups", () => {
   });
 
   test.each([
-    ["is compacted if less than half is live in total", { live: 250, otherLive: 249 }, ["a", "b"]],
+    [
+      "is compacted if less than half of its file is live",
+      { live: 256, otherLive: 255 },
+      ["a", "b"],
+    ],
     ["is compacted only by groups with bodies in it", { live: 100 }, ["a"]],
-    ["is kept if half is live", { live: 250, otherLive: 250 }, []],
+    ["is kept if half is live", { live: 256, otherLive: 256 }, []],
     ["is kept while a group cannot report its usage", { live: 1, isBusy: true }, []],
   ])("a shared segment %s", (_, uses, names) => {
     const { events } = shared(uses);

@@ -8,7 +8,8 @@
  * exception, a queue that is drained in order would have half of its bodies copied just before they are released.
  * While disk space is low, compaction-planner.ts decides instead.
  *
- * A retired segment has a corrupt header. It is not retained for followers, and is compacted however much is live.
+ * The padding of small writes counts as garbage. A retired segment is compacted however much is live, and one with a
+ * corrupt header is not retained for followers either.
  */
 import type { GroupId } from "@kqueuey/base";
 import type { GroupEngine } from "../group/group-engine.ts";
@@ -91,7 +92,7 @@ export class Reclaimer {
       else if (isLow) candidates.push(uses);
       else if (
         segment.isRetired ||
-        (uses.liveBytes * 2 < segment.dataBytes && this.#isStable(segment, uses.liveBytes, nowMs))
+        (uses.liveBytes * 2 < segment.bytes && this.#isStable(segment, uses.liveBytes, nowMs))
       )
         for (const group of uses.groups) group.compact(segment.id);
     }
@@ -112,7 +113,7 @@ export class Reclaimer {
    * segment and of all later segments that checkpoints cover.
    */
   #releaseFromLogs(segment: SegmentInfo, retainedBytes: number): boolean {
-    const cost = segment.isRetired ? Number.POSITIVE_INFINITY : retainedBytes;
+    const cost = segment.isCorrupt ? Number.POSITIVE_INFINITY : retainedBytes;
     let isReleasable = true;
     for (const [group, last] of segment.lastIndexes) {
       const engine = this.#groups.get(group);

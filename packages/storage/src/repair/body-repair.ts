@@ -86,6 +86,12 @@ export class BodyRepairer implements Repairer {
     return this.#writer.writing;
   }
 
+  /** Closes that segment. Returns false if a write is in flight. */
+  closeSegment(): boolean {
+    this.#writer.closeIfIdle();
+    return this.writing === undefined;
+  }
+
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     if (nowMs < this.#nextCheckMs) return;

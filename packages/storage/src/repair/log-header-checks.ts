@@ -23,7 +23,7 @@ export interface LogHeaderDeps extends Pick<FileCheckDeps, "rewriting"> {
 /** Checks the write groups that are durable now, in all segments that are not detached. */
 export function* logHeaderChecks(deps: LogHeaderDeps): Generator<FileCheck, void> {
   for (const segment of deps.wal.segments()) {
-    if (segment.isDetached || segment.isRetired || segment.lastGroup === 0) continue;
+    if (segment.isDetached || segment.isCorrupt || segment.lastGroup === 0) continue;
     const scan = new HeaderScan(deps, segment);
     while (!scan.isFinished && deps.wal.has(segment.id)) yield scan.check;
   }
@@ -57,7 +57,7 @@ class HeaderScan {
         this.isFinished = true;
         const where = `WAL segment ${id} at offset ${this.#position}`;
         this.#deps.rewriting(corruptionFailure(where, "the header or directory is corrupt"));
-        wal.retire(id);
+        wal.retire(id, "corruption");
       }
       done(length);
     });

@@ -89,7 +89,7 @@ export class Scrubber {
       const [lost] = source.retired;
       if (lost !== undefined) return `${source.path(lost)} is missing or truncated`;
     }
-    const segment = this.#deps.wal.segments().find((each) => each.isRetired && !each.isDetached);
+    const segment = this.#deps.wal.segments().find((each) => each.isCorrupt && !each.isDetached);
     return segment && `WAL segment ${segment.id} has a corrupt header or directory`;
   }
 

@@ -57,6 +57,11 @@ export const TOY_FRAMING: BodyFraming = {
     }
     return reader.ok ? records : undefined;
   },
+  countBodies: (entry) =>
+    TOY_FRAMING.records(entry)?.reduce(
+      (sum, at) => sum + Math.max(1, TOY_FRAMING.rowCount(entry, at)),
+      0,
+    ),
   rowBytes: ROW_BYTES,
   batchOffset: (entry, at) => {
     const reader = new ByteReader(entry.subarray(at));

@@ -27,6 +27,8 @@ const SLICES_PER_REQUEST_MAX = 16;
 const FILL_UNIT_BYTES = 4096;
 /** The space of a surrendered segment stays free for this many retry intervals, so that paused work can resume. */
 const SURRENDER_RETRIES = 2;
+/** A WAL is slow if its last segment was active for this long. */
+const SLOW_SEGMENT_MS = 600_000;
 
 /** A segment file that is being zero-filled. */
 interface Draft {
@@ -74,6 +76,10 @@ export class SegmentAllocator {
   #full = false;
   #nowMs = 0;
   #retryAtMs = 0;
+  #takenAtMs: number | undefined;
+  #isSlow = false;
+  /** The segments up to this id are deleted instead of recycled. */
+  #erasedUpTo = 0;
 
   /** `ready` ascends up to `lastId`, which is the highest id of any file, or 0 if there is none. */
   constructor(
@@ -119,6 +125,8 @@ export class SegmentAllocator {
   take(): ReadySegment | undefined {
     const segment = this.#ready.shift();
     this.#writtenBytes = 0;
+    this.#isSlow = this.#nowMs - (this.#takenAtMs ?? this.#nowMs) >= SLOW_SEGMENT_MS;
+    this.#takenAtMs = undefined;
     this.work();
     return segment;
   }
@@ -127,6 +135,16 @@ export class SegmentAllocator {
   recycle(segment: ReadySegment): void {
     this.#reclaimed.push(segment);
     this.work();
+  }
+
+  /** See `Wal.setErasing`. The running task may be renaming an old file to the next id. */
+  setErasing(isErasing: boolean): number {
+    // The last segments of a finished pass may still be waiting for their deletion.
+    const lastReclaimed = Math.max(0, ...this.#reclaimed.map(({ id }) => id));
+    this.#erasedUpTo = isErasing
+      ? this.#lastId + Number(this.#working)
+      : Math.min(this.#erasedUpTo, lastReclaimed);
+    return this.#erasedUpTo;
   }
 
   /**
@@ -146,6 +164,7 @@ export class SegmentAllocator {
   /** `writtenBytes` is the write position in the active segment. `isQuiet` is true if the WAL has been idle. */
   tick(nowMs: number, log: { readonly writtenBytes: number; readonly isQuiet: boolean }): void {
     this.#nowMs = nowMs;
+    this.#takenAtMs ??= nowMs;
     this.#writtenBytes = log.writtenBytes;
     this.#isQuiet = log.isQuiet;
     this.work();
@@ -186,11 +205,16 @@ export class SegmentAllocator {
     }
   }
 
-  /** The number of segments to keep ready. A WAL that has hardly been written needs little disk space. */
+  /**
+   * The number of segments to keep ready. A WAL that has hardly been written needs little disk space, and a slow one
+   * can wait for its previous segment to be recycled.
+   */
   get #wantedSegments(): number {
     const { aheadSegments, preallocateAfter, segmentBytes } = this.#config;
-    const isNew = this.#lastId <= 2 && this.#writtenBytes < preallocateAfter * segmentBytes;
-    return isNew ? 1 : aheadSegments;
+    if (this.#writtenBytes >= preallocateAfter * segmentBytes) return aheadSegments;
+    if (this.#lastId <= 2) return 1;
+    const waits = this.#isSlow && !this.#full;
+    return Math.max(1, aheadSegments - Number(waits));
   }
 
   #begin(task: () => void): void {
@@ -211,7 +235,8 @@ export class SegmentAllocator {
     this.#recycledBytes = segment.bytes;
     const kept = this.#config.aheadSegments + this.#config.spareSegments;
     const reuse = this.#ready.length < kept && segment.bytes === this.#config.segmentBytes;
-    if (reuse) this.#assignId(path, segment.bytes, () => this.#drop(path));
+    if (reuse && segment.id > this.#erasedUpTo)
+      this.#assignId(path, segment.bytes, () => this.#drop(path));
     else this.#drop(path);
   }
 

@@ -3,7 +3,7 @@
  * recovery maintain the same table, so the set of reclaimable segments is the same before and after a restart.
  */
 import { assert, type GroupId, type LogIndex, logIndex, must } from "@kqueuey/base";
-import type { SegmentId, SegmentInfo } from "./types.ts";
+import type { RetirementCause, SegmentId, SegmentInfo } from "./types.ts";
 
 /** The state of one segment. Only the table's owner modifies it. */
 export class Segment {
@@ -18,12 +18,18 @@ export class Segment {
   /** True once the segment is recorded as holding no part of any Raft log. */
   isDetached = false;
   isRetired = false;
+  isCorrupt = false;
   /** For each Raft group, the highest index in this segment that is still part of the group's log. */
   readonly lastIndexes: Map<GroupId, LogIndex> = new Map();
 
   constructor(id: SegmentId, bytes: number) {
     this.id = id;
     this.bytes = bytes;
+  }
+
+  retire(cause: RetirementCause): void {
+    this.isRetired = true;
+    this.isCorrupt ||= cause === "corruption";
   }
 
   info(): SegmentInfo {
@@ -36,6 +42,7 @@ export class Segment {
       lastGroup: this.lastGroup,
       isDetached: this.isDetached,
       isRetired: this.isRetired,
+      isCorrupt: this.isCorrupt,
       lastIndexes: new Map(this.lastIndexes),
     };
   }
@@ -77,6 +84,17 @@ export class SegmentTable {
 
   remove(id: SegmentId): void {
     assert(this.#segments.delete(id), "the segment is not in use");
+  }
+
+  /** Returns the sealed segments that have no entry above the index in `covered` for its group. */
+  coveredBy(covered: ReadonlyMap<GroupId, LogIndex>): SegmentId[] {
+    const ids: SegmentId[] = [];
+    for (const { id, state, lastIndexes } of this.#segments.values()) {
+      if (state !== "sealed") continue;
+      if ([...lastIndexes].every(([group, last]) => last <= (covered.get(group) ?? 0)))
+        ids.push(id);
+    }
+    return ids;
   }
 
   /** Records that the entries of `group` from `from` on were truncated. */

@@ -154,8 +154,10 @@ export interface SegmentInfo {
   readonly lastGroup: number;
   /** True once recovery skips the segment (see `Wal.detach`). */
   readonly isDetached: boolean;
-  /** True if recovery could not read the segment (see `Wal.retire`). */
+  /** See `Wal.retire`. */
   readonly isRetired: boolean;
+  /** True if recovery could not read the segment. */
+  readonly isCorrupt: boolean;
   /** For each Raft group, the highest index in this segment that is still part of the group's log. */
   readonly lastIndexes: ReadonlyMap<GroupId, LogIndex>;
 }
@@ -244,11 +246,14 @@ export interface Wal {
    * recorded this, recovery skips the segment, so durable checkpoints must have the locations of all its live bodies.
    */
   detach(segment: SegmentId): void;
+  /** Marks a segment to be detached, compacted and reclaimed. An active one is sealed as soon as another is ready. */
+  retire(segment: SegmentId, cause: RetirementCause): void;
+
   /**
-   * Marks a segment with a corrupt write group, which must be detached before the next restart. An active segment is
-   * sealed as soon as another one is ready.
+   * While erasing, the files that exist now are deleted when they are reclaimed, instead of being recycled. Returns the
+   * highest id that such a file can have.
    */
-  retire(segment: SegmentId): void;
+  setErasing(isErasing: boolean): number;
 
   /**
    * The point after which the group's log starts, initially (0, 0). Older entries may remain on disk because their
@@ -344,3 +349,6 @@ export type QuarantineWal = (
   config: Partial<WalConfig>,
   done: WalDone<undefined>,
 ) => void;
+
+/** A segment is retired because it has a corrupt write group, or because it may hold bodies that must be erased. */
+export type RetirementCause = "corruption" | "age";

@@ -34,6 +34,7 @@ import { buildDetaches, buildReclaims } from "./segment-release.ts";
 import { Segment, type SegmentTable, segmentPath } from "./segments.ts";
 import type {
   LogPoint,
+  RetirementCause,
   SegmentId,
   SegmentInfo,
   SegmentPosition,
@@ -234,14 +235,7 @@ export class WalWriter implements Wal {
   }
 
   coveredSegments(): readonly SegmentId[] {
-    const covered: SegmentId[] = [];
-    for (const segment of this.#segments.values()) {
-      if (segment.state !== "sealed") continue;
-      const uncovered = ([group, last]: readonly [GroupId, LogIndex]): boolean =>
-        last > (this.#covered.get(group) ?? 0);
-      if (!Array.from(segment.lastIndexes).some(uncovered)) covered.push(segment.id);
-    }
-    return covered;
+    return this.#segments.coveredBy(this.#covered);
   }
 
   reclaim(id: SegmentId): void {
@@ -259,8 +253,12 @@ export class WalWriter implements Wal {
     if (!segment.isDetached) this.#detaches.add(segment);
   }
 
-  retire(id: SegmentId): void {
-    this.#segments.get(id).isRetired = true;
+  retire(id: SegmentId, cause: RetirementCause): void {
+    this.#segments.get(id).retire(cause);
+  }
+
+  setErasing(isErasing: boolean): number {
+    return this.#allocator.setErasing(isErasing);
   }
 
   get #isSealDue(): boolean {

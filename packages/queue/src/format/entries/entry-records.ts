@@ -1,24 +1,51 @@
 /** Locates the body records within a log entry, so that storage can check each of them for corruption. */
 
 import { ByteReader } from "@kqueuey/base";
-import { fieldsOffset } from "../commands/command.ts";
+import { type CommandKind, fieldsOffset } from "../commands/command.ts";
+import { batchRowCount } from "../messages/batch-record.ts";
 import { BODY_RECORD_PREFIX_BYTES } from "../messages/body-record.ts";
 import { commandSpec } from "./command-spec.ts";
 import { validateCommand } from "./command-validation.ts";
 import { ENTRY_HEADER_BYTES, readEntryHeader } from "./entry.ts";
+
+/** The frequent commands that hold no contents of messages outside body records. */
+const PLAIN_COMMANDS: ReadonlySet<CommandKind> = new Set([
+  "send",
+  "sendBatch",
+  "receive",
+  "extend",
+  "release",
+  "tombstone",
+  "tombstoneRanges",
+]);
 
 /**
  * Returns the offsets of the entry's body records in ascending order, or undefined if the entry is malformed. The
  * contents of the records are not read, so corruption inside them does not affect the result.
  */
 export function bodyRecordsOf(entry: Uint8Array): readonly number[] | undefined {
+  return locateRecords(entry, undefined);
+}
+
+/** Counts the messages in an intact entry. Returns undefined if the entry may also hold results, excerpts or the like. */
+export function countBodies(entry: Uint8Array): number | undefined {
+  return locateRecords(entry, PLAIN_COMMANDS)?.reduce(
+    (sum, at) => sum + Math.max(1, batchRowCount(entry, at)),
+    0,
+  );
+}
+
+function locateRecords(
+  entry: Uint8Array,
+  allowed: ReadonlySet<CommandKind> | undefined,
+): readonly number[] | undefined {
   const header = readEntryHeader(entry);
   if (header === undefined) return undefined;
   const records: number[] = [];
   let at = ENTRY_HEADER_BYTES;
   for (let i = 0; i < header.commands; i++) {
     const command = validateCommand(entry, at);
-    if (!command.ok) return undefined;
+    if (!command.ok || allowed?.has(command.kind) === false) return undefined;
     const { bodies } = commandSpec(entry, at);
     if (bodies !== "none") {
       const fields = new ByteReader(entry, fieldsOffset(entry, at), at + command.length);

@@ -243,6 +243,14 @@ export const METRICS = {
     type: "counter",
     help: "Number of corrupt Raft log entries and files found, plus the failed reads of the scrub. What cannot be repaired counts again in each pass.",
   },
+  kqueuey_erasure_pending_seconds: {
+    type: "gauge",
+    help: "Time for which the erasure of ended messages from this node's files has been due or running, and 0 between its passes.",
+  },
+  kqueuey_erasure_rewritten_bytes_total: {
+    type: "counter",
+    help: "Estimated bytes of checkpoints and stored messages that erasure has copied to new files.",
+  },
   kqueuey_largest_stored_bytes: {
     type: "gauge",
     help: "Bytes of message bodies that each of the ten largest queues and topics holds on this node. Sizes are rounded up by at most an eighth, and a body that several copies share counts for each.",

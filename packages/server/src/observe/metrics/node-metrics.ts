@@ -80,7 +80,7 @@ export async function renderNodeMetrics(
   exposition.addHistogram("kqueuey_commit_seconds", sources.commitTimes);
   if (freeBytes !== undefined) exposition.add("kqueuey_disk_free_bytes", freeBytes);
   addDiskMetrics(exposition, sources.engine);
-  addScrubMetrics(exposition, sources.engine);
+  addMaintenanceMetrics(exposition, sources.engine);
   exposition.add("kqueuey_connections", sources.connections());
   const longestIteration = sources.longestIterationMs() / 1_000;
   exposition.add("kqueuey_loop_iteration_max_seconds", longestIteration);
@@ -172,11 +172,13 @@ function addReplicaMetrics(exposition: Exposition, replica: Replica): void {
   }
 }
 
-function addScrubMetrics(exposition: Exposition, { scrub }: NodeEngine): void {
-  if (scrub === undefined) return;
+function addMaintenanceMetrics(exposition: Exposition, { scrub, erasure }: NodeEngine): void {
+  if (scrub === undefined || erasure === undefined) return;
   exposition.add("kqueuey_scrub_progress_ratio", scrub.progress);
   exposition.add("kqueuey_scrub_passes_total", scrub.passes);
   exposition.add("kqueuey_scrub_corrupt_entries_total", scrub.corruptEntries);
+  exposition.add("kqueuey_erasure_pending_seconds", erasure.overdueMs / 1_000);
+  exposition.add("kqueuey_erasure_rewritten_bytes_total", erasure.rewrittenBytes);
 }
 
 function addProcessMetrics(exposition: Exposition, edges: EdgeUsage | undefined): void {
