@@ -38,3 +38,11 @@ export function fencingToken(value: number): FencingToken {
 
 /** The size of a move task id. */
 export const TASK_ID_BYTES = 16;
+
+/** The size of a *block*, which consists of the sequence numbers that differ only in their low 32 bits. */
+export const BLOCK: number = 2 ** 32;
+
+/** Returns the number of the block that contains a sequence number. */
+export function blockOf(value: number): number {
+  return Math.floor(value / BLOCK);
+}

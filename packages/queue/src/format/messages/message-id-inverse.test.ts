@@ -10,7 +10,7 @@ const id48 = fc.integer({ min: 1, max: 2 ** 48 - 1 });
 
 test("sequenceOfId recovers the sequence number from which an id was derived", () => {
   fc.assert(
-    fc.property(key, id48, fc.integer({ min: 1, max: 2 ** 34 }), (secret, queue, number) => {
+    fc.property(key, id48, id48, (secret, queue, number) => {
       const id = messageIdBytes(messageId(secret, queueId(queue), sequence(number)));
       const range = { queue: queueId(queue), end: number + 1 };
       expect(id && sequenceOfId(secret, id, range)).toBe(number);

@@ -7,7 +7,7 @@
  * both before and after its rounds. The known states on both sides leave one equation, `rotl(x + m, 16) + (rotl(x, 17)
  * ^ k) = c`, in which each bit of x follows from the bit below it.
  */
-import type { QueueId, Sequence } from "../ids.ts";
+import { blockOf, type QueueId, type Sequence } from "../ids.ts";
 import { messageIdKey } from "./cluster-secret.ts";
 import { MESSAGE_ID_BYTES, writeMessageId } from "./message-id.ts";
 
@@ -39,39 +39,33 @@ function hexValue(code: number): number {
 }
 
 /**
- * Returns the sequence number from `from` up to `end` (exclusive) that has this id in `queue`, or undefined if none
- * has. `from` must be a multiple of 2^32, and the cost grows with each block of 2^32 in the range. `key` is the key
- * that `messageId` used.
+ * Returns the sequence number that has this id in `queue`, or undefined if none has. It searches the numbers below
+ * `end` that are in the same block as `end - 1`. `key` is the key that `messageId` used.
  */
 export function sequenceOfId(
   key: Uint8Array,
   id: Uint8Array,
-  {
-    queue,
-    from = 0,
-    end,
-  }: { readonly queue: QueueId; readonly from?: number; readonly end: number },
+  { queue, end }: { readonly queue: QueueId; readonly end: number },
 ): Sequence | undefined {
   const before = initialLanes(key);
   absorb(before, queue);
   absorb(before, Math.floor(queue / HIGH));
   const candidate = new Uint8Array(MESSAGE_ID_BYTES);
   const { a, b, c, d } = wordsOf(id);
-  for (let high = from / HIGH; high * HIGH < end; high++) {
-    const lowBits = 32 - Math.clz32(Math.min(HIGH, end - high * HIGH) - 1);
-    // Try all values of the six bits that the UUID version and variant replaced.
-    for (let lost = 0; lost < 64; lost++) {
-      const after = { a, b, c, d };
-      after.b = (after.b & ~0xf000) | ((lost & 15) << 12);
-      after.c = (after.c & 0x3fff_ffff) | ((lost >>> 4) << 30);
-      unabsorb(after, END_WORD, 8);
-      unabsorb(after, high, 2);
-      for (const low of wordsBetween(before, after, lowBits)) {
-        const sequence = high * HIGH + low;
-        if (sequence === 0 || sequence >= end) continue;
-        writeMessageId(key, queue, { sequence, bytes: candidate, at: 0 });
-        if (candidate.every((byte, at) => byte === id[at])) return sequence as Sequence;
-      }
+  const high = blockOf(end - 1);
+  const lowBits = 32 - Math.clz32(end - 1 - high * HIGH);
+  // Try all values of the six bits that the UUID version and variant replaced.
+  for (let lost = 0; lost < 64; lost++) {
+    const after = { a, b, c, d };
+    after.b = (after.b & ~0xf000) | ((lost & 15) << 12);
+    after.c = (after.c & 0x3fff_ffff) | ((lost >>> 4) << 30);
+    unabsorb(after, END_WORD, 8);
+    unabsorb(after, high, 2);
+    for (const low of wordsBetween(before, after, lowBits)) {
+      const sequence = high * HIGH + low;
+      if (sequence === 0 || sequence >= end) continue;
+      writeMessageId(key, queue, { sequence, bytes: candidate, at: 0 });
+      if (candidate.every((byte, at) => byte === id[at])) return sequence as Sequence;
     }
   }
   return undefined;

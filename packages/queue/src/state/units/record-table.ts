@@ -93,6 +93,11 @@ export class RecordTable<Key extends string | number, Item extends TableRecord<K
     return this.#records.values();
   }
 
+  /** See {@link ShardedMap.keyBlocks}. */
+  keyBlocks(): number[] {
+    return this.#records.keyBlocks();
+  }
+
   /** Adds a record whose key is not in the table. */
   add(record: Item): void {
     let chunk = this.#chunks.at(-1);

@@ -4,6 +4,8 @@
  * hash of their own, and further entries are divided among shards. An unused map allocates no table.
  */
 
+import { BLOCK, blockOf } from "../../format/ids.ts";
+
 /** The maximum number of entries that are not in a shard. */
 export const UNSHARDED_MAX = 16_384;
 const SHARDS = 64;
@@ -14,6 +16,8 @@ export class ShardedMap<Key extends string | number, Value extends object | stri
   /** It exists only while it has entries. */
   #shards: (Map<Key, Value> | undefined)[] | undefined = undefined;
   #size = 0;
+  /** The number of integer keys in each block but the first, so that small keys need no counting. */
+  #blockSizes: Map<number, number> | undefined = undefined;
 
   get size(): number {
     return this.#size;
@@ -31,16 +35,33 @@ export class ShardedMap<Key extends string | number, Value extends object | stri
     const map = this.#mapFor(key);
     const before = map.size;
     map.set(key, value);
-    this.#size += map.size - before;
+    if (map.size > before) this.#count(key, 1);
   }
 
   delete(key: Key): void {
-    if (this.#first?.delete(key) || this.#shards?.[shardOf(key)]?.delete(key)) this.#size -= 1;
+    if (this.#first?.delete(key) || this.#shards?.[shardOf(key)]?.delete(key)) this.#count(key, -1);
     if (this.#size === this.#first?.size) this.#shards = undefined;
   }
 
   *values(): Iterable<Value> {
     for (const map of [this.#first, ...(this.#shards ?? [])]) yield* map?.values() ?? [];
+  }
+
+  /** Lists the blocks that contain a key, for a map whose keys are sequence numbers. Strings count as block 0. */
+  keyBlocks(): number[] {
+    const blocks = [...(this.#blockSizes?.keys() ?? [])];
+    const counted = [...(this.#blockSizes?.values() ?? [])].reduce((sum, size) => sum + size, 0);
+    return counted < this.#size ? [0, ...blocks] : blocks;
+  }
+
+  #count(key: Key, change: 1 | -1): void {
+    this.#size += change;
+    if (typeof key !== "number" || key < BLOCK) return;
+    this.#blockSizes ??= new Map();
+    const block = blockOf(key);
+    const size = (this.#blockSizes.get(block) ?? 0) + change;
+    if (size > 0) this.#blockSizes.set(block, size);
+    else this.#blockSizes.delete(block);
   }
 
   /** Returns the map that has the key, or else the one that is to get it. */

@@ -2,7 +2,7 @@
 
 import { type Restriction, restrictionOf } from "../../apply/limits/delivery-limits.ts";
 import { noisyTenants, priorityOf } from "../../apply/order/fair.ts";
-import type { QueueId, Sequence } from "../../format/ids.ts";
+import { BLOCK, type QueueId, type Sequence } from "../../format/ids.ts";
 import { FIFO_IN_FLIGHT_MAX } from "../../format/limits.ts";
 import { sequenceOfId } from "../../format/messages/message-id-inverse.ts";
 import { PRIORITIES } from "../../format/messages/message-options.ts";
@@ -18,6 +18,7 @@ import {
   observedFates,
 } from "../../state/statistics/fates.ts";
 import { includesId, type SequenceNear } from "../../state/statistics/id-ranges.ts";
+import { ownSequence } from "./own-sequence.ts";
 import { type MessageView, viewMessage } from "./peek-view.ts";
 
 /** The maximum number of messages that one scan visits, which takes a few milliseconds. */
@@ -29,11 +30,6 @@ const NEARBY_SCAN_MAX = 4_096;
  * queue from which messages were moved here.
  */
 const INVERSIONS_MAX = 500;
-/**
- * The number of sequence numbers that one `sequenceOfId` call covers. The search goes block by block because the
- * highest sequence number of a deleted queue is unknown.
- */
-const BLOCK: number = 2 ** 32;
 /** In a FIFO queue, counting the messages or groups ahead stops at this number. */
 const AHEAD_MAX = 10_000;
 /** The rank of a message that has the normal priority and is not noisy. Lower ranks are delivered first. */
@@ -108,17 +104,6 @@ export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainVi
   return { ...NOT_FOUND, message, deadLetterQueue: deadLetter.page.queue.id };
 }
 
-/** Returns the sequence number of the message if it was sent to this queue, rather than moved here. */
-export function ownSequence(
-  { secret }: Core,
-  queue: QueueState,
-  id: Uint8Array,
-): Sequence | undefined {
-  const first = queue.partition?.firstNumber ?? 0;
-  const range = { queue: queue.id, from: first - (first % BLOCK), end: queue.nextSequence };
-  return secret && sequenceOfId(secret, id, range);
-}
-
 /** Expiry can be ruled out only for a message whose whole life was observed and is still on record. */
 function explainGone(
   core: Core,
@@ -163,7 +148,7 @@ export function inverterOf({ secret }: Core, id: Uint8Array): SequenceNear {
     const known = blocks.get(origin) ?? new Map<number, Sequence | undefined>();
     if (!known.has(from) && inversions < INVERSIONS_MAX) {
       inversions += 1;
-      const range = { queue: origin as QueueId, from, end: from + BLOCK };
+      const range = { queue: origin as QueueId, end: from + BLOCK };
       blocks.set(origin, known.set(from, secret && sequenceOfId(secret, id, range)));
     }
     lastOrigin = origin;

@@ -7,7 +7,8 @@ import type { Core } from "../../state/core.ts";
 import { locate } from "../../state/message-location.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { ENDINGS } from "../../state/results/result-record.ts";
-import { findById, ownSequence } from "../messages/explain-view.ts";
+import { findById } from "../messages/explain-view.ts";
+import { ownSequence } from "../messages/own-sequence.ts";
 
 /** The states in which a lookup can find a message. */
 export const RESULT_STATUSES: readonly ["unknown", "waiting", "running", ...typeof ENDINGS] = [
