@@ -35,6 +35,18 @@ test("every live body appears in exactly one batch, grouped by queue", () => {
   expect(progress.at(-1)).toBe(1);
 });
 
+test("the scan of a long log skips the ranges without live bodies", () => {
+  const machine = machineWith([
+    [2 ** 33, queueId(1)],
+    [1, queueId(1)],
+  ]);
+  const progress: number[] = [];
+  const batches = [...bodyBatches(machine, logIndex(2 ** 34), (part) => progress.push(part))];
+  expect(batches.map(({ refs }) => refs[0]?.entry)).toEqual([1, 2 ** 33]);
+  expect(progress.length).toBe(3);
+  expect(progress.at(-1)).toBe(1);
+});
+
 test("a batch contains at most 256 bodies", () => {
   const bodies = Array.from({ length: 600 }, (): [number, QueueId] => [1, queueId(1)]);
   const batches = [...bodyBatches(machineWith(bodies), logIndex(1), () => undefined)];

@@ -21,7 +21,13 @@ export function* bodyBatches(
   last: LogIndex,
   progress: (part: number) => void,
 ): Generator<BodyBatch, void> {
-  for (let from = 0; from <= last; from += SCAN_ENTRIES) {
+  // Each range needs a pass over all pages, and an old log has millions of ranges without a live body.
+  const ranges = new Set([Math.floor(last / SCAN_ENTRIES)]);
+  machine.visitLiveBodies({ from: logIndex(0), upTo: last }, (entry) => {
+    ranges.add(Math.floor(entry / SCAN_ENTRIES));
+  });
+  for (const range of [...ranges].sort((a, b) => a - b)) {
+    const from = range * SCAN_ENTRIES;
     const upTo = logIndex(from + SCAN_ENTRIES - 1);
     yield* batchesOf(machine, { from: logIndex(from), upTo });
     progress(Math.min(1, upTo / last));
