@@ -12,6 +12,7 @@ test("the set of warnings is stable, because severities decide the exit code of 
     "certificate.ends",
     "clock.offset",
     "clock.set",
+    "counter.high",
     "declare.incomplete",
     "log.blocked",
     "messages.stuck",

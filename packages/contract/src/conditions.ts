@@ -86,6 +86,12 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
     summary: "rejects clients because it has reached its connection limit",
     advice: "raise connectionsMax, or find the client that opens too many connections",
   },
+  "counter.high": {
+    severity: "warning",
+    summary: "has a counter that is approaching its limit",
+    advice:
+      "plan to move the queues to a new cluster with kqueuey move; a restore keeps the counters",
+  },
   "declare.incomplete": {
     severity: "warning",
     summary: "cannot create an entry of its --declare file",

@@ -21,6 +21,7 @@ import type { Replacements } from "../members/replacements.ts";
 import type { ZoneRegistrar } from "../members/zones.ts";
 import { ClockMonitor } from "../observe/clock-monitor.ts";
 import { type Conditions, DISK_FULL } from "../observe/conditions.ts";
+import { checkCounters } from "../observe/counter-limits.ts";
 import { ExpiryLog } from "../observe/expiry-log.ts";
 import type { Logger } from "../observe/log.ts";
 import { findMessagesInTransit } from "../observe/messages-in-transit.ts";
@@ -125,6 +126,7 @@ export class NodeMonitor {
       queues: shortage?.queues,
     });
     this.#clocks.check(engine.replicas());
+    checkCounters(engine.replicas(), conditions);
     this.#checkMessages();
     this.#checkCopies();
     draining.check();

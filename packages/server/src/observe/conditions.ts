@@ -20,6 +20,7 @@ export const CONDITION_NAMES = [
   "clock.set",
   "clock.wrong",
   "connections.refused",
+  "counter.high",
   "declare.incomplete",
   "descriptors.short",
   "disk.full",
