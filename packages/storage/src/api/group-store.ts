@@ -35,7 +35,7 @@ export interface GroupStoreStats {
   readonly checkpointIndex: LogIndex;
   /** Bytes of entry data above the checkpoint, which a restart would have to replay. */
   readonly uncheckpointedBytes: number;
-  /** Number of entries in the entry map, and the memory that the map uses. */
+  /** Number of entries in the entry map, and the memory that the map uses for the live bodies. */
   readonly mapEntries: number;
   readonly mapBytes: number;
   readonly cacheBytes: number;

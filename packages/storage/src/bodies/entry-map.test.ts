@@ -59,6 +59,20 @@ describe("EntryMap", () => {
     expect(map.chunkNumbersOf(bodySegmentRef(1))).toEqual([700]);
   });
 
+  test("the memory of the backlog counts the entries and chunks that have live bodies", () => {
+    const map = new EntryMap(0);
+    for (let index = 1; index <= 3000; index++) map.setLocation(index, location(index));
+    const added = [1, 1, 2, 2000].map((index) => {
+      map.addBodies(index, 1);
+      return map.backlogBytes;
+    });
+    expect(added).toEqual([404, 404, 428, 832]);
+    map.advanceLog(3000);
+    expect(map.bytes).toBe(3 * 24);
+    for (const index of [1, 1, 2, 2000]) map.releaseBodies(index, 1);
+    expect(map.backlogBytes).toBe(0);
+  });
+
   test("locate finds entries that were added with gaps and out of order", () => {
     const map = new EntryMap(0);
     for (const index of [5, 6, 7, 3000, 9, 1023, 1024]) map.setLocation(index, location(index));
@@ -234,11 +248,11 @@ describe("EntryMap", () => {
     ]);
   });
 
-  test("a dense entry map uses under 24 bytes per entry", () => {
+  test("a dense entry map uses under 25 bytes per entry", () => {
     const map = new EntryMap(0);
     for (let index = 1024; index < 1024 * 21; index++) map.setLocation(index, location(index));
-    expect(map.bytes / map.entries).toBeLessThan(24);
-    expect(map.bytes / map.entries).toBeGreaterThanOrEqual(23);
+    expect(map.bytes / map.entries).toBeLessThan(25);
+    expect(map.bytes / map.entries).toBeGreaterThanOrEqual(24);
   });
 });
 

@@ -1,6 +1,6 @@
 /**
  * The entry map: an index from each Raft log entry to its location on disk and its number of live message bodies. It
- * uses about 23 bytes per entry. A body is live from when its entry is applied until the state machine releases it (for
+ * uses about 24 bytes per entry. A body is live from when its entry is applied until the state machine releases it (for
  * example when the message is acknowledged). After that the body is dead.
  *
  * Several messages can share one body, so `live` counts references and may exceed `total`, which counts bodies. The
@@ -16,7 +16,7 @@
  * that a durable checkpoint references therefore exists.
  */
 import { assert, must } from "@kqueuey/base";
-import { CHUNK_ENTRIES, type ChunkLocation, MapChunk } from "./map-chunk.ts";
+import { CHUNK_ENTRIES, type ChunkLocation, MapChunk, ROW_BYTES } from "./map-chunk.ts";
 import { PreviousLocations } from "./previous-locations.ts";
 import {
   bodySegmentRef,
@@ -25,6 +25,9 @@ import {
   type SegmentRef,
   segmentNumber,
 } from "./segment-ledger.ts";
+
+/** The memory of a chunk's objects in 64-bit V8, with its entries in the map and in the checkpoint's unit table. */
+const CHUNK_OVERHEAD_BYTES = 380;
 
 /** The location of an entry's data on disk. */
 export interface EntryLocation {
@@ -65,6 +68,7 @@ export class EntryMap {
   #entries = 0;
   #liveBodies = 0;
   #bytes = 0;
+  #backlogBytes = 0;
 
   /** Entries above `logBase` are in the log. */
   constructor(logBase: number) {
@@ -79,6 +83,10 @@ export class EntryMap {
   }
   get bytes(): number {
     return this.#bytes + this.#dead.length * 8;
+  }
+  /** The memory that live bodies keep in use. The rest of the map is bounded by the length of the log. */
+  get backlogBytes(): number {
+    return this.#backlogBytes;
   }
   get liveBodies(): number {
     return this.#liveBodies;
@@ -117,8 +125,7 @@ export class EntryMap {
     const { chunk, row } = this.#find(index);
     this.#account(chunk, row, -1);
     if (!areShared) chunk.setTotal(row, chunk.total(row) + count);
-    chunk.setLive(row, chunk.live(row) + count);
-    this.#liveBodies += count;
+    this.#setLive(chunk, row, chunk.live(row) + count);
     this.#account(chunk, row, 1);
     this.#dirty.add(chunk.number);
   }
@@ -129,8 +136,7 @@ export class EntryMap {
     const live = chunk.live(row) - count;
     assert(live >= 0, "an entry's live body count must not become negative");
     this.#account(chunk, row, -1);
-    chunk.setLive(row, live);
-    this.#liveBodies -= count;
+    this.#setLive(chunk, row, live);
     this.#account(chunk, row, 1);
     if (live === 0 && count > 0) this.#dead.push(index);
   }
@@ -146,8 +152,7 @@ export class EntryMap {
       chunk.setTotal(row, live);
       this.#dirty.add(chunk.number);
     }
-    this.#liveBodies += count;
-    chunk.setLive(row, live);
+    this.#setLive(chunk, row, live);
     this.#account(chunk, row, 1);
     return true;
   }
@@ -350,6 +355,16 @@ export class EntryMap {
     const row = chunk.find(index % CHUNK_ENTRIES);
     assert(row >= 0, "an entry with bodies is in the map");
     return { chunk, row };
+  }
+
+  #setLive(chunk: MapChunk, row: number, live: number): void {
+    const before = chunk.live(row);
+    chunk.setLive(row, live);
+    this.#liveBodies += live - before;
+    const entries = Math.sign(live) - Math.sign(before);
+    const chunks = Math.sign(chunk.liveEntries + entries) - Math.sign(chunk.liveEntries);
+    chunk.liveEntries += entries;
+    this.#backlogBytes += entries * ROW_BYTES + chunks * CHUNK_OVERHEAD_BYTES;
   }
 
   #remove(chunk: MapChunk, row: number): void {

@@ -17,20 +17,20 @@ function chunkOf(slots: readonly number[]): MapChunk {
 
 test("a chunk's memory use follows its number of rows", () => {
   const chunk = chunkOf(Array.from({ length: CHUNK_ENTRIES }, (_, slot) => slot));
-  expect(chunk.bytes).toBe(CHUNK_ENTRIES * 23);
+  expect(chunk.bytes).toBe(CHUNK_ENTRIES * 24);
   while (chunk.count > 100) chunk.remove(chunk.count >> 1);
-  expect(chunk.bytes).toBeLessThanOrEqual(400 * 23);
+  expect(chunk.bytes).toBeLessThanOrEqual(200 * 24);
   const left = Array.from({ length: 100 }, (_, row) => chunk.slot(row));
   expect(left.map((slot) => chunk.find(slot))).toEqual(left.map((_, row) => row));
   while (chunk.count > 0) chunk.remove(0);
-  expect(chunk.bytes).toBeLessThanOrEqual(64 * 23);
+  expect(chunk.bytes).toBe(0);
 });
 
-test("a chunk's memory doubles when it is full, and halves when less than a quarter is in use", () => {
+test("a chunk's memory doubles when it is full, and halves when half of it is in use", () => {
   const chunk = new MapChunk(5);
-  const capacities = new Map([[chunk.bytes / 23, chunk.count]]);
+  const capacities = new Map([[chunk.bytes / 24, chunk.count]]);
   const note = (): void => {
-    const capacity = chunk.bytes / 23;
+    const capacity = chunk.bytes / 24;
     if (!capacities.has(capacity)) capacities.set(capacity, chunk.count);
   };
   for (let slot = 0; slot < CHUNK_ENTRIES; slot++) {
@@ -50,10 +50,7 @@ test("a chunk's memory doubles when it is full, and halves when less than a quar
   }
   expect([...capacities]).toEqual([
     [1024, 1023],
-    [512, 255],
-    [256, 127],
-    [128, 63],
-    [64, 31],
+    ...[512, 256, 128, 64, 32, 16, 8, 4, 2, 1, 0].map((count) => [count, count]),
   ]);
 });
 

@@ -1,12 +1,24 @@
 /**
  * One chunk of the entry map (the index from Raft log entries to their disk locations), covering 1,024 consecutive log
- * indexes. The entries that are present are stored in ascending order in packed columns, 23 bytes per entry. Lookup is
- * direct in a dense chunk, and by binary search otherwise.
+ * indexes. The entries that are present are stored in ascending order as rows of six words. Lookup is direct in a
+ * dense chunk, and by binary search otherwise. One long-lived message can keep a chunk, and a typed array has about 200
+ * bytes of overhead, so all rows share one array that shrinks with them.
  */
 import { assert, ByteReader, ByteWriter } from "@kqueuey/base";
 
 /** Indexes a chunk covers. */
 export const CHUNK_ENTRIES = 1024;
+
+/** The words of a row. `SLOT` has the flags in its upper half, and `COUNTS` is live << 16 | total. */
+const SLOT = 0;
+const SEGMENT = 1;
+const POSITION = 2;
+const LENGTH = 3;
+const CRC = 4;
+const COUNTS = 5;
+const WORDS = 6;
+/** The memory of one entry. */
+export const ROW_BYTES: number = WORDS * Uint32Array.BYTES_PER_ELEMENT;
 
 const IN_BODY_SEGMENT = 1;
 const OMITTED = 2;
@@ -25,46 +37,34 @@ export interface ChunkLocation {
   readonly crc: number;
 }
 
-/** Columnar rows of one chunk. A slot is an entry's index modulo 1,024. */
+/** The rows of one chunk. A slot is an entry's index modulo 1,024. */
 export class MapChunk {
   /** The chunk covers `number * 1,024` and the 1,023 indexes after it. */
   readonly number: number;
-  #slots: Uint16Array;
-  #segments: Uint32Array;
-  #positions: Uint32Array;
-  #lengths: Uint32Array;
-  #crcs: Uint32Array;
-  #total: Uint16Array;
-  #live: Uint16Array;
-  #flags: Uint8Array;
+  /** The number of entries with live bodies, which the entry map maintains. */
+  liveEntries = 0;
+  #rows: Uint32Array;
   #count = 0;
 
   constructor(number: number, capacity = 16) {
     this.number = number;
-    this.#slots = new Uint16Array(capacity);
-    this.#segments = new Uint32Array(capacity);
-    this.#positions = new Uint32Array(capacity);
-    this.#lengths = new Uint32Array(capacity);
-    this.#crcs = new Uint32Array(capacity);
-    this.#total = new Uint16Array(capacity);
-    this.#live = new Uint16Array(capacity);
-    this.#flags = new Uint8Array(capacity);
+    this.#rows = new Uint32Array(capacity * WORDS);
   }
 
   get count(): number {
     return this.#count;
   }
 
-  /** The memory that the columns use, in bytes. */
+  /** The memory that the rows use, in bytes. */
   get bytes(): number {
-    return this.#slots.length * 23;
+    return this.#rows.byteLength;
   }
 
   /** The row of `slot`, or -1. */
   find(slot: number): number {
-    if (slot < this.#count && this.#slots[slot] === slot) return slot;
+    if (slot < this.#count && this.slot(slot) === slot) return slot;
     const row = this.lowerBound(slot);
-    return row < this.#count && this.#slots[row] === slot ? row : -1;
+    return row < this.#count && this.slot(row) === slot ? row : -1;
   }
 
   /** The first row whose slot is `slot` or more; `count` if there is none. */
@@ -73,7 +73,7 @@ export class MapChunk {
     let high = this.#count;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((this.#slots[middle] ?? 0) < slot) low = middle + 1;
+      if (this.slot(middle) < slot) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -82,84 +82,83 @@ export class MapChunk {
   /** Returns the row of `slot`, inserting an empty one if there is none. */
   insert(slot: number): number {
     const last = this.#count - 1;
-    if (last < 0 || (this.#slots[last] ?? 0) < slot) return this.#insertRow(this.#count, slot);
+    if (last < 0 || this.slot(last) < slot) return this.#insertRow(this.#count, slot);
     const row = this.lowerBound(slot);
-    return this.#slots[row] === slot ? row : this.#insertRow(row, slot);
+    return this.slot(row) === slot ? row : this.#insertRow(row, slot);
   }
 
   remove(row: number): void {
     assert(row >= 0 && row < this.#count, "entry map row is in range");
-    for (const column of this.#columns()) column.copyWithin(row, row + 1, this.#count);
+    this.#moveRows(row, row + 1, this.#count);
     this.#shrinkTo(this.#count - 1);
   }
 
   /** Removes the rows up to slot `last` that have no bodies. Each remaining row moves at most once. */
   removeRowsWithoutBodies(last: number): void {
     const end = this.lowerBound(last + 1);
-    const columns = this.#columns();
     let kept = 0;
     for (let row = 0; row < end; row++) {
-      if (this.#total[row] === 0) continue;
-      if (kept < row) for (const column of columns) column[kept] = column[row] ?? 0;
+      if (this.total(row) === 0) continue;
+      if (kept < row) this.#moveRows(kept, row, row + 1);
       kept += 1;
     }
-    for (const column of columns) column.copyWithin(kept, end, this.#count);
+    this.#moveRows(kept, end, this.#count);
     this.#shrinkTo(kept + this.#count - end);
   }
 
   setLocation(row: number, location: ChunkLocation): void {
     assert(location.length <= LENGTH_MASK, "entry length fits in 28 bits");
-    this.#segments[row] = location.segment;
-    this.#positions[row] = location.position;
-    this.#lengths[row] = (location.length | (location.kind << 28)) >>> 0;
-    this.#crcs[row] = location.crc;
-    const flags = (this.#flags[row] ?? 0) & ~IN_BODY_SEGMENT;
-    this.#flags[row] = flags | (location.inBodySegment ? IN_BODY_SEGMENT : 0);
+    const at = row * WORDS;
+    this.#rows[at + SEGMENT] = location.segment;
+    this.#rows[at + POSITION] = location.position;
+    this.#rows[at + LENGTH] = location.length | (location.kind << 28);
+    this.#rows[at + CRC] = location.crc;
+    this.#setFlag(row, IN_BODY_SEGMENT, location.inBodySegment);
   }
 
   slot(row: number): number {
-    return this.#slots[row] ?? 0;
+    return this.#word(row, SLOT) & 0xffff;
   }
   segment(row: number): number {
-    return this.#segments[row] ?? 0;
+    return this.#word(row, SEGMENT);
   }
   inBodySegment(row: number): boolean {
-    return ((this.#flags[row] ?? 0) & IN_BODY_SEGMENT) !== 0;
+    return ((this.#word(row, SLOT) >>> 16) & IN_BODY_SEGMENT) !== 0;
   }
   position(row: number): number {
-    return this.#positions[row] ?? 0;
+    return this.#word(row, POSITION);
   }
   length(row: number): number {
-    return (this.#lengths[row] ?? 0) & LENGTH_MASK;
+    return this.#word(row, LENGTH) & LENGTH_MASK;
   }
   kind(row: number): number {
-    return (this.#lengths[row] ?? 0) >>> 28;
+    return this.#word(row, LENGTH) >>> 28;
   }
   crc(row: number): number {
-    return this.#crcs[row] ?? 0;
+    return this.#word(row, CRC);
   }
   /** Total number of bodies in the entry. 0 for an entry that only the log needs. */
   total(row: number): number {
-    return this.#total[row] ?? 0;
+    return this.#word(row, COUNTS) & 0xffff;
   }
   setTotal(row: number, count: number): void {
     assert(count >= 0 && count <= 0xffff, "an entry has at most 65,535 bodies");
-    this.#total[row] = count;
+    this.#rows[row * WORDS + COUNTS] = (this.live(row) << 16) | count;
   }
   live(row: number): number {
-    return this.#live[row] ?? 0;
+    return this.#word(row, COUNTS) >>> 16;
   }
   setLive(row: number, count: number): void {
     assert(count >= 0 && count <= 0xffff, "an entry has at most 65,535 references to its bodies");
     assert(count === 0 || this.total(row) > 0, "only an entry with bodies has references");
-    this.#live[row] = count;
+    this.#rows[row * WORDS + COUNTS] = (count << 16) | this.total(row);
   }
   /** Whether all of the entry's bodies died before the checkpoint started, so that its manifest omits the entry. */
   isOmitted(row: number): boolean {
-    return ((this.#flags[row] ?? 0) & OMITTED) !== 0;
+    return ((this.#word(row, SLOT) >>> 16) & OMITTED) !== 0;
   }
   setOmitted(row: number, omitted: boolean): void {
-    this.#flags[row] = ((this.#flags[row] ?? 0) & ~OMITTED) | (omitted ? OMITTED : 0);
+    this.#setFlag(row, OMITTED, omitted);
   }
 
   /** Whether any row is marked as omitted. */
@@ -183,7 +182,7 @@ export class MapChunk {
       writer.u8(this.inBodySegment(row) ? IN_BODY_SEGMENT : 0);
       writer.u32(this.segment(row));
       writer.u32(this.position(row));
-      writer.u32(this.#lengths[row] ?? 0);
+      writer.u32(this.#word(row, LENGTH));
       writer.u32(this.crc(row));
       writer.u16(this.total(row));
     }
@@ -205,7 +204,7 @@ export class MapChunk {
       const inBodySegment = (reader.u8() & IN_BODY_SEGMENT) !== 0;
       if (slot <= previous || slot >= CHUNK_ENTRIES) return undefined;
       previous = slot;
-      chunk.#slots[row] = slot;
+      chunk.#rows[row * WORDS + SLOT] = slot;
       const segment = reader.u32();
       const position = reader.u32();
       const packed = reader.u32();
@@ -220,51 +219,37 @@ export class MapChunk {
 
   #insertRow(row: number, slot: number): number {
     assert(slot >= 0 && slot < CHUNK_ENTRIES, "entry map slot is in range");
-    const capacity = this.#slots.length;
-    if (this.#count === capacity) this.#resize(Math.min(CHUNK_ENTRIES, capacity * 2));
-    for (const column of this.#columns()) {
-      column.copyWithin(row + 1, row, this.#count);
-      column[row] = 0;
-    }
-    this.#slots[row] = slot;
+    if (this.#count * WORDS === this.#rows.length)
+      this.#resize(Math.min(CHUNK_ENTRIES, Math.max(1, this.#count * 2)));
+    if (row < this.#count) this.#moveRows(row + 1, row, this.#count);
+    this.#rows.fill(0, row * WORDS, (row + 1) * WORDS);
+    this.#rows[row * WORDS + SLOT] = slot;
     this.#count += 1;
     return row;
   }
 
-  /** Reduces the number of rows, and frees memory if less than a quarter of the capacity is used. */
-  #shrinkTo(count: number): void {
-    this.#count = count;
-    let capacity = this.#slots.length;
-    while (capacity > 64 && count * 4 < capacity) capacity >>>= 1;
-    if (capacity < this.#slots.length) this.#resize(capacity);
+  #word(row: number, word: number): number {
+    return this.#rows[row * WORDS + word] ?? 0;
   }
 
-  #columns(): readonly (Uint8Array | Uint16Array | Uint32Array)[] {
-    return [
-      this.#slots,
-      this.#segments,
-      this.#positions,
-      this.#lengths,
-      this.#crcs,
-      this.#total,
-      this.#live,
-      this.#flags,
-    ];
+  #setFlag(row: number, flag: number, isSet: boolean): void {
+    const word = this.#word(row, SLOT);
+    this.#rows[row * WORDS + SLOT] = isSet ? word | (flag << 16) : word & ~(flag << 16);
+  }
+
+  #moveRows(target: number, start: number, end: number): void {
+    this.#rows.copyWithin(target * WORDS, start * WORDS, end * WORDS);
+  }
+
+  /** Reduces the number of rows, and frees the unused capacity once it is half of the array. */
+  #shrinkTo(count: number): void {
+    this.#count = count;
+    if (2 * count * WORDS <= this.#rows.length) this.#resize(count);
   }
 
   #resize(capacity: number): void {
-    const count = this.#count;
-    const grow = <T extends Uint8Array | Uint16Array | Uint32Array>(from: T, to: T): T => {
-      to.set(from.subarray(0, count));
-      return to;
-    };
-    this.#slots = grow(this.#slots, new Uint16Array(capacity));
-    this.#segments = grow(this.#segments, new Uint32Array(capacity));
-    this.#positions = grow(this.#positions, new Uint32Array(capacity));
-    this.#lengths = grow(this.#lengths, new Uint32Array(capacity));
-    this.#crcs = grow(this.#crcs, new Uint32Array(capacity));
-    this.#total = grow(this.#total, new Uint16Array(capacity));
-    this.#live = grow(this.#live, new Uint16Array(capacity));
-    this.#flags = grow(this.#flags, new Uint8Array(capacity));
+    const rows = new Uint32Array(capacity * WORDS);
+    rows.set(this.#rows.subarray(0, this.#count * WORDS));
+    this.#rows = rows;
   }
 }

@@ -14,15 +14,15 @@ test("WAL segments and body segments with the same id have distinct references",
 test("SegmentLedger lists a segment only while it holds entries with bodies", () => {
   const ledger = new SegmentLedger();
   const uses = (): unknown => [1, 2].map((ref) => [ledger.bodyEntries(ref), ledger.liveBytes(ref)]);
-  ledger.add(1, 0, 0);
+  ledger.add(1, 0, 0, 0);
   expect([...ledger.refs()]).toEqual([]);
-  ledger.add(1, 1, 0);
-  ledger.add(1, 2, 70);
+  ledger.add(1, 1, 0, 0);
+  ledger.add(1, 2, 70, 0);
   expect(uses()).toEqual([
     [3, 70],
     [0, 0],
   ]);
   expect([...ledger.refs()]).toEqual([1]);
-  ledger.add(1, -3, -70);
+  ledger.add(1, -3, -70, 0);
   expect([...ledger.refs()]).toEqual([]);
 });

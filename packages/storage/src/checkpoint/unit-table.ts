@@ -51,7 +51,7 @@ export class UnitTable implements UnitRows {
     let row = this.#rows.get(key);
     if (row === undefined) {
       row = this.#count;
-      if (row === this.#keys.length) this.#grow();
+      if (row === this.#keys.length) this.#resize(row * 2);
       this.#count += 1;
       this.#rows.set(key, row);
       this.#keys[row] = key;
@@ -66,6 +66,7 @@ export class UnitTable implements UnitRows {
   delete(key: number): void {
     const row = this.#rows.get(key);
     if (row === undefined) return;
+    if (this.#keys.length > Math.max(64, this.#count * 4)) this.#resize(this.#keys.length / 2);
     const last = this.#count - 1;
     this.#rows.delete(key);
     this.#count = last;
@@ -121,21 +122,20 @@ export class UnitTable implements UnitRows {
     };
   }
 
-  #grow(): void {
-    const capacity = this.#keys.length * 2;
+  #resize(capacity: number): void {
     const keys = new Float64Array(capacity);
-    keys.set(this.#keys);
+    keys.set(this.#keys.subarray(0, capacity));
     this.#keys = keys;
-    this.#files = grown(this.#files, capacity);
-    this.#positions = grown(this.#positions, capacity);
-    this.#lengths = grown(this.#lengths, capacity);
-    this.#crcs = grown(this.#crcs, capacity);
+    this.#files = resized(this.#files, capacity);
+    this.#positions = resized(this.#positions, capacity);
+    this.#lengths = resized(this.#lengths, capacity);
+    this.#crcs = resized(this.#crcs, capacity);
   }
 }
 
-function grown(from: Uint32Array, capacity: number): Uint32Array<ArrayBuffer> {
+function resized(from: Uint32Array, capacity: number): Uint32Array<ArrayBuffer> {
   const to = new Uint32Array(capacity);
-  to.set(from);
+  to.set(from.subarray(0, capacity));
   return to;
 }
 

@@ -303,7 +303,7 @@ export class GroupEngine implements GroupStore {
       checkpointIndex: generation.meta?.index ?? logIndex(0),
       uncheckpointedBytes: this.#uncheckpointedBytes,
       mapEntries: map.entries,
-      mapBytes: map.bytes,
+      mapBytes: map.backlogBytes,
       cacheBytes: this.#cache.bytes + reader.cacheBytes,
       liveBodies: map.liveBodies,
       bodySegments: source.bodyCount,

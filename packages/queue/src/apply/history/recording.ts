@@ -48,7 +48,7 @@ export function recordReceiver(
   if (queue.history === undefined) return;
   const receiver = { worker, wallMs: core.wall };
   leased.forEachMessage((page, slot) => {
-    receiversOf(page)[slot] = receiver;
+    receiversOf(page)[page.row(slot)] = receiver;
   });
 }
 
@@ -75,7 +75,7 @@ export function recordFinished(
   writer.u8(FINISH_OUTCOMES.indexOf(outcome));
   writer.u48(page.receiveCount(slot) > 0 ? page.firstReceived(slot) : 0);
   writer.varint(hasAttempt ? (runMsOf(core, page, slot, outcome) ?? -1) + 1 : 0);
-  writer.varint(chunk.indexOf(hasAttempt ? (page.receivers?.[slot]?.worker ?? "") : ""));
+  writer.varint(chunk.indexOf(hasAttempt ? (page.receivers?.[page.row(slot)]?.worker ?? "") : ""));
   writer.text(page.failure(slot));
   writeJob(writer, page.job(slot));
   const envelope = envelopeOriginOf(page, slot);
@@ -163,7 +163,7 @@ function runMsOf(
     const endedAt = outcome === "done" ? core.now : Math.min(core.now, deadline);
     return Math.max(0, endedAt - (deadline - page.leaseMs(slot)));
   }
-  const startedMs = page.receivers?.[slot]?.wallMs;
+  const startedMs = page.receivers?.[page.row(slot)]?.wallMs;
   const failedMs = page.job(slot)?.attempts.at(-1)?.failedAtMs ?? -1;
   const endedMs = outcome === "done" ? core.wall : failedMs;
   return startedMs === undefined || endedMs < startedMs ? undefined : endedMs - startedMs;

@@ -91,6 +91,7 @@ export function detachJob(core: Core, page: QueuePage, slot: number): Located | 
   if (job.keepResultMs > 0)
     core.jobs.ended.push({ queueId: queue.id, sequence: firstSequenceOf(core, page, slot) });
   updateExpiryTimer(jobs, page);
+  if (page.rows !== undefined && page.jobs?.count === 0) page.jobs = undefined;
   if (job.slot === "") return undefined;
   if (page.originQueue(slot) === queue.id) jobs.positions.delete(page.originSequence(slot));
   const others = jobs.slots.get(job.slot)?.filter((each) => each !== page.firstSequence + slot);

@@ -69,7 +69,7 @@ export function grant(core: Core, page: QueuePage, slot: number, leaseMs: number
   page.setLease(slot, { token, leaseMs, firstReceived, count: before + 1 });
   core.chain.mix(page.firstSequence + slot);
   // The history may have been turned off, and the previous receiver would then be left in place.
-  if (page.receivers !== undefined) page.receivers[slot] = undefined;
+  if (page.receivers !== undefined) page.receivers[page.row(slot)] = undefined;
   if (queue.jobs !== undefined && page.group(slot) > 0) chargeGroup(core, queue, page.group(slot));
   if (leaseMs > 0) putLeased(core, page, slot, core.now + leaseMs);
   else page.setVisibleAt(slot, core.now);

@@ -42,6 +42,8 @@ export function packPage(page: Page): void {
   page.notifications = pick(page.notifications, NOTIFICATION_WORDS);
   page.chain = pick(page.chain, 1);
   page.tree = pick(page.tree, TREE_WORDS);
+  page.receivers &&= from.map((row, at) => (at === 0 ? undefined : page.receivers?.[row]));
+  if (page.jobs?.count === 0) page.jobs = undefined;
   page.rows = rows;
   // Repack only at a quarter of this size, so that all repackings together cost little more than the first.
   page.packAt = (from.length - 1) >>> 2;

@@ -14,24 +14,26 @@ export interface Receiver {
 }
 
 interface ReceiverPage {
-  readonly size: number;
+  readonly rowCount: number;
   readonly used: number;
   receivers: (Receiver | undefined)[] | undefined;
+  row(slot: number): number;
   /** It is 0 for a deleted message. */
   state(slot: number): number;
 }
 
 /** Returns the column of a page, and creates it if necessary. */
 export function receiversOf(page: ReceiverPage): (Receiver | undefined)[] {
-  page.receivers ??= new Array<Receiver | undefined>(page.size).fill(undefined);
+  page.receivers ??= new Array<Receiver | undefined>(page.rowCount).fill(undefined);
   return page.receivers;
 }
 
 /** Appends the column. It writes nothing if no live message has a receiver. */
 export function encodeReceivers(writer: ByteWriter, page: ReceiverPage): void {
   let last: Receiver | undefined;
-  for (const [slot, receiver] of page.receivers?.entries() ?? []) {
-    if (slot >= page.used || page.state(slot) === 0 || isSame(receiver, last)) continue;
+  for (let slot = 0; slot < page.used && page.receivers !== undefined; slot++) {
+    const receiver = page.receivers[page.row(slot)];
+    if (page.state(slot) === 0 || isSame(receiver, last)) continue;
     last = receiver;
     writer.u16(slot);
     writer.u8(Number(receiver !== undefined));
@@ -41,7 +43,7 @@ export function encodeReceivers(writer: ByteWriter, page: ReceiverPage): void {
   }
 }
 
-/** Reads the column from the rest of a page's unit. Invalid fields fail the reader. */
+/** Reads the column from the rest of a page's unit, before the page is packed. Invalid fields fail the reader. */
 export function decodeReceivers(reader: ByteReader, page: ReceiverPage): void {
   for (let least = 0; reader.remaining > 0; ) {
     const slot = reader.u16();

@@ -106,9 +106,9 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   chain: Uint32Array | undefined = undefined;
   /** Only in standard queues, from the first ready message with a group. */
   tree: Uint32Array | undefined = undefined;
-  /** The job records by slot, from the first message that has one. Packing does not shrink them. */
+  /** The job records by slot, from the first message that has one. A packed page drops them with the last one. */
   jobs: PageJobs | undefined = undefined;
-  /** Who last received each message, by slot. Only in queues that keep history. */
+  /** Who last received each message, by row. Only in queues that keep history. */
   receivers: (Receiver | undefined)[] | undefined = undefined;
   /** False if a later slot may have a body in an earlier entry. It may differ between replicas. */
   isInLogOrder = true;

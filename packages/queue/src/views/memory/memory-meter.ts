@@ -36,6 +36,7 @@ export class MemoryMeter {
   #unswept = 0;
   #steps = 0;
   #appliedIndex = 0;
+  #storageBytesPerMessage = 0;
 
   constructor(core: Core) {
     this.#core = core;
@@ -85,6 +86,17 @@ export class MemoryMeter {
     return isTopicName(this.#core.catalogue.byId(id)?.name ?? "");
   }
 
+  /**
+   * Sets the memory that the store uses to locate `bodies` live bodies. Log entries mix the bodies of several queues, so
+   * each message counts with the mean. A small change of the mean is ignored, because it would change every queue.
+   */
+  setStorageBytes(bytes: number, bodies: number): void {
+    const mean = Math.round(bytes / Math.max(1, bodies));
+    if (Math.abs(mean - this.#storageBytesPerMessage) <= mean / 16) return;
+    this.#storageBytesPerMessage = mean;
+    this.#unswept = this.#queues.size;
+  }
+
   /** Measures a bounded number of queues. */
   update(): this {
     const core = this.#core;
@@ -119,7 +131,7 @@ export class MemoryMeter {
   /** Returns true if the queue has changed since an earlier measurement. */
   #measure(id: QueueId): boolean {
     const before = this.#queues.get(id);
-    const after = new QueueMemory(this.#core, id);
+    const after = new QueueMemory(this.#core, id, this.#storageBytesPerMessage);
     this.#steps += 1 + Math.floor(after.definitions / DEFINITION_BYTES_PER_STEP);
     if (before !== undefined && isSame(before, after)) return false;
     if (before === undefined) this.#unswept += 1;

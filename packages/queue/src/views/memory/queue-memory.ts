@@ -10,7 +10,15 @@ import { catalogueBytes, queueDefinitionBytes } from "./definition-sizes.ts";
 /** The index of a queue with more pages is extrapolated from this many, which are evenly spaced. */
 const SAMPLED_PAGES = 64;
 /** The heap of a page with its entries in the page tables, and of each of its typed arrays. */
-const HEAP_BYTES = { page: 350, array: 250, outboxMessage: 16, receiveCount: 64 } as const;
+const HEAP_BYTES = {
+  page: 350,
+  array: 250,
+  outboxMessage: 16,
+  receiveCount: 64,
+  receiver: 80,
+} as const;
+/** The store needs at most this much for a message of a dense backlog, outside the heap. The rest is in objects. */
+const DENSE_STORAGE_BYTES = 24;
 
 /** Memory in bytes. The first three classes are disjoint, and the other values are parts of them. */
 export class MemoryUsage {
@@ -50,7 +58,7 @@ export class QueueMemory extends MemoryUsage {
   /** Undefined if `limitMemory` cannot reach the queue, because it is deleted or in another Raft group. */
   readonly isCapped: boolean | undefined;
 
-  constructor(core: Core, id: QueueId) {
+  constructor(core: Core, id: QueueId, storageBytesPerMessage = 0) {
     super();
     const queue = core.outboxOwner(id);
     this.queueId = id;
@@ -62,6 +70,8 @@ export class QueueMemory extends MemoryUsage {
     this.definitions = catalogueBytes(core, id);
     this.heap = this.total;
     if (queue === undefined) return;
+    this.backlog += queue.stored * storageBytesPerMessage;
+    this.heap += queue.stored * Math.max(0, storageBytesPerMessage - DENSE_STORAGE_BYTES);
     addObjects(this, queue);
     addIndex(this, queue);
     addRecords(this, core, queue);
@@ -99,6 +109,10 @@ function addIndex(usage: MemoryUsage, { pages, fifo, fair, topic, stored }: Queu
 function addPage(sum: { heap: number; buffers: number }, page: QueuePage): void {
   const { ready, lease, marks, origin, notifications, chain, tree, rows } = page;
   sum.heap += HEAP_BYTES.page + HEAP_BYTES.array + 8 * (page.receivers?.length ?? 0);
+  // The messages of one receive are usually neighbours, and share their receiver.
+  page.receivers?.forEach((receiver, row, all) => {
+    if (receiver !== undefined && receiver !== all[row + 1]) sum.heap += HEAP_BYTES.receiver;
+  });
   sum.buffers += page.baseBytes;
   for (const array of [ready, lease, marks, origin, notifications, chain, tree, rows]) {
     if (array === undefined) continue;
