@@ -180,3 +180,13 @@ test("a stopped node does not prevent erasure on the others, and catches up on i
   wait(1);
   expect(found("secret")).toEqual([]);
 });
+
+test("a purge frees the body segment that compaction has left open", async () => {
+  const { cluster, client, queue, wait, found } = await start();
+  for (let sent = 0; sent < 3; sent++) await queue.send("secret".repeat(100_000));
+  wait(4);
+  expect(found("secret")).toEqual([expect.stringContaining("bodies-")]);
+  await client.purgeQueue("q");
+  cluster.advance(20_000);
+  expect(found("secret")).toEqual([]);
+});

@@ -40,6 +40,8 @@ const EXPANDED_BODIES_MAX = 1_000;
 const READ_GAP = 32 * 1024;
 /** Chunks of the entry map that are scanned in one step. */
 const CHUNKS_PER_STEP = 8;
+/** How much larger than twice its live bodies the open body segment may be. */
+const TARGET_EXCESS_BYTES_MAX = 1024 * 1024;
 /** Bytes copied between two fsyncs. */
 const SYNC_BYTES = 4 * 1024 * 1024;
 
@@ -189,13 +191,13 @@ export class Compactor {
     this.#target = undefined;
   }
 
-  /**
-   * Closes the target body segment once nothing references it, even if it is not full, because an open target is never
-   * removed.
-   */
+  /** Closes a target that is unreferenced or mostly garbage, because an open one is neither removed nor compacted. */
   #closeUnusedTarget(): void {
     const { writing } = this;
-    if (writing !== undefined && this.#deps.map.ledger.bodyEntries(writing) === 0)
+    if (writing === undefined) return;
+    const { ledger } = this.#deps.map;
+    const excessBytes = (this.#target?.appender.length ?? 0) - 2 * ledger.liveBytes(writing);
+    if (ledger.bodyEntries(writing) === 0 || excessBytes > TARGET_EXCESS_BYTES_MAX)
       this.closeTarget();
   }
 

@@ -11,7 +11,7 @@
  * speed, so that a burst after a quiet period finds all segments ready.
  *
  * A partly filled draft is kept when a recycled segment is used first. Discarding the draft each time would increase
- * the WAL's disk writes by 25 %.
+ * the WAL's disk writes by 25 %. Only an idle WAL that has all its spares discards it.
  */
 import { assert } from "@kqueuey/base";
 import type { Disk, DiskError, DiskResult, FileHandle } from "../io/disk.ts";
@@ -198,6 +198,11 @@ export class SegmentAllocator {
       this.#begin(() => this.#recycle(reclaimed));
     } else if (this.#ready.length >= this.#wantedSegments) {
       this.#full = false;
+      const draft = this.#draft;
+      const hasAllSpares =
+        this.#ready.length >= this.#config.aheadSegments + this.#config.spareSegments;
+      if (draft !== undefined && this.#isQuiet && hasAllSpares)
+        this.#begin(() => this.#endDraft(draft));
     } else if (!this.#full || this.#draft !== undefined) {
       this.#begin(() => this.#resumeDraft());
     } else if (this.#nowMs >= this.#retryAtMs) {
