@@ -55,6 +55,7 @@ export {
 } from "./ids.ts";
 export type { NewerFormat } from "./newer-format.ts";
 export { describeNewer } from "./newer-format.ts";
+export { NODE_CAPS } from "./node-caps.ts";
 export { PartialSort } from "./partial-sort.ts";
 export type { Clock, Crc32 } from "./ports.ts";
 export type { Random } from "./prng.ts";

@@ -1,6 +1,6 @@
 /** A map with a maximum size. When it is full, the entry that was least recently set is evicted. */
 export class RecentMap<K, V> {
-  readonly #entriesMax: number;
+  readonly #isFull: (size: number) => boolean;
   readonly #entries = new Map<K, V>();
   /**
    * An iterator positioned before the oldest entry. It is reused because a new iterator would rescan all deleted
@@ -10,8 +10,9 @@ export class RecentMap<K, V> {
   /** Number of existing entries that were set again since `#oldest` last advanced. */
   #renewed = 0;
 
-  constructor(entriesMax: number) {
-    this.#entriesMax = entriesMax;
+  /** `cap` is the maximum number of entries, or a function that returns whether a size has reached it. */
+  constructor(cap: number | ((size: number) => boolean)) {
+    this.#isFull = typeof cap === "number" ? (size) => size >= cap : cap;
   }
 
   get(key: K): V | undefined {
@@ -26,8 +27,8 @@ export class RecentMap<K, V> {
   set(key: K, value: V): void {
     if (this.#entries.delete(key)) this.#renewed += 1;
     this.#entries.set(key, value);
-    if (this.#entries.size <= this.#entriesMax) {
-      if (this.#renewed > this.#entriesMax) this.#resetIterator();
+    if (!this.#isFull(this.#entries.size - 1)) {
+      if (this.#renewed > this.#entries.size) this.#resetIterator();
       return;
     }
     this.#renewed = 0;

@@ -2,7 +2,7 @@
  * Creates the client: wires the connection pool, the RPC layer and the queue handles together, and closes them in
  * order.
  */
-import { authorizationOf, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
+import { authorizationOf, CLIENT_CAPS, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
 import { Admin } from "./admin/admin.ts";
 import {
   BASIC_ATTRIBUTE_NAMES,
@@ -145,9 +145,6 @@ const START_MOVE_TASK: RulesOf<StartMoveTaskOptions> = {
   deadLetters: oneOf(true, false),
 };
 
-/** The maximum number of cached queues, and of cached topics. Beyond it, each handle has its own state. */
-const QUEUES_MAX = 10_000;
-
 /**
  * Creates a {@link ClusterClient} for the cluster that the environment names, as the `kqueuey` command does:
  * `KQUEUEY_ENDPOINT` with `KQUEUEY_ACCESS_KEY`, or else the saved context `KQUEUEY_CONTEXT`. Throws `INVALID_ARGUMENT`
@@ -282,7 +279,7 @@ class PooledClient implements ClusterClient, MoveCalls {
     if (known !== undefined) return known;
     const checked = checkQueueName(name);
     const queue = new ClientQueue(checked, this.#rpc, this.#ids, this.#queueDeps);
-    if (this.#queues.size < QUEUES_MAX) this.#queues.set(name, queue);
+    if (!CLIENT_CAPS.handles(this.#queues.size)) this.#queues.set(name, queue);
     return queue;
   }
 
@@ -484,7 +481,7 @@ class PooledClient implements ClusterClient, MoveCalls {
       tracing,
       readPartitions: () => this.#topicAdmin.partitionsOf(name),
     });
-    if (this.#publishers.size < QUEUES_MAX) this.#publishers.set(name, publisher);
+    if (!CLIENT_CAPS.handles(this.#publishers.size)) this.#publishers.set(name, publisher);
     return publisher;
   }
 

@@ -62,6 +62,7 @@ export {
 } from "./batch-key.ts";
 export type { Brand } from "./brand.ts";
 export { type CallClass, CONNECTION_HEADROOM, callClassOf } from "./call-class.ts";
+export { CLIENT_CAPS } from "./client-caps.ts";
 export type { ConditionInfo, ConditionSeverity } from "./conditions.ts";
 export { describeCondition, NODE_CONDITIONS } from "./conditions.ts";
 export { accessKeyFromText, contextsFileSegments, splitEndpoints } from "./connection-settings.ts";

@@ -2,10 +2,7 @@
  * The leaders of the partitions of queues, as far as responses have named them. A node names a partition's leader
  * whenever it had to forward a call there, so a wrong or missing entry costs one forwarded call.
  */
-import { type PartitionKey, routeOfRequestId } from "@kqueuey/contract";
-
-/** The maximum number of queues whose partitions are cached. A full cache is cleared. */
-const QUEUES_MAX = 10_000;
+import { CLIENT_CAPS, type PartitionKey, routeOfRequestId } from "@kqueuey/contract";
 
 interface Leaders {
   readonly count: number;
@@ -43,7 +40,7 @@ export class PartitionLeaders {
   setCount(queue: string, count: number): void {
     const leaders = this.#queues.get(queue);
     if (leaders?.count === count) return;
-    if (this.#queues.size >= QUEUES_MAX) this.#queues.clear();
+    if (CLIENT_CAPS.partitionLeaders(this.#queues.size)) this.#queues.clear();
     this.#queues.set(queue, { count, byIndex: new Map(), byGroup: leaders?.byGroup ?? new Map() });
   }
 

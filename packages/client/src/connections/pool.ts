@@ -11,7 +11,7 @@
  * network delays all nodes alike and therefore causes no failover, and the only reachable node keeps its connection.
  */
 
-import type { KQueueyError, PartitionKey } from "@kqueuey/contract";
+import { CLIENT_CAPS, type KQueueyError, type PartitionKey } from "@kqueuey/contract";
 import type { Transport } from "../api/transport.ts";
 import { ClusterVerifier } from "./cluster-verifier.ts";
 import { Connection } from "./connection.ts";
@@ -30,8 +30,6 @@ const RECONNECT_MAX_MS = 5_000;
  * length of the default visibility timeout, its backoff therefore stays short.
  */
 const URGENT_RECONNECT = { periodMs: 30_000, backoffMaxMs: 500 };
-/** The maximum number of queues whose leader is cached. A full cache is cleared. */
-const LEADERS_MAX = 10_000;
 /** A connection that was opened too late for one long poll must still be open for the next. Checks are 1 s apart. */
 const GRACE_CHECKS = 30;
 /** The reason for closing an unused connection. It is empty because the node has not failed. */
@@ -182,7 +180,7 @@ export class Pool {
     if (url === undefined) return;
     if (queue === "") this.#leader = url;
     else {
-      if (this.#leaderOfQueue.size >= LEADERS_MAX) this.#leaderOfQueue.clear();
+      if (CLIENT_CAPS.leaders(this.#leaderOfQueue.size)) this.#leaderOfQueue.clear();
       this.#leaderOfQueue.set(queue, url);
     }
   }

@@ -7,7 +7,7 @@
  * that is unavailable does not hold back the receipts of the others.
  */
 
-import { KQueueyError } from "@kqueuey/contract";
+import { CLIENT_CAPS, KQueueyError } from "@kqueuey/contract";
 import type { CallOptions, ReceiptOutcome } from "../api/types.ts";
 import { allSettledOrThrow } from "../async/all-settled.ts";
 import { Batcher, type BatcherConfig } from "../async/batcher.ts";
@@ -62,8 +62,6 @@ const BATCHES: BatcherConfig = {
   maxInFlight: IN_FLIGHT_MAX,
   maxPendingBytes: PENDING_BYTES_MAX,
 };
-/** The maximum number of Raft groups with batchers of their own. Further groups share those of group 0. */
-const GROUPS_MAX = 256;
 
 /** The batchers for the receipts of one Raft group. */
 interface GroupBatchers {
@@ -122,7 +120,10 @@ export class Receipts {
 
   #batchersOf(operation: ReceiptOperation): GroupBatchers {
     const group = groupOf(operation.receipt);
-    return this.#groups.get(group) ?? this.#addGroup(this.#groups.size < GROUPS_MAX ? group : 0);
+    return (
+      this.#groups.get(group) ??
+      this.#addGroup(CLIENT_CAPS.receiptBatchers(this.#groups.size) ? 0 : group)
+    );
   }
 
   #addGroup(group: number): GroupBatchers {

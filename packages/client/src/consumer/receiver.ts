@@ -3,6 +3,7 @@
  */
 import { hostname } from "node:os";
 import {
+  CLIENT_CAPS,
   decodeReceiveResponse,
   encodeReceiveRequest,
   type HotReceiveRequest,
@@ -23,8 +24,6 @@ import { SharedPolls } from "./shared-polls.ts";
 
 /** How much longer than its wait time a receive may take before it times out. */
 const TRANSIT_MS = 10_000;
-/** The maximum number of distinct visibility timeouts for which polls are shared. */
-const SHARED_TIMEOUTS_MAX = 16;
 /** Identifies this process in the history and the statistics of a queue. */
 const WORKER = `${hostname()}:${process.pid}`;
 
@@ -108,7 +107,7 @@ export class Receiver {
     let shared = this.#shared.get(key);
     if (shared === undefined) {
       // A program that keeps using new timeouts gains nothing from this cache.
-      if (this.#shared.size >= SHARED_TIMEOUTS_MAX) this.#shared.clear();
+      if (CLIENT_CAPS.sharedPolls(this.#shared.size)) this.#shared.clear();
       shared = new SharedPolls({
         timers: this.#context.timers,
         receive: (request, signal) =>

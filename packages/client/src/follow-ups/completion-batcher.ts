@@ -11,6 +11,7 @@
  */
 
 import {
+  CLIENT_CAPS,
   decodeCompleteBatchResponse,
   decodeCompleteResponse,
   encodeCompleteBatchRequest,
@@ -62,8 +63,6 @@ const BATCHES: BatcherConfig = {
 };
 /** Each entry, message and attribute adds this size, which keeps a batch below the limit on a request's fields. */
 const OVERHEAD_BYTES = 256;
-/** The maximum number of cached batchers. A full cache is cleared. */
-const BATCHERS_MAX = 256;
 /** How many entries of one queue are repeated at a time, so that a blocked queue leaves permits for other queues. */
 const REPEATS_MAX = 64;
 const OUTCOMES = ["effective", "gone", "stale"] as const;
@@ -141,7 +140,7 @@ export class CompletionBatcher {
     const key = `${entry.group} ${hasActiveHolder(entry)} ${targetsOf(entry)}`;
     let batcher = this.#batchers.get(key);
     if (batcher !== undefined) return batcher;
-    if (this.#batchers.size === BATCHERS_MAX) {
+    if (CLIENT_CAPS.completionBatchers(this.#batchers.size)) {
       this.flush();
       this.#batchers.clear();
     }

@@ -9,11 +9,9 @@
  *   overtakes another of its message group by taking a different path.
  */
 import { createHash } from "node:crypto";
+import { CLIENT_CAPS } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 import { Batcher, type BatcherConfig, type StartBatch } from "../async/batcher.ts";
-
-/** The maximum number of message groups whose route is cached. A full cache is cleared. */
-const ROUTES_MAX = 10_000;
 
 /** One partition among those that take new messages. */
 export interface PartitionChoice {
@@ -104,7 +102,7 @@ export class SendLanes<E> {
   #routeOf(groupId: string): number {
     let route = this.#routes.get(groupId);
     if (route === undefined) {
-      if (this.#routes.size >= ROUTES_MAX) this.#routes.clear();
+      if (CLIENT_CAPS.groupRoutes(this.#routes.size)) this.#routes.clear();
       route = createHash("sha256").update(groupId).digest().readUInt32LE(0);
       this.#routes.set(groupId, route);
     }

@@ -34,6 +34,7 @@ export const PROMISES = {
   "valid-calls": "a valid call succeeds or fails with a transient error",
   bystander: "a small, unrelated queue keeps working through every fault that is not its own",
   charges: "a producer that fills another queue is refused until that queue is within its share",
+  "full-caches": "a full cache changes no result, and a search that gives up says so",
   drains: "after the faults have ended, all queues drain and all workers stop",
 } as const;
 

@@ -23,6 +23,8 @@ export interface ClusterPlan
   readonly memoryBytes?: number;
   /** Whether a leader has only one send in flight, and refuses the others after a few milliseconds. */
   readonly hasLowCapacity?: boolean;
+  /** Replaces the caps of local caches and read-only searches, in the nodes and in the clients. */
+  readonly cacheCap?: number;
 }
 
 const MIB = 1_048_576;

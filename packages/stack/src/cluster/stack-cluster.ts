@@ -24,6 +24,7 @@ import { ClientNetwork } from "./client-network.ts";
 import { type ClusterPlan, PLAIN_CLUSTER } from "./cluster-plan.ts";
 import { FaultInjector } from "./fault-injector.ts";
 import type { Links } from "./links.ts";
+import { lowerCaps } from "./low-caps.ts";
 import { NodeServer, type NodeServerDeps, urlOf } from "./node-server.ts";
 import { runInVirtualTime } from "./scheduler.ts";
 import type { StackFault } from "./stack-fault.ts";
@@ -67,6 +68,8 @@ export class StackCluster {
   readonly sim: SimCluster;
   readonly links: Links;
   readonly urlOf = urlOf;
+  /** The features of the lowered caps that have been reached. */
+  readonly reachedCaps: Set<string> = new Set();
   readonly #plan: ClusterPlan;
   readonly #options: StackOptions;
   readonly #network: ClientNetwork;
@@ -143,7 +146,10 @@ export class StackCluster {
       if (this.#network.servers.size === 0) await this.#start();
       return body();
     };
-    return runInVirtualTime(this.sim.world, started, (error) => this.#reportError(error));
+    const { cacheCap } = this.#plan;
+    const restoreCaps = cacheCap === undefined ? undefined : lowerCaps(cacheCap, this.reachedCaps);
+    const onError = (error: unknown): void => this.#reportError(error);
+    return runInVirtualTime(this.sim.world, started, onError).finally(restoreCaps);
   }
 
   sleep(durationMs: number): Promise<void> {
@@ -228,7 +234,7 @@ export class StackCluster {
     this.log(`${VIOLATION_PREFIX}${violation.promise} (${violation.checker}): ${violation.what}`);
   }
 
-  /** Returns the report of the run so far. Its features are the kinds of the faults that took effect. */
+  /** Returns the report of the run so far. Its features are the faults that took effect and the reached caps. */
   result(): Omit<RunReport, "acknowledged" | "tombstones"> {
     const { sim } = this;
     const phases = [...this.#earlierFaults, this.#faults];
@@ -240,7 +246,7 @@ export class StackCluster {
         ...this.#nodeViolations(),
         ...this.#violations,
       ],
-      features: [...new Set(injected)],
+      features: [...new Set(injected), ...this.reachedCaps],
       faults: injected.length,
       virtualMs: this.nowMs,
       steps: sim.world.steps,

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Simulator } from "@kqueuey/sim/campaign";
 import { PLAIN_CLUSTER, simplerClusters } from "../cluster/cluster-plan.ts";
+import { CAP_FEATURES } from "../cluster/low-caps.ts";
 import { INCIDENTS, PLAIN_INCIDENT } from "../incidents/incident-plan.ts";
 import { FEATURES, PLAIN_WORKLOAD, type WorkloadPlan } from "../workload/workload-plan.ts";
 import {
@@ -9,6 +10,7 @@ import {
   type StackPlan,
   withBystander,
   withIncident,
+  withLowCaps,
   withRenewalThreads,
   withUniqueJobs,
 } from "./stack-plan.ts";
@@ -19,7 +21,9 @@ import { UNIQUE_FEATURES } from "./unique-jobs.ts";
 export const STACK_SIMULATOR: Simulator<StackPlan> = {
   parts: { cluster: "three nodes and the nemesis", edges: "edge processes on every node" },
   planOfSeed: (...draw) =>
-    withIncident(withRenewalThreads(withUniqueJobs(withBystander(planOfSeed(...draw))))),
+    withIncident(
+      withRenewalThreads(withUniqueJobs(withBystander(withLowCaps(planOfSeed(...draw))))),
+    ),
   sample: { ...PLAIN_CLUSTER, workload: PLAIN_WORKLOAD, faultyMs: 0 },
   execute: runStack,
   simplifications: [
@@ -28,6 +32,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     simplerNodes,
     simplerWorkloads,
     simplerUniqueJobs,
+    ({ cacheCap, ...plan }) => (cacheCap === undefined ? [] : [plan]),
   ],
   describeSize: ({ nodes, faults, workload: { workers, features } }) =>
     `${nodes} nodes, ${faults.length} faults, ${workers.length} workers, ${features.length} features`,
@@ -35,6 +40,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     ...FEATURES,
     ...UNIQUE_FEATURES,
     ...INCIDENTS,
+    ...CAP_FEATURES,
     ...["bystander", "memoryFlood", "diskFlood", "refusedSends"],
     "ownAcknowledgements",
     ...["singleHandlers", "batchHandlers", "sqsConsumers", "sqsSenders", "snsSenders"],

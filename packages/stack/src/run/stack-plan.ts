@@ -169,6 +169,12 @@ export function withIncident(
   return incident === undefined ? plan : { ...plan, incident };
 }
 
+/** Lowers the caps of caches and searches in a fifth of the seeds. These seeds have no shortage. */
+export function withLowCaps(plan: StackPlan): StackPlan {
+  if (plan.seed % 5 !== 1) return plan;
+  return { ...plan, cacheCap: stream(plan.seed, "cache cap").pick([2, 2, 3]) };
+}
+
 /** Adds a flood and the bystander to a plan, and makes the nodes small enough for the flood. */
 export function withFlood(plan: StackPlan, flood: FloodPlan): StackPlan {
   const segments = { walSegmentBytes: FLOOD_SEGMENT_BYTES, reserveBytes: FLOOD_SEGMENT_BYTES };

@@ -17,6 +17,7 @@ import { awsPortsOf } from "./aws-ports.ts";
 import { Bystander } from "./bystander.ts";
 import { runFlood } from "./flood.ts";
 import { LeaseTap } from "./lease-tap.ts";
+import { useManyQueues } from "./many-queues.ts";
 import type { ConnectionFault, PlannedFault, StackPlan } from "./stack-plan.ts";
 import { UniqueJobs } from "./unique-jobs.ts";
 
@@ -109,7 +110,8 @@ class StackRun {
     if (flood !== undefined) await runFlood(stack, flood, load.findings);
     await bystander?.stop();
     this.#tap.stopWatching();
-    const { incident } = this.#plan;
+    const { incident, cacheCap } = this.#plan;
+    if (cacheCap !== undefined) await useManyQueues(stack, load.findings);
     if (incident !== undefined) await runIncident(stack, incident, load.findings, seed);
   }
 

@@ -1,5 +1,6 @@
 /** Explains why a message is not being delivered. It finds the message from its id in a bounded number of steps. */
 
+import { NODE_CAPS } from "@kqueuey/base";
 import { type Restriction, restrictionOf } from "../../apply/limits/delivery-limits.ts";
 import { noisyTenants, priorityOf } from "../../apply/order/fair.ts";
 import { BLOCK, type QueueId, type Sequence } from "../../format/ids.ts";
@@ -25,11 +26,6 @@ import { type MessageView, viewMessage } from "./peek-view.ts";
 const SCAN_MAX = 1_000_000;
 /** The same for the scan that starts at the result of the previous search. */
 const NEARBY_SCAN_MAX = 4_096;
-/**
- * The maximum number of `sequenceOfId` calls per scan. One call is needed for each block of sequence numbers of each
- * queue from which messages were moved here.
- */
-const INVERSIONS_MAX = 500;
 /** In a FIFO queue, counting the messages or groups ahead stops at this number. */
 const AHEAD_MAX = 10_000;
 /** The rank of a message that has the normal priority and is not noisy. Lower ranks are delivered first. */
@@ -146,7 +142,7 @@ export function inverterOf({ secret }: Core, id: Uint8Array): SequenceNear {
     const from = Math.floor(near / BLOCK) * BLOCK;
     if (origin === lastOrigin && from === lastFrom) return lastResult;
     const known = blocks.get(origin) ?? new Map<number, Sequence | undefined>();
-    if (!known.has(from) && inversions < INVERSIONS_MAX) {
+    if (!known.has(from) && !NODE_CAPS.inversions(inversions)) {
       inversions += 1;
       const range = { queue: origin as QueueId, end: from + BLOCK };
       blocks.set(origin, known.set(from, secret && sequenceOfId(secret, id, range)));

@@ -3,6 +3,8 @@
  * new or revoked key takes effect as soon as the node applies the change. Secrets are stored encrypted; the encryption
  * key is called the sealing key (see host/sealing-key.ts).
  */
+
+import { NODE_CAPS } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../../broker/settings/cluster-settings.ts";
 import {
@@ -15,9 +17,6 @@ import { SealingKey } from "../../host/sealing-key.ts";
 import { Rights } from "../key-rights.ts";
 import { type KeyRecord, readKeyRecord } from "./key-record.ts";
 import { type KeySource, type LoadedKey, loadSecret } from "./loaded-key.ts";
-
-/** The size of the cache of decrypted keys. */
-const CACHE_MAX = 20_000;
 
 interface CacheEntry {
   /** The value of `changes` when this entry was last validated. */
@@ -94,7 +93,7 @@ export class ClusterKeys implements KeySource {
     }
     const record = readKeyRecord(text);
     const key = record && decryptRecord(id, record, sealingKeys);
-    if (this.#cache.size >= CACHE_MAX) this.#cache.clear();
+    if (NODE_CAPS.accessKeys(this.#cache.size)) this.#cache.clear();
     const found = { at, text, sealingKeys, key };
     this.#cache.set(id, found);
     return found;

@@ -5,7 +5,7 @@
  * repeats within its own batch.
  */
 
-import { assert, ByteWriter, RecentMap } from "@kqueuey/base";
+import { assert, ByteWriter, NODE_CAPS, RecentMap } from "@kqueuey/base";
 import type { LeaseReference, QueueId, RequestId, SentOutcome } from "@kqueuey/queue";
 import {
   encodeDiscardCopies,
@@ -39,8 +39,6 @@ export interface SendCall {
   readonly requestId: RequestId;
 }
 
-/** The number of queues for which a node remembers the highest sequence number that it has returned. */
-const QUEUES_MAX = 10_000;
 /** No message ever has this sequence number, so acknowledging it changes nothing. */
 export const NO_LEASE: LeaseReference = { sequence: sequence(ID_END - 1), token: fencingToken(1) };
 /** Distinguishes the request id of a call's marker from that of its messages without a key. */
@@ -49,7 +47,7 @@ const MARKER_CONTENT = 0x6b72616d;
 /** Collects what a node needs to tell duplicates from retries. */
 export class DuplicateDetector {
   readonly #calls: MessageCalls;
-  readonly #returned = new RecentMap<QueueId, number>(QUEUES_MAX);
+  readonly #returned = new RecentMap<QueueId, number>(NODE_CAPS.returnedSequences);
 
   constructor(calls: MessageCalls) {
     this.#calls = calls;

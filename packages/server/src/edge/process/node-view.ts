@@ -2,16 +2,13 @@
  * What an edge knows about its node: the state that the node publishes, and a cache of the queues that clients use. The
  * cache stands in for the local replica of group 0. Like any replica it may be stale, which message calls detect.
  */
-import { ByteReader, RecentMap } from "@kqueuey/base";
+import { ByteReader, NODE_CAPS, RecentMap } from "@kqueuey/base";
 import type { PartitionKey } from "@kqueuey/contract";
 import type { CatalogueEntry, QueueAttributes, QueueId } from "@kqueuey/queue";
 import { decodeReply } from "@kqueuey/replica";
 import { groupOfCall } from "../../api/rpc/leader-hint.ts";
 import type { LocalReplica } from "../../broker/calls/call-engine.ts";
 import type { NodeState, QueueRecord } from "../protocol.ts";
-
-/** The number of cached queues. */
-const QUEUES_MAX = 20_000;
 
 interface CachedQueue {
   readonly entry: CatalogueEntry | undefined;
@@ -23,9 +20,9 @@ export class NodeView {
   /** Serves the reads of message calls from the cache. */
   readonly catalogue: LocalReplica;
   readonly #lookUp: (name: string) => Promise<QueueRecord>;
-  readonly #byName = new RecentMap<string, CachedQueue>(QUEUES_MAX);
-  readonly #attributes = new RecentMap<QueueId, QueueAttributes | undefined>(QUEUES_MAX);
-  readonly #sources = new RecentMap<QueueId, CatalogueEntry | undefined>(QUEUES_MAX);
+  readonly #byName = new RecentMap<string, CachedQueue>(NODE_CAPS.edgeQueues);
+  readonly #attributes = new RecentMap<QueueId, QueueAttributes | undefined>(NODE_CAPS.edgeQueues);
+  readonly #sources = new RecentMap<QueueId, CatalogueEntry | undefined>(NODE_CAPS.edgeQueues);
   /** The lookups in progress, of which each call waits for at most one. */
   readonly #loading = new Map<string, Promise<void>>();
   #state: NodeState;
