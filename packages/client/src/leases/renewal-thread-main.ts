@@ -118,6 +118,9 @@ function post(url: string, body: string | Uint8Array, timeoutMs: number): Return
   const { protocol } = new URL(url);
   const request = protocol === "https:" ? httpsRequest : httpRequest;
   return new Promise((resolve, reject) => {
+    const signal = AbortSignal.timeout(timeoutMs);
+    const fail = (error: Error): void =>
+      reject(signal.aborted ? new Error(`the request timed out after ${timeoutMs} ms`) : error);
     const call = request(url, {
       method: "POST",
       agent: agents[protocol],
@@ -126,12 +129,12 @@ function post(url: string, body: string | Uint8Array, timeoutMs: number): Return
         "content-length": Buffer.byteLength(body),
         ...(authorization === undefined ? {} : { authorization }),
       },
-      signal: AbortSignal.timeout(timeoutMs),
+      signal,
     });
-    call.on("error", reject);
+    call.on("error", fail);
     call.on("response", (response) => {
       const chunks: Buffer[] = [];
-      response.on("error", reject);
+      response.on("error", fail);
       response.on("data", (chunk: Buffer) => chunks.push(chunk));
       response.on("end", () => {
         resolve({ status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() });
