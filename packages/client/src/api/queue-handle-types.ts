@@ -203,7 +203,8 @@ export interface ResultOptions extends CallOptions {
 /**
  * The status of a message. It is `waiting` or `running` while the message exists, and then `done`, `dead`
  * (dead-lettered), `cancelled` (or replaced in its slot) or `expired`. It is `unknown` if the message was purged, if it
- * has ended without `keepResultMs`, or if its result is no longer kept.
+ * has ended without `keepResultMs`, or if its result is no longer kept. An `unknown` with a `lastError` means that the
+ * search gave up, so the message may still exist.
  */
 export type JobStatus =
   | "waiting"

@@ -121,6 +121,8 @@ export class Results {
       if (status === "done") return result;
       keepsResult ||= hasJustJoined && status === "waiting";
       hasJustJoined = false;
+      if (status === "unknown" && result.lastError !== undefined)
+        throw new KQueueyError("LIMIT_REACHED", result.lastError, { details: { messageId } });
       // An unknown message whose result cannot have lapsed yet was purged.
       const mayHaveLapsed = !keepsResult || timers.nowMs() - (endsMs - timeoutMs) >= keepMsOf(kept);
       if (status === "unknown" && mayHaveLapsed) throw resultExpired(messageId);

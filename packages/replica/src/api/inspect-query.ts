@@ -309,7 +309,7 @@ export type InspectResult =
     }
   | {
       readonly kind: "explained";
-      readonly why: Omit<ExplainView, "message" | "blocker">;
+      readonly why: Omit<ExplainView, "message" | "blocker" | "isPartial">;
       /** The message without its body, or undefined if it no longer exists. */
       readonly message: InspectedMessage | undefined;
       readonly blocker: InspectedMessage["view"] | undefined;

@@ -6,6 +6,7 @@
 import { type MonotonicMs, monotonic } from "@kqueuey/base";
 import {
   type MessageView,
+  PARTIAL_SEARCH,
   type QueueId,
   type QueueMachine,
   readBodyRecord,
@@ -255,6 +256,11 @@ export class Inspector {
     const explained = this.#deps.machine().explain(queueId, id);
     if (explained === undefined) {
       respond({ kind: "no-queue" });
+      return;
+    }
+    if (explained.isPartial) {
+      // Nodes and clients of every release pass an error on, whereas they would ignore a new field.
+      reply(failure("LIMIT_REACHED", PARTIAL_SEARCH));
       return;
     }
     const { message: view, blocker, ...why } = explained;

@@ -67,6 +67,7 @@ function ask(lookup: Lookup, list: PartitionList, progress: Progress): void {
   let left = partitions.length;
   let failed: EngineReply | undefined;
   let isRecognised = false;
+  let known = progress;
   if (left === 0) askNewer(lookup, list, progress);
   for (const partition of partitions) {
     if (isRecognised) return;
@@ -75,6 +76,8 @@ function ask(lookup: Lookup, list: PartitionList, progress: Progress): void {
       left -= 1;
       if (reply.kind !== "result") failed ??= naming(partition, reply);
       const result = (reply.kind === "result" ? reply.result : undefined) ?? UNKNOWN;
+      // The caller must learn that a partition has given up its search.
+      if (known.result.status === "unknown" && result.failure !== "") known = { ...known, result };
       if (result.sequence > 0 || result.status !== "unknown") {
         isRecognised = true;
         // The newer generations are asked again, because the message may have arrived after their replies.
@@ -85,7 +88,7 @@ function ask(lookup: Lookup, list: PartitionList, progress: Progress): void {
           waitAt(lookup, list, partition);
         else call.end(reply);
       } else if (left === 0 && failed !== undefined) call.end(failed);
-      else if (left === 0) askNewer(lookup, list, progress);
+      else if (left === 0) askNewer(lookup, list, known);
     });
   }
 }

@@ -93,6 +93,8 @@ export function printResult(context: CliContext, options: ClusterOptions, result
     context.out(shown.endsWith("\n") ? shown : `${shown}\n`);
   } else if (messageId === "") {
     context.err("the slot has no message and no kept result\n");
+  } else if (status === "unknown" && lastError !== undefined) {
+    context.err(`${escapeControls(lastError)}\n`);
   } else {
     context.err(`message ${messageId} ${description}\n`);
     if (progress !== undefined) context.err(`progress: ${escapeControls(progress)}\n`);

@@ -97,7 +97,7 @@ test("explain reports a FIFO queue as full at 120,000 in-flight messages", () =>
   ]);
 });
 
-test("a scan for a moved message covers only the first 500 origin queues", () => {
+test("explain finds moved messages from more origin queues than it inverts the id for", () => {
   const driver = new Driver();
   driver.run([
     { op: "init", secret: 1 },
@@ -111,7 +111,7 @@ test("a scan for a moved message covers only the first 500 origin queues", () =>
   const isFound = [501, 500, 2].map((source) => {
     return machine.explain(QUEUE, idOf(secret, 1, queueId(source)))?.message !== undefined;
   });
-  expect(isFound).toEqual([false, true, true]);
+  expect(isFound).toEqual([true, true, true]);
 });
 
 test("explain finds a moved message with any sequence number from a deleted origin queue", () => {

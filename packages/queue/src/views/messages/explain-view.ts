@@ -1,10 +1,11 @@
 /** Explains why a message is not being delivered. It finds the message from its id in a bounded number of steps. */
 
-import { NODE_CAPS } from "@kqueuey/base";
+import { equalBytes, NODE_CAPS } from "@kqueuey/base";
 import { type Restriction, restrictionOf } from "../../apply/limits/delivery-limits.ts";
 import { noisyTenants, priorityOf } from "../../apply/order/fair.ts";
 import { BLOCK, type QueueId, type Sequence } from "../../format/ids.ts";
 import { FIFO_IN_FLIGHT_MAX } from "../../format/limits.ts";
+import { MESSAGE_ID_BYTES, writeMessageId } from "../../format/messages/message-id.ts";
 import { sequenceOfId } from "../../format/messages/message-id-inverse.ts";
 import { PRIORITIES } from "../../format/messages/message-options.ts";
 import type { Core } from "../../state/core.ts";
@@ -22,9 +23,13 @@ import { includesId, type SequenceNear } from "../../state/statistics/id-ranges.
 import { ownSequence } from "./own-sequence.ts";
 import { type MessageView, viewMessage } from "./peek-view.ts";
 
-/** The maximum number of messages that one scan visits, which takes a few milliseconds. */
-const SCAN_MAX = 1_000_000;
-/** The same for the scan that starts at the result of the previous search. */
+/** What a lookup reports if it has given up. */
+export const PARTIAL_SEARCH =
+  "the message may still exist: its queue or dead-letter queue was not searched completely, because it has too many dead letters or messages from other queues and topics. Retry when that backlog is smaller";
+
+/** The maximum number of slots that are visited to count the messages ahead, which takes a few milliseconds. */
+const AHEAD_SCAN_MAX = 1_000_000;
+/** The maximum number of slots for the scan that starts at the result of the previous search. */
 const NEARBY_SCAN_MAX = 4_096;
 /** In a FIFO queue, counting the messages or groups ahead stops at this number. */
 const AHEAD_MAX = 10_000;
@@ -35,6 +40,8 @@ const PLAIN_RANK: number = PRIORITIES.indexOf("normal") * 2;
 export interface ExplainView {
   /** Undefined if the message is neither in the queue nor in its dead-letter queue. */
   readonly message: MessageView | undefined;
+  /** Set if the search has given up, so that the message may exist although it was not found. */
+  readonly isPartial?: true;
   /** Set if the message is in the dead-letter queue. */
   readonly deadLetterQueue: QueueId | undefined;
   /** The earlier message of the same FIFO group that blocks this one. */
@@ -65,6 +72,9 @@ export interface Found {
   readonly slot: number;
 }
 
+/** A search finds the message, gives up (`partial`), or is certain that the queue does not have it (undefined). */
+type SearchResult = Found | "partial" | undefined;
+
 /** A 16-byte message id, and its sequence number if the message was sent to the queue that is being searched. */
 interface Sought {
   readonly id: Uint8Array;
@@ -87,7 +97,7 @@ export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainVi
   if (queue === undefined) return undefined;
   const own = ownSequence(core, queue, id);
   const found = findById(core, queue, { id, own });
-  if (found !== undefined) {
+  if (typeof found === "object") {
     const postponements = found.page.postponements(found.slot);
     return { ...explainFound(core, found), ...(postponements > 0 && { postponements }) };
   }
@@ -95,7 +105,12 @@ export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainVi
   const deadLetter =
     deadLetterQueue &&
     findById(core, deadLetterQueue, { id, own: ownSequence(core, deadLetterQueue, id) });
-  if (deadLetter === undefined) return explainGone(core, { id, own }, queue, deadLetterQueue);
+  if (typeof deadLetter !== "object") {
+    const gone = explainGone(core, { id, own }, queue, deadLetterQueue);
+    const hasExpired = gone.fate === "expired" || gone.fate === "ttl-expired";
+    const isPartial = !hasExpired && (found === "partial" || deadLetter === "partial");
+    return isPartial ? { ...NOT_FOUND, isPartial } : gone;
+  }
   const message = viewMessage(deadLetter.page, deadLetter.slot);
   return { ...NOT_FOUND, message, deadLetterQueue: deadLetter.page.queue.id };
 }
@@ -107,7 +122,8 @@ function explainGone(
   queue: QueueState,
   deadLetterQueue: QueueState | undefined,
 ): ExplainView {
-  const sequenceNear = inverterOf(core, id);
+  // Only an inversion can test a whole range. The lists of ranges are bounded themselves.
+  const sequenceNear = inverterOf(core, id, () => false);
   const has = (of: QueueState | undefined, list: keyof Fates): boolean =>
     of !== undefined &&
     [observedFates(of), decodeFates(of.extra.get(FATE_ARCHIVE_ATTRIBUTE))].some((fates) =>
@@ -124,14 +140,22 @@ function explainGone(
 }
 
 /** Finds a message by id. A moved message keeps its original id, so it needs a separate search. */
-export function findById(core: Core, queue: QueueState, { id, own }: Sought): Found | undefined {
+export function findById(core: Core, queue: QueueState, { id, own }: Sought): SearchResult {
   const found = own === undefined ? undefined : locateSent(queue, own);
   if (found !== undefined && found.page.state(found.slot) !== STATE.dead) return found;
   return findMoved(core, queue, id);
 }
 
-/** Inverts an id at most once per block, and for at most `INVERSIONS_MAX` blocks. */
-export function inverterOf({ secret }: Core, id: Uint8Array): SequenceNear {
+/**
+ * Inverts an id at most once per block of each origin queue. In the blocks beyond the cap it tests only `near` itself,
+ * by computing the id of that number, which is much cheaper than an inversion.
+ */
+export function inverterOf(
+  { secret }: Core,
+  id: Uint8Array,
+  isAtCap: (inversions: number) => boolean = NODE_CAPS.inversions,
+): SequenceNear {
+  const candidate = { sequence: 0, bytes: new Uint8Array(MESSAGE_ID_BYTES), at: 0 };
   const blocks = new Map<number, Map<number, Sequence | undefined>>();
   // The caller already used one inversion for the queue itself.
   let inversions = 1;
@@ -141,8 +165,13 @@ export function inverterOf({ secret }: Core, id: Uint8Array): SequenceNear {
   return (origin, near) => {
     const from = Math.floor(near / BLOCK) * BLOCK;
     if (origin === lastOrigin && from === lastFrom) return lastResult;
+    if (secret && blocks.get(origin)?.has(from) !== true && isAtCap(inversions)) {
+      candidate.sequence = near;
+      writeMessageId(secret, origin, candidate);
+      return equalBytes(candidate.bytes, id) ? near : undefined;
+    }
     const known = blocks.get(origin) ?? new Map<number, Sequence | undefined>();
-    if (!known.has(from) && !NODE_CAPS.inversions(inversions)) {
+    if (!known.has(from)) {
       inversions += 1;
       const range = { queue: origin as QueueId, end: from + BLOCK };
       blocks.set(origin, known.set(from, secret && sequenceOfId(secret, id, range)));
@@ -161,12 +190,14 @@ const lastFound = new WeakMap<QueueState, number>();
  * Searches the moved messages. Commands that change many dead letters name them in the order of a listing, so the
  * search first tries the pages that follow its previous result.
  */
-function findMoved(core: Core, queue: QueueState, id: Uint8Array): Found | undefined {
+function findMoved(core: Core, queue: QueueState, id: Uint8Array): SearchResult {
   const from = queue.pages.positionAfter((lastFound.get(queue) ?? 1) - 1);
+  const sequenceNear = inverterOf(core, id);
   const nearby =
-    from > 0 ? scanMoved(queue, inverterOf(core, id), from, NEARBY_SCAN_MAX) : undefined;
-  const found = nearby ?? scanMoved(queue, inverterOf(core, id), 0, SCAN_MAX);
-  if (found !== undefined) lastFound.set(queue, found.page.firstSequence + found.slot);
+    from > 0 && scanMoved(queue, sequenceNear, from, (slots) => slots >= NEARBY_SCAN_MAX);
+  const found =
+    typeof nearby === "object" ? nearby : scanMoved(queue, sequenceNear, 0, NODE_CAPS.scannedSlots);
+  if (typeof found === "object") lastFound.set(queue, found.page.firstSequence + found.slot);
   return found;
 }
 
@@ -174,15 +205,14 @@ function scanMoved(
   { pages }: QueueState,
   sequenceNear: SequenceNear,
   from: number,
-  stepsMax: number,
-): Found | undefined {
-  let left = stepsMax;
-  for (let at = from; left > 0; at++) {
+  isAtCap: (slots: number) => boolean,
+): SearchResult {
+  for (let at = from, slots = 0; ; at++) {
     const page = pages.at(at);
     if (page === undefined) return undefined;
-    left -= 1;
-    if (!page.hasMovedMessages) continue;
-    left -= page.used;
+    if (!page.hasMovedMessages || page.live === 0) continue;
+    if (isAtCap(slots)) return "partial";
+    slots += page.used;
     for (let slot = 0; slot < page.used; slot++) {
       const origin = page.originQueue(slot);
       if (origin === 0 || page.state(slot) === STATE.dead) continue;
@@ -190,7 +220,6 @@ function scanMoved(
       if (sequenceNear(origin, sequence) === sequence) return { page, slot };
     }
   }
-  return undefined;
 }
 
 function explainFound(core: Core, { page, slot }: Found): ExplainView {
@@ -208,7 +237,7 @@ function explainFound(core: Core, { page, slot }: Found): ExplainView {
 /**
  * Counts the ready messages that are delivered first. The order is: by priority, quiet or ungrouped before noisy, then
  * redelivered before fresh, then by sequence number. Pages that may have noisy groups or priorities are scanned slot by
- * slot, up to `SCAN_MAX`.
+ * slot, up to `AHEAD_SCAN_MAX`.
  */
 function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): number {
   const rankOf = (page: QueuePage, slot: number): number =>
@@ -217,7 +246,7 @@ function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): n
   const isRedelivered = of.page.state(of.slot) === STATE.redelivered;
   const hasRanks = noisy.size > 0 || queue.fair?.hasPriorities === true;
   let ahead = 0;
-  let left = SCAN_MAX;
+  let left = AHEAD_SCAN_MAX;
   for (let at = 0; ; at++) {
     const page = queue.pages.at(at);
     if (page === undefined || left < 0) return ahead;

@@ -7,7 +7,7 @@ import type { Core } from "../../state/core.ts";
 import { locate } from "../../state/message-location.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { ENDINGS } from "../../state/results/result-record.ts";
-import { findById } from "../messages/explain-view.ts";
+import { findById, PARTIAL_SEARCH } from "../messages/explain-view.ts";
 import { ownSequence } from "../messages/own-sequence.ts";
 
 /** The states in which a lookup can find a message. */
@@ -27,6 +27,7 @@ export interface ResultView {
   readonly keepsResult: boolean;
   readonly value: Uint8Array;
   readonly progress: string;
+  /** With the status `unknown`, it is set only if the search has given up. */
   readonly failure: string;
   /** The access key that sent the message, if the message keeps a result and was sent from feature level 6 on. */
   readonly owner?: string | undefined;
@@ -51,6 +52,7 @@ export function viewResult(core: Core, queueId: QueueId, id: Uint8Array): Result
   // A message with any other result may have become a dead letter, which can come back.
   if (kept?.status === "done" || kept?.status === "cancelled") return kept;
   const found = findById(core, queue, { id, own });
+  if (found === "partial") return kept ?? { ...UNKNOWN, failure: PARTIAL_SEARCH };
   const state = found?.page.state(found.slot);
   const sequence = found === undefined ? 0 : firstSequenceOf(core, found.page, found.slot);
   // The id of a follow-up message comes from its source, so it may belong to a message in any other partition.
@@ -76,7 +78,7 @@ export function viewResult(core: Core, queueId: QueueId, id: Uint8Array): Result
 export function watchMessage(core: Core, queueId: QueueId, id: Uint8Array): () => boolean {
   const queue = core.queues.get(queueId);
   const found = queue && findById(core, queue, { id, own: ownSequence(core, queue, id) });
-  if (queue === undefined || found === undefined) return () => false;
+  if (queue === undefined || typeof found !== "object") return () => false;
   const position = found.page.firstSequence + found.slot;
   const sequence = firstSequenceOf(core, found.page, found.slot);
   return () => {

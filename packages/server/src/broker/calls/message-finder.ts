@@ -1,7 +1,7 @@
 /** Finds a message by its id, in any partition of its queue or of that queue's dead-letter queue. */
 import { equalBytes, must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { type CatalogueEntry, messageId, messageIdBytes } from "@kqueuey/queue";
+import { type CatalogueEntry, messageId, messageIdBytes, PARTIAL_SEARCH } from "@kqueuey/queue";
 import type { InspectedMessage, InspectQuery, InspectResult } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
 import { callEngine, ignoreNotFound, queueNotFound, unexpectedReply } from "./engine-call.ts";
@@ -21,7 +21,25 @@ export interface FoundMessage {
   readonly response: Extract<InspectResult, { kind: "explained" }>;
   /** The queue or partition that holds the message, or else the one that responded. */
   readonly where: Holder;
+  /** Set if a search has given up, so that the message may exist although it was not found. */
+  readonly isPartial?: boolean;
 }
+
+/** Stands in for the response of a queue or partition that has given up its search. */
+const NOT_FOUND: FoundMessage["response"] = {
+  kind: "explained",
+  why: {
+    deadLetterQueue: undefined,
+    ahead: 0,
+    isAheadInGroups: false,
+    isNoisy: false,
+    isFull: false,
+  },
+  message: undefined,
+  blocker: undefined,
+  waiting: 0,
+  lastReceiveAgoMs: undefined,
+};
 
 /** Parses a message id. Throws INVALID_ARGUMENT if the text is not one. */
 export function parseMessageId(id: string): Uint8Array {
@@ -29,6 +47,11 @@ export function parseMessageId(id: string): Uint8Array {
   if (bytes !== undefined) return bytes;
   const text = `"${id.slice(0, 100)}" is not a message id: expected a UUID as returned by send or peek`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+/** Creates the error of a call whose result depends on a search that has given up. */
+export function partialSearchError(): KQueueyError {
+  return new KQueueyError("LIMIT_REACHED", PARTIAL_SEARCH);
 }
 
 /**
@@ -52,7 +75,7 @@ export async function findMessage(
     ignoreNotFound,
   );
   const { message, why: whyThere } = there?.response ?? {};
-  if (there !== undefined && hasExpired(there)) return there;
+  if (there !== undefined && (hasExpired(there) || there.isPartial === true)) return there;
   // The message may have moved on to the dead-letter queue's own dead-letter queue, which this call does not cover.
   if (there === undefined || message === undefined || whyThere?.deadLetterQueue !== undefined)
     return here;
@@ -102,7 +125,14 @@ async function search(
   id: Uint8Array,
 ): Promise<FoundMessage> {
   const responses = holdersOf(location).map(async ({ group, queueId }): Promise<FoundMessage> => {
-    const response = await inspect(calls, context, { group }, { kind: "explain", queueId, id });
+    const response = await inspect(
+      calls,
+      context,
+      { group },
+      { kind: "explain", queueId, id },
+    ).catch(ignorePartialSearch);
+    if (response === undefined)
+      return { response: NOT_FOUND, where: { group, queueId }, isPartial: true };
     if (response.kind !== "explained") throw unexpectedResponse(response, queue);
     return { response, where: { group, queueId: response.why.deadLetterQueue ?? queueId } };
   });
@@ -111,9 +141,15 @@ async function search(
   const all = await Promise.all(responses);
   return (
     all.find(hasExpired) ??
+    all.find(({ isPartial }) => isPartial === true) ??
     all.find(({ response }) => response.why.fate !== undefined) ??
     must(all.at(-1), "a partition")
   );
+}
+
+function ignorePartialSearch(error: unknown): undefined {
+  if (KQueueyError.is(error) && error.code === "LIMIT_REACHED") return undefined;
+  throw error;
 }
 
 /** An expiry is final, whereas a message that was removed from one queue or partition may be in another. */

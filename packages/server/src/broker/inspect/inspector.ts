@@ -16,6 +16,7 @@ import {
   findMessage,
   inspect,
   parseMessageId,
+  partialSearchError,
   unexpectedResponse,
 } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
@@ -123,7 +124,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     const bytes = parseMessageId(id);
     return this.#calls.onQueue(context, queue, async (location) => {
       const { queueId, group } = location;
-      const { response, where } = await findMessage(
+      const { response, where, isPartial } = await findMessage(
         this.#calls,
         { context, queue, location },
         bytes,
@@ -161,10 +162,16 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
         waiting,
         lastReceiveAgoMs,
       });
-      if (!mayRead(queue)) return explanation;
       const source = message?.deadLetterSource;
       const sought = { id: bytes, where, source: source && mayRead(source) ? source : undefined };
-      return this.#addHistory({ context, queue, location }, explanation, sought);
+      const full = mayRead(queue)
+        ? await this.#addHistory({ context, queue, location }, explanation, sought)
+        : explanation;
+      // Only the history can prove the end of a message that a partial search has missed.
+      const outcome = full.record?.finished?.outcome;
+      const mayExist = outcome === undefined || outcome === "dead" || outcome === "expired";
+      if (isPartial === true && mayExist) throw partialSearchError();
+      return full;
     });
   }
 

@@ -50,17 +50,20 @@ export async function findRemembered(
   if (candidates.length <= 1) return candidates[0];
   // Imports can give a key several messages. One in the queue is preferred, and then a dead letter.
   let deadLetter: StoredMessage | undefined;
+  let unsearched: StoredMessage | undefined;
   for (const candidate of candidates) {
-    const { response } = await findMessage(
+    const { response, isPartial } = await findMessage(
       calls,
       { context, queue, location },
       idOf(calls, candidate),
     );
+    // A later lookup of this candidate reports that it may still exist.
+    if (isPartial === true) unsearched ??= candidate;
     if (response.message === undefined) continue;
     if (response.why.deadLetterQueue === undefined) return candidate;
     deadLetter ??= candidate;
   }
-  return deadLetter ?? candidates[0];
+  return deadLetter ?? unsearched ?? candidates[0];
 }
 
 function idOf({ secret }: QueueCalls, { queueId, sequence }: StoredMessage): Uint8Array {

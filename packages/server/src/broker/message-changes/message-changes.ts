@@ -36,6 +36,7 @@ import {
   findMessage,
   locateDeadLetterQueue,
   parseMessageId,
+  partialSearchError,
   type QueueCall,
 } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
@@ -141,6 +142,7 @@ export class MessageChanges {
     const earlier = await this.#earlierResult(call);
     if (earlier !== undefined) return outcomeOf(call, earlier);
     for (let lookups = 1; found !== undefined; lookups++) {
+      if (found === "partial") throw partialSearchError();
       const refusal = await this.#check(call, found);
       if (refusal !== undefined) return refusal;
       const { sequence, job, originQueue, originSequence } = found.message;
@@ -155,7 +157,7 @@ export class MessageChanges {
   }
 
   /** Finds a message that is in the queue, or that the queue has dead-lettered. */
-  async #find(call: ChangeCall, id: Uint8Array): Promise<Located | undefined> {
+  async #find(call: ChangeCall, id: Uint8Array): Promise<Located | "partial" | undefined> {
     const { context, queue, location } = call;
     const { target } = call.change;
     const checkSender = "checkSender" in target ? target.checkSender : undefined;
@@ -172,7 +174,8 @@ export class MessageChanges {
       // The lookup reads one Raft group after the other, so it can miss a dead letter that is just returning.
       found = await findMessage(this.#calls, call, id);
     }
-    if (found.response.message === undefined) return undefined;
+    if (found.response.message === undefined)
+      return found.isPartial === true ? "partial" : undefined;
     const message = found.response.message.view;
     checkSender?.(senderOf(found.response.message));
     const { deadLetterQueue } = found.response.why;

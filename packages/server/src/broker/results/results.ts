@@ -6,7 +6,7 @@
 
 import { must } from "@kqueuey/base";
 import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
-import type { ResultView } from "@kqueuey/queue";
+import { PARTIAL_SEARCH, type ResultView } from "@kqueuey/queue";
 import { mayHaveReturned, RESULTS_BYTES_MAX } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { CallAborter, type CallSignal, IdentifiedSignal } from "../call-signal.ts";
@@ -132,11 +132,12 @@ async function toJobResult(
   // The message may be in a partition that this node does not know yet.
   if (mayHaveReturned(result) && location.partitions === undefined)
     await calls.confirmPartitions(context, queue, location);
-  if (checkSender !== undefined) {
-    if (status === "unknown") return { messageId, ...UNKNOWN };
+  if (checkSender !== undefined && status !== "unknown") {
     if (keepsResult) checkSender(owner);
     else {
-      const { message } = (await findMessage(calls, call, id)).response;
+      const { response, isPartial } = await findMessage(calls, call, id);
+      if (isPartial === true) return { messageId, ...UNKNOWN, failure: PARTIAL_SEARCH };
+      const { message } = response;
       // The message has just ended, and keeps no result.
       if (message === undefined) return { messageId, ...UNKNOWN };
       checkSender(senderOf(message));
