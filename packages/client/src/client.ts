@@ -2,7 +2,7 @@
  * Creates the client: wires the connection pool, the RPC layer and the queue handles together, and closes them in
  * order.
  */
-import { authorizationOf, CLIENT_CAPS, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
+import { authorizationOf, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
 import { Admin } from "./admin/admin.ts";
 import {
   BASIC_ATTRIBUTE_NAMES,
@@ -74,6 +74,7 @@ import { checkEndpoints, streamUrls } from "./connections/endpoint.ts";
 import { Pool } from "./connections/pool.ts";
 import { simulatedProcessOf } from "./connections/simulated-process.ts";
 import { transportTrusting, webSocketTransport } from "./connections/websocket-transport.ts";
+import { HandleCache } from "./handles/handle-cache.ts";
 import { RenewalThread } from "./leases/renewal-thread.ts";
 import { threadHostOf } from "./leases/thread-host.ts";
 import { importMessages } from "./producer/message-imports.ts";
@@ -193,9 +194,11 @@ class PooledClient implements ClusterClient, MoveCalls {
   readonly #inspector: Inspector;
   readonly #renewalThread: RenewalThread | undefined;
   readonly #queueDeps: QueueDeps;
-  readonly #queues = new Map<string, ClientQueue>();
+  readonly #queues = new HandleCache(
+    (name) => new ClientQueue(checkQueueName(name), this.#rpc, this.#ids, this.#queueDeps),
+  );
   readonly #topicAdmin: TopicAdmin;
-  readonly #publishers = new Map<string, Producer>();
+  readonly #publishers = new HandleCache((name) => this.#createPublisher(name));
   #closing: Promise<void> | undefined;
 
   constructor(options: ClientOptions) {
@@ -269,18 +272,9 @@ class PooledClient implements ClusterClient, MoveCalls {
   ): QueueHandle<Data, Data, RawMessage<Data>, Result>;
   queue(name: string, given: { readonly schema?: unknown } = {}): QueueHandle {
     const options = checkOptions("queue", given, { schema: checkedLater });
-    const queue = this.#queue(name);
+    const queue = this.#queues.get(name);
     if (options.schema === undefined) return queue;
     return new TypedQueue(queue, new DataSchema(name, options.schema));
-  }
-
-  #queue(name: string): ClientQueue {
-    const known = this.#queues.get(name);
-    if (known !== undefined) return known;
-    const checked = checkQueueName(name);
-    const queue = new ClientQueue(checked, this.#rpc, this.#ids, this.#queueDeps);
-    if (!CLIENT_CAPS.handles(this.#queues.size)) this.#queues.set(name, queue);
-    return queue;
   }
 
   async createQueue(
@@ -466,14 +460,12 @@ class PooledClient implements ClusterClient, MoveCalls {
   topic(name: string, given: { readonly schema?: unknown } = {}): TopicHandle {
     const { schema } = checkOptions("topic", given, { schema: checkedLater });
     const checked = schema === undefined ? undefined : new DataSchema(name, schema, "topic");
-    return new ClientTopic(name, this.#publisher(name), this.#topicAdmin, checked);
+    return new ClientTopic(name, this.#publishers.get(name), this.#topicAdmin, checked);
   }
 
-  #publisher(name: string): Producer {
-    const known = this.#publishers.get(name);
-    if (known !== undefined) return known;
+  #createPublisher(name: string): Producer {
     const { batch, tracing } = this.#queueDeps;
-    const publisher = new Producer(checkTopicName(name), {
+    return new Producer(checkTopicName(name), {
       kind: "topic",
       rpc: this.#rpc,
       ids: this.#ids,
@@ -481,8 +473,6 @@ class PooledClient implements ClusterClient, MoveCalls {
       tracing,
       readPartitions: () => this.#topicAdmin.partitionsOf(name),
     });
-    if (!CLIENT_CAPS.handles(this.#publishers.size)) this.#publishers.set(name, publisher);
-    return publisher;
   }
 
   createTopic(name: string, options: CreateTopicOptions = {}): Promise<{ created: boolean }> {
@@ -519,13 +509,12 @@ class PooledClient implements ClusterClient, MoveCalls {
   }
 
   async #close(): Promise<void> {
-    // This set includes the workers of queue handles that are not cached.
     const { workers } = this.#queueDeps;
     // Repeat, because new workers may start while others are stopping.
     while (workers.size > 0) await Promise.all([...workers].map((worker) => worker.stop()));
     await Promise.all([
-      ...[...this.#queues.values()].map((queue) => queue.drain()),
-      ...[...this.#publishers.values()].map((publisher) => publisher.idle()),
+      ...this.#queues.all().map((queue) => queue.drain()),
+      ...this.#publishers.all().map((publisher) => publisher.idle()),
     ]);
     this.#renewalThread?.close();
     this.#rpc.close();

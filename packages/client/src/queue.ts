@@ -26,6 +26,7 @@ import type {
 } from "./api/types.ts";
 import type { BatcherConfig } from "./async/batcher.ts";
 import { noop } from "./async/noop.ts";
+import { retainOwner } from "./async/retain-owner.ts";
 import { DeliveredMessage } from "./consumer/delivered-message.ts";
 import { type ReceiptRef, releaseAction } from "./consumer/receipt-operation.ts";
 import { extendArguments, releaseArguments } from "./consumer/receipt-options.ts";
@@ -56,7 +57,7 @@ import {
   RELEASE_RULES,
   type RulesOf,
 } from "./validation/arguments.ts";
-import type { InvalidMessage } from "./validation/data-schema.ts";
+import type { DataSchema, InvalidMessage } from "./validation/data-schema.ts";
 import { batchDefinitionOf } from "./worker/batches/batch-handler.ts";
 import { DeadLetters } from "./worker/dead-letters.ts";
 import { type Iteration, iterateMessages } from "./worker/message-iterator.ts";
@@ -165,6 +166,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
       readPartitions: async () => (await others.describe(name)).attributes.partitions,
     });
     this.#receipts = receipts;
+    retainOwner(this, this.#producer, receipts, completions);
     const { timers } = rpc;
     const context = {
       queue: name,
@@ -194,6 +196,10 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
 
   send(message: NewMessage, options?: CallOptions): Promise<Sent> {
     return this.#producer.send(message, options);
+  }
+
+  sendTyped(schema: DataSchema, message: NewMessage, options?: CallOptions): Promise<Sent> {
+    return this.#producer.sendTyped(schema, message, options);
   }
 
   serialise(message: NewMessage): NewMessage {

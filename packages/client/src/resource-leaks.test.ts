@@ -95,3 +95,26 @@ test("a worker started on a closed client reports one error and finishes", async
   expect(errors).toMatchObject([{ code: "CANCELLED" }]);
   expect(isFinished).toBe(true);
 });
+
+test("after 10,000 names, unused handles are freed and close() still flushes pending calls", async () => {
+  const { cluster, client } = start();
+  await client.createQueue("jobs");
+  await client.createTopic("events");
+  for (let i = 0; i < 10_000; i++) {
+    client.queue(`customer-${i}`);
+    client.topic(`customer-${i}`);
+  }
+  const unused = Array.from({ length: 50 }, (_, i) => new WeakRef(client.queue(`reply-${i}`)));
+  await client.queue("jobs").send("first");
+  const [message] = await client.queue("jobs").receive();
+  for (const node of cluster.nodes) node.crash();
+  const calls = Promise.all([message?.ack(), client.topic("events").publish("pending")]);
+  const used = new WeakRef(client.queue("jobs"));
+  expect(await countAlive(unused)).toBeLessThan(10);
+  expect(client.queue("jobs")).toBe(used.deref());
+  const closed = client.close();
+  for (const node of cluster.nodes) node.restart();
+  await cluster.advance(10_000);
+  await closed;
+  expect(await calls).toMatchObject([true, {}]);
+});

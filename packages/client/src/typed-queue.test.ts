@@ -145,3 +145,15 @@ test("a message with the at option is delivered no earlier than that time", asyn
     "within 366 days",
   );
 });
+
+test.each([
+  { kind: "a synchronous", validate: (value: unknown) => ({ value }) },
+  { kind: "an asynchronous", validate: async (value: unknown) => ({ value }) },
+])("close() flushes a send that $kind schema validates", async ({ validate }) => {
+  const { endpoints, transport } = createTestCluster({ time: "manual" });
+  const client = createClient({ endpoints, transport });
+  await client.createQueue("jobs");
+  const schema = { "~standard": { version: 1, vendor: "test", validate } } as const;
+  const sent = client.queue("jobs", { schema }).send({ data: 1 });
+  await Promise.all([expect(sent).resolves.toHaveProperty("messageId"), client.close()]);
+});

@@ -37,8 +37,8 @@ export class TypedQueue extends BaseQueue implements QueueHandle {
     this.#schema = schema;
   }
 
-  async send(message: NewMessage, options?: CallOptions): Promise<Sent> {
-    return this.#queue.send(await this.serialise(message), options);
+  send(message: NewMessage, options?: CallOptions): Promise<Sent> {
+    return this.#queue.sendTyped(this.#schema, message, options);
   }
 
   async sendBatch(

@@ -5,6 +5,7 @@ import type { NewMessage } from "../api/new-message.ts";
 import type { CallOptions, SendBatchOptions, SendBatchResult, Sent } from "../api/types.ts";
 import type { BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
+import { retainOwner } from "../async/retain-owner.ts";
 import type { Tracing } from "../tracing/tracing.ts";
 import {
   CALL_RULES,
@@ -57,6 +58,7 @@ export class Producer {
     this.#name = name;
     this.#verb = deps.kind === "topic" ? "publish" : "send";
     this.#sender = new Sender(name, deps, deps.batch);
+    retainOwner(this, this.#sender);
     this.#tracing = deps.tracing;
   }
 

@@ -119,13 +119,26 @@ export class AppProcess {
     const { name, transport } = this;
     const endpoints = this.#deps.network.sim.ids.map(urlOf);
     const accessKey = this.#deps.accessKey();
-    return createClient({
+    const client = createClient({
       endpoints,
       name,
       transport,
       ...(accessKey && { accessKey }),
       ...options,
     });
+    // The client holds some handles weakly, and a run must not depend on when the garbage collector frees them.
+    const retained = new Set<unknown>();
+    const retaining = <Method extends (name: string) => unknown>(method: Method): Method =>
+      new Proxy(method, {
+        apply: (target, _this, args) => {
+          const handle: unknown = Reflect.apply(target, client, args);
+          retained.add(handle);
+          return handle;
+        },
+      });
+    client.queue = retaining(client.queue.bind(client));
+    client.topic = retaining(client.topic.bind(client));
+    return client;
   }
 
   /** Starts a timer of this process. Returns the function that cancels it. */
