@@ -10,7 +10,8 @@ export interface StackBug extends Bug {
   /** The changes to a small run on one node. Without them, the ordinary seeds must find the bug. */
   readonly tuning:
     | Partial<
-        WorkloadPlan & Pick<StackPlan, "faults" | "secured" | "flood" | "unique" | "incident">
+        WorkloadPlan &
+          Pick<StackPlan, "faults" | "secured" | "flood" | "unique" | "incident" | "cacheCap">
       >
     | undefined;
 }
@@ -21,6 +22,8 @@ const SPLITS: StackBug["tuning"] = {
 };
 
 const UNIQUE_JOBS: StackBug["tuning"] = { senders: [], unique: { partitions: [1] } };
+
+const LOW_CAPS: StackBug["tuning"] = { senders: [], cacheCap: 2 };
 
 /** All bugs. */
 export const STACK_BUGS: readonly StackBug[] = [
@@ -57,6 +60,24 @@ export const STACK_BUGS: readonly StackBug[] = [
     find: "if (!hasOneRun) run = undefined;",
     replace: "",
     tuning: { features: ["history", "slots", "keys"] },
+  }),
+  bug("close-skips-the-handles-beyond-the-cap", "full-caches", {
+    file: "client/src/handles/handle-cache.ts",
+    find: "ref.deref() ?? []",
+    replace: "[]",
+    tuning: LOW_CAPS,
+  }),
+  bug("search-skips-the-origins-beyond-the-cap", "full-caches", {
+    file: "queue/src/views/messages/explain-view.ts",
+    find: "equalBytes(candidate.bytes, id) ? near : undefined",
+    replace: "undefined",
+    tuning: LOW_CAPS,
+  }),
+  bug("search-gives-up-silently", "full-caches", {
+    file: "queue/src/views/messages/explain-view.ts",
+    find: 'return "partial";',
+    replace: "return undefined;",
+    tuning: LOW_CAPS,
   }),
   bug("trace-header-is-dropped", "intact-messages", {
     file: "client/src/consumer/delivered-message.ts",

@@ -26,10 +26,11 @@ export const STACK_SUITE: Suite<StackBug, StackPlan> = {
   workerFile: new URL("trial-worker.ts", import.meta.url),
   planOf({ tuning }, seed) {
     if (tuning === undefined) return planOfSeed(seed, { cluster: false });
-    const { faults = [], secured = false, flood, unique, incident, ...changes } = tuning;
+    const { faults = [], secured = false, flood, unique, incident, cacheCap, ...changes } = tuning;
     const workload = { ...SMALL_WORKLOAD, seed, ...changes };
     const plan = { ...PLAIN_CLUSTER, seed, secured, workload, faults, faultyMs: 2_000 };
     if (incident !== undefined) return withIncident({ ...plan, faultyMs: 1 }, incident);
+    if (cacheCap !== undefined) return { ...plan, cacheCap, faultyMs: 1 };
     if (unique !== undefined) return { ...plan, unique };
     return flood === undefined ? plan : withFlood(plan, flood);
   },

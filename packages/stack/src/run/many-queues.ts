@@ -8,7 +8,8 @@ import type { Findings } from "../checks/findings.ts";
 import { reportsPartialSearch } from "../cluster/low-caps.ts";
 import type { StackCluster } from "../cluster/stack-cluster.ts";
 
-const NAMES = ["many-a", "many-b", "many-c", "many-d", "many-e"];
+/** As message groups, these names cover all three partitions of the FIFO queue. */
+const NAMES = ["shop-a", "shop-b", "shop-c", "shop-d", "shop-e"];
 const DEAD = "many-dead";
 const FIFO = "many.fifo";
 /** The dead letters of all queues together need more than one index page. */
@@ -32,11 +33,13 @@ export async function useManyQueues(stack: StackCluster, findings: Findings): Pr
   for (const name of NAMES) {
     const deadLetter = { queue: DEAD, maximumReceives: 1 };
     await client.createQueue(name, { attributes: { deadLetter } });
+    await client.createQueue(`${name}.fifo`);
     await client.createTopic(name);
   }
   await findDeadLetters(client, expect);
   for (const name of NAMES) await client.setQueueAttributes(name, { partitions: 2 });
   await sendInOrder(client, expect);
+  await sendDuplicates(client, expect);
   await closeWithPendingCalls(client, expect);
 }
 
@@ -84,6 +87,14 @@ async function sendInOrder(client: ClusterClient, expect: Expect): Promise<void>
     }
   }
   for (const name of NAMES) expect(`the order of group ${name}`, received.get(name), "0123");
+}
+
+async function sendDuplicates(client: ClusterClient, expect: Expect): Promise<void> {
+  const message = { body: "once", groupId: "group", deduplicationId: "key" };
+  for (const isRepeat of [false, true]) {
+    const sent = await Promise.all(NAMES.map((name) => client.queue(`${name}.fifo`).send(message)));
+    for (const { duplicate } of sent) expect("a send is a duplicate", duplicate === true, isRepeat);
+  }
 }
 
 async function closeWithPendingCalls(client: ClusterClient, expect: Expect): Promise<void> {

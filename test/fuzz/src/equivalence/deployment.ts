@@ -5,7 +5,7 @@ import type { ClusterClient } from "../../../../packages/client/src/index.ts";
 import type { Broker } from "../../../../packages/server/src/broker/broker.ts";
 import { FailureCounts } from "./failures/failure-counts.ts";
 import { FailureTrigger } from "./failures/failure-trigger.ts";
-import type { Layout } from "./layouts.ts";
+import { type Layout, REFERENCE } from "./layouts.ts";
 import { HOP_MS, ROUND_MS, START_MS } from "./timing.ts";
 
 /** The scheme and host of SQS requests. */
@@ -62,6 +62,8 @@ export class Deployment {
         seed,
         nodes: layout.nodes,
         edges: layout.edges,
+        // The reference keeps the production caps, so any effect of a full cache is a difference.
+        ...(layout !== REFERENCE && seed % 3 === 0 && { cacheCap: 2 + (seed % 2) }),
         network: { delayMs: INSTANT, lossPer10k: 0, duplicatePer10k: 0, reorder: false },
         disk: { readLatencyMs: INSTANT, writeLatencyMs: INSTANT, syncLatencyMs: INSTANT },
         sizes: layout.hasFailures ? { ...SIZES, ...FREQUENT_CHECKPOINTS } : SIZES,
@@ -99,6 +101,11 @@ export class Deployment {
         this.#clients.delete(node);
       },
     });
+  }
+
+  /** Whether a search for a message id has reached its lowered cap. */
+  get hasPartialSearch(): boolean {
+    return this.#stack.reachedCaps.has("cap:scannedSlots");
   }
 
   /** The virtual time since the start of the program. */
@@ -234,8 +241,9 @@ export class Deployment {
     for (const client of this.#movedClients.splice(0)) await client.close();
   }
 
-  /** Counts the failures that the nemesis has carried out. A simulated cluster holds nothing that must be closed. */
+  /** Counts the injected failures and the reached caps. A simulated cluster holds nothing that must be closed. */
   stop(): void {
+    for (const cap of this.#stack.reachedCaps) this.#counts.reachedCaps.add(cap);
     for (const kind of this.#stack.nemesis.injectedKinds)
       this.#counts[kind === "crash" ? "kills" : "pauses"] += 1;
   }

@@ -14,7 +14,8 @@ test("a random program has the same results on one node as on five nodes that fa
   if (finding !== undefined) expect.fail(formatFinding(await shrink(finding)));
   const { kills, restarts, ofLeaders, duringCalls, shortenedRuns } = counts;
   expect(Math.min(kills, restarts, ofLeaders, duringCalls)).toBeGreaterThan(0);
-  expect(shortenedRuns).toBe(0);
+  expect(shortenedRuns + counts.partialSearches).toBe(0);
+  expect(counts.reachedCaps).toContain("cap:handles");
 });
 
 test.each(PROGRAM_KINDS)("every operation and every action on $name has a generator", (kind) => {

@@ -3,7 +3,9 @@
  * messages and receipts that exist. The finished list of steps can then run on any layout.
  */
 
+import { inspect } from "node:util";
 import { Prng } from "@kqueuey/base";
+import { reportsPartialSearch } from "@kqueuey/stack";
 import { Caller, describeFailure } from "./caller.ts";
 import { Deployment, TICK_MS } from "./deployment.ts";
 import { type Difference, findDifference } from "./difference.ts";
@@ -145,6 +147,10 @@ export async function checkProgram(
       const tolerance = toleranceOf({ layout, delayMs, mayHaveRetried: recoveredAtMs > startMs });
       const difference = findDifference(results[at], result, tolerance);
       if (difference === undefined) continue;
+      if (deployment.hasPartialSearch && reportsPartialSearch(inspect(result, { depth: null }))) {
+        counts.partialSearches += 1;
+        return undefined;
+      }
       const prefix = {
         ...program,
         lines: lines.slice(0, at + 1),

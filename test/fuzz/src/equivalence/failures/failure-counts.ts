@@ -11,13 +11,17 @@ export class FailureCounts {
   duringCalls = 0;
   /** The runs that ended early, because a failover delayed their calls until they could race with timers. */
   shortenedRuns = 0;
+  /** The runs that ended early, because a search reported that it had given up at its lowered cap. */
+  partialSearches = 0;
+  readonly reachedCaps: Set<string> = new Set();
 
   /** Formats the totals for the end of a campaign. */
   format(): string {
     return (
       `Injected ${this.kills} kills, ${this.restarts} restarts and ${this.pauses} pauses ` +
       `(${this.ofLeaders} of leaders, ${this.duringCalls} during calls). ` +
-      `${this.shortenedRuns} runs ended early after a slow failover.`
+      `${this.shortenedRuns} runs ended early after a slow failover, and ${this.partialSearches} after a partial search. ` +
+      `Lowered caps reached: ${[...this.reachedCaps].sort().join(", ") || "none"}.`
     );
   }
 }
