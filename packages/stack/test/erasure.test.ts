@@ -190,3 +190,28 @@ test("a purge frees the body segment that compaction has left open", async () =>
   cluster.advance(20_000);
   expect(found("secret")).toEqual([]);
 });
+
+test("the scrub still reports a lost body after a pass has copied its entry without it", async () => {
+  const { kq, cluster, queue, wait, found } = await start();
+  await queue.send("victim");
+  wait(1);
+  const file = cluster.node.disk.contents(must(found("victim")[0], "a segment"));
+  file[Buffer.from(file).indexOf("victim")] = 0;
+  wait(3);
+  await kq.killLeader();
+  wait(1);
+  expect(cluster.node.engine.scrub?.corruptEntries).toBeGreaterThan(0);
+});
+
+test("no node erases its log during the first day for which a peer is away", async () => {
+  const { cluster, wait } = await start(3);
+  wait(2);
+  const passes = (): unknown[] =>
+    cluster.nodes.filter(({ isUp }) => isUp).map(({ engine }) => engine.erasure?.passes);
+  cluster.crash(cluster.follower);
+  const before = passes();
+  wait(1);
+  cluster.advance(120_000);
+  expect(cluster.leader.engine.erasure?.overdueMs).toBeGreaterThan(0);
+  expect(passes()).toEqual(before);
+});

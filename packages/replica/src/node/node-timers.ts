@@ -106,7 +106,7 @@ export class NodeTimers {
     deps.diskSpace.tick(nowMs);
     const { storage } = deps.startup;
     storage?.requireFormat(deps.replicas.get(METADATA_GROUP)?.machine.level ?? 1);
-    if (!isBrief) storage?.tick(nowMs, wallMs);
+    if (!isBrief) storage?.tick(nowMs, { wallMs, reachesAllPeers: this.#reachesAllPeers });
     if (!isBrief) this.#followMetadata(nowMs);
     if (!isBrief) deps.replicas.memoryMonitor.tick(nowMs);
     deps.replicas.tick(nowMs, wallMs);
@@ -125,6 +125,9 @@ export class NodeTimers {
     if (isBrief) deps.statusReporter.sendStatusTo(deps.addressBook.others);
     else this.#sendFullReport(nowMs);
   }
+
+  readonly #reachesAllPeers = (): boolean =>
+    this.#deps.addressBook.others.every((peer) => this.#deps.health.reaches(peer));
 
   /** Returns true if the placement is stable, group 0 is not changing and no group is electing a leader. */
   #isSteady(nowMs: MonotonicMs): boolean {

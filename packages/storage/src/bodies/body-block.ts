@@ -19,6 +19,14 @@ const RANGE_BYTES = 8;
 /** Upper bound on the range count. An entry cannot have more records than this. */
 const RANGES_MAX = 0xffff;
 
+/**
+ * The `kind` in the location of a block that holds nothing but the bodies that the entry map counts for it. No log entry
+ * has this kind. Snapshots, repairs and earlier releases write blocks of kind 0, which may hold anything.
+ */
+export const EXACT_BLOCK = 15;
+/** The kind of a block that lacks a live body. Its checksum is valid, so the scrub would not notice the loss. */
+export const INCOMPLETE_BLOCK = 14;
+
 /** A byte range of an entry's data. */
 export interface DataRange {
   readonly offset: number;

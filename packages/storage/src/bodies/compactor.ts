@@ -23,7 +23,7 @@ import {
   type StepDone,
 } from "../io/files.ts";
 import type { StoreFailure } from "../io/store-result.ts";
-import { encodeBlock, type OffsetRecord } from "./body-block.ts";
+import { EXACT_BLOCK, encodeBlock, INCOMPLETE_BLOCK, type OffsetRecord } from "./body-block.ts";
 import type { BodyEntry, EntryLocation, EntryMap } from "./entry-map.ts";
 import { LiveOffsets } from "./live-offsets.ts";
 import { verifyRead } from "./range-cache.ts";
@@ -44,12 +44,6 @@ const CHUNKS_PER_STEP = 8;
 const TARGET_EXCESS_BYTES_MAX = 1024 * 1024;
 /** Bytes copied between two fsyncs. */
 const SYNC_BYTES = 4 * 1024 * 1024;
-
-/**
- * The `kind` in the location of a block that holds nothing but the bodies that the entry map counts for it. No log entry
- * has this kind. Snapshots, repairs and earlier releases write blocks of kind 0, which may hold anything.
- */
-export const EXACT_BLOCK = 15;
 
 /** Dependencies of `Compactor`. */
 export interface CompactorDeps {
@@ -119,6 +113,8 @@ interface Task {
 export class Compactor {
   /** While this is set, no dead body is copied, even if the entry becomes larger without it. */
   isErasing = false;
+  /** The bytes that were written while `isErasing` was set. The eraser resets this count. */
+  rewrittenBytes = 0;
   readonly #deps: CompactorDeps;
   #task: Task | undefined;
   #target: Target | undefined;
@@ -338,7 +334,8 @@ export class Compactor {
     // An entry that is copied whole also counts as entirely live, so it is not copied again until more of it has died.
     const bodies = areAllLocal ? offsets.length : records.length;
     const previous = io.read.isIntact && bodies < entry.total ? entry.location : undefined;
-    const kind = isExact ? EXACT_BLOCK : 0;
+    let kind = isExact ? EXACT_BLOCK : 0;
+    if (bodies < offsets.length) kind = INCOMPLETE_BLOCK;
     this.#moves.push({ index, from: task.segment, position, length, crc, bodies, kind, previous });
   }
 
@@ -409,6 +406,7 @@ export class Compactor {
           return;
         }
         this.#unsynced += appender.length - before;
+        if (this.isErasing) this.rewrittenBytes += appender.length - before;
         const enough = this.#unsynced >= SYNC_BYTES || appender.length >= segmentBytesMax;
         const next = task.entries.length > 0 ? "copy" : "collect";
         task.phase = enough ? "sync" : next;

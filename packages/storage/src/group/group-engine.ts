@@ -63,8 +63,6 @@ const MAINTENANCE_MS = 5_000;
 /** One group's store, plus the methods through which the node's storage drives it and reclaims segments. */
 export class GroupEngine implements GroupStore {
   readonly recovered: GroupRecovered;
-  /** Whether this node leads the group, and cannot reach one of its followers. */
-  isFollowerAway = false;
   readonly #deps: GroupDeps;
   readonly #cache: EntryCache;
   readonly #snapshotProvider: SnapshotProvider;
@@ -213,7 +211,6 @@ export class GroupEngine implements GroupStore {
   }
 
   isCheckpointWorthwhile(applied: LogIndex, isFollowerAway = false): boolean {
-    this.isFollowerAway = isFollowerAway;
     const { map, generation } = this.#components;
     const covered = generation.meta?.index ?? 0;
     if (needsRepairCheckpoint(generation, this.#deps.wal, applied)) return true;

@@ -1,6 +1,7 @@
 /** The part of a pass of erasure (see node/eraser.ts) that replaces one group's checkpoint and body segments. */
 import type { LiveBodies } from "../api/store-types.ts";
-import { type Compactor, EXACT_BLOCK } from "../bodies/compactor.ts";
+import { EXACT_BLOCK } from "../bodies/body-block.ts";
+import type { Compactor } from "../bodies/compactor.ts";
 import { LiveOffsets } from "../bodies/live-offsets.ts";
 import { bodySegmentRef, type SegmentRef } from "../bodies/segment-ledger.ts";
 import type { DirectoryEntry, Disk } from "../io/disk.ts";
@@ -17,7 +18,7 @@ export interface ErasureTarget extends Components {
   compact(ref: SegmentRef): boolean;
 }
 
-/** Yields the number of rewritten bytes after each step. */
+/** Yields after each step, with the size of the checkpoint that the step has completed, or 0. */
 export function* eraseGroupFiles(target: ErasureTarget): Generator<number, void> {
   const { generation, checkpointer, source, map } = target;
   // Page files keep the earlier versions of their units, with results and excerpts of bodies.
@@ -37,8 +38,8 @@ export function* eraseGroupFiles(target: ErasureTarget): Generator<number, void>
       FILE_HEADER_BYTES + map.ledger.liveBytes(ref);
     if (isFull && (yield* hasOnlyLiveBodies(target, ref))) continue;
     while (source.has(ref)) {
-      const hasBegun = map.ledger.bodyEntries(ref) > 0 && target.compact(ref);
-      yield hasBegun ? map.ledger.liveBytes(ref) : 0;
+      if (map.ledger.bodyEntries(ref) > 0) target.compact(ref);
+      yield 0;
     }
   }
   // The bodies from the WAL will probably end sooner, so they must not share a file with these.

@@ -17,8 +17,16 @@ const AFTER_START = 1 / 4_320;
 const AFTER_ABANDONING = 1 / 72;
 /** Six hours. A snapshot contains dead bodies, which could otherwise survive by moving from node to node. */
 const AFTER_SNAPSHOT = 1 / 12;
-/** A day, for which the log is left alone so that an absent follower can return without a snapshot. */
-const FOLLOWER_GRACE = 1 / 3;
+/** A pass waits for an absent peer, which might otherwise need a snapshot: until it is a day late, or for ten minutes. */
+const PEER_GRACE = { overdue: 1 / 3, absence: 1 / 432 };
+/** Twenty minutes per node id, so that the nodes of a cluster do not all work at once. */
+const STAGGER = { step: 1 / 216, nodes: 9 };
+
+/** What erasure needs to know about a running node. */
+export interface ErasureContext {
+  readonly wallMs: number;
+  reachesAllPeers(): boolean;
+}
 
 /** What erasure has done since the process started. */
 export interface ErasureStats {
@@ -33,12 +41,13 @@ interface EraserDeps extends Pick<StoragePorts, "disk" | "crc32"> {
   readonly wal: Pick<Wal, "has" | "segments" | "retire" | "setErasing">;
   readonly engines: ReadonlyMap<GroupId, GroupEngine>;
   readonly intervalMs: number;
+  readonly nodeId: number;
 }
 
 interface Pass {
   readonly beganMs: number;
   readonly targets: readonly ErasureTarget[];
-  /** Each step takes one tick, and yields the number of bytes that it has had rewritten. */
+  /** Each step takes one tick. See `eraseGroupFiles` for the values. */
   readonly steps: Generator<number, void>;
 }
 
@@ -54,22 +63,26 @@ export class Eraser {
   #pass: Pass | undefined;
   #pausedUntilMs: number | undefined;
   #hasNewSnapshot = false;
+  #peerAwaySinceMs: number | undefined;
+  #mayProceed = false;
 
   constructor(deps: EraserDeps) {
-    this.#deps = deps;
+    const share = 1 - (deps.nodeId % STAGGER.nodes) * STAGGER.step;
+    this.#deps = { ...deps, intervalMs: deps.intervalMs * share };
     this.#schedule = new ErasureSchedule(deps);
   }
 
-  /** Whether a pass is in progress and is not waiting for a follower. */
+  /** Whether a pass is in progress and is not waiting for a peer. */
   get isRunning(): boolean {
-    return this.#pass !== undefined && this.#mayProceed();
+    return this.#pass !== undefined && this.#mayProceed;
   }
 
   snapshotInstalled(): void {
     this.#hasNewSnapshot = true;
   }
 
-  tick(nowMs: number, wallMs: number, isSpaceLow: boolean): void {
+  tick(nowMs: number, context: ErasureContext, isSpaceLow: boolean): void {
+    const { wallMs } = context;
     const { intervalMs } = this.#deps;
     if (intervalMs === Number.POSITIVE_INFINITY) return;
     const schedule = this.#schedule;
@@ -80,24 +93,30 @@ export class Eraser {
     this.stats.overdueMs = Math.max(0, wallMs - schedule.dueMs);
     this.#pausedUntilMs ??= nowMs + intervalMs * AFTER_START;
     const pass = this.#pass;
+    const isDue = pass !== undefined || wallMs >= schedule.dueMs;
+    this.#mayProceed =
+      isDue &&
+      !this.#waitsForPeer(nowMs, context) &&
+      [...this.#deps.engines.values()].every(({ isLoaded }) => isLoaded);
     if (pass === undefined) {
-      if (wallMs >= schedule.dueMs && nowMs >= this.#pausedUntilMs && !isSpaceLow)
-        this.#begin(wallMs);
+      if (this.#mayProceed && nowMs >= this.#pausedUntilMs && !isSpaceLow) this.#begin(wallMs);
     } else if (isSpaceLow || pass.targets.some(({ repairer }) => repairer.isStopped)) {
       this.#pausedUntilMs = nowMs + intervalMs * AFTER_ABANDONING;
       this.#end(pass);
-    } else if (this.#mayProceed()) this.#step(pass);
+    } else if (this.#mayProceed) this.#step(pass);
   }
 
-  #mayProceed(): boolean {
-    const waits = this.stats.overdueMs < this.#deps.intervalMs * FOLLOWER_GRACE;
-    for (const { isLoaded, isFollowerAway } of this.#deps.engines.values())
-      if (!isLoaded || (isFollowerAway && waits)) return false;
-    return true;
+  #waitsForPeer(nowMs: number, context: ErasureContext): boolean {
+    this.#peerAwaySinceMs = context.reachesAllPeers()
+      ? undefined
+      : (this.#peerAwaySinceMs ?? nowMs);
+    if (this.#peerAwaySinceMs === undefined) return false;
+    const { intervalMs } = this.#deps;
+    const isBrief = nowMs - this.#peerAwaySinceMs < intervalMs * PEER_GRACE.absence;
+    return isBrief || this.stats.overdueMs < intervalMs * PEER_GRACE.overdue;
   }
 
   #begin(beganMs: number): void {
-    if (!this.#mayProceed()) return;
     const targets = [...this.#deps.engines.values()].flatMap((each) => each.erasureTarget() ?? []);
     for (const { compactor } of targets) compactor.isErasing = true;
     this.#hasNewSnapshot = false;
@@ -105,6 +124,10 @@ export class Eraser {
   }
 
   #step(pass: Pass): void {
+    for (const { compactor } of pass.targets) {
+      this.stats.rewrittenBytes += compactor.rewrittenBytes;
+      compactor.rewrittenBytes = 0;
+    }
     const step = pass.steps.next();
     if (step.done !== true) {
       this.stats.rewrittenBytes += step.value;
@@ -137,7 +160,6 @@ export class Eraser {
         continue;
       }
       wal.retire(id, "age");
-      yield targets.reduce((sum, { map }) => sum + map.ledger.liveBytes(id), 0);
       while (wal.has(id)) yield 0;
     }
   }

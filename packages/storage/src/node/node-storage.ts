@@ -2,14 +2,7 @@
  * The entry point to a node's storage: its identity, the WAL that all groups share, and each group's store. Opening it
  * validates that this node may use the data directory, and runs recovery.
  */
-import {
-  assert,
-  type GroupId,
-  type MonotonicMs,
-  must,
-  type NodeId,
-  type WallTimeMs,
-} from "@kqueuey/base";
+import { assert, type GroupId, type MonotonicMs, must, type NodeId } from "@kqueuey/base";
 import { DEFAULT_LIMITS, type GroupStoreLimits } from "../api/group-deps.ts";
 import type { GroupStore } from "../api/group-store.ts";
 import type { RepairPeers } from "../api/repair-peers.ts";
@@ -32,7 +25,7 @@ import { LOG_START } from "../wal/group-log.ts";
 import { openWal, quarantineWal } from "../wal/open.ts";
 import type { RecoveredGroup, Wal, WalConfig, WalFailure, WalStats } from "../wal/types.ts";
 import type { DiskRoom } from "./disk-room.ts";
-import { Eraser, type ErasureStats } from "./eraser.ts";
+import { Eraser, type ErasureContext, type ErasureStats } from "./eraser.ts";
 import { GroupStores } from "./group-stores.ts";
 import type { KnownMembers, MemberAddress } from "./members-file.ts";
 import { MembersFileWriter } from "./members-file-writer.ts";
@@ -129,8 +122,8 @@ export interface NodeStorage {
   walStats(): WalStats;
   scrubStats(): ScrubStats;
   readonly erasure: ErasureStats;
-  /** Drives all timers and background work. Call it every 10 to 50 ms. Offline tools omit `wallMs`, and erase nothing. */
-  tick(nowMs: MonotonicMs, wallMs?: WallTimeMs): void;
+  /** Drives all timers and background work. Call it every 10 to 50 ms. Offline tools omit `node`, and erase nothing. */
+  tick(nowMs: MonotonicMs, node?: ErasureContext): void;
   /**
    * Finishes the accepted writes, then closes every file. Later requests fail with `closed`. After completion the
    * directory is no longer modified, and another process may open it.
@@ -410,6 +403,7 @@ class OpenStorage implements NodeStorage {
       wal: log.wal,
       engines,
       intervalMs: limits.erasureIntervalMs,
+      nodeId: config.nodeId,
       ...ports,
     });
     this.rewriting = (corruption) => {
@@ -515,7 +509,7 @@ class OpenStorage implements NodeStorage {
     return { ...this.eraser.stats };
   }
 
-  tick(nowMs: MonotonicMs, wallMs?: WallTimeMs): void {
+  tick(nowMs: MonotonicMs, node?: ErasureContext): void {
     if (this.#lifecycle.isClosed) return;
     this.#pacer.tick(nowMs);
     this.#reserve.tick(nowMs);
@@ -523,7 +517,7 @@ class OpenStorage implements NodeStorage {
     this.#meter.tick(nowMs);
     for (const engine of this.#engines.values()) engine.tick(nowMs, this.room !== undefined);
     this.#stores.tick(nowMs);
-    if (wallMs !== undefined) this.eraser.tick(nowMs, wallMs, this.room !== undefined);
+    if (node !== undefined) this.eraser.tick(nowMs, node, this.room !== undefined);
     this.#reclaimer.tick(nowMs);
     this.#scrubber.tick(nowMs);
     this.#updateMeta();

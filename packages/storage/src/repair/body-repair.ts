@@ -6,7 +6,7 @@
  */
 import { type LogIndex, logIndex } from "@kqueuey/base";
 import type { BodyRef, LiveBodies } from "../api/store-types.ts";
-import type { OffsetRecord } from "../bodies/body-block.ts";
+import { INCOMPLETE_BLOCK, type OffsetRecord } from "../bodies/body-block.ts";
 import { intactRecords } from "../bodies/corruption-locator.ts";
 import type { EntryLocation } from "../bodies/entry-map.ts";
 import { findRecord, type VerifiedRead } from "../bodies/record-finder.ts";
@@ -152,6 +152,10 @@ export class BodyRepairer implements Repairer {
   /** Returns a repaired record that is held in memory because it could not be written to its final location yet. */
   heldRecord(ref: BodyRef): Uint8Array | undefined {
     return this.#held.get(ref.entry)?.find(({ offset }) => offset === ref.offset)?.bytes;
+  }
+
+  hasLost(index: LogIndex): boolean {
+    return this.#lost.has(index);
   }
 
   /** Lists the live bodies that no peer had at the last attempt. */
@@ -339,7 +343,13 @@ export class BodyRepairer implements Repairer {
     this.#write({ index, records: all }, (written) => {
       // The disk is full. Hold the records in memory and retry the write later.
       if (written === undefined) this.#held.set(index, records);
-      else if (map.move(index, location.segment, { ...written, bodies: all.length })) {
+      else if (
+        map.move(index, location.segment, {
+          ...written,
+          bodies: all.length,
+          kind: this.hasLost(index) ? INCOMPLETE_BLOCK : 0,
+        })
+      ) {
         source.holdUntil(location.segment, nextSequence());
         this.#held.delete(index);
       } else {

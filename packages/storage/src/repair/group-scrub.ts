@@ -6,6 +6,7 @@
  * follows the moves of compaction, and keeps no segment from being reclaimed.
  */
 import { type Crc32, type LogIndex, logIndex, must } from "@kqueuey/base";
+import { INCOMPLETE_BLOCK } from "../bodies/body-block.ts";
 import type { EntryLocation, EntryMap } from "../bodies/entry-map.ts";
 import { CHUNK_ENTRIES } from "../bodies/map-chunk.ts";
 import { IN_MEMORY } from "../bodies/segment-ledger.ts";
@@ -19,7 +20,8 @@ import type { GroupFileDeps } from "./group-file-checks.ts";
 const GAP_BYTES_MAX = 32 * 1024;
 
 /** The parts of a group's store that the scrub uses. */
-export interface ScrubTarget extends Omit<GroupFileDeps, "crc32" | "isStopped" | "rewriting"> {
+export interface ScrubTarget
+  extends Omit<GroupFileDeps, "crc32" | "isStopped" | "hasLost" | "rewriting"> {
   readonly map: EntryMap;
   readonly repairer: BodyRepairer;
 }
@@ -125,6 +127,7 @@ export class GroupScrub {
   /** Checks the entries in `bytes`, which were read at `position`, and repairs the corrupt ones in sequence. */
   #verify(run: readonly StoredEntry[], bytes: Uint8Array, position: number): void {
     const corrupt = run.filter(({ location }) => {
+      if (location.kind === INCOMPLETE_BLOCK) return true;
       const from = location.position - position;
       return this.#deps.crc32(bytes.subarray(from, from + location.length)) !== location.crc;
     });
@@ -139,6 +142,14 @@ export class GroupScrub {
 
   #repair({ index, location }: StoredEntry, done: () => void): void {
     const { map, repairer, generation } = this.#deps;
+    if (location.kind === INCOMPLETE_BLOCK) {
+      // The message of the missing body may have ended since.
+      repairer.repair(index, () => {
+        if (repairer.hasLost(index)) this.#deps.foundCorruption();
+        done();
+      });
+      return;
+    }
     // A checkpoint keeps the node able to restart even if no peer has the entry.
     generation.lastCorruptEntry = Math.max(generation.lastCorruptEntry, index);
     this.#deps.foundCorruption();

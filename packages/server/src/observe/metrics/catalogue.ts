@@ -249,7 +249,7 @@ export const METRICS = {
   },
   kqueuey_erasure_rewritten_bytes_total: {
     type: "counter",
-    help: "Estimated bytes of checkpoints and stored messages that erasure has copied to new files.",
+    help: "Bytes of checkpoints and stored messages that erasure has copied to new files.",
   },
   kqueuey_largest_stored_bytes: {
     type: "gauge",
