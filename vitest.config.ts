@@ -71,7 +71,7 @@ const V8_SETTINGS = ["--min-semi-space-size=64", "--max-semi-space-size=64", ...
 const NATIVE = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
   execArgv: [...V8_SETTINGS, "--conditions=dev", "--import", "tsx"],
-  setupFiles: ["scripts/property-seed.ts"],
+  setupFiles: ["scripts/property-seed.ts", "scripts/writer-ranges.ts"],
   // Like the timeouts of tests, this one catches hangs and must hold on a busy machine.
   hookTimeout: 180_000,
   expect: POLLING,

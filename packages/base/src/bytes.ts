@@ -9,7 +9,10 @@ import { decodeUtf8, encodeUtf8 } from "./utf8.ts";
 /** Strings up to this length have a one-byte length prefix and use a fast path if they are ASCII. */
 const SHORT_TEXT = 64;
 
-/** Appends values to a growing buffer. The bytes are exposed only through `take()` and `view()`. */
+/**
+ * Appends values to a growing buffer. The bytes are exposed only through `take()` and `view()`. The ranges of integers
+ * of up to 32 bits are asserted only in tests and simulations (see testing/writer-ranges.ts).
+ */
 export class ByteWriter {
   #bytes: Uint8Array;
   #length = 0;

@@ -4,6 +4,7 @@
  */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert, groupId, must, nodeId, Prng } from "@kqueuey/base";
+import { assertWriterRanges } from "@kqueuey/base/testing";
 import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
 import type { Entry, Membership } from "@kqueuey/raft";
 import type { EnginePorts, Layout, NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";
@@ -144,6 +145,7 @@ export class SimCluster {
   #layout: Layout | undefined;
 
   constructor(options: ClusterOptions) {
+    assertWriterRanges();
     this.#options = options;
     this.#observers = options.observers ?? [];
     this.#steppers = this.#observers.filter((each) => each.stepped !== undefined);

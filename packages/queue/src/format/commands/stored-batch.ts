@@ -58,7 +58,7 @@ export function encodeSendBatch(writer: ByteWriter, command: SendBatchCommand, c
       const bodyBytes = lengths[i] ?? 0;
       const itemBytes = metadata?.lengths[i] ?? 0;
       const sizeClass = sizeClassOf(expandedBytes(head.length, itemBytes, bodyBytes));
-      writer.u32(sizeClass | ((i - from) << 8) | ((to - from) << 16) | (ROW_MARK << 24));
+      writer.u32((sizeClass | ((i - from) << 8) | ((to - from) << 16) | (ROW_MARK << 24)) >>> 0);
       bodyEnd += bodyBytes;
       itemEnd += itemBytes;
     }
