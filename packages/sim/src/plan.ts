@@ -106,6 +106,8 @@ export interface Plan {
   readonly oldData?: OldDataPlan;
   /** If set, a cluster without old data starts on the previous release. Otherwise it starts at the highest level. */
   readonly upgrade?: UpgradePlan;
+  /** If set, the counters start just below this power of two. */
+  readonly boundaryBits?: number;
   /** Outages of up to 400 days, which a second cluster goes through after the run. */
   readonly longOutages?: OutagePlan;
   /** If absent, the planner is disabled and the cluster has only group 0. */

@@ -6,6 +6,7 @@
 
 import type { GroupId, NodeId } from "@kqueuey/base";
 import { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
+import { hasCrossedBoundary, startBelowBoundary } from "./ageing/boundary-start.ts";
 import type { Violation } from "./checkers/checker.ts";
 import { featuresUsed } from "./checkers/feature-use.ts";
 import { GROUP, SimCluster } from "./cluster/cluster.ts";
@@ -20,6 +21,7 @@ import type { OldDataPlan, Plan } from "./plan.ts";
 import { stream } from "./random-streams.ts";
 import {
   COMPLETED_SCRUB,
+  countersAcross,
   featuresOfRun,
   LIMITED_BANDWIDTH,
   LONG_OUTAGES,
@@ -160,7 +162,12 @@ class Run {
   execute(scenario: Scenario | undefined): RunResult {
     const cluster = this.#cluster;
     const level = this.#startCluster();
-    for (const workload of this.#workloads) workload.createQueues();
+    const { seed, boundaryBits: bits } = this.#plan;
+    const createQueues = (): void => {
+      for (const workload of this.#workloads) workload.createQueues();
+    };
+    if (bits === undefined) createQueues();
+    else startBelowBoundary(cluster, { seed, bits }, createQueues);
     this.#shortage?.fill();
     for (const workload of this.#workloads) workload.start();
     const migration = this.#plan.oldData && this.#beginMigration(this.#plan.oldData);
@@ -176,6 +183,8 @@ class Run {
     if (cluster.network.faults.bandwidth !== undefined) used.push(LIMITED_BANDWIDTH);
     if (cluster.ids.some((id) => (cluster.process(id)?.engine.scrub?.passes ?? 0) > 0))
       used.push(COMPLETED_SCRUB);
+    if (bits !== undefined && hasCrossedBoundary(this.#audits, bits))
+      used.push(countersAcross(bits));
     const ofTopics =
       this.#topicWorkload && this.#audits.topics?.end(drained, this.#topicWorkload.history);
     return {

@@ -5,7 +5,9 @@
  */
 
 import type { Entry } from "@kqueuey/raft";
+import type { Age } from "../cluster/observer.ts";
 import type { FairnessCounts } from "../history/event.ts";
+import { IndexRecords } from "../history/index-records.ts";
 import { AuditedCatalogue } from "./catalogue.ts";
 import {
   type AuditedCommand,
@@ -110,7 +112,7 @@ export class Auditor {
   readonly decodeErrors: string[] = [];
   /** The number of executed tombstones that listed their receipts as ranges. */
   rangeTombstones = 0;
-  readonly #indexes: AuditedIndex[] = [];
+  readonly #indexes = new IndexRecords<AuditedIndex>();
   readonly #requests = new RequestTable();
   /** A manual run counts as executed when its queue's result is in the log. */
   readonly schedules: ScheduleRules = new ScheduleRules((command, outcome, index) => {
@@ -145,9 +147,14 @@ export class Auditor {
     return this.#local.all;
   }
 
+  /** The index from which the log has no gaps. It is 1 unless the cluster was aged. */
+  get firstIndex(): number {
+    return this.#indexes.first;
+  }
+
   /** The highest index audited. */
   get index(): number {
-    return this.#indexes.length;
+    return this.#indexes.last;
   }
 
   /** Cluster time of the last entry audited. */
@@ -156,7 +163,7 @@ export class Auditor {
   }
 
   at(index: number): AuditedIndex | undefined {
-    return this.#indexes[index - 1];
+    return this.#indexes.at(index);
   }
 
   /** Returns the queue with the label that clients use, or those of its partitions that were ever in this group. */
@@ -170,6 +177,17 @@ export class Auditor {
       ({ firstNumber, nextToken }) => firstNumber <= token && token < nextToken,
     );
     return queue?.grants[token - queue.firstNumber];
+  }
+
+  /** Advances the counters of a model that has not had any messages yet. */
+  age({ index, clusterMs, nextQueueId, nextNumber = 1 }: Age): void {
+    this.#indexes.jumpTo(index);
+    this.#now = clusterMs ?? this.#now;
+    if (nextQueueId !== undefined) this.catalogue.skipTo(nextQueueId);
+    for (const queue of this.rules.queues.values()) {
+      queue.firstNumber = Math.max(queue.firstNumber, nextNumber);
+      queue.nextSequence = queue.firstNumber;
+    }
   }
 
   /** Applies the next log entry to the model. */

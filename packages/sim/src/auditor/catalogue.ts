@@ -49,6 +49,10 @@ export class AuditedCatalogue {
     return Array.from({ length: count }, (_, index) => first + index);
   }
 
+  skipTo(nextId: number): void {
+    this.#nextId = nextId;
+  }
+
   isActive(id: number): boolean {
     return this.#byId.get(id)?.state === "active";
   }

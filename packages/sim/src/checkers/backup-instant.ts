@@ -45,8 +45,8 @@ export class BackupInstant implements Checker {
 
 function periodOf({ auditor, log }: GroupAudit, index: number): Omit<Period, "group"> {
   const isChange = (at: number): boolean => (auditor.at(at)?.queues.length ?? 0) > 0;
-  let [last, next] = [index, index + 1];
-  while (last > 0 && !isChange(last)) last -= 1;
+  let [last, next] = [index, Math.max(index + 1, auditor.firstIndex)];
+  while (last >= auditor.firstIndex && !isChange(last)) last -= 1;
   while (next <= auditor.index && !isChange(next)) next += 1;
   // A snapshot's own entry ends the hold. It may be later than the instant, but only lets timers expire.
   const fromMs = last === 0 ? 0 : log.timeOf(last === index ? index - 1 : last);

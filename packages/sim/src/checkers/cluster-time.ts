@@ -52,6 +52,13 @@ export class ClusterTime implements Checker {
     return this.#violations.list;
   }
 
+  /** Ageing sets cluster time, so the comparison starts again as in a new cluster. */
+  aged(): void {
+    this.#offset = undefined;
+    this.#last = undefined;
+    this.#beganMs = undefined;
+  }
+
   stepped(_node: NodeView, nowMs: number): void {
     this.#nowMs = nowMs;
   }

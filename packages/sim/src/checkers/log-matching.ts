@@ -8,7 +8,7 @@
 import { equalBytes, type NodeId } from "@kqueuey/base";
 import { BODY_RECORD_PREFIX_BYTES, bodyRecordLength, bodyRecordsOf } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
-import type { NodeView } from "../cluster/observer.ts";
+import type { Age, NodeView } from "../cluster/observer.ts";
 import type { Checker, Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
 
@@ -18,6 +18,7 @@ export interface KnownLog {
   readonly decodeErrors: string[];
   at(index: number): { readonly term: number; readonly entry: Entry } | undefined;
   audit(entry: Entry): void;
+  age(age: Age): void;
 }
 
 /** Compares every applied entry with the first one applied at its index. */
@@ -41,6 +42,10 @@ export class LogMatching implements Checker {
   started(id: NodeId): void {
     this.#applied.delete(id);
     this.#led.delete(id);
+  }
+
+  aged(age: Age): void {
+    this.#auditor.age(age);
   }
 
   applied(node: { readonly id: NodeId }, entry: Entry): void {

@@ -3,7 +3,9 @@ import type { GroupId, NodeId } from "@kqueuey/base";
 import { decodeMembership, type Entry, type Membership } from "@kqueuey/raft";
 import type { Auditor } from "../auditor/auditor.ts";
 import type { SimCluster } from "../cluster/cluster.ts";
+import type { Age } from "../cluster/observer.ts";
 import type { MessageId } from "../history/event.ts";
+import { IndexRecords } from "../history/index-records.ts";
 import type { Checker, Violation } from "./checker.ts";
 
 /** The reference model of one group, and the record of its log. */
@@ -28,26 +30,30 @@ export class AppliedLog implements Checker {
   readonly violations: readonly Violation[] = [];
   membership: Membership | undefined;
   readonly #nowMs: () => number;
-  readonly #times: number[] = [];
+  readonly #times = new IndexRecords<number>();
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
   }
 
+  aged({ index }: Age): void {
+    this.#times.jumpTo(index);
+  }
+
   applied(_node: { readonly id: NodeId }, entry: Entry): void {
-    if (entry.index !== this.#times.length + 1) return;
+    if (entry.index !== this.#times.last + 1) return;
     this.#times.push(this.#nowMs());
     if (entry.kind === "membership") this.membership = decodeMembership(entry.data);
   }
 
   /** Returns the last index that had been applied before `ms`. */
   indexBefore(ms: number): number {
-    return this.#times.findLastIndex((time) => time < ms) + 1;
+    return this.#times.findLastIndex((time) => time < ms);
   }
 
   /** Returns when the entry was first applied, or infinity if it never was. */
   timeOf(index: number): number {
-    return this.#times[index - 1] ?? Number.POSITIVE_INFINITY;
+    return this.#times.at(index) ?? Number.POSITIVE_INFINITY;
   }
 }
 

@@ -26,7 +26,7 @@ export class StateEquality implements Checker {
   readonly promise = "replicas at the same index have the same state";
   readonly #violations = new ViolationList(this.name, this.promise);
   /** The first hash seen at each index. */
-  readonly #hashes: (Known | undefined)[] = [];
+  readonly #hashes = new Map<number, Known>();
   readonly #checked = new WeakSet<QueueMachine>();
 
   get violations(): readonly Violation[] {
@@ -42,9 +42,9 @@ export class StateEquality implements Checker {
     }
     const isWhole = entry.index % WHOLE_EVERY === 0;
     const hash = isWhole ? `${machine.chainHash}/${machine.stateHash()}` : machine.chainHash;
-    const known = this.#hashes[entry.index];
+    const known = this.#hashes.get(entry.index);
     if (known === undefined) {
-      this.#hashes[entry.index] = { hash, node: node.id };
+      this.#hashes.set(entry.index, { hash, node: node.id });
     } else if (known.hash !== hash) {
       this.#violations.report(
         `at index ${entry.index} node ${node.id} has hash ${hash}, but node ${known.node} has ${known.hash}`,

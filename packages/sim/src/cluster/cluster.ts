@@ -17,7 +17,7 @@ import { type ClockPlan, NodeClocks, TRUE_CLOCK } from "./clocks.ts";
 import { DataGroupObservers } from "./data-group-observers.ts";
 import { type NetworkFaults, SimNetwork } from "./network.ts";
 import { type EngineEndpoint, NodeProcess, type ProcessHost } from "./node-process.ts";
-import type { NodeView, Observer } from "./observer.ts";
+import type { Age, NodeView, Observer } from "./observer.ts";
 import { OverwritingPool } from "./overwriting-pool.ts";
 
 /** The configuration of a simulated cluster. */
@@ -226,7 +226,7 @@ export class SimCluster {
       disk,
       clocks,
       random: this.random.fork(),
-      config: this.#configOf(id),
+      config: this.configOf(id),
       events: this.#eventsOf(node),
       createEngine: this.createEngine,
       sleeps: this.#options.sleeps === true,
@@ -389,6 +389,11 @@ export class SimCluster {
     return must(this.leader(), "a leader");
   }
 
+  notifyAged(age: Age): void {
+    this.log(undefined, `aged to ${JSON.stringify(age)}`);
+    for (const observer of [...this.#observers, ...this.#dataGroups.values()]) observer.aged?.(age);
+  }
+
   log(id: NodeId | undefined, what: string): void {
     this.trace.push(`${this.world.nowMs} ${id ?? "-"} ${what}`);
   }
@@ -397,7 +402,7 @@ export class SimCluster {
     return must(this.#nodes.get(id), "a node of the cluster");
   }
 
-  #configOf(id: NodeId): NodeConfig {
+  configOf(id: NodeId): NodeConfig {
     const options = this.#options;
     return {
       id,

@@ -6,7 +6,7 @@
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
-import type { NodeView, ObservedReplica, Observer } from "./observer.ts";
+import type { Age, NodeView, ObservedReplica, Observer } from "./observer.ts";
 
 /** Notifies the checkers of one data group. */
 export class DataGroupObservers {
@@ -32,6 +32,10 @@ export class DataGroupObservers {
     this.#views.set(id, view);
     for (const observer of this.#all) observer.started?.(id);
     return view;
+  }
+
+  aged(age: Age): void {
+    for (const observer of this.#all) observer.aged?.(age);
   }
 
   stepped(view: NodeView, nowMs: number): void {

@@ -37,7 +37,7 @@ function whyPlacementUnsettled(
 }
 
 /** The group's members must be exactly `nodes`, and each must have applied the whole log. */
-function whyGroupUnsettled(
+export function whyGroupUnsettled(
   cluster: SimCluster,
   group: GroupId,
   nodes: readonly NodeId[],

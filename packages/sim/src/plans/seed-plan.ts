@@ -16,7 +16,7 @@ import { withShortage } from "./draw-shortage.ts";
 import { withDataGroups } from "./group-plan.ts";
 import { withMigration } from "./migration-plan.ts";
 import { withPartitions } from "./partition-plan.ts";
-import { type KindChoices, kindOfSeed, type RunKind, shortageOf } from "./run-kind.ts";
+import { type KindChoices, kindOfSeed, type RunKind, roundOf, shortageOf } from "./run-kind.ts";
 
 const FAULTY_MS = [2_000, 4_000, 4_000, 4_000, 4_000, 8_000];
 /** A shortage takes time to build up, and its backlog is mostly gone after this much of the fault phase. */
@@ -30,6 +30,8 @@ const RATE_MAX = 40;
 const RESPONSE_MS = 15;
 /** The last digit of the seeds with long outages. Their first cluster has one Raft group, and is therefore cheap. */
 const LONG_OUTAGES_DIGIT = 5;
+/** The last digit of the aged seed in consecutive rounds. */
+const AGED_DIGITS = [4, 3, 1, 2, 9];
 
 /** Generates the plan of a seed. With `fixedMs`, the fault phase has that length and the load is not throttled. */
 export function planOfSeed(seed: number, choices: KindChoices = {}, fixedMs?: number): Plan {
@@ -47,6 +49,7 @@ export function planOfSeed(seed: number, choices: KindChoices = {}, fixedMs?: nu
   if (kind.topics) plan = withTopics(plan);
   if (kind.migration) plan = withMigration(plan);
   if (kind.shortage) plan = withShortage(plan, shortageOf(seed));
+  if (!kind.migration && !kind.shortage) plan = withAge(plan);
   if (stream(seed, "claims").chance(1, 2)) plan = withClaims(plan);
   // The seed's parity already decides the kind, and every kind needs both sleeping and waking nodes.
   return { ...withScrub(withPooling(plan)), sleeps: stream(seed, "sleeps").chance(1, 2) };
@@ -60,6 +63,14 @@ export function withClaims(plan: Plan): Plan {
     workload: { ...workload, hasClaims: true },
     ...(jobs && { jobs: { ...jobs, hasClaims: true } }),
   };
+}
+
+/** Starts the counters of one seed in ten just below 2^31 or 2^32. */
+function withAge(plan: Plan): Plan {
+  const round = roundOf(plan.seed);
+  if (plan.seed % 10 !== AGED_DIGITS[round % AGED_DIGITS.length]) return plan;
+  // Partitions alternate with each round, so the boundary has a longer period.
+  return { ...plan, boundaryBits: round % 3 === 1 ? 31 : 32 };
 }
 
 /** Keeps the clusters of the expensive kinds small. Returns undefined if the cluster may have any size. */

@@ -41,6 +41,8 @@ export const MIX_FEATURES: readonly string[] = [
   JOBS_OR_TOPICS,
   JOBS_AND_TOPICS,
   LONG_OUTAGES,
+  countersAcross(31),
+  countersAcross(32),
   ...SHORTAGE_KINDS,
   ...USED_FEATURES,
 ];
@@ -48,6 +50,11 @@ export const MIX_FEATURES: readonly string[] = [
 /** Names the row of the runs that migrated data of the given feature level. */
 export function migrationFrom(level: number): string {
   return `migration from level ${level}`;
+}
+
+/** Names the row of the runs in which all aged counters crossed the given power of two. */
+export function countersAcross(bits: number): string {
+  return `counters across 2^${bits}`;
 }
 
 /** Returns a run's rows, given the level at which its clients started, its number of groups and what it used. */

@@ -17,6 +17,7 @@ export type Simplification<P = Plan> = (plan: P) => readonly P[];
 export const SIMPLIFICATIONS: readonly Simplification[] = [
   shorterTimes,
   withoutUpgrade,
+  withoutAge,
   simplerMigration,
   fewerNodes,
   fewerQueues,
@@ -65,6 +66,10 @@ function shorterTimes(plan: Plan): Plan[] {
 
 function withoutUpgrade({ upgrade, ...plan }: Plan): Plan[] {
   return upgrade === undefined ? [] : [plan];
+}
+
+function withoutAge({ boundaryBits, ...plan }: Plan): Plan[] {
+  return boundaryBits === undefined ? [] : [plan];
 }
 
 /** Starts from a new cluster, or migrates without a dead member or with less data. */

@@ -96,7 +96,7 @@ function* checkGroups(older: JobQueue, newer: JobQueue): Iterable<string> {
 
 /** Returns when the partition's Raft group first applied an entry with at least this cluster time. */
 function timeAt({ auditor, log }: JobQueue, clusterMs: number): number {
-  let index = 1;
+  let index = auditor.firstIndex;
   while ((auditor.at(index)?.now ?? clusterMs) < clusterMs) index += 1;
   return log.timeOf(index);
 }

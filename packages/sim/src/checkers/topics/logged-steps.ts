@@ -19,7 +19,10 @@ const RIGHT_AFTER_MS = 10;
 /** Returns the steps of each group in log order. It leaves out the shipments that had no copies. */
 export function loggedSteps({ audits }: TopicFacts): LoggedStep[] {
   const steps = [...audits].flatMap(([group, { auditor, log }]) =>
-    Array.from({ length: auditor.index }, (_, at) => auditor.at(at + 1)?.entry).flatMap((entry) => {
+    Array.from(
+      { length: auditor.index - auditor.firstIndex + 1 },
+      (_, at) => auditor.at(auditor.firstIndex + at)?.entry,
+    ).flatMap((entry) => {
       const read = entry?.kind === "commands" ? readEntry(entry.data) : "";
       if (entry === undefined || typeof read === "string") return [];
       const { index, term } = entry;
