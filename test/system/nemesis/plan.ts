@@ -16,6 +16,8 @@ export interface Plan {
   readonly faults: readonly Fault[];
   /** Makes the run a soak, which lasts this many seconds and checks the growth of resources. */
   readonly soakS?: number;
+  /** Runs on a cluster that is restored from a backup, and adds requests that wait for their results. */
+  readonly isRestored?: boolean;
 }
 
 /** Two thirds of the clusters have three nodes, the most common size in practice. */

@@ -8,7 +8,9 @@ import { probeAttributes } from "./attribute-probe.ts";
 import type { FaultRecord } from "./fault.ts";
 import { Nemesis } from "./nemesis.ts";
 import type { Plan } from "./plan.ts";
+import { probeCalls } from "./soak/call-probe.ts";
 import { describeGrowth } from "./soak/growth-check.ts";
+import { restoreCluster } from "./soak/restore-cluster.ts";
 import { type Sample, Sampler } from "./soak/sample.ts";
 import { Testbed } from "./testbed.ts";
 
@@ -85,12 +87,13 @@ class Run {
     for (const reason of testbed.unsupported) this.#log(`skipped: ${reason}`);
     try {
       await testbed.startAll();
+      if (this.#plan.isRestored === true) await restoreCluster(testbed, this.#plan.queues);
       await load.start();
       await testbed.targetQueue(load.workload().queue);
       this.#startedMs = performance.now();
       const ending = new AbortController();
       const injecting = this.#injectFaults().finally(() => ending.abort());
-      await Promise.all([injecting, this.#observe(ending.signal)]);
+      await Promise.all([injecting, this.#observe(ending.signal), this.#makeCalls(ending.signal)]);
       await load.drain();
     } catch (error) {
       violations.push(describeError(error));
@@ -137,6 +140,12 @@ class Run {
     );
     if (this.#nowS() >= soakS)
       this.#violations.push(...describeGrowth(this.#sampler.samples, soakS));
+  }
+
+  async #makeCalls(signal: AbortSignal): Promise<void> {
+    if (this.#plan.isRestored !== true) return;
+    const { endpoints } = this.#testbed.cluster;
+    this.#violations.push(...(await probeCalls(endpoints, signal, (line) => this.#log(line))));
   }
 
   async #waitUntil(atS = 0): Promise<void> {

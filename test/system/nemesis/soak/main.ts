@@ -24,6 +24,7 @@ growth of memory, disk usage, file descriptors and latency.
   --clients COUNT     number of senders and of workers for each queue (default 4)
   --backlog COUNT     messages that the workers leave in the queues (default 5000)
   --body-bytes COUNT  size of each message body (default 1024)
+  --restored          restore the cluster from a backup first, and add requests with call()
   --out FOLDER        output folder for soak.json and soak.svg (default .kqueuey/soak)
   --write-docs        also write the report to soak.md in the output folder
 
@@ -39,6 +40,7 @@ const { values: flags } = readFlags(HELP, {
     clients: { type: "string", default: "4" },
     backlog: { type: "string", default: "5000" },
     "body-bytes": { type: "string", default: "1024" },
+    restored: { type: "boolean", default: false },
     out: { type: "string", default: join(ROOT, ".kqueuey/soak") },
     "write-docs": { type: "boolean", default: false },
   },
@@ -50,6 +52,7 @@ const seed =
 const options = {
   seed,
   minutes,
+  isRestored: flags.restored,
   clients: integerFlag("clients", flags.clients, 1),
   rate: integerFlag("rate", flags.rate, 1),
   backlog: integerFlag("backlog", flags.backlog),

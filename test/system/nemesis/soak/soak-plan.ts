@@ -9,7 +9,9 @@ import { drawFault, type Plan } from "../plan.ts";
 
 /** The values of the flags of `npm run soak`. */
 export type SoakOptions = Readonly<
-  Record<"seed" | "minutes" | "clients" | "rate" | "backlog" | "bodyBytes", number>
+  Record<"seed" | "minutes" | "clients" | "rate" | "backlog" | "bodyBytes", number> & {
+    isRestored: boolean;
+  }
 >;
 
 const NODES = 3;
@@ -26,7 +28,7 @@ const STOPPING_KINDS: readonly Fault["kind"][] = [
 
 /** Returns the plan. It has no edges, so that the measured processes do all the work. */
 export function soakPlanOf(options: SoakOptions): Plan {
-  const { seed, minutes } = options;
+  const { seed, minutes, isRestored } = options;
   const random = stream(seed, "soak");
   const soakS = 60 * minutes;
   const victim = random.between(1, NODES);
@@ -37,7 +39,7 @@ export function soakPlanOf(options: SoakOptions): Plan {
     const sparesOthers = atS > victimFromS && STOPPING_KINDS.includes(fault.kind);
     faults.push(sparesOthers && "target" in fault ? { ...fault, target: victim } : fault);
   }
-  return { seed, nodes: NODES, edges: 0, queues: queuesOf(options), faults, soakS };
+  return { seed, nodes: NODES, edges: 0, queues: queuesOf(options), faults, soakS, isRestored };
 }
 
 function queuesOf({ seed, clients, rate, backlog, bodyBytes }: SoakOptions): QueueLoad[] {
@@ -64,6 +66,7 @@ function queuesOf({ seed, clients, rate, backlog, bodyBytes }: SoakOptions): Que
       features: [
         "followUps",
         "results",
+        "cancels",
         "history",
         "failures",
         "retryPolicy",
