@@ -1,4 +1,6 @@
 /** The entry point of `npm run capacity`, which fills the memory of real nodes. */
+import { fork } from "node:child_process";
+import { once } from "node:events";
 import { integerFlag, readFlags } from "../../../scripts/flags.ts";
 import { type PhaseReport, runCapacityTest } from "./capacity-run.ts";
 import { STATE_KINDS } from "./state-kinds.ts";
@@ -8,7 +10,8 @@ const KINDS = Object.keys(STATE_KINDS);
 const EDGES = 2;
 /** The words of a run that are not kinds of state. */
 const VARIANTS = ["edges", "snapshot"];
-const RUNS = [...KINDS, "all", "all+edges", "messages+snapshot", "jobs+snapshot"];
+const RUNS = [...KINDS, "all", "all+edges", "messages+snapshot", "jobs+snapshot", "sparse"];
+const SPARSE_PROGRAM = new URL("../../../packages/server/test/sparse/main.ts", import.meta.url);
 
 const HELP = `npm run capacity -- [flags]
 
@@ -18,6 +21,7 @@ that all restart, and that draining restores service. Reports the peak memory an
   --kinds LIST      the runs, separated by commas; "+" joins kinds, and "all" joins every kind
                     ${KINDS.join(", ")}
                     "+edges" gives each node ${EDGES} edges, and "+snapshot" makes a full node install snapshots
+                    "sparse" checks the memory and disk space of sparse data, on one node in virtual time
                     (default: each kind, then ${RUNS.slice(KINDS.length).join(", ")})
   --memory MIB      the memory of each node (default 1024)
   --drain PERCENT   how much of the state is drained (default 100)
@@ -56,8 +60,15 @@ function printPhase({ name, peakMiB, stalls }: PhaseReport): void {
 }
 
 for (const run of values.kinds.split(",")) {
-  print(`${run}, with ${memoryMiB} MiB per node`);
   const words = run.split("+");
+  if (words[0] === "sparse") {
+    print(`${run}, in virtual time`);
+    const child = fork(SPARSE_PROGRAM, words.slice(1));
+    await once(child, "exit");
+    if (child.exitCode !== 0) process.exitCode = 1;
+    continue;
+  }
+  print(`${run}, with ${memoryMiB} MiB per node`);
   await runCapacityTest({
     kinds: words.includes("all") ? KINDS : words.filter((word) => !VARIANTS.includes(word)),
     edges: words.includes("edges") ? EDGES : 0,
