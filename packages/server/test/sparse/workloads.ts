@@ -50,6 +50,8 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   },
   fifo: {
     ...OWN_PAGE,
+    // The message also keeps its group, and its page has a chain plane.
+    bytesMax: 4_000,
     attributes: { fifo: { deduplicationScope: "queue", contentBasedDeduplication: false } },
     async round(node, number) {
       await runJobs(node, "jobs.fifo", (job) => ({
