@@ -108,6 +108,11 @@ export class Deployment {
     return this.#stack.reachedCaps.has("cap:scannedSlots");
   }
 
+  /** The engines and their disks. */
+  get sim(): StackCluster["sim"] {
+    return this.#stack.sim;
+  }
+
   /** The virtual time since the start of the program. */
   get elapsedMs(): number {
     return Math.max(0, this.#stack.wallMs - START_MS);
@@ -274,6 +279,7 @@ export class Deployment {
 
   /** Returns the node with this id, or the next one while it is down, as a load balancer would. */
   #runningNode(id: number): number {
+    if (this.layout.nodes === 1) return 1;
     const node = ((id - 1) % this.layout.nodes) + 1;
     return this.#stack.served(node) === undefined ? this.#runningNode(id + 1) : node;
   }

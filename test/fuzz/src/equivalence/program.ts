@@ -183,7 +183,8 @@ function defaultKind(seed: number, [focus]: readonly string[]): ProgramKind {
   return usesTopics ? TOPIC_PROGRAMS : QUEUE_PROGRAMS;
 }
 
-function runLine(caller: Caller, line: Line): Promise<Outcome> {
+/** Runs one line on the deployment of the caller. */
+export function runLine(caller: Caller, line: Line): Promise<Outcome> {
   return caller.deployment.runLine(line.slowNode, () => runStep(caller, line));
 }
 
