@@ -2,7 +2,7 @@
 
 const OWNER = Symbol("owner");
 
-/** Prevents the garbage collection of `owner` for as long as any of `parts` is reachable. */
+/** Prevents the garbage collection of `owner` for as long as one of `parts` is reachable. */
 export function retainOwner(owner: object, ...parts: readonly object[]): void {
   for (const part of parts) Object.defineProperty(part, OWNER, { value: owner });
 }
