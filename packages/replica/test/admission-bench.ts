@@ -109,6 +109,7 @@ export class AdmissionBench {
           waitingFor: () => 0,
           workersOf: () => ({ recent: 0, watching: 0 }),
           listWorkers: () => [],
+          mayOmitWorkers: false,
           lastReceiveMs: () => undefined,
         },
         memory: {

@@ -53,6 +53,7 @@ class Leader {
         waitingFor: () => 3,
         workersOf: () => ({ recent: 0, watching: 0 }),
         listWorkers: () => [],
+        mayOmitWorkers: false,
         lastReceiveMs: () =>
           this.lastReceiveMs === undefined ? undefined : monotonic(this.lastReceiveMs),
       },

@@ -49,6 +49,7 @@ export interface InspectorDeps {
     | "lastReceiveMs"
     | "workersOf"
     | "listWorkers"
+    | "mayOmitWorkers"
   >;
   readonly samples: Pick<QueueSamples, "read" | "recentFailures">;
   /** Calls a function in the next run of the engine. */
@@ -182,7 +183,9 @@ export class Inspector {
     // A new leader does not know which workers hold the leases of its predecessor.
     const hasUnknown = view.inFlight > 0 && !found.some(({ isBusy }) => isBusy);
     const workers = found.slice(0, LISTED_WORKERS_MAX);
-    return { kind: "workers", workers, hasMore: hasUnknown || workers.length < found.length };
+    const isCut =
+      workers.length < found.length || (found.length > 0 && this.#deps.receives.mayOmitWorkers);
+    return { kind: "workers", workers, hasMore: hasUnknown || isCut };
   }
 
   #peek(

@@ -26,6 +26,8 @@ test("a queue whose workers use up the names does not hide that another queue ha
   for (let name = 0; name <= 20_000; name++) workers.onReceive(A, `${name}`, true, 0);
   workers.onReceive(B, "ada", true, 0);
   expect([workers.of(A, 0), workers.of(B, 0)]).toEqual([20_000, 1]);
+  expect(workers.isFull).toBe(true);
   for (const name of ["bob", "eve"]) workers.onReceive(B, name, true, 60_000);
   expect([workers.of(A, 60_000), workers.of(B, 60_000)]).toEqual([0, 2]);
+  expect(workers.isFull).toBe(false);
 });

@@ -59,6 +59,11 @@ export class WorkerEstimates {
     this.#machine = machine;
   }
 
+  /** Whether further names are ignored, so that the list of a queue's workers may be incomplete. */
+  get isFull(): boolean {
+    return this.#nameCount >= NAMES_MAX;
+  }
+
   /** Records a new receive, before it is counted as open. */
   onReceive(queue: QueueId, worker: string, isName: boolean, nowMs: number): void {
     const peaks = this.#peaks(queue, nowMs);
@@ -116,7 +121,7 @@ export class WorkerEstimates {
     const roster = this.#rosters.get(queue) ?? { workers: new Map<string, Worker>(), named: 0 };
     const known = roster.workers.get(name);
     if (known !== undefined) known.seenAtMs = nowMs;
-    else if (this.#nameCount < NAMES_MAX || roster.workers.size === 0) {
+    else if (!this.isFull || roster.workers.size === 0) {
       roster.workers.set(name, { isName, seenAtMs: nowMs, leases: [], nextLease: 0 });
       roster.named += Number(isName);
       this.#rosters.set(queue, roster);
