@@ -3,7 +3,7 @@
  * healthy cluster, so it knows the correct result of each call.
  */
 import { isDeepStrictEqual } from "node:util";
-import { type ClusterClient, KQueueyError } from "@kqueuey/client";
+import type { ClusterClient } from "@kqueuey/client";
 import type { Findings } from "../checks/findings.ts";
 import { reportsPartialSearch } from "../cluster/low-caps.ts";
 import type { StackCluster } from "../cluster/stack-cluster.ts";
@@ -53,18 +53,16 @@ async function findDeadLetters(client: ClusterClient, expect: Expect): Promise<v
       await queue.receive({ waitMs: 0 });
     }
   }
+  const redrive = (name: string, id: string) => client.queue(name).redrive(id).catch(String);
   // Only the search for the last dead letter may give up, because the others are in the first page.
   for (const { name, id } of letters.slice(-1)) {
     const { status, lastError } = await client.queue(DEAD).result(id);
     if (!reportsPartialSearch(lastError)) expect("the status of a dead letter", status, "waiting");
-    try {
-      expect("the last redrive", await client.queue(name).redrive(id), "redriven");
-    } catch (error) {
-      if (!KQueueyError.is(error) || !reportsPartialSearch(error.message)) throw error;
-    }
+    const outcome = await redrive(name, id);
+    if (!reportsPartialSearch(outcome)) expect("the last redrive", outcome, "redriven");
   }
   for (const { name, id } of letters.slice(0, NAMES.length).reverse())
-    expect(`a redrive to ${name}`, await client.queue(name).redrive(id), "redriven");
+    expect(`a redrive to ${name}`, await redrive(name, id), "redriven");
 }
 
 /** Each send gets its handle anew, and each completion has other targets than the previous one. */
