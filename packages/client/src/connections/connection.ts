@@ -128,7 +128,7 @@ export class Connection {
   /** The id of the oldest call other than a long poll, at the last liveness check. */
   #oldestCall: number | undefined;
   #checkedId = 1;
-  /** Whether such a call was in flight at both of the last two checks, or the connection was under load between them. */
+  /** Whether such a call was in flight at the last two checks, or the connection was under load between them. */
   needsStandby = false;
   /** Whether the node has answered the hello with an error, for example because it is full. */
   wasRejected = false;
