@@ -9,7 +9,7 @@ const TERM_BOUNDARY = 2 ** 31;
 /** An index and a term that no group reaches while it is founded. */
 const AFTER_FOUNDING = 10_000;
 
-/** Advances the queue ids, lets the run create its queues, and then advances the counters of those queues and groups. */
+/** Advances the queue ids, lets the run create its queues, and then advances the other counters. */
 export function startBelowBoundary(
   cluster: SimCluster,
   { seed, bits }: { readonly seed: number; readonly bits: number },
