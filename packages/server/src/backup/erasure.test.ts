@@ -1,16 +1,16 @@
 /** Tests that deleted bodies leave new backups, including the unused parts of the chunk files that they reference. */
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { must } from "@kqueuey/base";
+import { encodeUtf8, must } from "@kqueuey/base";
 import { beforeEach, expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { pruneBackups } from "./prune.ts";
 import type { BackupSummary } from "./repository-format.ts";
 import { readBackup } from "./repository-reader.ts";
 import { backUpTo } from "./repository-writer.ts";
-import { backUp } from "./testing/group-backups.ts";
+import { backUp, settle } from "./testing/group-backups.ts";
 import { MemoryStore } from "./testing/memory-store.ts";
-import { User } from "./testing/user.ts";
+import { CALL, User } from "./testing/user.ts";
 
 const DAY_MS = 86_400_000;
 const SECRET = "a body that must be erased";
@@ -71,6 +71,28 @@ test.each([
   await backUpAndDeleteSecret();
   store.nowMs += ageMs;
   await replaceBackup();
+  expect(fileWithSecret()).toBeUndefined();
+});
+
+test("a body that shared its batch with a backlog leaves full backups within 7 days and incremental ones within 14", async () => {
+  const { cluster } = user;
+  const changes = { attributes: { retentionMs: 14 * DAY_MS }, extra: {} };
+  for (const name of ["backlog", "secrets"])
+    await settle(cluster, cluster.broker.setQueueAttributes(CALL, name, changes));
+  const batch = [SECRET, "stays"].map((text) => ({ body: encodeUtf8(text), attributes: [] }));
+  await settle(cluster, cluster.broker.send(CALL, "secrets", batch));
+  await user.acknowledge("secrets", (await user.receive("secrets"))[0]);
+  await replaceBackup();
+  expect(fileWithSecret()).toBeDefined();
+  for (let day = 1; day < 14; day++) {
+    // The clock jumps over the idle part of the day, and then ticks until any erasure pass has ended.
+    cluster.time.moveTo(day * DAY_MS);
+    cluster.advance(100);
+    cluster.advanceUntil("erasure ends", () => cluster.node.engine.erasure?.overdueMs === 0);
+    store.nowMs += DAY_MS;
+    expect((await replaceBackup()).messages).toBe(11);
+    if (day === 7) expect((await backUp(cluster)).includes(SECRET)).toBe(false);
+  }
   expect(fileWithSecret()).toBeUndefined();
 });
 
