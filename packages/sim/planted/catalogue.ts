@@ -5,6 +5,7 @@ import { BUFFER_BUGS } from "./catalogue/buffers.ts";
 import { CONSENSUS_BUGS } from "./catalogue/consensus.ts";
 import { DATA_GROUP_BUGS } from "./catalogue/data-groups.ts";
 import { DISK_FAULT_BUGS } from "./catalogue/disk-faults.ts";
+import { ERASURE_BUGS } from "./catalogue/erasure.ts";
 import { FAIR_BUGS } from "./catalogue/fair.ts";
 import { FIFO_BUGS } from "./catalogue/fifo.ts";
 import { JOB_BUGS } from "./catalogue/jobs.ts";
@@ -40,6 +41,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...STORAGE_BUGS,
   ...BUFFER_BUGS,
   ...DISK_FAULT_BUGS,
+  ...ERASURE_BUGS,
   ...TIME_BUGS,
   ...REPEATED_FAILURE_BUGS,
   ...DATA_GROUP_BUGS,

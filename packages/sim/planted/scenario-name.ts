@@ -38,6 +38,7 @@ export type ScenarioName =
   | "old-layout"
   | "recovered-configuration"
   | "recovered-topic"
+  | "dead-shared-body"
   | "shared-body"
   | "large-messages"
   | "unpaced-frames"

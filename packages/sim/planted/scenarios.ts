@@ -7,6 +7,7 @@ import type { Scenario } from "../src/run.ts";
 import type { ScenarioName } from "./scenario-name.ts";
 import { corruptWalMiddle } from "./scenarios/corrupt-wal-middle.ts";
 import { corruptionThenPowerLoss } from "./scenarios/corruption-then-power-loss.ts";
+import { deadSharedBody } from "./scenarios/dead-shared-body.ts";
 import { divergedLeader } from "./scenarios/diverged-leader.ts";
 import { figure8 } from "./scenarios/figure-8.ts";
 import { fullThenDrained } from "./scenarios/full-then-drained.ts";
@@ -77,6 +78,7 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "outdated-metadata": outdatedMetadata,
   "recovered-configuration": recoveredConfiguration,
   "recovered-topic": recoveredTopic,
+  "dead-shared-body": deadSharedBody,
   "shared-body": sharedBody,
   "large-messages": largeMessages,
   "unpaced-frames": unpacedFrames,

@@ -102,6 +102,8 @@ export interface Plan {
   readonly sleeps: boolean;
   /** If set, each node scrubs its data this long after a start, and then at this interval. */
   readonly scrub?: { readonly delayMs: number; readonly intervalMs: number };
+  /** If set, each node erases dead bodies at this interval. The run may then end with a search of the disks. */
+  readonly erasure?: { readonly intervalMs: number; readonly searchesDisks: boolean };
   /** If set, the fault phase begins with a migration to the lowest served level. */
   readonly oldData?: OldDataPlan;
   /** If set, a cluster without old data starts on the previous release. Otherwise it starts at the highest level. */

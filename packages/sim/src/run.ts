@@ -8,6 +8,7 @@ import type { GroupId, NodeId } from "@kqueuey/base";
 import { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
 import { hasCrossedBoundary, startBelowBoundary } from "./ageing/boundary-start.ts";
 import type { Violation } from "./checkers/checker.ts";
+import { checkErasure, endedBodies } from "./checkers/erased-bodies.ts";
 import { featuresUsed } from "./checkers/feature-use.ts";
 import { GROUP, SimCluster } from "./cluster/cluster.ts";
 import { groupConfigOf } from "./cluster/node-config.ts";
@@ -20,6 +21,7 @@ import { runLongOutages } from "./outages/outage-run.ts";
 import type { OldDataPlan, Plan } from "./plan.ts";
 import { stream } from "./random-streams.ts";
 import {
+  COMPLETED_ERASURE,
   COMPLETED_SCRUB,
   countersAcross,
   featuresOfRun,
@@ -29,6 +31,7 @@ import {
 } from "./report/mix.ts";
 import { ShortageAudit } from "./shortage-audit.ts";
 import type { ShortageWorkload } from "./workload/shortage/shortage-workload.ts";
+import { STANDING_MESSAGES, StandingBacklog } from "./workload/standing-backlog.ts";
 import { TopicWorkload } from "./workload/topics/topic-workload.ts";
 import { Workload } from "./workload/workload.ts";
 
@@ -140,6 +143,7 @@ class Run {
       bootstrap: plan.bootstrap === true,
       sleeps: plan.sleeps,
       scrub: plan.scrub,
+      erasureIntervalMs: plan.erasure?.intervalMs,
       observers: this.#audits.observersOf(GROUP),
       ...(groups !== undefined && {
         groups: {
@@ -168,14 +172,20 @@ class Run {
     };
     if (bits === undefined) createQueues();
     else startBelowBoundary(cluster, { seed, bits }, createQueues);
+    const backlog = this.#plan.erasure && new StandingBacklog(cluster);
+    backlog?.fill();
     this.#shortage?.fill();
     for (const workload of this.#workloads) workload.start();
     const migration = this.#plan.oldData && this.#beginMigration(this.#plan.oldData);
     this.#nemesis.begin(this.#plan.faults);
     if (this.#plan.upgrade !== undefined) this.#nemesis.upgrade.begin(this.#plan.upgrade);
-    const seen = scenario?.(cluster) ?? [];
+    const seen = [...(scenario?.(cluster) ?? [])];
     if (scenario === undefined) cluster.world.runFor(this.#plan.faultyMs);
-    const drained = this.#heal();
+    let drained = this.#heal();
+    if (drained && backlog !== undefined) {
+      seen.push(...this.#checkErasure(backlog));
+      drained = this.#runUntil(() => this.#isSettled(), HEAL_LIMIT_MS);
+    }
     const parts = [migration, this.#shortage].flatMap((each) => each ?? []);
     const violations = [...seen, ...this.#check(drained), ...parts.flatMap((each) => each.end())];
     const used = [...featuresUsed(this.#audits.audits), ...parts.flatMap((each) => each.features)];
@@ -185,6 +195,8 @@ class Run {
       used.push(COMPLETED_SCRUB);
     if (bits !== undefined && hasCrossedBoundary(this.#audits, bits))
       used.push(countersAcross(bits));
+    if (cluster.ids.some((id) => (cluster.process(id)?.engine.erasure?.passes ?? 0) > 0))
+      used.push(COMPLETED_ERASURE);
     const ofTopics =
       this.#topicWorkload && this.#audits.topics?.end(drained, this.#topicWorkload.history);
     return {
@@ -235,6 +247,26 @@ class Run {
     this.#nemesis.healAll();
     if (drained) this.#shortage?.awaitRecovery();
     return this.#runUntil(() => this.#isSettled(), limitMs) && drained;
+  }
+
+  /**
+   * Drains the standing backlog. If the plan asks for it, the disks of the idle cluster are first searched twice, so
+   * that messages also end in the files that erasure has written.
+   */
+  #checkErasure(backlog: StandingBacklog): Violation[] {
+    const searches = this.#plan.erasure?.searchesDisks === true ? 2 : 0;
+    for (let search = 0; search < searches; search++) {
+      this.#runUntil(() => this.#isSettled(), HEAL_LIMIT_MS);
+      const resumptions = this.#workloads.map((workload) => workload.suspend());
+      const violations = checkErasure(this.#cluster, endedBodies(this.#audits));
+      for (const resume of resumptions) resume();
+      if (violations.length > 0) return violations;
+      backlog.consume(1);
+    }
+    backlog.consume(STANDING_MESSAGES);
+    if (backlog.undelivered.size === 0) return [];
+    const what = `not delivered: ${[...backlog.undelivered].join(", ")}`;
+    return [{ checker: "run", promise: "erasure keeps the bodies of stored messages", what }];
   }
 
   #runUntil(condition: () => boolean, limitMs: number): boolean {

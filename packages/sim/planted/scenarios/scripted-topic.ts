@@ -6,7 +6,12 @@ import { assert, type GroupId, must } from "@kqueuey/base";
 import type { TopicEntry } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "@kqueuey/replica";
 import { GROUP, type SimCluster } from "../../src/cluster/cluster.ts";
-import { type KnownQueue, receiveRequest, settleRequest } from "../../src/workload/commands.ts";
+import {
+  type KnownQueue,
+  type ReceiveOptions,
+  receiveRequest,
+  settleRequest,
+} from "../../src/workload/commands.ts";
 import { RequestIds } from "../../src/workload/request-ids.ts";
 import { responseOf } from "../../src/workload/response.ts";
 import { publishCommand } from "../../src/workload/topics/publish-request.ts";
@@ -52,16 +57,23 @@ export class ScriptedTopic {
 
   /** Receives and acknowledges until a receive has waited for `waitMs` in vain. Returns the texts of the messages. */
   drain(name: string, waitMs = 0): string[] {
-    const queue = this.queue(name);
     const bodies: string[] = [];
     for (;;) {
-      const reply = this.call(receiveRequest(queue, { limit: 10, waitMs }, this.ids.next()));
-      const response = responseOf(reply, false);
-      const receipts = receiptsOf(queue, { call: 0, group: queue.group, reply, response });
-      if (receipts.length === 0) return bodies;
-      bodies.push(...receipts.map(({ body }) => body));
-      this.call(settleRequest("tombstone", queue, receipts, this.ids.next()));
+      const received = this.consume(name, { limit: 10, waitMs });
+      if (received.length === 0) return bodies;
+      bodies.push(...received);
     }
+  }
+
+  /** Receives once, acknowledges the messages, and returns their texts. */
+  consume(name: string, options: ReceiveOptions): string[] {
+    const queue = this.queue(name);
+    const reply = this.call(receiveRequest(queue, options, this.ids.next()));
+    const response = responseOf(reply, false);
+    const receipts = receiptsOf(queue, { call: 0, group: queue.group, reply, response });
+    if (receipts.length > 0)
+      this.call(settleRequest("tombstone", queue, receipts, this.ids.next()));
+    return receipts.map(({ body }) => body);
   }
 
   /** Repeats a request through the leader of group 0 until it does not fail. */

@@ -8,6 +8,7 @@ import type { MessageId } from "../history/event.ts";
 import { type MessageHistory, messagesOf, repeats, type SendRecord } from "../history/messages.ts";
 import { JOB_QUEUE_PREFIX } from "../workload/jobs/job-plan.ts";
 import { SHORTAGE_QUEUE_PREFIX } from "../workload/shortage/shortage-plan.ts";
+import { STANDING_QUEUE_PREFIX } from "../workload/standing-backlog.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
 import { ViolationList } from "./violation-list.ts";
@@ -55,7 +56,7 @@ export class PartitionedSends implements Checker {
   /** A message that was moved keeps the id of its first record. The job workload has its own history and checkers. */
   #stored(): Message[] {
     const all = [...this.#groups.audits.values()].flatMap(({ auditor }) => auditor.rules.messages);
-    const others = [JOB_QUEUE_PREFIX, SHORTAGE_QUEUE_PREFIX];
+    const others = [JOB_QUEUE_PREFIX, SHORTAGE_QUEUE_PREFIX, STANDING_QUEUE_PREFIX];
     return all.filter(
       ({ isMoved, queue }) => !isMoved && !others.some((each) => queue.name.startsWith(each)),
     );

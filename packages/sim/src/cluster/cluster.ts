@@ -37,6 +37,8 @@ export interface ClusterOptions {
   readonly reserveBytes?: number;
   /** The schedule of the scrub. By default there is no scrub, so that scripts control which read finds corruption. */
   readonly scrub?: { readonly delayMs: number; readonly intervalMs: number } | undefined;
+  /** The time between two erasure passes. By default there are none. */
+  readonly erasureIntervalMs?: number | undefined;
   /** The memory budget of each node. By default there is none. */
   readonly memoryBytes?: number;
   readonly requestTimeoutMs?: number;
@@ -430,7 +432,7 @@ export class SimCluster {
         ...(options.reserveBytes !== undefined && { reserveBytes: options.reserveBytes }),
         // Allow compaction immediately, so that it happens in short runs.
         sparseObservationMs: 0,
-        erasureIntervalMs: Number.POSITIVE_INFINITY,
+        erasureIntervalMs: options.erasureIntervalMs ?? Number.POSITIVE_INFINITY,
         scrubDelayMs: options.scrub?.delayMs ?? Number.POSITIVE_INFINITY,
         scrubIntervalMs: options.scrub?.intervalMs ?? Number.POSITIVE_INFINITY,
       },

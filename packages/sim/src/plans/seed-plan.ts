@@ -28,6 +28,9 @@ const RATE_MAX = 40;
  * it when it computes the pause.
  */
 const RESPONSE_MS = 15;
+/** One in this many seeds searches its disks, which is expensive. The number is coprime to the periods of the kinds. */
+const DISK_SEARCH_EVERY = 19;
+const DISK_SEARCH_FIRST_SEED = 3;
 /** The last digit of the seeds with long outages. Their first cluster has one Raft group, and is therefore cheap. */
 const LONG_OUTAGES_DIGIT = 5;
 /** The last digit of the aged seed in consecutive rounds. */
@@ -50,6 +53,7 @@ export function planOfSeed(seed: number, choices: KindChoices = {}, fixedMs?: nu
   if (kind.migration) plan = withMigration(plan);
   if (kind.shortage) plan = withShortage(plan, shortageOf(seed));
   if (!kind.migration && !kind.shortage) plan = withAge(plan);
+  plan = withErasure(plan);
   if (stream(seed, "claims").chance(1, 2)) plan = withClaims(plan);
   // The seed's parity already decides the kind, and every kind needs both sleeping and waking nodes.
   return { ...withScrub(withPooling(plan)), sleeps: stream(seed, "sleeps").chance(1, 2) };
@@ -97,6 +101,17 @@ function withScrub(plan: Plan): Plan {
     intervalMs: random.pick([200, 1_000, 5_000]),
   };
   return { ...plan, scrub };
+}
+
+/** Makes erasure so frequent in some seeds that its passes race with the faults. */
+function withErasure(plan: Plan): Plan {
+  const random = stream(plan.seed, "erasure");
+  const intervalMs = random.pick([200, 1_000, 3_000]);
+  // A pass needs free space, so it may never complete on disks that stay small.
+  const hasSpace = plan.shortage?.kind.endsWith("disks") !== true;
+  const searchesDisks = hasSpace && plan.seed % DISK_SEARCH_EVERY === DISK_SEARCH_FIRST_SEED;
+  if (!searchesDisks && !random.chance(1, 4)) return plan;
+  return { ...plan, erasure: { intervalMs, searchesDisks } };
 }
 
 /** Lengthens the senders' pauses so that they send at most `RATE_MAX` messages per second. */

@@ -17,6 +17,8 @@ export const LONG_OUTAGES = "long outages";
 export const LIMITED_BANDWIDTH = "limited bandwidth";
 /** The row of the runs in which a node completed a pass of the scrub. */
 export const COMPLETED_SCRUB = "completed scrub";
+/** The row of the runs in which a node completed an erasure pass. */
+export const COMPLETED_ERASURE = "completed erasure";
 const PREVIOUS_RELEASE = "rolling upgrade from the previous release";
 const HIGHEST_LEVEL = "highest feature level from the start";
 const ONE_GROUP = "one Raft group";
@@ -38,6 +40,7 @@ export const MIX_FEATURES: readonly string[] = [
   DATA_GROUPS,
   LIMITED_BANDWIDTH,
   COMPLETED_SCRUB,
+  COMPLETED_ERASURE,
   JOBS_OR_TOPICS,
   JOBS_AND_TOPICS,
   LONG_OUTAGES,

@@ -16,6 +16,7 @@ export type Simplification<P = Plan> = (plan: P) => readonly P[];
 /** The simplifications in the order in which they are tried. Those that make later runs cheaper come first. */
 export const SIMPLIFICATIONS: readonly Simplification[] = [
   shorterTimes,
+  withoutErasure,
   withoutUpgrade,
   withoutAge,
   simplerMigration,
@@ -62,6 +63,10 @@ function shorterTimes(plan: Plan): Plan[] {
     faultyMs,
     faults: plan.faults.filter((fault) => fault.atMs < faultyMs),
   }));
+}
+
+function withoutErasure({ erasure, ...plan }: Plan): Plan[] {
+  return erasure === undefined ? [] : [plan];
 }
 
 function withoutUpgrade({ upgrade, ...plan }: Plan): Plan[] {

@@ -66,6 +66,8 @@ export class WorkloadContext {
   readonly #random: Prng;
   readonly #deduplicationIds = new Map<string, UsedId[]>();
   #level = 0;
+  /** The tasks that wait for the end of a suspension. */
+  #suspended: (() => void)[] | undefined;
 
   constructor(parts: {
     readonly cluster: SimCluster;
@@ -111,7 +113,18 @@ export class WorkloadContext {
   }
 
   later(delayMs: number, task: () => void): void {
-    this.cluster.world.schedule(delayMs, task);
+    if (this.#suspended === undefined) this.cluster.world.schedule(delayMs, task);
+    else this.#suspended.push(task);
+  }
+
+  /** Stops each client at its next pause, so that the cluster becomes idle. Returns a function that resumes them. */
+  suspend(): () => void {
+    const tasks: (() => void)[] = [];
+    this.#suspended = tasks;
+    return () => {
+      this.#suspended = undefined;
+      for (const task of tasks) this.later(0, task);
+    };
   }
 
   /** Repeats `act` with random pauses until sending stops. `act` calls `done` when it has finished. */

@@ -10,7 +10,7 @@ import { attributesOf } from "./jobs/job-requests.ts";
 import { createWithManagedQueue, drawIsManaged } from "./managed-queues.ts";
 import type { QueuePlan } from "./plan.ts";
 
-const CREATION_LIMIT_MS = 120_000;
+const ACTION_LIMIT_MS = 120_000;
 /** Some managed queues get this retention period, so that a run shows from when the period counts. */
 const SHORT_RETENTION_MS = 1_000;
 
@@ -84,14 +84,14 @@ function usageOf({ fifo, fair, jobs }: QueuePlan): Pick<KnownQueue, "fifo" | "fa
 }
 
 /** Runs the simulation until the action has ended, and returns its result. */
-function waitFor<Result>(
+export function waitFor<Result>(
   { cluster }: WorkloadContext,
   action: (done: (result?: Result) => void) => void,
 ): Result {
   const results: (Result | undefined)[] = [];
   action((result) => results.push(result));
-  cluster.world.runUntil(() => results.length > 0, CREATION_LIMIT_MS);
+  cluster.world.runUntil(() => results.length > 0, ACTION_LIMIT_MS);
   const [result] = results;
-  assert(result !== undefined, "the queue was not created within the time limit");
+  assert(result !== undefined, "the action did not succeed within the time limit");
   return result;
 }

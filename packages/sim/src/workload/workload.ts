@@ -83,6 +83,11 @@ export class Workload {
     this.#context.isSending = false;
   }
 
+  /** See `WorkloadContext.suspend`. */
+  suspend(): () => void {
+    return this.#context.suspend();
+  }
+
   /** Stops all misbehaviour and adds workers, so that the backlog drains quickly. */
   drain(): void {
     const context = this.#context;

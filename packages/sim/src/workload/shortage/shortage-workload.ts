@@ -95,6 +95,11 @@ export class ShortageWorkload {
     this.#context.isSending = false;
   }
 
+  /** See `WorkloadContext.suspend`. */
+  suspend(): () => void {
+    return this.#context.suspend();
+  }
+
   /** Drains the filler queues after the large one, whose jobs therefore have to finish without that space. */
   drain(): void {
     const context = this.#context;

@@ -70,6 +70,11 @@ export class TopicWorkload {
     this.#context.isSending = false;
   }
 
+  /** See `WorkloadContext.suspend`. */
+  suspend(): () => void {
+    return this.#context.suspend();
+  }
+
   drain(): void {
     const context = this.#context;
     const client = this.#newClient();
