@@ -15,7 +15,9 @@ export class IndexRecords<T> {
     return this.#base + this.#records.length;
   }
 
+  /** Index 0 has no record, because the checkers use it for an event that never happened. */
   at(index: number): T | undefined {
+    if (index < 1) return undefined;
     return index > this.#base ? this.#records[index - this.#base - 1] : this.#beforeJump;
   }
 

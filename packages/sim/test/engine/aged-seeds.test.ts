@@ -7,6 +7,7 @@ import { execute } from "../../src/run.ts";
 test.each([
   [4, 32],
   [13, 31],
+  [82, 32],
 ])("in the run of seed %i, all counters cross 2^%i", (seed, bits) => {
   const { violations, features } = execute(planOfSeed(seed));
   expect(violations).toEqual([]);
