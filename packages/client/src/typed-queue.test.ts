@@ -157,3 +157,23 @@ test.each([
   const sent = client.queue("jobs", { schema }).send({ data: 1 });
   await Promise.all([expect(sent).resolves.toHaveProperty("messageId"), client.close()]);
 });
+
+test("a validation that never ends blocks neither other sends nor close()", async () => {
+  const cluster = createTestCluster({ time: "manual" });
+  const client = createClient({
+    endpoints: cluster.endpoints,
+    transport: cluster.transport,
+    timeoutMs: 1_000,
+  });
+  await client.createQueue("jobs");
+  const validate = (value: unknown) =>
+    new Promise<{ value: unknown }>((resolve) => {
+      if (value !== "stalls") resolve({ value });
+    });
+  const queue = client.queue("jobs", {
+    schema: { "~standard": { version: 1, vendor: "test", validate } },
+  });
+  void queue.send({ data: "stalls" });
+  expect(await queue.send({ data: "passes" })).toHaveProperty("messageId");
+  await Promise.all([client.close(), cluster.advance(5_000)]);
+});

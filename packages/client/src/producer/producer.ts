@@ -6,6 +6,7 @@ import type { CallOptions, SendBatchOptions, SendBatchResult, Sent } from "../ap
 import type { BatcherConfig } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
 import { retainOwner } from "../async/retain-owner.ts";
+import { withDeadline } from "../rpc/with-deadline.ts";
 import type { Tracing } from "../tracing/tracing.ts";
 import {
   CALL_RULES,
@@ -50,6 +51,7 @@ export class Producer {
   /** The name of the public method, for error messages. */
   readonly #verb: "send" | "publish";
   readonly #sender: Sender;
+  readonly #rpc: SenderDeps["rpc"];
   readonly #tracing: Tracing | undefined;
   /** Resolves when the messages that an asynchronous schema is validating have reached the sender, if there are any. */
   #validating: Promise<void> | undefined;
@@ -59,6 +61,7 @@ export class Producer {
     this.#verb = deps.kind === "topic" ? "publish" : "send";
     this.#sender = new Sender(name, deps, deps.batch);
     retainOwner(this, this.#sender);
+    this.#rpc = deps.rpc;
     this.#tracing = deps.tracing;
   }
 
@@ -76,23 +79,30 @@ export class Producer {
     }
   }
 
-  /** Validates a message and sends it. Messages keep the order of the calls, however long each validation takes. */
+  /** Validates a message and sends it. Publishes keep the order of the calls, but a send waits for no other validation. */
   async sendTyped(
     schema: DataSchema,
     message: NewMessage,
     options: CallOptions | undefined,
   ): Promise<Sent> {
+    const previous = this.#validating;
+    const awaited = this.#verb === "publish" ? previous : undefined;
     const serialised = serialiseMessage(this.#name, schema, message);
     if (serialised instanceof Promise) serialised.catch(noop);
-    else if (this.#validating === undefined) return this.send(serialised, options);
+    else if (awaited === undefined) return this.send(serialised, options);
     // The object keeps the next message from waiting for the response to this one.
-    const started = Promise.resolve(this.#validating).then(async () => ({
+    const started = Promise.resolve(awaited).then(async () => ({
       sent: this.send(await serialised, options),
     }));
     const end = (): void => {
       if (this.#validating === validating) this.#validating = undefined;
     };
-    const validating = started.then(end, end);
+    const validating = started
+      .then(
+        () => previous,
+        () => previous,
+      )
+      .then(end);
     this.#validating = validating;
     return (await started).sent;
   }
@@ -112,7 +122,16 @@ export class Producer {
 
   /** Flushes, and resolves when no single message is being validated, waiting or in flight. */
   async idle(): Promise<void> {
-    if (this.#validating !== undefined) await this.#validating;
+    const validating = this.#validating;
+    if (validating !== undefined) {
+      // A validator that never settles must not keep the client from closing.
+      const { timers, timeoutMs } = this.#rpc;
+      await withDeadline<void>(
+        timers,
+        { timeoutMs },
+        (resolve) => void validating.then(resolve),
+      ).catch(noop);
+    }
     await this.#sender.idle();
   }
 
