@@ -27,7 +27,7 @@ export function bodyRecordsOf(entry: Uint8Array): readonly number[] | undefined 
   return locateRecords(entry, undefined);
 }
 
-/** Counts the messages in an intact entry. Returns undefined if the entry may also hold results, excerpts or the like. */
+/** Counts the messages in an intact entry. Returns undefined if it may also hold results, excerpts or the like. */
 export function countBodies(entry: Uint8Array): number | undefined {
   return locateRecords(entry, PLAIN_COMMANDS)?.reduce(
     (sum, at) => sum + Math.max(1, batchRowCount(entry, at)),

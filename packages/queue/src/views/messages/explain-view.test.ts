@@ -1,8 +1,8 @@
 /** Tests `explain`: counting the messages ahead, the in-flight limit, and finding moved messages by id. */
-import { groupId, must } from "@kqueuey/base";
+import { groupId, must, NODE_CAPS } from "@kqueuey/base";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Driver } from "../../../test/driver.ts";
-import { send } from "../../../test/fixtures.ts";
+import { leasesOf, send } from "../../../test/fixtures.ts";
 import { arriving, deliver } from "../../../test/transfer-commands.ts";
 import { appendMessage, openPage, putReady } from "../../apply/messages/state-transitions.ts";
 import { joinGroup } from "../../apply/order/fifo.ts";
@@ -162,4 +162,25 @@ test("explain finds no message before the cluster has a secret", () => {
   const id = idOf(new Uint8Array(32), 1);
   expect(driver.machine.explain(QUEUE, id)?.message).toBeUndefined();
   expect(driver.machine.explain(queueId(2), id)).toBeUndefined();
+});
+
+test("deleted messages use up little of the limit of a search", () => {
+  const cap = vi.spyOn(NODE_CAPS, "scannedSlots").mockImplementation((count) => count >= 500);
+  onTestFinished(() => cap.mockRestore());
+  const driver = new Driver();
+  driver.run([
+    { op: "init", secret: 1 },
+    { op: "create", queue: 1, attributes: {} },
+  ]);
+  for (let round = 0; round < 4; round++) {
+    const origins = Array.from({ length: 512 }, (_, at) => ({
+      originQueue: queueId(50),
+      originSequence: sequence(round * 512 + at + 1),
+    }));
+    driver.run([deliver(round + 1, ...origins.map((origin) => arriving(1, origin)))]);
+    const leases = leasesOf(driver, 1, 512, 3_600_000).slice(0, -1);
+    driver.run([{ op: "tombstone", queue: 1, leases }]);
+  }
+  const id = idOf(must(driver.machine.secret, "the secret"), 2_048, queueId(50));
+  expect(driver.machine.explain(QUEUE, id)?.message?.state).toBe("in-flight");
 });

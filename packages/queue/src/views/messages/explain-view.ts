@@ -31,6 +31,8 @@ export const PARTIAL_SEARCH =
 const AHEAD_SCAN_MAX = 1_000_000;
 /** The maximum number of slots for the scan that starts at the result of the previous search. */
 const NEARBY_SCAN_MAX = 4_096;
+/** A search charges this much for skipping the slot of a deleted message, and 1 for testing a live one. */
+const DEAD_SLOT_COST = 1 / 32;
 /** In a FIFO queue, counting the messages or groups ahead stops at this number. */
 const AHEAD_MAX = 10_000;
 /** The rank of a message that has the normal priority and is not noisy. Lower ranks are delivered first. */
@@ -212,10 +214,10 @@ function scanMoved(
     if (page === undefined) return undefined;
     if (!page.hasMovedMessages || page.live === 0) continue;
     if (isAtCap(slots)) return "partial";
-    slots += page.used;
+    slots += page.live + (page.used - page.live) * DEAD_SLOT_COST;
     for (let slot = 0; slot < page.used; slot++) {
-      const origin = page.originQueue(slot);
-      if (origin === 0 || page.state(slot) === STATE.dead) continue;
+      const origin = page.state(slot) === STATE.dead ? 0 : page.originQueue(slot);
+      if (origin === 0) continue;
       const sequence = page.originSequence(slot);
       if (sequenceNear(origin, sequence) === sequence) return { page, slot };
     }

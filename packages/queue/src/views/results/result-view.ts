@@ -52,7 +52,13 @@ export function viewResult(core: Core, queueId: QueueId, id: Uint8Array): Result
   // A message with any other result may have become a dead letter, which can come back.
   if (kept?.status === "done" || kept?.status === "cancelled") return kept;
   const found = findById(core, queue, { id, own });
-  if (found === "partial") return kept ?? { ...UNKNOWN, failure: PARTIAL_SEARCH };
+  if (found === "partial") {
+    const known = kept ?? UNKNOWN;
+    return {
+      ...known,
+      failure: known.failure === "" ? PARTIAL_SEARCH : `${known.failure} (${PARTIAL_SEARCH})`,
+    };
+  }
   const state = found?.page.state(found.slot);
   const sequence = found === undefined ? 0 : firstSequenceOf(core, found.page, found.slot);
   // The id of a follow-up message comes from its source, so it may belong to a message in any other partition.

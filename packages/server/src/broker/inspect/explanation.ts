@@ -238,8 +238,11 @@ function describePostponements({ postponements, sentAgoMs }: ExplanationFacts): 
   return `; a worker has postponed this message ${bound}${times(postponements)}${since}`;
 }
 
+/** The leader may stop counting from this number on. */
+const EXACT_AHEAD_END = 10_000;
+
 function formatAhead({ ahead, isAheadInGroups }: ExplanationFacts): string {
-  const count = ahead.toLocaleString("en-US");
+  const count = `${ahead < EXACT_AHEAD_END ? "" : "at least "}${ahead.toLocaleString("en-US")}`;
   if (isAheadInGroups) return ahead === 1 ? "another group comes" : `${count} other groups come`;
   return ahead === 1 ? "another message comes" : `${count} other messages come`;
 }
