@@ -1,7 +1,7 @@
 /**
  * Erasure removes the bodies of ended messages from the data directory within a bounded time, whatever the traffic. A
  * pass replaces every file that may hold a body that was dead when the pass began, one file at a time. It only triggers
- * checkpoints, compactions and retirements, so it can be abandoned at any point, and the next pass profits from its work.
+ * checkpoints, compactions and retirements, so it can be abandoned at any point.
  */
 import type { GroupId } from "@kqueuey/base";
 import type { StoragePorts } from "../api/store-types.ts";
@@ -17,7 +17,7 @@ const AFTER_START = 1 / 4_320;
 const AFTER_ABANDONING = 1 / 72;
 /** Six hours. A snapshot contains dead bodies, which could otherwise survive by moving from node to node. */
 const AFTER_SNAPSHOT = 1 / 12;
-/** A pass waits for an absent peer, which might otherwise need a snapshot: until it is a day late, or for ten minutes. */
+/** To spare an absent peer a snapshot, a pass waits until it is a day late, and for at least ten minutes. */
 const PEER_GRACE = { overdue: 1 / 3, absence: 1 / 432 };
 /** Twenty minutes per node id, so that the nodes of a cluster do not all work at once. */
 const STAGGER = { step: 1 / 216, nodes: 9 };
