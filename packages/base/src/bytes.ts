@@ -11,7 +11,7 @@ const SHORT_TEXT = 64;
 
 /**
  * Appends values to a growing buffer. The bytes are exposed only through `take()` and `view()`. The ranges of integers
- * of up to 32 bits are asserted only in tests and simulations (see testing/writer-ranges.ts).
+ * of up to 32 bits are asserted only in tests and simulations (see writer-ranges.ts).
  */
 export class ByteWriter {
   #bytes: Uint8Array;

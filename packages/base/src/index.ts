@@ -65,3 +65,4 @@ export { Ring } from "./ring.ts";
 export { TransientMap } from "./transient-map.ts";
 export { decodeUtf8, encodeUtf8 } from "./utf8.ts";
 export { WORK_WAIT_MS_MAX, WorkQueue } from "./work-queue.ts";
+export { assertWriterRanges } from "./writer-ranges.ts";

@@ -66,6 +66,7 @@ export {
 export type { NodeStorage, NodeStorageConfig, OpenNodeResult } from "./node/node-storage.ts";
 export { openNodeStorage } from "./node/node-storage.ts";
 export type { ScrubStats } from "./repair/scrubber.ts";
+export { buildSnapshot } from "./snapshot/build-snapshot.ts";
 export { ReadableBodies } from "./snapshot/readable-bodies.ts";
 export {
   DIGEST_BYTES,

@@ -79,7 +79,7 @@ export class Producer {
     }
   }
 
-  /** Validates a message and sends it. Publishes keep the order of the calls, but a send waits for no other validation. */
+  /** Validates and sends a message. Publishes keep their order, but a send waits for no other validation. */
   async sendTyped(
     schema: DataSchema,
     message: NewMessage,

@@ -9,7 +9,6 @@ export { METADATA_LAG_MS_MAX } from "../routing/metadata-lag.ts";
 export { isDelivery } from "../routing/router-replies.ts";
 export { FEATURES } from "../wire/features.ts";
 export { controlFrame, decodeFrame, isFeaturesFrame, raftFrame } from "../wire/frame.ts";
-export { encodeGroupMeta } from "../wire/group-meta.ts";
 export { decodeRaftMessage, encodeRaftMessage } from "../wire/raft-message.ts";
 export { decodeRepairMessage, encodeRepairMessage } from "../wire/repair-message.ts";
 export { encoded, sendOf } from "./manual-log.ts";

@@ -3,16 +3,15 @@
  * with advanced counters. The engines that then start from those disks contain no code for ageing.
  */
 import { assert, logIndex, monotonic, must, type NodeId, term } from "@kqueuey/base";
-import { ageCheckpoint } from "@kqueuey/queue/testing";
-import { BODY_FRAMING, type Replica } from "@kqueuey/replica";
-import { encodeGroupMeta } from "@kqueuey/replica/testing";
+import { ageCheckpoint } from "@kqueuey/queue";
+import { BODY_FRAMING, encodeGroupMeta, type Replica } from "@kqueuey/replica";
 import {
+  buildSnapshot,
   type NodeStorage,
   openNodeStorage,
   type SnapshotInstaller,
   type StoreDone,
 } from "@kqueuey/storage";
-import { buildSnapshot } from "@kqueuey/storage/testing";
 import type { Snapshot } from "../cluster/backup.ts";
 import { GROUP, type SimCluster } from "../cluster/cluster.ts";
 import type { Age } from "../cluster/observer.ts";

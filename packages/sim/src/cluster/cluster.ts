@@ -3,8 +3,7 @@
  * a simulated network. Nodes can crash, lose power, restart, pause and lose their disks.
  */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
-import { assert, groupId, must, nodeId, Prng } from "@kqueuey/base";
-import { assertWriterRanges } from "@kqueuey/base/testing";
+import { assert, assertWriterRanges, groupId, must, nodeId, Prng } from "@kqueuey/base";
 import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
 import type { Entry, Membership } from "@kqueuey/raft";
 import type { EnginePorts, Layout, NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";

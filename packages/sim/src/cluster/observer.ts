@@ -1,7 +1,6 @@
 /** The interface through which a simulated cluster reports the events of one Raft group, mainly to the checkers. */
 import type { NodeId } from "@kqueuey/base";
-import type { QueueMachine } from "@kqueuey/queue";
-import type { MachineAge } from "@kqueuey/queue/testing";
+import type { MachineAge, QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftStatus, SoftState } from "@kqueuey/raft";
 
 /** The parts of a replica that observers inspect. */

@@ -95,7 +95,13 @@ const UNUSED: Wal = {
   confirmDueMs: Number.POSITIVE_INFINITY,
   ...{ append: unused, tick: unused, read: unused, repair: unused, pin: unused, unpin: unused },
   ...{ has: unused, segments: unused, cover: unused, coveredSegments: unused, reclaim: unused },
-  ...{ space: unused, surrenderSegment: unused, detach: unused, retire: unused },
+  ...{
+    space: unused,
+    surrenderSegment: unused,
+    detach: unused,
+    retire: unused,
+    setErasing: unused,
+  },
   ...{ compacted: unused, headroomBytes: unused, stats: unused, close: unused, isFull: false },
 };
 

@@ -1,6 +1,4 @@
 /** Test support for code that uses the `Disk` port. It does not depend on any test runner. */
-
-export { buildSnapshot } from "./build-snapshot.ts";
 export type { DiskContractCase, DiskFixture } from "./disk-contract.ts";
 export { DISK_CONTRACT } from "./disk-contract.ts";
 export type { DiskRequest, FaultPlan } from "./memory-disk.ts";

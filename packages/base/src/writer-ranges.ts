@@ -2,8 +2,8 @@
  * Adds range assertions to the methods of `ByteWriter` that would otherwise truncate their value. Hot paths call them
  * several times per message and depend on their being inlined, so production code runs without the assertions.
  */
-import { AssertionError } from "../assert.ts";
-import { ByteWriter } from "../bytes.ts";
+import { AssertionError } from "./assert.ts";
+import { ByteWriter } from "./bytes.ts";
 
 const WIDTHS = [
   ["u8", 8],

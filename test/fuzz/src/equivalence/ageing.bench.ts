@@ -6,23 +6,18 @@
  * include the client and the simulator. Steps that wait for timers mostly measure idling, so they count only for the
  * operations that have no other steps.
  *
- * Run: node --conditions=dev --import tsx bench/micro/ageing.bench.ts
+ * Run: npm run bench:ageing
  */
-import { OPERATIONS } from "../../packages/server/src/broker/operations.ts";
-import { ageCluster, awaitSettled } from "../../packages/sim/src/ageing/age-cluster.ts";
-import type { Age } from "../../packages/sim/src/cluster/observer.ts";
-import { backupOfAllGroups } from "../../packages/sim/test/harness/backups.ts";
-import { Caller } from "../../test/fuzz/src/equivalence/caller.ts";
-import { Deployment } from "../../test/fuzz/src/equivalence/deployment.ts";
-import type { ProgramKind } from "../../test/fuzz/src/equivalence/generators/choices.ts";
-import { REFERENCE } from "../../test/fuzz/src/equivalence/layouts.ts";
-import {
-  generateProgram,
-  type Line,
-  PROGRAM_KINDS,
-  runLine,
-} from "../../test/fuzz/src/equivalence/program.ts";
-import { ROUND_MS } from "../../test/fuzz/src/equivalence/timing.ts";
+import { OPERATIONS } from "../../../../packages/server/src/broker/operations.ts";
+import { ageCluster, awaitSettled } from "../../../../packages/sim/src/ageing/age-cluster.ts";
+import type { Age } from "../../../../packages/sim/src/cluster/observer.ts";
+import { backupOfAllGroups } from "../../../../packages/sim/test/harness/backups.ts";
+import { Caller } from "./caller.ts";
+import { Deployment } from "./deployment.ts";
+import type { ProgramKind } from "./generators/choices.ts";
+import { REFERENCE } from "./layouts.ts";
+import { generateProgram, type Line, PROGRAM_KINDS, runLine } from "./program.ts";
+import { ROUND_MS } from "./timing.ts";
 
 const RATIO_MAX = 1.5;
 const REPETITIONS = 2;

@@ -1,6 +1,6 @@
 /** Tests that the range assertions of `ByteWriter` are active in tests. */
 import { expect, test } from "vitest";
-import { ByteReader, ByteWriter } from "../bytes.ts";
+import { ByteReader, ByteWriter } from "./bytes.ts";
 
 test.each([
   ["u8", 2 ** 8],

@@ -1,9 +1,9 @@
 /** Produces the checkpoint that a state machine would have after years of use, by advancing its counters. */
 import { assert, type GroupId } from "@kqueuey/base";
-import type { QueueMachine } from "../machine.ts";
-import { Core } from "../state/core.ts";
-import { CheckpointLoader } from "../views/checkpoints/checkpoint-loader.ts";
-import { HeaderUnit } from "../views/checkpoints/header-unit.ts";
+import type { QueueMachine } from "./machine.ts";
+import { Core } from "./state/core.ts";
+import { CheckpointLoader } from "./views/checkpoints/checkpoint-loader.ts";
+import { HeaderUnit } from "./views/checkpoints/header-unit.ts";
 
 /** The new values of the counters. Those that are absent stay as they are. */
 export interface MachineAge {

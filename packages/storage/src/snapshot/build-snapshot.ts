@@ -5,7 +5,7 @@ import { encodeManifest } from "../checkpoint/manifest.ts";
 import { encodeUnitRecord } from "../checkpoint/page-format.ts";
 import { UnitDelta, UnitTable } from "../checkpoint/unit-table.ts";
 import { encodeFileHeader } from "../io/file-header.ts";
-import { DIGEST_BYTES, encodeRoot, type SnapshotFile } from "../snapshot/snapshot-root.ts";
+import { DIGEST_BYTES, encodeRoot, type SnapshotFile } from "./snapshot-root.ts";
 
 const PAGE_FILE = 1;
 
