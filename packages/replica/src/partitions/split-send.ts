@@ -107,7 +107,7 @@ export class SplitSend {
     const shares = this.#divide(list, next);
     const partitions = [...shares.keys()];
     const partsOf = (partition: Partition): readonly SendPart[] => shares.get(partition) ?? [];
-    this.#call.callEach(
+    this.#sendShares(
       partitions,
       (partition) => this.#requestFor(partition, partsOf(partition)),
       (replies) => {
@@ -132,6 +132,29 @@ export class SplitSend {
         }
       },
     );
+  }
+
+  /**
+   * Repeats the shares that overloaded leaders have refused, as long as others get through. A retry by the caller would
+   * repeat the stored shares too, and those could take the capacity every time.
+   */
+  #sendShares(
+    partitions: readonly Partition[],
+    requestFor: (partition: Partition) => CommandRequest,
+    done: (replies: readonly EngineReply[]) => void,
+  ): void {
+    this.#call.callEach(partitions, requestFor, (replies) => {
+      const refused = partitions.filter((_, at) => {
+        const reply = replies[at];
+        return reply?.kind === "failed" && reply.reason === "overloaded" && !isUncertain(reply);
+      });
+      if (refused.length === 0 || refused.length === partitions.length) done(replies);
+      else
+        this.#sendShares(refused, requestFor, (repeated) => {
+          const latest = partitions.map((partition) => repeated[refused.indexOf(partition)]);
+          done(replies.map((reply, at) => latest[at] ?? reply));
+        });
+    });
   }
 
   /** The caller needs the outcome of an undivided standard send as it is, to recognise a repeated deduplication key. */
