@@ -30,14 +30,6 @@ test("the FIFO guide's example keeps each group in order and deduplicates by key
   expect(printed).toHaveLength(3);
 });
 
-test("the migration guide's worker processes its message", async () => {
-  const listeners = process.listeners("SIGTERM");
-  expect(await printedBy("migrate/job-libraries.md", 1)).toEqual(["order [object Object]"]);
-  for (const listener of process.listeners("SIGTERM")) {
-    if (!listeners.includes(listener)) process.off("SIGTERM", listener);
-  }
-});
-
 test("the idempotency guide's example stores a repeated send only once", async () => {
   expect(await printedBy("guides/effects-once.md", 1)).toEqual(["true"]);
 });

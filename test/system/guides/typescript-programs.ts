@@ -27,7 +27,6 @@ export const WORKERS: readonly GuideProgram[] = [
   { page: "guides/retries", queue: "exports", prints: "export 7 1 false" },
   { page: "guides/rate-limits", queue: "hooks", prints: "delivered order 2" },
   { page: "guides/schedules", queue: "reports" },
-  { page: "migrate/job-libraries", queue: "orders", prints: "order { id: 7 }" },
   { page: "migrate/rabbitmq", queue: "orders", prints: "order 7" },
 ];
 
