@@ -86,3 +86,12 @@ test("a key limit must be a positive integer", () => {
   expect(() => checkLimits({ callsPerSecond: 0 })).toThrow("callsPerSecond is 0; it must be");
   expect(() => checkLimits({ bytesPerSecond: 1.5 })).toThrow("bytesPerSecond is 1.5; it must be");
 });
+
+test("a key stays throttled however many other keys call", () => {
+  let nowMs = 0;
+  const throttle = new RateLimiter(() => nowMs);
+  const limits = { bytesPerSecond: 1_000 };
+  expect(throttle.take("shop", limits, 100_000)).toBeUndefined();
+  for (; nowMs < 30_000; nowMs++) throttle.take(`key-${nowMs}`, limits, 1);
+  expect(throttle.take("shop", limits, 1)).toMatchObject({ details: { retryAfterMs: 69_001 } });
+});

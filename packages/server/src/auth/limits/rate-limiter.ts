@@ -44,6 +44,7 @@ class TokenBucket {
   /** The balance is infinite while there is no limit, so a limit that is added later starts with a full bucket. */
   #tokens = Infinity;
   #atMs = 0;
+  #perSecond = Infinity;
 
   /** By default, the bucket holds one second's worth of tokens. */
   constructor(capacity?: number) {
@@ -59,7 +60,14 @@ class TokenBucket {
     const refill = perSecond === Infinity ? Infinity : ((nowMs - this.#atMs) * perSecond) / 1_000;
     this.#tokens = Math.min(this.#capacity ?? perSecond, this.#tokens + refill);
     this.#atMs = nowMs;
+    this.#perSecond = perSecond;
     return this.#tokens > 0 ? 0 : Math.ceil((-this.#tokens * 1_000) / perSecond) + 1;
+  }
+
+  /** Whether the bucket has refilled completely, so that a new one would behave the same. */
+  isFull(nowMs: number): boolean {
+    this.waitMs(this.#perSecond, nowMs);
+    return this.#tokens >= (this.#capacity ?? this.#perSecond);
   }
 
   take(amount: number): void {
@@ -67,8 +75,8 @@ class TokenBucket {
   }
 }
 
-/** The maximum number of tracked keys. Only keys that were active within about a second need tracking. */
-const TRACKED_KEYS_MAX = 10_000;
+/** Idle keys are forgotten only when at least this many keys are tracked. */
+const SWEPT_KEYS_MIN = 10_000;
 
 /** The capacity of a key's lease allowance, in calls. */
 const ALLOWANCE_MAX = 1_000;
@@ -105,6 +113,7 @@ interface KeyBuckets {
 export class RateLimiter {
   readonly #monotonicMs: () => number;
   readonly #buckets = new Map<string, KeyBuckets>();
+  #sweepAtSize = SWEPT_KEYS_MIN;
 
   constructor(monotonicMs: () => number) {
     this.#monotonicMs = monotonicMs;
@@ -158,10 +167,19 @@ export class RateLimiter {
     }
   }
 
+  #forgetIdleKeys(): void {
+    const nowMs = this.#monotonicMs();
+    for (const [id, { calls, bytes, outputBytes, allowance }] of this.#buckets) {
+      if ([calls, bytes, outputBytes, allowance].every((bucket) => bucket.isFull(nowMs)))
+        this.#buckets.delete(id);
+    }
+    this.#sweepAtSize = Math.max(SWEPT_KEYS_MIN, 2 * this.#buckets.size);
+  }
+
   #bucketsOf(id: string): KeyBuckets {
     let buckets = this.#buckets.get(id);
     if (buckets !== undefined) return buckets;
-    if (this.#buckets.size >= TRACKED_KEYS_MAX) this.#buckets.clear();
+    if (this.#buckets.size >= this.#sweepAtSize) this.#forgetIdleKeys();
     buckets = {
       calls: new TokenBucket(),
       bytes: new TokenBucket(),
