@@ -199,6 +199,12 @@ export class Inspector {
       respond({ kind: "no-queue" });
       return;
     }
+    if (peeked.hasGivenUp) {
+      const text =
+        'the search for the next messages gave up, because too many messages without attempts left come first: peek with the state "all"';
+      reply(failure("LIMIT_REACHED", text));
+      return;
+    }
     const { messages: views, nextAfter } = peeked;
     this.#readMessages(views, { bodyBytes, reply }, (messages) =>
       respond({ kind: "peeked", messages, nextAfter }),

@@ -4,7 +4,14 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { Driver } from "../../../test/driver.ts";
 import { leasesOf, send } from "../../../test/fixtures.ts";
 import { arriving, deliver } from "../../../test/transfer-commands.ts";
-import { appendMessage, openPage, putReady } from "../../apply/messages/state-transitions.ts";
+import {
+  appendMessage,
+  detach,
+  openPage,
+  putLeased,
+  putReady,
+} from "../../apply/messages/state-transitions.ts";
+import { joinTenant } from "../../apply/order/fair.ts";
 import { joinGroup } from "../../apply/order/fifo.ts";
 import { queueId, sequence } from "../../format/ids.ts";
 import { messageId } from "../../format/messages/message-id.ts";
@@ -183,4 +190,27 @@ test("deleted messages use up little of the limit of a search", () => {
   }
   const id = idOf(must(driver.machine.secret, "the secret"), 2_048, queueId(50));
   expect(driver.machine.explain(QUEUE, id)?.message?.state).toBe("in-flight");
+});
+
+test("the count ahead includes messages that are stored behind a million others", () => {
+  const core = new Core(groupId(0));
+  const secret = new Uint8Array(32).fill(1);
+  core.secret = secret;
+  const queue = new QueueState(QUEUE);
+  queue.attributes = { ...queue.attributes, fairness: { inFlightMin: 1, inFlightPercent: 1 } };
+  core.addQueue(queue);
+  for (let sent = 0; sent < 1_010_003; sent++) {
+    const page = openPage(core, queue, 512, 0);
+    const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
+    joinTenant(core, page, slot, new Uint32Array([sent < 1_010_000 ? 1 : 2, 0, 0, 0]));
+    putReady(core, page, slot);
+  }
+  // One lease makes the large group noisy, so the last three messages come first.
+  const page = must(queue.find(1), "the first page");
+  core.pool.ensureLeasePlane(page);
+  detach(core, page, 0);
+  page.setLease(0, { token: 1, leaseMs: 1_000, firstReceived: 1, count: 1 });
+  putLeased(core, page, 0, 1_000);
+  const ahead = [2, 1_010_003].map((n) => explain(core, QUEUE, idOf(secret, n))?.ahead);
+  expect(ahead).toEqual([3, 2]);
 });

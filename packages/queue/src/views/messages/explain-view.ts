@@ -11,7 +11,7 @@ import { PRIORITIES } from "../../format/messages/message-options.ts";
 import type { Core } from "../../state/core.ts";
 import { locateSent } from "../../state/message-location.ts";
 import { isReady, STATE } from "../../state/pages/page-layout.ts";
-import { NO_REFERENCE, slotOf } from "../../state/pages/page-pool.ts";
+import { NO_REFERENCE, referenceTo, slotOf } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import {
   decodeFates,
@@ -21,7 +21,7 @@ import {
 } from "../../state/statistics/fates.ts";
 import { includesId, type SequenceNear } from "../../state/statistics/id-ranges.ts";
 import { ownSequence } from "./own-sequence.ts";
-import { type MessageView, viewMessage } from "./peek-view.ts";
+import { type MessageView, readyOf, viewMessage } from "./peek-view.ts";
 
 /** What a lookup reports if it has given up. */
 export const PARTIAL_SEARCH =
@@ -33,7 +33,7 @@ const AHEAD_SCAN_MAX = 1_000_000;
 const NEARBY_SCAN_MAX = 4_096;
 /** A search charges this much for skipping the slot of a deleted message, and 1 for testing a live one. */
 const DEAD_SLOT_COST = 1 / 32;
-/** In a FIFO queue, counting the messages or groups ahead stops at this number. */
+/** Counting the messages or groups ahead one by one stops at this number. */
 const AHEAD_MAX = 10_000;
 /** The rank of a message that has the normal priority and is not noisy. Lower ranks are delivered first. */
 const PLAIN_RANK: number = PRIORITIES.indexOf("normal") * 2;
@@ -251,7 +251,9 @@ function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): n
   let left = AHEAD_SCAN_MAX;
   for (let at = 0; ; at++) {
     const page = queue.pages.at(at);
-    if (page === undefined || left < 0) return ahead;
+    if (page === undefined) return ahead;
+    // A count of at least `AHEAD_MAX` is shown as a lower bound, but a smaller one must be exact.
+    if (left < 0) return ahead >= AHEAD_MAX ? ahead : countInReceiveOrder(of);
     const isBefore = page.firstSequence < of.page.firstSequence;
     if (page === of.page || (hasRanks && page.groupedReady > 0)) {
       left -= page.used;
@@ -276,6 +278,16 @@ function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): n
     else if (isRedelivered) ahead += isBefore ? redelivered : 0;
     else ahead += isBefore ? ready : redelivered;
   }
+}
+
+function countInReceiveOrder({ page, slot }: Found): number {
+  const own = referenceTo(page, slot);
+  let ahead = 0;
+  for (const reference of readyOf(page.queue)) {
+    if (reference === own || ahead === AHEAD_MAX) break;
+    ahead += 1;
+  }
+  return ahead;
 }
 
 /** In a FIFO queue, the blocker is the nearest earlier message of the group that is not ready. */

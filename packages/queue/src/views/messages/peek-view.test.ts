@@ -137,3 +137,19 @@ test.each<[string, object, TestCommand]>([
 function fifoMessage(group: string, i: number) {
   return { size: 0, group, deduplicationId: `${i}` };
 }
+
+test("the order 'next' says that it gave up among messages without attempts left", () => {
+  const { core, queue } = setUp();
+  core.addQueue(new QueueState(queueId(2)));
+  const deadLetter = { queueId: queueId(2), group: groupId(0), maximumReceives: 1 };
+  queue.attributes = { ...queue.attributes, deadLetter };
+  for (let sent = 0; sent <= 200_000; sent++) {
+    const page = openPage(core, queue, 512, 0);
+    const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
+    core.pool.ensureLeasePlane(page);
+    if (sent < 200_000) page.setLease(slot, { token: 1, leaseMs: 1, firstReceived: 1, count: 1 });
+    putReady(core, page, slot);
+  }
+  const peeked = peek(core, queue.id, { order: "next", after: 0, limit: 1 });
+  expect(peeked).toEqual({ messages: [], hasGivenUp: true });
+});

@@ -79,6 +79,8 @@ export interface PeekView {
   readonly messages: readonly MessageView[];
   /** The `after` value for the next page, or undefined if there are no more messages. */
   readonly nextAfter: Sequence | undefined;
+  /** Set if the order `next` has reached its step limit before it found any message. */
+  readonly hasGivenUp?: true;
 }
 
 /** Selects the messages that a peek returns. */
@@ -98,8 +100,9 @@ export function peek(core: Core, queueId: QueueId, options: PeekOptions): PeekVi
   if (options.order !== "next") return peekBySequence(queue, options);
   const collector = new PeekCollector(options.limit);
   const ready = queue.fifo === undefined ? readyOf(queue) : readyOfGroups(core, queue.fifo);
-  collectNext(core, ready, collector);
-  return { messages: collector.messages, nextAfter: undefined };
+  const { messages } = collector;
+  const hasGivenUp = !collectNext(core, ready, collector) && messages.length === 0;
+  return { messages, nextAfter: undefined, ...(hasGivenUp && { hasGivenUp }) };
 }
 
 /** Collects the messages of a peek up to the count and size limits. */
@@ -204,16 +207,18 @@ function peekBySequence(queue: QueueState, options: PeekOptions): PeekView {
   }
 }
 
-function collectNext(core: Core, ready: Iterable<number>, collector: PeekCollector): void {
+/** Returns false if it has stopped at the step limit. */
+function collectNext(core: Core, ready: Iterable<number>, collector: PeekCollector): boolean {
   let steps = STEPS_MAX;
   for (const reference of ready) {
-    if (collector.isFull || steps === 0) return;
+    if (collector.isFull || steps === 0) return collector.isFull;
     steps -= 1;
     const page = core.pool.pageOf(reference);
     const slot = slotOf(reference);
     // A receive would dead-letter a message that has reached its maximum receive count instead of delivering it.
     if (!isExhausted(core, page, slot)) collector.add(page, slot);
   }
+  return true;
 }
 
 /**
@@ -221,7 +226,7 @@ function collectNext(core: Core, ready: Iterable<number>, collector: PeekCollect
  * fresh, then by sequence. It leaves out the groups that a limit has parked, and ignores the turns of the oldest
  * message.
  */
-function* readyOf(queue: QueueState): Iterable<number> {
+export function* readyOf(queue: QueueState): Iterable<number> {
   const { fair } = queue;
   const ungrouped = readyWithoutGroup(queue);
   if (fair === undefined) {
@@ -241,7 +246,7 @@ function* readyOf(queue: QueueState): Iterable<number> {
 /** Yields the ready messages without a group, in receive order. */
 function* readyWithoutGroup({ pages }: QueueState): Generator<number, undefined> {
   for (const isRedelivered of [true, false]) {
-    for (let at = 0; at < STEPS_MAX; at++) {
+    for (let at = 0; ; at++) {
       const page = pages.at(at);
       if (page === undefined) break;
       if ((isRedelivered ? page.redeliveredCount : page.freshCount) === 0) continue;
