@@ -44,6 +44,8 @@ const DRAIN_MS = 180_000;
 
 /** Several workloads that start, drain and stop together. */
 export class Load {
+  /** The number of clients that the workloads have created. */
+  clients = 0;
   readonly workloads: readonly JobWorkload[];
   readonly #options: LoadOptions;
   readonly #stopping = new AbortController();
@@ -114,6 +116,7 @@ export class Load {
       sleep: pause,
       start: (name) => {
         processes += 1;
+        this.clients += 1;
         const usesHttp = transport === "both" ? processes % 2 === 0 : transport === "http";
         return this.#startApplication(name, processes, usesHttp);
       },

@@ -12,7 +12,7 @@ function buildSamples(memoryAt: (atS: number) => number, ledSinceS: number): Sam
     const bytes = memoryAt(atS) * MIB;
     const node = { id: 1, pid: 7, rssBytes: bytes, heldBytes: bytes, diskBytes: 0, loopMs: 1 };
     const load = { sentPerS: 1, donePerS: 1, p50Ms: 1, p99Ms: 1, backlog: 0, term: 1 };
-    const nodes = [{ ...node, fileDescriptors: 9 }];
+    const nodes = [{ ...node, fileDescriptors: 9, clientConnections: 0 }];
     return { atS, nodes, ...load, leader: atS >= ledSinceS ? 1 : 2 };
   });
 }
@@ -29,6 +29,19 @@ describe("checkGrowth", () => {
       "node 1, resident memory",
       "node 1, heap",
     ]);
+  });
+
+  test.each([
+    ["arrive are no leak", 1, 0, []],
+    ["leave hide no leak", -1, 8, ["node 1, file descriptors"]],
+  ])("clients that %s", (_, direction, leakedPerHour, expected) => {
+    const samples = buildSamples(() => 140, 0).map((sample) => {
+      const clientConnections = 20 + 20 * direction * Math.sign(sample.atS - 5_400);
+      const fileDescriptors = 50 + clientConnections + (leakedPerHour * sample.atS) / 3_600;
+      const nodes = sample.nodes.map((node) => ({ ...node, fileDescriptors, clientConnections }));
+      return { ...sample, nodes };
+    });
+    expect(growing(samples)).toEqual(expected);
   });
 
   test("memory growth that continues after the leader caches are full is reported", () => {

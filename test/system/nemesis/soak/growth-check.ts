@@ -90,7 +90,11 @@ function checkNode(half: readonly Sample[], id: number, fullS: number): readonly
       bound: BOUNDS.heap,
     }),
     ...checkSeries(node("file descriptors"), "", {
-      points: seen.map(({ atS, fileDescriptors }) => ({ atS, value: fileDescriptors })),
+      // Clients follow the leaders. Their moves are several times the bound, so they would imitate or hide a leak.
+      points: seen.map(({ atS, fileDescriptors, clientConnections }) => ({
+        atS,
+        value: fileDescriptors - clientConnections,
+      })),
       bound: BOUNDS.fileDescriptors,
     }),
     ...checkSeries(node("event loop delay"), "ms", {

@@ -14,6 +14,8 @@ export interface NodeSample {
   /** The heap and external memory in use after the last major garbage collection. */
   readonly heldBytes: number;
   readonly fileDescriptors: number;
+  /** The connections that the load holds open to the node, up to the number of its clients. */
+  readonly clientConnections: number;
   readonly diskBytes: number;
   /** The 99th percentile of the event-loop delay in the last second, in milliseconds. */
   readonly loopMs: number;
@@ -48,6 +50,7 @@ interface SamplerDeps {
 
 const SAMPLE_EVERY_MS = 5_000;
 const SAMPLES_PER_LINE = 12;
+const TCP_ESTABLISHED = "01";
 
 /** Collects the samples of one run. */
 export class Sampler {
@@ -73,7 +76,7 @@ export class Sampler {
       const latencies = this.#latenciesMs.splice(0).sort((a, b) => a - b);
       const sample = {
         atS,
-        nodes: sampleNodes(testbed.cluster),
+        nodes: sampleNodes(testbed.cluster, load.clients),
         sentPerS: (sent - before.sent) / (atS - before.atS),
         donePerS: (done - before.done) / (atS - before.atS),
         p50Ms: latencies[Math.floor(0.5 * latencies.length)],
@@ -90,11 +93,12 @@ export class Sampler {
 function describeSample({ sentPerS, p50Ms, p99Ms, nodes, backlog }: Sample): string {
   const memory = nodes.map(({ rssBytes }) => Math.round(rssBytes / 1_048_576)).join("/");
   const latency = `${p50Ms?.toFixed(0) ?? "–"}/${p99Ms?.toFixed(0) ?? "–"} ms`;
-  return `${sentPerS.toFixed(0)}/s, ${latency}, backlog ${backlog}, ${memory} MiB`;
+  const descriptors = nodes.map((node) => node.fileDescriptors - node.clientConnections).join("/");
+  return `${sentPerS.toFixed(0)}/s, ${latency}, backlog ${backlog}, ${memory} MiB, ${descriptors} descriptors`;
 }
 
 /** Measures every running node. */
-function sampleNodes(cluster: Cluster): readonly NodeSample[] {
+function sampleNodes(cluster: Cluster, clients: number): readonly NodeSample[] {
   return cluster.running.flatMap((id) => {
     const { pid } = cluster.program(id);
     const { directory } = cluster.node(id);
@@ -108,6 +112,7 @@ function sampleNodes(cluster: Cluster): readonly NodeSample[] {
         rssBytes: residentBytes(pid),
         heldBytes: Number(monitored.heldBytes),
         fileDescriptors: readdirSync(`/proc/${pid}/fd`).length,
+        clientConnections: Math.min(clients, connectionsTo(cluster.url(id))),
         diskBytes: folderBytes(directory),
         loopMs: Number(monitored.loopMs),
       };
@@ -133,6 +138,15 @@ async function leadership(
   const later = (a: typeof none, b: typeof none): boolean =>
     b.term > a.term || (b.term === a.term && b.leader > a.leader);
   return reported.reduce((best, each) => (later(best, each) ? each : best), none);
+}
+
+/** Counts the established connections to an IPv4 URL at their client ends, which a node cannot leak. */
+function connectionsTo(url: string): number {
+  const { hostname, port } = new URL(url);
+  const address = Buffer.from(hostname.split(".").map(Number).reverse()).toString("hex");
+  const remote = `${address}:${Number(port).toString(16).padStart(4, "0")}`.toUpperCase();
+  const rows = readFileSync("/proc/self/net/tcp", "utf8").split("\n");
+  return rows.filter((row) => row.includes(` ${remote} ${TCP_ESTABLISHED} `)).length;
 }
 
 function residentBytes(pid: number): number {
