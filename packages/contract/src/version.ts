@@ -124,9 +124,9 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 20,
-    schemas: "3e45c9daaff21a96",
+    schemas: "8ae9a1934f029cc9",
     summary:
       "Claims of last attempts, suspects, releases that report a crash, the roles of polls, " +
-      "reasons for omitted results, and holds_leases in the hello.",
+      "reasons for omitted results, holds_leases in the hello, reports and lists of workers, holders of jobs.",
   },
 ];

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/inspect.proto.
  */
 export const file_kqueuey_v1_inspect: GenFile = /*@__PURE__*/
-  fileDesc("ChhrcXVldWV5L3YxL2luc3BlY3QucHJvdG8SCmtxdWV1ZXkudjEijgEKFUxpc3RRdWV1ZVN0YXRzUmVxdWVzdBIOCgZzZWFyY2gYASABKAkSDAoEc29ydBgCIAEoCRISCgpkZXNjZW5kaW5nGAMgASgIEg4KBm9mZnNldBgEIAEoDRINCgVsaW1pdBgFIAEoDRIOCgZxdWV1ZXMYBiADKAkSFAoMb21pdF9tYW5hZ2VkGAcgASgIIs0BChZMaXN0UXVldWVTdGF0c1Jlc3BvbnNlEiYKBnF1ZXVlcxgBIAMoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxINCgVmb3VuZBgCIAEoDRIlCgV0b3RhbBgDIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxITCgtxdWV1ZV9jb3VudBgEIAEoDRIwCgtvd25lcl90b3RhbBgFIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0c0gAiAEBQg4KDF9vd25lcl90b3RhbCLtAwoKUXVldWVTdGF0cxINCgVxdWV1ZRgBIAEoCRIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIYChByZWNlaXZlc193YWl0aW5nGAkgASgNEhEKCWlzX3BhdXNlZBgKIAEoCBIeChFkZWFkX2xldHRlcl9xdWV1ZRgLIAEoCUgAiAEBEg8KB2V4cGlyZWQYDCABKAQSHwoSbGFzdF9leHBpcmVkX2F0X21zGA0gASgESAGIAQESGQoRZmFpbGVkX3Blcl9zZWNvbmQYDiABKAESFAoMZGVhZF9sZXR0ZXJzGA8gASgNEg8KB3dvcmtlcnMYECABKA0SEgoKbGltaXRlZF9ieRgRIAEoCRIXCg9yZWNlbnRfZmFpbHVyZXMYEiABKA0SGQoRcmVjZW50X2RlbGl2ZXJpZXMYEyABKA1CFAoSX2RlYWRfbGV0dGVyX3F1ZXVlQhUKE19sYXN0X2V4cGlyZWRfYXRfbXMiPQoWR2V0UXVldWVIaXN0b3J5UmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgxvbWl0X21hbmFnZWQYAiABKAgiQwoXR2V0UXVldWVIaXN0b3J5UmVzcG9uc2USKAoHc2FtcGxlcxgBIAMoCzIXLmtxdWV1ZXkudjEuUXVldWVTYW1wbGUi0wEKC1F1ZXVlU2FtcGxlEg0KBWF0X21zGAEgASgEEhEKCWF2YWlsYWJsZRgCIAEoDRIRCglpbl9mbGlnaHQYAyABKA0SDwoHZGVsYXllZBgEIAEoDRIRCglvbGRlc3RfbXMYBSABKAQSFwoPc2VudF9wZXJfc2Vjb25kGAYgASgBEhsKE3JlY2VpdmVkX3Blcl9zZWNvbmQYByABKAESGgoSZGVsZXRlZF9wZXJfc2Vjb25kGAggASgBEhkKEWZhaWxlZF9wZXJfc2Vjb25kGAkgASgBIjsKGExpc3RNZXNzYWdlR3JvdXBzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIQCghncm91cF9pZBgCIAEoCSJXChlMaXN0TWVzc2FnZUdyb3Vwc1Jlc3BvbnNlEigKBmdyb3VwcxgBIAMoCzIYLmtxdWV1ZXkudjEuTWVzc2FnZUdyb3VwEhAKCGhhc19tb3JlGAIgASgIIoUBCgxNZXNzYWdlR3JvdXASEAoIZ3JvdXBfaWQYASABKAkSEAoIbWVzc2FnZXMYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEhIKCmxpbWl0ZWRfYnkYBCABKAkSGQoMcmVtYWluaW5nX21zGAUgASgESACIAQFCDwoNX3JlbWFpbmluZ19tcyJzChNGaW5kTWVzc2FnZXNSZXF1ZXN0EgwKBHRleHQYASABKAkSCgoCYnkYAiABKAkSDgoGcXVldWVzGAMgAygJEhAKCHNpbmNlX21zGAQgASgEEhAKCHVudGlsX21zGAUgASgEEg4KBmN1cnNvchgGIAEoCSKhAQoURmluZE1lc3NhZ2VzUmVzcG9uc2USKQoHbWF0Y2hlcxgBIAMoCzIYLmtxdWV1ZXkudjEuRm91bmRNZXNzYWdlEiMKBGdhcHMYAiADKAsyFS5rcXVldWV5LnYxLlNlYXJjaEdhcBIQCghleGFtaW5lZBgDIAEoDRIXCg9xdWV1ZXNfc2VhcmNoZWQYBCABKA0SDgoGY3Vyc29yGAUgASgJImgKDEZvdW5kTWVzc2FnZRINCgVxdWV1ZRgBIAEoCRINCgVzdGF0ZRgCIAEoCRIOCgZob2xkZXIYAyABKAkSKgoHbWVzc2FnZRgEIAEoCzIZLmtxdWV1ZXkudjEuUGVla2VkTWVzc2FnZSI5CglTZWFyY2hHYXASDgoGcmVhc29uGAEgASgJEg4KBnF1ZXVlcxgCIAMoCRIMCgR0ZXh0GAMgASgJIiMKEkxpc3RXb3JrZXJzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCSJRChNMaXN0V29ya2Vyc1Jlc3BvbnNlEigKB3dvcmtlcnMYASADKAsyFy5rcXVldWV5LnYxLlF1ZXVlV29ya2VyEhAKCGhhc19tb3JlGAIgASgIIkYKC1F1ZXVlV29ya2VyEgwKBG5hbWUYASABKAkSGAoQbGFzdF9zZWVuX2Fnb19tcxgCIAEoBBIPCgdpc19idXN5GAMgASgIMtIFCg5JbnNwZWN0U2VydmljZRJRCgxQZWVrTWVzc2FnZXMSHy5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1JlcXVlc3QaIC5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1Jlc3BvbnNlElcKDkV4cGxhaW5NZXNzYWdlEiEua3F1ZXVleS52MS5FeHBsYWluTWVzc2FnZVJlcXVlc3QaIi5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVzcG9uc2USVwoOTGlzdFF1ZXVlU3RhdHMSIS5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVxdWVzdBoiLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXNwb25zZRJaCg9XYXRjaFF1ZXVlU3RhdHMSIS5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVxdWVzdBoiLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXNwb25zZTABEloKD0dldFF1ZXVlSGlzdG9yeRIiLmtxdWV1ZXkudjEuR2V0UXVldWVIaXN0b3J5UmVxdWVzdBojLmtxdWV1ZXkudjEuR2V0UXVldWVIaXN0b3J5UmVzcG9uc2USYAoRTGlzdE1lc3NhZ2VHcm91cHMSJC5rcXVldWV5LnYxLkxpc3RNZXNzYWdlR3JvdXBzUmVxdWVzdBolLmtxdWV1ZXkudjEuTGlzdE1lc3NhZ2VHcm91cHNSZXNwb25zZRJOCgtMaXN0V29ya2VycxIeLmtxdWV1ZXkudjEuTGlzdFdvcmtlcnNSZXF1ZXN0Gh8ua3F1ZXVleS52MS5MaXN0V29ya2Vyc1Jlc3BvbnNlElEKDEZpbmRNZXNzYWdlcxIfLmtxdWV1ZXkudjEuRmluZE1lc3NhZ2VzUmVxdWVzdBogLmtxdWV1ZXkudjEuRmluZE1lc3NhZ2VzUmVzcG9uc2VCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw", [file_kqueuey_v1_look]);
+  fileDesc("ChhrcXVldWV5L3YxL2luc3BlY3QucHJvdG8SCmtxdWV1ZXkudjEijgEKFUxpc3RRdWV1ZVN0YXRzUmVxdWVzdBIOCgZzZWFyY2gYASABKAkSDAoEc29ydBgCIAEoCRISCgpkZXNjZW5kaW5nGAMgASgIEg4KBm9mZnNldBgEIAEoDRINCgVsaW1pdBgFIAEoDRIOCgZxdWV1ZXMYBiADKAkSFAoMb21pdF9tYW5hZ2VkGAcgASgIIs0BChZMaXN0UXVldWVTdGF0c1Jlc3BvbnNlEiYKBnF1ZXVlcxgBIAMoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxINCgVmb3VuZBgCIAEoDRIlCgV0b3RhbBgDIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxITCgtxdWV1ZV9jb3VudBgEIAEoDRIwCgtvd25lcl90b3RhbBgFIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0c0gAiAEBQg4KDF9vd25lcl90b3RhbCLtAwoKUXVldWVTdGF0cxINCgVxdWV1ZRgBIAEoCRIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIYChByZWNlaXZlc193YWl0aW5nGAkgASgNEhEKCWlzX3BhdXNlZBgKIAEoCBIeChFkZWFkX2xldHRlcl9xdWV1ZRgLIAEoCUgAiAEBEg8KB2V4cGlyZWQYDCABKAQSHwoSbGFzdF9leHBpcmVkX2F0X21zGA0gASgESAGIAQESGQoRZmFpbGVkX3Blcl9zZWNvbmQYDiABKAESFAoMZGVhZF9sZXR0ZXJzGA8gASgNEg8KB3dvcmtlcnMYECABKA0SEgoKbGltaXRlZF9ieRgRIAEoCRIXCg9yZWNlbnRfZmFpbHVyZXMYEiABKA0SGQoRcmVjZW50X2RlbGl2ZXJpZXMYEyABKA1CFAoSX2RlYWRfbGV0dGVyX3F1ZXVlQhUKE19sYXN0X2V4cGlyZWRfYXRfbXMiPQoWR2V0UXVldWVIaXN0b3J5UmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgxvbWl0X21hbmFnZWQYAiABKAgiQwoXR2V0UXVldWVIaXN0b3J5UmVzcG9uc2USKAoHc2FtcGxlcxgBIAMoCzIXLmtxdWV1ZXkudjEuUXVldWVTYW1wbGUi0wEKC1F1ZXVlU2FtcGxlEg0KBWF0X21zGAEgASgEEhEKCWF2YWlsYWJsZRgCIAEoDRIRCglpbl9mbGlnaHQYAyABKA0SDwoHZGVsYXllZBgEIAEoDRIRCglvbGRlc3RfbXMYBSABKAQSFwoPc2VudF9wZXJfc2Vjb25kGAYgASgBEhsKE3JlY2VpdmVkX3Blcl9zZWNvbmQYByABKAESGgoSZGVsZXRlZF9wZXJfc2Vjb25kGAggASgBEhkKEWZhaWxlZF9wZXJfc2Vjb25kGAkgASgBIjsKGExpc3RNZXNzYWdlR3JvdXBzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIQCghncm91cF9pZBgCIAEoCSJXChlMaXN0TWVzc2FnZUdyb3Vwc1Jlc3BvbnNlEigKBmdyb3VwcxgBIAMoCzIYLmtxdWV1ZXkudjEuTWVzc2FnZUdyb3VwEhAKCGhhc19tb3JlGAIgASgIIoUBCgxNZXNzYWdlR3JvdXASEAoIZ3JvdXBfaWQYASABKAkSEAoIbWVzc2FnZXMYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEhIKCmxpbWl0ZWRfYnkYBCABKAkSGQoMcmVtYWluaW5nX21zGAUgASgESACIAQFCDwoNX3JlbWFpbmluZ19tcyJzChNGaW5kTWVzc2FnZXNSZXF1ZXN0EgwKBHRleHQYASABKAkSCgoCYnkYAiABKAkSDgoGcXVldWVzGAMgAygJEhAKCHNpbmNlX21zGAQgASgEEhAKCHVudGlsX21zGAUgASgEEg4KBmN1cnNvchgGIAEoCSKhAQoURmluZE1lc3NhZ2VzUmVzcG9uc2USKQoHbWF0Y2hlcxgBIAMoCzIYLmtxdWV1ZXkudjEuRm91bmRNZXNzYWdlEiMKBGdhcHMYAiADKAsyFS5rcXVldWV5LnYxLlNlYXJjaEdhcBIQCghleGFtaW5lZBgDIAEoDRIXCg9xdWV1ZXNfc2VhcmNoZWQYBCABKA0SDgoGY3Vyc29yGAUgASgJImgKDEZvdW5kTWVzc2FnZRINCgVxdWV1ZRgBIAEoCRINCgVzdGF0ZRgCIAEoCRIOCgZob2xkZXIYAyABKAkSKgoHbWVzc2FnZRgEIAEoCzIZLmtxdWV1ZXkudjEuUGVla2VkTWVzc2FnZSI5CglTZWFyY2hHYXASDgoGcmVhc29uGAEgASgJEg4KBnF1ZXVlcxgCIAMoCRIMCgR0ZXh0GAMgASgJIiMKEkxpc3RXb3JrZXJzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCSKEAQoTTGlzdFdvcmtlcnNSZXNwb25zZRIoCgd3b3JrZXJzGAEgAygLMhcua3F1ZXVleS52MS5RdWV1ZVdvcmtlchIQCghoYXNfbW9yZRgCIAEoCBIoCgR3b3JrGAMgASgLMhUua3F1ZXVleS52MS5RdWV1ZVdvcmtIAIgBAUIHCgVfd29yayIqChlMaXN0Q2x1c3RlcldvcmtlcnNSZXF1ZXN0Eg0KBWFmdGVyGAEgASgJIoUBChpMaXN0Q2x1c3RlcldvcmtlcnNSZXNwb25zZRIoCgd3b3JrZXJzGAEgAygLMhcua3F1ZXVleS52MS5RdWV1ZVdvcmtlchIXCgpuZXh0X2FmdGVyGAIgASgJSACIAQESFQoNaXNfaW5jb21wbGV0ZRgDIAEoCEINCgtfbmV4dF9hZnRlciK9AwoJUXVldWVXb3JrEhMKC29ic2VydmVkX21zGAEgASgEEiEKFGxhc3RfZmluaXNoZWRfYWdvX21zGAIgASgESACIAQESHwoSbGFzdF9mYWlsZWRfYWdvX21zGAMgASgESAGIAQESHAoUY29uc2VjdXRpdmVfZmFpbHVyZXMYBCABKA0SFAoMbGFzdF9mYWlsdXJlGAUgASgJEhgKC21lYW5fcnVuX21zGAYgASgESAKIAQESGwoObG9uZ2VzdF9ydW5fbXMYByABKARIA4gBARIPCgdydW5uaW5nGAggASgNEi8KCm9sZGVzdF9qb2IYCSABKAsyFi5rcXVldWV5LnYxLlJ1bm5pbmdKb2JIBIgBARIjCgV0b3RhbBgKIAEoCzIULmtxdWV1ZXkudjEuSG9zdFdvcmsSIwoFaG9zdHMYCyADKAsyFC5rcXVldWV5LnYxLkhvc3RXb3JrQhcKFV9sYXN0X2ZpbmlzaGVkX2Fnb19tc0IVChNfbGFzdF9mYWlsZWRfYWdvX21zQg4KDF9tZWFuX3J1bl9tc0IRCg9fbG9uZ2VzdF9ydW5fbXNCDQoLX29sZGVzdF9qb2Ii8QEKCEhvc3RXb3JrEgwKBGhvc3QYASABKAkSEAoIZmluaXNoZWQYAiABKA0SDgoGZmFpbGVkGAMgASgNEg8KB2NyYXNoZXMYBCABKA0SIAoTbGFzdF9jcmFzaGVkX2Fnb19tcxgFIAEoBEgAiAEBEhwKFGNvbnNlY3V0aXZlX2ZhaWx1cmVzGAYgASgNEhQKDGxhc3RfZmFpbHVyZRgHIAEoCRIfChJsYXN0X2ZhaWxlZF9hZ29fbXMYCCABKARIAYgBAUIWChRfbGFzdF9jcmFzaGVkX2Fnb19tc0IVChNfbGFzdF9mYWlsZWRfYWdvX21zIkMKClJ1bm5pbmdKb2ISDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRISCgpydW5uaW5nX21zGAMgASgEIs8CCgtRdWV1ZVdvcmtlchIMCgRuYW1lGAEgASgJEhgKEGxhc3Rfc2Vlbl9hZ29fbXMYAiABKAQSDwoHaXNfYnVzeRgDIAEoCBIMCgRob3N0GAQgASgJEhsKDnN0YXJ0ZWRfYWdvX21zGAUgASgESACIAQESGAoLY29uY3VycmVuY3kYBiABKA1IAYgBARIOCgZxdWV1ZXMYByADKAkSDwoHcnVubmluZxgIIAEoDRIPCgdhYm9ydGVkGAkgASgNEi8KCm9sZGVzdF9qb2IYCiABKAsyFi5rcXVldWV5LnYxLlJ1bm5pbmdKb2JIAogBARIXCg9yZWNlbnRfZmFpbHVyZXMYCyABKA0SFAoMbGFzdF9mYWlsdXJlGAwgASgJQhEKD19zdGFydGVkX2Fnb19tc0IOCgxfY29uY3VycmVuY3lCDQoLX29sZGVzdF9qb2Iy0gUKDkluc3BlY3RTZXJ2aWNlElEKDFBlZWtNZXNzYWdlcxIfLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVxdWVzdBogLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVzcG9uc2USVwoORXhwbGFpbk1lc3NhZ2USIS5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVxdWVzdBoiLmtxdWV1ZXkudjEuRXhwbGFpbk1lc3NhZ2VSZXNwb25zZRJXCg5MaXN0UXVldWVTdGF0cxIhLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXF1ZXN0GiIua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1Jlc3BvbnNlEloKD1dhdGNoUXVldWVTdGF0cxIhLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXF1ZXN0GiIua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1Jlc3BvbnNlMAESWgoPR2V0UXVldWVIaXN0b3J5EiIua3F1ZXVleS52MS5HZXRRdWV1ZUhpc3RvcnlSZXF1ZXN0GiMua3F1ZXVleS52MS5HZXRRdWV1ZUhpc3RvcnlSZXNwb25zZRJgChFMaXN0TWVzc2FnZUdyb3VwcxIkLmtxdWV1ZXkudjEuTGlzdE1lc3NhZ2VHcm91cHNSZXF1ZXN0GiUua3F1ZXVleS52MS5MaXN0TWVzc2FnZUdyb3Vwc1Jlc3BvbnNlEk4KC0xpc3RXb3JrZXJzEh4ua3F1ZXVleS52MS5MaXN0V29ya2Vyc1JlcXVlc3QaHy5rcXVldWV5LnYxLkxpc3RXb3JrZXJzUmVzcG9uc2USUQoMRmluZE1lc3NhZ2VzEh8ua3F1ZXVleS52MS5GaW5kTWVzc2FnZXNSZXF1ZXN0GiAua3F1ZXVleS52MS5GaW5kTWVzc2FnZXNSZXNwb25zZUIWWhRrcXVldWV5L3YxO2txdWV1ZXl2MWIGcHJvdG8z", [file_kqueuey_v1_look]);
 
 /**
  * @generated from message kqueuey.v1.ListQueueStatsRequest
@@ -496,6 +496,11 @@ export type ListWorkersResponse = Message<"kqueuey.v1.ListWorkersResponse"> & {
    * True if the queue is known to have further workers, such as those that have been busy since before a failover.
    */
   hasMore: boolean;
+
+  /**
+   * It covers all workers, including unlisted and departed ones. Absent below feature level 9.
+   */
+  work?: QueueWork | undefined;
 };
 
 /**
@@ -504,6 +509,162 @@ export type ListWorkersResponse = Message<"kqueuey.v1.ListWorkersResponse"> & {
  */
 export const ListWorkersResponseSchema: GenMessage<ListWorkersResponse> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_inspect, 14);
+
+/**
+ * @generated from message kqueuey.v1.ListClusterWorkersRequest
+ */
+export type ListClusterWorkersRequest = Message<"kqueuey.v1.ListClusterWorkersRequest"> & {
+  /**
+   * Returns only workers whose name sorts after this one.
+   */
+  after: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.ListClusterWorkersRequest.
+ * Use `create(ListClusterWorkersRequestSchema)` to create a new message.
+ */
+export const ListClusterWorkersRequestSchema: GenMessage<ListClusterWorkersRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 15);
+
+/**
+ * @generated from message kqueuey.v1.ListClusterWorkersResponse
+ */
+export type ListClusterWorkersResponse = Message<"kqueuey.v1.ListClusterWorkersResponse"> & {
+  /**
+   * Up to 1,000 workers, sorted by name. Their figures cover only the queues that the caller may inspect.
+   */
+  workers: QueueWorker[];
+
+  /**
+   * The `after` of the next page. Absent on the last page.
+   */
+  nextAfter?: string | undefined;
+
+  /**
+   * True if workers may be missing, because a leader could not remember them all.
+   */
+  isIncomplete: boolean;
+};
+
+/**
+ * Describes the message kqueuey.v1.ListClusterWorkersResponse.
+ * Use `create(ListClusterWorkersResponseSchema)` to create a new message.
+ */
+export const ListClusterWorkersResponseSchema: GenMessage<ListClusterWorkersResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 16);
+
+/**
+ * What the leader has seen of a queue's jobs. "Recent" means the last five to ten minutes.
+ *
+ * @generated from message kqueuey.v1.QueueWork
+ */
+export type QueueWork = Message<"kqueuey.v1.QueueWork"> & {
+  /**
+   * For how long the leader has watched the queue. A failover starts it again.
+   */
+  observedMs: bigint;
+
+  /**
+   * The time since a job was last acknowledged, and since an attempt last failed. Absent if none was seen.
+   */
+  lastFinishedAgoMs?: bigint | undefined;
+
+  lastFailedAgoMs?: bigint | undefined;
+
+  /**
+   * The attempts that have failed since a job was last acknowledged.
+   */
+  consecutiveFailures: number;
+
+  lastFailure: string;
+
+  /**
+   * The mean and the longest run time of acknowledged jobs. They are kept while nothing finishes.
+   */
+  meanRunMs?: bigint | undefined;
+
+  longestRunMs?: bigint | undefined;
+
+  /**
+   * The running jobs, including those of unknown workers.
+   */
+  running: number;
+
+  oldestJob?: RunningJob | undefined;
+
+  /**
+   * The recent totals of all hosts. `host` is empty.
+   */
+  total?: HostWork | undefined;
+
+  /**
+   * Up to 100 hosts, those with the most crashes and failures first.
+   */
+  hosts: HostWork[];
+};
+
+/**
+ * Describes the message kqueuey.v1.QueueWork.
+ * Use `create(QueueWorkSchema)` to create a new message.
+ */
+export const QueueWorkSchema: GenMessage<QueueWork> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 17);
+
+/**
+ * @generated from message kqueuey.v1.HostWork
+ */
+export type HostWork = Message<"kqueuey.v1.HostWork"> & {
+  host: string;
+
+  /**
+   * The recent acknowledgements and failed attempts.
+   */
+  finished: number;
+
+  failed: number;
+
+  /**
+   * The workers that have recently ended while they held jobs, and the time since the last of them.
+   */
+  crashes: number;
+
+  lastCrashedAgoMs?: bigint | undefined;
+
+  /**
+   * As in QueueWork.
+   */
+  consecutiveFailures: number;
+
+  lastFailure: string;
+
+  lastFailedAgoMs?: bigint | undefined;
+};
+
+/**
+ * Describes the message kqueuey.v1.HostWork.
+ * Use `create(HostWorkSchema)` to create a new message.
+ */
+export const HostWorkSchema: GenMessage<HostWork> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 18);
+
+/**
+ * @generated from message kqueuey.v1.RunningJob
+ */
+export type RunningJob = Message<"kqueuey.v1.RunningJob"> & {
+  queue: string;
+
+  messageId: string;
+
+  runningMs: bigint;
+};
+
+/**
+ * Describes the message kqueuey.v1.RunningJob.
+ * Use `create(RunningJobSchema)` to create a new message.
+ */
+export const RunningJobSchema: GenMessage<RunningJob> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 19);
 
 /**
  * @generated from message kqueuey.v1.QueueWorker
@@ -515,14 +676,45 @@ export type QueueWorker = Message<"kqueuey.v1.QueueWorker"> & {
   name: string;
 
   /**
-   * The time since its last receive.
+   * The time since its last receive or report.
    */
   lastSeenAgoMs: bigint;
 
   /**
-   * True if it holds one of the last 16 messages that it has received.
+   * True if it holds a message.
    */
   isBusy: boolean;
+
+  /**
+   * The host that it has reported, or else the host or address in its name. This and the following fields need feature
+   * level 9.
+   */
+  host: string;
+
+  /**
+   * Absent unless it sends a WorkerReport.
+   */
+  startedAgoMs?: bigint | undefined;
+
+  concurrency?: number | undefined;
+
+  queues: string[];
+
+  running: number;
+
+  /**
+   * The handlers that keep running although their job was cancelled, timed out or lost its lease.
+   */
+  aborted: number;
+
+  oldestJob?: RunningJob | undefined;
+
+  /**
+   * Its failed attempts in the last five to ten minutes.
+   */
+  recentFailures: number;
+
+  lastFailure: string;
 };
 
 /**
@@ -530,7 +722,7 @@ export type QueueWorker = Message<"kqueuey.v1.QueueWorker"> & {
  * Use `create(QueueWorkerSchema)` to create a new message.
  */
 export const QueueWorkerSchema: GenMessage<QueueWorker> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 15);
+  messageDesc(file_kqueuey_v1_inspect, 20);
 
 /**
  * Inspects queues and messages without side effects: no message is leased and no receive is counted. Any node accepts
