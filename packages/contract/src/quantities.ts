@@ -89,3 +89,29 @@ export function formatDurationRange({ min, max }: Range): string {
 export function formatRateText({ count, perMs }: CountPerPeriod): string {
   return `${count}/${formatDurationText(perMs).replace(/^1(?=[a-z])/, "")}`;
 }
+
+/**
+ * Formats a duration in at most two units: 40s, 3m 20s, 2h 5m, 3d 4h. Negative values, caused by clock skew, become 0s.
+ */
+export function formatShortDuration(ms: number): string {
+  const seconds = Math.max(0, Math.ceil(ms / 1_000));
+  if (seconds < 60) return `${seconds}s`;
+  const minutes = Math.floor(seconds / 60);
+  if (minutes < 60) return `${minutes}m ${seconds % 60}s`;
+  const hours = Math.floor(minutes / 60);
+  return hours < 48 ? `${hours}h ${minutes % 60}m` : `${Math.floor(hours / 24)}d ${hours % 24}h`;
+}
+
+/** Formats an integer with thousands separators: 138,398. */
+export function formatCount(count: number): string {
+  return Math.round(count).toLocaleString("en-US");
+}
+
+/** The number of names that a sentence lists. */
+const NAMES_MAX = 5;
+
+/** Lists the first names, and counts the others. */
+export function formatNames(names: readonly string[]): string {
+  const more = names.length - NAMES_MAX;
+  return `${names.slice(0, NAMES_MAX).join(", ")}${more > 0 ? ` and ${formatCount(more)} more` : ""}`;
+}

@@ -1,6 +1,5 @@
 /** The result of one check of `kqueuey doctor`: its severity, where it applies, and the recommended fix. */
 import type { ConditionSeverity } from "@kqueuey/contract";
-import { formatCount } from "../render/table.ts";
 
 /** `ok`, or the severity of a problem. */
 export type Severity = "ok" | ConditionSeverity;
@@ -23,14 +22,7 @@ export interface Finding {
 /** The older names of the severities, which `--json` still prints as `level` and `worst`. */
 const LEGACY_LEVELS = { ok: "fine", warning: "look", critical: "act" } as const;
 
-/** The number of queues or topics that a finding names. */
-const NAMES_MAX = 5;
-
-/** Lists the first names, and counts the others. */
-export function formatNames(names: readonly string[]): string {
-  const more = names.length - NAMES_MAX;
-  return `${names.slice(0, NAMES_MAX).join(", ")}${more > 0 ? ` and ${formatCount(more)} more` : ""}`;
-}
+export { formatNames } from "@kqueuey/contract";
 
 /** Returns the highest severity among the findings. */
 export function worstOf(findings: readonly Finding[]): Severity {

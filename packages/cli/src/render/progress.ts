@@ -1,4 +1,5 @@
 /** A terminal progress line with the count, rate and estimated remaining time of a long operation. */
+import { formatShortDuration } from "@kqueuey/contract";
 import type { CliContext } from "../environment.ts";
 import { formatCount } from "./table.ts";
 
@@ -89,14 +90,4 @@ function barOf({ hasBar, fraction }: Step): string {
   return `[${"#".repeat(Math.floor(fraction * BAR_COLUMNS)).padEnd(BAR_COLUMNS, "-")}] `;
 }
 
-/**
- * Formats a duration in at most two units: 40s, 3m 20s, 2h 5m, 3d 4h. Negative values, caused by clock skew, become 0s.
- */
-export function formatShortDuration(ms: number): string {
-  const seconds = Math.max(0, Math.ceil(ms / 1_000));
-  if (seconds < 60) return `${seconds}s`;
-  const minutes = Math.floor(seconds / 60);
-  if (minutes < 60) return `${minutes}m ${seconds % 60}s`;
-  const hours = Math.floor(minutes / 60);
-  return hours < 48 ? `${hours}h ${minutes % 60}m` : `${Math.floor(hours / 24)}d ${hours % 24}h`;
-}
+export { formatShortDuration };

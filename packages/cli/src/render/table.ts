@@ -1,5 +1,5 @@
 /** Formats tables, name-value lists, durations, sizes and counts for the terminal. */
-import { escapeDisplayControls, formatDurationText } from "@kqueuey/contract";
+import { escapeDisplayControls, formatCount, formatDurationText } from "@kqueuey/contract";
 
 /** A table column. It is as wide as its widest cell. */
 export interface Column {
@@ -56,10 +56,7 @@ export function formatBytes(bytes: number): string {
   return `${bytes}B`;
 }
 
-/** Formats an integer with thousands separators: 138,398. */
-export function formatCount(count: number): string {
-  return Math.round(count).toLocaleString("en-US");
-}
+export { formatCount };
 
 /** Formats a message count: "1 message", "1,234 messages". */
 export function formatMessages(count: number): string {

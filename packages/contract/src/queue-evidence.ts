@@ -1,0 +1,54 @@
+/** The inputs of a queue's diagnosis. Both the protobuf messages and the client's types satisfy these interfaces. */
+import type { Backlog } from "./backlog.ts";
+
+type Milliseconds = number | bigint;
+
+/** The statistics of a queue, which the API names in `queue` and the client in `name`. */
+export type DiagnosedStats = Omit<Backlog, "queue"> & {
+  readonly delayed: number;
+  readonly deletedPerSecond: number;
+  readonly failedPerSecond?: number | undefined;
+  readonly recentFailures?: number | undefined;
+  readonly deadLetters?: number | undefined;
+} & ({ readonly queue: string } | { readonly name: string });
+
+/** The response of `ListWorkers`. */
+export interface DiagnosedWorkers {
+  readonly workers: readonly {
+    readonly name: string;
+    readonly lastSeenAgoMs: Milliseconds;
+    readonly isBusy: boolean;
+    readonly host?: string | undefined;
+    readonly concurrency?: number | undefined;
+    readonly running?: number | undefined;
+    readonly aborted?: number | undefined;
+  }[];
+  readonly work?: ObservedWork | undefined;
+}
+
+/** The failed attempts since the last acknowledgement. */
+export interface FailureStreak {
+  readonly consecutiveFailures: number;
+  readonly lastFailure: string;
+  readonly lastFailedAgoMs?: Milliseconds | undefined;
+}
+
+interface ObservedHost extends FailureStreak {
+  readonly host: string;
+  readonly finished: number;
+  readonly failed: number;
+  readonly crashes: number;
+  readonly lastCrashedAgoMs?: Milliseconds | undefined;
+}
+
+/** What the leader has seen of a queue's jobs. */
+export interface ObservedWork extends FailureStreak {
+  readonly observedMs: Milliseconds;
+  readonly lastFinishedAgoMs?: Milliseconds | undefined;
+  readonly meanRunMs?: Milliseconds | undefined;
+  readonly longestRunMs?: Milliseconds | undefined;
+  readonly running: number;
+  readonly oldestJob?: { readonly runningMs: Milliseconds } | undefined;
+  readonly total?: ObservedHost | undefined;
+  readonly hosts: readonly ObservedHost[];
+}
