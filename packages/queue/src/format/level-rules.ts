@@ -145,6 +145,8 @@ const RULES = {
   excerptsHaveMetadata: [0, 0, 0, 0, 0, 0, 1, 1, 1],
   /** Every node knows the frames for following a history, worker names, recent failures and totals by owner. */
   hasActivityQueries: [0, 0, 0, 0, 0, 0, 1, 1, 1],
+  /** Every node knows the right `inspect`, and enforces the expiry of an access key. */
+  hasSupportKeys: [0, 0, 0, 0, 0, 0, 0, 0, 1],
 
   // Checkpoints
   /** A checkpoint stores the messages that have never been received as runs, instead of one row for each. */

@@ -26,6 +26,7 @@ export class Rights {
     this.#names = {
       send: namesFor("send"),
       receive: namesFor("receive"),
+      inspect: namesFor("inspect", "receive"),
       manage: namesFor("manage"),
       watch: namesFor("watch"),
       publish: namesFor("publish"),
@@ -52,15 +53,15 @@ export class Rights {
 
   /** Whether the key may see every queue. */
   get seesAll(): boolean {
-    const { send, receive, manage, watch } = this.#names;
-    return this.isAll || send.hasAll || receive.hasAll || manage.hasAll || watch.hasAll;
+    const { send, inspect, manage, watch } = this.#names;
+    return this.isAll || send.hasAll || inspect.hasAll || manage.hasAll || watch.hasAll;
   }
 
   /** Whether the key has any right on the queue, which makes the queue visible to it. */
   sees(queue: string): boolean {
-    const { send, receive, manage, watch } = this.#names;
+    const { send, inspect, manage, watch } = this.#names;
     return (
-      this.isAll || send.has(queue) || receive.has(queue) || manage.has(queue) || watch.has(queue)
+      this.isAll || send.has(queue) || inspect.has(queue) || manage.has(queue) || watch.has(queue)
     );
   }
 }

@@ -2,6 +2,7 @@
 import { errorMessage } from "@kqueuey/contract";
 import type { NodeEngine, NodeReport } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
+import { hasReached } from "../broker/calls/call-engine.ts";
 import { runningMoveSources } from "../broker/inspect/queue-stats.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { formatAddress } from "../config/parse.ts";
@@ -68,6 +69,7 @@ export class NodeAccess {
       keys,
       fileKeys,
       host,
+      hasSupportKeys: () => hasReached(deps.engine, "hasSupportKeys"),
     });
     const isCaughtUp = createCatchUpCheck(deps.engine, host.monotonicMs);
     const audit = new AuditLog({ node: config.nodeId, logger, wallMs: host.wallMs });

@@ -117,11 +117,11 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
   },
 
   /** Peeking reveals message bodies. */
-  peekMessages: { on: "queue", needs: "receive", actions: ["ReceiveMessage"], metric: "look" },
+  peekMessages: { on: "queue", needs: "inspect", actions: ["ReceiveMessage"], metric: "look" },
   /** Group ids are part of the messages, and often name customers. */
-  listMessageGroups: { on: "queue", needs: "receive", actions: ["ReceiveMessage"], metric: "look" },
+  listMessageGroups: { on: "queue", needs: "inspect", actions: ["ReceiveMessage"], metric: "look" },
   /** The name of a worker can contain its access key and its address. */
-  listWorkers: { on: "queue", needs: "receive", actions: ["ReceiveMessage"], metric: "look" },
+  listWorkers: { on: "queue", needs: "inspect", actions: ["ReceiveMessage"], metric: "look" },
   explainMessage: { on: "queue", needs: "see", actions: METADATA_ACTIONS, metric: "look" },
   /** It searches only the queues at which the key may peek. */
   findMessages: { on: "cluster", needs: "key", actions: [], metric: "look" },
@@ -162,7 +162,7 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
   /** Each follow-up message also needs `send` on its queue. */
   complete: { on: "queue", needs: "receive", actions: ["DeleteMessage"], metric: "tombstone" },
   completeBatch: { on: "queue", needs: "receive", actions: ["DeleteMessage"], metric: "tombstone" },
-  getResult: { on: "queue", needs: "receive", actions: ["ReceiveMessage"], metric: "get_result" },
+  getResult: { on: "queue", needs: "inspect", actions: ["ReceiveMessage"], metric: "get_result" },
 
   /** Putting, resuming and running a schedule also need `send`. */
   putSchedule: {

@@ -12,6 +12,7 @@ const TOPIC_ACTIONS: readonly Action[] = ["publish", "subscribe", "manage-topics
  *
  * - send: send messages to a queue.
  * - receive: receive messages, delete them and extend their leases.
+ * - inspect: read and search messages, and see workers, without changing anything. `receive` includes it.
  * - manage: create, change, purge, redrive and delete queues.
  * - watch: see queues and metrics, but no messages.
  * - publish: publish messages to a topic.
@@ -24,6 +25,7 @@ const TOPIC_ACTIONS: readonly Action[] = ["publish", "subscribe", "manage-topics
 export const ACTIONS = [
   "send",
   "receive",
+  "inspect",
   "manage",
   "watch",
   "publish",
@@ -49,7 +51,7 @@ export const RIGHTS_MAX = 100;
 
 /** A description of the syntax of a right, for help and error messages. */
 export const RIGHT_FORM =
-  "an action (send, receive, manage, watch), optionally with a queue name or pattern such as send:orders-*; or a topic action (publish, subscribe, manage-topics), optionally with a topic name or pattern; or one of metrics, backup, admin and all";
+  "an action (send, receive, inspect, manage, watch), optionally with a queue name or pattern such as send:orders-*; or a topic action (publish, subscribe, manage-topics), optionally with a topic name or pattern; or one of metrics, backup, admin and all";
 
 const PATTERN = /^[\w.*-]{1,80}$/;
 const TOPIC_PATTERN = /^[\w.*-]{1,256}$/;

@@ -347,7 +347,8 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
 /** Returns a key that has a permission on queues, followed by keys that lack it. */
 function keysFor(required: ExpectedPermission): string[] {
   const actions = ACTIONS.filter((each) => required.split(" and ").includes(each));
-  const unrelatedKeys = required === "send or receive" ? ["may_manage", "may_watch"] : ["another"];
+  const unrelatedKeys = required.startsWith("send or ") ? ["may_manage", "may_watch"] : ["another"];
+  if (required === "send or receive") unrelatedKeys.push("may_inspect");
   const lackingKeys =
     actions.length === 0 ? unrelatedKeys : actions.map((each) => `all_but_${each}`);
   const rightKey = actions.length === 0 ? "may_send" : `may_${required.replaceAll(" ", "_")}`;

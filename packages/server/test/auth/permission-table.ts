@@ -12,6 +12,7 @@ import { OPERATIONS, type Permission } from "../../src/broker/operations.ts";
 export type ExpectedPermission =
   | Permission
   | "send or receive"
+  | "send or inspect"
   | "manage and send"
   | "subscribe and send"
   | "manage or manage-topics"
@@ -97,7 +98,7 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   lockExport: ["lockExport", { queue }],
   complete: ["complete", { queue, receiptHandle: "x" }],
   completeBatch: ["completeBatch", { queue, entries: [{ receiptHandle: "x" }] }],
-  getResult: ["getResult", { queue, messageId: "x" }, "send or receive"],
+  getResult: ["getResult", { queue, messageId: "x" }, "send or inspect"],
   putSchedule: [
     "putSchedule",
     { queue, name: "s", definition: { everyMs: 86_400_000, message: { text: "x" } } },
@@ -197,7 +198,7 @@ export const PATHS: Readonly<Record<GuardedPath, ExpectedPermission>> = {
   "/access/": "admin",
 };
 
-export const ACTIONS = ["send", "receive", "manage", "watch", "admin"] as const;
+export const ACTIONS = ["send", "receive", "inspect", "manage", "watch", "admin"] as const;
 
 /** The right to `action` on the queue `q`, or on the whole cluster for `admin` and `watch`. */
 function right(action: string): string {
@@ -218,6 +219,8 @@ export const RIGHTS: Readonly<Record<string, readonly string[]>> = {
       ["watch:source", ...ACTIONS.filter((other) => other !== action).map(right)],
     ]),
   ),
+  // The right `receive` includes `inspect`.
+  all_but_inspect: ["send:q", "manage:q", "watch", "admin"],
   may_manage_and_send: ["manage:q", "send:q"],
   another: ["send:other-*", "receive:other-*", "manage:other-*", "watch:other-*", "watch:source"],
   publisher: ["publish:q*"],

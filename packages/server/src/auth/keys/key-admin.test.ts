@@ -16,6 +16,7 @@ const NEXT_KEY = new SealingKey("the operator's next sealing key, from today");
 function setUp(
   sealingKeys: readonly SealingKey[] = [],
   settings: ClusterSettings = memorySettings(),
+  level = 9,
 ) {
   const time = { nowMs: 1_000 };
   const undecryptable: string[] = [];
@@ -29,6 +30,7 @@ function setUp(
     settings,
     keys,
     fileKeys,
+    hasSupportKeys: () => level >= 9,
     host: { ...nodeHost, wallMs: () => wallTime(time.nowMs) },
   });
   const accepts = (id: string, secret: string): boolean =>
