@@ -330,6 +330,10 @@ export class AccessControl implements Authorizer {
     return this.#rightsOf(principal)?.allows("admin") === true;
   }
 
+  inspectsOnly({ principal }: CallContext): boolean {
+    return this.#rightsOf(principal)?.inspectsOnly === true;
+  }
+
   hasClusterWideRight({ principal }: CallContext): boolean {
     return this.#rightsOf(principal)?.seesAll === true;
   }

@@ -18,6 +18,8 @@ export interface Authorizer {
   policyAllowsCopies(queue: string, topic: string): boolean;
   /** Whether the caller has the right on the queue or topic `name`, regardless of its policy. */
   hasRight(context: CallContext, action: Action, name: string): boolean;
+  /** Whether the caller has the right `inspect` and no right to change anything. */
+  inspectsOnly(context: CallContext): boolean;
   /** Whether the caller has a right that is not limited to some queues. */
   hasClusterWideRight(context: CallContext): boolean;
   /** Returns LIMIT_REACHED if a move task for the queue would exceed the caller's share of running tasks. */

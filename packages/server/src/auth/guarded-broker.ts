@@ -158,7 +158,8 @@ function guardClusterCalls(
       if (sees === undefined) return status;
       const pausedQueues = status.pausedQueues.filter(sees);
       const lastBackup = authorizer.hasClusterWideRight(context) ? status.lastBackup : undefined;
-      return { ...status, pausedQueues, lastBackup };
+      const inspectsOnly = authorizer.inspectsOnly(context) || undefined;
+      return { ...status, pausedQueues, lastBackup, inspectsOnly };
     },
   };
 }

@@ -5,6 +5,7 @@
 
 import { ownerOfManagedQueue } from "@kqueuey/contract";
 import { type Action, ALL, isOperationalRight, splitRight } from "../config/rights-syntax.ts";
+import { inspectsOnly } from "./inspects-only.ts";
 
 /** The parsed rights of one access key. */
 export class Rights {
@@ -13,12 +14,15 @@ export class Rights {
   readonly isAll: boolean;
   /** False for a key that only reads metrics or takes backups, so that a policy for all keys does not widen it. */
   readonly acceptsGrants: boolean;
+  /** Whether the key has the right `inspect` and no right to change anything. */
+  readonly inspectsOnly: boolean;
 
   /** `texts` must have been validated. An unknown right, written by a newer version, allows nothing. */
   constructor(texts: readonly string[]) {
     this.isAll = texts.includes(ALL);
     this.acceptsGrants = !texts.every(isOperationalRight);
     const rights = texts.map(splitRight);
+    this.inspectsOnly = inspectsOnly(rights.map(([action]) => action));
     const namesFor = (...wanted: readonly string[]): NameMatcher =>
       new NameMatcher(
         rights.flatMap(([action, pattern = "*"]) => (wanted.includes(action) ? [pattern] : [])),

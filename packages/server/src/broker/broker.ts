@@ -402,6 +402,8 @@ export interface ClusterStatus {
   /** How many more nodes may fail without making any queue unavailable. */
   readonly failuresTolerated: number;
   readonly groups: readonly GroupStatus[];
+  /** Set if the caller has the right `inspect` and no right to change anything. */
+  readonly inspectsOnly?: true | undefined;
 }
 
 /** The queue, message and cluster operations that the APIs call. */

@@ -359,6 +359,7 @@ export function toStatusResponse(
     clusterId,
     level,
     identity: status.identity,
+    inspectsOnly: status.inspectsOnly,
     lastBackup: lastBackup && { ...lastBackup, madeAtMs: BigInt(lastBackup.madeAtMs) },
     pausedQueues: [...pausedQueues],
     failuresTolerated: status.failuresTolerated,
