@@ -1,6 +1,7 @@
 /**
  * `node scripts/bundle.mjs`: bundles the compiled `kqueuey` program and its dependencies into a few files, and copies
- * the console next to them. A node that loads every module from its own file takes twice as long to start.
+ * the console and the alert rules next to them. A node that loads every module from its own file takes twice as long to
+ * start.
  */
 import { cpSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
@@ -10,6 +11,7 @@ import { ROOT } from "./bootstrap.mjs";
 import { noticesOf } from "./notices.mjs";
 
 const FOLDER = join(ROOT, "packages", "cli", "bundle");
+const ALERT_RULES = join(ROOT, "deploy", "prometheus", "alerts.yaml");
 
 if (!isUpToDate()) {
   // Chunk names contain content hashes, so old chunks would accumulate.
@@ -32,6 +34,7 @@ if (!isUpToDate()) {
   const paths = output.flatMap((chunk) => chunk.moduleIds ?? []).map((id) => relative(ROOT, id));
   const inputs = Object.fromEntries(paths.map((path) => [path.replaceAll("\\", "/"), {}]));
   writeFileSync(join(FOLDER, "LICENSES.txt"), noticesOf({ inputs }));
+  cpSync(ALERT_RULES, join(FOLDER, "alerts.yaml"));
 }
 
 // With any other value in the builder's environment, Vite would bundle the development build of React.
@@ -51,6 +54,7 @@ function isUpToDate() {
     ...packages.map((name) => join(ROOT, "packages", name, "tsconfig.tsbuildinfo")),
     join(ROOT, "node_modules", ".package-lock.json"),
     join(ROOT, "scripts", "bundle.mjs"),
+    ALERT_RULES,
   ];
   return madeMs > 0 && sources.every((path) => changedMs(path) <= madeMs);
 }

@@ -1,4 +1,5 @@
 /** Tests the Prometheus job among the files of a new cluster. */
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { generateClusterFiles } from "./cluster-files.ts";
 import { parseNodeAddresses } from "./node-addresses.ts";
@@ -13,4 +14,12 @@ test("the job has every node as a target, and a key that can only read metrics",
   expect(files.get("node-2/access-keys.yaml")).toContain(
     `${id}: { secret: "${secret}", allow: [metrics] }`,
   );
+});
+
+test("the alert rules are written beside the job, which stays valid under scrape_config_files", async () => {
+  const nodes = parseNodeAddresses(["kq1"]);
+  const { files } = await generateClusterFiles({ clusterId: "prod", nodes });
+  const source = new URL("../../../../deploy/prometheus/alerts.yaml", import.meta.url);
+  expect(files.get("prometheus/alerts.yaml")).toBe(readFileSync(source, "utf8"));
+  expect(files.get("prometheus/prometheus.yml")).not.toContain("rule_files");
 });

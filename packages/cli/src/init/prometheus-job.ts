@@ -6,6 +6,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { AccessKey } from "@kqueuey/contract";
+import { readAlertRules } from "../alert-rules.ts";
 
 const TARGETS_FILE = "prometheus/targets.json";
 
@@ -22,6 +23,7 @@ export function prometheusFiles(cluster: ScrapedCluster): ReadonlyMap<string, st
   const { id, secret } = cluster.accessKey;
   return new Map([
     ["prometheus/prometheus.yml", renderJob(cluster.clusterId)],
+    ["prometheus/alerts.yaml", readAlertRules()],
     ["prometheus/ca.crt", cluster.caCertificate],
     ["prometheus/metrics.key", `${id}:${secret}`],
     [TARGETS_FILE, renderTargets(cluster.clientUrls)],

@@ -128,7 +128,7 @@ function renderNextSteps(nodes: readonly NodeAddresses[], { out, clusterId }: Op
   const folderOf = ({ id }: NodeAddresses): string => shellWord(join(out, `node-${id}`));
   const created = nodes.map((node) => `created ${folderOf(node)} for ${clientUrlOf(node)}`);
   return `${created.join("\n")}
-created ${shellWord(join(out, "prometheus"))} with a scrape job for all nodes
+created ${shellWord(join(out, "prometheus"))} with a scrape job for all nodes, and alerts.yaml to list under rule_files
 added context ${clusterId} with the administrator's access key
 
 Copy each folder to its machine, where kqueuey must be installed, and start the node. For node 1:
