@@ -12,24 +12,29 @@ export interface Diagnosis {
   /** The affected queues and topics, as a short list for display. */
   readonly queues?: string | undefined;
   readonly advice?: string | undefined;
+  /** A queue that is polled but does not exist. It comes without `why`, which release 1.1 would report as a warning. */
+  readonly missingQueue?: string | undefined;
+  /** A worker that polls `missingQueue`, if the caller may see its name. */
+  readonly worker?: string | undefined;
 }
 
 /** Memory is low above this part of the budget. A single queue refuses sends at four fifths. */
 export const MEMORY_LOW_PART = 0.75;
 
-const PREFIX = "# diagnosis ";
+/** The start of a diagnosis line. These lines follow all metrics. */
+export const DIAGNOSIS_PREFIX = "# diagnosis ";
 
 /** Returns one comment line for each diagnosis. */
 export function formatDiagnoses(diagnoses: readonly Diagnosis[]): string {
-  return diagnoses.map((diagnosis) => `${PREFIX}${JSON.stringify(diagnosis)}\n`).join("");
+  return diagnoses.map((diagnosis) => `${DIAGNOSIS_PREFIX}${JSON.stringify(diagnosis)}\n`).join("");
 }
 
 /** Extracts the diagnoses from a node's metrics. Older nodes report none, and malformed lines are skipped. */
 export function parseDiagnoses(metrics: string): readonly Diagnosis[] {
   return metrics.split("\n").flatMap((line) => {
-    if (!line.startsWith(PREFIX)) return [];
+    if (!line.startsWith(DIAGNOSIS_PREFIX)) return [];
     try {
-      const fields: unknown = JSON.parse(line.slice(PREFIX.length));
+      const fields: unknown = JSON.parse(line.slice(DIAGNOSIS_PREFIX.length));
       return isRecord(fields) ? [toDiagnosis(fields)] : [];
     } catch {
       return [];
@@ -39,9 +44,10 @@ export function parseDiagnoses(metrics: string): readonly Diagnosis[] {
 
 /** Picks the fields of a diagnosis that are non-empty strings. */
 export function toDiagnosis(fields: Readonly<Record<string, unknown>>): Diagnosis {
-  const [condition, why, queues, advice] = ["condition", "why", "queues", "advice"].map((name) => {
+  const names = ["condition", "why", "queues", "advice", "missingQueue", "worker"];
+  const [condition, why, queues, advice, missingQueue, worker] = names.map((name) => {
     const value = fields[name];
     return typeof value === "string" && value !== "" ? value : undefined;
   });
-  return { condition, why, queues, advice };
+  return { condition, why, queues, advice, missingQueue, worker };
 }

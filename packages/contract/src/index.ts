@@ -69,6 +69,7 @@ export { accessKeyFromText, contextsFileSegments, splitEndpoints } from "./conne
 export { decodeMessage } from "./decode-message.ts";
 export { fromDelayFields, toDelayFields } from "./delay-fields.ts";
 export {
+  DIAGNOSIS_PREFIX,
   type Diagnosis,
   formatDiagnoses,
   MEMORY_LOW_PART,

@@ -26,7 +26,7 @@ import {
   createMembersHandler,
   type MembersHandlerDeps,
 } from "../api/admin/members-handler.ts";
-import { createMetricsHandler } from "../api/admin/metrics.ts";
+import { createMetricsHandler, hideWorkerNames } from "../api/admin/metrics.ts";
 import type { PeerRelay } from "../api/admin/peer-relay.ts";
 import { ClientApis, consoleRoute, GO_AWAY_REASON } from "../api/client-apis.ts";
 import type { StreamEndpoint } from "../api/rpc/stream/stream-endpoint.ts";
@@ -246,7 +246,7 @@ export class ClientPort {
       forward: (to, request) => relay.call(to, request),
     });
     return [
-      ["/metrics", forwardToNamedNode("/metrics", metrics, deps)],
+      ["/metrics", hideWorkerNames(forwardToNamedNode("/metrics", metrics, deps), access)],
       ["/lostz", forwardToNamedNode("/lostz", lost, deps)],
       ["/backup", backup],
       ["/members", forwardToLeader("/members", createMembersHandler(members), deps)],

@@ -15,6 +15,8 @@ const LOST_MESSAGES_MAX = 1_000;
 const NAMED_PART_MIN = 1 / 50;
 /** The conditions that affect every replica on the node, unless they name their groups. */
 const NODE_WIDE: readonly ConditionName[] = ["disk.full", "memory.short", "storage.corrupt"];
+/** Below this level, a node of release 1.1 could forward workers' names to a caller that may not see them. */
+const WORKER_NAMES_LEVEL = 9;
 
 /** The components from which the diagnoses are derived. */
 export interface DiagnosisSources {
@@ -23,7 +25,7 @@ export interface DiagnosisSources {
   readonly refusals: RecentRefusals;
 }
 
-/** Returns the details of the active conditions, the refused calls, and the queues that have no leader. */
+/** Returns the details of the active conditions, the refused calls, and the queues that are leaderless or missing. */
 export function diagnose(sources: DiagnosisSources, nowMs: MonotonicMs): readonly Diagnosis[] {
   const { engine, conditions, refusals } = sources;
   const explained = conditions.names
@@ -39,7 +41,22 @@ export function diagnose(sources: DiagnosisSources, nowMs: MonotonicMs): readonl
     ...findMemoryHolders(sources),
     ...findLeaderless(engine, nowMs),
     ...refusals.others(),
+    ...findMissingQueues(sources, nowMs),
   ];
+}
+
+function findMissingQueues(
+  { engine, refusals }: DiagnosisSources,
+  nowMs: MonotonicMs,
+): readonly Diagnosis[] {
+  const metadata = engine.replica(METADATA_GROUP)?.machine;
+  if (metadata === undefined) return [];
+  const polls = refusals.missingQueues.list(
+    nowMs,
+    (name) => metadata.findQueue(name)?.state === "active",
+  );
+  if (metadata.level >= WORKER_NAMES_LEVEL) return polls;
+  return polls.map(({ missingQueue }) => ({ missingQueue }));
 }
 
 /** Names the largest queues when memory is low. A queue that is refused may be small, and only fill one of them. */

@@ -5,6 +5,7 @@
  */
 
 import type { Diagnosis, ErrorCode, ErrorDetails, KQueueyError } from "@kqueuey/contract";
+import { MissingQueues } from "./missing-queues.ts";
 
 /** A refusal is forgotten when it has not recurred for this long. */
 const QUIET_MS = 10_000;
@@ -31,10 +32,15 @@ export interface Refusal {
   readonly code: ErrorCode;
   readonly message: string;
   readonly cause: "memory" | "disk" | "other";
+  /** Set only for a receive from a queue that does not exist. */
+  readonly worker?: string | undefined;
 }
 
-/** Reports the error of a call or of a batch entry. An error that is the caller's mistake is ignored. */
-export type OnRefusal = (error: CallError, target?: string) => void;
+/**
+ * Reports the error of a call or of a batch entry. An error that is the caller's mistake is ignored, unless it comes
+ * with the `worker` that has polled a missing queue.
+ */
+export type OnRefusal = (error: CallError, target?: string, worker?: string) => void;
 
 type CallError = Pick<KQueueyError, "code" | "message"> & { readonly details?: ErrorDetails };
 
@@ -47,19 +53,21 @@ interface Refusals {
 
 /** Returns a callback that classifies errors, and passes those that refuse a valid call to `record`. */
 export function reportRefusalsTo(record: (refusal: Refusal) => void): OnRefusal {
-  return (error, target = "") => {
-    if (!NEXT_COMMANDS.has(error.code)) return;
+  return (error, target = "", worker = undefined) => {
+    if (!NEXT_COMMANDS.has(error.code) && worker === undefined) return;
     record({
       target: target.slice(0, TEXT_LENGTH_MAX),
       code: error.code,
       message: error.message.slice(0, TEXT_LENGTH_MAX),
       cause: causeOf(error),
+      worker,
     });
   };
 }
 
 /** The refusals of the last ten seconds, by queue or topic. */
 export class RecentRefusals {
+  readonly missingQueues: MissingQueues = new MissingQueues();
   readonly #monotonicMs: () => number;
   readonly #shortages = new Map<string, Refusals>();
   readonly #others = new Map<string, Refusals>();
@@ -73,7 +81,11 @@ export class RecentRefusals {
 
   record(latest: Refusal): void {
     const lastMs = this.#forgetOld();
-    const { target, cause } = latest;
+    const { target, cause, worker } = latest;
+    if (worker !== undefined) {
+      this.missingQueues.record({ queue: target, worker, atMs: lastMs });
+      return;
+    }
     const tracked = cause === "other" ? this.#others : this.#shortages;
     if (tracked.size >= TRACKED_MAX && !tracked.has(target)) return;
     tracked.set(target, { latest, firstMs: tracked.get(target)?.firstMs ?? lastMs, lastMs });

@@ -2,10 +2,13 @@
  * The Prometheus endpoint, `GET /metrics`. `?queues=N` sets how many of the largest queues get per-queue series, and
  * each `?queue=NAME` adds a queue regardless of its size.
  */
+import { DIAGNOSIS_PREFIX, formatDiagnoses, parseDiagnoses } from "@kqueuey/contract";
+import type { AccessControl } from "../../auth/access-control.ts";
 import type { PlainHandler, PlainResponse } from "../../http/exchange.ts";
+import { plainCredentialsOf } from "../../http/guard.ts";
 import { EXPOSITION_TYPE } from "../../observe/metrics/exposition.ts";
 
-/** Each queue adds eight series. Operators with more queues must opt in, because of the cost to Prometheus. */
+/** Each queue adds about 20 series. Operators with more queues must opt in, because of the cost to Prometheus. */
 const QUEUES_BY_DEFAULT = 500;
 const QUEUES_MAX = 100_000;
 
@@ -29,6 +32,35 @@ export function createMetricsHandler(
       }
       const body = method === "HEAD" ? "" : await expose(queuesMax, parameters.getAll("queue"));
       return { status: 200, headers: { "content-type": EXPOSITION_TYPE }, body };
+    },
+  };
+}
+
+/**
+ * Removes from the diagnoses the workers that the caller may not list. It must wrap the forwarding handler, because
+ * only the node that has accepted a request knows its caller.
+ */
+export function hideWorkerNames(
+  handler: PlainHandler,
+  access: Pick<AccessControl, "authorize" | "identify">,
+): PlainHandler {
+  return {
+    async handle(request) {
+      const principal = access.identify(plainCredentialsOf(request));
+      const isEncrypted = request.origin.startsWith("https:");
+      const caller = { principal, isEncrypted, from: request.from, signal: request.signal };
+      const response = await handler.handle(request);
+      const body = Buffer.isBuffer(response.body) ? response.body : Buffer.from(response.body);
+      const start = body.indexOf(`\n${DIAGNOSIS_PREFIX}`) + 1;
+      if (start === 0) return response;
+      const visible = parseDiagnoses(body.toString("utf8", start)).map((each) => {
+        const isAllowed =
+          each.worker === undefined ||
+          access.authorize(caller, "listWorkers", each.missingQueue) === undefined;
+        return isAllowed ? each : { ...each, worker: undefined };
+      });
+      const parts = [body.subarray(0, start), Buffer.from(formatDiagnoses(visible))];
+      return { ...response, body: Buffer.concat(parts) };
     },
   };
 }

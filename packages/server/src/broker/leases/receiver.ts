@@ -236,7 +236,7 @@ function byteBudgetOf(options: ReceiveOptions): number {
 }
 
 /** Identifies a worker by the name that it gives, or else by its access key and address. */
-function workerOf(
+export function workerOf(
   { principal, from }: CallContext,
   { worker = "" }: ReceiveOptions,
 ): { readonly text: string; readonly isName: boolean } {

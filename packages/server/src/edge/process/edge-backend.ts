@@ -132,9 +132,12 @@ export class EdgeBackend {
   }
 
   #sampleRefusal(refusal: Refusal): void {
-    const nowMs = this.#deps.host.monotonicMs();
-    if (nowMs < this.#nextRefusalSampleMs) return;
-    this.#nextRefusalSampleMs = nowMs + REFUSAL_SAMPLE_EVERY_MS;
+    // Workers poll missing queues in step with each other, so a sample would always omit the same ones.
+    if (refusal.worker === undefined) {
+      const nowMs = this.#deps.host.monotonicMs();
+      if (nowMs < this.#nextRefusalSampleMs) return;
+      this.#nextRefusalSampleMs = nowMs + REFUSAL_SAMPLE_EVERY_MS;
+    }
     this.#deps.rpc.notify("recordRefusal", refusal);
   }
 

@@ -9,6 +9,7 @@ import type {
 } from "../../broker/broker.ts";
 import { errorOfCompletion } from "../../broker/follow-ups/failed-completions.ts";
 import type { CompletionResult } from "../../broker/job-api.ts";
+import { workerOf } from "../../broker/leases/receiver.ts";
 import { callOperation, mapControlOperations } from "../../broker/operation-mapping.ts";
 import { MESSAGE_OPERATIONS, OPERATIONS, type Operation } from "../../broker/operations.ts";
 import type { CallLog, CompletedCall } from "../call-log.ts";
@@ -81,7 +82,12 @@ export class CallMetrics {
       publish: (...args) =>
         run(OPERATIONS.publish, args, broker.publish(...args), this.#countStored),
       receive: (...args) =>
-        run(OPERATIONS.receive, args, broker.receive(...args), (got: Delivery) => got.count),
+        this.#run(
+          { operation: "receive", args },
+          broker.receive(...args),
+          (got: Delivery) => got.count,
+          args,
+        ),
       tombstone: (...args) => run(OPERATIONS.tombstone, args, broker.tombstone(...args), settled),
       tombstoneRuns: (...args) =>
         run(OPERATIONS.tombstoneRuns, args, broker.tombstoneRuns(...args), settled),
@@ -139,6 +145,7 @@ export class CallMetrics {
     callInfo: Pick<CompletedCall, "operation" | "on" | "args">,
     call: Promise<T>,
     messages: ((result: T, args: CallArgs) => number) | undefined,
+    receiveArgs?: Parameters<Broker["receive"]>,
   ): Promise<T> {
     const beganMs = this.#monotonicMs();
     const operation = this.#operations.get(callInfo.operation);
@@ -158,6 +165,7 @@ export class CallMetrics {
         const { code } = failure;
         log?.completed({ ...callInfo, tookMs, code });
         this.#reportRefusal(failure, callInfo.args);
+        if (receiveArgs !== undefined) this.#reportMissingQueue(failure, receiveArgs);
         operation?.failures.set(code, (operation.failures.get(code) ?? 0) + 1);
       },
     );
@@ -188,6 +196,14 @@ export class CallMetrics {
     }
     return completed;
   };
+
+  #reportMissingQueue(
+    error: KQueueyError,
+    [caller, queue, options]: Parameters<Broker["receive"]>,
+  ): void {
+    if (error.code === "QUEUE_NOT_FOUND")
+      this.#onRefusal?.(error, queue, workerOf(caller, options).text);
+  }
 
   #reportRefusal(error: KQueueyError, [, name]: CallArgs): void {
     this.#onRefusal?.(error, typeof name === "string" ? name : undefined);
