@@ -1,6 +1,7 @@
 /** Converts the conditions and the diagnoses that nodes report into findings of `kqueuey doctor`. */
 import { type Diagnosis, describeCondition, parseDiagnoses } from "@kqueuey/contract";
-import type { Finding } from "./finding.ts";
+import { shellWord } from "../render/shell-word.ts";
+import { type Finding, formatNames } from "./finding.ts";
 
 /** Reports a node's conditions, with the details from its metrics if it has any. */
 export function checkConditions(
@@ -17,7 +18,7 @@ export function checkConditions(
     if (condition === "certificate.ends" && conditions.includes("certificate.expired")) return [];
     const { severity, summary, advice: generalAdvice } = describeCondition(condition);
     const what = withQueues(why === undefined ? summary : `${summary}: ${why}`, queues);
-    return { severity, where, what, next: advice ?? generalAdvice };
+    return { severity, where, kind: condition, what, next: advice ?? generalAdvice };
   });
 }
 
@@ -30,6 +31,24 @@ export function checkFailingCalls(metrics: string): readonly Finding[] {
     findings.set(what, { severity: "warning", where: "queues", what, next: advice });
   }
   return [...findings.values()];
+}
+
+/** Notes the queues that workers poll although they do not exist. `metrics` are those of all nodes. */
+export function checkMissingQueues(metrics: string): readonly Finding[] {
+  const polls = parseDiagnoses(metrics);
+  const queues = new Set(polls.flatMap(({ missingQueue }) => missingQueue ?? []));
+  return [...queues].sort().map((queue) => {
+    const workers = polls.flatMap((each) =>
+      each.missingQueue === queue ? (each.worker ?? []) : [],
+    );
+    const who = formatNames([...new Set(workers)].sort()) || "a worker";
+    return {
+      severity: "ok",
+      where: "queues",
+      what: `queue ${queue} does not exist, but ${who} polled it within the last minute`,
+      next: `correct the queue name in the worker, or run kqueuey queue create ${shellWord(queue)}`,
+    };
+  });
 }
 
 function withQueues(text: string, queues: string | undefined): string {

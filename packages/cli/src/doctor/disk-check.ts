@@ -23,12 +23,13 @@ export function checkDiskSpace(text: string, where: string): Finding | undefined
     return { severity: "ok", where, what };
   if (largest.length === 0) {
     const next = "free disk space or drain queues before the disk is full";
-    return { severity: "warning", where, what, next };
+    return { severity: "warning", where, kind: "disk.low", what, next };
   }
   const named = largest.slice(0, NAMED_MAX).map(({ label, bytes }) => `${label} (${size(bytes)})`);
   return {
     severity: "warning",
     where,
+    kind: "disk.low",
     what: `${what}; the most bytes are in ${named.join(", ")}`,
     next: "free disk space, or drain or purge the largest queues, whose sends are refused first",
   };

@@ -14,6 +14,8 @@ export interface Finding {
   readonly where: string;
   /** The topic that the finding is about, if any. */
   readonly topic?: string;
+  /** The name of the node condition that the finding reports, or `disk.low`. */
+  readonly kind?: string;
   readonly what: string;
   /** The recommended fix. An `ok` finding that has one is a note, which may need no action. */
   readonly next?: string;

@@ -32,6 +32,7 @@ export interface NodeToCheck {
   readonly id: number;
   readonly clientUrl: string;
   readonly conditions: readonly string[];
+  readonly certificateEndsAtMs?: number | undefined;
   /** False if the cluster itself reports the node as unreachable. */
   readonly healthy: boolean;
   readonly http: NodeHttp;
@@ -52,7 +53,22 @@ export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
   const where = `node ${node.id}`;
   const check = await probeNode(node, where);
   const conditions = checkConditions(node.conditions, check.metrics ?? "", where);
-  return { ...check, findings: [...conditions, ...check.findings] };
+  return {
+    ...check,
+    findings: [...conditions, ...check.findings, ...checkCertificates(node, where)],
+  };
+}
+
+/** Shows the expiry date, unless a condition already warns about it. */
+function checkCertificates(
+  { certificateEndsAtMs, conditions }: NodeToCheck,
+  where: string,
+): readonly Finding[] {
+  if (certificateEndsAtMs === undefined || conditions.includes("certificate.ends")) return [];
+  const date = new Date(certificateEndsAtMs).toISOString();
+  return [
+    { severity: "ok", where, what: `its certificates and their CAs are valid until ${date}` },
+  ];
 }
 
 async function probeNode(node: NodeToCheck, where: string): Promise<NodeCheck> {

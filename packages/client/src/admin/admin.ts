@@ -232,6 +232,9 @@ export class Admin {
         appliedIndex: Number(node.appliedIndex),
         healthy: node.healthy,
         conditions: node.conditions,
+        ...(node.certificateEndsAtMs !== undefined && {
+          certificateEndsAtMs: Number(node.certificateEndsAtMs),
+        }),
       })),
     };
   }

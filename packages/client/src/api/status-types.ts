@@ -36,6 +36,8 @@ export interface NodeStatus {
   readonly healthy: boolean;
   /** Problems that the node reports while it keeps running, such as `disk.full`. Empty if it reports none. */
   readonly conditions: readonly string[];
+  /** When the first of the node's certificates or their CAs expires, in Unix milliseconds. Absent without TLS. */
+  readonly certificateEndsAtMs?: number;
 }
 
 /** One Raft group: a set of nodes that replicate the same queues. The lists hold node ids in ascending order. */

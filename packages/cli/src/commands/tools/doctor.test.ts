@@ -45,6 +45,14 @@ test("doctor --json prints severity, and also the deprecated fields level and wo
   });
 });
 
+test("doctor shows when a node's certificates expire", async () => {
+  const { url, close } = await startHttpNode((_, response) => void response.end());
+  onTestFinished(close);
+  const t = setUp();
+  t.spy.stubStatus([{ clientUrl: url, certificateEndsAtMs: Date.UTC(2099, 0, 2) }]);
+  expect((await t.run("doctor")).out).toMatch(/^OK +node 1 +its cert.* valid until 2099-01-02/m);
+});
+
 test("doctor reports a node's condition with the severity and advice from NODE_CONDITIONS", async () => {
   const { url, close } = await startHttpNode((_, response) => void response.end());
   onTestFinished(close);

@@ -10,10 +10,11 @@ import {
 } from "../../cluster/cluster-command.ts";
 import { NodeHttp } from "../../cluster/node-http.ts";
 import { learnMembers } from "../../contexts/learn-members.ts";
-import { checkFailingCalls } from "../../doctor/condition-checks.ts";
+import { checkFailingCalls, checkMissingQueues } from "../../doctor/condition-checks.ts";
 import { checkQueueEncryption } from "../../doctor/encryption-checks.ts";
 import { type Finding, findingsToJson, SEVERITIES, worstOf } from "../../doctor/finding.ts";
 import { checkGroups } from "../../doctor/group-checks.ts";
+import { mergeNodeFindings } from "../../doctor/merge-findings.ts";
 import { checkNode, type NodeCheck, readMetrics } from "../../doctor/node-check.ts";
 import { checkPartitions } from "../../doctor/partition-checks.ts";
 import { checkQueues } from "../../doctor/queue-checks.ts";
@@ -73,9 +74,7 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
   const checks = await Promise.all(
     status.nodes
       .filter(({ clientUrl }) => clientUrl !== "")
-      .map(({ id, clientUrl, conditions, healthy }) =>
-        checkNode({ id, clientUrl, conditions, healthy, http, signal }),
-      ),
+      .map((node) => checkNode({ ...node, http, signal })),
   );
   // After Ctrl-C, the cancelled checks would be reported as unreachable nodes.
   context.signal.throwIfAborted();
@@ -84,10 +83,11 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
     ...checkCluster(status, checks),
     ...checkGroups(status),
     ...checkFailingCalls(allMetrics),
+    ...checkMissingQueues(allMetrics),
     ...checkBackup(status, checks),
     ...queueFindings,
     ...checkDeletedTopics(allMetrics, queueFindings, Date.now()),
-    ...checks.flatMap((check) => check.findings),
+    ...mergeNodeFindings(checks.flatMap((check) => check.findings)),
   ];
   const worst = worstOf(findings);
   print(context, options, { json: findingsToJson(findings), text: renderFindings(findings) });

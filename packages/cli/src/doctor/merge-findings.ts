@@ -1,0 +1,59 @@
+/**
+ * Merges the findings of the nodes, so that `kqueuey doctor` counts one cause as one problem. A problem that several
+ * nodes share is reported once, and a consequence is appended to its cause. The worst severity does not change.
+ */
+import { type Finding, worstOf } from "./finding.ts";
+
+/** The possible causes of each kind of finding, the most fundamental first. */
+const CAUSES: ReadonlyMap<string | undefined, readonly string[]> = new Map([
+  ["backup.late", ["backup.failed"]],
+  ["backup.missing", ["backup.failed"]],
+  ["disk.tight", ["disk.full"]],
+  ["disk.low", ["disk.full", "disk.tight"]],
+]);
+
+/** One finding, with all the nodes that report it. */
+interface Problem extends Finding {
+  readonly nodes: readonly string[];
+}
+
+/** Returns the merged problems, followed by the other findings. */
+export function mergeNodeFindings(findings: readonly Finding[]): readonly Finding[] {
+  const byKey = new Map<string, Problem>();
+  for (const finding of findings.filter(({ severity }) => severity !== "ok")) {
+    const known = byKey.get(keyOf(finding)) ?? { ...finding, nodes: [] };
+    byKey.set(keyOf(finding), { ...known, nodes: [...known.nodes, finding.where] });
+  }
+  const problems = [...byKey.values()];
+  const roots = problems.map((problem) => rootCauseOf(problem, problems));
+  const merged = [...new Set(roots)].map((root) => {
+    const parts = [root, ...problems.filter((each, at) => each !== root && roots[at] === root)];
+    const isLocal = new Set(parts.flatMap(({ nodes }) => nodes)).size === 1;
+    const texts = parts.map(({ nodes, what }) => (isLocal ? what : `${nodes.join(", ")}: ${what}`));
+    const { nodes: _nodes, ...finding } = root;
+    const where = isLocal ? root.where : "cluster";
+    return { ...finding, severity: worstOf(parts), where, what: texts.join("; ") };
+  });
+  return [...merged, ...findings.filter(({ severity }) => severity === "ok")];
+}
+
+/** Nodes describe the same problem with backups using different ages and file names, which the key omits. */
+function keyOf(finding: Finding): string {
+  const { severity, what, next } = finding;
+  const text = isAboutBackups(finding) ? what.replace(/(\bE[A-Z]+):.*|\d+/gs, "$1") : what;
+  return [severity, text, next].join("\n");
+}
+
+function rootCauseOf(problem: Problem, all: readonly Problem[]): Problem {
+  // All nodes share the backup location, whereas a disk affects only its own node.
+  const cause = (CAUSES.get(problem.kind) ?? [])
+    .flatMap((kind) => all.filter((each) => each.kind === kind))
+    .find(
+      ({ nodes }) => isAboutBackups(problem) || problem.nodes.every((node) => nodes.includes(node)),
+    );
+  return cause === undefined ? problem : rootCauseOf(cause, all);
+}
+
+function isAboutBackups({ kind }: Finding): boolean {
+  return kind?.startsWith("backup.") === true;
+}
