@@ -145,6 +145,7 @@ test("concurrent CreateQueue calls cannot exceed a key's quota", async () => {
     findDenial: () => undefined,
     hasRight: () => true,
     hasClusterWideRight: () => true,
+    inspectsOnly: () => false,
     isRateLimited: () => false,
     creditLeases: () => undefined,
     admitMoveTask: () => Promise.resolve(undefined),
