@@ -3,7 +3,7 @@ export { AssertionError, assert, must, unreachable } from "./assert.ts";
 export type { Brand } from "./brand.ts";
 export { BufferPool } from "./buffer-pool.ts";
 export { ByteReader, ByteWriter, equalBytes, toHex } from "./bytes.ts";
-export type { Codec, FieldCodecs } from "./codec.ts";
+export type { Codec, FieldCodecs, Variants } from "./codec.ts";
 export {
   blob,
   bool,

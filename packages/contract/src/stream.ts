@@ -78,6 +78,7 @@ export const METHOD = {
   getQueueHistory: 43,
   listMessageGroups: 44,
   findMessages: 45,
+  listClusterWorkers: 46,
   listWorkers: 47,
   cancelMessage: 48,
   rescheduleMessage: 49,

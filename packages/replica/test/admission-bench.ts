@@ -108,8 +108,7 @@ export class AdmissionBench {
           readBodies: (_refs, done) => done([]),
           waitingFor: () => 0,
           workersOf: () => ({ recent: 0, watching: 0 }),
-          listWorkers: () => [],
-          mayOmitWorkers: false,
+          work: { execute: () => ({ kind: "no-queue" }) },
           lastReceiveMs: () => undefined,
         },
         memory: {

@@ -36,6 +36,7 @@ const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> 
   getQueueHistory: { mutates: false },
   listMessageGroups: { mutates: false },
   findMessages: { mutates: false },
+  listClusterWorkers: { mutates: false },
   listWorkers: { mutates: false },
   cancelMessage: { mutates: true },
   rescheduleMessage: { mutates: true },

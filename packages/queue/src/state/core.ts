@@ -22,6 +22,7 @@ import { RetentionClock } from "./retention-clock.ts";
 import { ScheduleRegistry } from "./schedules/schedule-registry.ts";
 import { ClockJournal } from "./statistics/clock-journal.ts";
 import type { FlowTally } from "./statistics/flow-tally.ts";
+import type { LeaseObserver } from "./statistics/lease-observer.ts";
 import { DueQueues } from "./timers/due-queues.ts";
 import type { BacklogMemory } from "./topics/topic-state.ts";
 import { UndeliverableTally } from "./topics/undeliverable-tally.ts";
@@ -173,6 +174,8 @@ export class Core {
   unmeasured: Set<QueueId> | undefined = undefined;
   /** The tallies that the leader has attached. Not replicated. */
   readonly flowTallies: Set<FlowTally> = new Set();
+  /** The observer that the leader has attached. Not replicated. */
+  leaseObserver: LeaseObserver | undefined = undefined;
 
   constructor(group: GroupId, { sparseSlots, usesRanges = true }: MachineTuning = {}) {
     this.group = group;

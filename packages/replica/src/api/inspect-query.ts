@@ -16,6 +16,7 @@ import type {
   StoredMessage,
 } from "@kqueuey/queue";
 import type { TopicReport, TopicSelection } from "./topic-report.ts";
+import type { WorkQuery, WorkResult } from "./worker-activity.ts";
 
 /** Selects one page of a queue's messages. */
 interface PeekFields {
@@ -64,6 +65,7 @@ export type InspectQuery =
   /** Reads the history of finished messages. */
   | ({ readonly kind: "finished" } & FinishedQuery)
   | ActivityQuery
+  | WorkQuery
   | ({ readonly kind: "peek" } & PeekFields)
   /** Reads whole messages in sequence order, with everything that is needed to send them again. */
   | ({ readonly kind: "export" } & Pick<PeekFields, "queueId" | "after" | "limit">)
@@ -292,6 +294,7 @@ export type InspectResult =
       readonly isPaused: boolean;
     }
   | { readonly kind: "no-queue" }
+  | WorkResult
   | { readonly kind: "topics"; readonly reports: readonly TopicReport[] }
   | ({ readonly kind: "finished" } & FinishedPage)
   | ({ readonly kind: "followed" } & FollowedPage)

@@ -55,6 +55,7 @@ import type { FreezeSnapshot } from "../snapshot/freeze-snapshot.ts";
 import type { RecoveredReplica } from "../startup/open-replica.ts";
 import type { RaftPacket } from "../wire/frame.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
+import type { WorkQueries } from "../workers/work-queries.ts";
 import { hasLeaderWork } from "./leader-work.ts";
 import type { ReplicaDeps } from "./replica-deps.ts";
 import { ReplicaSnapshots } from "./replica-snapshots.ts";
@@ -269,6 +270,13 @@ export class Replica {
   /** The number of long polls waiting on this node. */
   get waitingPolls(): number {
     return this.#leadership?.waitingPolls ?? 0;
+  }
+
+  /** The workers and run times of the group's queues, if this replica is the leader. */
+  get work(): Pick<WorkQueries, "metricsOf"> | undefined {
+    return this.#leadership?.receives.roster.hasStarted
+      ? this.#leadership.receives.work
+      : undefined;
   }
 
   /** Returns the leader's cluster time, or its best lower bound. */

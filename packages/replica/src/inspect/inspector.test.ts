@@ -52,8 +52,7 @@ class Leader {
         readBodies: (refs, done) => done(this.records?.slice(0, refs.length)),
         waitingFor: () => 3,
         workersOf: () => ({ recent: 0, watching: 0 }),
-        listWorkers: () => [],
-        mayOmitWorkers: false,
+        work: { execute: () => ({ kind: "no-queue" }) },
         lastReceiveMs: () =>
           this.lastReceiveMs === undefined ? undefined : monotonic(this.lastReceiveMs),
       },

@@ -7,7 +7,6 @@ import { type MonotonicMs, monotonic } from "@kqueuey/base";
 import {
   type MessageView,
   PARTIAL_SEARCH,
-  type QueueId,
   type QueueMachine,
   readBodyRecord,
   type StoredMessage,
@@ -16,9 +15,10 @@ import {
 import { LOST_BODY } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectQuery, InspectResult } from "../api/inspect-query.ts";
-import { LISTED_WORKERS_MAX, RESULT_IDS_MAX, type StatsQuery } from "../api/inspect-query.ts";
+import { RESULT_IDS_MAX, type StatsQuery } from "../api/inspect-query.ts";
 import { followFinished, readFinished } from "../history/finished-reader.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
+import type { WorkQueries } from "../workers/work-queries.ts";
 import { groupActivity } from "./queue-activity.ts";
 import { QueueRates, readCounters, ZERO_RATES } from "./queue-rates.ts";
 import type { QueueSamples } from "./queue-samples.ts";
@@ -43,14 +43,8 @@ export interface InspectorDeps {
   clusterNow(): number;
   readonly receives: Pick<
     ReceiveHandler,
-    | "readBodies"
-    | "hasStoppedLeasing"
-    | "waitingFor"
-    | "lastReceiveMs"
-    | "workersOf"
-    | "listWorkers"
-    | "mayOmitWorkers"
-  >;
+    "readBodies" | "hasStoppedLeasing" | "waitingFor" | "lastReceiveMs" | "workersOf"
+  > & { readonly work: Pick<WorkQueries, "execute"> };
   readonly samples: Pick<QueueSamples, "read" | "recentFailures">;
   /** Calls a function in the next run of the engine. */
   later(task: () => void): void;
@@ -124,7 +118,10 @@ export class Inspector {
         followFinished(this.#deps, query, this.#deps.clusterNow(), reply);
         return;
       case "workers":
-        respond(this.#workers(query.queueId));
+      case "work":
+      case "groupWorkers":
+      case "messageWorkers":
+        respond(this.#deps.receives.work.execute(query));
         return;
       case "stats":
       case "ownerStats":
@@ -174,18 +171,6 @@ export class Inspector {
     return query.among.length === 0
       ? jobs.foreignResults(query.queueId, RESULT_IDS_MAX)
       : query.among.filter((message) => jobs.hasResult(query.queueId, message));
-  }
-
-  #workers(queue: QueueId): InspectResult {
-    const view = this.#deps.machine().describe(queue);
-    if (view === undefined) return { kind: "no-queue" };
-    const found = this.#deps.receives.listWorkers(queue, LISTED_WORKERS_MAX + 1);
-    // A new leader does not know which workers hold the leases of its predecessor.
-    const hasUnknown = view.inFlight > 0 && !found.some(({ isBusy }) => isBusy);
-    const workers = found.slice(0, LISTED_WORKERS_MAX);
-    const isCut =
-      workers.length < found.length || (found.length > 0 && this.#deps.receives.mayOmitWorkers);
-    return { kind: "workers", workers, hasMore: hasUnknown || isCut };
   }
 
   #peek(

@@ -6,7 +6,7 @@ import type {
   PartitionedWorkers,
   QueueActivity,
 } from "../api/inspect-query.ts";
-import type { WorkerCounts } from "../receives/worker-estimates.ts";
+import type { WorkerCounts } from "../workers/worker-estimates.ts";
 import type { QueueCounters } from "./queue-rates.ts";
 import { forEachSlice, type Sliced } from "./sliced-work.ts";
 

@@ -40,6 +40,7 @@ import { MESSAGE_ID, QUEUE_ID } from "./field-codecs.ts";
 import { FINISHED_PAGE_FIELDS, FINISHED_QUERY_FIELDS } from "./finished.ts";
 import { HISTORY_FIELDS, WORKER_LIST_FIELDS } from "./inspect-activity.ts";
 import { readStatsResult, STATS_TAGS, writeStatsResult } from "./inspect-stats.ts";
+import { WORK_QUERIES, WORK_RESULTS } from "./inspect-workers.ts";
 import { JOB_VIEW, RESTRICTION } from "./jobs.ts";
 import { RESEND_OPTIONS } from "./resend-options.ts";
 import { TOPIC_REPORTS, TOPIC_SELECTIONS } from "./topic-report.ts";
@@ -86,6 +87,7 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   follow: [25, { queueId: QUEUE_ID, after: u53, limit: u16 }],
   workers: [26, { queueId: QUEUE_ID }],
   ownerHistory: [27, {}],
+  ...WORK_QUERIES,
   fates: [19, { queueId: QUEUE_ID }],
   results: [18, { queueId: QUEUE_ID, among: RESULT_IDS }],
   cancelled: [40, { among: RESULT_IDS, callHash: REQUEST_HASH }],
@@ -113,6 +115,7 @@ const REGULAR_RESULT = union<Exclude<InspectResult, { kind: "explained" | "stats
   finished: [24, FINISHED_PAGE_FIELDS],
   followed: [25, { resumesAfter: u53, ...FINISHED_PAGE_FIELDS }],
   workers: [26, WORKER_LIST_FIELDS],
+  ...WORK_RESULTS,
   fates: [19, { fates: text }],
   results: [18, { messages: RESULT_IDS }],
   topics: [50, { reports: TOPIC_REPORTS }],

@@ -117,6 +117,12 @@ function guardClusterCalls(
   return {
     ...guardTopicLists(broker, authorizer, charged),
     findMessages: findInReadableQueues(broker, authorizer, charged),
+    listClusterWorkers: async (context, query) => {
+      await admitList(authorizer, charged, context, "listClusterWorkers");
+      const mayRead = (queue: string): boolean =>
+        authorizer.authorize(withCurrentPrincipal(context), "listWorkers", queue) === undefined;
+      return broker.listClusterWorkers(context, query, mayRead);
+    },
     listQueues: async (context, options) => {
       const sees = await admit(context, "listQueues");
       if (sees === undefined && !options.manageable) return broker.listQueues(context, options);

@@ -11,7 +11,7 @@ import { ClusterSearch, type ClusterSearchDeps } from "./inspect/cluster-search.
 import { Inspector } from "./inspect/inspector.ts";
 import { MessageGroups } from "./inspect/message-groups.ts";
 import { getQueueHistory } from "./inspect/queue-samples.ts";
-import { listWorkers } from "./inspect/queue-workers.ts";
+import { listClusterWorkers, listWorkers } from "./inspect/queue-workers.ts";
 import { ReceiptActions } from "./leases/receipt-actions.ts";
 import { Receiver, type ReceiverDeps } from "./leases/receiver.ts";
 import { MessageChanges } from "./message-changes/message-changes.ts";
@@ -72,6 +72,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     describeQueue: withSubscribedTopics((...args) => admin.describe(...args), calls, deps),
     getResult: (...args) => readResults(calls, ...args),
     listWorkers: (...args) => listWorkers(calls, ...args),
+    listClusterWorkers: (...args) => listClusterWorkers(calls, ...args),
     getQueueHistory: (...args) => getQueueHistory(engine, host, ...args),
     clusterStatus: async () => readClusterStatus(engine, deps, pauses.names),
   });

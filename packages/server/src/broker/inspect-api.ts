@@ -3,9 +3,10 @@
  * message.
  */
 import type { BodyAttribute, FinishOutcome } from "@kqueuey/queue";
-import type { ActiveLimit, WorkerList } from "@kqueuey/replica";
+import type { ActiveLimit, JobHolder } from "@kqueuey/replica";
 import type { CallContext } from "./call-context.ts";
 import type { JobDetails } from "./job-types.ts";
+import type { ClusterWorkers, QueueWorkers } from "./worker-api.ts";
 
 /** Selects the messages that a peek returns. */
 export type PeekedState =
@@ -66,6 +67,8 @@ export interface PeekedMessage {
   readonly job?: JobDetails | undefined;
   /** Set for the state "finished". */
   readonly finished?: FinishedDetails | undefined;
+  /** Set for a message in flight, from feature level 9. */
+  readonly heldBy?: JobHolder | undefined;
 }
 
 /** How a message finished. The fields are those of the protobuf message. */
@@ -132,6 +135,8 @@ export interface Explanation {
   readonly remainingMs: number | undefined;
   /** The id of the earlier message in the same FIFO group that blocks this message. */
   readonly blockedBy: string | undefined;
+  /** Set for a message in flight, from feature level 9. */
+  readonly heldBy?: JobHolder | undefined;
   readonly deadLetterQueue: string | undefined;
   /** Absent if the message has no job options and no recorded attempts, or if the caller may not read it. */
   readonly job?: JobDetails | undefined;
@@ -228,7 +233,13 @@ export interface QueueSample {
 
 /** The broker's calls for what the nodes observe in memory: workers, and the history of queue statistics. */
 export interface SamplesApi {
-  listWorkers(context: CallContext, queue: string): Promise<WorkerList>;
+  listWorkers(context: CallContext, queue: string): Promise<QueueWorkers>;
+  /** Returns the workers whose names sort after `after`, in the queues for which `mayRead` is true. */
+  listClusterWorkers(
+    context: CallContext,
+    query: { readonly after: string },
+    mayRead?: (queue: string) => boolean,
+  ): Promise<ClusterWorkers>;
   /** Returns the samples that this node has taken, oldest first. An empty `queue` selects the totals of all queues. */
   getQueueHistory(
     context: CallContext,

@@ -39,6 +39,8 @@ export interface FailedAttempt {
   /** Wall clock, ms. */
   readonly failedAtMs: number;
   readonly stack?: string;
+  /** Absent if the leader does not know it. */
+  readonly worker?: string;
   readonly failure: string;
 }
 

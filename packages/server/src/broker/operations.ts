@@ -122,6 +122,8 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
   listMessageGroups: { on: "queue", needs: "inspect", actions: ["ReceiveMessage"], metric: "look" },
   /** The name of a worker can contain its access key and its address. */
   listWorkers: { on: "queue", needs: "inspect", actions: ["ReceiveMessage"], metric: "look" },
+  /** The result covers only the queues whose workers the key may list. */
+  listClusterWorkers: { on: "cluster", needs: "key", actions: [], metric: "look" },
   explainMessage: { on: "queue", needs: "see", actions: METADATA_ACTIONS, metric: "look" },
   /** It searches only the queues at which the key may peek. */
   findMessages: { on: "cluster", needs: "key", actions: [], metric: "look" },

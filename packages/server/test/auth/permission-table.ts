@@ -86,6 +86,7 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   listWorkers: ["listWorkers", { queue }],
   peekMessages: ["peekMessages", { queue }],
   explainMessage: ["explainMessage", { queue, messageId: "x" }],
+  listClusterWorkers: ["listClusterWorkers", {}],
   findMessages: ["findMessages", { text: "x" }],
   listQueueFigures: ["listQueueStats", {}],
   getQueueHistory: ["getQueueHistory", { queue }],

@@ -25,9 +25,9 @@ import { recordExpiry, requeue } from "../dead-letters/dead-letter.ts";
 import { expireDeduplications } from "../dedup/fifo-deduplication.ts";
 import { expireHistories } from "../history/recording.ts";
 import { extendByGrace } from "../leases/lease-grace.ts";
-import { retryExpiredLease } from "../leases/retry.ts";
+import { LEASE_EXPIRED, retryExpiredLease } from "../leases/retry.ts";
 import { undoLease } from "../leases/settle.ts";
-import { isUnclaimed, recordAttemptEnd } from "../leases/worker-leases.ts";
+import { isUnclaimed, observeFailure, recordAttemptEnd } from "../leases/worker-leases.ts";
 import { deleteMessage, detach, putReady } from "../messages/state-transitions.ts";
 import { stepMoves } from "../moves/move.ts";
 import { awaitsDelayChange, continueDelayChanges } from "../queues/fifo-delay.ts";
@@ -89,6 +89,7 @@ function expireDeadline(core: Core, page: QueuePage, slot: number): void {
   }
   recordAttemptEnd(core, page, slot, true);
   countEvent(page.queue, "leaseExpired");
+  observeFailure(core, page, slot, LEASE_EXPIRED);
   if (page.queue.jobs === undefined && page.jobs === undefined) requeue(core, page, slot);
   else retryExpiredLease(core, page, slot);
 }

@@ -79,6 +79,7 @@ export function applyComplete(core: Core, call: Call): void {
     message.local === undefined ? addToOutbox(core, found, message) : undefined,
   );
   detach(core, page, slot);
+  core.leaseObserver?.onFinished(found.page.queue.id, found.page.token(found.slot), 1);
   storeResult(core, found, "done", completion);
   deleteMessage(core, page, slot);
   const stored = messages.flatMap((message, i) => shipped[i] ?? storeLocally(core, queue, message));

@@ -14,7 +14,8 @@ import {
 import { recordFailedAttempt } from "../messages/job-index.ts";
 import { putDelayed } from "../messages/state-transitions.ts";
 
-const LEASE_EXPIRED = "lease expired";
+/** The failure reason of an attempt whose lease has expired. */
+export const LEASE_EXPIRED = "lease expired";
 
 /** Returns the delay after the given attempt, from 1. `seed` selects the jitter. */
 export function backoffMs(policy: RetryPolicy, attempt: number, seed: number): number {

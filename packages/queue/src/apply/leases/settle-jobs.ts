@@ -28,7 +28,7 @@ import { countPostponement, restartRetention } from "../messages/retention.ts";
 import { detach } from "../messages/state-transitions.ts";
 import { policyDelayMs, retryAfter } from "./retry.ts";
 import { checkLease, completeSettle, hasLeaseEnded, settle, uncountReceive } from "./settle.ts";
-import { claimLease, recordAttemptEnd } from "./worker-leases.ts";
+import { claimLease, observeFailure, recordAttemptEnd } from "./worker-leases.ts";
 
 /** Applies `extendJobs`. */
 export function applyExtendJobs(core: Core, call: Call): void {
@@ -115,6 +115,7 @@ function release(core: Core, queue: QueueState, lease: JobRelease): number {
   storeFailure(core, page, slot, failure);
   if (failure !== "" || usesRetryPolicy || ms === DEAD_LETTER_NOW) {
     countEvent(queue, "failed");
+    observeFailure(core, page, slot, failure);
     recordFailedAttempt(core, found, failure);
   }
   holdGroupOf(core, found, holdGroupMs);

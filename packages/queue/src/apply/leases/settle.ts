@@ -35,7 +35,7 @@ import { hasToken } from "../receives/granting.ts";
 import { storeResult } from "../results/results.ts";
 import { graceEndOf } from "./lease-grace.ts";
 import { policyDelayMs } from "./retry.ts";
-import { claimLease, recordAttemptEnd, uncountCrash } from "./worker-leases.ts";
+import { claimLease, observeFailure, recordAttemptEnd, uncountCrash } from "./worker-leases.ts";
 
 type SettleKind = "tombstone" | "extend" | "release" | "undelivered" | "fail";
 
@@ -132,6 +132,7 @@ export function settle(core: Core, queue: QueueState, lease: Lease): number {
       if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
       setFailure(core, page, slot, lease.failure);
       countEvent(queue, "failed");
+      observeFailure(core, page, slot, lease.failure);
       if (core.rules.hasJobRecords) recordFailedAttempt(core, { page, slot }, lease.failure);
       if (lease.ms === DEAD_LETTER_NOW) return deadLetterNow(core, page, slot);
       return release(core, page, { slot, ms: lease.ms, isCrash: isFlagged });
@@ -145,6 +146,7 @@ export function acknowledge(core: Core, page: QueuePage, slot: number): number {
   core.touch(page);
   detach(core, page, slot);
   if (dropIfCancelled(core, page, slot)) return result;
+  core.leaseObserver?.onFinished(queue.id, page.token(slot), 1);
   if (page.jobs !== undefined) storeResult(core, { page, slot }, "done");
   else if (queue.history !== undefined) recordFinished(core, page, slot, "done");
   deleteMessage(core, page, slot);

@@ -20,6 +20,7 @@ import { STATE } from "../../state/pages/page-layout.ts";
 import type { QueuePage } from "../../state/queue.ts";
 import { isExhausted } from "../dead-letters/dead-letter.ts";
 import type { LeasedMessages } from "../leased-messages.ts";
+import { isCancelled } from "../messages/job-index.ts";
 
 /** After a single crash, all jobs of a failed host would be suspects, and would run one after another. */
 const SUSPECT_CRASHES_MIN = 2;
@@ -69,11 +70,25 @@ export function recordAttemptEnd(
   slot: number,
   isCrash: boolean,
 ): void {
+  if (isCrash)
+    core.leaseObserver?.onAbandoned(
+      page.queue.id,
+      page.token(slot),
+      page.visibleAt(slot) <= core.now,
+    );
   if (marksOf(page, slot) === 0) return;
   if (!isCrash) setMarks(page, slot, marksOf(page, slot) & MARK_WORKER);
   else if (isWorkerLease(page, slot))
     setMarks(page, slot, MARK_WORKER | Math.min(crashesOf(page, slot) + 1, CRASHES_MASK));
   core.chain.mix(marksOf(page, slot));
+}
+
+/** Tells the leader about a failed attempt. The handler of a cancelled job is expected to fail. */
+export function observeFailure(core: Core, page: QueuePage, slot: number, failure: string): void {
+  if (core.leaseObserver === undefined || isCancelled(page, slot)) return;
+  const sequence = page.firstSequence + slot;
+  const attempt = { sequence, token: page.token(slot), failure, failedAtMs: core.wall };
+  core.leaseObserver.onFailed(page.queue.id, attempt);
 }
 
 /** Takes back the crash with which a lease has ended, if any, because the lease is being revived or undone. */

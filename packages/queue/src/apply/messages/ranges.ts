@@ -176,6 +176,7 @@ export function deleteRange(
   page.live -= count;
   queue.inFlight -= count;
   core.stored -= count;
+  core.leaseObserver?.onFinished(queue.id, receipt.token + 1, count);
   return count;
 }
 

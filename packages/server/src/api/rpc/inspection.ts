@@ -25,6 +25,7 @@ import { checkRange, contextFor } from "./caller.ts";
 import type { Handlers } from "./handler-types.ts";
 import { toJobDetails } from "./job-conversion.ts";
 import { toAttribute } from "./proto-conversion.ts";
+import { toRunning, WORKER_HANDLERS } from "./workers.ts";
 
 const STATES: readonly PeekedState[] = [
   "next",
@@ -81,6 +82,7 @@ export const INSPECTION_HANDLERS: Handlers<
       remainingMs: remainingMs === undefined ? undefined : wholeMs(remainingMs),
       blockedBy,
       deadLetterQueue,
+      heldBy: toRunning(explanation.heldBy),
       postponements: explanation.postponements,
       job: explanation.job && toJobDetails(explanation.job),
       record: explanation.record && toPeekedMessage(explanation.record),
@@ -100,13 +102,7 @@ export const INSPECTION_HANDLERS: Handlers<
       hasMore,
     };
   },
-  async listWorkers(broker, caller, { queue }) {
-    const { workers, hasMore } = await broker.listWorkers(contextFor(caller, queue, ""), queue);
-    return {
-      workers: workers.map((each) => ({ ...each, lastSeenAgoMs: wholeMs(each.lastSeenAgoMs) })),
-      hasMore,
-    };
-  },
+  ...WORKER_HANDLERS,
   async getQueueHistory(broker, caller, { queue, omitManaged }) {
     const context = queue === "" ? caller : contextFor(caller, queue, "");
     const samples = await broker.getQueueHistory(context, queue, omitManaged);
@@ -206,6 +202,7 @@ export function toPeekedMessage(
     groupId,
     deduplicationId,
     deadLetterSource,
+    heldBy: toRunning(message.heldBy),
     publishId: message.publishId,
     lastFailure,
     job: message.job && toJobDetails(message.job),

@@ -22,7 +22,8 @@ export function toJobDetails(job: JobDetails): MessageInitShape<typeof JobDetail
   return {
     priority,
     keepsResult,
-    attempts: job.attempts.map(({ number, failedAtMs, failure, stack }) => ({
+    attempts: job.attempts.map(({ number, failedAtMs, failure, stack, worker }) => ({
+      worker,
       stack,
       number,
       failedAtMs: BigInt(Math.round(failedAtMs)),

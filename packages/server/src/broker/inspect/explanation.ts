@@ -4,6 +4,7 @@
  */
 import { ownerOfManagedQueue } from "@kqueuey/contract";
 import { POSTPONEMENTS_COUNTED_MAX, type Restriction, undeliverableCauseOf } from "@kqueuey/queue";
+import type { JobHolder } from "@kqueuey/replica";
 import type { Explanation, PeekedMessage } from "../inspect-api.ts";
 import type { JobDetails } from "../job-types.ts";
 import { formatDuration } from "../messages/durations.ts";
@@ -22,16 +23,20 @@ export interface ExplanationFacts {
         readonly groupId: string | undefined;
         readonly lastFailure: string | undefined;
         readonly job?: JobDetails | undefined;
+        readonly heldBy?: JobHolder | undefined;
       }
     | undefined;
   readonly deadLetterQueue: string | undefined;
   readonly blocker:
     | {
         readonly messageId: string;
+        readonly heldBy?: JobHolder | undefined;
         readonly state: PeekedMessage["state"];
         readonly remainingMs: number | undefined;
       }
     | undefined;
+  /** True if the caller may not see the names of workers. */
+  readonly hidesWorkers?: boolean;
   readonly pausedForMs: number | undefined;
   readonly ahead: number;
   readonly isAheadInGroups: boolean;
@@ -84,6 +89,7 @@ const FINISHED = {
 export function buildExplanation(facts: ExplanationFacts): Explanation {
   const { message, blocker, deadLetterQueue, postponements } = facts;
   const { reason, text, remainingMs } = diagnose(facts);
+  const heldBy = message?.heldBy;
   return {
     reason,
     text: text + describeUndeliverable(facts) + describePostponements(facts),
@@ -93,6 +99,7 @@ export function buildExplanation(facts: ExplanationFacts): Explanation {
     blockedBy: reason === "blocked" ? blocker?.messageId : undefined,
     deadLetterQueue,
     ...(message?.job !== undefined && { job: message.job }),
+    ...(heldBy && { heldBy: facts.hidesWorkers ? { ...heldBy, worker: undefined } : heldBy }),
     ...(postponements !== undefined && { postponements }),
   };
 }
@@ -131,7 +138,7 @@ function diagnose(facts: ExplanationFacts): Diagnosis {
     return { reason: "dead_letter", text: describeDeadLetter(message, deadLetterQueue) };
   if (state === "moving") return { reason: state, text: "being moved to another queue" };
   if (state === "in_flight") {
-    const text = `leased to a worker for ${formatRemaining(remainingMs)}, on attempt ${receiveCount}`;
+    const text = `${describeLease(message, facts)}, on attempt ${receiveCount}`;
     return { reason: state, text, remainingMs };
   }
   if (facts.waitsForSlot === true) {
@@ -153,6 +160,18 @@ function diagnose(facts: ExplanationFacts): Diagnosis {
   if (ownerOfManagedQueue(queue) === undefined) return diagnosis;
   // The reason still tells a program that receives from the managed queue when it will get the message.
   return { ...diagnosis, text: describeDeadLetter(message, queue) };
+}
+
+function describeLease(
+  { heldBy, remainingMs }: Pick<PeekedMessage, "heldBy" | "remainingMs">,
+  { hidesWorkers }: ExplanationFacts,
+): string {
+  if (heldBy === undefined) return `leased to a worker for ${formatRemaining(remainingMs)}`;
+  const worker = hidesWorkers ? "a worker" : (heldBy.worker ?? "an unknown worker");
+  const time = heldBy.runningMs < 1_000 ? "less than a second" : formatDuration(heldBy.runningMs);
+  return heldBy.isWaiting
+    ? `held for ${time} by ${worker}, which has not started it yet`
+    : `running for ${time} on ${worker}`;
 }
 
 /** Names the queue that stores the dead letter only if the user has chosen it. */
@@ -178,8 +197,11 @@ function diagnoseReady(facts: ExplanationFacts, groupId: string | undefined): Di
   const group = groupId === undefined ? "its group" : `group ${groupId}`;
   if (blocker !== undefined) {
     const { messageId, remainingMs } = blocker;
-    const how = blocker.state === "delayed" ? "delayed" : "leased to a worker";
-    const text = `${group} waits for message ${messageId}, which is ${how} for ${formatRemaining(remainingMs)}`;
+    const how =
+      blocker.state === "delayed"
+        ? `delayed for ${formatRemaining(remainingMs)}`
+        : describeLease(blocker, facts);
+    const text = `${group} waits for message ${messageId}, which is ${how}`;
     return { reason: "blocked", text, remainingMs };
   }
   if (facts.restriction !== undefined) {

@@ -167,6 +167,10 @@ export class FinishedMessages {
     );
     const { bytes: secret } = this.#calls.secret.get();
     const publish = excerpt?.publish;
+    const { worker } = record;
+    const attempts = (job?.attempts ?? []).map((attempt) =>
+      attempt.number === receiveCount && worker !== "" ? { ...attempt, worker } : attempt,
+    );
     const texts = { slot: job?.slot || undefined, progress: job?.progress || undefined };
     return {
       messageId: messageId(secret, originQueue, originSequence),
@@ -188,7 +192,7 @@ export class FinishedMessages {
       deadLetterSource: undefined,
       isLost: excerpt === undefined,
       lastFailure: record.failure || undefined,
-      job: job && withStack({ ...job, ...texts, expiresInMs: undefined }, own),
+      job: job && withStack({ ...job, ...texts, attempts, expiresInMs: undefined }, own),
       finished: {
         outcome,
         finishedAtMs: wallMs,

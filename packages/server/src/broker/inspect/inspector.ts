@@ -4,13 +4,18 @@
  */
 
 import type { GroupId } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
 import type { JobView, PeekOrder, QueueId } from "@kqueuey/queue";
 import { queueId as asQueueId, messageId, readBodyRecord, sequence } from "@kqueuey/queue";
-import { type InspectedMessage, METADATA_GROUP, QUEUE_STATS_SORTS } from "@kqueuey/replica";
+import {
+  type InspectedMessage,
+  type InspectResult,
+  METADATA_GROUP,
+  QUEUE_STATS_SORTS,
+} from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
 import { ignoreNotFound } from "../calls/engine-call.ts";
-import { holdersOf } from "../calls/holders.ts";
+import { type Holder, holdersOf } from "../calls/holders.ts";
 import type { QueueCall } from "../calls/message-finder.ts";
 import {
   findMessage,
@@ -34,9 +39,10 @@ import type {
 import type { JobDetails } from "../job-types.ts";
 import { keyOf } from "../messages/fifo-messages.ts";
 import type { QueuePauses } from "../queues/queue-pauses.ts";
-import { buildExplanation, withHistory } from "./explanation.ts";
+import { buildExplanation, type ExplanationFacts, withHistory } from "./explanation.ts";
 import { FinishedMessages, withStack } from "./finished-messages.ts";
 import { searchMessages } from "./message-search.ts";
+import { withWorkers } from "./message-workers.ts";
 import { type HolderPage, mergePeeks } from "./peek-pages.ts";
 import { listQueueStats, type QueueStatsDeps } from "./queue-stats.ts";
 
@@ -69,13 +75,23 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     this.#finished = new FinishedMessages(calls, calls.host.wallMs);
   }
 
-  peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
-    return searchMessages(
+  async peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
+    const found = await searchMessages(
       this.#calls.host,
       (page) => this.#peek(context, queue, page),
       query,
       query.state === "dead_letters" ? queue : undefined,
     );
+    // A shared dead-letter queue does not show the workers of its sources, which the caller may not be allowed to read.
+    const holders = this.#holdersOf([queue, found.queue, ownerOfManagedQueue(queue)]);
+    return { ...found, messages: await withWorkers(this.#calls, context, holders, found.messages) };
+  }
+
+  #holdersOf(queues: readonly (string | undefined)[]): readonly Holder[] {
+    return [...new Set(queues)].flatMap((queue) => {
+      const location = queue === undefined ? undefined : this.#calls.directory.findLocal(queue);
+      return location === undefined ? [] : holdersOf(location);
+    });
   }
 
   async #peek(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
@@ -129,10 +145,10 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
         { context, queue, location },
         bytes,
       );
-      const { message: seen, blocker, waiting, lastReceiveAgoMs } = response;
+      const { message: seen, waiting, lastReceiveAgoMs } = response;
       const { deadLetterQueue: deadLetterQueueId, restriction, ...why } = response.why;
       const pausedAtMs = this.#pauses.pausedAtMs(queueId);
-      const message = seen && (await this.#toPeekedMessage(context, where, seen));
+      const { message, blocker } = await this.#describe(context, where, response, mayRead);
       const deadLetterQueue =
         deadLetterQueueId &&
         (await this.#calls.directory.nameAtLeader(
@@ -156,7 +172,8 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
           reason: restriction.reason,
           remainingMs: this.#remainingMs(where.group, restriction.untilMs),
         },
-        blocker: blocker && this.#summarize(where.group, blocker),
+        blocker,
+        hidesWorkers: !isReadable,
         deadLetterQueue,
         pausedForMs: pausedAtMs && this.#calls.host.wallMs() - pausedAtMs,
         waiting,
@@ -175,6 +192,28 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     });
   }
 
+  /** Returns an explained message and the message that blocks it, with their workers. */
+  async #describe(
+    context: CallContext,
+    where: QueueLocation,
+    response: Extract<InspectResult, { kind: "explained" }>,
+    mayRead: (queue: string) => boolean,
+  ): Promise<{ message: PeekedMessage | undefined; blocker: ExplanationFacts["blocker"] }> {
+    const { message: seen, blocker: view } = response;
+    const found = seen ? [await this.#toPeekedMessage(context, where, seen)] : [];
+    const first = view ? [{ ...this.#summarize(where.group, view), sequence: view.sequence }] : [];
+    const sources = found
+      .flatMap((each) => each.deadLetterSource ?? [])
+      .filter((name) => mayRead(name));
+    // A dead letter that was found through its source has that source as `where`.
+    const own = response.why.deadLetterQueue === undefined ? [where] : [];
+    const [[message], [blocker]] = await Promise.all([
+      withWorkers(this.#calls, context, [...own, ...this.#holdersOf(sources)], found),
+      withWorkers(this.#calls, context, own, first),
+    ]);
+    return { message, blocker };
+  }
+
   #isSubscribed(queue: string): boolean {
     const metadata = this.#calls.engine.replica(METADATA_GROUP)?.machine;
     return metadata !== undefined && metadata.subscriptions.ofQueue(queue).length > 0;
@@ -191,7 +230,14 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       const past = await this.#finished.find(call, id);
       if (past === undefined) return explanation;
       const traced = { ...explanation, job: job && withStack(job, past.traces) };
-      return withHistory(traced, past, this.#calls.host.wallMs());
+      const records = past.record === undefined ? [] : [past.record];
+      const [record] = await withWorkers(
+        this.#calls,
+        call.context,
+        holdersOf(call.location),
+        records,
+      );
+      return withHistory(traced, { ...past, record }, this.#calls.host.wallMs());
     }
     if (job === undefined || job.attempts.length === 0) return explanation;
     const own = await this.#finished.findTrace(call, [where], id);

@@ -48,6 +48,7 @@ export const INSPECTION_GENERATORS = {
   listMessageGroups: LIST_MESSAGE_GROUPS,
   findMessages: FIND_MESSAGES,
   listWorkers: LIST_WORKERS,
+  listClusterWorkers: LIST_WORKERS,
   explainMessage: {
     weight: 4,
     generate: (choices) => choices.sent().map(explain),

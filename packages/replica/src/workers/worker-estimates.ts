@@ -1,18 +1,16 @@
 /**
  * Tracks each queue's workers at its leader, which all receives reach. A worker is known by its name, or else by its
  * access key and address. Several workers can share an address, so the leader also records how many of their receives
- * were open at the same time. A busy worker may not receive for hours, so it is kept while it holds a recent lease.
+ * were open at the same time. A busy worker may not receive for hours, so it is kept while it holds a lease.
  */
-import type { GrantedOutcome, QueueId, QueueMachine } from "@kqueuey/queue";
+import type { QueueId } from "@kqueuey/queue";
 import type { WorkerName } from "../api/engine-request.ts";
-import type { ListedWorker } from "../api/inspect-query.ts";
+import { OutcomeTally } from "./outcome-tally.ts";
 
 /** A worker is counted for one to two of these periods. It exceeds the longest wait of a receive. */
 const PERIOD_MS = 30_000;
 /** The number of names for all queues together. Each queue may keep its first name beyond it. */
 const NAMES_MAX = 20_000;
-/** The number of a worker's most recent leases that are remembered. */
-const LEASES_MAX = 16;
 
 /** The workers of a queue or partition. */
 export interface WorkerCounts {
@@ -22,13 +20,22 @@ export interface WorkerCounts {
   readonly watching: number;
 }
 
+/** The last report of a worker's process. A worker that restarts under the same name gets a new object. */
+export interface WorkerProcess {
+  startedAtMs: number;
+  reportedAtMs: number;
+  concurrency: number;
+  aborted: number;
+}
+
 /** A worker of one queue. */
-interface Worker {
+export interface Worker {
+  readonly name: string;
   readonly isName: boolean;
+  readonly outcomes: OutcomeTally;
+  host: string;
   seenAtMs: number;
-  /** A ring buffer of sequence numbers, each followed by its fencing token. */
-  readonly leases: number[];
-  nextLease: number;
+  process: WorkerProcess | undefined;
 }
 
 /** The workers of one queue, and how many of them have given a name. */
@@ -47,7 +54,7 @@ const NO_PEAKS: Readonly<Peaks> = { unnamed: 0, watching: 0 };
 
 /** The estimates of one period of leadership. */
 export class WorkerEstimates {
-  readonly #machine: () => Pick<QueueMachine, "isLeased">;
+  readonly #findBusy: () => ReadonlySet<Worker | undefined>;
   readonly #rosters = new Map<QueueId, Roster>();
   readonly #openUnnamed = new Map<QueueId, number>();
   #current = new Map<QueueId, Peaks>();
@@ -55,8 +62,9 @@ export class WorkerEstimates {
   #nameCount = 0;
   #periodEndMs = 0;
 
-  constructor(machine: () => Pick<QueueMachine, "isLeased">) {
-    this.#machine = machine;
+  /** `findBusy` is called once in each period, and returns the workers that hold a message. */
+  constructor(findBusy: () => ReadonlySet<Worker | undefined>) {
+    this.#findBusy = findBusy;
   }
 
   /** Whether further names are ignored, so that the list of a queue's workers may be incomplete. */
@@ -68,7 +76,7 @@ export class WorkerEstimates {
   onReceive(queue: QueueId, worker: string, isName: boolean, nowMs: number): void {
     const peaks = this.#peaks(queue, nowMs);
     if (!isName) peaks.unnamed = Math.max(peaks.unnamed, (this.#openUnnamed.get(queue) ?? 0) + 1);
-    if (worker !== "") this.#see(queue, worker, isName, nowMs);
+    this.see(queue, worker, isName, nowMs);
   }
 
   /** Records that a receive without a name has opened (1) or ended (-1). */
@@ -76,30 +84,16 @@ export class WorkerEstimates {
     this.#openUnnamed.set(queue, (this.#openUnnamed.get(queue) ?? 0) + change);
   }
 
-  /** Remembers the last leases of a grant, which are those that a worker usually finishes last. */
-  onGrant(
-    name: string,
-    grant: Pick<GrantedOutcome, "queueId" | "count" | "sequences" | "tokens">,
-  ): void {
-    const worker = this.#rosters.get(grant.queueId)?.workers.get(name);
-    if (worker === undefined) return;
-    for (let at = Math.max(0, grant.count - LEASES_MAX); at < grant.count; at++) {
-      worker.leases[worker.nextLease] = grant.sequences[at] ?? 0;
-      worker.leases[worker.nextLease + 1] = grant.tokens[at] ?? 0;
-      worker.nextLease = (worker.nextLease + 2) % (2 * LEASES_MAX);
-    }
-  }
-
   /** Records how many workers wait for a partition. They may be the same workers that send its receives. */
   onWatch(queue: QueueId, workers: number, nowMs: number, names: readonly WorkerName[] = []): void {
     const peaks = this.#peaks(queue, nowMs);
     peaks.watching = Math.max(peaks.watching, workers);
-    for (const { text, isName } of names) this.#see(queue, text, isName, nowMs);
+    for (const { text, isName } of names) this.see(queue, text, isName, nowMs);
   }
 
   /** Returns the estimate for a queue. */
   of(queue: QueueId, nowMs: number): number {
-    this.#advance(nowMs);
+    this.advance(nowMs);
     const roster = this.#rosters.get(queue);
     const current = this.#current.get(queue) ?? NO_PEAKS;
     const previous = this.#previous.get(queue) ?? NO_PEAKS;
@@ -107,37 +101,36 @@ export class WorkerEstimates {
     return Math.max(receiving, roster?.workers.size ?? 0, current.watching, previous.watching);
   }
 
-  /** Returns up to `limit` workers of a queue, in no particular order. */
-  list(queue: QueueId, limit: number, nowMs: number): readonly ListedWorker[] {
-    this.#advance(nowMs);
-    return [...(this.#rosters.get(queue)?.workers ?? [])].slice(0, limit).map(([name, worker]) => ({
-      name,
-      lastSeenAgoMs: Math.max(0, Math.round(nowMs - worker.seenAtMs)),
-      isBusy: this.#isBusy(queue, worker),
-    }));
+  /** Returns the queues that have workers. */
+  queues(): QueueId[] {
+    return [...this.#rosters.keys()];
   }
 
-  #see(queue: QueueId, name: string, isName: boolean, nowMs: number): void {
+  /** Returns the workers of a queue by name. */
+  workersOf(queue: QueueId): ReadonlyMap<string, Worker> {
+    return this.#rosters.get(queue)?.workers ?? new Map();
+  }
+
+  /** Records a call of a worker. Returns undefined if there is no room for the worker. */
+  see(queue: QueueId, name: string, isName: boolean, seenAtMs: number): Worker | undefined {
+    if (name === "") return undefined;
     const roster = this.#rosters.get(queue) ?? { workers: new Map<string, Worker>(), named: 0 };
-    const known = roster.workers.get(name);
-    if (known !== undefined) known.seenAtMs = nowMs;
+    let worker = roster.workers.get(name);
+    if (worker !== undefined) worker.seenAtMs = Math.max(worker.seenAtMs, seenAtMs);
     else if (!this.isFull || roster.workers.size === 0) {
-      roster.workers.set(name, { isName, seenAtMs: nowMs, leases: [], nextLease: 0 });
+      // The default name is `host:pid`, and a worker without a name is `key@address`.
+      const host = name.replace(isName ? /:\d+$/ : /^.*@/, "") || name;
+      worker = { name, isName, outcomes: new OutcomeTally(), host, seenAtMs, process: undefined };
+      roster.workers.set(name, worker);
       roster.named += Number(isName);
       this.#rosters.set(queue, roster);
       this.#nameCount += 1;
     }
-  }
-
-  #isBusy(queue: QueueId, { leases }: Worker): boolean {
-    const machine = this.#machine();
-    for (let at = 0; at < leases.length; at += 2)
-      if (machine.isLeased(queue, leases[at] ?? 0, leases[at + 1] ?? 0)) return true;
-    return false;
+    return worker;
   }
 
   #peaks(queue: QueueId, nowMs: number): Peaks {
-    this.#advance(nowMs);
+    this.advance(nowMs);
     let peaks = this.#current.get(queue);
     if (peaks === undefined) {
       peaks = { unnamed: 0, watching: 0 };
@@ -147,7 +140,7 @@ export class WorkerEstimates {
   }
 
   /** Starts a new period if one is due. */
-  #advance(nowMs: number): void {
+  advance(nowMs: number): void {
     if (nowMs < this.#periodEndMs) return;
     const isNext = nowMs < this.#periodEndMs + PERIOD_MS;
     this.#previous = isNext ? this.#current : new Map();
@@ -158,9 +151,10 @@ export class WorkerEstimates {
   }
 
   #forgetIdle(beforeMs: number): void {
+    const busy = this.#findBusy();
     for (const [queue, roster] of this.#rosters) {
       for (const [name, worker] of roster.workers) {
-        if (worker.seenAtMs >= beforeMs || this.#isBusy(queue, worker)) continue;
+        if (worker.seenAtMs >= beforeMs || busy.has(worker)) continue;
         roster.workers.delete(name);
         roster.named -= Number(worker.isName);
         this.#nameCount -= 1;

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { WorkerEstimates } from "./worker-estimates.ts";
 
 const [A, B] = [queueId(1), queueId(2)];
-const noLeases = () => ({ isLeased: () => false });
+const noLeases = () => new Set<undefined>();
 
 test("a peak is reported for its own queue until the end of the next period", () => {
   const workers = new WorkerEstimates(noLeases);

@@ -1,0 +1,84 @@
+/** The queries from which a leader derives who holds which message. */
+import { type QueueId, queueId, sequence as toSequence } from "../../format/ids.ts";
+import { messageId } from "../../format/messages/message-id.ts";
+import type { Core } from "../../state/core.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
+import type { QueuePage } from "../../state/queue.ts";
+import type { LeaseObserver } from "../../state/statistics/lease-observer.ts";
+
+/** The number of slots that `list` examines, and the number of leases after which it stops. */
+const EXAMINED_SLOTS_MAX = 200_000;
+const LISTED_LEASES_MAX = 5_000;
+
+/** The lease of a message in flight. */
+export interface CurrentLease {
+  readonly sequence: number;
+  readonly token: number;
+  /** The cluster time of the delivery. */
+  readonly grantedAtMs: number;
+  /** Empty unless the queue keeps history. */
+  readonly worker: string;
+}
+
+/** The leases of a Raft group. */
+export class LeaseView {
+  readonly #core: Core;
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  /** Attaches or detaches the leader's observer. */
+  observe(observer: LeaseObserver | undefined): void {
+    this.#core.leaseObserver = observer;
+  }
+
+  /** Returns the name and the number of leases of a queue or partition that this group stores. */
+  queue(id: QueueId): { readonly name: string; readonly inFlight: number } | undefined {
+    return this.#core.queues.get(id);
+  }
+
+  /** Returns the lease of a message, if it is in flight. */
+  of(id: QueueId, sequence: number): CurrentLease | undefined {
+    const page = this.#core.queues.get(id)?.find(sequence);
+    return page && leaseAt(page, sequence - page.firstSequence);
+  }
+
+  /** Returns a bounded number of the leases of a queue's oldest messages, ordered by fencing token. */
+  list(id: QueueId): readonly CurrentLease[] {
+    const queue = this.#core.queues.get(id);
+    const wanted = Math.min(queue?.inFlight ?? 0, LISTED_LEASES_MAX);
+    const leases: CurrentLease[] = [];
+    for (let at = 0, left = EXAMINED_SLOTS_MAX; left > 0 && leases.length < wanted; at++, left--) {
+      const page = queue?.pages.at(at);
+      if (page === undefined) break;
+      for (let slot = 0; page.lease !== undefined && slot < page.used; slot++, left--) {
+        const lease = leaseAt(page, slot);
+        if (lease !== undefined) leases.push(lease);
+      }
+    }
+    return leases.sort((one, other) => one.token - other.token);
+  }
+
+  /** Returns the public id of a stored message. */
+  messageId(id: QueueId, sequence: number): string {
+    const { secret, queues } = this.#core;
+    const page = queues.get(id)?.find(sequence);
+    if (page === undefined || secret === undefined) return "";
+    const slot = sequence - page.firstSequence;
+    const origin = page.originQueue(slot);
+    return origin === 0
+      ? messageId(secret, id, toSequence(sequence))
+      : messageId(secret, queueId(origin), toSequence(page.originSequence(slot)));
+  }
+}
+
+function leaseAt(page: QueuePage, slot: number): CurrentLease | undefined {
+  if (page.state(slot) !== STATE.leased) return undefined;
+  return {
+    sequence: page.firstSequence + slot,
+    token: page.token(slot),
+    grantedAtMs: page.visibleAt(slot) - page.leaseMs(slot),
+    worker: page.receivers?.[page.row(slot)]?.worker ?? "",
+  };
+}

@@ -1,0 +1,43 @@
+/** The lists of workers that the broker returns. They mirror inspect.proto, which describes the fields. */
+import type { ListedWorker, RunningJob, WorkerActivity } from "@kqueuey/replica";
+
+/** A worker. Below feature level 9, it has only the fields of `ListedWorker`. */
+export type QueueWorker = ListedWorker & Partial<WorkerActivity> & { readonly queues?: string[] };
+
+/** The recent attempts and crashes of a host, or of all hosts. */
+export interface HostWork {
+  readonly host: string;
+  readonly finished: number;
+  readonly failed: number;
+  readonly crashes: number;
+  readonly consecutiveFailures: number;
+  readonly lastFailure: string;
+  readonly lastFinishedAgoMs: number | undefined;
+  readonly lastFailedAgoMs: number | undefined;
+  readonly lastCrashedAgoMs: number | undefined;
+}
+
+/** What the leaders have seen of a queue's jobs. */
+export interface QueueWork {
+  readonly observedMs: number;
+  readonly meanRunMs: number | undefined;
+  readonly longestRunMs: number | undefined;
+  readonly running: number;
+  readonly oldestJob: RunningJob | undefined;
+  readonly total: HostWork;
+  readonly hosts: readonly HostWork[];
+}
+
+/** The workers of a queue. */
+export interface QueueWorkers {
+  readonly workers: readonly QueueWorker[];
+  readonly hasMore: boolean;
+  readonly work?: QueueWork;
+}
+
+/** One page of the workers of all queues. */
+export interface ClusterWorkers {
+  readonly workers: readonly QueueWorker[];
+  readonly nextAfter: string | undefined;
+  readonly isIncomplete: boolean;
+}
