@@ -51,7 +51,8 @@ const ROUTES: { readonly [M in AdminMethod]: (request: AdminRequest<M>) => Admin
     query: `limit=${limit === 0 ? KEY_PAGE_MAX : limit}&after=${encode(after)}`,
   }),
   getKey: ({ id }) => ({ method: "GET", path: `/access/keys/${encode(id)}` }),
-  createKey: ({ id, allow, limits }) => post("/access/keys", { id, allow, limits }),
+  createKey: ({ id, allow, limits, expiresInMs }) =>
+    post("/access/keys", { id, allow, limits, expiresInMs }),
   updateKey: ({ id, allow, limits }) =>
     post(`/access/keys/${encode(id)}/update`, { allow, limits }),
   rotateKey: ({ id, keepOldMs }) => post(`/access/keys/${encode(id)}/rotate`, { keepOldMs }),

@@ -63,6 +63,8 @@ export interface ClusterAdmin {
     options: CallOptions & {
       readonly allow: readonly string[];
       readonly limits?: AccessKeyLimits | undefined;
+      /** The lifetime of the key, which a rotation does not extend. An administrator's key cannot have one. */
+      readonly expiresInMs?: number | undefined;
     },
   ): Promise<NewAccessKey>;
   /**
@@ -228,6 +230,8 @@ export interface AccessKeyInfo {
   readonly rotatedAt?: string | undefined;
   /** The time until which the previous secret also works. */
   readonly oldSecretUntil?: string | undefined;
+  /** The time from which the key is rejected. */
+  readonly expiresAt?: string | undefined;
 }
 
 /** Part of every result about access keys, because keys have no effect while authentication is off. */

@@ -191,7 +191,7 @@ export interface ClusterClient extends AsyncDisposable {
   /** Deletes up to 1,000 exported messages, unless they are in flight or have been replaced in their slots. */
   removeMessages(name: string, handles: readonly string[], options?: CallOptions): Promise<void>;
   /**
-   * Searches the messages, dead letters and history of every queue that the caller may receive from, for an id or a
+   * Searches the messages, dead letters and history of every queue that the caller may inspect, for an id or a
    * text. A call stops after about 10,000 messages or 100 matches, and returns what it left out and a cursor.
    */
   findMessages(text: string, options?: FindOptions): Promise<FoundPage>;

@@ -164,3 +164,11 @@ test.each<Row>([
     requests: [],
   });
 });
+
+test("an expiring key is not requested from a cluster whose nodes might ignore the expiry", async () => {
+  const options = { allow: ["send"], expiresInMs: 1_000 };
+  expect(await run((admin) => admin.createKey("shop", options), inTurn())).toMatchObject({
+    outcome: { code: "UNSUPPORTED" },
+    requests: [],
+  });
+});

@@ -24,6 +24,7 @@ import type {
   PlacementStep,
 } from "../api/admin-types.ts";
 import type { CallOptions } from "../api/call-options.ts";
+import { featureLevelError, offers } from "../compatibility/feature-levels.ts";
 import { attemptCall } from "./admin-attempt.ts";
 import { AdminRetries, type Effect, type RetryOptions } from "./admin-retries.ts";
 import { downloadBackup } from "./backup-download.ts";
@@ -211,12 +212,7 @@ function keyCalls(caller: Caller): Pick<ClusterAdmin, KeyCall> {
       const { key, auth } = await caller.call("getKey", { id }, options);
       return { ...keyInfoOf(key), auth };
     },
-    async createKey(id, options) {
-      // JavaScript callers may omit the options.
-      const { allow, limits }: Partial<typeof options> = { ...options };
-      const fields = { id, allow: rightsOf(allow), ...limitFields(limits) };
-      return newKeyOf(await caller.call("createKey", fields, options));
-    },
+    createKey: (id, options) => createKey(caller, id, { ...options }),
     async updateKey(id, options) {
       const { allow, limits }: Partial<typeof options> = { ...options };
       const fields = {
@@ -259,6 +255,25 @@ function keyCalls(caller: Caller): Pick<ClusterAdmin, KeyCall> {
       return newKeyOf(await caller.call("secureCluster", { id, secret }, options));
     },
   };
+}
+
+/** The options are partial because JavaScript callers may omit them. */
+async function createKey(
+  caller: Caller,
+  id: string,
+  options: Partial<Parameters<ClusterAdmin["createKey"]>[1]>,
+): Promise<NewAccessKey> {
+  const { allow, limits, expiresInMs } = options;
+  const expires = expiresInMs !== undefined;
+  const expiry = expires && { expiresInMs: uint64("expiresInMs", expiresInMs) };
+  const fields = { id, allow: rightsOf(allow), ...limitFields(limits), ...expiry };
+  const attempt = caller.prepare("createKey", fields);
+  if (expires) caller.retries.refresh();
+  return caller.retries.run(EFFECTS.createKey, options, async (contact, signal) => {
+    if (expires && !offers(contact.status.level, "expiringKeys"))
+      throw featureLevelError("expiringKeys", "an expiring access key");
+    return newKeyOf(await attempt(contact, signal));
+  });
 }
 
 function dataCalls(caller: Caller): Pick<ClusterAdmin, DataCall> {
@@ -368,10 +383,10 @@ function limitsUnsupportedError(): KQueueyError {
 }
 
 function keyInfoOf(key: KeyDescription = create(KeyDescriptionSchema)): AccessKeyInfo {
-  const { id, allow, limits, createdAt, createdBy, rotatedAt, oldSecretUntil } = key;
+  const { id, allow, limits, createdAt, createdBy, rotatedAt, oldSecretUntil, expiresAt } = key;
   const given = LIMIT_NAMES.filter((name) => limits?.[name] !== undefined);
   const numbers = limits && Object.fromEntries(given.map((name) => [name, Number(limits[name])]));
-  return { id, allow, limits: numbers, createdAt, createdBy, rotatedAt, oldSecretUntil };
+  return { id, allow, limits: numbers, createdAt, createdBy, rotatedAt, oldSecretUntil, expiresAt };
 }
 
 function newKeyOf({ key, secret, sealed, auth }: KeySecretResponse): NewAccessKey {

@@ -31,6 +31,8 @@ const FIRST_LEVELS = {
   claims: 9,
   /** A call that joins a unique job does not learn why that job has left no result. */
   omittedResults: 9,
+  /** The client refuses to create the key, because an older node would ignore its expiry. */
+  expiringKeys: 9,
 } as const;
 
 type Feature = keyof typeof FIRST_LEVELS;

@@ -157,7 +157,7 @@ export class AccessControl implements Authorizer {
     const what =
       authorization === undefined
         ? "no access key was provided"
-        : "the access key or its secret is invalid";
+        : this.#describeInvalidKey(authorization);
     const { from, operation } = credentials;
     this.audit.recordRejection({
       who: ANONYMOUS,
@@ -171,6 +171,15 @@ export class AccessControl implements Authorizer {
       `${what}: this node requires an access key, sent ${how}`,
     );
   };
+
+  /** Only a caller that has the key's newest secret learns that the key has expired. */
+  #describeInvalidKey(authorization: string): string {
+    const { id, secret } = parseAuthorization(authorization);
+    const newest = this.#deps.keys.get(id)?.secrets.slice(0, 1) ?? [];
+    const untilMs = hasSecret(newest, secret) ? newest[0]?.untilMs : undefined;
+    if (untilMs === undefined) return "the access key or its secret is invalid";
+    return `the access key ${id} expired at ${new Date(untilMs).toISOString()}`;
+  }
 
   /**
    * Identifies the caller of a long-lived connection. `principal` is re-evaluated on every call, because the secret
@@ -198,9 +207,14 @@ export class AccessControl implements Authorizer {
   principalOf(id: string, secret: string): string {
     const { keys, host } = this.#deps;
     const key = keys.get(id);
-    const isValid =
-      key === undefined || validSecrets(key, host.wallMs()).some(({ text }) => text === secret);
-    return !isValid ? expiredPrincipal(id) : id;
+    const secrets = validSecrets(key, host.wallMs());
+    const isValid = key === undefined || secrets.some(({ text }) => text === secret);
+    return !isValid ? expiredPrincipal(id, secrets.length === 0) : id;
+  }
+
+  /** Returns the wall-clock time at which a verified secret expires, if it does. */
+  expiryOf(id: string, secret: string): number | undefined {
+    return this.#deps.keys.get(id)?.secrets.find(({ text }) => text === secret)?.untilMs;
   }
 
   /** Returns true if the access key has a limit on its connections. */
@@ -290,14 +304,10 @@ export class AccessControl implements Authorizer {
   recordAudit(
     { principal: who, from }: CallContext,
     what: string,
-    on?: string,
-    error?: unknown,
+    on: string | undefined,
+    error: unknown,
   ): void {
-    const answer = error === undefined ? "done" : KQueueyError.from(error).code;
-    const event = { who, from, what, on, answer };
-    if (answer === "ACCESS_DENIED" || answer === "UNAUTHENTICATED")
-      this.audit.recordRejection(event);
-    else this.audit.recordAction(event);
+    this.audit.recordRejection({ who, from, what, on, answer: KQueueyError.from(error).code });
   }
 
   visibilityFilter(context: CallContext): ((queue: string) => boolean) | undefined {

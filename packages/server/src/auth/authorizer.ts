@@ -3,11 +3,13 @@ import type { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
 import type { Action } from "../config/rights-syntax.ts";
 import type { Host } from "../host/host-port.ts";
+import type { AuditLog } from "./audit/audit-log.ts";
 import type { QueueQuota } from "./limits/queue-quota.ts";
 
 /** The access control decisions that `guardBroker` needs. */
 export interface Authorizer {
   readonly host: Host;
+  readonly audit: Pick<AuditLog, "recordAction" | "recordAccess">;
   /** Set while the node has not yet caught up with its cluster. Calls wait for it before they are authorized. */
   readonly pending: Promise<void> | undefined;
   /** Returns the error if the caller may not make the call, and undefined if it may. `name` is its queue or topic. */
@@ -34,12 +36,12 @@ export interface Authorizer {
   isRateLimited(principal: string): boolean;
   /** Refills the lease allowance of a rate-limited caller for the leases on which its call has taken effect. */
   creditLeases(principal: string, leases: Iterable<string>): void;
-  /** Records the outcome of an administrative call, or a rejection, in the audit log. */
+  /** Records a rejection in the audit log. */
   recordAudit(
     context: CallContext,
     what: keyof Broker,
     on: string | undefined,
-    error?: unknown,
+    error: unknown,
   ): void;
   /** Returns a predicate for the queues that the caller may describe, or undefined if nothing can be hidden from it. */
   visibilityFilter(context: CallContext): ((queue: string) => boolean) | undefined;

@@ -2,6 +2,7 @@
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
 import { OPERATIONS, type Permission } from "../broker/operations.ts";
+import { auditAccess, auditChange } from "./audit/call-audit.ts";
 import { type Authorizer, withCurrentPrincipal } from "./authorizer.ts";
 import { authorizeTarget } from "./move-authorization.ts";
 import { mayActAsSender } from "./own-messages.ts";
@@ -60,6 +61,13 @@ const AUDITED_NAME_LENGTH_MAX = 80;
 
 /** The permissions whose every use is audited. */
 const AUDITED: readonly Permission[] = ["manage", "manage-topics", "subscribe"];
+/** The audited calls that read or delete messages without a delivery. Searches and cancellations audit themselves. */
+const ACCESSES: readonly (keyof Broker)[] = [
+  "peekMessages",
+  "explainMessage",
+  "exportMessages",
+  "removeMessages",
+];
 
 /** Creates the function that wraps broker methods with the checks of `authorizer`. */
 export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests): GuardCall {
@@ -67,7 +75,8 @@ export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests
     const { movesTo, sendsTo, publishesTo, sizeOf, leasesOf, chargesItself, partOf } = effects;
     const required = OPERATIONS[name].needs;
     const isCharged = required !== "see" && chargesItself !== true;
-    const isAudited = AUDITED.includes(required);
+    const isChange = AUDITED.includes(required);
+    const isAudited = isChange || ACCESSES.includes(name);
     const checked: typeof call = (context, queue, ...rest) => {
       let rejection = authorizer.authorize(context, name, queue);
       if (
@@ -112,10 +121,12 @@ export function createCallGuard(authorizer: Authorizer, charged: ChargedRequests
         });
       }
       if (isAudited) {
-        done.then(
-          () => authorizer.recordAudit(context, name, on),
-          (error: unknown) => authorizer.recordAudit(context, name, on, error),
-        );
+        const audited = { context, what: name, on };
+        const record = (error?: unknown): void =>
+          isChange
+            ? auditChange(authorizer, audited, rest[0], error)
+            : auditAccess(authorizer, audited, error);
+        done.then(() => record(), record);
       }
       return done;
     };

@@ -6,7 +6,9 @@
  * hot path, is not about one queue, or needs further checks, for example on another queue that it affects.
  */
 import type { Broker, CallContext } from "../broker/broker.ts";
+import { SEARCH_QUEUES_MAX } from "../broker/find-api.ts";
 import { callOperation, mapControlOperations } from "../broker/operation-mapping.ts";
+import { auditAccess } from "./audit/call-audit.ts";
 import { type Authorizer, withCurrentPrincipal } from "./authorizer.ts";
 import {
   authorizeAgain,
@@ -60,9 +62,8 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
       const page = await broker.peekMessages(context, queue, query);
       // A peek at dead letters returns messages from the dead-letter queue. That queue's name is known only now, so it
       // is authorized after the call.
-      const rejection = authorizer.authorize(context, "peekMessages", page.queue);
+      const rejection = authorizeAgain(authorizer, context, "peekMessages", page.queue);
       if (rejection === undefined) return page;
-      authorizer.recordAudit(context, "peekMessages", page.queue, rejection);
       throw rejection;
     }),
     explainMessage: guarded("explainMessage", (context, queue, messageId) =>
@@ -184,11 +185,18 @@ function findInReadableQueues(
       authorizer.recordAudit(context, "findMessages", queue, rejection);
       throw rejection;
     }
-    return broker.findMessages(context, query, (queue) => {
+    const done = broker.findMessages(context, query, (queue) => {
       return (
         authorizer.authorize(withCurrentPrincipal(context), "peekMessages", queue) === undefined
       );
     });
+    const named = new Set(query.queues.slice(0, SEARCH_QUEUES_MAX));
+    const record = (error?: unknown): void => {
+      for (const on of named.size === 0 ? [undefined] : named)
+        auditAccess(authorizer, { context, what: "findMessages", on }, error);
+    };
+    done.then(() => record(), record);
+    return done;
   };
 }
 

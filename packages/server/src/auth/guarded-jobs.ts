@@ -1,7 +1,8 @@
 /** Guards the job control calls that need more checks than their rows in the operation table state. */
 import type { CallContext } from "../broker/broker.ts";
 import { completeAccepted } from "../broker/follow-ups/failed-completions.ts";
-import type { JobApi, MessageTarget, QueueAccessCheck, Schedule } from "../broker/job-api.ts";
+import type { JobApi, QueueAccessCheck, Schedule } from "../broker/job-api.ts";
+import { auditAccess } from "./audit/call-audit.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { authorizeAgain, type GuardCall } from "./call-guard.ts";
 import { effectiveLeases } from "./limits/effective-leases.ts";
@@ -54,20 +55,9 @@ function guardMessageCalls(
   guarded: GuardCall,
 ): Partial<JobApi> {
   return {
-    cancelMessage: guarded(
-      "cancelMessage",
-      (context, queue, target: MessageTarget) => {
-        const checkSender = senderCheckFor(authorizer, context, "cancelMessage", queue);
-        const checked = checkSender === undefined ? target : { ...target, checkSender };
-        return broker.cancelMessage(context, queue, checked, (holder) => {
-          const rejection = authorizer.authorize(context, "cancelMessage", holder);
-          if (rejection === undefined) return;
-          authorizer.recordAudit(context, "cancelMessage", holder, rejection);
-          throw rejection;
-        });
-      },
-      { checksSender: (target) => "messageId" in target || "key" in target },
-    ),
+    cancelMessage: guarded("cancelMessage", cancelAndAudit(broker, authorizer), {
+      checksSender: (...[target]) => "messageId" in target || "key" in target,
+    }),
     retryMessage: guarded("retryMessage", (context, queue, messageId) =>
       broker.retryMessage(context, queue, messageId, checkRetry(authorizer, context, queue)),
     ),
@@ -96,6 +86,32 @@ function guardMessageCalls(
       },
       { checksSender: () => true },
     ),
+  };
+}
+
+/**
+ * Audits a cancellation, unless the caller has sent the message or nothing was cancelled. A cancellation by slot does
+ * not read the message, so its sender is unknown and it is audited.
+ */
+function cancelAndAudit(broker: JobApi, authorizer: Authorizer): JobApi["cancelMessage"] {
+  return (context, queue, target) => {
+    const requireOwn = senderCheckFor(authorizer, context, "cancelMessage", queue);
+    let isOwn = requireOwn !== undefined;
+    const checkSender = (sender: string | undefined): void => {
+      requireOwn?.(sender);
+      isOwn = sender === context.principal;
+    };
+    const done = broker.cancelMessage(context, queue, { ...target, checkSender }, (holder) => {
+      const rejection = authorizer.authorize(context, "cancelMessage", holder);
+      if (rejection === undefined) return;
+      authorizer.recordAudit(context, "cancelMessage", holder, rejection);
+      throw rejection;
+    });
+    const record = (error?: unknown): void => {
+      if (!isOwn) auditAccess(authorizer, { context, what: "cancelMessage", on: queue }, error);
+    };
+    done.then((outcome) => outcome === "cancelled" && record(), record);
+    return done;
   };
 }
 

@@ -95,8 +95,8 @@ export class NodeAccess {
   }
 
   /**
-   * Logs the counts of repeated rejections and updates the warning about an unprotected client port. Call it about once
-   * a second.
+   * Logs the counts of repeated audit events and updates the warning about an unprotected client port. Call it about
+   * once a second.
    */
   tick(): void {
     this.access.audit.tick();

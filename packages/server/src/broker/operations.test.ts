@@ -55,20 +55,20 @@ const EXPECTED: Readonly<Record<keyof Broker, Expected>> = {
   startMoveTask: ["manage", "StartMessageMoveTask", "move", "always", "q"],
   listMoveTasks: ["see", METADATA, "move", "refused", "q"],
   cancelMoveTask: ["manage", "CancelMessageMoveTask", "move", "always", "q"],
-  peekMessages: ["inspect", "ReceiveMessage", "look", "refused", "q"],
+  peekMessages: ["inspect", "ReceiveMessage", "look", "always", "q"],
   listMessageGroups: ["inspect", "ReceiveMessage", "look", "refused", "q"],
   listWorkers: ["inspect", "ReceiveMessage", "look", "refused", "q"],
-  explainMessage: ["see", METADATA, "look", "refused", "q"],
+  explainMessage: ["see", METADATA, "look", "always", "q"],
   listClusterWorkers: ["key", "", "look", "refused", ""],
-  findMessages: ["key", "", "look", "refused", ""],
+  findMessages: ["key", "", "look", "always", ""],
   listQueueStats: ["key", "", "look", "refused", ""],
   getQueueHistory: ["see", METADATA, "look", "refused", "q"],
   clusterStatus: ["key", "", "", "refused", ""],
   cancelMessage: ["receive", "DeleteMessage", "change_message", "refused", "q"],
   rescheduleMessage: ["receive", "ChangeMessageVisibility", "change_message", "refused", "q"],
   retryMessage: ["manage", "StartMessageMoveTask", "change_message", "always", "q"],
-  exportMessages: ["receive", "ReceiveMessage", "look", "refused", "q"],
-  removeMessages: ["receive", "DeleteMessage", "change_message", "refused", "q"],
+  exportMessages: ["receive", "ReceiveMessage", "look", "always", "q"],
+  removeMessages: ["receive", "DeleteMessage", "change_message", "always", "q"],
   importMessages: ["send", "SendMessage", "send", "refused", "q"],
   lockExport: ["receive", "DeleteMessage", "move", "refused", "q"],
   complete: ["receive", "DeleteMessage", "tombstone", "refused", "q"],
@@ -241,7 +241,7 @@ async function callAs(principal: string, name: keyof Broker) {
 }
 
 test.each(NAMES)("%s refuses and audits a caller without its permission", async (name) => {
-  const [permission, , , , target] = EXPECTED[name];
+  const [permission, , , audited, target] = EXPECTED[name];
   expect(await callAs("unknown", name)).toMatchObject({
     error: { code: "UNAUTHENTICATED" },
     records: [["unknown", name, target, "UNAUTHENTICATED"]],
@@ -253,7 +253,8 @@ test.each(NAMES)("%s refuses and audits a caller without its permission", async 
     },
     records: [["outsider", name, target, "ACCESS_DENIED"]],
   };
-  const allowed = { error: undefined, records: [] };
+  const records = audited === "always" ? [["outsider", name, target, "done"]] : [];
+  const allowed = { error: undefined, records };
   expect(await callAs("outsider", name)).toMatchObject(permission === "key" ? allowed : refused);
 });
 

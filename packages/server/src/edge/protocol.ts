@@ -81,6 +81,8 @@ export interface VerifiedKey {
   readonly secret: string;
   /** If true, the node must authenticate the key once on every connection, because it counts them. */
   readonly limitsConnections: boolean;
+  /** The wall-clock time at which the secret expires, if it does. */
+  readonly untilMs?: number | undefined;
   readonly revision: number;
 }
 

@@ -92,10 +92,11 @@ export class NodeMonitor {
     this.#deps.backups?.stop();
   }
 
-  /** Logs the undeliverable copies and outages that have not been reported yet. A node calls it before it stops. */
+  /** Logs the undeliverable copies, outages and audit counts that are still unreported, before the node stops. */
   flush(): void {
     this.#checkCopies();
     this.#undeliverable.flush();
+    this.#deps.access.access.audit.close();
     this.#clocks.check(this.#deps.engine.replicas());
   }
 

@@ -20,10 +20,12 @@ import {
   openStream,
   path,
   pathOf,
+  sns,
   sqsJson,
   sqsQuery,
   stream,
   type TestKey,
+  watch,
 } from "./api-calls.ts";
 import { type GuardedNode, startGuardedNode, type Topology } from "./guarded-node.ts";
 import { JOB_CHECKS } from "./job-checks.ts";
@@ -223,6 +225,38 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
     const endsMs = Date.now() + 1;
     while (Date.now() <= endsMs) await new Promise((resolve) => setImmediate(resolve));
     assert.equal(await connect("listQueues", {})(fixture.node.url, key), "unauthenticated");
+  },
+
+  "an expired key is rejected by every API, and on its open streams and watches": async (
+    fixture,
+  ) => {
+    const { url, keys, clock } = fixture.node;
+    const fields = { allow: ["send"], createdBy: "test" };
+    const key = await keys.createExpiring("temporary", fields, 300_000);
+    const calls = [
+      sqsJson("ListQueues", {}),
+      sqsQuery("ListQueues", {}),
+      sns("ListTopics", {}),
+      connect("send", SEND),
+      path("/clusterz"),
+    ];
+    const parts = watch("watchStatus", url, key);
+    try {
+      await fixture.onStream(key, async (socket) => {
+        assert.equal((await parts.next()).value, "allowed");
+        for (const expected of ["allowed", "unauthenticated"]) {
+          assert.equal(await callOnStream(socket, "send", SEND), expected);
+          for (const call of calls) assert.equal(await call(url, key), expected);
+          clock.aheadMs = 300_000;
+        }
+      });
+      let last: AccessOutcome | undefined;
+      for await (const part of parts) last = part;
+      assert.equal(last, "unauthenticated");
+    } finally {
+      clock.aheadMs = 0;
+      await keys.revoke(key.id);
+    }
   },
 
   "a signature is valid for fifteen minutes either way": async (fixture) => {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { monotonic } from "@kqueuey/base";
+import { monotonic, wallTime } from "@kqueuey/base";
 import { PeerRelay } from "../../src/api/admin/peer-relay.ts";
 import type { KeyAdmin } from "../../src/auth/keys/key-admin.ts";
 import { NodeAccess } from "../../src/auth/node-access.ts";
@@ -27,6 +27,8 @@ import { addNodeWithoutReplicas } from "../without-replicas.ts";
 export interface GuardedNode extends AsyncDisposable {
   readonly url: string;
   readonly keys: KeyAdmin;
+  /** How far the wall clock of the node's access control is ahead of the real one. */
+  readonly clock: { aheadMs: number };
   readonly cluster: MemoryCluster;
   /** The broker behind the guard. A spy on it sees the calls that have been authorized. */
   readonly broker: Broker;
@@ -61,8 +63,9 @@ export async function startGuardedNode(
   const write = (line: string): number => lines.push(line);
   const logger = createLogger({ level: "info", format: "json", fields: {}, write });
   const conditions = new Conditions(logger, () => 0);
+  const clock = { aheadMs: 0 };
   const access = new NodeAccess(config, {
-    host: nodeHost,
+    host: { ...nodeHost, wallMs: () => wallTime(nodeHost.wallMs() + clock.aheadMs) },
     loadAuthenticator,
     engine,
     settings,
@@ -110,7 +113,7 @@ export async function startGuardedNode(
   if (edges !== undefined) await edgesStarted(lines, edges.count);
   const close = (): Promise<void> => port.close(0).finally(() => clearInterval(ticker));
   const broker = port.internalBroker;
-  return { url, keys: access.keys, cluster, broker, lines, [Symbol.asyncDispose]: close };
+  return { url, keys: access.keys, clock, cluster, broker, lines, [Symbol.asyncDispose]: close };
 }
 
 async function edgesStarted(lines: readonly string[], count: number): Promise<void> {

@@ -77,6 +77,13 @@ const MUTANTS: readonly NamedMutant[] = [
     detectedBy: "an old secret is rejected after its grace period",
   },
   {
+    name: "keys never expire",
+    file: "auth/keys/cluster-keys.ts",
+    guard: "loadSecret(secret, expiresAtMs)",
+    replacement: "loadSecret(secret)",
+    detectedBy: "an expired key is rejected by every API, and on its open streams and watches",
+  },
+  {
     name: "queue lists are not filtered",
     file: "auth/access-control.ts",
     guard: "rights.sees(queue) || policy?.allows(context, GRANTABLE) === true",

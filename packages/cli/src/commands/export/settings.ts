@@ -65,7 +65,7 @@ export function queueSettings(described: QueueAttributes): Mapping {
 
 /** Returns the keys of a schedule, or the reason why the file has no keys for it. */
 export function scheduleSettings({ name, message, ...timing }: Schedule): Mapping | string {
-  if (message === undefined) return "reading its message needs the right receive";
+  if (message === undefined) return "reading its message needs the right inspect";
   if (typeof message.body !== "string") return "its body is not text";
   if (message.traceHeader !== undefined) return "its message has a trace header";
   if (message.maxDelayMs !== undefined) return "its message has a maximum delay";

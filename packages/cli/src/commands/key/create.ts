@@ -1,6 +1,6 @@
 /** `kqueuey key create`: creates an access key with rights and limits. */
 import type { Command } from "commander";
-import { countParser, parseSize } from "../../args/values.ts";
+import { countParser, parseDuration, parseSize } from "../../args/values.ts";
 import { adminFor, withRecoveryAdvice } from "../../cluster/admin-command.ts";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
@@ -8,6 +8,7 @@ import { renderNewKey } from "./format.ts";
 
 interface Options extends ClusterOptions {
   readonly allow: readonly string[];
+  readonly expires?: number;
   readonly callsPerSecond?: number;
   readonly bytesPerSecond?: number;
   readonly connections?: number;
@@ -36,7 +37,9 @@ export function addKeyCreate(parent: Command, context: CliContext): void {
     .description(
       "Creates an access key that is valid on every node immediately. Each right is an action, " +
         "optionally\nfollowed by a colon and a queue name or pattern:\n\n  send     send messages\n  " +
-        "receive  receive, acknowledge and extend messages\n  manage   create, change, purge, redrive " +
+        "receive  receive, acknowledge, extend and inspect messages\n  " +
+        "inspect  read and search messages and see workers, but change nothing\n  " +
+        "manage   create, change, purge, redrive " +
         "and delete queues\n  watch    read queue attributes and statistics, but no messages; without " +
         "a queue, also /metrics\n  metrics  read /metrics\n  backup   take backups\n  " +
         "admin    manage nodes, access keys, backups and lost messages\n  " +
@@ -45,13 +48,19 @@ export function addKeyCreate(parent: Command, context: CliContext): void {
         "subscriptions\n  manage-topics  create, change and delete topics, and remove their subscriptions",
     )
     .argument("<name>", "3 to 128 letters, digits and _")
-    .requiredOption("--allow <rights>", "comma-separated rights", collectRights);
+    .requiredOption("--allow <rights>", "comma-separated rights", collectRights)
+    .option(
+      "--expires <duration>",
+      "lifetime of the key, such as 8h or 30d; not with admin or all",
+      parseDuration,
+    );
   for (const [flags, help, parse] of LIMIT_OPTIONS) command.option(flags, help, parse);
   addClusterOptions(command, [
     'kqueuey key create shop --allow "send:orders-*"',
     'kqueuey key create worker --allow "receive:orders-*,send:done"',
     'kqueuey key create imports --allow "send:imports" --calls-per-second 50 --bytes-per-second 1MiB',
     'kqueuey key create team --allow "manage:team-*" --queues 20 --connections 100',
+    "kqueuey key create support --allow inspect --expires 8h",
     "kqueuey key create prometheus --allow metrics --json",
   ]).action(async (id: string, options: Options) => {
     const { allow, callsPerSecond, bytesPerSecond, connections, queues } = options;
@@ -60,6 +69,7 @@ export function addKeyCreate(parent: Command, context: CliContext): void {
     const call = adminFor(context, options).createKey(id, {
       allow,
       limits,
+      expiresInMs: options.expires,
       signal: context.signal,
     });
     const key = await withRecoveryAdvice(context, options, advice, call);

@@ -9,6 +9,7 @@ export function renderNewKey(key: NewAccessKey): string {
     `secret      ${secret}`,
     `rights      ${key.allow.join(", ")}`,
     ...(key.limits === undefined ? [] : [`limits      ${limitsOf(key)}`]),
+    ...(key.expiresAt === undefined ? [] : [`expires     ${key.expiresAt}`]),
     "",
     "The secret will not be shown again. To use the key, set",
     `  AWS SDKs      AWS_ACCESS_KEY_ID=${id} AWS_SECRET_ACCESS_KEY=${secret}`,

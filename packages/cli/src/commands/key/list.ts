@@ -52,6 +52,7 @@ export function addKeyShow(parent: Command, context: CliContext): void {
 
 function renderKeys(keys: readonly AccessKeyInfo[]): string {
   if (keys.length === 0) return "no access keys\n";
+  const showsExpiry = keys.some((key) => key.expiresAt !== undefined);
   return renderTable(
     [
       { title: "key" },
@@ -60,6 +61,7 @@ function renderKeys(keys: readonly AccessKeyInfo[]): string {
       { title: "secret created" },
       { title: "old secret expires" },
       { title: "created by" },
+      ...(showsExpiry ? [{ title: "expires" }] : []),
     ],
     keys.map((key) => [
       key.id,
@@ -68,6 +70,12 @@ function renderKeys(keys: readonly AccessKeyInfo[]): string {
       key.rotatedAt ?? key.createdAt,
       key.oldSecretUntil ?? "-",
       key.createdBy,
+      ...(showsExpiry ? [expiryOf(key)] : []),
     ]),
   );
+}
+
+function expiryOf({ expiresAt }: AccessKeyInfo): string {
+  if (expiresAt === undefined) return "-";
+  return Date.parse(expiresAt) <= Date.now() ? `${expiresAt} (expired)` : expiresAt;
 }

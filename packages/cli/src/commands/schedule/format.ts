@@ -55,7 +55,7 @@ export function definitionPairs(definition: ShownDefinition): readonly Pair[] {
     ["missed runs", missed],
     ["overlap", overlap],
   ];
-  if (message === undefined) return [...timing, ["body", "(hidden without the right receive)"]];
+  if (message === undefined) return [...timing, ["body", "(hidden without the right inspect)"]];
   const attributes = Object.entries(message.attributes ?? {}).sort(([a], [b]) => (a < b ? -1 : 1));
   const duration = (ms: number | undefined): string | undefined =>
     ms === undefined ? undefined : formatDuration(ms);

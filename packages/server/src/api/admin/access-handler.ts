@@ -58,15 +58,8 @@ async function dispatch(
   switch (`${method} ${route.join("/")}`) {
     case "GET keys":
       return listKeys(admin, new URLSearchParams(request.query));
-    case "POST keys": {
-      const body = readBody(request);
-      return admin.create(
-        readString(body, "id"),
-        readStrings(body, "allow"),
-        principal,
-        readLimits(body),
-      );
-    }
+    case "POST keys":
+      return createKey(admin, readBody(request), principal);
     case "GET keys/ID":
       return admin.show(id ?? "");
     case "DELETE keys/ID":
@@ -89,6 +82,16 @@ async function dispatch(
     default:
       throw new KQueueyError("UNSUPPORTED", `unknown endpoint ${method} ${path}: ${ENDPOINT_LIST}`);
   }
+}
+
+function createKey(admin: KeyAdmin, body: Body, createdBy: string): Promise<object> {
+  const id = readString(body, "id");
+  const allow = readStrings(body, "allow");
+  const limits = readLimits(body);
+  const { expiresInMs } = body;
+  if (expiresInMs === undefined) return admin.create(id, allow, createdBy, limits);
+  const lifetimeMs = typeof expiresInMs === "number" ? expiresInMs : Number.NaN;
+  return admin.createExpiring(id, { allow, createdBy, ...(limits && { limits }) }, lifetimeMs);
 }
 
 function updateKey(admin: KeyAdmin, id: string, body: Body): Promise<object> {

@@ -160,3 +160,27 @@ test("an audit record that is enqueued just as the previous batch completes is s
     expect([microtasks, sent]).toEqual([microtasks, 2]);
   }
 });
+
+const PEEK = { ...DENIED, what: "peekMessages", answer: "done" };
+
+test("accesses are combined by key, operation and queue, and a stopping node logs their count", () => {
+  const lines: unknown[] = [];
+  const write = (line: string): number => lines.push(JSON.parse(line));
+  const logger = createLogger({ level: "info", format: "json", fields: {}, write });
+  const audit = new AuditLog({ node: 1, logger, wallMs: () => 0 });
+  const distinct = [{}, { who: "other" }, { what: "findMessages" }, { on: "other" }];
+  for (const fields of [...distinct, { from: "10.0.0.2" }, {}])
+    audit.recordAccess({ ...PEEK, ...fields });
+  audit.close();
+  expect(lines).toMatchObject([...distinct, { event: "audit.act", on: "q", times: 2 }]);
+  expect(lines.at(-1)).not.toHaveProperty("from");
+});
+
+test("a flood of failed peeks is limited and does not hide a successful one", () => {
+  const { audit, records } = recordingLog(() => 0);
+  for (let at = 0; at < 1_500; at++)
+    audit.recordAccess({ ...PEEK, on: `${at}`, answer: "QUEUE_NOT_FOUND" });
+  audit.recordAccess(PEEK);
+  audit.tick(10_000);
+  expect(records.slice(1_000)).toMatchObject([PEEK, { answer: "omitted", times: 500 }]);
+});

@@ -1,10 +1,14 @@
 /**
- * The audit log. Every administrative action and every rejected call is written to the log output and, if an audit
- * queue is configured, sent to that queue. Records never contain message bodies or secrets. Repeats of the same
- * rejection are aggregated into one line per ten seconds, so that an unauthenticated client cannot fill the disk. Each
- * access key has its own allowance of lines, so that no caller can push another caller's rejections out of the log.
+ * The audit log. It records administrative actions, rejected calls, and accesses to messages, such as peeks, searches
+ * and cancellations. Records go to the log output and, if one is configured, to the audit queue. They never contain
+ * message bodies, search terms or secrets.
+ *
+ * Repeats of a rejection or an access are aggregated into one line per ten seconds, so that a client cannot fill the
+ * disk. Each access key has separate allowances of lines for rejections, failed accesses and successful accesses. A
+ * flood therefore hides neither another caller's records nor what its own caller has read.
  */
 import type { LogFields, Logger } from "../../observe/log.ts";
+import type { AuditedChanges } from "./audited-changes.ts";
 
 /** An audited call. The property names are fields of the log output and must stay stable. */
 export interface AuditEvent {
@@ -18,11 +22,12 @@ export interface AuditEvent {
   readonly on?: string | undefined;
   /** The comma-separated rights that the targeted access key has after the operation. */
   readonly allow?: string;
+  readonly changes?: AuditedChanges | undefined;
   /** The outcome: "done", or an error code. */
   readonly answer: string;
 }
 
-/** An event with its timestamp and node. `times` counts the aggregated repeats of a rejection. */
+/** An event with its timestamp and node. `times` counts the aggregated repeats. */
 export type AuditRecord = AuditEvent & {
   readonly at: string;
   readonly node: number;
@@ -37,28 +42,31 @@ export interface AuditLogDeps {
 }
 
 const AGGREGATION_WINDOW_MS = 10_000;
-/** The distinct rejections per window that are logged for one access key, or for all anonymous callers together. */
-const REJECTIONS_MAX = 1_000;
-/** Further rejections are counted per address for this many addresses, and then without an address. */
+/** The distinct events per window in one allowance. All anonymous callers count as one access key. */
+const EVENTS_MAX = 1_000;
+/** Further events are counted per address for this many addresses, and then without an address. */
 const ADDRESSES_MAX = 100;
 /** The maximum logged length of an operation or its target, which contain text that the client controls. */
 const TEXT_LENGTH_MAX = 200;
 
-/** A rejection within its aggregation window. */
+type Level = "info" | "warn";
+
+/** An event within its aggregation window. */
 interface Aggregate {
-  readonly event: AuditEvent;
+  readonly level: Level;
+  event: AuditEvent;
   readonly untilMs: number;
   /** The occurrences that have not been logged yet. */
   times: number;
 }
 
-/** Writes audit events and aggregates repeated rejections. */
+/** Writes audit events and aggregates their repeats. */
 export class AuditLog {
   /** An additional destination for the records. */
   sink: ((record: AuditRecord) => void) | undefined;
   readonly #options: AuditLogDeps;
-  /** The open aggregates of each caller, oldest first. */
-  readonly #rejections = new Map<string, Map<string, Aggregate>>();
+  /** The open aggregates of each allowance, oldest first. */
+  readonly #allowances = new Map<string, Map<string, Aggregate>>();
 
   constructor(options: AuditLogDeps) {
     this.#options = options;
@@ -71,47 +79,64 @@ export class AuditLog {
 
   /** Records a rejected call, or counts it if the same rejection was logged within the window. */
   recordRejection(rejection: AuditEvent): void {
-    const { who, from, what, on } = rejection;
+    this.#aggregate("warn", rejection);
+  }
+
+  /** Records an authorized access to messages, or counts it if its key has made the same one within the window. */
+  recordAccess(access: AuditEvent): void {
+    this.#aggregate("info", access);
+  }
+
+  #aggregate(level: Level, given: AuditEvent): void {
+    const { who, from, what, on, answer } = given;
     const nowMs = this.#options.wallMs();
-    const untilMs = nowMs + AGGREGATION_WINDOW_MS;
-    const aggregates = this.#rejections.get(who) ?? new Map<string, Aggregate>();
-    this.#rejections.set(who, aggregates);
+    const allowance = `${level} ${answer === "done"} ${who}`;
+    const aggregates = this.#allowances.get(allowance) ?? new Map<string, Aggregate>();
+    this.#allowances.set(allowance, aggregates);
     this.#closeEnded(aggregates, nowMs);
     const event = {
-      ...rejection,
+      ...given,
       what: what.slice(0, TEXT_LENGTH_MAX),
       ...(on === undefined ? {} : { on: on.slice(0, TEXT_LENGTH_MAX) }),
     };
-    const name = JSON.stringify([from, event.what, event.on, event.answer]);
+    const first = { level, event, untilMs: nowMs + AGGREGATION_WINDOW_MS, times: 0 };
+    const name = JSON.stringify([level === "warn" && from, event.what, event.on, answer]);
     const known = aggregates.get(name);
     if (known !== undefined) {
       known.times += 1;
-    } else if (aggregates.size < REJECTIONS_MAX) {
-      aggregates.set(name, { event, untilMs, times: 0 });
-      this.#write("warn", event);
+      // A count of accesses from several addresses must not be attributed to one of them.
+      if (known.event.from !== from) known.event = { ...event, from: undefined };
+    } else if (aggregates.size < EVENTS_MAX) {
+      aggregates.set(name, first);
+      this.#write(level, event);
     } else {
-      countOmitted(aggregates, rejection, untilMs);
+      countOmitted(aggregates, first);
     }
   }
 
-  /** Logs the repeat counts of rejections whose aggregation window has ended. Call it about once a second. */
-  tick(): void {
-    const nowMs = this.#options.wallMs();
-    for (const [who, aggregates] of this.#rejections) {
+  /** Logs the repeat counts of events whose aggregation window has ended. Call it about once a second. */
+  tick(nowMs: number = this.#options.wallMs()): void {
+    for (const [allowance, aggregates] of this.#allowances) {
       this.#closeEnded(aggregates, nowMs);
-      if (aggregates.size === 0) this.#rejections.delete(who);
+      if (aggregates.size === 0) this.#allowances.delete(allowance);
     }
+  }
+
+  /** Logs all repeat counts. A node calls it before it stops, when it can no longer send to the audit queue. */
+  close(): void {
+    this.sink = undefined;
+    this.tick(Number.POSITIVE_INFINITY);
   }
 
   #closeEnded(aggregates: Map<string, Aggregate>, nowMs: number): void {
     for (const [name, aggregate] of aggregates) {
       if (isInWindow(aggregate, nowMs)) return;
       aggregates.delete(name);
-      if (aggregate.times > 0) this.#write("warn", aggregate.event, aggregate.times);
+      if (aggregate.times > 0) this.#write(aggregate.level, aggregate.event, aggregate.times);
     }
   }
 
-  #write(level: "info" | "warn", event: AuditEvent, times?: number): void {
+  #write(level: Level, event: AuditEvent, times?: number): void {
     const { node, logger, wallMs } = this.#options;
     const repeated = times === undefined ? {} : { times };
     const fields: LogFields = { ...event, ...repeated };
@@ -120,17 +145,14 @@ export class AuditLog {
   }
 }
 
-/** Counts a rejection that exceeds its caller's allowance, without its details. */
-function countOmitted(
-  aggregates: Map<string, Aggregate>,
-  rejection: AuditEvent,
-  untilMs: number,
-): void {
-  const hasRoom = aggregates.size < REJECTIONS_MAX + ADDRESSES_MAX;
-  const from = hasRoom || aggregates.has(`from ${rejection.from}`) ? rejection.from : undefined;
+/** Counts an event that exceeds its caller's allowance, without its details. */
+function countOmitted(aggregates: Map<string, Aggregate>, omitted: Aggregate): void {
+  const { who, from: address } = omitted.event;
+  const hasRoom = aggregates.size < EVENTS_MAX + ADDRESSES_MAX;
+  const from = hasRoom || aggregates.has(`from ${address}`) ? address : undefined;
   const name = `from ${from}`;
-  const event = { who: rejection.who, from, what: "other", answer: "omitted" };
-  const aggregate = aggregates.get(name) ?? { event, untilMs, times: 0 };
+  const event = { who, from, what: "other", answer: "omitted" };
+  const aggregate = aggregates.get(name) ?? { ...omitted, event };
   aggregate.times += 1;
   aggregates.set(name, aggregate);
 }

@@ -27,13 +27,14 @@ export function auditMutations(handler: PlainHandler, { audit, identify }: Audit
   };
 }
 
-/** The id and the rights of the access key in a response, if there is one. */
-function keyIn({ body }: PlainResponse): Pick<AuditEvent, "on" | "allow"> {
+/** The id, rights, limits and expiry times of the access key in a response, if there is one. */
+function keyIn({ body }: PlainResponse): Pick<AuditEvent, "on" | "allow" | "changes"> {
   const parsed: unknown = typeof body === "string" ? JSON.parse(body) : undefined;
   if (!isRecord(parsed)) return {};
-  const { id, allow } = parsed;
+  const { id, allow, limits = {}, expiresAt, oldSecretUntil } = parsed;
   if (typeof id !== "string") return {};
-  return Array.isArray(allow) ? { on: id, allow: allow.join(",") } : { on: id };
+  if (!Array.isArray(allow)) return { on: id };
+  return { on: id, allow: allow.join(","), changes: { limits, expiresAt, oldSecretUntil } };
 }
 
 /**

@@ -167,14 +167,19 @@ export class ClusterKeys implements KeySource {
 /** Decrypts a stored key. Returns undefined if none of the sealing keys can decrypt its secret. */
 function decryptRecord(
   id: string,
-  { secret: sealed, before, allow, limits }: KeyRecord,
+  { secret: sealed, before, allow, limits, expiresAtMs }: KeyRecord,
   sealingKeys: readonly SealingKey[],
 ): LoadedKey | undefined {
   const secret = decryptWith(sealingKeys, sealed, id);
   if (secret === undefined) return undefined;
   const old = before === undefined ? undefined : decryptWith(sealingKeys, before.secret, id);
   const previous = old === undefined ? [] : [loadSecret(old, before?.untilMs)];
-  return { id, secrets: [loadSecret(secret), ...previous], rights: new Rights(allow), limits };
+  return {
+    id,
+    secrets: [loadSecret(secret, expiresAtMs), ...previous],
+    rights: new Rights(allow),
+    limits,
+  };
 }
 
 function decryptWith(

@@ -285,3 +285,56 @@ test("the right backup is refused without a sealing key, and also after resealin
   await admin.reseal();
   await expect(admin.create("job", ["backup"], "ops")).rejects.toThrow("sealingKeyFile");
 });
+
+const SUPPORT = { allow: ["inspect"], createdBy: "ops" };
+
+test("a key's expiry survives rotation, changes, resealing and a reload, and ends its old secret too", async () => {
+  const { admin, keys, settings } = setUp([OPERATOR_KEY]);
+  const first = await admin.createExpiring("support", SUPPORT, 5_000);
+  const second = await admin.rotate("support", 60_000);
+  await admin.setRights("support", ["receive"], { connections: 1 });
+  await admin.setLimits("support", {});
+  keys.setSealingKeys([NEXT_KEY, OPERATOR_KEY]);
+  await admin.reseal();
+  const reloaded = setUp([NEXT_KEY], settings);
+  const accepted = () => [first, second].map(({ secret }) => reloaded.opens("support", secret));
+  reloaded.time.nowMs = 5_999;
+  expect(accepted()).toEqual([true, true]);
+  reloaded.time.nowMs = 6_000;
+  expect(accepted()).toEqual([false, false]);
+  expect(reloaded.admin.list()).toMatchObject([{ expiresAt: "1970-01-01T00:00:06.000Z" }]);
+  await expect(reloaded.admin.rotate("support", 0)).rejects.toThrow("has expired");
+});
+
+test.each(["admin", "all"])(
+  "an expiring key can neither have nor gain the right %s",
+  async (right) => {
+    const { admin } = setUp();
+    const allow = [right];
+    await expect(admin.createExpiring("support", { ...SUPPORT, allow }, 1)).rejects.toThrow(
+      "cannot expire",
+    );
+    const { secret } = await admin.createExpiring("support", SUPPORT, 1);
+    await expect(admin.setRights("support", allow)).rejects.toThrow("cannot gain");
+    await expect(admin.secure("support", "ops", secret)).rejects.toThrow("already exists");
+  },
+);
+
+test.each([0, -1, 0.5, Number.NaN, 3_650 * 86_400_000 + 1])(
+  "a key's lifetime cannot be %d ms",
+  async (ms) => {
+    await expect(setUp().admin.createExpiring("support", SUPPORT, ms)).rejects.toThrow(
+      "3,650 days",
+    );
+  },
+);
+
+test("the right inspect and an expiry are refused below feature level 9", async () => {
+  const { admin } = setUp([], memorySettings(), 8);
+  const { allow } = await admin.create("shop", ["send"], "ops");
+  await expect(admin.create("support", ["inspect:q"], "ops")).rejects.toThrow("level 9");
+  await expect(admin.setRights("shop", ["inspect"])).rejects.toThrow("level 9");
+  await expect(admin.createExpiring("support", { ...SUPPORT, allow }, 1)).rejects.toThrow(
+    "level 9",
+  );
+});

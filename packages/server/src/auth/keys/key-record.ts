@@ -6,9 +6,11 @@ export interface KeyRecord {
   readonly allow: readonly string[];
   /** The secret, encrypted with a sealing key. */
   readonly secret: string;
-  /** The previous secret, also encrypted, during its grace period. */
+  /** The previous secret, also encrypted, during its grace period, which ends no later than the key expires. */
   readonly before?: { readonly secret: string; readonly untilMs: number };
   readonly limits?: KeyLimits;
+  /** The wall-clock time from which no secret of the key is valid. It never changes. */
+  readonly expiresAtMs?: number;
   readonly createdAtMs: number;
   /** The principal that created the key. */
   readonly createdBy: string;

@@ -10,7 +10,7 @@ import type { KeyLimits } from "../limits/rate-limiter.ts";
 export interface LoadedSecret {
   readonly text: string;
   readonly digest: Buffer;
-  /** The wall-clock time at which this secret expires. Set only for the previous secret of a rotated key. */
+  /** The wall-clock time at which this secret expires, because its key expires or has been rotated. */
   readonly untilMs: number | undefined;
 }
 
@@ -48,8 +48,8 @@ export function validSecrets(key: LoadedKey | undefined, nowMs: number): readonl
 }
 
 /** The principal of a caller whose secret is no longer valid. No key can have this id, so authorization fails. */
-export function expiredPrincipal(id: string): string {
-  return `${id} (old secret)`;
+export function expiredPrincipal(id: string, hasKeyExpired = false): string {
+  return `${id} (${hasKeyExpired ? "expired" : "old secret"})`;
 }
 
 const DUMMY_SECRET = loadSecret("");

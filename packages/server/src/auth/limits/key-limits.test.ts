@@ -150,6 +150,7 @@ test("concurrent CreateQueue calls cannot exceed a key's quota", async () => {
     creditLeases: () => undefined,
     admitMoveTask: () => Promise.resolve(undefined),
     consumeRateLimit: () => undefined,
+    audit: { recordAction: () => undefined, recordAccess: () => undefined },
     recordAudit: () => undefined,
     visibilityFilter: () => undefined,
     topicFilter: () => () => true,

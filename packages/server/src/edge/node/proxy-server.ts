@@ -154,7 +154,8 @@ export class ProxyServer {
 
   #verified(id: string, secret: string): VerifiedKey {
     const limitsConnections = this.#deps.services.access.limitsConnections(id);
-    return { id, secret, limitsConnections, revision: this.#deps.revision() };
+    const untilMs = this.#deps.services.access.expiryOf(id, secret);
+    return { id, secret, limitsConnections, untilMs, revision: this.#deps.revision() };
   }
 
   #contextOf(remote: RemoteContext, signal: CallSignal): CallContext {

@@ -120,16 +120,27 @@ export class EdgeAuthenticator {
 
   #cached(id: string): readonly CachedSecret[] {
     const cached = this.#keys.get(id) ?? [];
+    for (const { untilMs } of cached) {
+      if (untilMs !== undefined && untilMs <= this.#deps.host.wallMs()) {
+        this.forget(id);
+        return [];
+      }
+    }
     return (cached[0]?.revision ?? -1) >= this.#deps.state().revision ? cached : [];
   }
 
   #add(key: VerifiedKey, connection: Connection | undefined): Signer {
-    const { id, secret, revision, limitsConnections } = key;
+    const { id, secret, revision, limitsConnections, untilMs } = key;
     const current = (this.#keys.get(id) ?? []).filter((each) => each.revision === revision);
     let cached = current.find(({ text }) => text === secret);
     if (cached === undefined) {
       const counted = limitsConnections ? new WeakSet<Connection>() : undefined;
-      cached = { signer: this.#signerOf(id, secret), revision, counted, ...loadSecret(secret) };
+      cached = {
+        signer: this.#signerOf(id, secret),
+        revision,
+        counted,
+        ...loadSecret(secret, untilMs),
+      };
       this.#keys.set(id, [cached, ...current.slice(0, 1)]);
     }
     if (connection !== undefined) cached.counted?.add(connection);
