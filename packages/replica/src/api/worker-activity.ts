@@ -14,6 +14,7 @@ export interface WorkMetrics {
   readonly workers: number;
   /** It is 0 if no job is running. */
   readonly oldestRunningMs: number;
+  readonly longestRunMs: number;
   /** The acknowledged jobs in each bucket of `RUN_TIME_BOUNDS_MS` alone, followed by those above the last bound. */
   readonly runCounts: readonly number[];
   readonly runSumMs: number;

@@ -273,7 +273,7 @@ export class Replica {
   }
 
   /** The workers and run times of the group's queues, if this replica is the leader. */
-  get work(): Pick<WorkQueries, "metricsOf"> | undefined {
+  get work(): Pick<WorkQueries, "metricsOf" | "outcomesOf"> | undefined {
     return this.#leadership?.receives.roster.hasStarted
       ? this.#leadership.receives.work
       : undefined;

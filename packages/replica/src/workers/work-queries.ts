@@ -4,6 +4,7 @@ import { type InspectResult, LISTED_WORKERS_MAX } from "../api/inspect-query.ts"
 import {
   LISTED_HOSTS_MAX,
   type MessageWorkers,
+  type Outcomes,
   type PartitionWork,
   type PartitionWorkers,
   type RunningJob,
@@ -69,14 +70,20 @@ export class WorkQueries {
 
   metricsOf(queue: QueueId): WorkMetrics {
     const nowMs = this.#deps.clusterNow();
-    const { runCounts, runSumMs } = this.#roster.recordsOf(queue);
+    const { longestRunMs, runCounts, runSumMs } = this.#roster.recordsOf(queue);
     const oldestRunningMs = ageOf(this.#survey(queue).all.oldestStartMs, nowMs);
     return {
       workers: this.#roster.estimates.of(queue, nowMs),
       oldestRunningMs,
+      longestRunMs,
       runCounts,
       runSumMs,
     };
+  }
+
+  /** Unlike `metricsOf`, it does not visit the leases, so a scrape can call it for every queue. */
+  outcomesOf(queue: QueueId): Outcomes {
+    return this.#roster.recordsOf(queue).total.read("", this.#deps.clusterNow());
   }
 
   #groupWorkers(afterQueue: number, afterName: string): InspectResult {
