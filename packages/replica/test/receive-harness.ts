@@ -73,6 +73,7 @@ export class ReceiveHarness {
 
   #createHandler(): ReceiveHandler {
     return new ReceiveHandler(10, {
+      clusterNow: () => 0,
       barrier: new DeliveryBarrier({ machine: () => this.machine, nowMs: () => 0 }),
       registry: this.#registry,
       paused: this.paused,

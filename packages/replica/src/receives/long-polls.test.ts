@@ -49,6 +49,7 @@ class Counted {
 
   constructor() {
     this.#receives = new ReceiveHandler(POLLS, {
+      clusterNow: () => 0,
       barrier: new DeliveryBarrier({ machine: () => this.#machine, nowMs: () => 0 }),
       registry: new ReceiveRegistry(),
       paused: new PausedQueues(),
