@@ -72,6 +72,7 @@ import type { CallOptions } from "./api/types.ts";
 import { contained } from "./async/warning.ts";
 import { checkEndpoints, streamUrls } from "./connections/endpoint.ts";
 import { Pool } from "./connections/pool.ts";
+import { processIdentityOf } from "./connections/process-identity.ts";
 import { simulatedProcessOf } from "./connections/simulated-process.ts";
 import { transportTrusting, webSocketTransport } from "./connections/websocket-transport.ts";
 import { HandleCache } from "./handles/handle-cache.ts";
@@ -220,10 +221,12 @@ class PooledClient implements ClusterClient, MoveCalls {
       },
       transport,
     );
+    const identity = processIdentityOf(transport);
     const host = threadHostOf(options.transport);
     if (host !== undefined) {
       this.#renewalThread = new RenewalThread({
         host,
+        identity,
         timers: transport.timers,
         urls: () => {
           // The thread cannot discover nodes while the main thread is blocked.
@@ -251,6 +254,7 @@ class PooledClient implements ClusterClient, MoveCalls {
     this.#queueDeps = {
       batch: senderConfig(options.batch ?? {}),
       renewalThread: this.#renewalThread,
+      identity,
       simulatedProcess: simulatedProcessOf(transport),
       random: () => transport.random(),
       tracing: tracingOf(options.openTelemetry),

@@ -27,11 +27,13 @@ import type {
 import type { BatcherConfig } from "./async/batcher.ts";
 import { noop } from "./async/noop.ts";
 import { retainOwner } from "./async/retain-owner.ts";
+import type { ProcessIdentity } from "./connections/process-identity.ts";
 import { DeliveredMessage } from "./consumer/delivered-message.ts";
 import { type ReceiptRef, releaseAction } from "./consumer/receipt-operation.ts";
 import { extendArguments, releaseArguments } from "./consumer/receipt-options.ts";
 import { Receipts } from "./consumer/receipts.ts";
 import { Receiver } from "./consumer/receiver.ts";
+import { WorkerReporter } from "./consumer/worker-reporter.ts";
 import { BaseQueue } from "./handles/base-queue.ts";
 import type { RenewalThread } from "./leases/renewal-thread.ts";
 import { Producer } from "./producer/producer.ts";
@@ -105,6 +107,7 @@ export interface QueueDeps {
    * another thread may not be able to reach.
    */
   readonly renewalThread: RenewalThread | undefined;
+  readonly identity: ProcessIdentity;
   /** The name of the process in the stack simulator, whose clock always advances. */
   readonly simulatedProcess: string | undefined;
   /** Returns a number in [0, 1). */
@@ -145,7 +148,9 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
     // them with a custom transport either, because a test's virtual clock may never advance.
     const isFifo = isFifoQueueName(name);
     const mayDefer = (renewalThread ?? others.simulatedProcess) !== undefined && !isFifo;
-    const receipts = new Receipts(name, rpc, ids, mayDefer ? TOMBSTONE_DEFER_MS : 0);
+    const reporter = new WorkerReporter(name, { rpc, ...others });
+    const deferMs = mayDefer ? TOMBSTONE_DEFER_MS : 0;
+    const receipts = new Receipts(name, rpc, ids, { deferMs, reporter });
     const { completions } = receipts;
     super({
       calls,
@@ -175,12 +180,13 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
       featureLevel: others.featureLevel,
       sharedCalls: () => renewalThread?.calls,
     };
-    this.#receiver = new Receiver(context, rpc, ids, others.simulatedProcess);
+    this.#receiver = new Receiver(context, rpc, ids, reporter);
     this.#deps = {
       queue: name,
       timers,
       receiver: this.#receiver,
       receipts: this.#receipts,
+      reporter,
       renewalThread,
       isFifo,
       random,

@@ -275,4 +275,5 @@ export {
   packedOf,
   summarizeSend,
 } from "./wire/send.ts";
+export type { HotWorkerReport } from "./wire/worker-report.ts";
 export { WireWriter } from "./wire/writer.ts";

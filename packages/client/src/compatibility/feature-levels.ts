@@ -33,6 +33,8 @@ const FIRST_LEVELS = {
   omittedResults: 9,
   /** The client refuses to create the key, because an older node would ignore its expiry. */
   expiringKeys: 9,
+  /** A worker sends no reports. */
+  workerReports: 9,
 } as const;
 
 type Feature = keyof typeof FIRST_LEVELS;

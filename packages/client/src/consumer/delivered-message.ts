@@ -76,6 +76,7 @@ export class DeliveredMessage implements Message, Leased {
   #holder: LeaseHolder | undefined;
   batchIndex = 0;
   isStarted = false;
+  startedMs = 0;
   /** The monotonic time from which a prefetched message must be released instead of started. */
   staleAtMs: number | undefined;
   handlerIndex = 0;

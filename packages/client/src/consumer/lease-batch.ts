@@ -30,6 +30,8 @@ export interface Leased {
   batchIndex: number;
   /** Whether the application has started to process the message. */
   isStarted: boolean;
+  /** When it did so, in monotonic milliseconds. It is valid only while `isStarted` is true. */
+  startedMs: number;
   /** The message's index in `ActiveHandlers` while its handler runs. */
   handlerIndex: number;
   /** Whether a tombstone or release has been requested. Its response then determines the outcome of the lease. */

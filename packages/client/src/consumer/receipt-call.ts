@@ -7,10 +7,12 @@ import {
   encodeReleaseRequest,
   encodeTombstoneRequest,
   type HotIndexedReceiptResult,
+  type HotWorkerReport,
   METHOD,
   type WireWriter,
 } from "@kqueuey/contract";
 import type { ReceiptOutcome } from "../api/types.ts";
+import { elapsedMs } from "../async/elapsed.ts";
 import { type Requirement, requires } from "../compatibility/requirements.ts";
 import type { Call } from "../rpc/call.ts";
 import { receiptRunsOf } from "./packed-message.ts";
@@ -22,6 +24,15 @@ export interface RequestHead {
   readonly queue: string;
   readonly omitSuccesses: boolean;
   readonly requestId: string;
+  /** Set for a worker's renewals. Each attempt asks it for current figures. */
+  readonly reporter?: { forRenewal(): RenewalReport | undefined } | undefined;
+}
+
+/** What a renewal says about its worker at the time `nowMs`. */
+export interface RenewalReport {
+  readonly worker: string;
+  readonly report: HotWorkerReport;
+  readonly nowMs: number;
 }
 
 interface BatchResponse {
@@ -31,6 +42,7 @@ interface BatchResponse {
 
 /** The outcome of every receipt that a response does not mention. */
 export const EFFECTIVE: ReceiptOutcome = { outcome: "effective" };
+const UINT32_MAX = 2 ** 32 - 1;
 /** The actions that a node of an earlier release may not support. */
 const REQUIREMENTS: Partial<Record<ReceiptAction, Requirement>> = {
   hold: requires("jobControl", "holdGroupMs"),
@@ -87,12 +99,19 @@ function writeRequest(
   switch (action) {
     // The API accepts fractions of a millisecond, but the codecs accept only integers.
     case "extend": {
+      const { worker = "", report, nowMs = 0 } = head.reporter?.forRenewal() ?? {};
       const request = create(ExtendRequestSchema, {
         ...head,
-        entries: entries.map(({ receipt, ms, progress, keepsDeadline, isClaim = false }) => ({
+        worker,
+        report: report && { ...report, uptimeMs: BigInt(report.uptimeMs) },
+        entries: entries.map(({ receipt, ms, progress, keepsDeadline, isClaim = false, job }) => ({
           receiptHandle: handleOf(receipt),
           progress,
           claim: isClaim,
+          runningMs:
+            report && job?.isStarted
+              ? Math.min(UINT32_MAX, elapsedMs(job.startedMs, nowMs))
+              : undefined,
           ...(keepsDeadline ? { keepDeadline: true } : { visibilityTimeoutMs: Math.trunc(ms) }),
         })),
       });

@@ -38,6 +38,8 @@ export interface ReceiptOperation {
   readonly batchCap?: number | undefined;
   /** For an extension: the handler's latest progress. */
   readonly progress?: string | undefined;
+  /** For a worker's renewal: the job, whose running time it reports. */
+  readonly job?: { readonly isStarted: boolean; readonly startedMs: number } | undefined;
   /** For an extension: only checks the lease, so `ms` does not apply. */
   readonly keepsDeadline?: true | undefined;
   /** For an extension: claims a provisional last attempt. */

@@ -85,18 +85,25 @@ export class Receipts {
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
   readonly #deferMs: number;
+  readonly #reporter: RequestHead["reporter"];
   readonly #groups = new Map<number, GroupBatchers>();
   /** The number of `limitDrain` calls whose entries are still pending. */
   #drainLimits = 0;
   #isFlushScheduled = false;
 
   /** `deferMs` is how long a tombstone that no caller awaits may be deferred to share a batch. */
-  constructor(queue: string, rpc: RpcClient, ids: RequestIds, deferMs = 0) {
+  constructor(
+    queue: string,
+    rpc: RpcClient,
+    ids: RequestIds,
+    { deferMs, reporter }: Pick<RequestHead, "reporter"> & { readonly deferMs: number },
+  ) {
     this.completions = new CompletionBatcher(queue, rpc, ids);
     this.#queue = queue;
     this.#rpc = rpc;
     this.#ids = ids;
     this.#deferMs = deferMs;
+    this.#reporter = reporter;
   }
 
   /** Adds `entry` to the next batch for its action. A deferrable entry may wait for others to join it. */
@@ -282,7 +289,9 @@ export class Receipts {
     { options, done }: { readonly options: CallOptions; readonly done: () => void },
   ): void {
     const receipts = entries.map(({ receipt }) => receipt);
-    const call = receiptCall(action, this.#head(), receipts, () => entries);
+    const isRenewal = action === "extend" && entries.some(({ job }) => job !== undefined);
+    const head = isRenewal ? { reporter: this.#reporter, ...this.#head() } : this.#head();
+    const call = receiptCall(action, head, receipts, () => entries);
     // V8 allocates a function literal that is assigned to a property in the old generation, where it would keep the
     // messages alive until a full collection.
     const persists = (): boolean => entries.some(hasActiveHolder);

@@ -1,7 +1,6 @@
 /**
  * Receives messages from one queue. Compatible long polls share one call.
  */
-import { hostname } from "node:os";
 import {
   CLIENT_CAPS,
   decodeReceiveResponse,
@@ -21,11 +20,10 @@ import { AbandonedReceives, mayHaveLeased } from "./abandoned-receives.ts";
 import { DeliveredMessage, type DeliveryContext } from "./delivered-message.ts";
 import { unpackMessages } from "./packed-message.ts";
 import { SharedPolls } from "./shared-polls.ts";
+import type { WorkerReporter } from "./worker-reporter.ts";
 
 /** How much longer than its wait time a receive may take before it times out. */
 const TRANSIT_MS = 10_000;
-/** Identifies this process in the history and the statistics of a queue. */
-const WORKER = `${hostname()}:${process.pid}`;
 
 /**
  * How far a consumer may receive ahead of its handlers, according to the latest response: not at all (`limited`), a
@@ -55,7 +53,7 @@ export class Receiver {
   readonly #context: DeliveryContext;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
-  readonly #worker: string;
+  readonly #reporter: WorkerReporter;
   /** Shared polls by visibility timeout, kind and role. */
   readonly #shared = new Map<string, SharedPolls>();
   readonly #abandoned: AbandonedReceives;
@@ -63,11 +61,11 @@ export class Receiver {
   #defaultLeaseMs: number | undefined;
   #pacing: Pacing = "free";
 
-  constructor(context: DeliveryContext, rpc: RpcClient, ids: RequestIds, worker: string = WORKER) {
+  constructor(context: DeliveryContext, rpc: RpcClient, ids: RequestIds, reporter: WorkerReporter) {
     this.#context = context;
     this.#rpc = rpc;
     this.#ids = ids;
-    this.#worker = worker;
+    this.#reporter = reporter;
     this.#abandoned = new AbandonedReceives(context.receipts, rpc);
   }
 
@@ -173,7 +171,8 @@ export class Receiver {
         waitMs !== undefined && attemptId === undefined && timers.nowMs() < endsMs,
       write: (writer) => {
         request.waitMs = waitLeft();
-        encodeReceiveRequest(writer, request);
+        const report = this.#reporter.forReceive(!request.firstAttempt);
+        encodeReceiveRequest(writer, report === undefined ? request : { report, ...request });
         request.firstAttempt = false;
       },
       read: (bytes, start, { roundTripMs, isLate }) => {
@@ -220,7 +219,7 @@ export class Receiver {
       firstAttempt: true,
       claimsLastAttempts: kind !== "ordinary",
       pollRole: role,
-      worker: this.#worker,
+      worker: this.#reporter.name,
       requestId: "",
       waitMs,
     };

@@ -44,6 +44,7 @@ export class LapsedLeases {
     receipts.add("extend", {
       receipt: message.receipt,
       ms: leaseMs,
+      job: message,
       settle: ({ outcome }, sentMs) => {
         if (!this.#leases.delete(message) || outcome === "gone" || outcome === "stale") return;
         // A renewal that was retried for a long time proves only a deadline that is close or has passed.

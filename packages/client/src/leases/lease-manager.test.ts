@@ -60,6 +60,7 @@ test("shortening a batch never lengthens a lease that expires sooner", () => {
     batch: undefined,
     batchIndex: 0,
     isStarted: true,
+    startedMs: 0,
     handlerIndex: 0,
     settled: false,
   });

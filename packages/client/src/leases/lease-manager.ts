@@ -12,6 +12,7 @@ import { noop } from "../async/noop.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { LeaseBatch, type Leased, type LeasePolicy } from "../consumer/lease-batch.ts";
 import type { Receipts } from "../consumer/receipts.ts";
+import type { ReportSource, WorkerReporter } from "../consumer/worker-reporter.ts";
 import { RETRYABLE_CODES } from "../rpc/running-call.ts";
 import { LapsedLeases } from "./lapsed-leases.ts";
 import { grownLeaseMs, type LeaseGrowth } from "./lease-growth.ts";
@@ -72,6 +73,7 @@ type OnLost = (message: Leased, error: KQueueyError) => void;
 export interface LeaseManagerDeps {
   readonly timers: Timers;
   readonly receipts: Pick<Receipts, "add">;
+  readonly reporter?: WorkerReporter;
   /** If undefined, leases can expire while the main thread is blocked. */
   readonly renewalThread: RenewalThread | undefined;
 }
@@ -88,6 +90,8 @@ interface LeaseWorker {
 
 interface LeaseManagerOptions {
   readonly worker?: LeaseWorker;
+  /** The holder's figures, which are reported to the cluster until `close`. */
+  readonly source?: ReportSource;
   /** How long leases are renewed while the main thread is blocked. */
   readonly blockedMaxMs?: number;
   /**
@@ -113,6 +117,8 @@ export class LeaseManager {
   readonly #timers: Timers;
   readonly #receipts: LeaseManagerDeps["receipts"];
   readonly #renewalThread: RenewalThread | undefined;
+  readonly #reporter: WorkerReporter | undefined;
+  readonly #source: ReportSource | undefined;
   readonly #onLost: OnLost;
   readonly #blockedMaxMs: number;
   readonly #shortensLeases: boolean;
@@ -139,6 +145,9 @@ export class LeaseManager {
     this.#timers = deps.timers;
     this.#receipts = deps.receipts;
     this.#onLost = onLost;
+    this.#reporter = deps.reporter;
+    this.#source = options.source;
+    if (this.#source !== undefined) this.#reporter?.add(this.#source);
     this.#cancellations = options.cancellations;
     this.#usesRetryPolicy = options.usesRetryPolicy;
     this.#renewalThread = blockedMaxMs > 0 ? deps.renewalThread : undefined;
@@ -154,6 +163,11 @@ export class LeaseManager {
     });
     this.#shortensLeases =
       shortensLeases && this.#shared === undefined && this.#renewalThread !== undefined;
+  }
+
+  /** The time on the clock of the leases. */
+  get nowMs(): number {
+    return this.#timers.nowMs();
   }
 
   /** The visibility timeout that the next receive should request, or undefined for the queue's default. */
@@ -192,7 +206,9 @@ export class LeaseManager {
     this.#scheduleCheck(batch);
     this.#batches.add(batch);
     this.#wakeBy(batch.dueMs);
+    this.#reporter?.keepReporting();
     this.#renewalThread?.track(batch, messages, {
+      concurrency: this.#reporter?.concurrency ?? 0,
       blockedMaxMs: this.#blockedMaxMs,
       isReturnable,
       ...this.#growthOf(shortMs),
@@ -261,6 +277,7 @@ export class LeaseManager {
 
   /** Stops tracking all leases. */
   close(): void {
+    if (this.#source !== undefined) this.#reporter?.delete(this.#source);
     this.#lapsed.clear();
     for (const batch of this.#batches) for (const message of batch.held()) this.drop(message);
     this.#cancelWake();
@@ -365,6 +382,7 @@ export class LeaseManager {
         receipt: message.receipt,
         ms: 0,
         keepsDeadline: true,
+        job: message,
         progress,
         settle,
       });
@@ -427,6 +445,7 @@ export class LeaseManager {
       this.#receipts.add("extend", {
         receipt: message.receipt,
         ms: leaseMs,
+        job: message,
         progress: batch.progress?.get(message.batchIndex),
         settle: (outcome, sentMs) => onResponse(message, outcome, sentMs),
       });

@@ -15,7 +15,15 @@ import { WORKER_THREADS } from "./thread-host.ts";
 const WAIT_MS = 60_000;
 
 function createThread(timers: Timers, urls: () => string[], ca?: string): RenewalThread {
-  return new RenewalThread({ host: WORKER_THREADS, timers, urls, authorization: undefined, ca });
+  const identity = { name: "web-1:7", host: "web-1", startedMs: 0 };
+  return new RenewalThread({
+    host: WORKER_THREADS,
+    identity,
+    timers,
+    urls,
+    authorization: undefined,
+    ca,
+  });
 }
 
 function trackLease(thread: RenewalThread, nowMs: number): Leased {
@@ -30,6 +38,7 @@ function trackLease(thread: RenewalThread, nowMs: number): Leased {
     batch: undefined,
     batchIndex: 0,
     isStarted: true,
+    startedMs: 0,
     handlerIndex: 0,
     settled: false,
   };
@@ -47,6 +56,7 @@ function trackLease(thread: RenewalThread, nowMs: number): Leased {
     ageMaxMs: 0,
     isReturnable: false,
     blockedMaxMs: 60_000,
+    concurrency: 0,
   });
   return lease;
 }

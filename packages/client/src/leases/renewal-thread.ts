@@ -9,6 +9,7 @@ import { STREAM_PATH } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 import { noop } from "../async/noop.ts";
 import { warn } from "../async/warning.ts";
+import type { ProcessIdentity } from "../connections/process-identity.ts";
 import type { LeaseBatch, Leased } from "../consumer/lease-batch.ts";
 import { receiptRunsOf } from "../consumer/packed-message.ts";
 import { SharedCalls } from "../rpc/shared-calls.ts";
@@ -44,12 +45,15 @@ const PROGRESS_WINDOW_MS = 100;
 /** How the thread renews the leases of one batch. */
 export interface RenewalOptions extends LeaseGrowth {
   readonly blockedMaxMs: number;
+  /** See `ThreadBatch.concurrency`. */
+  readonly concurrency: number;
   /** Whether the thread may return the jobs that have not started. Their holder must then call `mayStart`. */
   readonly isReturnable: boolean;
 }
 
 interface RenewalThreadDeps extends Pick<ThreadStart, "authorization" | "ca"> {
   readonly host: ThreadHost;
+  readonly identity: ProcessIdentity;
   readonly timers: Timers;
   /** Returns the nodes' WebSocket URLs in order of preference. */
   urls(): readonly string[];
@@ -147,7 +151,9 @@ export class RenewalThread {
     const nowMs = this.#timers.nowMs();
     if (nowMs < this.#addressesDueMs) return;
     this.#addressesDueMs = nowMs + ADDRESSES_EVERY_MS;
-    this.#post({ urls: this.#addresses() });
+    const { identity } = this.#deps;
+    const startedMs = this.#time.toShared(identity.startedMs);
+    this.#post({ urls: this.#addresses(), identity: { ...identity, startedMs } });
   }
 
   #newId(): number {
@@ -157,7 +163,7 @@ export class RenewalThread {
   }
 
   /** Reports that the main thread has renewed a lease. */
-  renewed({ batch, batchIndex: at, deadlineMs }: Leased): void {
+  renewed({ batch, batchIndex: at, deadlineMs, isStarted, startedMs }: Leased): void {
     if (batch === undefined || batch.threadBatchId === 0) return;
     this.#refreshAddresses();
     this.#renewed.push({
@@ -165,6 +171,7 @@ export class RenewalThread {
       at,
       untilMs: this.#time.toShared(deadlineMs),
       growthMs: batch.growthMs,
+      startedMs: isStarted ? this.#time.toShared(startedMs) : undefined,
       progress: batch.progress?.get(at),
     });
     if (this.#isReportScheduled) return;

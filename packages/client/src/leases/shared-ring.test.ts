@@ -11,6 +11,7 @@ const BATCH = {
   longestMs: 30_000,
   ageMaxMs: 70_000,
   blockedMaxMs: 600_000,
+  concurrency: 10,
 };
 
 function textOf(receipts: object): string {

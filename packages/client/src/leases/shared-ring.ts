@@ -15,7 +15,7 @@ const RING_BYTES = 262_144;
 /** The header holds the read offset and the write offset. */
 const HEADER_BYTES = 8;
 const NUMBERS_BYTES = 24;
-const FIXED_BYTES = NUMBERS_BYTES + 7 * 8;
+const FIXED_BYTES = NUMBERS_BYTES + 8 * 8;
 const READ_AT = 0;
 const WRITE_AT = 1;
 /** The largest batch id that fits in a record. A busy worker reaches it after some weeks. */
@@ -65,6 +65,7 @@ export class SharedRing {
     this.#floats[floats + 4] = batch.ageMaxMs;
     this.#floats[floats + 5] = batch.blockedMaxMs;
     this.#floats[floats + 6] = batch.firstMark;
+    this.#floats[floats + 7] = batch.concurrency;
     let next = at + FIXED_BYTES;
     next += this.#bytes.write(queue, next, "latin1");
     for (const bytes of [head, parts, tail]) {
@@ -106,6 +107,7 @@ export class SharedRing {
       ageMaxMs: float(4),
       blockedMaxMs: float(5),
       firstMark: float(6),
+      concurrency: float(7),
     };
   }
 

@@ -9,6 +9,7 @@
  * its load. The thread then waits longer if the lease has time to spare. It still renews the lease before it is at
  * risk, because the main thread may be too busy, or its connection may be congested.
  */
+import { elapsedMs } from "../async/elapsed.ts";
 import { SharedCalls } from "../rpc/shared-calls.ts";
 import { grownLeaseMs } from "./lease-growth.ts";
 import { SharedRing } from "./shared-ring.ts";
@@ -56,6 +57,8 @@ interface Lease extends LeaseRef {
   /** How much later it does so while the main thread is running. */
   slackMs: number;
   busy: boolean;
+  /** When the job started or, if this thread does not know that, when it was last known to be waiting. */
+  startedMs: number;
   progress?: string | undefined;
 }
 
@@ -96,6 +99,7 @@ export class StandbyRenewer {
   /** The earliest time of the next connectivity probe. It is infinite once a node has responded. */
   #probeMs = 0;
   #hasReportedFailure = false;
+  #identity: ToThread["identity"];
 
   constructor(memory: ThreadMemory, ports: StandbyPorts) {
     this.#ports = ports;
@@ -131,6 +135,7 @@ export class StandbyRenewer {
     for (;;) {
       const message = this.#ports.receive();
       this.#calls.urls = message?.urls ?? this.#calls.urls;
+      this.#identity = message?.identity ?? this.#identity;
       // Read the ring first, because the message may refer to batches that were written there before it.
       for (let batch = this.#ring.read(); batch !== undefined; batch = this.#ring.read())
         this.#add(batch);
@@ -166,6 +171,7 @@ export class StandbyRenewer {
       const { untilMs, growthMs } = renewal;
       lease.untilMs = untilMs;
       lease.progress = renewal.progress;
+      lease.startedMs = renewal.startedMs ?? this.#lastContactMs;
       lease.dueMs = untilMs - growthMs - lease.spec.leaseMs / 2;
       lease.renewAtMs = untilMs - growthMs - lease.spec.leaseMs * LEFT_MIN;
       lease.slackMs = Math.min(growthMs / 2, lease.spec.leaseMs);
@@ -269,17 +275,20 @@ export class StandbyRenewer {
     if (spec === undefined) return;
     const { queue, leaseMs } = spec;
     const sentMs = this.#ports.nowMs();
+    const details = this.#describeWorker(spec, sentMs);
     const entries = due.map((lease) => ({
       receiptHandle: handleOf(lease),
       visibilityTimeoutMs: this.#lengthOf(lease, sentMs),
       progress: lease.progress,
+      runningMs:
+        details && this.#mayBeRunning(lease) ? elapsedMs(lease.startedMs, sentMs) : undefined,
     }));
     for (const lease of due) lease.busy = true;
     // A slow node gets half of the time that is left, and another node the rest. After the deadline there is no hurry.
     const leftMs = Math.min(...due.map(({ untilMs }) => untilMs)) - sentMs;
     const response = await this.#calls.call(
       "Extend",
-      { queue, entries, omitSuccesses: true },
+      { queue, entries, omitSuccesses: true, ...details },
       leftMs > 0 ? Math.max(leaseMs / 5, leftMs / 2) : leaseMs / 2,
     );
     const retryAtMs = this.#ports.nowMs() + Math.min(RETRY_MS_MAX, leaseMs / 20);
@@ -310,6 +319,22 @@ export class StandbyRenewer {
     this.#ports.send({ renewed: { sentMs, leases: renewed }, ended, cancelled });
   }
 
+  /** This thread cannot see the handlers, so it counts their leases. */
+  #describeWorker({ queue, concurrency }: ThreadBatch, nowMs: number): object | undefined {
+    if (this.#identity === undefined || concurrency === 0) return undefined;
+    const { name, host, startedMs } = this.#identity;
+    const started = [...this.#batches.values()]
+      .flatMap((batch) => (batch.spec.queue === queue ? [...leasesOf(batch).values()] : []))
+      .filter((lease) => this.#mayBeRunning(lease));
+    const running = Math.min(concurrency, started.length);
+    const report = { host, uptimeMs: elapsedMs(startedMs, nowMs), concurrency, running };
+    return { worker: name, report };
+  }
+
+  #mayBeRunning({ spec: { id, firstMark }, at }: Lease): boolean {
+    return firstMark === NO_MARKS || !this.#marks.isWaiting(id, firstMark + at);
+  }
+
   /** Checks that HTTP reaches a node. Some proxies pass the client's WebSocket connections but not HTTP requests. */
   async #probe(): Promise<void> {
     this.#probeMs = this.#lastContactMs + PROBE_PAUSE_MS;
@@ -336,6 +361,7 @@ function leasesOf(batch: Batch): Map<number, Lease> {
       renewAtMs: batch.renewAtMs,
       slackMs: 0,
       busy: false,
+      startedMs: spec.receivedMs,
     });
   }
   return batch.leases;

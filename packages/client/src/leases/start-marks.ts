@@ -35,6 +35,11 @@ export class StartMarks {
     return before === -batchId ? "returned" : "unknown";
   }
 
+  /** Whether neither thread has taken a job yet. */
+  isWaiting(batchId: number, mark: number): boolean {
+    return Atomics.load(this.#marks, mark) === batchId;
+  }
+
   /** Takes a job for the renewal thread. Returns false if it is no longer waiting. */
   takeBack(batchId: number, mark: number): boolean {
     return Atomics.compareExchange(this.#marks, mark, batchId, -batchId) === batchId;

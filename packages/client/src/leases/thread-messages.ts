@@ -1,4 +1,5 @@
 /** The messages and the memory that the main thread and the renewal thread exchange. */
+import type { ProcessIdentity } from "../connections/process-identity.ts";
 import type { LeaseGrowth } from "./lease-growth.ts";
 
 /** The indexes in `ThreadMemory.heartbeat`. */
@@ -38,6 +39,8 @@ export interface ThreadBatch extends LeaseTimes {
   readonly id: number;
   /** The position of the first job's start mark, or `NO_MARKS`. */
   readonly firstMark: number;
+  /** The concurrency of the queue's workers, or 0 if the cluster takes no reports. */
+  readonly concurrency: number;
   readonly queue: string;
   readonly receipts: ThreadReceipts;
 }
@@ -53,6 +56,8 @@ export interface Renewal extends LeaseRef {
   readonly untilMs: number;
   /** How much longer than `leaseMs` the renewal was. */
   readonly growthMs: number;
+  /** When the job started, if it has. */
+  readonly startedMs?: number | undefined;
   readonly progress?: string | undefined;
 }
 
@@ -63,6 +68,8 @@ export interface ToThread {
   readonly added?: ThreadBatch;
   /** The node URLs in order of preference. If omitted, the previous list stays in use. */
   readonly urls?: readonly string[];
+  /** Its start time is on the shared clock. */
+  readonly identity?: ProcessIdentity;
   readonly renewed?: readonly Renewal[];
   /** A handler's progress. A message with this property has no others. */
   readonly progress?: LeaseRef & { readonly text: string };

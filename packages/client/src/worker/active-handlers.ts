@@ -33,6 +33,7 @@ export class ActiveHandler implements MessageContext {
   cancelTimeout: (() => void) | undefined;
   /** Why the handler was aborted, if it was. */
   abortReason: KQueueyError | undefined;
+  abortedMs: number | undefined;
   /** Whether `stop` or `handlerTimeoutMs` has asked the handler to end early. */
   #isInterrupted = false;
   #controller: AbortController | undefined;
@@ -45,6 +46,7 @@ export class ActiveHandler implements MessageContext {
   ) {
     this.message = message;
     this.startedMs = startedMs;
+    message.startedMs = Math.floor(startedMs);
     this.#leases = leases;
     this.#outputs = outputs;
   }
@@ -81,6 +83,7 @@ export class ActiveHandler implements MessageContext {
   abort(reason: KQueueyError): void {
     if (this.abortReason !== undefined) return;
     this.abortReason = reason;
+    this.abortedMs = this.#leases.nowMs;
     this.#controller?.abort(reason);
   }
 

@@ -63,6 +63,7 @@ export class Claims {
       return;
     }
     message.isStarted = true;
+    message.startedMs = Math.floor(this.#leases.nowMs);
     void prepare([message]).then(() => {
       message.isStarted = false;
       done();

@@ -63,6 +63,7 @@ class Fetcher implements Iteration {
   readonly #tuner: PrefetchTuner;
   /** When the current message was yielded. */
   #yieldedMs = 0;
+  #current: DeliveredMessage | undefined;
   #poll: Promise<void> | undefined;
   #error: unknown;
   #closed = false;
@@ -71,7 +72,8 @@ class Fetcher implements Iteration {
   constructor(deps: WorkerDeps, settings: FetcherSettings) {
     this.#deps = deps;
     this.#settings = settings;
-    this.#leases = new LeaseManager(deps, noop);
+    const load = () => ({ running: Number(this.#current?.settled === false), aborted: 0 });
+    this.#leases = new LeaseManager(deps, noop, { source: { concurrency: 1, load } });
     const { timers } = deps;
     this.#prefetched = new PrefetchBuffer({
       timers,
@@ -102,6 +104,8 @@ class Fetcher implements Iteration {
       if (needsMore && this.#error === undefined) this.#poll ??= this.#startPoll();
       if (message !== undefined) {
         message.isStarted = true;
+        message.startedMs = Math.floor(nowMs);
+        this.#current = message;
         this.#yieldedMs = nowMs;
         return message;
       }
@@ -112,6 +116,7 @@ class Fetcher implements Iteration {
 
   /** Stops renewing a message's lease, because the loop has moved on to the next one. */
   moveOn(message: DeliveredMessage): void {
+    this.#current = undefined;
     this.#tuner.recordHandler(this.#yieldedMs, this.#deps.timers.nowMs());
     this.#leases.drop(message);
   }

@@ -7,6 +7,7 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
+import type { WorkerLoad } from "../consumer/worker-reporter.ts";
 import type { ActiveHandler } from "./active-handlers.ts";
 
 /** How long a handler has to end after its timeout, before it may be abandoned to free its slot. */
@@ -53,6 +54,21 @@ export class OverdueHandlers {
 
   get #abandonedCount(): number {
     return this.#abandoned.size + this.#abandonedCalls;
+  }
+
+  /** Counts the jobs that occupy slots, and those among them that were aborted before the grace period. */
+  loadOf(handlers: readonly ActiveHandler[], nowMs: number): WorkerLoad {
+    const abandoned = Math.max(
+      0,
+      this.#abandonedCount - Math.floor(this.#concurrency * ABANDONED_PER_SLOT_MAX),
+    );
+    const load = { running: abandoned, aborted: abandoned };
+    for (const handler of handlers) {
+      if (!handler.message.isStarted || handler.hasEnded || this.isAbandoned(handler)) continue;
+      load.running += 1;
+      if (nowMs - (handler.abortedMs ?? nowMs) >= GRACE_MS) load.aborted += 1;
+    }
+    return load;
   }
 
   /** Counts an abandoned call of a batch handler until it has ended. */

@@ -121,7 +121,7 @@ export class QueueWorker implements WorkerHandle {
     const { prefetch, concurrency } = this.#settings;
     this.#prefetchTuner = new PrefetchTuner(prefetch, concurrency, deps.timers.nowMs());
     const shared = batch && sharedLeasesOf(batch.handler);
-    this.#leases = this.#createLeases(shared);
+    this.#leases = this.#createLeases(shared, batch?.maxMessages ?? 1);
     const report = (error: unknown, message: Message): void => this.#report(error, message);
     this.#outputs = new HandlerOutputs(deps, this.#leases, report);
     this.#overdue = new OverdueHandlers(concurrency, {
@@ -200,7 +200,7 @@ export class QueueWorker implements WorkerHandle {
     return this.stop();
   }
 
-  #createLeases(shared: SharedLeases | undefined): LeaseManager {
+  #createLeases(shared: SharedLeases | undefined, jobsPerSlot: number): LeaseManager {
     return new LeaseManager(this.#deps, (message, error) => this.#onLeaseLost(message, error), {
       worker: {
         handlerTimeoutMs: this.#settings.handlerTimeoutMs,
@@ -211,6 +211,10 @@ export class QueueWorker implements WorkerHandle {
         },
         readQueueTimeoutMs: async () =>
           (await this.#deps.describe()).attributes.visibilityTimeoutMs,
+      },
+      source: {
+        concurrency: Math.ceil(this.#settings.concurrency) * Math.ceil(jobsPerSlot),
+        load: (nowMs) => this.#overdue.loadOf(this.#running.all, nowMs),
       },
       blockedMaxMs: this.#settings.blockedMaxMs,
       shortensLeases: this.#settings.visibilityTimeoutMs === undefined,

@@ -7,6 +7,7 @@ import {
 } from "./attributes.ts";
 import { decodePackedMessages, type HotPackedMessages } from "./packed.ts";
 import { WireReader } from "./reader.ts";
+import { decodeWorkerReport, encodeWorkerReport, type HotWorkerReport } from "./worker-report.ts";
 import type { WireWriter } from "./writer.ts";
 
 /** A decoded ReceiveRequest. */
@@ -33,6 +34,7 @@ export interface HotReceiveRequest {
   readonly claimsLastAttempts?: boolean | undefined;
   /** "primary" or "spare" for a worker that shares a small backlog with others. Other values are ignored. */
   readonly pollRole?: string | undefined;
+  readonly report?: HotWorkerReport | undefined;
   /** The name that the worker gives itself. */
   readonly worker?: string | undefined;
   /** Empty if the request has no id. */
@@ -81,6 +83,7 @@ export function encodeReceiveRequest(writer: WireWriter, request: HotReceiveRequ
   writer.boolFieldUnlessFalse(10, request.packedMetadata === true);
   writer.boolFieldUnlessFalse(11, request.claimsLastAttempts === true);
   writer.textFieldUnlessEmpty(12, request.pollRole ?? "");
+  if (request.report !== undefined) encodeWorkerReport(writer, 13, request.report);
   writer.textFieldUnlessEmpty(14, request.worker ?? "");
   writer.textFieldUnlessEmpty(15, request.requestId);
 }
@@ -100,6 +103,7 @@ export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRe
     firstAttempt: false,
     claimsLastAttempts: undefined,
     pollRole: undefined,
+    report: undefined,
     worker: undefined,
     requestId: "",
   };
@@ -140,6 +144,9 @@ export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRe
         break;
       case 12:
         request.pollRole = reader.text() || undefined;
+        break;
+      case 13:
+        request.report = decodeWorkerReport(reader);
         break;
       case 14:
         request.worker = reader.text() || undefined;

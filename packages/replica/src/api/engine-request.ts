@@ -3,7 +3,7 @@
  * used whether the leader is this node or a peer.
  */
 import type { GroupId, NodeId } from "@kqueuey/base";
-import type { ErrorCode } from "@kqueuey/contract";
+import type { ErrorCode, HotWorkerReport } from "@kqueuey/contract";
 import type {
   CatalogueEntry,
   GrantedOutcome,
@@ -59,6 +59,7 @@ export type EngineRequest =
   | { readonly kind: "drainStage"; readonly queueId: QueueId }
   /** Waits briefly until this node's replica of group 0 has every confirmed change. See metadata-barrier.ts. */
   | { readonly kind: "catchUp" }
+  | ReportRequest
   | SchedulesRequest
   | ResultRequest
   | ResultsRequest
@@ -68,6 +69,26 @@ export type EngineRequest =
       readonly after: string;
       readonly limit: number;
     };
+
+/** Tells a leader about a worker, without a log entry. It needs level 9. The reply is `known` if the queue exists. */
+export interface ReportRequest {
+  readonly kind: "report";
+  /** A queue without partitions, or a partition. */
+  readonly queueId: QueueId;
+  readonly worker: WorkerName;
+  /** Its figures cover all partitions of the queue. */
+  readonly report: HotWorkerReport | undefined;
+  /** The leases that the worker is renewing. They may have ended. */
+  readonly leases: readonly RenewedLease[];
+}
+
+/** A lease that a worker says it holds. */
+export interface RenewedLease {
+  readonly sequence: number;
+  readonly token: number;
+  /** In a request with a report, it is undefined if the job has not started. */
+  readonly runningMs: number | undefined;
+}
 
 /** A linearizable read of the schedules of a queue. */
 export interface SchedulesRequest {

@@ -30,7 +30,7 @@ import type { PendingReads } from "./pending-reads.ts";
 
 /** The collaborators of {@link QueryHandler}. */
 export interface QueryHandlerDeps {
-  readonly receives: Pick<ReceiveHandler, "watch" | "knows"> & InspectorDeps["receives"];
+  readonly receives: Pick<ReceiveHandler, "watch" | "knows" | "roster"> & InspectorDeps["receives"];
   readonly publishes: Pick<PublishBarrier, "reply" | "read">;
   readonly raft: Pick<Raft, "readIndex">;
   readonly results: Pick<ResultWaits, "submit" | "submitBatch">;
@@ -116,6 +116,13 @@ export class QueryHandler {
           request.workers,
         );
         return;
+      case "report": {
+        const { queueId, worker, report, leases } = request;
+        this.#deps.receives.roster.onReport(queueId, worker, report, leases);
+        const isKnown = this.#deps.machine().nextSequence(queueId) !== undefined;
+        ticket.reply({ kind: "known", isKnown });
+        return;
+      }
       case "knowsReceive":
         ticket.reply({ kind: "known", isKnown: this.#knowsReceive(request.command) });
         return;

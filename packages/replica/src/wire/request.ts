@@ -9,18 +9,23 @@ import {
   type Codec,
   decodeWith,
   list,
+  optional,
   raw,
   struct,
   text,
   u8,
   u16,
   u32,
+  u48,
+  u53,
   union,
 } from "@kqueuey/base";
+import type { HotWorkerReport } from "@kqueuey/contract";
 import type {
   CommandRequest,
   EngineRequest,
   ReceiveRequest,
+  RenewedLease,
   WorkerName,
 } from "../api/engine-request.ts";
 import { MESSAGE_ID, QUEUE_ID } from "./field-codecs.ts";
@@ -39,7 +44,16 @@ const TRAILING_COUNT: Codec<number | undefined> = {
   },
 };
 
-const WORKER_NAMES = list(u16, struct<WorkerName>({ text, isName: bool }));
+const WORKER_NAME = struct<WorkerName>({ text, isName: bool });
+const WORKER_REPORT = struct<HotWorkerReport>({
+  host: text,
+  uptimeMs: u48,
+  concurrency: u32,
+  running: u32,
+  aborted: u32,
+});
+const RENEWED_LEASE = struct<RenewedLease>({ sequence: u53, token: u53, runningMs: optional(u32) });
+const WORKER_NAMES = list(u16, WORKER_NAME);
 /** The size of a `TRAILING_COUNT`. A list with a worker is always longer, because no name is empty. */
 const COUNT_BYTES = 4;
 
@@ -97,6 +111,15 @@ const QUERY = union<Exclude<EngineRequest, { kind: "command" | "receive" }>>({
   schedules: [24, { queueId: QUEUE_ID, name: text, after: text, limit: u16 }],
   result: [25, { queueId: QUEUE_ID, id: MESSAGE_ID, waitMs: u32 }],
   results: [26, { queueId: QUEUE_ID, ids: list(u8, MESSAGE_ID), waitMs: u32 }],
+  report: [
+    27,
+    {
+      queueId: QUEUE_ID,
+      worker: WORKER_NAME,
+      report: optional(WORKER_REPORT),
+      leases: list(u16, RENEWED_LEASE),
+    },
+  ],
   catchUp: [40, {}],
 });
 

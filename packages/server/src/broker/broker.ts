@@ -7,6 +7,7 @@
 import type {
   BasicScalar,
   GroupSummary,
+  HotWorkerReport,
   JobFields,
   KQueueyError,
   PackedBodies,
@@ -194,8 +195,21 @@ export interface PackedMessages {
   readonly leaseRemainingMs: number;
 }
 
+/** What a worker says about itself in a receive or a renewal. */
+export interface WorkerDetails {
+  /** The name that the worker gives itself. */
+  readonly worker?: string | undefined;
+  readonly report?: HotWorkerReport | undefined;
+}
+
+/** Options of `Broker.extend`. */
+export interface ExtendOptions extends WorkerDetails {
+  /** Also extends an expired lease, provided that the message has not been redelivered. */
+  readonly revives?: boolean;
+}
+
 /** Options of `Broker.receive`. */
-export interface ReceiveOptions {
+export interface ReceiveOptions extends WorkerDetails {
   /** 1 … 1,000 messages. */
   readonly maxMessages: number;
   /** Defaults to the queue's visibility timeout. */
@@ -213,8 +227,6 @@ export interface ReceiveOptions {
   readonly responseBytesMax?: number;
   /** FIFO queues only: identifies a receive across its retries. 1 to 128 characters. */
   readonly attemptId?: string;
-  /** The name that the worker gives itself. */
-  readonly worker?: string | undefined;
   /** The caller is a worker that claims each last attempt before it starts it. */
   readonly claimsLastAttempts?: boolean;
   /** Set by a worker that shares a small backlog with the other waiting workers. */
@@ -361,6 +373,8 @@ export interface LeaseExtension {
   readonly keepsDeadline?: true | undefined;
   /** Makes a last attempt count even if its lease expires. */
   readonly isClaim?: true | undefined;
+  /** How long the job's handler has been running. */
+  readonly runningMs?: number | undefined;
   /** Shown by `getResult` and `peekMessages`. It is truncated to 256 bytes. */
   readonly progress?: string | undefined;
 }
@@ -525,10 +539,7 @@ export interface Broker extends FindApi, InspectApi, JobApi, PublishApi, Samples
     context: CallContext,
     queue: string,
     entries: readonly LeaseExtension[],
-    options?: {
-      /** Also extends an expired lease, provided that the message has not been redelivered. */
-      readonly revives: boolean;
-    },
+    options?: ExtendOptions,
   ): Promise<readonly ReceiptResult[]>;
   /** Releases messages before their deadline. Each becomes available after its `delayMs`. */
   release(

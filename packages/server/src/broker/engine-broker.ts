@@ -116,8 +116,7 @@ function messageOperations(
     tombstone: (context, queue, handles, options) =>
       receipts.tombstone(context, queue, handles, options),
     tombstoneRuns: (context, queue, runs) => receipts.tombstoneRuns(context, queue, runs),
-    extend: (context, queue, entries, options) =>
-      receipts.extend(context, queue, { entries, revives: options?.revives === true }),
+    extend: (context, queue, entries, options) => receipts.extend(context, queue, entries, options),
     release: (context, queue, entries, options) =>
       options?.notBegun === true
         ? receipts.releaseUnprocessed(context, queue, entries)

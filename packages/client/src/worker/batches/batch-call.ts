@@ -69,8 +69,10 @@ export class BatchCall {
 
   /** Resolves when the call has ended, and never rejects. */
   run(handler: BatchHandler, timeoutMs: number | undefined): Promise<void> {
+    const startedMs = Math.floor(this.#deps.timers.nowMs());
     for (const member of this.members) {
       member.message.isStarted = true;
+      member.message.startedMs = startedMs;
       member.abortCall = this.#abort;
       member.cancelTimeout = this.#cancelTimeout;
     }

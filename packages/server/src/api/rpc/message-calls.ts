@@ -40,6 +40,7 @@ import { unpackBodies } from "../../broker/broker.ts";
 import { type Caller, checkRange, contextFor, topicContextFor } from "./caller.ts";
 import { validateId, validateMessage, withOptionalKey } from "./message-validation.ts";
 import { isValidMetadata } from "./metadata-validation.ts";
+import { fromWorkerReport } from "./proto-conversion.ts";
 
 const LIMITS: Limits = RELAXED_LIMITS;
 
@@ -177,6 +178,7 @@ export function receive(
     ...(waitMs === undefined ? {} : { waitMs }),
     ...(attemptId === undefined ? {} : { attemptId }),
     ...(request.worker ? { worker: request.worker } : {}),
+    ...(request.report && { report: request.report }),
     ...(request.claimsLastAttempts === true && { claimsLastAttempts: true }),
     ...((pollRole === "primary" || pollRole === "spare") && { pollRole }),
   };
@@ -210,18 +212,20 @@ export async function extend(
 ): Promise<readonly ReceiptResult[]> {
   const { queue } = request;
   const context = contextFor(caller, queue, request.requestId);
-  checkBatchCount(request.entries.length);
+  const report = request.report && fromWorkerReport(request.report);
+  if (report === undefined || request.entries.length > 0) checkBatchCount(request.entries.length);
   const entries = request.entries.map(
-    ({ receiptHandle, visibilityTimeoutMs, progress, keepDeadline, claim }) => ({
+    ({ receiptHandle, visibilityTimeoutMs, progress, keepDeadline, claim, runningMs }) => ({
       receiptHandle,
       visibilityTimeoutMs: visibilityTimeoutMs ?? Number.NaN,
       ...(keepDeadline && { keepsDeadline: keepDeadline }),
       ...(progress !== undefined && { progress }),
       ...(claim && { isClaim: claim }),
+      ...(runningMs !== undefined && { runningMs }),
     }),
   );
   return executeValidEntries(entries, validateExtension, (valid) =>
-    broker.extend(context, queue, valid),
+    broker.extend(context, queue, valid, { worker: request.worker || undefined, report }),
   );
 }
 

@@ -18,6 +18,7 @@ import type {
   HotReceiveRequest,
   HotSendRequest,
   HotTombstoneRequest,
+  HotWorkerReport,
   MessageAttributeSchema,
   MoveTaskSchema,
   NewMessage as NewMessageMessage,
@@ -30,6 +31,7 @@ import type {
   SetQueueAttributesRequest,
   StatusResponseSchema,
   TombstoneRequest,
+  WorkerReport,
 } from "@kqueuey/contract";
 import {
   BASIC_SCALARS,
@@ -127,9 +129,16 @@ export function fromReceiveRequest(request: ReceiveRequest): HotReceiveRequest {
     packed,
     claimsLastAttempts,
     pollRole: request.pollRole || undefined,
+    report: request.report && fromWorkerReport(request.report),
     ...times,
     ...attempt,
   };
+}
+
+/** Converts a WorkerReport to the plain type. */
+export function fromWorkerReport(report: WorkerReport): HotWorkerReport {
+  const { host, uptimeMs, concurrency, running, aborted } = report;
+  return { host, uptimeMs: Number(uptimeMs), concurrency, running, aborted };
 }
 
 /** Converts a TombstoneRequest to the plain type. Throws MALFORMED_REQUEST. */

@@ -68,7 +68,7 @@ test("each receipt in a batch gets its own timeout, delay and result", async () 
     { receiptHandle: b, visibilityTimeoutMs: 5_000 },
     { receiptHandle: a, visibilityTimeoutMs: 90_000 },
   ];
-  const extended = await actions.extend(call, "q", { entries, revives: false });
+  const extended = await actions.extend(call, "q", entries);
   const released = await actions.release(call, "q", [
     { receiptHandle: c, delayMs: 7_000 },
     { receiptHandle: BAD, delayMs: 1_000 },
@@ -103,7 +103,7 @@ test("an expired lease is stale, and a lease cannot be extended beyond twelve ho
   const [first = ""] = await receive(broker, 1);
   const extend = async (visibilityTimeoutMs: number, revives = false): Promise<string[]> => {
     const entries = [{ receiptHandle: first, visibilityTimeoutMs }];
-    return show(await actions.extend(call, "q", { entries, revives }));
+    return show(await actions.extend(call, "q", entries, { revives }));
   };
   cluster.advance(10_000);
   expect(await extend(43_200_000)).toEqual(["INVALID_ARGUMENT"]);

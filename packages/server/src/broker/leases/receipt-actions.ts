@@ -5,7 +5,7 @@
 
 import { ByteWriter, must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type { LeaseRun, QueueId, SettledOutcome } from "@kqueuey/queue";
+import type { LeaseReference, LeaseRun, QueueId, SettledOutcome } from "@kqueuey/queue";
 import {
   encodePackedTombstoneRanges,
   encodeTombstone,
@@ -18,6 +18,7 @@ import {
 } from "@kqueuey/queue";
 import type {
   CallContext,
+  ExtendOptions,
   LeaseExtension,
   LeaseRelease,
   ReceiptResult,
@@ -40,6 +41,7 @@ import {
   withoutClaim,
   withoutCrash,
 } from "./receipt-commands.ts";
+import { reportHolderOf, sendReport, startReport } from "./worker-reports.ts";
 
 /** One attempt of a call with receipts. */
 interface ReceiptCall {
@@ -101,16 +103,31 @@ export class ReceiptActions {
   extend(
     context: CallContext,
     queue: string,
-    {
-      entries,
-      revives,
-    }: { readonly entries: readonly LeaseExtension[]; readonly revives: boolean },
+    entries: readonly LeaseExtension[],
+    { revives = false, ...details }: ExtendOptions = {},
   ): Promise<readonly ReceiptResult[]> {
+    const { engine } = this.#calls;
+    if (entries.length === 0 && details.report !== undefined) {
+      return this.#calls.onQueue(context, queue, async (location) => {
+        await sendReport(engine, context, reportHolderOf(location, details), details);
+        return [];
+      });
+    }
+    const report = ({ holder, items, positions }: Share<LeaseReference>): void => {
+      if (details.worker === undefined && details.report === undefined) return;
+      const leases = items.map(({ sequence, token }, i) => {
+        const { runningMs, isClaim } = must(entries[positions[i] ?? 0], "an entry");
+        // A claimed job starts as soon as the response arrives.
+        return { sequence, token, runningMs: runningMs ?? (isClaim ? 0 : undefined) };
+      });
+      startReport(engine, context, holder, { leases, ...details });
+    };
     const action = extensionOf(entries, revives);
-    if (!entries.some(({ isClaim }) => isClaim)) return this.#settle(context, queue, action);
+    if (!entries.some(({ isClaim }) => isClaim))
+      return this.#settle(context, queue, action, report);
     // This node may not know yet that the level has risen, so only the leader may drop a claim. A leader of release
     // 1.1.0 cannot read one, which proves that no lease needs it.
-    return this.#settle(context, queue, action).catch((error: unknown) => {
+    return this.#settle(context, queue, action, report).catch((error: unknown) => {
       if (!KQueueyError.is(error) || error.code !== "MALFORMED_REQUEST") throw error;
       return this.#settle(context, queue, extensionOf(entries.map(withoutClaim), revives));
     });
@@ -212,6 +229,7 @@ export class ReceiptActions {
     context: CallContext,
     queue: string,
     { action, handles, content = handles, encode, validate }: ReceiptAction,
+    beforeProposal?: (share: Share<LeaseReference>) => void,
   ): Promise<readonly ReceiptResult[]> {
     const { receipts } = this.#calls.secret.get();
     return this.#calls.onQueue(context, queue, async (location) => {
@@ -226,6 +244,7 @@ export class ReceiptActions {
         }
       }
       if (shares.length === 0) return results;
+      if (beforeProposal !== undefined) shares.forEach(beforeProposal);
       const id = this.#calls.ids.make(context, action, queue, (crc) =>
         contentOfValues(content, crc),
       );

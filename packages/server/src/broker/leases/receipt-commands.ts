@@ -46,6 +46,11 @@ export function withoutClaim(entry: LeaseExtension): LeaseExtension {
   return entry.isClaim ? { ...entry, isClaim: undefined } : entry;
 }
 
+/** The running time grows with each attempt of a call, so the request id must not cover it. */
+function contentOfExtension({ runningMs: _, ...entry }: LeaseExtension): LeaseExtension {
+  return withoutClaim(entry);
+}
+
 /** Returns a release as a node of release 1.1.0 sees it. */
 export function withoutCrash(entry: LeaseRelease): LeaseRelease {
   return entry.isCrash ? { ...entry, isCrash: undefined } : entry;
@@ -59,7 +64,7 @@ export function extensionOf(entries: readonly LeaseExtension[], revives: boolean
   return {
     action: "extend",
     handles: entries.map((entry) => entry.receiptHandle),
-    content: entries.map(withoutClaim),
+    content: entries.map(contentOfExtension),
     encode: (writer, command, positions) => {
       const leases = command.leases.map((lease, i) => {
         const { visibilityTimeoutMs: ms = 0, isClaim } = entries[positions[i] ?? 0] ?? {};
@@ -75,7 +80,7 @@ function jobExtension(entries: readonly LeaseExtension[]): ReceiptAction {
   return {
     action: "extendJobs",
     handles: entries.map((entry) => entry.receiptHandle),
-    content: entries.map(withoutClaim),
+    content: entries.map(contentOfExtension),
     encode: (writer, command, positions) => {
       const leases = command.leases.map((lease, i) => {
         const {

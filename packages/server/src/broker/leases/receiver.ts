@@ -4,7 +4,7 @@ import type { Crc32, GroupId, MonotonicMs } from "@kqueuey/base";
 import { ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { GrantedOutcome } from "@kqueuey/queue";
-import { commandForPartition, encodeReceive, WORKER_BYTES_MAX } from "@kqueuey/queue";
+import { commandForPartition, encodeReceive } from "@kqueuey/queue";
 import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/replica";
 import { sleep } from "../../host/host-port.ts";
 import type { CallContext, Delivery, ReceiveOptions } from "../broker.ts";
@@ -20,7 +20,7 @@ import type { QueueLocation } from "../calls/queue-directory.ts";
 import { isFirstTryAt, ReceiveContents } from "../calls/request-ids.ts";
 import { keyOf } from "../messages/fifo-messages.ts";
 import { makeDelivery } from "./delivery.ts";
-import { truncateText } from "./receipt-commands.ts";
+import { reportHolderOf, startReport, workerOf } from "./worker-reports.ts";
 
 /** The checksum, clock and timer that `Receiver` uses. */
 export interface ReceiverDeps {
@@ -81,6 +81,8 @@ export class Receiver {
     const role =
       hasRole && hasReached(this.#calls.engine, "marksWorkerLeases") ? options.pollRole : undefined;
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
+      if (options.report !== undefined)
+        startReport(this.#calls.engine, context, reportHolderOf(location, options), options);
       const writer = new ByteWriter(64);
       encodeReceive(writer, {
         requestId: this.#calls.ids.make(context, "receive", queue, (crc) =>
@@ -233,13 +235,4 @@ function byteBudgetOf(options: ReceiveOptions): number {
   const { maxMessages, maxBytes = RECEIVE_BYTES_DEFAULT, responseBytesMax } = options;
   if (responseBytesMax === undefined) return maxBytes;
   return Math.min(maxBytes, responseBytesMax - maxMessages * DELIVERY_OVERHEAD_BYTES);
-}
-
-/** Identifies a worker by the name that it gives, or else by its access key and address. */
-export function workerOf(
-  { principal, from }: CallContext,
-  { worker = "" }: ReceiveOptions,
-): { readonly text: string; readonly isName: boolean } {
-  const text = worker || (from === undefined ? principal : `${principal}@${from}`);
-  return { text: truncateText(text, WORKER_BYTES_MAX), isName: worker !== "" };
 }

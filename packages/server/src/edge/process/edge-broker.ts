@@ -112,7 +112,7 @@ function messageCalls(deps: EdgeBrokerDeps, node: NodeBroker): Pick<Broker, Mess
       ),
     extend: (context, queue, entries, options) =>
       run(context, { method: "extend", queue, entries, bytes: progressBytes(entries) }, (own) =>
-        receipts.extend(own, queue, { entries, revives: options?.revives === true }),
+        receipts.extend(own, queue, entries, options),
       ),
     release: (context, queue, entries, options) =>
       run(context, { method: "release", queue, entries, bytes: failureBytes(entries) }, (own) =>

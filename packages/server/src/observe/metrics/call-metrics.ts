@@ -9,7 +9,7 @@ import type {
 } from "../../broker/broker.ts";
 import { errorOfCompletion } from "../../broker/follow-ups/failed-completions.ts";
 import type { CompletionResult } from "../../broker/job-api.ts";
-import { workerOf } from "../../broker/leases/receiver.ts";
+import { workerOf } from "../../broker/leases/worker-reports.ts";
 import { callOperation, mapControlOperations } from "../../broker/operation-mapping.ts";
 import { MESSAGE_OPERATIONS, OPERATIONS, type Operation } from "../../broker/operations.ts";
 import type { CallLog, CompletedCall } from "../call-log.ts";

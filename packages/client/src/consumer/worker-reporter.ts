@@ -1,0 +1,122 @@
+/**
+ * Tells the cluster what a client's workers are doing on one queue. The report is a part of every renewal, and of one
+ * receive in each interval. A busy worker that makes neither call sends a renewal without entries. An idle worker has
+ * no timer, and makes no additional calls.
+ */
+import type { HotWorkerReport } from "@kqueuey/contract";
+import { elapsedMs } from "../async/elapsed.ts";
+import { noop } from "../async/noop.ts";
+import { offers } from "../compatibility/feature-levels.ts";
+import type { ProcessIdentity } from "../connections/process-identity.ts";
+import type { RpcClient } from "../rpc/rpc-client.ts";
+import { type RenewalReport, receiptCall } from "./receipt-call.ts";
+
+/** It is longer than the interval of a worker's checks for cancellations, which carry the reports of long jobs. */
+const REPORT_EVERY_MS = 7_000;
+
+/** The jobs that occupy a worker's slots, and how many of their handlers ignore their aborted signal. */
+export type WorkerLoad = Pick<HotWorkerReport, "running" | "aborted">;
+
+/** A worker or a `messages()` loop. */
+export interface ReportSource {
+  /** The number of jobs that it can run at once. */
+  readonly concurrency: number;
+  load(nowMs: number): WorkerLoad;
+}
+
+interface WorkerReporterDeps {
+  readonly rpc: RpcClient;
+  readonly identity: ProcessIdentity;
+  featureLevel(): number;
+}
+
+/** Adds up the figures of the workers of one queue, which share the name of their process. */
+export class WorkerReporter {
+  readonly #queue: string;
+  readonly #deps: WorkerReporterDeps;
+  readonly #sources = new Set<ReportSource>();
+  #concurrency = 0;
+  #dueMs = Number.NEGATIVE_INFINITY;
+  /** Whether the latest report had aborted handlers. The cluster has no other way to learn that they have ended. */
+  #hadAborted = false;
+  #cancelTimer: (() => void) | undefined;
+
+  constructor(queue: string, deps: WorkerReporterDeps) {
+    this.#queue = queue;
+    this.#deps = deps;
+  }
+
+  get name(): string {
+    return this.#deps.identity.name;
+  }
+
+  /** The concurrency of all workers, or 0 if the cluster takes no reports. */
+  get concurrency(): number {
+    return offers(this.#deps.featureLevel(), "workerReports") ? this.#concurrency : 0;
+  }
+
+  add(source: ReportSource): void {
+    this.#sources.add(source);
+    this.#concurrency += source.concurrency;
+    this.#dueMs = Number.NEGATIVE_INFINITY;
+  }
+
+  delete(source: ReportSource): void {
+    if (this.#sources.delete(source)) this.#concurrency -= source.concurrency;
+    if (this.#sources.size > 0) return;
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+  }
+
+  /** Returns the report for a receive, if one is due. A retry may reach a new leader, so it always has one. */
+  forReceive(isRetry: boolean): HotWorkerReport | undefined {
+    const nowMs = this.#deps.rpc.timers.nowMs();
+    return isRetry || this.#hadAborted || nowMs >= this.#dueMs ? this.#take(nowMs) : undefined;
+  }
+
+  /** Returns what a renewal says about the worker, unless the cluster takes no reports. */
+  forRenewal(): RenewalReport | undefined {
+    const nowMs = this.#deps.rpc.timers.nowMs();
+    const report = this.#take(nowMs);
+    this.keepReporting();
+    return report && { worker: this.name, report, nowMs };
+  }
+
+  /** Makes sure that reports are sent until no job is running. */
+  keepReporting(): void {
+    if (this.#cancelTimer !== undefined || this.concurrency === 0) return;
+    this.#cancelTimer = this.#deps.rpc.timers.schedule(REPORT_EVERY_MS, this.#tick);
+  }
+
+  readonly #tick = (): void => {
+    const { rpc } = this.#deps;
+    const nowMs = rpc.timers.nowMs();
+    this.#cancelTimer = undefined;
+    if (rpc.closed || (this.#load(nowMs).running === 0 && !this.#hadAborted)) return;
+    this.keepReporting();
+    if (nowMs < this.#dueMs) return;
+    const head = { queue: this.#queue, omitSuccesses: true, requestId: "", reporter: this };
+    const call = { ...receiptCall("extend", head, [], () => []), mutates: false, isOptional: true };
+    rpc.call(call, { timeoutMs: REPORT_EVERY_MS }).catch(noop);
+  };
+
+  #take(nowMs: number): HotWorkerReport | undefined {
+    const { concurrency } = this;
+    if (concurrency === 0) return undefined;
+    const { host, startedMs } = this.#deps.identity;
+    const load = this.#load(nowMs);
+    this.#dueMs = nowMs + REPORT_EVERY_MS;
+    this.#hadAborted = load.aborted > 0;
+    return { host, uptimeMs: elapsedMs(startedMs, nowMs), concurrency, ...load };
+  }
+
+  #load(nowMs: number): WorkerLoad {
+    const total = { running: 0, aborted: 0 };
+    for (const source of this.#sources) {
+      const { running, aborted } = source.load(nowMs);
+      total.running += running;
+      total.aborted += aborted;
+    }
+    return total;
+  }
+}

@@ -1,0 +1,59 @@
+/**
+ * Passes what a worker says about itself to the leaders of its queue. A report is an engine request of its own, because
+ * a receive may wait at this node, and a worker may have no lease to renew.
+ */
+import { must } from "@kqueuey/base";
+import { routeOfRequestId } from "@kqueuey/contract";
+import { WORKER_BYTES_MAX } from "@kqueuey/queue";
+import type { ReportRequest } from "@kqueuey/replica";
+import type { CallContext, WorkerDetails } from "../broker.ts";
+import { type CallEngine, hasReached } from "../calls/call-engine.ts";
+import { callEngine } from "../calls/engine-call.ts";
+import { type Holder, holdersOnRoute } from "../calls/holders.ts";
+import type { QueueLocation } from "../calls/queue-directory.ts";
+import { truncateText } from "./receipt-commands.ts";
+
+/** About 35 years. A longer uptime is cut, so that it fits every wire format. */
+const UPTIME_MS_MAX = 2 ** 40;
+
+/** Identifies a worker by the name that it gives, or else by its access key and address. */
+export function workerOf(
+  { principal, from }: CallContext,
+  { worker = "" }: WorkerDetails,
+): ReportRequest["worker"] {
+  const text = worker || (from === undefined ? principal : `${principal}@${from}`);
+  return { text: truncateText(text, WORKER_BYTES_MAX), isName: worker !== "" };
+}
+
+/** Returns the partition that gets a worker's reports without leases. Using only one keeps idle workers cheap. */
+export function reportHolderOf(location: QueueLocation, { worker = "" }: WorkerDetails): Holder {
+  return must(holdersOnRoute(location, routeOfRequestId(worker)).at(-1), "a partition");
+}
+
+/** Sends a report to one leader. It does nothing below feature level 9. */
+export async function sendReport(
+  engine: CallEngine,
+  context: CallContext,
+  { group, queueId }: Holder,
+  details: WorkerDetails & Partial<Pick<ReportRequest, "leases">>,
+): Promise<void> {
+  if (!hasReached(engine, "marksWorkerLeases")) return;
+  const { report, leases = [] } = details;
+  await callEngine(engine, group, {
+    kind: "report",
+    queueId,
+    worker: workerOf(context, details),
+    report: report && {
+      ...report,
+      host: truncateText(report.host, WORKER_BYTES_MAX),
+      uptimeMs: Math.min(report.uptimeMs, UPTIME_MS_MAX),
+    },
+    leases,
+    caller: context.signal,
+  });
+}
+
+/** Like `sendReport`, beside a call that must neither wait for the report nor fail with it. */
+export function startReport(...args: Parameters<typeof sendReport>): void {
+  sendReport(...args).catch(() => undefined);
+}
