@@ -63,6 +63,7 @@ import { addContext } from "./commands/tools/context.ts";
 import { addDoctor } from "./commands/tools/doctor.ts";
 import { addTop } from "./commands/tools/top.ts";
 import { addVersion } from "./commands/tools/version.ts";
+import { addWorkers } from "./commands/tools/workers.ts";
 import { addTopicCreate, addTopicSet } from "./commands/topic/configure.ts";
 import { addTopicList } from "./commands/topic/list.ts";
 import { addPublish } from "./commands/topic/publish.ts";
@@ -164,7 +165,7 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
   for (const add of [addWork, addMessage, addSchedule, addDlq]) add(program, context);
   for (const add of [addTopic, addPublish, addCluster, addKeys]) add(program, context);
   for (const add of [addTop, addDoctor, addBench, addCerts, addContext]) add(program, context);
-  for (const add of [addFind, addHistory, addMoveCommand]) add(program, context);
+  for (const add of [addWorkers, addFind, addHistory, addMoveCommand]) add(program, context);
   addCompletion(program, context, async (words) =>
     serverCommandsIn(words).length > 0 ? buildFullProgram(context) : program,
   );

@@ -43,7 +43,6 @@ import type {
   QueueHistoryOptions,
   QueueSample,
   QueueStatsPage,
-  WorkerList,
 } from "./api/inspect-types.ts";
 import type { MoveTask, RedriveOptions, StartMoveTaskOptions } from "./api/move-task-types.ts";
 import type { RawMessage } from "./api/new-message.ts";
@@ -69,6 +68,11 @@ import type {
   UpdateTopicOptions,
 } from "./api/topic-types.ts";
 import type { CallOptions } from "./api/types.ts";
+import type {
+  ClusterWorkerPage,
+  ListClusterWorkersOptions,
+  WorkerList,
+} from "./api/worker-list-types.ts";
 import { contained } from "./async/warning.ts";
 import { checkEndpoints, streamUrls } from "./connections/endpoint.ts";
 import { Pool } from "./connections/pool.ts";
@@ -382,6 +386,10 @@ class PooledClient implements ClusterClient, MoveCalls {
     options: CallOptions = {},
   ): Promise<void> {
     return removeMessages(this.#admin, name, handles, options);
+  }
+
+  listClusterWorkers(options: ListClusterWorkersOptions = {}): Promise<ClusterWorkerPage> {
+    return this.#inspector.listClusterWorkers(options);
   }
 
   listWorkers(name: string, options: CallOptions = {}): Promise<WorkerList> {

@@ -91,7 +91,6 @@ export type {
   QueueStats,
   QueueStatsPage,
   QueueStatsSort,
-  WorkerList,
 } from "./api/inspect-types.ts";
 export type {
   MoveTask,
@@ -192,6 +191,17 @@ export type {
   WorkerStats,
   WorkOptions,
 } from "./api/types.ts";
+export type {
+  ClusterWorkerPage,
+  FailureStreak,
+  HostWork,
+  JobHolder,
+  ListClusterWorkersOptions,
+  ListedWorker,
+  QueueWork,
+  RunningJob,
+  WorkerList,
+} from "./api/worker-list-types.ts";
 export { createClient } from "./client.ts";
 export { type AdminClientOptions, createAdminClient } from "./cluster/create-admin-client.ts";
 export { clusterFetch } from "./connections/cluster-fetch.ts";

@@ -12,7 +12,7 @@ export type Effect = (typeof EFFECT)[keyof typeof EFFECT];
 
 const READING_VERBS = wordsOf(`
   backups completion doctor explain export find help history list lost nodes peek plan result schema show status top
-  verify version`);
+  verify version workers`);
 const CHANGING_VERBS = wordsOf(`
   add apply backup certs create dev drain extend init invite pause publish put receive redrive relay release
   reschedule reseal resume run send serve set subscribe transfer use work`);

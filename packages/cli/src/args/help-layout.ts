@@ -4,7 +4,17 @@ import { pathOf } from "./reorder.ts";
 
 /** The sections of `kqueuey --help`, each with its commands in order. */
 const SECTIONS: Readonly<Record<string, readonly string[]>> = {
-  "Everyday commands:": ["dev", "queue", "send", "work", "find", "history", "dlq", "top"],
+  "Everyday commands:": [
+    "dev",
+    "queue",
+    "send",
+    "work",
+    "workers",
+    "find",
+    "history",
+    "dlq",
+    "top",
+  ],
   "Topics and schedules:": ["topic", "publish", "schedule"],
   "Single messages:": ["message", "receive", "ack", "extend", "release"],
   "Queue definitions and data transfer:": ["apply", "export", "move", "outbox"],

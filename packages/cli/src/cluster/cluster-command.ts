@@ -33,7 +33,7 @@ const clusterCommands = new WeakSet<Command>();
 /** The last words of the commands that change nothing. Every other command that calls a cluster names its context. */
 const READING_VERBS: ReadonlySet<string> = new Set([
   ...["list", "show", "status", "nodes", "peek", "explain", "result", "find", "history"],
-  ...["export", "backup", "doctor", "top"],
+  ...["export", "backup", "doctor", "top", "workers"],
 ]);
 
 /** The commands whose arguments decide whether they call the selected cluster. They call `announceTarget` themselves. */

@@ -1,5 +1,5 @@
 /** The result of one check of `kqueuey doctor`: its severity, where it applies, and the recommended fix. */
-import type { ConditionSeverity } from "@kqueuey/contract";
+import type { ConditionSeverity, QueueDiagnosis } from "@kqueuey/contract";
 
 /** `ok`, or the severity of a problem. */
 export type Severity = "ok" | ConditionSeverity;
@@ -16,6 +16,8 @@ export interface Finding {
   readonly topic?: string;
   /** The name of the node condition that the finding reports, or `disk.low`. */
   readonly kind?: string;
+  /** Set if the finding says why the jobs of a queue are not running. */
+  readonly diagnosis?: QueueDiagnosis & { readonly queue: string };
   readonly what: string;
   /** The recommended fix. An `ok` finding that has one is a note, which may need no action. */
   readonly next?: string;

@@ -1,20 +1,21 @@
-/** The checks of `kqueuey doctor` that look for dead letters and stalled backlogs in all queues. */
+/** The checks of `kqueuey doctor` that look for dead letters in all queues, and diagnose jobs that do not run. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterClient } from "@kqueuey/client";
 import {
   BACKLOGS_EXAMINED_MAX,
   type Backlog,
-  describeBacklogLimit,
   diagnoseBacklog,
   errorMessage,
   ownerOfManagedQueue,
   rankBacklogs,
   scanBacklogs,
 } from "@kqueuey/contract";
-import { formatDeadLetters } from "../render/dead-letters.ts";
+import { type Diagnoses, deadLetterCommandOf, diagnoseQueues } from "../cluster/queue-diagnoses.ts";
+import { ignoreUnlessCancelled } from "../cluster/queue-stats.ts";
+import { formatDeadLetters, type QueueRow } from "../render/dead-letters.ts";
 import { formatShortDuration } from "../render/progress.ts";
 import { formatCount } from "../render/table.ts";
-import { type Finding, formatNames } from "./finding.ts";
+import type { Finding } from "./finding.ts";
 
 /** The pause between two pages of statistics, which leaves the leader time for its clients. */
 const PAGE_PAUSE_MS = 200;
@@ -27,13 +28,14 @@ export async function checkQueues(
   const found: Backlog[] = [];
   const examined = new Map<string, string | undefined>();
   const notes: Finding[] = [];
+  const rows = new Map<string, QueueRow>();
   const pages = scanBacklogs(async (request) => {
     const { queues } = await client.listQueueStats({ ...request, signal });
+    for (const row of queues) rows.set(row.name, row);
     return queues.map((stats) => ({ queue: stats.name, ...stats }));
   });
   try {
     for await (const { backlogs, isLast } of pages) {
-      // The cluster status already names the paused queues.
       found.push(...backlogs.filter(({ isPaused }) => !isPaused));
       // Each page is examined at once, so that a scan that runs out of time still has results.
       for (const backlog of mostUrgent(found)) {
@@ -44,6 +46,12 @@ export async function checkQueues(
       }
       if (!isLast) await sleep(PAGE_PAUSE_MS, undefined, { signal });
     }
+    // Jobs that fail quickly leave no old backlog, so the scan can miss their queues.
+    const query = { sort: "failed", descending: true, signal } as const;
+    const failing = await client.listQueueStats(query).catch(ignoreUnlessCancelled);
+    for (const row of failing?.queues ?? []) rows.set(row.name, row);
+    const others = [...rows.values()].filter(({ name }) => examined.get(name) === undefined);
+    notes.push(...notesOf(await diagnoseQueues(client, others, signal)));
   } catch (error) {
     const why = signal.aborted ? "the check timed out" : errorMessage(error);
     const what = `not all queues were checked: ${why}`;
@@ -56,31 +64,12 @@ function mostUrgent(backlogs: readonly Backlog[]): readonly Backlog[] {
   return rankBacklogs(backlogs).slice(0, BACKLOGS_EXAMINED_MAX);
 }
 
-/**
- * Returns the command that lists the queue's dead letters, or undefined if its first message is not one. A queue that
- * the caller may not read counts as an ordinary queue.
- */
-async function deadLetterCommandOf(
-  client: ClusterClient,
-  queue: string,
-  signal: AbortSignal,
-): Promise<string | undefined> {
-  const options = { state: "all", limit: 1, bodyBytes: 0, signal } as const;
-  const page = await client.peekMessages(queue, options).catch(() => signal.throwIfAborted());
-  const first = page?.messages[0];
-  if (first?.deadLetterSource !== undefined) return `kqueuey dlq list ${first.deadLetterSource}`;
-  // On older clusters, a worker dead-letters a message by sending a copy that has this attribute.
-  return first?.attributes["DeadLetterSource"] === undefined ? undefined : "kqueuey dlq list";
-}
-
 function findingsOf(
   backlogs: readonly Backlog[],
   deadLetterCommands: ReadonlyMap<string, string | undefined>,
 ): readonly Finding[] {
   const where = "queues";
   const warnings: Finding[] = [];
-  const unconsumed: string[] = [];
-  const limited: string[] = [];
   let moreBlocked = 0;
   let moreDead = 0;
   for (const backlog of rankBacklogs(backlogs)) {
@@ -94,10 +83,8 @@ function findingsOf(
       const what = `${owner === undefined ? `${queue} holds` : `${owner} has`} ${formatDeadLetters(available)}`;
       const next = `check why they failed, then redrive them: ${command}`;
       warnings.push({ severity: "warning", where, what, next });
-    } else if (diagnoseBacklog(backlog) === "unconsumed") unconsumed.push(queue);
-    else if (diagnoseBacklog(backlog) === "limited") {
-      limited.push(`${queue} (${describeBacklogLimit(backlog)})`);
-    } else if (warnings.length >= BACKLOGS_EXAMINED_MAX) moreBlocked += 1;
+    } else if (diagnoseBacklog(backlog) !== "blocked") continue;
+    else if (warnings.length >= BACKLOGS_EXAMINED_MAX) moreBlocked += 1;
     else {
       const age = formatShortDuration(Number(oldestMs));
       const what = `${queue} may have a blocked message group: ${count} available, the oldest message is ${age} old`;
@@ -113,16 +100,27 @@ function findingsOf(
     const what = `more FIFO queues may have a blocked message group: ${formatCount(moreBlocked)}`;
     warnings.push({ severity: "warning", where, what, next: "kqueuey top --sort oldest" });
   }
-  // Consumers may run only at certain times, and a limit is deliberate, so neither is a warning.
-  return [
-    ...warnings,
-    ...noteOn(unconsumed, "messages wait without consumers in", "check that their workers run"),
-    ...noteOn(limited, "a limit holds messages back in", "kqueuey queue show NAME"),
-  ];
+  return warnings;
 }
 
-function noteOn(queues: readonly string[], text: string, next: string): readonly Finding[] {
-  if (queues.length === 0) return [];
-  const what = `${text} ${formatNames(queues)}`;
-  return [{ severity: "ok", where: "queues", what, next }];
+/** A diagnosis is a note, because the cluster works, and because workers may be stopped or limited on purpose. */
+function notesOf({ diagnoses, unexamined }: Diagnoses): readonly Finding[] {
+  const note = { severity: "ok", where: "queues" } as const;
+  // A blocked group already has a warning.
+  const notes = diagnoses
+    .filter(({ kind }) => kind !== "blocked")
+    .map((diagnosis) => {
+      const { queue, cause, facts, next } = diagnosis;
+      return { ...note, what: `${queue}: ${cause} (${facts})`, next, diagnosis };
+    });
+  if (unexamined === 0) return notes;
+  const what = `queues that may have a problem, but were not examined: ${formatCount(unexamined)}`;
+  return [
+    ...notes,
+    {
+      ...note,
+      what,
+      next: "kqueuey top --search TEXT examines up to 50 queues, given the inspect right and feature level 9",
+    },
+  ];
 }

@@ -83,6 +83,7 @@ export function summarizeJob(job: JobDetails | undefined): string {
   if (job === undefined) return "";
   // Only the most recent attempts are kept, so the last one may have a higher number than their count.
   const failures = Math.max(job.attempts.length, job.attempts.at(-1)?.number ?? 0);
+  const worker = job.attempts.at(-1)?.worker;
   return joinDefined([
     job.priority === "normal" ? undefined : `${job.priority} priority`,
     job.slot === undefined ? undefined : `slot ${job.slot}`,
@@ -90,6 +91,7 @@ export function summarizeJob(job: JobDetails | undefined): string {
       ? undefined
       : `expires in ${formatShortDuration(job.expiresInMs)}`,
     failures === 0 ? undefined : `${failures} failed ${failures === 1 ? "attempt" : "attempts"}`,
+    worker && `the last on ${worker}`,
     job.progress === undefined ? undefined : `progress: ${job.progress}`,
   ]);
 }
@@ -116,10 +118,16 @@ function renderAttempts(attempts: readonly FailedAttempt[]): string {
   const trace =
     stack === undefined ? "" : `\n${stack.split("\n").map(escapeControls).join("\n")}\n`;
   return `\n${renderTable(
-    [{ title: "attempt", align: "right" }, { title: "failed at" }, { title: "error" }],
-    attempts.map(({ number, failedAtMs, error }) => [
+    [
+      { title: "attempt", align: "right" },
+      { title: "failed at" },
+      { title: "worker" },
+      { title: "error" },
+    ],
+    attempts.map(({ number, failedAtMs, error, worker = "unknown" }) => [
       String(number),
       formatTime(failedAtMs),
+      worker,
       error,
     ]),
   )}${trace}`;

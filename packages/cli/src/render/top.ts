@@ -1,16 +1,19 @@
 /** Renders one frame of `kqueuey top`. */
 import type { ClusterStatus, QueueStatsSort } from "@kqueuey/client";
-import { dataGroupsOf, describeGroup, isMoving, showsGroups } from "@kqueuey/contract";
+import { dataGroupsOf, describeGroup, formatNames, isMoving, showsGroups } from "@kqueuey/contract";
+import type { Diagnoses } from "../cluster/queue-diagnoses.ts";
 import { formatDeadLetterCounts, formatDeadLetters, type OwnerPage } from "./dead-letters.ts";
 import { formatShortDuration } from "./progress.ts";
 import { formatRole } from "./role.ts";
 import { formatCount, renderTable } from "./table.ts";
+import { diagnosisLines } from "./workers.ts";
 
 /** The data of one frame. */
 export interface TopView {
   readonly status: ClusterStatus;
   readonly stats: OwnerPage;
   readonly sort: QueueStatsSort;
+  readonly diagnosed?: Diagnoses;
   /** Set if the last refresh failed: the age of the data and the error. */
   readonly stale?: { readonly forMs: number; readonly why: string } | undefined;
 }
@@ -41,7 +44,8 @@ const GROUP_LINES_MAX = 3;
 export function renderTop(view: TopView, size: ScreenSize | undefined): string {
   const { status, stats, sort } = view;
   const groupLines = groupLinesOf(status);
-  const usedLines = OTHER_LINES + status.nodes.length + groupLines.length;
+  const notes = view.diagnosed === undefined ? [] : notesOf(view.diagnosed, size);
+  const usedLines = OTHER_LINES + notes.length + status.nodes.length + groupLines.length;
   const queueRows = size === undefined ? undefined : size.rows - usedLines;
   const queues = stats.queues.slice(
     0,
@@ -49,6 +53,7 @@ export function renderTop(view: TopView, size: ScreenSize | undefined): string {
   );
   const hidden = stats.found - queues.length;
   const lines = [
+    ...notes,
     headOf(status),
     ...totalsOf(stats),
     "",
@@ -70,6 +75,29 @@ export function renderTop(view: TopView, size: ScreenSize | undefined): string {
     const keys = Object.entries(SORT_KEYS).map(([key, name]) => `${key} ${name.replace("_", " ")}`);
     return ["", `by ${sort.replace("_", " ")} · ${keys.join("  ")}  q quit`];
   }
+}
+
+/** Returns the lines of the diagnoses. On a terminal, they are wrapped and take up at most a third of the rows. */
+function notesOf(
+  { diagnoses, unexamined }: Diagnoses,
+  size: ScreenSize | undefined,
+): readonly string[] {
+  const lines: string[] = [];
+  const row = new RegExp(size === undefined ? ".+" : `.{1,${Math.max(1, size.columns)}}`, "gs");
+  for (const [at, diagnosis] of diagnoses.entries()) {
+    const added = diagnosisLines(diagnosis.queue, diagnosis).flatMap(
+      (line) => line.match(row) ?? [],
+    );
+    if (size !== undefined && lines.length + added.length > size.rows / 3) {
+      lines.push(
+        `see kqueuey doctor about ${formatNames(diagnoses.slice(at).map(({ queue }) => queue))}`,
+      );
+      break;
+    }
+    lines.push(...added);
+  }
+  if (unexamined > 0) lines.push(`queues that were not examined: ${formatCount(unexamined)}`);
+  return lines.length === 0 ? lines : [...lines, ""];
 }
 
 function headOf({ clusterId, leader, nodes }: ClusterStatus): string {

@@ -18,9 +18,13 @@ import type {
   QueueSample,
   QueueStats,
   QueueStatsPage,
-  WorkerList,
 } from "../api/inspect-types.ts";
 import type { CallOptions } from "../api/types.ts";
+import type {
+  ClusterWorkerPage,
+  ListClusterWorkersOptions,
+  WorkerList,
+} from "../api/worker-list-types.ts";
 import { requires } from "../compatibility/requirements.ts";
 import {
   CALL_RULES,
@@ -34,6 +38,7 @@ import {
 } from "../validation/arguments.ts";
 import type { Admin } from "./admin.ts";
 import { jobDetailsOf } from "./job-details.ts";
+import { jobHolderOf, listedWorkerOf, queueWorkOf } from "./worker-lists.ts";
 
 /** The native API's names for the states that it names differently. Callers may also pass these names. */
 const API_STATES: ReadonlyMap<string, string> = new Map([
@@ -57,7 +62,17 @@ const QUEUE_STATS: RulesOf<ListQueueStatsOptions> = {
   search: isString,
   queues: (names) =>
     Array.isArray(names) ? undefined : 'an array of queue names, such as ["orders"]',
-  sort: oneOf("name", "available", "in_flight", "delayed", "oldest", "sent", "received", "deleted"),
+  sort: oneOf(
+    "name",
+    "available",
+    "in_flight",
+    "delayed",
+    "oldest",
+    "sent",
+    "received",
+    "deleted",
+    "failed",
+  ),
   descending: oneOf(true, false),
   omitManaged: oneOf(true, false),
   offset: integerInRange({ min: 0, max: 2 ** 32 - 1 }),
@@ -71,6 +86,7 @@ const FIND: RulesOf<FindOptions> = {
   untilMs: integerInRange({ min: 1, max: Number.MAX_SAFE_INTEGER }),
   cursor: isString,
 };
+const WORKERS: RulesOf<ListClusterWorkersOptions> = { ...CALL_RULES, after: isString };
 const HISTORY: RulesOf<QueueHistoryOptions> = { ...CALL_RULES, queue: isString };
 
 /** Implements the client's inspection calls, none of which leases a message. */
@@ -163,6 +179,7 @@ export class Inspector {
       deadLetterQueue: response.deadLetterQueue,
       ...(postponements !== undefined && { postponements }),
       ...(response.job === undefined ? {} : { job: jobDetailsOf(response.job) }),
+      ...(response.heldBy && { heldBy: jobHolderOf(response.heldBy) }),
       ...(response.record && { record: peekedOf(response.record) }),
       ...coverageOf(response.history),
     };
@@ -204,12 +221,18 @@ export class Inspector {
     const request = { queue: checkQueueName(queue) };
     const overrides = { requirement: requires("activity", "listWorkers") };
     const response = await this.#admin.exchange("listWorkers", request, options, overrides);
-    const workers = response.workers.map(({ name, lastSeenAgoMs, isBusy }) => ({
-      name,
-      lastSeenAgoMs: Number(lastSeenAgoMs),
-      isBusy,
-    }));
-    return { workers, hasMore: response.hasMore };
+    const { work, hasMore } = response;
+    const workers = response.workers.map((worker) => listedWorkerOf(worker, work !== undefined));
+    return { workers, hasMore, ...(work && { work: queueWorkOf(work) }) };
+  }
+
+  async listClusterWorkers(given: ListClusterWorkersOptions): Promise<ClusterWorkerPage> {
+    const options = checkOptions("listClusterWorkers", given, WORKERS);
+    const request = { after: options.after ?? "" };
+    const overrides = { requirement: requires("listClusterWorkers") };
+    const response = await this.#admin.exchange("listClusterWorkers", request, options, overrides);
+    const workers = response.workers.map((worker) => listedWorkerOf(worker, true));
+    return { workers, nextAfter: response.nextAfter, isIncomplete: response.isIncomplete };
   }
 
   async queueHistory(given: QueueHistoryOptions): Promise<readonly QueueSample[]> {
@@ -246,6 +269,7 @@ function statsOf(stats: StatsMessage | undefined): QueueStats {
       ? {}
       : { expired: Number(stats.expired), lastExpiredAtMs: Number(stats.lastExpiredAtMs) }),
     ...(failedPerSecond === 0 ? {} : { failedPerSecond }),
+    ...(stats?.recentFailures ? { recentFailures: stats.recentFailures } : {}),
     ...(deadLetters === 0 ? {} : { deadLetters }),
     ...(workers === 0 ? {} : { workers }),
     ...(limitedBy === "" ? {} : { limitedBy }),
@@ -288,6 +312,7 @@ function peekedOf(message: PeekedMessageMessage): PeekedMessage {
     lastFailure,
     ...(message.publishId !== undefined && { publishId: message.publishId }),
     ...(message.job === undefined ? {} : { job: jobDetailsOf(message.job) }),
+    ...(message.heldBy && { heldBy: jobHolderOf(message.heldBy) }),
     ...(finished && {
       finished: {
         outcome: finished.outcome,

@@ -1,6 +1,7 @@
 /** Public types of the read-only inspection calls, which never lease a message or count a receive. */
 import type { Priority } from "./new-message.ts";
 import type { CallOptions } from "./types.ts";
+import type { JobHolder } from "./worker-list-types.ts";
 
 /** Selects the messages that {@link ClusterClient.peekMessages} returns. See {@link PeekOptions.state}. */
 export type PeekState =
@@ -111,6 +112,8 @@ export interface PeekedMessage {
   readonly lastFailure: string | undefined;
   /** The job control state. It is absent if the message has no job options and no recorded attempts. */
   readonly job?: JobDetails;
+  /** The worker that holds a message in flight. */
+  readonly heldBy?: JobHolder;
   /** How a message in the history finished. Such a message has no sender, and up to 512 bytes of attributes. */
   readonly finished?: {
     /** One of `done`, `dead` (dead-lettered), `cancelled` (or replaced), `expired` and `moved` (redriven). */
@@ -147,6 +150,8 @@ export interface Explanation {
   readonly remainingMs: number | undefined;
   /** The id of the message that blocks this message's group. */
   readonly blockedBy: string | undefined;
+  /** The worker that holds a message in flight. */
+  readonly heldBy?: JobHolder;
   /** The newest record of a message that has left the queue, if the queue's history has one. */
   readonly record?: PeekedMessage;
   /** How far back the history reaches. It is present if the message has left a queue that keeps history. */
@@ -175,8 +180,8 @@ export interface ListQueueStatsOptions extends CallOptions {
   readonly queues?: readonly string[];
   /** Leaves out the dead-letter queues that `attempts` has created, and adds `ownerTotal`. Default: `false`. */
   readonly omitManaged?: boolean;
-  /** The sort key. Default: `"name"`. */
-  readonly sort?: QueueStatsSort;
+  /** The sort key, where `"failed"` means `recentFailures`. Default: `"name"`. */
+  readonly sort?: QueueStatsSort | "failed";
   /** Whether to sort in descending order. Default: `false`. */
   readonly descending?: boolean;
   /** The number of queues to skip. Default: 0. */
@@ -212,6 +217,8 @@ export interface QueueStats {
   readonly lastExpiredAtMs?: number;
   /** Deliveries per second that failed or whose lease expired, averaged like the other rates. Absent if it is 0. */
   readonly failedPerSecond?: number;
+  /** The failed deliveries in the last 15 minutes. Absent if it is 0. */
+  readonly recentFailures?: number;
   /** The number of messages in the dead-letter queue, including those of queues that share it. Absent if it is 0. */
   readonly deadLetters?: number;
   /**
@@ -287,19 +294,6 @@ export interface FailedAttempt {
   readonly error: string;
   /** The stack trace. Only a queue with history keeps it, and only for the most recent attempt that had one. */
   readonly stack?: string;
-}
-
-/** The workers of a queue, from {@link ClusterClient.listWorkers}. */
-export interface WorkerList {
-  /** Up to 1,000 workers that have called receive in the last 30 to 60 seconds or hold a message, sorted by name. */
-  readonly workers: readonly {
-    /** `host:pid` for this client, and otherwise the worker's access key and address. */
-    readonly name: string;
-    /** The milliseconds since its last receive. */
-    readonly lastSeenAgoMs: number;
-    /** Whether it holds one of the last 16 messages that it has received. */
-    readonly isBusy: boolean;
-  }[];
-  /** Whether the queue is known to have further workers, such as those that have been busy since before a failover. */
-  readonly hasMore: boolean;
+  /** The worker of the attempt, if it is known. */
+  readonly worker?: string;
 }

@@ -29,6 +29,7 @@ const FIRST_PROTOCOL_VERSIONS = {
   resultBatches: 19,
   slotResults: 19,
   uniqueSlots: 19,
+  listClusterWorkers: 20,
 } as const;
 
 /** The first protocol version whose nodes show that they are alive while a large request arrives. */

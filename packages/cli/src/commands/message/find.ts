@@ -18,6 +18,7 @@ import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { formatShortDuration, Progress } from "../../render/progress.ts";
 import { formatCount, formatMessages, formatTime, renderTable } from "../../render/table.ts";
+import { describeHolder } from "../../render/workers.ts";
 import { bodyPreview, messageToJson } from "./peek.ts";
 
 interface Options extends ClusterOptions, Pick<FindOptions, "by"> {
@@ -39,7 +40,7 @@ export function addFind(parent: Command, context: CliContext): void {
     .command("find")
     .summary("find a message in any queue, including dead letters and history")
     .description(
-      "Searches every queue that you may receive from, and lists the matches in the order in which they were " +
+      "Searches every queue that you may inspect, and lists the matches in the order in which they were " +
         "sent. The id of a publish finds all its copies. The search stops after a few seconds or 100 " +
         "matches, and says what it left out. No message is leased.",
     )
@@ -159,7 +160,8 @@ function renderMatches(matches: readonly FoundMessage[]): string {
       { title: "body" },
     ],
     matches.map((match) => {
-      const { sentAtMs, attempts = 0, id, lastError = "" } = match.message;
+      const { sentAtMs, attempts = 0, id, lastError = "", job } = match.message;
+      const worker = job?.attempts.at(-1)?.worker;
       const error =
         lastError.length > ERROR_LENGTH ? `${lastError.slice(0, ERROR_LENGTH)}…` : lastError;
       return [
@@ -168,7 +170,7 @@ function renderMatches(matches: readonly FoundMessage[]): string {
         describeState(match),
         formatCount(attempts),
         id,
-        ...(hasErrors ? [error] : []),
+        ...(hasErrors ? [worker === undefined ? error : `${error} (on ${worker})`] : []),
         bodyPreview(match.message),
       ];
     }),
@@ -177,12 +179,13 @@ function renderMatches(matches: readonly FoundMessage[]): string {
 
 function describeState({
   state,
-  message: { finished, sentAtMs, remainingMs },
+  message: { finished, sentAtMs, remainingMs, heldBy },
 }: FoundMessage): string {
   if (finished !== undefined) {
     const outcome = finished.outcome === "dead" ? "dead-lettered" : finished.outcome;
     return `${outcome} after ${formatShortDuration(finished.finishedAtMs - sentAtMs)}`;
   }
+  if (heldBy !== undefined) return describeHolder(heldBy);
   const name = state === "in_flight" ? "in flight" : state;
   return remainingMs === undefined ? name : `${name}, ${formatShortDuration(remainingMs)} left`;
 }

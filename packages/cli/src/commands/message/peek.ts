@@ -16,6 +16,7 @@ import { renderFinished } from "../../render/finished-messages.ts";
 import { summarizeJob } from "../../render/jobs.ts";
 import { formatShortDuration } from "../../render/progress.ts";
 import { formatCount, formatMessages, renderTable } from "../../render/table.ts";
+import { describeHolder } from "../../render/workers.ts";
 
 interface Options extends ClusterOptions {
   readonly state: PeekState;
@@ -182,8 +183,9 @@ function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options
   return `${shown}${count} ${place}, none consumed\n\n${table}${more}`;
 }
 
-function stateText({ state, remainingMs }: PeekedMessage, isDead: boolean): string {
+function stateText({ state, remainingMs, heldBy }: PeekedMessage, isDead: boolean): string {
   if (state === "ready") return isDead ? "dead" : "available";
+  if (heldBy !== undefined) return describeHolder(heldBy);
   const name = state === "in_flight" ? "in flight" : state;
   return remainingMs === undefined ? name : `${name}, ${formatShortDuration(remainingMs)} left`;
 }

@@ -1,10 +1,13 @@
-/** The part of `kqueuey queue show` that needs the `receive` right: the workers, and the reach of the history. */
+/** The part of `kqueuey queue show` that needs the `inspect` right: the workers, diagnosis and history's reach. */
 import type { ClusterClient, PeekedPage, QueueDescription, WorkerList } from "@kqueuey/client";
+import { mayNeedDiagnosis, type QueueDiagnosis } from "@kqueuey/contract";
+import { diagnoseRow } from "../../cluster/queue-diagnoses.ts";
 import { ignoreUnlessCancelled } from "../../cluster/queue-stats.ts";
+import type { QueueRow } from "../../render/dead-letters.ts";
 import { describeReach } from "../../render/finished-messages.ts";
 import type { Pair } from "../../render/jobs.ts";
-import { formatShortDuration } from "../../render/progress.ts";
-import { formatCount, renderTable } from "../../render/table.ts";
+import { formatCount } from "../../render/table.ts";
+import { renderWorkerTable } from "../../render/workers.ts";
 
 /** An unavailable partition must not delay the description for long. */
 const TIMEOUT_MS = 3_000;
@@ -15,6 +18,7 @@ export interface Activity {
   /** The estimated number of workers. */
   readonly workers: number | undefined;
   readonly workerList: WorkerList | undefined;
+  readonly diagnosis: QueueDiagnosis | undefined;
   readonly history: PeekedPage["history"];
 }
 
@@ -22,13 +26,14 @@ export interface Activity {
 export async function readActivity(
   client: ClusterClient,
   { name, inFlight, attributes }: QueueDescription,
-  workers: number | undefined,
+  stats: QueueRow | undefined,
   signal: AbortSignal,
 ): Promise<Activity> {
+  const workers = stats && (stats.workers ?? 0);
   const options = { signal, timeoutMs: TIMEOUT_MS };
   const query = { state: "finished", limit: 1, bodyBytes: 0, ...options } as const;
   const [workerList, page] = await Promise.all([
-    workers === 0 && inFlight === 0
+    stats !== undefined && workers === 0 && inFlight === 0 && !mayNeedDiagnosis(stats)
       ? { workers: [], hasMore: false }
       : client.listWorkers(name, options).catch(ignoreUnlessCancelled),
     attributes.historyMs === undefined
@@ -38,7 +43,8 @@ export async function readActivity(
   // The estimate for a partitioned queue can miss workers that use different partitions.
   const count =
     workerList === undefined ? workers : Math.max(workers ?? 0, workerList.workers.length);
-  return { workers: count, workerList, history: page?.history };
+  const diagnosis = stats && (await diagnoseRow(client, stats, workerList, signal));
+  return { workers: count, workerList, diagnosis, history: page?.history };
 }
 
 /** Returns the row with the number of workers. */
@@ -65,17 +71,7 @@ export function withReach(settings: readonly Pair[], { history }: Activity): rea
 export function renderWorkers({ workerList }: Activity): string {
   const workers = workerList?.workers ?? [];
   if (workers.length === 0) return "";
-  const rows = workers
-    .slice(0, WORKER_ROWS_MAX)
-    .map(({ name, isBusy, lastSeenAgoMs }) => [
-      name,
-      isBusy ? "busy" : "idle",
-      `${formatShortDuration(lastSeenAgoMs)} ago`,
-    ]);
-  const table = renderTable(
-    [{ title: "worker" }, { title: "state" }, { title: "last receive" }],
-    rows,
-  );
+  const rows = workers.slice(0, WORKER_ROWS_MAX);
   const rest = workers.length - rows.length;
-  return `\n${table}${rest === 0 ? "" : `--json lists ${formatCount(rest)} more\n`}`;
+  return `\n${renderWorkerTable(rows)}${rest === 0 ? "" : `--json lists ${formatCount(rest)} more\n`}`;
 }

@@ -25,6 +25,7 @@ import { partitionsToJson, renderPartitions } from "../../render/partitions.ts";
 import { formatShortDuration } from "../../render/progress.ts";
 import { formatCount, formatTime, renderPairs, renderTable } from "../../render/table.ts";
 import { describeSubscription, subscriptionToJson } from "../../render/topics.ts";
+import { diagnosisLines } from "../../render/workers.ts";
 import { type Activity, readActivity, renderWorkers, withReach, workerPairs } from "./activity.ts";
 import { attributePairs, descriptionToJson } from "./attributes.ts";
 
@@ -35,7 +36,9 @@ export function addQueueShow(parent: Command, context: CliContext): void {
   const command = parent
     .command("show")
     .summary("show a queue's attributes and depth")
-    .description("Shows a queue's message counts, workers, attributes, tags and partitions.")
+    .description(
+      "Shows a queue's message counts, workers, attributes, tags and partitions. If its jobs are not running, it first says why.",
+    )
     .argument("<queue>", "queue name");
   addClusterOptions(command, [
     "kqueuey queue show orders",
@@ -55,12 +58,7 @@ async function showQueue(
     async (client) => {
       const description = await client.describeQueue(name, { signal });
       const stats = (await readOwnerRows(client, [name], signal)).get(name);
-      const activity = await readActivity(
-        client,
-        description,
-        stats && (stats.workers ?? 0),
-        signal,
-      );
+      const activity = await readActivity(client, description, stats, signal);
       const subscriptions =
         description.topics &&
         (await subscriptionsOf(client, { queue: name, signal }).catch(ignoreUnlessCancelled));
@@ -97,6 +95,7 @@ async function showQueue(
       subscriptions: subscriptions?.map(subscriptionToJson),
     },
     text:
+      (activity.diagnosis ? `${diagnosisLines(name, activity.diagnosis).join("\n")}\n\n` : "") +
       renderDescription(description, deadLetters, { ...expiries, ...activity }, status) +
       renderWorkers(activity) +
       table +

@@ -36,8 +36,9 @@ export function addDoctor(parent: Command, context: CliContext): void {
     .command("doctor")
     .summary("diagnose cluster problems and suggest fixes")
     .description(
-      "Checks the leader and every node: reported conditions, latency, clock, disk, certificates " +
-        "and version. Also looks for dead letters, stalled queues, queues that need " +
+      "Says why a queue's jobs are not running. " +
+        "Checks the leader and every node: reported conditions, latency, clock, disk, certificates " +
+        "and version. Also looks for dead letters, queues that need " +
         "partitions, topics that cannot deliver, and the last backup. " +
         `Exits with ${EXIT_CODE.refused} if there are warnings, and with ` +
         `${EXIT_CODE.unavailable} if there are critical problems.`,
@@ -79,8 +80,10 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
   // After Ctrl-C, the cancelled checks would be reported as unreachable nodes.
   context.signal.throwIfAborted();
   const allMetrics = checks.map(({ metrics = "" }) => metrics).join("\n");
+  const diagnosed = new Set(queueFindings.map(({ diagnosis }) => diagnosis?.queue));
+  const pausedQueues = status.pausedQueues.filter((queue) => !diagnosed.has(queue));
   const findings = [
-    ...checkCluster(status, checks),
+    ...checkCluster({ ...status, pausedQueues }, checks),
     ...checkGroups(status),
     ...checkFailingCalls(allMetrics),
     ...checkMissingQueues(allMetrics),
@@ -171,11 +174,11 @@ function checkBackup({ nodes }: ClusterStatus, checks: readonly NodeCheck[]): re
 
 const LABELS = { ok: "OK  ", warning: "WARN", critical: "FAIL" } as const;
 
-/** Renders the findings, most severe first, followed by a summary line. */
+/** Renders the diagnoses of queues, then the other findings by severity, and then a summary line. */
 function renderFindings(findings: readonly Finding[]): string {
-  const sorted = SEVERITIES.flatMap((severity) =>
-    findings.filter((finding) => finding.severity === severity),
-  );
+  const rankOf = ({ severity, diagnosis }: Finding): number =>
+    diagnosis === undefined ? SEVERITIES.indexOf(severity) : -1;
+  const sorted = [...findings].sort((a, b) => rankOf(a) - rankOf(b));
   const width = Math.max(...sorted.map(({ where }) => where.length));
   const lines = sorted.map(({ severity, where, what, next }) => {
     const label = severity === "ok" && next !== undefined ? "NOTE" : LABELS[severity];
@@ -185,9 +188,12 @@ function renderFindings(findings: readonly Finding[]): string {
       : `${line}${" ".repeat(width + 8)}next: ${escapeControls(next)}\n`;
   });
   const problems = findings.filter(({ severity }) => severity !== "ok").length;
-  const end =
-    problems === 0
-      ? "no problems found"
-      : `${problems} ${problems === 1 ? "problem" : "problems"} found`;
-  return `${lines.join("")}\n${end}\n`;
+  const diagnosed = findings.filter(({ diagnosis }) => diagnosis !== undefined).length;
+  const counts = [
+    problems === 0 ? [] : `${problems} ${problems === 1 ? "problem" : "problems"} found`,
+    diagnosed === 0
+      ? []
+      : `${diagnosed} ${diagnosed === 1 ? "queue needs" : "queues need"} attention`,
+  ];
+  return `${lines.join("")}\n${counts.flat().join("; ") || "no problems found"}\n`;
 }

@@ -10,6 +10,7 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
+import { type Diagnoses, diagnoseQueues } from "../../cluster/queue-diagnoses.ts";
 import { readOwnerPage } from "../../cluster/queue-stats.ts";
 import type { CliContext } from "../../environment.ts";
 import { groupToJson } from "../../render/groups.ts";
@@ -23,6 +24,8 @@ interface Options extends ClusterOptions {
 
 const INTERVAL_MS = 2_000;
 const INTERVAL_MS_MIN = 200;
+/** The live view diagnoses the queues at most this often, because each diagnosis costs a call. */
+const DIAGNOSIS_INTERVAL_MS = 10_000;
 /** How many queues the JSON output has at most. */
 const QUEUES_MAX = 1_000;
 /** The default call timeout of the live view, which is long enough for a failover. */
@@ -87,12 +90,14 @@ interface ViewQuery {
   readonly sort: QueueStatsSort;
   readonly search: string;
   readonly signal: AbortSignal;
+  /** Diagnoses that are recent enough to show again. */
+  readonly diagnosed?: Diagnoses | undefined;
 }
 
 /** JSON output has the rows and totals of the API, which include the managed dead-letter queues. */
 async function fetchView(
   client: ClusterClient,
-  { sort, search, signal }: ViewQuery,
+  { sort, search, signal, diagnosed }: ViewQuery,
   isJson = false,
 ): Promise<TopView> {
   const query = { sort, search, descending: sort !== "name", signal };
@@ -100,12 +105,21 @@ async function fetchView(
     client.clusterStatus({ signal }),
     isJson ? client.listQueueStats({ limit: QUEUES_MAX, ...query }) : readOwnerPage(client, query),
   ]);
-  return { status, stats, sort };
+  if (diagnosed !== undefined) return { status, stats, sort, diagnosed };
+  const { diagnoses, unexamined } = await diagnoseQueues(client, stats.queues, signal);
+  const unlisted = Math.max(0, stats.found - stats.queues.length);
+  return { status, stats, sort, diagnosed: { diagnoses, unexamined: unexamined + unlisted } };
 }
 
-function viewToJson({ status, stats }: TopView): Record<string, unknown> {
+function viewToJson({ status, stats, diagnosed }: TopView): Record<string, unknown> {
   const { groups, leader, ...rest } = status;
-  return { ...rest, leader: leader ?? null, groups: groups?.map(groupToJson), ...stats };
+  return {
+    ...rest,
+    leader: leader ?? null,
+    groups: groups?.map(groupToJson),
+    ...stats,
+    ...diagnosed,
+  };
 }
 
 interface LiveOptions {
@@ -125,6 +139,7 @@ class LiveView {
   #sort: QueueStatsSort;
   #view: TopView | undefined;
   #updatedAtMs: number;
+  #diagnosedAtMs = 0;
   /** Aborted to end the current sleep early, when the user changes the sort order or quits. */
   #wake = new AbortController();
 
@@ -173,9 +188,12 @@ class LiveView {
   async #refresh(): Promise<void> {
     const { search } = this.#options;
     try {
-      const query = { sort: this.#sort, search, signal: this.#end.signal };
+      const isRecent = this.#context.nowMs() - this.#diagnosedAtMs < DIAGNOSIS_INTERVAL_MS;
+      const diagnosed = isRecent ? this.#view?.diagnosed : undefined;
+      const query = { sort: this.#sort, search, diagnosed, signal: this.#end.signal };
       this.#view = await fetchView(this.#client, query);
       this.#updatedAtMs = this.#context.nowMs();
+      if (diagnosed === undefined) this.#diagnosedAtMs = this.#updatedAtMs;
     } catch (error) {
       if (this.#end.signal.aborted) return;
       const known = KQueueyError.from(error);

@@ -1,0 +1,81 @@
+/** Diagnoses queues for `doctor`, `queue show` and `top`, with a bounded number of calls. */
+import type { ClusterClient, WorkerList } from "@kqueuey/client";
+import {
+  BACKLOGS_EXAMINED_MAX,
+  diagnoseQueue,
+  mayNeedDiagnosis,
+  type QueueDiagnosis,
+} from "@kqueuey/contract";
+import type { QueueRow } from "../render/dead-letters.ts";
+import { ignoreUnlessCancelled } from "./queue-stats.ts";
+
+/** The diagnoses of several queues, most urgent first. */
+export interface Diagnoses {
+  readonly diagnoses: readonly (QueueDiagnosis & { readonly queue: string })[];
+  /** The number of queues that may have a problem, but whose workers were not examined. */
+  readonly unexamined: number;
+}
+
+/** An unavailable partition must not delay a command for long. */
+const TIMEOUT_MS = 3_000;
+
+/** Diagnoses the 50 most suspicious queues. Failures and busy workers are less often deliberate than absent workers. */
+export async function diagnoseQueues(
+  client: ClusterClient,
+  rows: readonly QueueRow[],
+  signal: AbortSignal,
+): Promise<Diagnoses> {
+  const urgencyOf = ({
+    deletedPerSecond,
+    inFlight,
+    workers = 0,
+    recentFailures = 0,
+  }: QueueRow): number =>
+    deletedPerSecond > 0 ? 0 : 1 + Math.sign(inFlight + workers + recentFailures);
+  const suspects = rows
+    .filter(mayNeedDiagnosis)
+    .sort((a, b) => urgencyOf(b) - urgencyOf(a) || b.available - a.available);
+  let unexamined = Math.max(0, suspects.length - BACKLOGS_EXAMINED_MAX);
+  const found = await Promise.all(
+    suspects.slice(0, BACKLOGS_EXAMINED_MAX).map(async (row) => {
+      const list = await client
+        .listWorkers(row.name, { signal, timeoutMs: TIMEOUT_MS })
+        .catch(ignoreUnlessCancelled);
+      const diagnosis = await diagnoseRow(client, row, list, signal);
+      if (diagnosis === undefined && list?.work === undefined) unexamined += 1;
+      return diagnosis === undefined ? [] : { queue: row.name, ...diagnosis };
+    }),
+  );
+  return { diagnoses: found.flat(), unexamined };
+}
+
+/** Diagnoses one queue. It is normal for a dead-letter queue to have no worker. */
+export async function diagnoseRow(
+  client: ClusterClient,
+  row: QueueRow,
+  list: WorkerList | undefined,
+  signal: AbortSignal,
+): Promise<QueueDiagnosis | undefined> {
+  const diagnosis = diagnoseQueue(row, list);
+  if (diagnosis?.kind !== "no_worker") return diagnosis;
+  return (await deadLetterCommandOf(client, row.name, signal)) === undefined
+    ? diagnosis
+    : undefined;
+}
+
+/**
+ * Returns the command that lists the queue's dead letters, or undefined if its first message is not one. A queue that
+ * the caller may not read counts as an ordinary queue.
+ */
+export async function deadLetterCommandOf(
+  client: ClusterClient,
+  queue: string,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const options = { state: "all", limit: 1, bodyBytes: 0, signal, timeoutMs: TIMEOUT_MS } as const;
+  const page = await client.peekMessages(queue, options).catch(() => signal.throwIfAborted());
+  const first = page?.messages[0];
+  if (first?.deadLetterSource !== undefined) return `kqueuey dlq list ${first.deadLetterSource}`;
+  // On older clusters, a worker dead-letters a message by sending a copy that has this attribute.
+  return first?.attributes["DeadLetterSource"] === undefined ? undefined : "kqueuey dlq list";
+}

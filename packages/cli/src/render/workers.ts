@@ -1,0 +1,57 @@
+/** Renders workers, the holders of messages, and the diagnoses of queues. */
+import type { JobHolder, ListedWorker } from "@kqueuey/client";
+import { formatNames, type QueueDiagnosis } from "@kqueuey/contract";
+import { formatShortDuration } from "./progress.ts";
+import { escapeControls, formatCount, renderTable } from "./table.ts";
+
+/** How many characters of an error the table shows. */
+const ERROR_LENGTH = 40;
+
+/** The columns of the table of workers. A column that is empty in every row is left out. */
+const COLUMNS: Readonly<Record<string, (worker: ListedWorker) => string | undefined>> = {
+  worker: ({ name }) => name,
+  state: ({ isBusy, aborted = 0 }) =>
+    aborted > 0 ? `busy, ${formatCount(aborted)} aborted` : isBusy ? "busy" : "idle",
+  "last seen": ({ lastSeenAgoMs }) => formatAgo(lastSeenAgoMs),
+  host: ({ host }) => host,
+  started: ({ startedAgoMs }) => formatAgo(startedAgoMs),
+  queues: ({ queues = [] }) => formatNames(queues),
+  running: ({ running, concurrency }) => [running ?? [], concurrency ?? []].flat().join(" of "),
+  "oldest job": ({ oldestJob: job }) =>
+    job && `${formatShortDuration(job.runningMs)} (${job.queue} ${job.messageId})`,
+  "recent failures": ({ recentFailures: count, lastFailure = "" }) => {
+    const error =
+      lastFailure.slice(0, ERROR_LENGTH) + (lastFailure.length > ERROR_LENGTH ? "…" : "");
+    return count && error ? `${count} (${error})` : count?.toString();
+  },
+};
+
+/** Renders one row per worker. */
+export function renderWorkerTable(workers: readonly ListedWorker[]): string {
+  const columns = Object.entries(COLUMNS).filter(([, cellOf]) => workers.some(cellOf));
+  return renderTable(
+    columns.map(([title]) => ({ title })),
+    workers.map((worker) => columns.map(([, cellOf]) => cellOf(worker) || "-")),
+  );
+}
+
+/** Describes the holder of a message: "running for 3h 5m on web-2:41". */
+export function describeHolder({
+  worker = "an unknown worker",
+  runningMs,
+  isWaiting,
+}: JobHolder): string {
+  return `${isWaiting ? "waiting for a handler" : `running for ${formatShortDuration(runningMs)}`} on ${worker}`;
+}
+
+/** Returns the three lines of a diagnosis. */
+export function diagnosisLines(
+  queue: string,
+  { cause, facts, next }: QueueDiagnosis,
+): readonly string[] {
+  return [`${queue}: ${cause}`, `  ${facts}`, `  next: ${next}`].map(escapeControls);
+}
+
+function formatAgo(ms: number | undefined): string | undefined {
+  return ms === undefined ? undefined : `${formatShortDuration(ms)} ago`;
+}

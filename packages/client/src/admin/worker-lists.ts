@@ -1,0 +1,53 @@
+/** Converts the descriptions of workers and their jobs to the public types. */
+import type * as proto from "@kqueuey/contract";
+import type {
+  HostWork,
+  JobHolder,
+  ListedWorker,
+  QueueWork,
+  RunningJob,
+} from "../api/worker-list-types.ts";
+
+/** Converts a worker. Below feature level 9 it has no details, and their zeros must not be mistaken for counts. */
+export function listedWorkerOf(
+  { $typeName, $unknown, ...worker }: proto.QueueWorker,
+  hasDetails: boolean,
+): ListedWorker {
+  const lastSeenAgoMs = Number(worker.lastSeenAgoMs);
+  if (!hasDetails) return { name: worker.name, lastSeenAgoMs, isBusy: worker.isBusy };
+  const oldestJob = worker.oldestJob && runningJobOf(worker.oldestJob);
+  return { ...worker, lastSeenAgoMs, startedAgoMs: numberOf(worker.startedAgoMs), oldestJob };
+}
+
+/** Converts what the leader has seen of a queue's jobs. */
+export function queueWorkOf({ $typeName, $unknown, ...work }: proto.QueueWork): QueueWork {
+  return {
+    ...work,
+    observedMs: Number(work.observedMs),
+    lastFinishedAgoMs: numberOf(work.lastFinishedAgoMs),
+    lastFailedAgoMs: numberOf(work.lastFailedAgoMs),
+    meanRunMs: numberOf(work.meanRunMs),
+    longestRunMs: numberOf(work.longestRunMs),
+    oldestJob: work.oldestJob && runningJobOf(work.oldestJob),
+    total: work.total && hostWorkOf(work.total),
+    hosts: work.hosts.map(hostWorkOf),
+  };
+}
+
+/** Converts the holder of a message. */
+export function jobHolderOf({ worker, runningMs, isWaiting }: proto.JobHolder): JobHolder {
+  return { worker, runningMs: Number(runningMs), isWaiting };
+}
+
+function hostWorkOf({ $typeName, $unknown, ...host }: proto.HostWork): HostWork {
+  const lastCrashedAgoMs = numberOf(host.lastCrashedAgoMs);
+  return { ...host, lastCrashedAgoMs, lastFailedAgoMs: numberOf(host.lastFailedAgoMs) };
+}
+
+function runningJobOf({ queue, messageId, runningMs }: proto.RunningJob): RunningJob {
+  return { queue, messageId, runningMs: Number(runningMs) };
+}
+
+function numberOf(value: bigint | undefined): number | undefined {
+  return value === undefined ? undefined : Number(value);
+}
