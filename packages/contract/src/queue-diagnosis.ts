@@ -142,7 +142,8 @@ function checkAbsence(evidence: Evidence): Verdict {
   const { queue, work, workers = 0 } = evidence;
   // A worker is counted for up to a minute after its last call, which covers a restart.
   if (diagnoseBacklog(evidence) !== "unconsumed" || workers > 0) return undefined;
-  if (work !== undefined && work.observedMs < SETTLE_MS) return undefined;
+  // Under a limit, the workers may hold no job, so a new leader must first give them time to return.
+  if (evidence.limitedBy && (work?.observedMs ?? Infinity) < SETTLE_MS) return undefined;
   const next = `start a worker for ${queue}, or check its queue name, address and access key`;
   return {
     kind: "no_worker",
@@ -152,14 +153,15 @@ function checkAbsence(evidence: Evidence): Verdict {
   };
 }
 
-function checkHosts({ queue, work, live }: Evidence): Verdict {
+function checkHosts(evidence: Evidence): Verdict {
+  const { queue, work, live } = evidence;
   if (work === undefined) return undefined;
   const failing = work.hosts.filter(
-    (each) => isFailing(each) && live.some(({ host }) => host === each.host),
+    (each) => isFailing(each, evidence) && live.some(({ host }) => host === each.host),
   );
   const [worst] = failing;
   if (worst === undefined) return undefined;
-  const others = work.hosts.filter((host) => !isFailing(host));
+  const others = work.hosts.filter((host) => !isFailing(host, evidence));
   const finished = sum(others, "finished");
   // Where over a fifth of all attempts fail, some host has a streak by chance.
   if (sum(others, "failed") * 4 > finished) return undefined;
@@ -187,7 +189,8 @@ function checkFailures(evidence: Evidence): Verdict {
     const facts = `${formatCount(recentFailures)} attempts failed in 15 minutes; nothing finished in the last few seconds`;
     return { kind: "failing", cause: "jobs are failing", facts, next };
   }
-  if (!isFailing(work) || (work.lastFinishedAgoMs ?? Infinity) < SETTLE_MS) return undefined;
+  if (!isFailing(work, evidence) || (work.lastFinishedAgoMs ?? Infinity) < SETTLE_MS)
+    return undefined;
   // Retries may be far apart, so the incident lasts until jobs run for a while without failing.
   if (
     Math.min(Number(work.lastFailedAgoMs ?? 0), Number(work.oldestJob?.runningMs ?? 0)) >= LONG_MS
@@ -227,7 +230,7 @@ function checkStall(evidence: Evidence): Verdict {
 }
 
 function checkLimit(evidence: Evidence): Verdict {
-  if (diagnoseBacklog(evidence) !== "limited") return undefined;
+  if (!evidence.limitedBy || diagnoseBacklog(evidence) === undefined) return undefined;
   return {
     kind: "limited",
     cause: `the queue is held back by ${describeBacklogLimit(evidence)}`,
@@ -265,8 +268,10 @@ function checkGroups(evidence: Evidence): Verdict {
   };
 }
 
-function isFailing(streak: FailureStreak): boolean {
-  return streak.consecutiveFailures >= FAILURES_MIN;
+/** Unless several jobs are due, a streak may be the retries of one job, so it must be twice as long, and recent. */
+function isFailing({ consecutiveFailures }: FailureStreak, evidence: Evidence): boolean {
+  if (evidence.waiting >= FAILING_JOBS_MIN) return consecutiveFailures >= FAILURES_MIN;
+  return Math.min(consecutiveFailures, evidence.recentFailures ?? 0) >= 2 * FAILURES_MIN;
 }
 
 function describeStreak(streak: FailureStreak, hosts: ObservedWork["hosts"]): string {

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:https";
-import { NODE_CONDITIONS, NODE_HEADER } from "@kqueuey/contract";
+import { KQueueyError, NODE_CONDITIONS, NODE_HEADER } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
 import { setUp } from "../../testing/command-line.ts";
 import { startHttpNode } from "../../testing/http-node.ts";
@@ -83,7 +83,7 @@ test("doctor warns about dead letters and a blocked group, and notes a queue wit
   const { code, out } = await t.run("doctor");
   expect(out).toMatch(/^WARN +queues +mail.fifo may have a blocked message group: 1 available/m);
   expect(out).toMatch(/^WARN +queues +orders-dead holds 2 dead letters$/m);
-  expect(out).toMatch(/^NOTE +queues +messages wait without consumers in reports$/m);
+  expect(out).toMatch(/^NOTE +queues +reports: no worker is receiving \(1 waiting/m);
   expect(out).toContain("kqueuey dlq list orders\n");
   expect(code).toBe(5);
 });
@@ -104,7 +104,7 @@ test.each([
   const { code, out } = await t.run("doctor");
   expect([code, out]).toEqual([
     0,
-    expect.stringMatching(/^NOTE +queues +a limit holds messages back in mail.fifo/m),
+    expect.stringMatching(/^NOTE +queues +mail.fifo: the queue is held back by/m),
   ]);
 });
 
@@ -145,6 +145,33 @@ test("doctor still reports on the cluster if the queues cannot be listed", async
   const { code, out } = await t.run("doctor");
   expect(out).toMatch(/^NOTE +queues +not all queues were checked: not allowed$/m);
   expect(code).toBe(0);
+});
+
+test("doctor and top examine at most 50 queues, starting with those that have workers, and count the rest", async () => {
+  const t = setUp();
+  t.spy.stubStatus([{}]);
+  const names = Array.from({ length: 53 }, (_, at) => `q${at}`);
+  const client = await t.client(...names);
+  for (const name of names) await client.queue(name).sendBatch(["a", "b"]);
+  await client.queue("q52").receive({ maxMessages: 1, visibilityTimeoutMs: 600_000 });
+  await (await t.cluster()).advance("2m");
+  const out = expect.stringMatching(/^[^\n]*q52: nothing finishes.*not examined: 3\n/s);
+  for (const command of ["doctor", "top"])
+    expect(await t.run(command)).toMatchObject({ code: 0, out });
+  expect(t.spy.methods.filter((method) => method === "listWorkers")).toHaveLength(100);
+});
+
+test("without the list of workers, doctor reports what the statistics support", async () => {
+  const t = setUp();
+  t.spy.stubStatus([{}]);
+  t.spy.stubs.listWorkers = () => Promise.reject(new KQueueyError("UNSUPPORTED", "too old"));
+  const client = await t.client("idle", "busy");
+  for (const name of ["idle", "busy"]) await client.queue(name).sendBatch(["a", "b"]);
+  await client.queue("busy").receive({ maxMessages: 1, visibilityTimeoutMs: 600_000 });
+  await (await t.cluster()).advance("2m");
+  expect((await t.run("doctor")).out).toMatch(
+    /idle: no worker.*not examined: 1\n.*\n1 queue needs attention\n$/s,
+  );
 });
 
 test("doctor counts a node that is down once", async () => {

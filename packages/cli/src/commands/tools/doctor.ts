@@ -82,18 +82,24 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
   const allMetrics = checks.map(({ metrics = "" }) => metrics).join("\n");
   const diagnosed = new Set(queueFindings.map(({ diagnosis }) => diagnosis?.queue));
   const pausedQueues = status.pausedQueues.filter((queue) => !diagnosed.has(queue));
+  const missingQueues = checkMissingQueues(allMetrics);
   const findings = [
     ...checkCluster({ ...status, pausedQueues }, checks),
     ...checkGroups(status),
     ...checkFailingCalls(allMetrics),
-    ...checkMissingQueues(allMetrics),
+    ...missingQueues,
     ...checkBackup(status, checks),
     ...queueFindings,
     ...checkDeletedTopics(allMetrics, queueFindings, Date.now()),
     ...mergeNodeFindings(checks.flatMap((check) => check.findings)),
   ];
   const worst = worstOf(findings);
-  print(context, options, { json: findingsToJson(findings), text: renderFindings(findings) });
+  const queueNotes = [
+    ...findings.filter(({ diagnosis }) => diagnosis !== undefined),
+    ...missingQueues,
+  ];
+  const text = renderFindings(findings, queueNotes);
+  print(context, options, { json: findingsToJson(findings), text });
   if (worst === "critical") throw new CommandExit(EXIT_CODE.unavailable);
   if (worst === "warning") throw new CommandExit(EXIT_CODE.refused);
 }
@@ -174,10 +180,10 @@ function checkBackup({ nodes }: ClusterStatus, checks: readonly NodeCheck[]): re
 
 const LABELS = { ok: "OK  ", warning: "WARN", critical: "FAIL" } as const;
 
-/** Renders the diagnoses of queues, then the other findings by severity, and then a summary line. */
-function renderFindings(findings: readonly Finding[]): string {
-  const rankOf = ({ severity, diagnosis }: Finding): number =>
-    diagnosis === undefined ? SEVERITIES.indexOf(severity) : -1;
+/** Renders the notes on jobs that do not run, then the other findings by severity, and then a summary line. */
+function renderFindings(findings: readonly Finding[], queueNotes: readonly Finding[]): string {
+  const rankOf = (finding: Finding): number =>
+    queueNotes.includes(finding) ? -1 : SEVERITIES.indexOf(finding.severity);
   const sorted = [...findings].sort((a, b) => rankOf(a) - rankOf(b));
   const width = Math.max(...sorted.map(({ where }) => where.length));
   const lines = sorted.map(({ severity, where, what, next }) => {
@@ -188,7 +194,7 @@ function renderFindings(findings: readonly Finding[]): string {
       : `${line}${" ".repeat(width + 8)}next: ${escapeControls(next)}\n`;
   });
   const problems = findings.filter(({ severity }) => severity !== "ok").length;
-  const diagnosed = findings.filter(({ diagnosis }) => diagnosis !== undefined).length;
+  const diagnosed = queueNotes.length;
   const counts = [
     problems === 0 ? [] : `${problems} ${problems === 1 ? "problem" : "problems"} found`,
     diagnosed === 0

@@ -57,7 +57,12 @@ test("top shows rates per queue and in total, with one decimal for rates below 1
 
 test("the output of top fits the terminal, however many queues there are", async () => {
   const view = await viewOf(...Array.from({ length: 50 }, (_, at) => `q${at}`));
-  const lines = renderTop(view, { rows: 20, columns: 40 }).split("\n");
+  const diagnosis = { kind: "stalled", cause: "c", facts: "f".repeat(60), next: "n" } as const;
+  const diagnoses = view.stats.queues.map(({ name }) => ({ queue: name, ...diagnosis }));
+  const lines = renderTop(
+    { ...view, diagnosed: { diagnoses, unexamined: 1 } },
+    { rows: 20, columns: 40 },
+  ).split("\n");
   expect(lines.length).toBeLessThanOrEqual(20);
   expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(40);
 });

@@ -1,0 +1,317 @@
+/**
+ * Stages each incident, and each healthy situation that resembles one, with real workers in virtual time. `doctor`,
+ * `queue show` and `top` must give the expected diagnosis in every deployment.
+ */
+import type { QueueDiagnosis } from "@kqueuey/contract";
+import type { AppProcess, StackCluster } from "@kqueuey/stack";
+import { expect, test } from "vitest";
+import { runCommand } from "../../../../packages/cli/src/testing/command-line.ts";
+import type { ClusterClient, CreateQueueOptions } from "../../../../packages/client/src/index.ts";
+import { simulate } from "../../../../packages/stack/src/cluster/stack-cluster.ts";
+
+type Handler = (app: AppProcess, id: string) => unknown;
+
+/** The queue of one situation. */
+interface Stage {
+  readonly client: ClusterClient;
+  readonly queue: string;
+  sleep(ms: number): Promise<void>;
+  send(count: number, delayMs?: number): Promise<unknown>;
+  /** Starts a worker process with three slots. */
+  work(host: string, handler: Handler): AppProcess;
+}
+
+interface Situation {
+  /** The number of jobs at the start. */
+  readonly jobs: number;
+  readonly attributes?: CreateQueueOptions["attributes"];
+  readonly stage?: (stage: Stage) => unknown;
+  readonly expected?: readonly [kind: QueueDiagnosis["kind"], facts: RegExp];
+}
+
+/** The commands run this long after the start. */
+const CHECK_AT_MS = 200_000;
+const QUICK_RETRIES = { retry: { initialMs: 10_000, maxMs: 10_000 } };
+
+const hang: Handler = () => new Promise(() => undefined);
+const fail: Handler = () => Promise.reject(new Error("database \u001b[31mdown"));
+const take =
+  (ms: number): Handler =>
+  (app) =>
+    app.sleep(ms);
+
+const SITUATIONS: Readonly<Record<string, Situation>> = {
+  "no-worker": { jobs: 5, expected: ["no_worker", /^5 waiting/] },
+  "nothing-finishes": {
+    jobs: 53,
+    stage: ({ work }) => work("web-2", hang),
+    expected: ["stalled", /^nothing finished for 3m \d+s; 3 running on web-2; 50 waiting$/],
+  },
+  "hung-under-a-limit": {
+    jobs: 20,
+    attributes: { limit: { inFlight: 2 } },
+    stage({ work }) {
+      let calls = 0;
+      work("web-1", (app, id) => (calls++ < 6 ? app.sleep(500) : hang(app, id)));
+    },
+    expected: ["stalled", /appears hung$/],
+  },
+  "cancelled-handlers": {
+    jobs: 20,
+    stage: ({ work, client, queue }) =>
+      work("web-1", async (app, id) => {
+        await client.queue(queue).cancel(id, { running: true });
+        await hang(app, id);
+      }),
+    expected: ["slot_held", /^3 of 3 slots/],
+  },
+  "every-job-fails": {
+    jobs: 10,
+    stage: ({ work }) => [work("web-1", fail), work("web-2", fail)],
+    expected: ["failing", /in a row failed.*database/],
+  },
+  "every-job-is-dead": {
+    jobs: 10,
+    attributes: { attempts: 1 },
+    stage: ({ work }) => work("web-1", fail),
+    expected: ["failing", /^10 attempts in a row failed on web-1/],
+  },
+  "one-host-fails": {
+    jobs: 0,
+    async stage({ work, send, sleep }) {
+      work("web-1", take(1_000));
+      work("web-2", fail);
+      for (let round = 0; round < 19; round++) await Promise.all([send(6), sleep(10_000)]);
+    },
+    expected: ["host_failing", /failed on web-2, /],
+  },
+  "uncaught-exceptions": {
+    jobs: 30,
+    stage: (stage) => restartRepeatedly(stage, (app) => app.crash()),
+    expected: ["crashing", /crashes on web-1/],
+  },
+  "out-of-memory": {
+    jobs: 30,
+    stage: (stage) => restartRepeatedly(stage, (app) => app.kill()),
+    expected: ["crashing", /crashes on web-1/],
+  },
+  paused: {
+    jobs: 5,
+    stage: ({ client, queue }) => client.pauseQueue(queue),
+    expected: ["paused", /^5 waiting$/],
+  },
+  "rate-limit": {
+    jobs: 5,
+    attributes: { limit: { rate: { count: 1, perMs: 3_600_000 } } },
+    stage: ({ work }) => work("web-1", take(10)),
+    expected: ["limited", /^4 waiting/],
+  },
+  "too-few-workers": {
+    jobs: 200,
+    stage: ({ work }) => work("web-1", take(15_000)),
+    expected: ["too_few_workers", /^3 running on web-1; \d+ waiting, which will take about 1\dm/],
+  },
+
+  "first-long-job": { jobs: 1, stage: ({ work }) => work("web-1", take(600_000)) },
+  "usual-long-jobs": { jobs: 7, stage: ({ work }) => work("web-1", take(120_000)) },
+  "short-burst": {
+    jobs: 0,
+    async stage({ work, send, sleep }) {
+      work("web-1", take(3_000));
+      await sleep(CHECK_AT_MS - 20_000);
+      await send(100);
+    },
+  },
+  "one-poison-job": {
+    jobs: 1,
+    attributes: QUICK_RETRIES,
+    stage: ({ work }) => work("web-1", fail),
+  },
+  "poison-among-delayed-jobs": {
+    jobs: 1,
+    stage: ({ work, send }) => Promise.all([work("web-1", fail), send(10, 900_000)]),
+  },
+  "rolling-deploy": {
+    jobs: 12,
+    async stage({ work, sleep }) {
+      const old = [1, 2, 3, 4].map((n) => work(`old-${n}`, take(600_000)));
+      await sleep(2_000);
+      for (const [n, app] of old.entries()) {
+        work(`new-${n}`, take(100_000));
+        app.kill();
+        await sleep(10_000);
+      }
+    },
+  },
+  "ended-incident": {
+    jobs: 10,
+    attributes: QUICK_RETRIES,
+    async stage({ work, sleep }) {
+      let handler = fail;
+      for (const host of ["web-1", "web-2"]) work(host, (app, id) => handler(app, id));
+      await sleep(CHECK_AT_MS - 30_000);
+      handler = take(10);
+    },
+  },
+  "delayed-jobs": { jobs: 0, stage: ({ send }) => send(10, 900_000) },
+  "just-due-jobs": {
+    jobs: 0,
+    stage: ({ work, send }) =>
+      Promise.all([work("web-1", take(20_000)), send(10, CHECK_AT_MS - 5_000)]),
+  },
+  "dead-letters": {
+    jobs: 0,
+    async stage({ client, queue }) {
+      const deadLetter = { queue, maximumReceives: 1 };
+      await client.createQueue("source", { attributes: { deadLetter } });
+      await client.queue("source").send("job");
+      client
+        .queue("source")
+        .work(() => Promise.reject(new Error("bad")), { onError: () => undefined });
+    },
+  },
+};
+
+test.each([
+  { nodes: 1, edges: 0, secured: false, partitions: 1 },
+  { nodes: 3, edges: 1, secured: true, partitions: 2 },
+])("doctor, queue show and top agree on each situation with %o", ({ partitions, ...plan }) =>
+  simulate(plan, async (stack) => {
+    const run = commandLineOf(stack);
+    const json = async (...args: string[]) => JSON.parse(await run(...args, "--json"));
+    const client = stack.spawn("sender").client();
+    const situations = Object.entries(SITUATIONS);
+    for (const [queue, { attributes }] of situations) {
+      const split = attributes?.limit === undefined && queue !== "dead-letters" && { partitions };
+      await client.createQueue(queue, { attributes: { ...attributes, ...split } });
+    }
+    const staged = situations.map(async ([queue, situation], index) => {
+      const stage = stageOf(stack, client, queue, 100 * (index + 1));
+      if (situation.jobs > 0) await stage.send(situation.jobs);
+      await situation.stage?.(stage);
+    });
+    await Promise.all([...staged, stack.sleep(CHECK_AT_MS)]);
+
+    const [doctor, top] = await Promise.all([run("doctor"), run("top")]);
+    for (const [queue, { expected }] of situations) {
+      const { diagnosis } = await json("queue", "show", queue);
+      expect
+        .soft(diagnosis && [diagnosis.kind, diagnosis.facts], queue)
+        .toEqual(expected && [expected[0], expect.stringMatching(expected[1])]);
+      for (const out of [doctor, top, await run("queue", "show", queue)]) {
+        const shown = new RegExp(`(?:^| )${queue}: (.*?)(?: \\(|\\n).*\\n +next: (.*)`, "m").exec(
+          out,
+        );
+        expect.soft(shown?.slice(1), queue).toEqual(diagnosis && [diagnosis.cause, diagnosis.next]);
+        expect(out).not.toContain("\u001b");
+      }
+    }
+    const incidents = situations.filter(([, { expected }]) => expected !== undefined);
+    expect
+      .soft(doctor)
+      .toMatch(new RegExp(`^NOTE.*; ${incidents.length} queues need attention\n$`, "s"));
+
+    if (plan.nodes === 1) return;
+    // New leaders know less, so they may say nothing, but they must not blame the workers of a healthy queue.
+    for (const id of stack.sim.ids) stack.sim.crashAtEffect(id, 1, "power");
+    await stack.sleep(1_000);
+    await stack.heal();
+    for (const waitMs of [0, 15_000]) {
+      await stack.sleep(waitMs);
+      for (const { queue, kind } of (await json("top")).diagnoses)
+        expect.soft(kind, `${queue} after a failover`).toBe(SITUATIONS[queue]?.expected?.[0]);
+    }
+  }),
+);
+
+test("the commands name the worker that holds a job, and the worker of a failed attempt", () =>
+  simulate({}, async (stack) => {
+    const run = commandLineOf(stack);
+    const client = stack.spawn("sender").client();
+    const start = async (queue: string, host: string, handler: Handler): Promise<string> => {
+      await client.createQueue(queue, { attributes: { attempts: 1 } });
+      stageOf(stack, client, queue, 7).work(host, handler);
+      return (await client.queue(queue).send("job")).messageId;
+    };
+    expect(await run("workers")).toBe("no workers\n");
+    const [held, dead] = [await start("held", "web-1", hang), await start("bad", "web-2", fail)];
+    await stack.sleep(30_000);
+    for (const line of [
+      `message explain held ${held}`,
+      "message peek held --state all",
+      `find ${held}`,
+    ])
+      expect.soft(await run(...line.split(" "))).toMatch(/running for 3\d ?s on web-1:7/);
+    for (const line of [
+      `message explain bad ${dead}`,
+      "message peek bad --state dead",
+      `find ${dead}`,
+      `dlq show bad ${dead}`,
+    ])
+      expect.soft(await run(...line.split(" "))).toContain("web-2:7");
+    expect((await run("workers")).split("\n").slice(1, 3)).toEqual([
+      expect.stringMatching(
+        `^web-1:7 +busy .* web-1 +3\\ds ago +held +1 of 3 +3\\ds .held ${held}`,
+      ),
+      expect.stringMatching(/^web-2:7 +idle .* bad +0 of 3 +- +1 \(.*database/),
+    ]);
+    expect(JSON.parse(await run("workers", "held", "--json"))).toMatchObject({
+      workers: [{ name: "web-1:7", oldestJob: { messageId: held } }],
+      isIncomplete: false,
+    });
+  }));
+
+async function restartRepeatedly(
+  { work, sleep }: Stage,
+  end: (app: AppProcess) => unknown,
+): Promise<void> {
+  for (let round = 0; round < 9; round++) {
+    const app = work("web-1", hang);
+    await sleep(2_000);
+    await end(app);
+    await sleep(18_000);
+  }
+}
+
+function stageOf(
+  stack: StackCluster,
+  client: ClusterClient,
+  queue: string,
+  firstPid: number,
+): Stage {
+  let pid = firstPid;
+  return {
+    client,
+    queue,
+    sleep: (ms) => stack.sleep(ms),
+    send: (length, delayMs = 0) =>
+      client.queue(queue).sendBatch(Array.from({ length }, () => ({ data: "job", delayMs }))),
+    work(host, handler) {
+      const app = stack.spawn(`${host}:${pid++}`, { hasRenewalThread: true });
+      const options = { concurrency: 3, onError: () => undefined };
+      app
+        .client()
+        .queue(queue)
+        .work(async ({ id }) => void (await handler(app, id)), options);
+      return app;
+    },
+  };
+}
+
+/** Returns a function that runs a command. The nodes' addresses are hidden, so that `doctor` opens no real socket. */
+function commandLineOf(stack: StackCluster): (...args: string[]) => Promise<string> {
+  const operator = stack.spawn("operator");
+  const connect = (): ClusterClient => {
+    const client = operator.client();
+    const readStatus = client.clusterStatus.bind(client);
+    client.clusterStatus = async () => {
+      const status = await readStatus();
+      return { ...status, nodes: status.nodes.map((node) => ({ ...node, clientUrl: "" })) };
+    };
+    return client;
+  };
+  return async (...args) => {
+    const { out, err } = await runCommand(args, { connect });
+    return out || err;
+  };
+}
