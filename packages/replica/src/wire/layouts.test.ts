@@ -100,6 +100,11 @@ const REQUESTS: Pinned<EngineRequest> = [
   ],
   ["07 1a 010000000000", { kind: "inspect", query: { kind: "workers", queueId: queueId(1) } }],
   ["07 1b", { kind: "inspect", query: { kind: "ownerHistory" } }],
+  ["07 46 010000000000", { kind: "inspect", query: { kind: "work", queueId: queueId(1) } }],
+  [
+    "07 47 010000000000 0161",
+    { kind: "inspect", query: { kind: "groupWorkers", afterQueue: 1, afterName: "a" } },
+  ],
   [
     "07 3c 010000000000 020000000000 0300",
     { kind: "inspect", query: { kind: "export", queueId: queueId(1), after: 2, limit: 3 } },

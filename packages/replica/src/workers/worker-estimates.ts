@@ -52,6 +52,11 @@ interface Peaks {
 
 const NO_PEAKS: Readonly<Peaks> = { unnamed: 0, watching: 0 };
 
+/** Returns the host of a worker that has not reported one. Names default to `host:pid`, and else to `key@address`. */
+export function hostInName(name: string, isName: boolean): string {
+  return name.replace(isName ? /:\d+$/ : /^.*@/, "") || name;
+}
+
 /** The estimates of one period of leadership. */
 export class WorkerEstimates {
   readonly #findBusy: () => ReadonlySet<Worker | undefined>;
@@ -118,8 +123,7 @@ export class WorkerEstimates {
     let worker = roster.workers.get(name);
     if (worker !== undefined) worker.seenAtMs = Math.max(worker.seenAtMs, seenAtMs);
     else if (!this.isFull || roster.workers.size === 0) {
-      // The default name is `host:pid`, and a worker without a name is `key@address`.
-      const host = name.replace(isName ? /:\d+$/ : /^.*@/, "") || name;
+      const host = hostInName(name, isName);
       worker = { name, isName, outcomes: new OutcomeTally(), host, seenAtMs, process: undefined };
       roster.workers.set(name, worker);
       roster.named += Number(isName);

@@ -19,9 +19,9 @@ import { type Worker, WorkerEstimates, type WorkerProcess } from "./worker-estim
 /** A Raft group remembers the workers of one to two times this many failed attempts. */
 export const ATTEMPTS_MAX = 10_000;
 /** The hosts of all queues together. */
-const HOSTS_MAX = 10_000;
+export const HOSTS_MAX = 10_000;
 /** The crashes of all queues together. */
-const CRASHES_MAX = 1_000;
+export const CRASHES_MAX = 1_000;
 /** A longer uptime would not fit the wire format. */
 const UPTIME_MS_MAX = 2 ** 46;
 

@@ -29,7 +29,7 @@ const LATER_WITH_PARTITIONS = /^(modifiedAtMs|LastModifiedTimestamp|sinceMs)$/;
 const ESTIMATES = /^((sent|received|deleted|failed|published|delivered)PerSecond|workers)$/;
 /** Timestamps and durations, in milliseconds. */
 const SQS_TIMES = /^kqueuey\.tick$|(Sent|Receive|Started)Timestamp$/;
-const TIMES = /AtMs$|^(since|remaining|expiresIn|nextRuns|lastRun|oldestAge|wait|run)Ms$/;
+const TIMES = /AtMs$|^(since|remaining|expiresIn|nextRuns|lastRun|oldestAge|wait|run|running)Ms$/;
 /** The fields that depend on the stored age of a message. */
 const AGES = /^(oldestMs|lastExpiredAtMs)$/;
 /** The times in a history, which depend on that age only if the message may have ended with its retention period. */
@@ -51,6 +51,7 @@ export function toleranceOf({ layout, delayMs, mayHaveRetried }: RunConditions):
     if (ESTIMATES.test(field)) return isEstimate(field, actual);
     if (mayHaveRetried && omitsDuplicates(field, expected, actual)) return true;
     if (layout.hasFailures && forgetsFate(field, expected, actual)) return true;
+    if (forgetsWorker(field, expected, actual, owner)) return true;
     if (typeof expected !== typeof actual) return false;
     const excess = Number(actual) - Number(expected);
     if (layout.hasPartitions && LATER_WITH_PARTITIONS.test(field) && excess > 0) return true;
@@ -102,6 +103,13 @@ function forgetsFate(field: string, expected: unknown, actual: unknown): boolean
     String(expected).startsWith("gone: ") &&
     String(actual).startsWith(UNKNOWN_FATE)
   );
+}
+
+/** Leaders change in every cluster, and a new one does not know who holds a job or where an attempt has failed. */
+function forgetsWorker(field: string, expected: unknown, actual: unknown, owner: Fields): boolean {
+  if (field === "worker") return actual === undefined && !("outcome" in owner);
+  if (field !== "text") return false;
+  return actual === String(expected).replace(/(?<=running for #on )[^,;]+/, "an unknown worker");
 }
 
 function dependsOnAge(field: string, owner: Fields): boolean {

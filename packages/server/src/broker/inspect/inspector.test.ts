@@ -61,7 +61,9 @@ test("explain follows a message from ready through in flight to the dead-letter 
   expect(await explain(cluster, "q", late)).toBe("delayed for 1 min 10 s more");
   expect((await broker.receive(call, "q", { maxMessages: 1 })).count).toBe(1);
   cluster.advance(6_000);
-  expect(await explain(cluster, "q", one)).toBe("leased to a worker for 14 s more, on attempt 1");
+  expect(await explain(cluster, "q", one)).toBe(
+    `running for 6 s on ${call.principal}, on attempt 1`,
+  );
   expect(await explain(cluster, "q", two)).toBe(
     "available: the next receive gets it; no worker has called receive for 6 s",
   );
@@ -97,7 +99,7 @@ test("explain names the in-flight message that blocks a FIFO group", async () =>
   const why = await broker.explainMessage(call, "f.fifo", third ?? "");
   expect(why).toMatchObject({ reason: "blocked", blockedBy: first });
   expect(why.text).toBe(
-    `group 7 waits for message ${first}, which is leased to a worker for 14 s more`,
+    `group 7 waits for message ${first}, which is running for 6 s on ${call.principal}`,
   );
 });
 

@@ -98,7 +98,7 @@ describe.each([1, 3])("a queue with %d partitions", (partitions) => {
     expect((await workers()).workers).toMatchObject([busy]);
     expect((await statsOf(bench, "q")).workers).toBe(1);
     bench.cluster.advance(40_000);
-    expect(await workers()).toEqual({ workers: [], hasMore: false });
+    expect(await workers()).toMatchObject({ workers: [], hasMore: false });
   });
 
   test("recent failures outlast the rate, and the totals by owner have dead letters apart", async () => {
@@ -199,7 +199,7 @@ test("a new leader keeps the recent failures, and says that it does not know a b
   await bench.receiveOne("q", 3_600_000);
   bench.failOver("q");
   const workers = await bench.run((broker) => broker.listWorkers(context(), "q"));
-  expect(workers).toEqual({ workers: [], hasMore: true });
+  expect(workers).toMatchObject({ workers: [], hasMore: true, work: { running: 1 } });
   expect(await statsOf(bench, "q")).toMatchObject({ recentFailures: 1, recentDeliveries: 2 });
   // The failure must be in a sample before the jump, because a late sample is spread over the time that it has missed.
   bench.cluster.advance(31_000);

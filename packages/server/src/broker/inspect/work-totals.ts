@@ -1,6 +1,7 @@
 /** Combines what the leaders of several partitions or queues have seen of the same workers. */
 import { must } from "@kqueuey/base";
 import {
+  hostInName,
   LISTED_HOSTS_MAX,
   type Outcomes,
   type PartitionWork,
@@ -65,8 +66,11 @@ export function mergeWork(
 ): QueueWork {
   const parts = partitions.map(({ work }) => work);
   const runs = parts.reduce((all, part) => all + part.runs, 0);
-  const crashes = parts.map((part) => part.crashes).reduce(addCrashes);
-  const outcomes = parts.flatMap((part) => part.hosts);
+  const crashes = withReportedHosts(workers, parts.map((part) => part.crashes).reduce(addCrashes));
+  const outcomes = withReportedHosts(
+    workers,
+    parts.flatMap((part) => part.hosts),
+  );
   const hosts = [...new Set([...outcomes, ...crashes].map(({ host }) => host))].map((host) => {
     const isOwn = (each: { readonly host: string }): boolean => each.host === host;
     return hostWork(host, outcomes.filter(isOwn), crashes.filter(isOwn));
@@ -86,6 +90,16 @@ export function mergeWork(
     total: hostWork("", totals, crashes),
     hosts: hosts.slice(0, LISTED_HOSTS_MAX),
   };
+}
+
+/** A report may reach only one partition, and the others then derive the host from the worker's name. */
+function withReportedHosts<T extends { readonly host: string }>(
+  workers: readonly Row[],
+  items: readonly T[],
+): T[] {
+  const hosts = new Map(workers.map(({ name, host }) => [hostInName(name, true), host]));
+  for (const { host } of workers) hosts.delete(host);
+  return items.map((item) => ({ ...item, host: hosts.get(item.host) ?? item.host }));
 }
 
 function addCrashes(

@@ -6,7 +6,8 @@ import type { Caller } from "../caller.ts";
 import { callText, type Step, step } from "../step.ts";
 import type { Generator } from "./choices.ts";
 
-const CONTEXT = { principal: "anonymous", signal: new CallAborter() };
+/** The context of a call that goes directly to a broker. */
+export const CONTEXT = { principal: "anonymous", signal: new CallAborter() };
 
 /** Searches for a recent message by its id or by its body. */
 export const FIND_MESSAGES: Generator = {

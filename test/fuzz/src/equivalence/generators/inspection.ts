@@ -10,7 +10,7 @@ import { FIND_MESSAGES } from "./find.ts";
 import { readHistory } from "./history.ts";
 import { LIST_MESSAGE_GROUPS } from "./message-groups.ts";
 import { isNotEmpty } from "./messages.ts";
-import { LIST_WORKERS } from "./workers.ts";
+import { LIST_CLUSTER_WORKERS, LIST_WORKERS } from "./workers.ts";
 
 /** A replica has its first sample of statistics within this time after it has started. */
 const FIRST_SAMPLE_MS_MAX = 4 * ROUND_MS;
@@ -48,7 +48,7 @@ export const INSPECTION_GENERATORS = {
   listMessageGroups: LIST_MESSAGE_GROUPS,
   findMessages: FIND_MESSAGES,
   listWorkers: LIST_WORKERS,
-  listClusterWorkers: LIST_WORKERS,
+  listClusterWorkers: LIST_CLUSTER_WORKERS,
   explainMessage: {
     weight: 4,
     generate: (choices) => choices.sent().map(explain),

@@ -1,6 +1,6 @@
 /**
- * Generates the step that lists the workers of a queue. Each leader forgets idle workers at its own times, so the lists
- * of two layouts may differ. The step therefore receives first, and asserts that the list shows that receive.
+ * Generates the steps that list workers. Each leader forgets idle workers at its own times, so the lists
+ * of two layouts may differ. Each step therefore receives first, and asserts that the list shows that receive.
  */
 import { ok, strictEqual } from "node:assert";
 import type { Caller } from "../caller.ts";
@@ -8,6 +8,7 @@ import { CLIENT_NAME } from "../deployment.ts";
 import { callText, step } from "../step.ts";
 import { DRIFT_MS_MAX } from "../timing.ts";
 import type { Generator } from "./choices.ts";
+import { CONTEXT } from "./find.ts";
 import { drain, isNotEmpty } from "./messages.ts";
 
 /** No node fails during the step, so only a few transfers of leadership can interrupt it. */
@@ -18,13 +19,33 @@ export const LIST_WORKERS: Generator = {
   weight: 1,
   generate(choices) {
     const queue = choices.queue().name;
-    const run = (caller: Caller) => receiveAndList(caller, queue);
+    const run = (caller: Caller) =>
+      receiveAndList(caller, queue, async () => (await caller.client.listWorkers(queue)).workers);
     return [step(callText("receiveAllAndListWorkers", queue), run, isNotEmpty)];
   },
 };
 
+/** The list of all workers shows the same, and names the queue. */
+export const LIST_CLUSTER_WORKERS: Generator = {
+  weight: 1,
+  generate(choices) {
+    const queue = choices.queue().name;
+    const run = (caller: Caller) =>
+      receiveAndList(caller, queue, async () => {
+        const list = caller.deployment.operation(caller.node, "listClusterWorkers");
+        const { workers } = await list(CONTEXT, { after: "" });
+        return workers.filter(({ queues }) => queues?.includes(queue));
+      });
+    return [step(callText("receiveAllAndListClusterWorkers", queue), run, isNotEmpty)];
+  },
+};
+
 /** Returns the messages that it received. */
-async function receiveAndList(caller: Caller, queue: string): Promise<readonly unknown[]> {
+async function receiveAndList(
+  caller: Caller,
+  queue: string,
+  list: () => Promise<readonly { name: string; lastSeenAgoMs: number; isBusy: boolean }[]>,
+): Promise<readonly unknown[]> {
   const { deployment } = caller;
   const received: unknown[] = [];
   await deployment.avoidFailures();
@@ -32,7 +53,7 @@ async function receiveAndList(caller: Caller, queue: string): Promise<readonly u
     const before = deployment.describeLeaders();
     const messages = await drain(caller, queue);
     received.push(...messages);
-    const { workers } = await caller.client.listWorkers(queue);
+    const workers = await list();
     const byName = new Map(workers.map((worker) => [worker.name, worker]));
     strictEqual(byName.size, workers.length, "no worker is listed twice");
     // A new leader does not know the workers of its predecessor.

@@ -1,0 +1,87 @@
+/** Tests the roster's counts of batches, its pages and the bounds on its memory. */
+import { encodeTombstone, fencingToken, NO_REQUEST_ID, queueId, sequence } from "@kqueuey/queue";
+import { expect, test } from "vitest";
+import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
+import { GrantTable, LEASES_MAX } from "./grant-table.ts";
+import { WorkQueries } from "./work-queries.ts";
+import { ATTEMPTS_MAX, CRASHES_MAX, HOSTS_MAX, WorkerRoster } from "./worker-roster.ts";
+
+const QUEUE = queueId(1);
+
+function startLeader() {
+  const log = new ManualLog();
+  const clock = { aheadMs: 0 };
+  const deps = { machine: () => log.machine, clusterNow: () => log.machine.now + clock.aheadMs };
+  const roster = new WorkerRoster(deps);
+  log.write(creationOf(QUEUE, "orders"));
+  roster.start();
+  const see = (text: string, queue = QUEUE) =>
+    roster.onReport(queue, { text, isName: true }, undefined);
+  const grant = (name: string, count: number): void => {
+    log.write(sendOf(QUEUE, new Array<string>(count).fill("m")));
+    see(name);
+    roster.onGrant(name, log.receive(QUEUE, count));
+  };
+  return { log, clock, roster, see, grant, queries: new WorkQueries(roster, deps) };
+}
+
+test("one range of acknowledgements is divided between the workers of its grants", () => {
+  const { log, grant, queries } = startLeader();
+  grant("a:1", 3);
+  grant("b:1", 5);
+  const leases = [1, 2, 3, 4, 5, 6, 7].map((at) => ({
+    sequence: sequence(at),
+    token: fencingToken(at),
+  }));
+  log.write(encoded(encodeTombstone, { requestId: NO_REQUEST_ID, queueId: QUEUE, leases }));
+  expect(queries.execute({ kind: "work", queueId: QUEUE })).toMatchObject({
+    list: { workers: [{ isBusy: false }, { running: 1 }] },
+    work: { runs: 7, hosts: [{ finished: 3 }, { finished: 4 }] },
+  });
+});
+
+test("grants beyond the limit are unknown, and ended leases free their memory", () => {
+  const usage = { leases: 0 };
+  let isLeased = true;
+  const table = new GrantTable(usage, () => isLeased);
+  const sequences = new Array<number>(1_000).fill(1);
+  for (let firstToken = 0; firstToken <= LEASES_MAX; firstToken += 1_000)
+    table.add(undefined, { firstToken, atMs: 0, leaseMs: 0, sequences });
+  expect(table.find(0)).toBeDefined();
+  expect(table.find(LEASES_MAX)).toBeUndefined();
+  isLeased = false;
+  expect([table.sweep(), usage.leases]).toEqual([[], 0]);
+});
+
+test("failed attempts, hosts and crashes are bounded, and old hosts and crashes are forgotten", () => {
+  const { log, clock, roster, grant, see } = startLeader();
+  grant("ada", 1);
+  for (let at = 0; at <= 2 * ATTEMPTS_MAX; at++) {
+    clock.aheadMs += 1;
+    const report = { host: `${at}`, uptimeMs: 0, concurrency: 1, running: 1, aborted: 0 };
+    roster.onReport(QUEUE, { text: "ada", isName: true }, report, [
+      { sequence: 1, token: 1, runningMs: 0 },
+    ]);
+    roster.onFailed(QUEUE, { sequence: 1, token: 1, failure: "", failedAtMs: at });
+    if (at <= CRASHES_MAX) roster.onAbandoned(QUEUE, 1, false);
+  }
+  const id = log.machine.leases.messageId(QUEUE, 1);
+  expect([0, ATTEMPTS_MAX].map((at) => roster.workerOfAttempt(QUEUE, id, at))).toEqual(["", "ada"]);
+  const sizes = () => [roster.recordsOf(QUEUE).hosts.size, roster.crashesOf(QUEUE).length];
+  expect(sizes()).toEqual([HOSTS_MAX, CRASHES_MAX]);
+  clock.aheadMs = 600_000;
+  see("ada");
+  expect(sizes()).toEqual([0, 0]);
+});
+
+test("a group's workers are paged by queue", () => {
+  const { log, see, queries } = startLeader();
+  log.write(creationOf(queueId(2), "mail"));
+  see("ada", queueId(2));
+  for (let name = 0; name < 1_500; name++) see(`${name}`);
+  const page = (afterQueue: number) =>
+    queries.execute({ kind: "groupWorkers", afterQueue, afterName: "" });
+  expect(page(0)).toMatchObject({ lists: [{ queue: "orders" }], nextAfterQueue: 1 });
+  expect(page(0)).toHaveProperty("lists.0.workers.length", 1_001);
+  expect(page(1)).toMatchObject({ lists: [{ queue: "mail" }], nextAfterQueue: 0 });
+});
