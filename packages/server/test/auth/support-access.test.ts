@@ -1,5 +1,6 @@
 /** Tests what a key for support staff can read, when its access ends, and what the audit log records. */
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { changesOf } from "../../src/auth/audit/audited-changes.ts";
 import { context } from "../partition-bench.ts";
 import { AccessFixture } from "./access-checks.ts";
 import { type ApiCall, connect, sns, sqsJson, stream } from "./api-calls.ts";
@@ -92,8 +93,6 @@ test.each([
   expect(await recordsOf(id, cancel)).toMatchObject(expected);
 });
 
-const LONG_TAGS = { a: "x".repeat(5_000), b: "x".repeat(4_000), c: "x".repeat(4_000), d: "x" };
-
 test.each([
   [
     "native attributes",
@@ -138,11 +137,17 @@ test.each([
     }),
     { raw: true },
   ],
-  [
-    "oversized tags",
-    connect("updateTopic", { topic: queue, tags: LONG_TAGS }),
-    { "tags.a": `${LONG_TAGS.b}…`, "tags.b": LONG_TAGS.b, "tags.d": "x", omitted: 1 },
-  ],
 ])("the audit record of %s has the new values", async (_what, call, expected) => {
   expect((await recordsOf("owner", call)).map(({ changes }) => changes)).toEqual([expected]);
+});
+
+test("the audit record of a change shortens long values and counts those that do not fit", () => {
+  const longest = "x".repeat(4_000);
+  const input = { extra: { a: `${longest}x`, b: longest, c: longest }, tags: { d: undefined } };
+  expect(changesOf("setTopicAttributes", input)).toEqual({
+    a: `${longest}…`,
+    b: longest,
+    "tags.d": null,
+    omitted: 1,
+  });
 });

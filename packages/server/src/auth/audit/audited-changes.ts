@@ -14,6 +14,8 @@ type Input<Name extends keyof Broker> = Parameters<Broker[Name]>[2];
 const CHANGES_BYTES_MAX = 8_192;
 /** A longer value is recorded as the beginning of its text. */
 const VALUE_LENGTH_MAX = 4_000;
+/** The internal attributes in which SQS and SNS store how a caller has spelled an ARN. */
+const STORED_ARN = /^kqueuey\.\w+Arn$/;
 
 const SELECTORS: { readonly [Name in keyof Broker]?: (input: Input<Name>) => AuditedChanges } = {
   createQueue: queueChanges,
@@ -28,9 +30,9 @@ const SELECTORS: { readonly [Name in keyof Broker]?: (input: Input<Name>) => Aud
   // The definition also has a message, of which nothing may be recorded.
   putSchedule: ({ definition: { timing, timeZone, missed, overlap } }) => ({
     ...timing,
-    timeZone,
-    missed,
-    overlap,
+    timeZone: timeZone || undefined,
+    missed: missed || undefined,
+    overlap: overlap || undefined,
   }),
   pauseSchedule: ({ isPaused }) => ({ paused: isPaused }),
   createTopic: topicChanges,
@@ -43,7 +45,9 @@ const SELECTORS: { readonly [Name in keyof Broker]?: (input: Input<Name>) => Aud
 /** Returns what a call sets, if anything. `input` is its argument after the name of the queue or topic. */
 export function changesOf(operation: keyof Broker, input: unknown): AuditedChanges | undefined {
   const select = SELECTORS[operation] as ((input: unknown) => AuditedChanges) | undefined;
-  const given = Object.entries(select?.(input) ?? {}).filter(([, value]) => value !== undefined);
+  const given = Object.entries(select?.(input) ?? {}).filter(
+    ([name, value]) => value !== undefined && !STORED_ARN.test(name),
+  );
   const kept: [string, unknown][] = [];
   let freeBytes = CHANGES_BYTES_MAX;
   for (const [name, value] of given) {
