@@ -8,9 +8,11 @@ import type { QueueAttributeChanges, ReceivedMessage, ReceiveOptions } from "../
 const REPORT = { host: "web-2", uptimeMs: 60_000, concurrency: 1, running: 1, aborted: 0 };
 
 class WorkerBench extends JobBench {
+  #batches = 0;
+
   /** Sends and receives `count` messages, and returns the deliveries. */
   async hold(count: number, options: Partial<ReceiveOptions>, queue = "q") {
-    await this.sendEach(queue, numbered("m", count));
+    await this.sendEach(queue, numbered(`m${this.#batches++}-`, count));
     const held: ReceivedMessage[] = [];
     while (held.length < count)
       held.push(
