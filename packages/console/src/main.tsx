@@ -18,6 +18,7 @@ import { Queues } from "./pages/queues/queues.tsx";
 import { AllSchedules } from "./pages/schedules/all-schedules.tsx";
 import { Topic } from "./pages/topics/topic.tsx";
 import { Topics } from "./pages/topics/topics.tsx";
+import { AllWorkers } from "./pages/workers/all-workers.tsx";
 import { currentPath, parseRoute, type Route } from "./routes.ts";
 import { Shell } from "./shell/shell.tsx";
 import { SignIn } from "./shell/sign-in.tsx";
@@ -56,6 +57,8 @@ function pageOf(route: Route): ReactNode {
       return <Message key={`${route.queue} ${route.id}`} {...route} />;
     case "find":
       return <Find search={route.search} />;
+    case "workers":
+      return <AllWorkers />;
     case "topics":
       return <Topics />;
     case "topic":

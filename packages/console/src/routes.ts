@@ -24,6 +24,7 @@ export type Route =
     }
   | { readonly page: "message"; readonly queue: string; readonly id: string }
   | { readonly page: "find"; readonly search: Partial<MessageSearch> }
+  | { readonly page: "workers" }
   | { readonly page: "topics" }
   | { readonly page: "topic"; readonly topic: string }
   | { readonly page: "schedules" }
@@ -31,6 +32,7 @@ export type Route =
   | { readonly page: "not-found" };
 
 const ROOT = "/console";
+const PLAIN_PAGES = ["overview", "queues", "workers", "schedules", "cluster"] as const;
 
 /** Returns the URL path of a route. */
 export function pathOf(route: Route): string {
@@ -39,6 +41,7 @@ export function pathOf(route: Route): string {
     case "not-found":
       return ROOT;
     case "queues":
+    case "workers":
     case "topics":
     case "schedules":
     case "cluster":
@@ -90,9 +93,7 @@ function parsePath(path: string): Route {
   if (page === "topics" && parts.length <= 2)
     return parts[1] === undefined ? { page } : { page: "topic", topic: parts[1] };
   if (parts.length > 1) return { page: "not-found" };
-  return page === "overview" || page === "queues" || page === "schedules" || page === "cluster"
-    ? { page }
-    : { page: "not-found" };
+  return { page: PLAIN_PAGES.find((name) => name === page) ?? "not-found" };
 }
 
 function decode(part: string): string {

@@ -90,7 +90,7 @@ describe("the console", () => {
     for (let at = 0; at < 10; at++) await client.queue(`tenant-0000${at}`).send("waiting");
     await client.pauseQueue("tenant-00009");
     const { page } = await visit(browser, consoleUrl(""));
-    await page.getByText("tenant-00009 is paused").waitFor();
+    await page.getByText("tenant-00009: the queue is paused").waitFor();
     await page.context().close();
     await client.resumeQueue("tenant-00009");
     for (let at = 0; at < 10; at++) await client.purgeQueue(`tenant-0000${at}`);
@@ -267,6 +267,7 @@ const PAGES: readonly (readonly [string, string])[] = [
   ["/queues/invoices/dead-letters", "invoices-dead"],
   ["/queues/invoices/settings", "Change settings"],
   ["/queues/nothing-of-that-name", "Queue not found"],
+  ["/workers", "Oldest job"],
   ["/cluster", "Safe to stop."],
 ];
 

@@ -97,9 +97,9 @@ test("the console shows what needs attention, finds an order in every queue, and
   await receive("billing", WORKER);
   await page.goto(`${cluster.url(1)}/console/queues/billing`);
   await region("Workers")
-    .getByRole("listitem")
+    .getByRole("row")
     .filter({ hasText: WORKER })
-    .getByText("busy")
+    .getByRole("cell", { name: "1", exact: true })
     .waitFor();
   await page.getByRole("tab", { name: "Dead letters 1" }).click();
   await page.getByRole("button", { name: "Purge …" }).click();

@@ -321,7 +321,7 @@ describe("job control in the console", () => {
     await api("JobService/PutSchedule", { queue, name: "hourly", definition });
     const [id] = await send(queue, { text: "confidential" });
     const page = await open(`/queues/${queue}/schedules`, "viewer");
-    await page.getByText("Hidden: your key lacks the receive right.").waitFor();
+    await page.getByText("Hidden: your key lacks the inspect right.").waitFor();
     await button(page, "Pause").click();
     await page.getByText(`lacks the right manage on queue ${queue}`).first().waitFor();
     await page.goto(consoleUrl(`/queues/${queue}/messages/${id}`));
@@ -377,7 +377,7 @@ describe("search, history and overviews in the console", () => {
     await page.getByRole("link", { name: "Open the message" }).waitFor();
 
     const viewer = await open(`/queues/${queue}`, "viewer");
-    await viewer.getByText("need the receive right").waitFor();
+    await viewer.getByText("need the inspect right").waitFor();
     expect(await viewer.getByText("acme").count()).toBe(0);
   });
 

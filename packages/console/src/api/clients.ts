@@ -22,6 +22,9 @@ export const accessKey: Store<AccessKey | undefined> = createAccessKeyStore();
 /** The state of the connection to the node, updated by every call. */
 export const connectionState: Store<ConnectionState> = createStore<ConnectionState>("unknown");
 
+/** Whether the node rejected the last access key because it has expired. */
+export const hasKeyExpired: Store<boolean> = createStore(false);
+
 const TIMEOUT_MS = 15_000;
 /** Call options for streams, which have no deadline. */
 export const NO_TIMEOUT = { timeoutMs: 0 };
@@ -36,7 +39,11 @@ const authenticate: Interceptor = (next) => async (request) => {
   } catch (error) {
     if (!request.signal.aborted) recordFailure(error);
     // A key that was revoked or mistyped must not stay in the browser's storage.
-    if (problemOf(error).kind === "sign-in" && key === accessKey.get()) accessKey.set(undefined);
+    const { kind, message } = problemOf(error);
+    if (kind === "sign-in" && key !== undefined && key === accessKey.get()) {
+      hasKeyExpired.set(/ expired at |\(expired\)/.test(message));
+      accessKey.set(undefined);
+    }
     throw error;
   }
 };

@@ -5,6 +5,7 @@ import type { ReactNode } from "react";
 const PATHS = {
   overview: "M2 9.5h3l2-6 3 9 2-5h2",
   queues: "M2.5 4h11M2.5 8h11M2.5 12h7",
+  workers: "M4 4h8v8H4zM6.5 2v2M9.5 2v2M6.5 12v2M9.5 12v2M2 6.5h2M2 9.5h2M12 6.5h2M12 9.5h2",
   topics: "M2 8h12M5 8c3 0 2-4.5 5-4.5h4M5 8c3 0 2 4.5 5 4.5h4",
   cluster:
     "M8 2.2a1.8 1.8 0 1 0 0 3.6 1.8 1.8 0 0 0 0-3.6ZM3.5 10.2a1.8 1.8 0 1 0 0 3.6 1.8 1.8 0 0 0 0-3.6ZM12.5 10.2a1.8 1.8 0 1 0 0 3.6 1.8 1.8 0 0 0 0-3.6ZM7.2 5.7l-2.8 4.7M8.8 5.7l2.8 4.7M5.4 12h5.2",

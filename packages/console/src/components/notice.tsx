@@ -14,13 +14,14 @@ export function Notices({ findings }: { readonly findings: readonly Finding[] })
   if (findings.length === 0) return null;
   return (
     <ul className="notices" aria-label="What needs attention">
-      {findings.map(({ severity, title, advice, route }) => (
+      {findings.map(({ severity, title, facts, advice, route }) => (
         <li key={title} className={`notice notice--${severity}`}>
           <span className="notice__mark" aria-hidden="true" />
           <div>
             <p className="notice__title">
               {pathOf(route) === here ? title : <Link to={route}>{title}</Link>}
             </p>
+            {facts !== undefined && <p>{facts}</p>}
             <p className="notice__advice">{advice}</p>
           </div>
         </li>

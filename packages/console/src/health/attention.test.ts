@@ -38,4 +38,5 @@ test("dead letters are listed under their queue, and never as a backlog or as a 
   expect(names(lists.deadLetters)).toEqual(["shared-dead", "mail.fifo", "invoices"]);
   expect(names(lists.oldest)).toEqual(["forgotten", "paused", "busy"]);
   expect(names(lists.withoutWorkers)).toEqual(["forgotten"]);
+  expect(names(lists.suspects)).toEqual(["invoices", "busy"]);
 });

@@ -2,13 +2,14 @@
 import {
   diagnoseBacklog,
   isOldBacklog,
+  mayNeedDiagnosis,
   ownerOfManagedQueue,
   type QueueStats,
 } from "@kqueuey/contract";
 import type { Backlogs } from "../api/backlogs.ts";
 
 /** The statistics that the overview has loaded. */
-export interface AttentionSources {
+interface AttentionSources {
   /** The queues with the oldest messages, oldest first, without managed dead-letter queues. */
   readonly oldest: readonly QueueStats[];
   /** The queues with the most recent failures. */
@@ -33,6 +34,8 @@ export interface Attention {
   readonly deadLetters: readonly DeadLetterCount[];
   readonly oldest: readonly QueueStats[];
   readonly withoutWorkers: readonly QueueStats[];
+  /** The queues that may have a diagnosis, except those that `Backlogs.omitted` counts. */
+  readonly suspects: readonly QueueStats[];
 }
 
 /** Builds the lists. */
@@ -48,6 +51,7 @@ export function attentionOf({ oldest, failing, managed, backlogs }: AttentionSou
     ...known.map((stats) => stats.deadLetterQueue),
   ]);
   const isHolder = ({ queue }: QueueStats): boolean => holders.has(queue);
+  const urgent = new Set(backlogs.urgent.map(({ queue }) => queue));
   return {
     failures: known
       .filter((stats) => stats.recentFailures > 0 || stats.failedPerSecond > 0)
@@ -60,6 +64,11 @@ export function attentionOf({ oldest, failing, managed, backlogs }: AttentionSou
     withoutWorkers: known
       .filter((stats) => !isHolder(stats) && lacksWorkers(stats))
       .sort((a, b) => b.available - a.available),
+    suspects: known
+      .filter(mayNeedDiagnosis)
+      .filter((stats) => urgent.has(stats.queue) || diagnoseBacklog(stats) === undefined)
+      .filter((stats) => !isHolder(stats) || diagnoseBacklog(stats) !== "unconsumed")
+      .sort((a, b) => b.recentFailures - a.recentFailures || b.inFlight - a.inFlight),
   };
 }
 

@@ -71,10 +71,17 @@ test("queues whose messages are not being delivered are reported, most severe fi
     { queue: "held", available: 1, isPaused: true },
   ].map((stats) => create(QueueStatsSchema, stats));
   const dead = new Set(["forgotten-dead"]);
-  expect(queueFindings(queues, dead).map(({ title, advice }) => `${title}. ${advice}`)).toEqual([
-    "forgotten-dead holds 5 dead letters. Check why they failed, then redrive them.",
-    "mail.fifo may have a blocked message group. 5 messages are available, the oldest for 5 min. One slow or failing message holds back the rest of its group.",
-    "forgotten has no workers. 5 messages are available, the oldest for 5 min. Check that its workers are running.",
-    "held is paused. 1 message is available. Resume the queue to continue delivery.",
+  expect(queueFindings(queues, new Map(), dead)).toMatchObject([
+    {
+      title: "forgotten-dead holds 5 dead letters",
+      advice: "Check why they failed, then redrive them.",
+    },
+    { title: "mail.fifo: a message group may be blocked" },
+    { title: "forgotten: no worker is receiving" },
+    {
+      title: "held: the queue is paused",
+      facts: "1 waiting",
+      advice: "Next: kqueuey queue resume held",
+    },
   ]);
 });

@@ -2,19 +2,22 @@
 import {
   type ConditionSeverity,
   dataGroupsOf,
-  describeBacklogLimit,
   describeCondition,
   diagnoseBacklog,
+  diagnoseQueue,
+  escapeDisplayControls,
   type GroupStatus,
   groupProblems,
   type NodeStatus,
   ownerOfManagedQueue,
+  type QueueDiagnosis,
   type QueueStats,
   type StatusResponse,
   showsGroups,
 } from "@kqueuey/contract";
-import type { QueueTab, Route } from "../routes.ts";
-import { duration, plural, sentence } from "../text/format.ts";
+import type { WorkerLists } from "../api/worker-lists.ts";
+import type { Route } from "../routes.ts";
+import { plural, sentence } from "../text/format.ts";
 
 /** The severity of a problem, or `info` for a note that needs no action. */
 type Severity = ConditionSeverity | "info";
@@ -23,6 +26,7 @@ type Severity = ConditionSeverity | "info";
 export interface Finding {
   readonly severity: Severity;
   readonly title: string;
+  readonly facts?: string;
   readonly advice: string;
   /** The page with the details. */
   readonly route: Route;
@@ -31,6 +35,8 @@ export interface Finding {
 const CLUSTER: Route = { page: "cluster" };
 
 const ORDER: readonly Severity[] = ["critical", "warning", "info"];
+/** The causes that are often intended. */
+const NOTES: readonly QueueDiagnosis["kind"][] = ["paused", "limited", "no_worker"];
 
 /** Returns the problems of the cluster and its nodes, most severe first. */
 export function clusterFindings(status: StatusResponse): readonly Finding[] {
@@ -153,63 +159,46 @@ function conditionFindings({ id, conditions }: NodeStatus): readonly Finding[] {
 }
 
 /**
- * Returns the findings about queues whose messages are not being delivered, most severe first. The queues in
+ * Returns the diagnoses of the queues whose jobs are not running, most severe first. The queues in
  * `deadLetterQueues` are expected to have no workers, so their dead letters are reported instead.
  */
 export function queueFindings(
   queues: readonly QueueStats[],
+  workers: WorkerLists,
   deadLetterQueues: ReadonlySet<string> = new Set(),
 ): readonly Finding[] {
   return sorted(
-    queues.flatMap((stats) => queueFinding(stats, deadLetterQueues.has(stats.queue)) ?? []),
+    queues.flatMap(
+      (stats) => queueFinding(stats, workers, deadLetterQueues.has(stats.queue)) ?? [],
+    ),
   );
 }
 
-function queueFinding(stats: QueueStats, holdsDeadLetters: boolean): Finding | undefined {
-  const { queue, available, oldestMs } = stats;
-  const waiting = `${plural(available, "message")} ${available === 1 ? "is" : "are"} available`;
-  const backlog = `${waiting}, the oldest for ${duration(Number(oldestMs))}`;
-  const route = (tab: QueueTab): Route => ({ page: "queue", queue, tab });
+function queueFinding(
+  stats: QueueStats,
+  workers: WorkerLists,
+  holdsDeadLetters: boolean,
+): Finding | undefined {
+  const { queue, available } = stats;
   const owner = ownerOfManagedQueue(queue);
-  switch (diagnoseBacklog(stats)) {
-    case undefined:
-      return undefined;
-    case "blocked":
-      return {
-        severity: "warning",
-        title: `${queue} may have a blocked message group`,
-        advice: `${backlog}. One slow or failing message holds back the rest of its group.`,
-        route: route("messages"),
-      };
-    case "limited":
-      return {
-        severity: "info",
-        title: `${queue} is held back by ${describeBacklogLimit(stats)}`,
-        advice: `${backlog}. Raise the limit if they must be delivered sooner.`,
-        route: route("now"),
-      };
-    case "paused":
-      return {
-        severity: "info",
-        title: `${queue} is paused`,
-        advice: `${waiting}. Resume the queue to continue delivery.`,
-        route: route("now"),
-      };
-    case "unconsumed":
-      return holdsDeadLetters || owner !== undefined
-        ? {
-            severity: "warning",
-            title: `${owner ?? queue} holds ${plural(available, "dead letter")}`,
-            advice: "Check why they failed, then redrive them.",
-            route: { page: "queue", queue: owner ?? queue, tab: "dead-letters" },
-          }
-        : {
-            severity: "info",
-            title: `${queue} has no workers`,
-            advice: `${backlog}. Check that its workers are running.`,
-            route: route("now"),
-          };
+  if ((holdsDeadLetters || owner !== undefined) && diagnoseBacklog(stats) === "unconsumed") {
+    return {
+      severity: "warning",
+      title: `${owner ?? queue} holds ${plural(available, "dead letter")}`,
+      advice: "Check why they failed, then redrive them.",
+      route: { page: "queue", queue: owner ?? queue, tab: "dead-letters" },
+    };
   }
+  const diagnosis = diagnoseQueue(stats, workers.get(queue)?.value);
+  if (diagnosis === undefined) return undefined;
+  const { kind, cause, facts, next } = diagnosis;
+  return {
+    severity: NOTES.includes(kind) ? "info" : "warning",
+    title: escapeDisplayControls(`${queue}: ${cause}`),
+    facts: escapeDisplayControls(facts),
+    advice: escapeDisplayControls(`Next: ${next}`),
+    route: { page: "queue", queue, tab: kind === "blocked" ? "messages" : "now" },
+  };
 }
 
 function sorted(findings: readonly Finding[]): readonly Finding[] {

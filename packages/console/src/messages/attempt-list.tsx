@@ -17,18 +17,21 @@ export function AttemptList(props: AttemptListProps): ReactNode {
   const traced = useTracedAttempt(props);
   if (props.attempts.length === 0) return null;
   const attempts = props.attempts.map((each) =>
-    each.number === traced?.number && each.failedAtMs === traced.failedAtMs ? traced : each,
+    each.number === traced?.number && each.failedAtMs === traced.failedAtMs
+      ? { ...each, ...traced }
+      : each,
   );
   return (
     <ol className="rows">
       {mergeRepeats(attempts)
         .toReversed()
-        .map(({ firstNumber, number, failedAtMs, failure, stack }) => (
+        .map(({ firstNumber, number, failedAtMs, failure, stack, worker }) => (
           <li key={`${number} ${failedAtMs}`}>
             <strong>
               {firstNumber === number ? `Attempt ${number}` : `Attempts ${firstNumber}–${number}`}
             </strong>
             <span className="quiet">{timestamp(Number(failedAtMs))}</span>
+            <span className="quiet">on {escapeDisplayControls(worker ?? "an unknown worker")}</span>
             <code className="rows__error">
               {escapeDisplayControls(failure || "No reason was reported")}
             </code>
@@ -41,14 +44,15 @@ export function AttemptList(props: AttemptListProps): ReactNode {
   );
 }
 
-/** The latest of several consecutive attempts with the same error. */
+/** The latest of several consecutive attempts with the same error and worker. */
 type AttemptRow = FailedAttempt & { readonly firstNumber: number };
 
 function mergeRepeats(attempts: readonly FailedAttempt[]): readonly AttemptRow[] {
   const rows: AttemptRow[] = [];
   for (const attempt of attempts) {
     const last = rows.at(-1);
-    if (last?.failure === attempt.failure && last.number + 1 === attempt.number)
+    const isSame = last?.failure === attempt.failure && last.worker === attempt.worker;
+    if (isSame && last.number + 1 === attempt.number)
       rows[rows.length - 1] = { ...last, ...attempt, stack: attempt.stack || last.stack };
     else rows.push({ ...attempt, firstNumber: attempt.number });
   }

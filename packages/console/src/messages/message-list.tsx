@@ -2,6 +2,7 @@
 import {
   escapeDisplayControls,
   type JobDetails,
+  type JobHolder,
   ownerOfManagedQueue,
   type PeekedMessage,
 } from "@kqueuey/contract";
@@ -136,12 +137,26 @@ export function excerptOf({ body, isLost }: PeekedMessage): string {
   return "(binary data)";
 }
 
-/** Returns a message's group, and its times and attempts once it has finished. */
-export function metaOf({ groupId, finished, receiveCount }: PeekedMessage): string {
+/** Returns a message's group, its holder, and its times and attempts once it has finished. */
+export function metaOf({ groupId, finished, receiveCount, heldBy }: PeekedMessage): string {
   const attempts = finished !== undefined && receiveCount > 1 && plural(receiveCount, "attempt");
-  return [groupId && `group ${groupId}`, finished && describeRun(finished), attempts]
+  return [
+    groupId && `group ${groupId}`,
+    heldBy && describeHolder(heldBy),
+    finished && describeRun(finished),
+    attempts,
+  ]
     .filter(Boolean)
     .join(" · ");
+}
+
+/** Says which worker holds a message, and for how long. */
+export function describeHolder({
+  worker = "an unknown worker",
+  runningMs,
+  isWaiting,
+}: JobHolder): string {
+  return `${isWaiting ? "waiting for a handler" : `running for ${duration(Number(runningMs))}`} on ${worker}`;
 }
 
 /** Returns the last error of a message that has not succeeded, and the source of another queue's dead letter. */

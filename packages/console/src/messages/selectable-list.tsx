@@ -3,6 +3,7 @@ import type { PeekedMessage } from "@kqueuey/contract";
 import { type ReactNode, type RefObject, useRef, useState } from "react";
 import { Confirm } from "../components/confirm.tsx";
 import { Icon } from "../components/icon.tsx";
+import { useMayChange } from "../components/if-may-change.tsx";
 import { count, plural } from "../text/format.ts";
 import { BULK_ACTIONS, type BulkAction, type BulkControls } from "./bulk-change.ts";
 import { excerptOf, MessageList, type RowControls } from "./message-list.tsx";
@@ -52,7 +53,7 @@ export function SelectableList({
     setRows(rows + ROWS_PER_PAGE);
   };
   const controls = { isBusy: bulk.progress !== undefined, actions, marked, setMarked, onChoose };
-  const isSelectable = actions.length > 0;
+  const isSelectable = useMayChange() && actions.length > 0;
   const { verb, noun, warning = "" } = BULK_ACTIONS[pending.action];
   return (
     <div>

@@ -1,5 +1,6 @@
 /** The layout that all pages share. */
 import { type ReactNode, useEffect, useRef } from "react";
+import { useMayChange } from "../components/if-may-change.tsx";
 
 interface PageProps {
   readonly title: string;
@@ -7,6 +8,7 @@ interface PageProps {
   readonly breadcrumbs?: ReactNode;
   /** Badges beside the title. */
   readonly badges?: ReactNode;
+  /** The controls that change something. */
   readonly actions?: ReactNode;
   readonly children: ReactNode;
 }
@@ -16,6 +18,7 @@ let visits = 0;
 /** Renders a page's heading and content. After navigation the heading gets the focus, as it would after a page load. */
 export function Page({ title, breadcrumbs, badges, actions, children }: PageProps): ReactNode {
   const heading = useRef<HTMLHeadingElement>(null);
+  const mayChange = useMayChange();
   useEffect(() => {
     document.title = `${title} · KQueuey`;
     if (visits++ > 0) heading.current?.focus({ preventScroll: true });
@@ -32,7 +35,7 @@ export function Page({ title, breadcrumbs, badges, actions, children }: PageProp
             {badges}
           </div>
         </div>
-        {actions !== undefined && <div className="page__actions">{actions}</div>}
+        {mayChange && actions !== undefined && <div className="page__actions">{actions}</div>}
       </header>
       {children}
     </>

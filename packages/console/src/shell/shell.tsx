@@ -29,6 +29,7 @@ const SECTIONS: readonly Section[] = [
     icon: "queues",
     pages: ["queues", "queue", "message"],
   },
+  { route: { page: "workers" }, name: "Workers", icon: "workers", pages: ["workers"] },
   { route: { page: "topics" }, name: "Topics", icon: "topics", pages: ["topics", "topic"] },
   { route: { page: "schedules" }, name: "Schedules", icon: "clock", pages: ["schedules"] },
   { route: { page: "cluster" }, name: "Cluster", icon: "cluster", pages: ["cluster"] },

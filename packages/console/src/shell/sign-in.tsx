@@ -1,18 +1,25 @@
 /** The sign-in page of a cluster that requires authentication. */
 import { ACCESS_KEY_RULE, isAccessKeyId, isAccessKeySecret } from "@kqueuey/contract";
 import type { ReactNode } from "react";
-import { accessKey, clusterApi } from "../api/clients.ts";
+import { accessKey, clusterApi, hasKeyExpired } from "../api/clients.ts";
 import { problemOf } from "../api/problem.ts";
 import { Field, Form, textIn } from "../components/form.tsx";
+import { useStore } from "../store.ts";
 import { Logo } from "./logo.tsx";
 
 /** Asks for the access key that all later calls use. */
 export function SignIn(): ReactNode {
+  const hasExpired = useStore(hasKeyExpired);
   return (
     <main className="signin">
       <Logo />
       <h1>Sign in</h1>
       <p className="quiet">This cluster requires authentication. Sign in with an access key.</p>
+      {hasExpired && (
+        <p className="field__error" role="alert">
+          Your access key has expired. Ask an administrator for a new one.
+        </p>
+      )}
       <Form action="Sign in" onSubmit={signIn}>
         <Field label="Access key id">
           <input name="id" autoComplete="username" spellCheck={false} autoCapitalize="none" />
@@ -37,8 +44,8 @@ async function signIn(form: FormData): Promise<string | undefined> {
   try {
     await clusterApi.status({});
   } catch (error) {
-    // Any other error is not about the key. The pages, which are mounted by now, report it.
-    if (problemOf(error).kind !== "sign-in") return undefined;
+    // An expiry has its own message. Errors that are not about the key are reported by the pages, now mounted.
+    if (problemOf(error).kind !== "sign-in" || hasKeyExpired.get()) return undefined;
     return "Invalid access key or secret.";
   }
   return undefined;

@@ -7,6 +7,7 @@ import { redriveDestinationOf } from "../../api/dead-letter.ts";
 import { type Live, usePolling } from "../../api/live.ts";
 import { errorToastOf } from "../../api/problem.ts";
 import { Icon } from "../../components/icon.tsx";
+import { IfMayChange } from "../../components/if-may-change.tsx";
 import { Link } from "../../components/link.tsx";
 import { Empty, LoadError, Loading } from "../../components/notice.tsx";
 import { useBulkChange } from "../../messages/bulk-change.ts";
@@ -117,17 +118,19 @@ function DeadLetterList(props: DeadLetterListProps): ReactNode {
             <Icon name="refresh" />
             Refresh
           </button>
-          <RedriveDeadLetters
-            {...action}
-            where={where}
-            destination={needsTask ? redriveDestinationOf(listed) : undefined}
-            scope={needsTask ? wholeQueueScope(where, total) : scope}
-            isDisabled={isDisabled || isMoving}
-            onTaskStarted={tasks.refresh}
-          />
-          {ownerOfManagedQueue(where) === queue && (
-            <PurgeDeadLetters {...action} onPurged={onChange} />
-          )}
+          <IfMayChange>
+            <RedriveDeadLetters
+              {...action}
+              where={where}
+              destination={needsTask ? redriveDestinationOf(listed) : undefined}
+              scope={needsTask ? wholeQueueScope(where, total) : scope}
+              isDisabled={isDisabled || isMoving}
+              onTaskStarted={tasks.refresh}
+            />
+            {ownerOfManagedQueue(where) === queue && (
+              <PurgeDeadLetters {...action} onPurged={onChange} />
+            )}
+          </IfMayChange>
         </div>
       </div>
       <Tasks tasks={tasks.value ?? []} where={where} onChange={tasks.refresh} />
@@ -215,9 +218,11 @@ function Tasks({ tasks, where, onChange }: TasksProps): ReactNode {
       {status === "running" && (
         <>
           <progress max={Math.max(1, toMove)} value={moved} aria-label="Messages moved" />
-          <button type="button" className="button" onClick={() => void cancel()}>
-            Cancel
-          </button>
+          <IfMayChange>
+            <button type="button" className="button" onClick={() => void cancel()}>
+              Cancel
+            </button>
+          </IfMayChange>
         </>
       )}
     </div>

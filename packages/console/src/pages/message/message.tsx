@@ -2,6 +2,7 @@
 import { escapeDisplayControls, ownerOfManagedQueue } from "@kqueuey/contract";
 import { type ReactNode, useCallback } from "react";
 import { usePolling } from "../../api/live.ts";
+import { useMayChange } from "../../components/if-may-change.tsx";
 import { Link } from "../../components/link.tsx";
 import { Loading } from "../../components/notice.tsx";
 import { MessageBody } from "../../messages/message-body.tsx";
@@ -22,6 +23,7 @@ interface MessageProps {
 export function Message({ queue, id }: MessageProps): ReactNode {
   const load = useCallback((signal: AbortSignal) => findMessage(queue, id, signal), [queue, id]);
   const { value, problem, refresh } = usePolling(load);
+  const mayChange = useMayChange();
   const owner = ownerOfManagedQueue(queue);
   const above = (
     <>
@@ -46,7 +48,7 @@ export function Message({ queue, id }: MessageProps): ReactNode {
     );
   }
   const { explained, message, receivesMax, result, denial } = value;
-  const choices = choicesOf(queue, value);
+  const choices = mayChange ? choicesOf(queue, value) : undefined;
   const { blockedBy } = explained;
   return (
     <Page title="Message" breadcrumbs={above}>

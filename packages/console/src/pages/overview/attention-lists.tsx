@@ -1,11 +1,12 @@
 /** The four lists with which the overview opens: failures, dead letters, old backlogs and queues without workers. */
 import { ownerOfManagedQueue, type QueueStats } from "@kqueuey/contract";
 import type { ReactNode } from "react";
+import type { Backlogs } from "../../api/backlogs.ts";
 import { inspectApi } from "../../api/clients.ts";
 import { type Live, usePolling } from "../../api/live.ts";
 import { FailureRate } from "../../components/failure-rate.tsx";
 import { Link } from "../../components/link.tsx";
-import { type AttentionSources, attentionOf } from "../../health/attention.ts";
+import { type Attention, attentionOf } from "../../health/attention.ts";
 import type { QueueTab } from "../../routes.ts";
 import { failedPercentOf } from "../../stats/failure-rate.ts";
 import { age, count, duration, plural, rate, shortCount } from "../../text/format.ts";
@@ -24,15 +25,31 @@ interface Row {
   readonly figure: ReactNode;
 }
 
-/** Shows the most urgent queues of each list. */
-export function AttentionLists(streamed: Pick<AttentionSources, "oldest" | "backlogs">): ReactNode {
+const NO_BACKLOGS = { urgent: [], omitted: 0, deadLetterQueues: new Set<string>() };
+
+/** The lists, and the polls on which they depend. */
+interface LiveAttention extends Record<"failing" | "managed", Live<unknown>> {
+  readonly lists: Attention;
+}
+
+/** Builds the lists from the streamed statistics and the polled rankings. */
+export function useAttention(
+  oldest: readonly QueueStats[] = [],
+  backlogs: Backlogs = NO_BACKLOGS,
+): LiveAttention {
   const failing = usePolling(loadFailing, RANKINGS_EVERY_MS);
   const managed = usePolling(loadManaged, RANKINGS_EVERY_MS);
   const lists = attentionOf({
-    ...streamed,
+    oldest,
+    backlogs,
     failing: failing.value ?? [],
     managed: managed.value ?? [],
   });
+  return { lists, failing, managed };
+}
+
+/** Shows the most urgent queues of each list. */
+export function AttentionLists({ lists, failing, managed }: LiveAttention): ReactNode {
   return (
     <div className="attention">
       <List

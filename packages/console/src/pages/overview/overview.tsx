@@ -1,7 +1,8 @@
 /** The console's start page, which summarises the cluster's health and the load on its queues. */
 import {
-  diagnoseBacklog,
+  BACKLOGS_EXAMINED_MAX,
   type ListQueueStatsResponse,
+  type QueueStats,
   type StatusResponse,
 } from "@kqueuey/contract";
 import type { ReactNode } from "react";
@@ -17,6 +18,7 @@ import {
 import { inspectApi, NO_TIMEOUT } from "../../api/clients.ts";
 import { useCluster } from "../../api/cluster.ts";
 import { usePolling, useStream } from "../../api/live.ts";
+import { useWorkerLists } from "../../api/worker-lists.ts";
 import { Link } from "../../components/link.tsx";
 import { Loading, Notices } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
@@ -26,10 +28,11 @@ import { ALL_QUEUES, recordSample } from "../../stats/samples.ts";
 import { count, plural } from "../../text/format.ts";
 import { ClusterDiagram } from "../cluster/cluster-diagram.tsx";
 import { Page } from "../page.tsx";
-import { AttentionLists } from "./attention-lists.tsx";
+import { AttentionLists, useAttention } from "./attention-lists.tsx";
 
 const QUEUE_FINDINGS_SHOWN = 8;
 const TOPIC_FINDINGS_SHOWN = 4;
+const WORKERS_EVERY_MS = 10_000;
 
 /** Shows the cluster's health, the queues that need attention, the total statistics and a diagram of the nodes. */
 export function Overview(): ReactNode {
@@ -38,6 +41,7 @@ export function Overview(): ReactNode {
   const isScanning = needsScan(stats?.queues ?? []);
   const scan = usePolling(isScanning ? scanRemainingBacklogs : skipScan, SCAN_EVERY_MS);
   const backlogs = stats && mergeBacklogs(stats.backlogs, scan.value);
+  const attention = useAttention(stats?.queues, backlogs);
   if (status === undefined) {
     return (
       <Page title="Overview">
@@ -47,11 +51,16 @@ export function Overview(): ReactNode {
   }
   return (
     <Page title="Overview">
-      <HealthSummary status={status} isCurrent={problem === undefined} backlogs={backlogs} />
-      {stats === undefined || backlogs === undefined ? (
+      <HealthSummary
+        status={status}
+        isCurrent={problem === undefined}
+        backlogs={backlogs}
+        suspects={attention.lists.suspects}
+      />
+      {stats === undefined ? (
         <Loading text="Loading queues …" problem={statsProblem} />
       ) : (
-        <AttentionLists oldest={stats.queues} backlogs={backlogs} />
+        <AttentionLists {...attention} />
       )}
       {isScanning && (scan.value === undefined || scan.problem !== undefined) && (
         <p className="quiet">
@@ -95,15 +104,14 @@ interface HealthSummaryProps {
   readonly isCurrent: boolean;
   /** The stalled backlogs, which do not make the cluster itself unhealthy. */
   readonly backlogs: Backlogs | undefined;
+  readonly suspects: readonly QueueStats[];
 }
 
 /** Shows one sentence if the cluster is healthy, otherwise its problems, most severe first. */
-function HealthSummary({ status, isCurrent, backlogs }: HealthSummaryProps): ReactNode {
+function HealthSummary({ status, isCurrent, backlogs, suspects }: HealthSummaryProps): ReactNode {
   const problems = clusterFindings(status);
-  // The lists below the summary have the queues without workers and the dead letters.
-  const findings = queueFindings(
-    (backlogs?.urgent ?? []).filter((stats) => diagnoseBacklog(stats) !== "unconsumed"),
-  );
+  const examined = suspects.slice(0, BACKLOGS_EXAMINED_MAX).map(({ queue }) => queue);
+  const findings = queueFindings(suspects, useWorkerLists(examined, WORKERS_EVERY_MS));
   const shown = findings.slice(0, QUEUE_FINDINGS_SHOWN);
   const more = findings.length - shown.length + (backlogs?.omitted ?? 0);
   const ofTopics = useTopicFindings();
@@ -128,7 +136,7 @@ function HealthSummary({ status, isCurrent, backlogs }: HealthSummaryProps): Rea
       )}
       {more > 0 && (
         <p className="quiet">
-          Messages are also not being delivered in{" "}
+          Jobs are also waiting or failing in{" "}
           <Link to={{ page: "queues" }}>{plural(more, "more queue")}</Link>.
         </p>
       )}

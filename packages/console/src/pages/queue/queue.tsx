@@ -1,12 +1,19 @@
 /** The console's page for one queue. */
 import { Tabs } from "@base-ui/react/tabs";
-import { isFifoQueueName, type ListQueueStatsResponse, type QueueStats } from "@kqueuey/contract";
+import {
+  isFifoQueueName,
+  type ListQueueStatsResponse,
+  mayNeedDiagnosis,
+  type QueueStats,
+} from "@kqueuey/contract";
 import { type ReactNode, useCallback } from "react";
 import { inspectApi, NO_TIMEOUT, queueApi } from "../../api/clients.ts";
 import { deadLetterQueuesOf } from "../../api/dead-letter-queues.ts";
 import { useStream } from "../../api/live.ts";
+import { useWorkerLists } from "../../api/worker-lists.ts";
 import { Link } from "../../components/link.tsx";
-import { Loading } from "../../components/notice.tsx";
+import { Loading, Notices } from "../../components/notice.tsx";
+import { queueFindings } from "../../health/findings.ts";
 import { goTo, QUEUE_TABS, type QueueTab } from "../../routes.ts";
 import { recordSample } from "../../stats/samples.ts";
 import { shortCount } from "../../text/format.ts";
@@ -18,6 +25,8 @@ import { Actions } from "./actions.tsx";
 import { Messages } from "./messages.tsx";
 import { Settings } from "./settings.tsx";
 import { StatsTab } from "./stats-tab.tsx";
+
+const WORKERS_EVERY_MS = 5_000;
 
 const TAB_NAMES: Readonly<Record<QueueTab, string>> = {
   now: "Statistics",
@@ -32,7 +41,7 @@ interface QueueProps {
   readonly tab: QueueTab;
 }
 
-/** Shows a queue's actions and its tabs: statistics, messages, dead letters, schedules and settings. */
+/** Shows a queue's actions, its diagnosis and its tabs: statistics, messages, dead letters, schedules and settings. */
 export function Queue({ queue, tab }: QueueProps): ReactNode {
   const watch = useCallback(
     (signal: AbortSignal) =>
@@ -44,6 +53,8 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
     [queue],
   );
   const { value, problem, refresh } = useStream(watch, read);
+  const needsWorkers = tab === "now" || value?.stats.some(mayNeedDiagnosis);
+  const workers = useWorkerLists(needsWorkers ? [queue] : [], WORKERS_EVERY_MS);
   const above = <Link to={{ page: "queues" }}>Queues</Link>;
   if (value === undefined) {
     return (
@@ -64,13 +75,14 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
   const actions = <Actions description={description} onChange={refresh} />;
   return (
     <Page title={queue} breadcrumbs={above} badges={marks} actions={actions}>
+      <Notices findings={queueFindings(value.stats, workers, value.deadLetterQueues)} />
       <Tabs.Root
         value={tab}
         onValueChange={(next: QueueTab) => goTo({ page: "queue", queue, tab: next })}
       >
         <TabList current={tab} deadLetters={deadLetters} schedules={description.jobs?.schedules} />
         <Tabs.Panel value="now">
-          <StatsTab {...value} />
+          <StatsTab {...value} workers={workers.get(queue) ?? {}} />
         </Tabs.Panel>
         <Tabs.Panel value="messages">
           <Messages description={description} />

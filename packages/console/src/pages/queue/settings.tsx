@@ -16,6 +16,7 @@ import { Dialog } from "../../components/dialog.tsx";
 import { Fact } from "../../components/fact.tsx";
 import { Form } from "../../components/form.tsx";
 import { Icon } from "../../components/icon.tsx";
+import { IfMayChange } from "../../components/if-may-change.tsx";
 import { Link } from "../../components/link.tsx";
 import { timestamp } from "../../text/format.ts";
 import { DeliverySettings } from "./delivery-settings.tsx";
@@ -45,16 +46,18 @@ export function Settings({ description, onChange }: SettingsProps): ReactNode {
       {(description.attributes?.jobs?.historyMs ?? 0) > 0 && (
         <HistoryReach queue={description.queue} />
       )}
-      <div className="buttons">
-        <button type="button" className="button" onClick={() => setOpen("attributes")}>
-          <Icon name="edit" />
-          Change settings
-        </button>
-        <button type="button" className="button" onClick={() => setOpen("jobs")}>
-          <Icon name="retry" />
-          Retries and limits
-        </button>
-      </div>
+      <IfMayChange>
+        <div className="buttons">
+          <button type="button" className="button" onClick={() => setOpen("attributes")}>
+            <Icon name="edit" />
+            Change settings
+          </button>
+          <button type="button" className="button" onClick={() => setOpen("jobs")}>
+            <Icon name="retry" />
+            Retries and limits
+          </button>
+        </div>
+      </IfMayChange>
       <Edit {...dialog} isOpen={open === "attributes"} />
       <DeliverySettings {...dialog} isOpen={open === "jobs"} />
     </section>

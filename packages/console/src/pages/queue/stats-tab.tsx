@@ -1,9 +1,8 @@
 /** The statistics tab of the queue page. */
 import type { DescribeQueueResponse, QueueStats } from "@kqueuey/contract";
 import { type ReactNode, useCallback, useState } from "react";
-import { Notices } from "../../components/notice.tsx";
+import type { WorkerList } from "../../api/worker-lists.ts";
 import { StatsPanel } from "../../components/stats-panel.tsx";
-import { queueFindings } from "../../health/findings.ts";
 import { plural } from "../../text/format.ts";
 import { DeliveryStatus } from "./delivery-status.tsx";
 import { MessageGroups } from "./message-groups.tsx";
@@ -17,33 +16,33 @@ interface StatsTabProps {
   readonly description: DescribeQueueResponse;
   /** This queue's statistics as a list with one element, or an empty list if the node did not report the queue. */
   readonly stats: readonly QueueStats[];
-  readonly deadLetterQueues: ReadonlySet<string>;
+  readonly workers: WorkerList;
 }
 
-/**
- * Shows a queue's health findings and statistics, and says if messages have expired or some message groups are being
- * deprioritised for fairness.
- */
-export function StatsTab({ description, stats, deadLetterQueues }: StatsTabProps): ReactNode {
+/** Shows a queue's statistics and workers, and says if messages have expired or groups are being deprioritised. */
+export function StatsTab({ description, stats, workers }: StatsTabProps): ReactNode {
   const { queue, noisyGroups, availableQuiet, partitions } = description;
   const { expired = 0n, lastExpiredAtMs } = stats[0] ?? {};
-  // Every refusal is audited, so the panels that need the receive right stop polling after the first one.
-  const [mayRead, setMayRead] = useState(true);
-  const onDenied = useCallback(() => setMayRead(false), []);
+  // Every refusal is audited, so the panels that need the inspect right stop polling after the first one.
+  const [isDenied, setDenied] = useState(false);
+  const onDenied = useCallback(() => setDenied(true), []);
+  const mayRead = !isDenied && workers.problem?.kind !== "denied";
+  const { running = description.inFlight, oldestJob } = workers.value?.work ?? {};
   const hasHistory = (description.attributes?.jobs?.historyMs ?? 0) > 0;
   return (
     <>
-      <Notices findings={queueFindings(stats, deadLetterQueues)} />
       <StatsPanel label="Statistics" queue={queue} stats={stats[0]} />
-      {mayRead && <Workers queue={queue} onDenied={onDenied} />}
+      {mayRead && <Workers {...workers} />}
       {description.topics && <QueueTopics queue={queue} totals={description.topics} />}
-      {mayRead && hasHistory && <TimingCharts queue={queue} />}
+      {mayRead && hasHistory && (
+        <TimingCharts queue={queue} running={running} oldestJob={oldestJob} />
+      )}
       <DeliveryStatus description={description} limitedBy={stats[0]?.limitedBy ?? ""} />
       {mayRead ? (
         <MessageGroups description={description} onDenied={onDenied} />
       ) : (
         <p className="quiet">
-          Workers, message groups, wait times and run times need the receive right.
+          Workers, message groups, wait times and run times need the inspect right.
         </p>
       )}
       {partitions.length > 0 ? (

@@ -1,4 +1,5 @@
 /** Charts on the queue page how long finished messages waited and ran. */
+import type { RunningJob } from "@kqueuey/contract";
 import { type ReactNode, useCallback, useMemo, useRef } from "react";
 import { usePolling } from "../../api/live.ts";
 import { Link } from "../../components/link.tsx";
@@ -13,14 +14,21 @@ import {
   timingPointsOf,
 } from "../../stats/timings.ts";
 import { elapsed, plural, timestamp } from "../../text/format.ts";
+import { JobLink } from "../workers/worker-table.tsx";
 import { HistoryReach } from "./history-reach.tsx";
 
 const REFRESH_MS = 5_000;
 const WAIT_LINES = linesOf("wait");
 const RUN_LINES = linesOf("run");
 
+interface TimingChartsProps {
+  readonly queue: string;
+  readonly running: number;
+  readonly oldestJob: RunningJob | undefined;
+}
+
 /** Shows the wait and run times of a queue that keeps history. */
-export function TimingCharts({ queue }: { readonly queue: string }): ReactNode {
+export function TimingCharts({ queue, running, oldestJob }: TimingChartsProps): ReactNode {
   const known = useRef<readonly Timing[]>(undefined);
   const load = useCallback(
     async (signal: AbortSignal) => {
@@ -40,6 +48,14 @@ export function TimingCharts({ queue }: { readonly queue: string }): ReactNode {
       </div>
       {timings === undefined ? (
         <Loading text="Loading the history …" problem={problem} />
+      ) : timings.length === 0 && running > 0 ? (
+        <Empty title={`${plural(running, "job")} running, and none has finished recently`}>
+          {oldestJob && (
+            <p>
+              The oldest has been running for <JobLink {...oldestJob} />.
+            </p>
+          )}
+        </Empty>
       ) : (
         <Charts timings={timings} />
       )}
@@ -52,7 +68,7 @@ function Charts({ timings }: { readonly timings: readonly Timing[] }): ReactNode
   const points = useMemo(() => timingPointsOf(timings), [timings]);
   const { wait, run } = useMemo(() => summarize(timings), [timings]);
   const oldest = timings.at(-1);
-  if (oldest === undefined) return <Empty title="No message has run recently" />;
+  if (oldest === undefined) return <Empty title="No message has finished recently" />;
   return (
     <>
       <dl className="figures">

@@ -1,6 +1,7 @@
 /** The page that lists all queues. */
 import { type ReactNode, useDeferredValue, useRef, useState } from "react";
 import { Icon } from "../../components/icon.tsx";
+import { useMayChange } from "../../components/if-may-change.tsx";
 import { Empty, Loading } from "../../components/notice.tsx";
 import { SearchField } from "../../components/search-field.tsx";
 import { useStore } from "../../store.ts";
@@ -18,7 +19,7 @@ export function Queues(): ReactNode {
   const body = useRef<HTMLDivElement>(null);
   const { drawn, fetched } = useRowWindow(body, ROW_HEIGHT);
   const { value: list, problem } = useQueueList(useDeferredValue(shown), fetched);
-  const create = (
+  const create = useMayChange() && (
     <button type="button" className="button button--main" onClick={() => setCreating(true)}>
       <Icon name="plus" />
       New queue

@@ -29,7 +29,7 @@ export function ScheduleDialog({ isOpen, ...rest }: ScheduleDialogProps): ReactN
   const title = schedule === undefined ? "New schedule" : `Edit ${schedule.name}`;
   const isHidden = schedule !== undefined && schedule.definition?.message === undefined;
   const text = isHidden
-    ? "Your key lacks the receive right, so the current message is hidden. Saving replaces it, with its attributes and options."
+    ? "Your key lacks the inspect right, so the current message is hidden. Saving replaces it, with its attributes and options."
     : undefined;
   return (
     <Dialog isOpen={isOpen} onClose={onClose} title={title} text={text}>

@@ -11,6 +11,7 @@ import { jobApi, queueApi } from "../../api/clients.ts";
 import { errorToastOf } from "../../api/problem.ts";
 import { Confirm } from "../../components/confirm.tsx";
 import { Fact } from "../../components/fact.tsx";
+import { IfMayChange } from "../../components/if-may-change.tsx";
 import { Link } from "../../components/link.tsx";
 import { goTo } from "../../routes.ts";
 import { duration, exactDuration, timestamp } from "../../text/format.ts";
@@ -24,7 +25,7 @@ interface ActionsProps {
 }
 
 const EXCERPT_LENGTH = 160;
-const MESSAGE_HIDDEN = "Hidden: your key lacks the receive right.";
+const MESSAGE_HIDDEN = "Hidden: your key lacks the inspect right.";
 
 /** Shows when a schedule runs and what it sends. All times are in the user's time zone. */
 export function ScheduleRow({ nowMs, ...props }: ActionsProps & { nowMs: number }): ReactNode {
@@ -44,7 +45,9 @@ export function ScheduleRow({ nowMs, ...props }: ActionsProps & { nowMs: number 
           )}
           {name} {isPaused && <span className="tag tag--warn">paused</span>}
         </h2>
-        <Actions {...props} />
+        <IfMayChange>
+          <Actions {...props} />
+        </IfMayChange>
       </div>
       <dl className="facts">
         <Fact name="Runs">

@@ -5,6 +5,7 @@ import { type ReactNode, useCallback, useState } from "react";
 import { jobApi } from "../../api/clients.ts";
 import { usePolling } from "../../api/live.ts";
 import { Icon } from "../../components/icon.tsx";
+import { IfMayChange } from "../../components/if-may-change.tsx";
 import { Empty, LoadError, Loading } from "../../components/notice.tsx";
 import { Pager } from "../../components/pager.tsx";
 import { SearchField } from "../../components/search-field.tsx";
@@ -52,10 +53,12 @@ export function Schedules({ description, onChange }: SchedulesProps): ReactNode 
         ) : (
           <p className="quiet">Times are shown in your time zone.</p>
         )}
-        <button type="button" className="button" onClick={() => setCreating(true)}>
-          <Icon name="plus" />
-          New schedule
-        </button>
+        <IfMayChange>
+          <button type="button" className="button" onClick={() => setCreating(true)}>
+            <Icon name="plus" />
+            New schedule
+          </button>
+        </IfMayChange>
       </div>
       {problem !== undefined && <LoadError problem={problem} />}
       {schedules.length === 0 && (

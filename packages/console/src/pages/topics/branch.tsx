@@ -3,6 +3,7 @@ import type { Subscription, SubscriptionCounts } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { ActionMenu, MenuItem } from "../../components/action-menu.tsx";
 import { FilterText } from "../../components/filter-text.tsx";
+import { IfMayChange } from "../../components/if-may-change.tsx";
 import { Link } from "../../components/link.tsx";
 import { duration, plural, rate, sentence, shortCount } from "../../text/format.ts";
 import type { TopicAction } from "./topic-dialog.tsx";
@@ -40,7 +41,9 @@ export function Branch({ subscription, deadLetters, reasons, onAction }: BranchP
       <p className="branch__wire">{counts && `${rate(counts.deliveredPerSecond)}/s`}</p>
       <div className="branch__queue">
         <Target subscription={subscription} deadLetters={deadLetters} />
-        <Actions subscription={subscription} onAction={onAction} />
+        <IfMayChange>
+          <Actions subscription={subscription} onAction={onAction} />
+        </IfMayChange>
       </div>
     </li>
   );

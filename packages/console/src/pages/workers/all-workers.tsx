@@ -1,0 +1,40 @@
+/** The console's page for the workers of all queues. */
+import { type ReactNode, useCallback, useState } from "react";
+import { inspectApi } from "../../api/clients.ts";
+import { usePolling } from "../../api/live.ts";
+import { Empty, Loading } from "../../components/notice.tsx";
+import { Pager } from "../../components/pager.tsx";
+import { Page } from "../page.tsx";
+import { WorkerTable } from "./worker-table.tsx";
+
+const REFRESH_MS = 5_000;
+
+/** Lists the workers of every queue that the access key may inspect, ordered by name. */
+export function AllWorkers(): ReactNode {
+  const [cursors, setCursors] = useState<readonly string[]>([]);
+  const after = cursors.at(-1) ?? "";
+  const load = useCallback(
+    (signal: AbortSignal) => inspectApi.listClusterWorkers({ after }, { signal }),
+    [after],
+  );
+  const { value, problem } = usePolling(load, REFRESH_MS);
+  // The previous page stays visible while the next one loads.
+  const nextAfter = value?.nextAfter === after ? undefined : value?.nextAfter;
+  return (
+    <Page title="Workers">
+      <section className="panel" aria-label="All workers">
+        {(value === undefined || problem) && <Loading text="Loading workers …" problem={problem} />}
+        <WorkerTable workers={value?.workers ?? []} />
+        {value?.workers.length === 0 && (
+          <Empty title="No workers">
+            <p>No worker has recently received from a queue that you may inspect.</p>
+          </Empty>
+        )}
+        {value?.isIncomplete && <p className="quiet panel__foot">Some workers may be missing.</p>}
+      </section>
+      {(nextAfter !== undefined || cursors.length > 0) && (
+        <Pager cursors={cursors} nextAfter={nextAfter} onChange={setCursors} />
+      )}
+    </Page>
+  );
+}
