@@ -152,6 +152,51 @@ groups:
         annotations:
           summary: "The oldest message in queue {{ $labels.queue }} is {{ $value | humanizeDuration }} old."
           description: The queue has too few workers, or a rate or concurrency limit. Raise the threshold for queues in which a backlog is expected.
+      # The next two alerts judge a queue as a whole. The two-minute windows bridge the gap that a failover leaves.
+      - alert: KQueueyQueueFailing
+        # Every replica counts failures, whereas only the leader counts run times. The second case covers rare jobs.
+        expr: |
+          (
+            sum by (job, cluster, namespace, service, queue) (max by (job, cluster, namespace, service, queue, partition) (increase(kqueuey_queue_failures_total[5m]))) >= 5
+              > sum by (job, cluster, namespace, service, queue) (increase(kqueuey_queue_run_seconds_count[5m]))
+            or
+            sum by (job, cluster, namespace, service, queue) (max by (job, cluster, namespace, service, queue, partition) (increase(kqueuey_queue_failures_total[1h]))) >= 5
+              and sum by (job, cluster, namespace, service, queue) (increase(kqueuey_queue_run_seconds_count[1h])) == 0
+          )
+          and on (job, cluster, namespace, service, queue) last_over_time(kqueuey_queue_workers[2m])
+          unless on (job, cluster, namespace, service, queue) last_over_time(kqueuey_queue_paused[2m])
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Most attempts in queue {{ $labels.queue }} fail."
+          description: "`kqueuey queue show {{ $labels.queue }}` shows the cause, and `kqueuey workers` the failures of each worker."
+      - alert: KQueueyQueueStalled
+        # A running job may take three times as long as the longest known one. If none is known, it may take an hour,
+        # or any time while no other job waits. A dead-letter queue needs no worker.
+        expr: |
+          group by (job, cluster, namespace, service, queue) (
+            max_over_time(kqueuey_queue_runnable_jobs[2m]) > 0
+            and ignoring (state) last_over_time(kqueuey_queue_workers[2m])
+          )
+          unless on (job, cluster, namespace, service, queue) increase(kqueuey_queue_run_seconds_count[5m]) > 0
+          unless (
+            max by (job, cluster, namespace, service, queue) (kqueuey_queue_running_oldest_seconds) > 0 < (
+              3 * max by (job, cluster, namespace, service, queue) (max_over_time(kqueuey_queue_longest_run_seconds[1d])) > 0
+              or 3600 * group by (job, cluster, namespace, service, queue) (kqueuey_queue_runnable_jobs{state="startable"} > 0)
+              or Inf * group by (job, cluster, namespace, service, queue) (kqueuey_queue_workers)
+            )
+          )
+          unless on (job, cluster, namespace, service, queue) (
+            kqueuey_queue_dead_letters unless on (job, cluster, namespace, service, queue) kqueuey_queue_workers > 0
+          )
+          unless on (job, cluster, namespace, service, queue) kqueuey_queue_workers{queue=~".+[.]dead.*"} == 0
+          unless on (job, cluster, namespace, service, queue) kqueuey_queue_paused
+          unless on (job, cluster, namespace, service, queue) ALERTS{alertname="KQueueyQueueFailing"}
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Queue {{ $labels.queue }} has jobs to run, but none has finished for at least ten minutes."
+          description: "`kqueuey queue show {{ $labels.queue }}` shows the cause. Silence this alert for queues that are drained only at certain times."
       - alert: KQueueyQueuePaused
         expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_paused) == 1
         for: 1h

@@ -161,6 +161,116 @@ test.for(SITUATIONS)(
   },
 );
 
+const WORK_SERIES = {
+  failed: "failures_total",
+  finished: "run_seconds_count",
+  startable: 'runnable_jobs state="startable"',
+  running: 'runnable_jobs state="running"',
+  oldest: "running_oldest_seconds",
+  longest: "longest_run_seconds",
+  workers: "workers",
+} as const;
+
+/** The value of a series, as a constant or by minute. */
+type Curve = number | ((minute: number) => number);
+type Work = Partial<Record<keyof typeof WORK_SERIES, Curve>>;
+
+/** Returns the series of a node that leads a partition of queue `q` in the given minutes. Values default to 0. */
+function leading(work: Work, { partition = "", from = 0, to = 30 } = {}): Metrics {
+  const curves = new Map(Object.entries(work));
+  const series = Object.entries(WORK_SERIES).map(([key, name]) => {
+    const curve = curves.get(key) ?? 0;
+    const values = Array.from({ length: to + 1 }, (_, minute) => {
+      if (minute < from) return "_";
+      return typeof curve === "number" ? curve : curve(minute);
+    });
+    const labels = partition === "" ? 'queue="q"' : `queue="q",partition="${partition}"`;
+    return [`kqueuey_queue_${name} ${labels}`, `${values.join(" ")} stale`];
+  });
+  return Object.fromEntries(series);
+}
+
+const rising =
+  (perMinute: number, start = 0): Curve =>
+  (minute) =>
+    start + perMinute * minute;
+const failover = (before: Work, after: Work, minute: number): Metrics[] => [
+  leading(before, { to: minute - 1 }),
+  leading(after, { from: minute + 1 }),
+];
+const partitions = (...all: Work[]): Metrics[] =>
+  all.map((work, at) => leading(work, { partition: `1-${at}` }));
+const BUSY = { workers: 1, startable: 50, running: 3, oldest: 1, longest: 2, finished: rising(60) };
+const FAILING = { ...BUSY, finished: 0, failed: rising(20) };
+const HUNG = { ...BUSY, finished: 9, oldest: rising(60) };
+const LONG = { ...HUNG, oldest: rising(60, 7_200), longest: 10_000 };
+const PAUSED = { 'kqueuey_queue_paused queue="q"': "1x30" };
+const DEAD_LETTERS = { 'kqueuey_queue_dead_letters queue="q"': "5x30" };
+
+test.for<readonly [string, "Failing" | "Stalled" | "none", readonly Metrics[]]>([
+  ["an idle queue", "none", [leading({})]],
+  ["a few failures", "none", [leading({ ...BUSY, failed: rising(10) })]],
+  [
+    "a short burst of failures",
+    "none",
+    [leading({ ...BUSY, failed: (at) => (at < 18 ? 0 : 900) })],
+  ],
+  ["jobs that all fail", "Failing", [leading(FAILING)]],
+  ["jobs that mostly fail", "Failing", [leading({ ...FAILING, finished: rising(5) })]],
+  ["rare jobs that all fail", "Failing", [leading({ failed: rising(0.5) })]],
+  ["failures across a failover", "Failing", failover(FAILING, FAILING, 20)],
+  ["old failures that a new leader reports", "none", failover({}, { failed: 900 }, 10)],
+  ["failures in a queue that has just got its series", "Failing", [leading(FAILING, { from: 13 })]],
+  ["failures in a queue that was deleted", "none", [leading(FAILING, { to: 20 })]],
+  [
+    "failures that two replicas report",
+    "none",
+    [leading({ ...BUSY, failed: rising(40) }), leading({ failed: rising(40) })],
+  ],
+  ["a poison message in one partition", "none", partitions(FAILING, BUSY)],
+  [
+    "failures spread over partitions",
+    "Failing",
+    partitions({ failed: rising(0.2) }, { failed: rising(0.2) }),
+  ],
+  ["a failing queue that was paused", "none", [{ ...leading(FAILING), ...PAUSED }]],
+  ["a queue without a worker", "Stalled", [leading({ startable: 1 })]],
+  ["a job that has just arrived", "none", [leading({ startable: (at) => Number(at > 20) })]],
+  ["hung handlers", "Stalled", [leading(HUNG)]],
+  [
+    "hung handlers across a failover",
+    "Stalled",
+    failover(HUNG, { ...HUNG, finished: 0, longest: 0 }, 20),
+  ],
+  ["hung handlers beside an empty partition", "Stalled", partitions(HUNG, {})],
+  ["a slow partition of a working queue", "none", partitions(HUNG, BUSY)],
+  ["long jobs", "none", [leading(LONG)]],
+  ["long jobs across a failover", "none", failover(LONG, { ...LONG, longest: 0 }, 5)],
+  ["jobs that wait for long jobs in another partition", "none", partitions(LONG, { startable: 5 })],
+  ["the first long job of a queue", "none", [leading({ ...LONG, longest: 0, startable: 0 })]],
+  ["first jobs that block others for hours", "Stalled", [leading({ ...LONG, longest: 0 })]],
+  ["a paused queue", "none", [{ ...leading(HUNG), ...PAUSED }]],
+  ["a dead-letter queue", "none", [{ ...leading({ startable: 5 }), ...DEAD_LETTERS }]],
+  ["hung handlers of a dead-letter queue", "Stalled", [{ ...leading(HUNG), ...DEAD_LETTERS }]],
+  [
+    "a node of release 1.1",
+    "none",
+    [
+      {
+        'kqueuey_queue_runnable_jobs queue="q",state="startable"': "5x30",
+        'kqueuey_queue_failures_total queue="q"': "0+9x30",
+      },
+    ],
+  ],
+])("the queue alert for %s is: %s", async ([, alert, nodes], { skip }) => {
+  const input = [...cluster("cluster", "a", nodes), ...cluster("cluster", "b", [leading(BUSY)])];
+  const expected = expectation(
+    'count by (alertname, cluster, queue) (ALERTS{alertstate="firing",alertname=~"KQueueyQueue.*"})',
+    alert === "none" ? [] : [`{alertname="KQueueyQueue${alert}",cluster="a",queue="q"}`],
+  );
+  await evaluate([{ input_series: input, promql_expr_test: [expected] }], skip);
+});
+
 test("the scaler, the dashboard and the alerts add up partitions, and count one that two nodes report once", async ({
   skip,
 }) => {
@@ -249,7 +359,7 @@ test("every dashboard query has data at a one-minute scrape interval, and keeps 
   const metrics: Record<string, string> = {};
   for (const name of queries.join().match(/\b(kqueuey|process)_\w+/g) ?? []) {
     if (name === "kqueuey_loop_seconds_total") metrics[`${name} state="active"`] = "0+1x30";
-    else if (name.endsWith("_total")) metrics[name] = "0+1x30";
+    else if (/_(total|sum|count)$/.test(name)) metrics[name] = "0+1x30";
     else if (!name.endsWith("_bucket")) metrics[name] = "1x30";
     else for (const bound of ["1", "+Inf"]) metrics[`${name} le="${bound}"`] = "0+1x30";
   }

@@ -84,6 +84,26 @@ export const METRICS = {
     help: "Age of the oldest message in the queue that is not delayed, or 0 if there is none (reported by the queue's leader only).",
     labels: ["queue", "partition"],
   },
+  kqueuey_queue_workers: {
+    type: "gauge",
+    help: "Estimated number of workers. Take the maximum over partitions (reported by the queue's leader only).",
+    labels: ["queue", "partition"],
+  },
+  kqueuey_queue_running_oldest_seconds: {
+    type: "gauge",
+    help: "Run time of the oldest running job, or 0 (reported by the queue's leader only).",
+    labels: ["queue", "partition"],
+  },
+  kqueuey_queue_run_seconds: {
+    type: "histogram",
+    help: "Run times of acknowledged jobs (reported by the queue's leader only).",
+    labels: ["queue", "partition"],
+  },
+  kqueuey_queue_longest_run_seconds: {
+    type: "gauge",
+    help: "Longest run time of an acknowledged job under this leader (reported by the queue's leader only).",
+    labels: ["queue", "partition"],
+  },
   kqueuey_queue_sent_total: {
     type: "counter",
     help: "Number of messages that were sent or moved to the queue (reported by the queue's leader only).",

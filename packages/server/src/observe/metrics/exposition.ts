@@ -1,6 +1,5 @@
 /** Renders metrics in the Prometheus text exposition format 0.0.4. */
 import { METRICS, type MetricName } from "./catalogue.ts";
-import type { Histogram } from "./histogram.ts";
 
 /** The content type of the exposition format. */
 export const EXPOSITION_TYPE = "text/plain; version=0.0.4; charset=utf-8";
@@ -9,6 +8,12 @@ export const EXPOSITION_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 const UNENCODED_LINES_MAX = 500;
 
 type Labels = Readonly<Record<string, string>>;
+
+/** A histogram with cumulative buckets, of which the last is `+Inf`. */
+interface Distribution {
+  buckets(): Iterable<{ readonly upTo: string; readonly count: number }>;
+  readonly sumSeconds: number;
+}
 
 /** Collects the samples of one scrape, grouped by metric. */
 export class Exposition {
@@ -32,8 +37,8 @@ export class Exposition {
     if (lines.length > 0) this.#of(name).push(Buffer.from(`${lines.join("\n")}\n`));
   }
 
-  addHistogram(name: MetricName, histogram: Histogram, labels: Labels = {}): void {
-    const lines = this.#of(name);
+  addHistogram(name: MetricName, histogram: Distribution, labels: Labels = {}): void {
+    const lines: string[] = [];
     let all = 0;
     for (const { upTo, count } of histogram.buckets()) {
       lines.push(`${name}_bucket${formatLabels({ ...labels, le: upTo })} ${count}`);
@@ -41,6 +46,7 @@ export class Exposition {
     }
     lines.push(`${name}_sum${formatLabels(labels)} ${histogram.sumSeconds}`);
     lines.push(`${name}_count${formatLabels(labels)} ${all}`);
+    this.addLines(name, lines);
   }
 
   /** Returns the response body: each metric's HELP and TYPE lines followed by its samples. */

@@ -76,6 +76,53 @@ test("beyond the limit of queues, only the size of a dead-letter queue is export
   expect(await scrape(bench, /_dead_letters/)).toHaveLength(1);
 });
 
+test("run times, workers and the oldest running job are exported, and start at 0", async () => {
+  const bench = new JobBench({ nodes: 1 });
+  const read = async (name: string): Promise<number[]> =>
+    (await scrape(bench, new RegExp(`^kqueuey_queue_${name}`))).map((line) =>
+      Math.round(Number(line.split(" ")[1])),
+    );
+  await bench.create("q");
+  expect(await read("run_seconds_count")).toEqual([0]);
+  await bench.sendEach("q", ["short", "long"]);
+  const short = await bench.receiveOne("q");
+  await bench.receiveOne("q");
+  bench.cluster.advance(2_000);
+  await bench.acknowledge("q", [short]);
+  bench.cluster.advance(3_000);
+  const expected = {
+    workers: 1,
+    running_oldest_seconds: 5,
+    longest_run_seconds: 2,
+    run_seconds_sum: 2,
+    run_seconds_count: 1,
+    'run_seconds_bucket.*le="1"': 0,
+    'run_seconds_bucket.*le="10"': 1,
+    'run_seconds_bucket.*le="60"': 1,
+  };
+  for (const [name, value] of Object.entries(expected))
+    expect(await read(name), name).toEqual([value]);
+});
+
+test("small failing and stalled queues get their series within the limit of queues", async () => {
+  const bench = new JobBench({ nodes: 1 });
+  for (const queue of ["a", "b", "c", "d", "e", "f"]) {
+    await bench.create(queue);
+    await bench.sendEach(queue, numbered("m", 4));
+    await bench.acknowledge(queue, [await bench.receiveOne(queue)]);
+  }
+  await bench.create("failing", { jobs: { attempts: 1 } });
+  for (const queue of ["hung", "unconsumed"]) await bench.create(queue);
+  for (const queue of ["failing", "hung", "unconsumed"]) await bench.sendOne(queue, "m");
+  await bench.release("failing", await bench.receiveOne("failing"), { failure: "broken" });
+  await bench.receiveOne("hung");
+  const reported = async (queuesMax: number) =>
+    (await scrape(bench, /^kqueuey_queue_workers/, queuesMax)).map((line) => line.split('"')[1]);
+  expect(await reported(6)).toEqual(["a", "b", "c", "failing", "hung", "unconsumed"]);
+  expect(await reported(4)).toEqual(["a", "b", "failing", "hung"]);
+  expect(await reported(0)).toEqual([]);
+});
+
 /** Returns the numbers of startable and running jobs, summed over all partitions. */
 async function runnableJobs(bench: JobBench): Promise<number[]> {
   const lines = await scrape(bench, /^kqueuey_queue_runnable_jobs/);

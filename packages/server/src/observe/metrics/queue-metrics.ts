@@ -6,7 +6,7 @@
 import { type MonotonicMs, must } from "@kqueuey/base";
 import { partitionName } from "@kqueuey/contract";
 import { isManagedQueue, type QueueId, type QueueMachine, type QueueStats } from "@kqueuey/queue";
-import type { NodeEngine } from "@kqueuey/replica";
+import type { NodeEngine, Replica } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { forEachInBatches } from "../../broker/batches.ts";
 import { nodeHost } from "../../host/node-host.ts";
@@ -14,6 +14,7 @@ import { findMessagesInTransit } from "../messages-in-transit.ts";
 import type { MetricName } from "./catalogue.ts";
 import { type Exposition, escapeLabelValue } from "./exposition.ts";
 import { addJobMetrics } from "./job-metrics.ts";
+import { addWorkMetrics, mayBeFailingOrStalled } from "./work-metrics.ts";
 
 /** The queues for which a scrape asks. */
 export interface QueueSelection {
@@ -29,6 +30,7 @@ export interface QueueMetricSources {
 
 /** A group that this node leads. */
 interface LedGroup {
+  readonly replica: Pick<Replica, "work">;
   readonly machine: Pick<QueueMachine, "backlog" | "jobs">;
   /** In cluster time. */
   readonly nowMs: number;
@@ -95,7 +97,7 @@ export async function addLedQueueMetrics(
   for (const replica of led) {
     const { machine } = replica;
     const found = replica === catalogue ? own : await readLoads(machine);
-    const group = { machine, nowMs: replica.clusterNow(sources.monotonicMs()) };
+    const group = { replica, machine, nowMs: replica.clusterNow(sources.monotonicMs()) };
     await forEachInBatches(nodeHost, found, (load) => {
       // A data group may still hold a deleted queue whose name is in use again, which would give duplicate series.
       if (replica !== catalogue && !isCurrent(load)) return;
@@ -116,7 +118,8 @@ export async function addLedQueueMetrics(
   const expiries = led.map(({ machine }) => machine.expiries().filter(({ id }) => groupOf.has(id)));
   const expired = new Map(expiries.flat().map(({ id, count }) => [id, count]));
   await yieldToEventLoop();
-  const reported = selectQueues(loads, selection);
+  const context = { groupOf, paused, deadLetterQueues, expired, remote };
+  const reported = await selectQueues(loads, selection, context);
   // A queue whose messages have expired may be empty, so this counter is not limited to the largest queues.
   const reportedNames = new Set(reported.map(({ name }) => name));
   for (const queue of expiries.flatMap((each) => each.slice(0, selection.queuesMax))) {
@@ -131,7 +134,6 @@ export async function addLedQueueMetrics(
     if (!reportedNames.has(load.name))
       exposition.add("kqueuey_queue_dead_letters", sizeOf(load), labelsOf(load, remote));
   }
-  const context = { groupOf, paused, deadLetterQueues, expired, remote };
   for (let at = 0; at < reported.length; at += QUEUES_PER_BATCH) {
     await yieldToEventLoop();
     addQueueMetrics(exposition, reported.slice(at, at + QUEUES_PER_BATCH), context);
@@ -247,12 +249,13 @@ function addQueueMetrics(
   { groupOf, paused, deadLetterQueues, expired, remote }: QueueContext,
 ): void {
   const queues = loads.map((load) => {
-    const { machine, nowMs } = must(groupOf.get(load.id), "a reported queue has a group");
+    const { replica, machine, nowMs } = must(groupOf.get(load.id), "a reported queue has a group");
     const partition = remote.partitions.get(load.id);
     const suffix = partition === undefined ? "" : `,partition="${partition}"`;
     const label = `queue="${escapeLabelValue(load.name)}"${suffix}`;
     return {
       load,
+      replica,
       label,
       nowSecond: nowMs / 1_000,
       runnable: machine.jobs.runnable(load.id, nowMs),
@@ -268,7 +271,8 @@ function addQueueMetrics(
     );
   const messages: string[] = [];
   const jobs: string[] = [];
-  for (const { load, label, runnable } of queues) {
+  for (const { load, replica, label, runnable } of queues) {
+    addWorkMetrics(exposition, replica, load, labelsOf(load, remote));
     const startable = paused.has(load.id) ? 0 : (runnable?.startable ?? 0);
     jobs.push(
       `kqueuey_queue_runnable_jobs{${label},state="startable"} ${startable}`,
@@ -296,15 +300,27 @@ function addQueueMetrics(
 
 /**
  * Returns the queues that get per-queue series: the largest ones, and those that the scrape names. A queue's partitions
- * on this node are selected together.
+ * on this node are selected together. Up to half of the places go to smaller queues that may need an alert.
  */
-function selectQueues(
+async function selectQueues(
   loads: readonly QueueStats[],
   { queuesMax, names }: QueueSelection,
-): readonly QueueStats[] {
-  const largest = busiest(loads, queuesMax);
-  if (largest.length === loads.length) return loads;
-  const selected = new Set([...names, ...largest.map(({ name }) => name)]);
+  { groupOf, paused, deadLetterQueues }: QueueContext,
+): Promise<readonly QueueStats[]> {
+  if (loads.length <= queuesMax) return loads;
+  const chosen = new Set(busiest(loads, Math.ceil(queuesMax / 2)));
+  const suspects: QueueStats[] = [];
+  await forEachInBatches(nodeHost, chosen.size < queuesMax ? loads : [], (load) => {
+    if (paused.has(load.id) || deadLetterQueues.has(load.parent ?? load.id)) return;
+    const { replica } = must(groupOf.get(load.id), "a listed queue has a group");
+    if (mayBeFailingOrStalled(replica, load)) suspects.push(load);
+  });
+  // Queues that nobody has ever consumed may be numerous, and must not displace one whose workers have a problem.
+  for (const candidates of [suspects.filter(({ granted }) => granted > 0), suspects, loads]) {
+    const others = candidates.filter((load) => !chosen.has(load));
+    for (const load of busiest(others, queuesMax - chosen.size)) chosen.add(load);
+  }
+  const selected = new Set([...names, ...Array.from(chosen, ({ name }) => name)]);
   return loads.filter(({ name }) => selected.has(name));
 }
 
