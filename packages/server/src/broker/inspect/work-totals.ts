@@ -35,7 +35,7 @@ function mergePartitions(rows: readonly Row[]): Row {
   const total = addRows(rows);
   const handlers = Math.max(
     (concurrency ?? COUNT_MAX) - aborted,
-    ...rows.map((row) => row.running),
+    ...rows.map((row) => (row.concurrency === undefined ? 0 : row.running)),
   );
   return { ...total, concurrency, aborted, queues, running: Math.min(total.running, handlers) };
 }
