@@ -59,6 +59,7 @@ export const EXTENDED_TESTS: readonly string[] = [
   "scripts/flags.test.ts",
   "test/fuzz/src/equivalence/campaign.test.ts",
   "test/fuzz/src/equivalence/planted-bugs.test.ts",
+  "test/fuzz/src/equivalence/queue-diagnosis.test.ts",
 ];
 
 /** The slow in-process tests, which the gate adds to `npm test`. The script tests of these folders stay in `npm test`. */
