@@ -68,7 +68,9 @@ test("the current and the earlier monitoring files count each message once and d
       `${sumOf(/\(kqueuey_queue_messages\b/)} == bool ${QUEUES.length * MESSAGES_PER_QUEUE}`,
       `${scalerQuery} == bool ${MESSAGES_PER_QUEUE}`,
     ].map((query) => expectation(query, ["{}"]));
-    const tests = [expectation(FIRING, []), ...expected];
+    // The repeated scrape describes backlogs that no worker has consumed for half an hour.
+    const alerts = rules === current.rules ? ['{alertname="KQueueyQueueStalled"}'] : [];
+    const tests = [expectation(`group by (alertname) (${FIRING})`, alerts), ...expected];
     await evaluate([{ input_series: healthy, promql_expr_test: tests }], skip, rules);
   }
 
