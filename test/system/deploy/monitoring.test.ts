@@ -70,7 +70,7 @@ test("the current and the earlier monitoring files count each message once and d
     ].map((query) => expectation(query, ["{}"]));
     // The repeated scrape describes backlogs that no worker has consumed for half an hour.
     const alerts = rules === current.rules ? ['{alertname="KQueueyQueueStalled"}'] : [];
-    const tests = [expectation(`group by (alertname) (${FIRING})`, alerts), ...expected];
+    const tests = [expectation(FIRING, alerts), ...expected];
     await evaluate([{ input_series: healthy, promql_expr_test: tests }], skip, rules);
   }
 
