@@ -60,7 +60,7 @@ export function addKeyCreate(parent: Command, context: CliContext): void {
     'kqueuey key create worker --allow "receive:orders-*,send:done"',
     'kqueuey key create imports --allow "send:imports" --calls-per-second 50 --bytes-per-second 1MiB',
     'kqueuey key create team --allow "manage:team-*" --queues 20 --connections 100',
-    "kqueuey key create support --allow inspect --expires 8h",
+    "kqueuey key create support --allow inspect,metrics --expires 8h",
     "kqueuey key create prometheus --allow metrics --json",
   ]).action(async (id: string, options: Options) => {
     const { allow, callsPerSecond, bytesPerSecond, connections, queues } = options;
