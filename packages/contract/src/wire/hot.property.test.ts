@@ -263,12 +263,24 @@ describe("receive", () => {
       firstAttempt: fc.boolean(),
       claimsLastAttempts: maybe(fc.constant(true)),
       pollRole: maybe(fc.constantFrom("primary", "spare")),
+      report: maybe(
+        fc.record({
+          host: text,
+          uptimeMs: fc.maxSafeNat(),
+          concurrency: u32,
+          running: u32,
+          aborted: u32,
+        }),
+      ),
       requestId: text,
     });
     fc.assert(
       fc.property(request, (hot) => {
-        const { visibilityTimeoutMs, waitMs, maxBytes, attemptId, ...rest } = hot;
-        const expected = create(ReceiveRequestSchema, present(rest));
+        const { visibilityTimeoutMs, waitMs, maxBytes, attemptId, report, ...rest } = hot;
+        const expected = create(ReceiveRequestSchema, {
+          ...present(rest),
+          ...(report && { report: { ...report, uptimeMs: BigInt(report.uptimeMs) } }),
+        });
         if (attemptId !== undefined) expected.attemptId = attemptId;
         if (visibilityTimeoutMs !== undefined) expected.visibilityTimeoutMs = visibilityTimeoutMs;
         if (waitMs !== undefined) expected.waitMs = waitMs;

@@ -29,17 +29,17 @@ async function setUp(stack: StackCluster, jobs: number, partitions = 1) {
 }
 
 describe("worker reports", () => {
-  it("an idle worker of a partitioned queue reports once per poll, through a secured edge", () =>
+  it("an idle worker reports to all partitions while it is new, and then to one per poll", () =>
     simulate({ nodes: 3, edges: 1, secured: true }, async (stack) => {
       const { queue, reports, last } = await setUp(stack, 0, 3);
       queue.work(hang, { concurrency: 4 });
-      await stack.sleep(25_000);
-      expect(reports()).toHaveLength(2);
+      await stack.sleep(45_000);
+      expect(reports()).toHaveLength(3 + 3 + 1);
       expect(last()).toMatchObject({
         worker: { text: "web-1:7", isName: true },
         report: { host: "web-1", concurrency: 4, running: 0, aborted: 0 },
       });
-      expect(last().report?.uptimeMs).toBeGreaterThanOrEqual(20_000);
+      expect(last().report?.uptimeMs).toBeGreaterThanOrEqual(40_000);
     }));
 
   it("many quick jobs cause one report", () =>
@@ -112,6 +112,19 @@ describe("worker reports", () => {
       expect(last().worker.text).toBe("web-1:7");
       expect(last().report).toMatchObject({ host: "web-1", concurrency: 2, running: 1 });
       expect(last().leases[0]?.runningMs).toBeGreaterThan(30_000);
+    }));
+
+  it("a new leader learns the holder and the running time from a renewal", () =>
+    runScenario(async (scenario) => {
+      const { stack, sim } = scenario;
+      const { queue } = await setUp(stack, 1);
+      queue.work(hang, { concurrency: 1, prefetch: 0 });
+      await stack.sleep(5_000);
+      sim.crash(await scenario.leaderOf("jobs"), "process");
+      await stack.sleep(10_000);
+      const { workers } = await scenario.app.client().listWorkers("jobs");
+      expect(workers).toMatchObject([{ name: "web-1:7", concurrency: 1, running: 1 }]);
+      expect(workers[0]?.oldestJob?.runningMs).toBeGreaterThan(12_000);
     }));
 
   it("a follower forwards a report in JSON, and limits its host and uptime", () =>

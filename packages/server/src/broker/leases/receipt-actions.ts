@@ -41,7 +41,7 @@ import {
   withoutClaim,
   withoutCrash,
 } from "./receipt-commands.ts";
-import { reportHolderOf, sendReport, startReport } from "./worker-reports.ts";
+import { reportHoldersOf, sendReport, startReport } from "./worker-reports.ts";
 
 /** One attempt of a call with receipts. */
 interface ReceiptCall {
@@ -109,7 +109,8 @@ export class ReceiptActions {
     const { engine } = this.#calls;
     if (entries.length === 0 && details.report !== undefined) {
       return this.#calls.onQueue(context, queue, async (location) => {
-        await sendReport(engine, context, reportHolderOf(location, details), details);
+        const holders = reportHoldersOf(location, details);
+        await Promise.all(holders.map((holder) => sendReport(engine, context, holder, details)));
         return [];
       });
     }

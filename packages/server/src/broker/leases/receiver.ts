@@ -20,7 +20,7 @@ import type { QueueLocation } from "../calls/queue-directory.ts";
 import { isFirstTryAt, ReceiveContents } from "../calls/request-ids.ts";
 import { keyOf } from "../messages/fifo-messages.ts";
 import { makeDelivery } from "./delivery.ts";
-import { reportHolderOf, startReport, workerOf } from "./worker-reports.ts";
+import { reportHoldersOf, startReport, workerOf } from "./worker-reports.ts";
 
 /** The checksum, clock and timer that `Receiver` uses. */
 export interface ReceiverDeps {
@@ -81,8 +81,10 @@ export class Receiver {
     const role =
       hasRole && hasReached(this.#calls.engine, "marksWorkerLeases") ? options.pollRole : undefined;
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
-      if (options.report !== undefined)
-        startReport(this.#calls.engine, context, reportHolderOf(location, options), options);
+      if (options.report !== undefined) {
+        for (const holder of reportHoldersOf(location, options))
+          startReport(this.#calls.engine, context, holder, options);
+      }
       const writer = new ByteWriter(64);
       encodeReceive(writer, {
         requestId: this.#calls.ids.make(context, "receive", queue, (crc) =>

@@ -1465,6 +1465,9 @@ export const WorkerReportSchema: GenMessage<WorkerReport> = /*@__PURE__*/
 export type ExtendRequest = Message<"kqueuey.v1.ExtendRequest"> & {
   queue: string;
 
+  /**
+   * It may be empty in a request with a `report`.
+   */
   entries: ExtendEntry[];
 
   /**
