@@ -298,6 +298,12 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "false",
     tuning: incident("competingFollowUps", 300),
   }),
+  bug("grant-is-recorded-for-another-worker", "holders", {
+    file: "replica/src/workers/worker-roster.ts",
+    find: "this.estimates.workersOf(queueId).get(name)",
+    replace: "[...this.estimates.workersOf(queueId).values()][0]",
+    tuning: { features: ["history", "slowJobs"], workers: ["single", "batch"] },
+  }),
 ];
 
 function incident(

@@ -19,6 +19,7 @@ export const PROMISES = {
     "an overloaded cluster stores each send that it confirms once, and none that it refuses",
   "send-order": "a provably older message neither replaces nor follows a newer one",
   "exclusive-leases": "one handler at a time has a valid lease of a job, and none after its end",
+  holders: "the worker that is shown as the holder of a job is the process that received it",
   repeats: "the jobs of a failed batch run again in smaller batches, after that call was aborted",
   "fifo-order": "handlers with valid leases run the jobs of a FIFO group in order",
   slots: "one handler at a time has a valid lease in a slot",

@@ -36,7 +36,7 @@ export class RunningHandlers {
     this.#checkEarlierRuns(run);
     this.#checkRate(run, nowMs);
     if (isFifo || (inFlight ?? groupInFlight ?? run.job.slot) !== undefined) {
-      const others = [...this.#running].filter((other) => other.hasLease?.());
+      const others = this.withLease();
       const ofGroup = others.filter(({ job }) => job.group === run.job.group);
       if (isFifo) this.#checkOrder(run, ofGroup);
       if (run.job.slot !== undefined && others.some(({ job }) => job.slot === run.job.slot))
@@ -51,6 +51,11 @@ export class RunningHandlers {
   end(run: Run): void {
     this.#running.delete(run);
     if (run.end !== "abandoned") run.hasLease = undefined;
+  }
+
+  /** Returns the running handlers whose leases are certainly valid now. */
+  withLease(): Run[] {
+    return [...this.#running].filter((run) => run.hasLease?.());
   }
 
   /** Forgets the handlers of a process that was killed. */

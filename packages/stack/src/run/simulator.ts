@@ -20,10 +20,12 @@ import { UNIQUE_FEATURES } from "./unique-jobs.ts";
 /** The simulator of the whole stack. */
 export const STACK_SIMULATOR: Simulator<StackPlan> = {
   parts: { cluster: "three nodes and the nemesis", edges: "edge processes on every node" },
-  planOfSeed: (...draw) =>
-    withIncident(
+  planOfSeed: (...draw) => ({
+    checksHolders: true,
+    ...withIncident(
       withRenewalThreads(withUniqueJobs(withBystander(withLowCaps(planOfSeed(...draw))))),
     ),
+  }),
   sample: { ...PLAIN_CLUSTER, workload: PLAIN_WORKLOAD, faultyMs: 0 },
   execute: runStack,
   simplifications: [
@@ -43,6 +45,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     ...CAP_FEATURES,
     ...["bystander", "memoryFlood", "diskFlood", "refusedSends"],
     "ownAcknowledgements",
+    "namedHolders",
     ...["singleHandlers", "batchHandlers", "sqsConsumers", "sqsSenders", "snsSenders"],
     ...["cluster", "edges", "secured", "key-change", "partitions", "repartition", "deadLetters"],
     ...["kill-worker", "freeze-worker", "block-worker", "pause-worker", "stop-worker", "kill-edge"],

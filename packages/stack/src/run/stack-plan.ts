@@ -42,6 +42,8 @@ export interface StackPlan extends ClusterPlan {
   readonly faultyMs: number;
   readonly faults: readonly PlannedFault[];
   readonly hasBystander?: boolean;
+  /** Whether an operator keeps asking who holds the running jobs. */
+  readonly checksHolders?: boolean;
   /** Whether the workers of the workload have renewal threads. Those of an incident always do. */
   readonly hasRenewalThreads?: boolean;
   /** A flood follows once the workload has drained. */

@@ -99,6 +99,7 @@ class StackRun {
     if (unique !== undefined) await uniqueJobs?.start(unique);
     await load.start();
     void this.#tap.watchNodes();
+    const checking = this.#plan.checksHolders === true ? load.checkHolders() : undefined;
     for (const fault of faults) if (fault.atMs < faultyMs) void this.#inject(load, fault);
     await stack.sleep(faultyMs);
     void load.stopSending();
@@ -106,7 +107,7 @@ class StackRun {
     // Healing would cut short the outages of workers, whose lengths are drawn relative to their leases.
     await stack.until(() => stack.nowMs >= this.#refusedUntilMs);
     await stack.heal();
-    await Promise.all([load.drain(DRAIN_MS), uniqueJobs?.drain()]);
+    await Promise.all([load.drain(DRAIN_MS), uniqueJobs?.drain(), checking]);
     if (flood !== undefined) await runFlood(stack, flood, load.findings);
     await bystander?.stop();
     this.#tap.stopWatching();

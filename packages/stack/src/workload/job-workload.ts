@@ -8,6 +8,7 @@ import type { Violation } from "@kqueuey/sim";
 import type { Findings } from "../checks/findings.ts";
 import { Collector } from "./collector.ts";
 import { nativeConsumer, sqsConsumer } from "./consumer-api.ts";
+import { checkHolders } from "./holder-checker.ts";
 import { startManagedWorker } from "./managed-worker.ts";
 import { PollingWorker } from "./polling-worker.ts";
 import type { Application, WorkloadPorts } from "./ports.ts";
@@ -99,6 +100,11 @@ export class JobWorkload {
     this.#collecting = this.#collectUntilDrain();
     if (workers) this.startWorkers();
     if (senders) this.startSenders();
+  }
+
+  /** Checks the holders that the cluster shows, and resolves when the workload starts to drain. */
+  checkHolders(): Promise<void> {
+    return checkHolders(this.#context, this.#operator);
   }
 
   startSenders(): void {
