@@ -27,6 +27,8 @@ interface Situation {
   readonly attributes?: CreateQueueOptions["attributes"];
   readonly stage?: (stage: Stage) => unknown;
   readonly expected?: readonly [kind: QueueDiagnosis["kind"], facts: RegExp];
+  /** What a new leader reports instead, because it has not seen the cause. */
+  readonly symptom?: QueueDiagnosis["kind"];
 }
 
 /** The commands run this long after the start. */
@@ -55,6 +57,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
       work("web-1", (app, id) => (calls++ < 6 ? app.sleep(500) : hang(app, id)));
     },
     expected: ["stalled", /appears hung$/],
+    symptom: "limited",
   },
   "cancelled-handlers": {
     jobs: 20,
@@ -89,11 +92,13 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
     jobs: 30,
     stage: (stage) => restartRepeatedly(stage, (app) => app.crash()),
     expected: ["crashing", /crashes on web-1/],
+    symptom: "no_worker",
   },
   "out-of-memory": {
     jobs: 30,
     stage: (stage) => restartRepeatedly(stage, (app) => app.kill()),
     expected: ["crashing", /crashes on web-1/],
+    symptom: "no_worker",
   },
   paused: {
     jobs: 5,
@@ -219,7 +224,9 @@ test.each([
     for (const waitMs of [0, 15_000]) {
       await stack.sleep(waitMs);
       for (const { queue, kind } of (await json("top")).diagnoses)
-        expect.soft(kind, `${queue} after a failover`).toBe(SITUATIONS[queue]?.expected?.[0]);
+        expect
+          .soft(kind, `${queue} after a failover`)
+          .toBe(SITUATIONS[queue]?.symptom ?? SITUATIONS[queue]?.expected?.[0]);
     }
   }),
 );

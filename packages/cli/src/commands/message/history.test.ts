@@ -80,5 +80,5 @@ test("queue show has the reach of the history and the workers", async () => {
   );
   await own.queue("q").send("hello");
   await own.queue("q").receive();
-  expect((await run("queue", "show", "q")).out).toMatch(/^workers +1$.* busy +\S+ ago$/ms);
+  expect((await run("queue", "show", "q")).out).toMatch(/^workers +1$.* busy +\S+ ago /ms);
 });

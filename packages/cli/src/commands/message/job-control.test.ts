@@ -74,7 +74,7 @@ describe("changing one message", () => {
     await run("receive", "q");
     const { out } = await run("message", "explain", "q", id);
     expect(out).toContain(`next: kqueuey dlq redrive q ${id}\n`);
-    expect(out).toMatch(/ 1 {2}\S+ {2}first\n +2 {2}\S+ {2}second\\u001b\[2J\n/);
+    expect(out).toMatch(/ 1 {2}\S+ {2}\S+:\d+ +first\n +2 {2}\S+ {2}\S+:\d+ +second\\u001b\[2J\n/);
     expect((await run("dlq", "redrive", "q", id)).code).toBe(0);
     expect([await bodies("q"), await bodies("dead")]).toEqual([["a"], []]);
   });

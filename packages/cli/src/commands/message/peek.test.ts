@@ -23,7 +23,10 @@ test("message peek continues past an empty page and prints the --after value for
   ]);
   expect(out).toContain("showing 2 messages in q, none consumed\n");
   expect(out).toMatch(
-    new RegExp(`^${first.messageId} +running for \\ds on \\S+ +1m \\d+s ago +1 +hello$`, "m"),
+    new RegExp(
+      `^${first.messageId} +running for \\ds on \\S+, leased for 30s more +1m \\d+s ago +1 +hello$`,
+      "m",
+    ),
   );
   expect(out).toContain(`continue with --after ${second.sequence}\n`);
 });

@@ -185,7 +185,8 @@ function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options
 
 function stateText({ state, remainingMs, heldBy }: PeekedMessage, isDead: boolean): string {
   if (state === "ready") return isDead ? "dead" : "available";
-  if (heldBy !== undefined) return describeHolder(heldBy);
+  if (heldBy !== undefined)
+    return `${describeHolder(heldBy)}, leased for ${formatShortDuration(remainingMs ?? 0)} more`;
   const name = state === "in_flight" ? "in flight" : state;
   return remainingMs === undefined ? name : `${name}, ${formatShortDuration(remainingMs)} left`;
 }
