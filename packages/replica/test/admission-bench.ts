@@ -96,6 +96,7 @@ export class AdmissionBench {
         },
         samples: { read: () => ({ ageMs: 0, samples: [] }), recentFailures: () => undefined },
         receives: {
+          roster: { onReport: () => undefined },
           hasStoppedLeasing: () => false,
           submit: (_ticket, request) => this.receives.push(request),
           expectSend: (_queue, _send, pending) => {

@@ -30,7 +30,9 @@ import type { PendingReads } from "./pending-reads.ts";
 
 /** The collaborators of {@link QueryHandler}. */
 export interface QueryHandlerDeps {
-  readonly receives: Pick<ReceiveHandler, "watch" | "knows" | "roster"> & InspectorDeps["receives"];
+  readonly receives: Pick<ReceiveHandler, "watch" | "knows"> & {
+    readonly roster: Pick<ReceiveHandler["roster"], "onReport">;
+  } & InspectorDeps["receives"];
   readonly publishes: Pick<PublishBarrier, "reply" | "read">;
   readonly raft: Pick<Raft, "readIndex">;
   readonly results: Pick<ResultWaits, "submit" | "submitBatch">;

@@ -37,8 +37,8 @@ async function compare(
     for (const { id, name } of holders) {
       if (id !== job.messageId || name === undefined) continue;
       findings.add("namedHolders");
-      // An SQS consumer has no fencing token, and is listed by its access key and address.
-      if (token === undefined ? name.includes("@") : name === worker) continue;
+      // An SQS consumer has no fencing token, and no address in a simulation, so it is listed by its access key.
+      if (token === undefined ? !name.startsWith("worker-") : name === worker) continue;
       findings.report("holders", `${name} is shown with a job of ${worker}: ${describeJob(job)}`);
     }
   }
