@@ -1,5 +1,5 @@
 /** RPC clients for the node that serves this page. */
-import { createClient, type Interceptor } from "@connectrpc/connect";
+import { ConnectError, createClient, type Interceptor } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
 import {
   type AccessKey,
@@ -37,11 +37,13 @@ const authenticate: Interceptor = (next) => async (request) => {
     connectionState.set("open");
     return response;
   } catch (error) {
+    const isKeyRejected = key !== undefined && problemOf(error).kind === "sign-in";
+    // The RPC library drops the reason why a stream was refused, so a unary call asks for it.
+    if (isKeyRejected && request.stream) await clusterApi.status({}).catch(() => undefined);
     if (!request.signal.aborted) recordFailure(error);
     // A key that was revoked or mistyped must not stay in the browser's storage.
-    const { kind, message } = problemOf(error);
-    if (kind === "sign-in" && key !== undefined && key === accessKey.get()) {
-      hasKeyExpired.set(/ expired at |\(expired\)/.test(message));
+    if (isKeyRejected && key === accessKey.get()) {
+      hasKeyExpired.set(/ expired at |\(expired\)/.test(ConnectError.from(error).rawMessage));
       accessKey.set(undefined);
     }
     throw error;
