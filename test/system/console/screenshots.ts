@@ -8,7 +8,7 @@ const FOLDER = fileURLToPath(new URL("../../../docs/operate/console/", import.me
 
 const SCREENSHOTS: readonly (readonly [string, string, BrowserContextOptions])[] = [
   ["overview", "", { viewport: { width: 1280, height: 1100 } }],
-  ["queue-dark", "/queues/orders", { colorScheme: "dark", viewport: { width: 1280, height: 690 } }],
+  ["queue-dark", "/queues/orders", { colorScheme: "dark", viewport: { width: 1280, height: 532 } }],
 ];
 
 /** How long the pages stay open first, so that their charts have data to show. */

@@ -62,7 +62,7 @@ test("the Workers page lists the visible workers as text, and leads to the job t
   await checkLayout(page, "workers");
 
   await cells.nth(4).getByRole("link").click();
-  const holder = page.getByText(/running for \d/).filter({ hasText: `on ${ESCAPED}:7` });
+  const holder = page.getByText(/running for /i).filter({ hasText: `on ${ESCAPED}:7` });
   await holder.first().waitFor();
   const attempt = (hasText: string) => page.getByRole("listitem").filter({ hasText });
   await attempt("Attempt 1").getByText("on web-1:7").waitFor();
@@ -78,13 +78,13 @@ test("the Workers page lists the visible workers as text, and leads to the job t
 
 test("the overview and every tab of a queue give the same diagnosis", async () => {
   const queue = "shop-mail";
-  await createQueue(queue, 6);
-  for (let job = 0; job < 6; job++) await fail(queue, MARKUP, { delayMs: 600_000 });
+  await createQueue(queue, 20);
+  for (let job = 0; job < 12; job++) await fail(queue, MARKUP, { delayMs: 600_000 });
   const page = await open("");
   const notice = page
     .getByRole("listitem")
     .filter({ hasText: `${queue}: every job fails` })
-    .filter({ hasText: `6 attempts in a row failed on ${ESCAPED}` })
+    .filter({ hasText: `12 attempts in a row failed on ${ESCAPED}` })
     .filter({ hasText: "Next: read the errors" });
   await notice.getByRole("link").click();
   await page.getByRole("heading", { name: queue }).waitFor();

@@ -151,11 +151,7 @@ export function metaOf({ groupId, finished, receiveCount, heldBy }: PeekedMessag
 }
 
 /** Says which worker holds a message, and for how long. */
-export function describeHolder({
-  worker = "an unknown worker",
-  runningMs,
-  isWaiting,
-}: JobHolder): string {
+function describeHolder({ worker = "an unknown worker", runningMs, isWaiting }: JobHolder): string {
   return `${isWaiting ? "waiting for a handler" : `running for ${duration(Number(runningMs))}`} on ${worker}`;
 }
 

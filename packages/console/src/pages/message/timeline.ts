@@ -2,7 +2,6 @@
 import type { ExplainMessageResponse, PeekedMessage } from "@kqueuey/contract";
 import { failureOf, sourceOf } from "../../api/dead-letter.ts";
 import { describeRun, outcomeOf } from "../../messages/finished.ts";
-import { describeHolder } from "../../messages/message-list.tsx";
 import { duration, plural, sentence, timestamp } from "../../text/format.ts";
 
 /** One entry of the timeline. */
@@ -79,7 +78,7 @@ const HELD_BACK: ReadonlySet<string> = new Set(["blocked", "paused", "full", "li
 
 function currentStep(
   { state, finished }: PeekedMessage,
-  { reason, remainingMs, heldBy }: ExplainMessageResponse,
+  { reason, remainingMs }: ExplainMessageResponse,
 ): Step {
   if (finished !== undefined) {
     const text = `${timestamp(Number(finished.finishedAtMs))}. It ${describeRun(finished)}.`;
@@ -93,11 +92,12 @@ function currentStep(
         text: left === "" ? "Until its delay expires." : `For${left}`,
         when: "now",
       };
-    case "in_flight": {
-      const holder = heldBy === undefined ? "" : `It has been ${describeHolder(heldBy)}. `;
-      const lease = left === "" ? "A worker holds its lease." : `Its lease lasts${left}`;
-      return { title: "In flight", text: holder + lease, when: "now" };
-    }
+    case "in_flight":
+      return {
+        title: "In flight",
+        text: left === "" ? "A worker holds its lease." : `Its lease lasts${left}`,
+        when: "now",
+      };
     case "moving":
       return { title: "Moving", text: "It is being moved to another queue.", when: "now" };
     default: {
