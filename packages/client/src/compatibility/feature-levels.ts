@@ -3,7 +3,6 @@
  * the servers of every earlier release, and no other file compares levels.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import { warnOnce } from "../validation/unknown-options.ts";
 
 /** Each comment says what the client does on a cluster with a lower level. */
 const FIRST_LEVELS = {
@@ -53,10 +52,8 @@ export function featureLevelError(feature: Feature, action: string): KQueueyErro
   return new KQueueyError("UNSUPPORTED", text);
 }
 
-/** Warns that the cluster does not store progress. An error would cost the caller its lease. */
-export function warnProgressUnsupported(): void {
-  warnOnce(
-    `progress needs feature level ${FIRST_LEVELS.progress} and is not stored`,
-    () => UPGRADE_ADVICE,
-  );
-}
+/** The problem and the advice for a cluster that does not store progress. */
+export const PROGRESS_UNSUPPORTED: Readonly<Record<"problem" | "advice", string>> = {
+  problem: `progress needs feature level ${FIRST_LEVELS.progress} and is not stored`,
+  advice: UPGRADE_ADVICE,
+};

@@ -1,7 +1,8 @@
 /** Converts the public options of `release` and `extend` to the arguments of receipt operations. */
 
 import type { ExtendOptions, ReleaseOptions } from "../api/types.ts";
-import { offers, warnProgressUnsupported } from "../compatibility/feature-levels.ts";
+import { offers } from "../compatibility/feature-levels.ts";
+import { warnProgressUnsupported } from "../compatibility/progress-warning.ts";
 import { failureText } from "../failures/failure-text.ts";
 import { warnOnce } from "../validation/unknown-options.ts";
 import type { OperationArguments } from "./receipt-operation.ts";

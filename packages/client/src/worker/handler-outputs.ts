@@ -11,7 +11,8 @@ import {
 import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import type { Turn } from "../async/turns.ts";
-import { offers, warnProgressUnsupported } from "../compatibility/feature-levels.ts";
+import { offers } from "../compatibility/feature-levels.ts";
+import { warnProgressUnsupported } from "../compatibility/progress-warning.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Receipts } from "../consumer/receipts.ts";
 import { truncateFailure } from "../failures/failure-text.ts";
