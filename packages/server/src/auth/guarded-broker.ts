@@ -71,7 +71,8 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
         context,
         queue,
         messageId,
-        (holder) => authorizer.authorize(context, "peekMessages", holder) === undefined,
+        (holder) =>
+          authorizer.authorize(withCurrentPrincipal(context), "peekMessages", holder) === undefined,
       ),
     ),
     startMoveTask: guarded("startMoveTask", startAuthorizedMove(broker, authorizer), {

@@ -82,6 +82,9 @@ function guardMessageCalls(
         const result = await broker.getResult(context, queue, query);
         const rejection = authorizeAgain(authorizer, context, "getResult", queue);
         if (rejection !== undefined) throw rejection;
+        // A consumer awaits results as part of its work, whereas for any other key this call is a peek.
+        if (authorizer.authorize(context, "receive", queue) !== undefined)
+          auditAccess(authorizer, { context, what: "getResult", on: queue });
         return result;
       },
       { checksSender: () => true },
@@ -102,10 +105,8 @@ function cancelAndAudit(broker: JobApi, authorizer: Authorizer): JobApi["cancelM
       isOwn = sender === context.principal;
     };
     const done = broker.cancelMessage(context, queue, { ...target, checkSender }, (holder) => {
-      const rejection = authorizer.authorize(context, "cancelMessage", holder);
-      if (rejection === undefined) return;
-      authorizer.recordAudit(context, "cancelMessage", holder, rejection);
-      throw rejection;
+      const rejection = authorizeAgain(authorizer, context, "cancelMessage", holder);
+      if (rejection !== undefined) throw rejection;
     });
     const record = (error?: unknown): void => {
       if (!isOwn) auditAccess(authorizer, { context, what: "cancelMessage", on: queue }, error);

@@ -5,7 +5,8 @@
 
 import { ownerOfManagedQueue } from "@kqueuey/contract";
 import { type Action, ALL, isOperationalRight, splitRight } from "../config/rights-syntax.ts";
-import { inspectsOnly } from "./inspects-only.ts";
+
+const READING_ACTIONS: readonly string[] = ["inspect", "watch", "metrics", "backup"];
 
 /** The parsed rights of one access key. */
 export class Rights {
@@ -22,7 +23,10 @@ export class Rights {
     this.isAll = texts.includes(ALL);
     this.acceptsGrants = !texts.every(isOperationalRight);
     const rights = texts.map(splitRight);
-    this.inspectsOnly = inspectsOnly(rights.map(([action]) => action));
+    // A key without `inspect` does not count, because it may exist only to receive the grants of policies.
+    this.inspectsOnly =
+      rights.some(([action]) => action === "inspect") &&
+      rights.every(([action]) => READING_ACTIONS.includes(action));
     const namesFor = (...wanted: readonly string[]): NameMatcher =>
       new NameMatcher(
         rights.flatMap(([action, pattern = "*"]) => (wanted.includes(action) ? [pattern] : [])),

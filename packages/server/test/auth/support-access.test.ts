@@ -151,3 +151,12 @@ test("the audit record of a change shortens long values and counts those that do
     omitted: 1,
   });
 });
+
+test.each([
+  ["may_inspect", [{ who: "may_inspect", what: "getResult", on: queue, answer: "done" }]],
+  ["may_receive", []],
+  ["may_send", []],
+])("when %s reads a result, the audit records are %j", async (id, expected) => {
+  const read = connect("getResult", { queue, messageId: await sendAs("may_send") });
+  expect(await recordsOf(id, read)).toMatchObject(expected);
+});
