@@ -113,6 +113,8 @@ export interface DescribeOptions {
    * `attributes.partitions` still shows that the queue is partitioned.
    */
   readonly omitCounts: boolean;
+  /** True for SQS GetQueueUrl, which a consumer calls before it can receive. */
+  readonly isLookup?: boolean;
 }
 
 /** Asks `describeQueue` only for the attributes and tags of a queue. */

@@ -1,6 +1,7 @@
 /** Tests which polls of missing queues a node reports, and to whom. */
 import { type AccessKey, authorizationOf, parseDiagnoses } from "@kqueuey/contract";
 import { expect, test } from "vitest";
+import { sqsJson } from "../../test/auth/api-calls.ts";
 import { startGuardedNode, TOPOLOGIES } from "../../test/auth/guarded-node.ts";
 import { MissingQueues } from "./missing-queues.ts";
 
@@ -38,5 +39,13 @@ test.each(TOPOLOGIES)(
       expect(await polls(key)).toEqual([{ missingQueue: "q" }, { missingQueue: "q" }]);
     await request(shop, "kqueuey.v1.QueueService/CreateQueue", { queue: "q" });
     await expect.poll(() => polls(shop)).toEqual([]);
+
+    const lookUp = sqsJson("GetQueueUrl", { QueueName: "other" });
+    await lookUp(node.url, other);
+    expect(await polls(other)).toEqual([]);
+    await lookUp(node.url, other);
+    await expect
+      .poll(() => polls(other))
+      .toEqual([{ missingQueue: "other", worker: "other@127.0.0.1" }]);
   },
 );

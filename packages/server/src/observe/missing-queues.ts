@@ -1,6 +1,6 @@
 /**
  * Remembers the workers that poll a queue that does not exist, for `kqueuey doctor`. Such a queue has no leader that
- * could list its workers, so each node records the receives that it or its edges have answered.
+ * could list its workers, so each node records the calls that it or its edges have answered.
  */
 import { RecentMap } from "@kqueuey/base";
 import type { Diagnosis } from "@kqueuey/contract";
@@ -10,9 +10,15 @@ const QUIET_MS = 60_000;
 const QUEUES_MAX = 50;
 const WORKERS_PER_QUEUE_MAX = 10;
 
-interface Poll {
-  readonly queue: string;
+/** A caller that has asked for a missing queue. */
+export interface Consumer {
   readonly worker: string;
+  /** A lookup counts as a poll only if it is repeated, because programs also use it to check whether a queue exists. */
+  readonly isLookup?: boolean;
+}
+
+interface Poll extends Consumer {
+  readonly queue: string;
   readonly atMs: number;
 }
 
@@ -21,8 +27,11 @@ export class MissingQueues {
   readonly #queues = new RecentMap<string, RecentMap<string, Poll>>(QUEUES_MAX);
 
   record(poll: Poll): void {
-    const workers = this.#queues.get(poll.queue) ?? new RecentMap(WORKERS_PER_QUEUE_MAX);
-    workers.set(poll.worker, poll);
+    const workers =
+      this.#queues.get(poll.queue) ?? new RecentMap<string, Poll>(WORKERS_PER_QUEUE_MAX);
+    const previous = workers.get(poll.worker);
+    const isRepeat = previous !== undefined && poll.atMs - previous.atMs < QUIET_MS;
+    workers.set(poll.worker, isRepeat ? { ...poll, isLookup: false } : poll);
     this.#queues.set(poll.queue, workers);
   }
 
@@ -30,7 +39,7 @@ export class MissingQueues {
   list(nowMs: number, exists: (queue: string) => boolean): readonly Diagnosis[] {
     return [...this.#queues.values()]
       .flatMap((workers) => [...workers.values()])
-      .filter(({ queue, atMs }) => nowMs - atMs < QUIET_MS && !exists(queue))
+      .filter(({ queue, atMs, isLookup }) => !isLookup && nowMs - atMs < QUIET_MS && !exists(queue))
       .map(({ queue, worker }) => ({ missingQueue: queue, worker }));
   }
 }

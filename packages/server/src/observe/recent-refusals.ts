@@ -5,7 +5,7 @@
  */
 
 import type { Diagnosis, ErrorCode, ErrorDetails, KQueueyError } from "@kqueuey/contract";
-import { MissingQueues } from "./missing-queues.ts";
+import { type Consumer, MissingQueues } from "./missing-queues.ts";
 
 /** A refusal is forgotten when it has not recurred for this long. */
 const QUIET_MS = 10_000;
@@ -32,15 +32,15 @@ export interface Refusal {
   readonly code: ErrorCode;
   readonly message: string;
   readonly cause: "memory" | "disk" | "other";
-  /** Set only for a receive from a queue that does not exist. */
-  readonly worker?: string | undefined;
+  /** Set only for a receive or lookup of a queue that does not exist. */
+  readonly consumer?: Consumer | undefined;
 }
 
 /**
  * Reports the error of a call or of a batch entry. An error that is the caller's mistake is ignored, unless it comes
- * with the `worker` that has polled a missing queue.
+ * with the `consumer` that has polled a missing queue.
  */
-export type OnRefusal = (error: CallError, target?: string, worker?: string) => void;
+export type OnRefusal = (error: CallError, target?: string, consumer?: Consumer) => void;
 
 type CallError = Pick<KQueueyError, "code" | "message"> & { readonly details?: ErrorDetails };
 
@@ -53,14 +53,14 @@ interface Refusals {
 
 /** Returns a callback that classifies errors, and passes those that refuse a valid call to `record`. */
 export function reportRefusalsTo(record: (refusal: Refusal) => void): OnRefusal {
-  return (error, target = "", worker = undefined) => {
-    if (!NEXT_COMMANDS.has(error.code) && worker === undefined) return;
+  return (error, target = "", consumer = undefined) => {
+    if (!NEXT_COMMANDS.has(error.code) && consumer === undefined) return;
     record({
       target: target.slice(0, TEXT_LENGTH_MAX),
       code: error.code,
       message: error.message.slice(0, TEXT_LENGTH_MAX),
       cause: causeOf(error),
-      worker,
+      consumer,
     });
   };
 }
@@ -81,9 +81,9 @@ export class RecentRefusals {
 
   record(latest: Refusal): void {
     const lastMs = this.#forgetOld();
-    const { target, cause, worker } = latest;
-    if (worker !== undefined) {
-      this.missingQueues.record({ queue: target, worker, atMs: lastMs });
+    const { target, cause, consumer } = latest;
+    if (consumer !== undefined) {
+      this.missingQueues.record({ queue: target, atMs: lastMs, ...consumer });
       return;
     }
     const tracked = cause === "other" ? this.#others : this.#shortages;

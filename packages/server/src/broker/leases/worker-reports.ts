@@ -19,7 +19,7 @@ const NEW_PROCESS_MS = 30_000;
 
 /** Identifies a worker by the name that it gives, or else by its access key and address. */
 export function workerOf(
-  { principal, from }: CallContext,
+  { principal, from }: Pick<CallContext, "principal" | "from">,
   { worker = "" }: WorkerDetails,
 ): ReportRequest["worker"] {
   const text = worker || (from === undefined ? principal : `${principal}@${from}`);

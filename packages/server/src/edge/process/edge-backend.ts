@@ -133,7 +133,7 @@ export class EdgeBackend {
 
   #sampleRefusal(refusal: Refusal): void {
     // Workers poll missing queues in step with each other, so a sample would always omit the same ones.
-    if (refusal.worker === undefined) {
+    if (refusal.consumer === undefined) {
       const nowMs = this.#deps.host.monotonicMs();
       if (nowMs < this.#nextRefusalSampleMs) return;
       this.#nextRefusalSampleMs = nowMs + REFUSAL_SAMPLE_EVERY_MS;

@@ -1,5 +1,5 @@
 /** Counts and times the broker calls of all APIs. */
-import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
+import { type ErrorCode, isRecord, KQueueyError } from "@kqueuey/contract";
 import type {
   Broker,
   Delivery,
@@ -82,12 +82,7 @@ export class CallMetrics {
       publish: (...args) =>
         run(OPERATIONS.publish, args, broker.publish(...args), this.#countStored),
       receive: (...args) =>
-        this.#run(
-          { operation: "receive", args },
-          broker.receive(...args),
-          (got: Delivery) => got.count,
-          args,
-        ),
+        run(OPERATIONS.receive, args, broker.receive(...args), (got: Delivery) => got.count),
       tombstone: (...args) => run(OPERATIONS.tombstone, args, broker.tombstone(...args), settled),
       tombstoneRuns: (...args) =>
         run(OPERATIONS.tombstoneRuns, args, broker.tombstoneRuns(...args), settled),
@@ -145,7 +140,6 @@ export class CallMetrics {
     callInfo: Pick<CompletedCall, "operation" | "on" | "args">,
     call: Promise<T>,
     messages: ((result: T, args: CallArgs) => number) | undefined,
-    receiveArgs?: Parameters<Broker["receive"]>,
   ): Promise<T> {
     const beganMs = this.#monotonicMs();
     const operation = this.#operations.get(callInfo.operation);
@@ -165,7 +159,7 @@ export class CallMetrics {
         const { code } = failure;
         log?.completed({ ...callInfo, tookMs, code });
         this.#reportRefusal(failure, callInfo.args);
-        if (receiveArgs !== undefined) this.#reportMissingQueue(failure, receiveArgs);
+        if (code === "QUEUE_NOT_FOUND") this.#reportMissingQueue(failure, callInfo);
         operation?.failures.set(code, (operation.failures.get(code) ?? 0) + 1);
       },
     );
@@ -199,10 +193,13 @@ export class CallMetrics {
 
   #reportMissingQueue(
     error: KQueueyError,
-    [caller, queue, options]: Parameters<Broker["receive"]>,
+    { operation, args: [caller, queue, options] }: Pick<CompletedCall, "operation" | "args">,
   ): void {
-    if (error.code === "QUEUE_NOT_FOUND")
-      this.#onRefusal?.(error, queue, workerOf(caller, options).text);
+    if (!isRecord(options)) return;
+    const isLookup = options["isLookup"] === true;
+    if (operation !== "receive" && !isLookup) return;
+    const worker = workerOf(caller, { worker: String(options["worker"] ?? "") }).text;
+    this.#onRefusal?.(error, String(queue), { worker, isLookup });
   }
 
   #reportRefusal(error: KQueueyError, [, name]: CallArgs): void {

@@ -1,6 +1,5 @@
 /** The SQS GetQueueUrl action. */
 
-import { OMIT_COUNTS } from "../../../broker/broker.ts";
 import { requiredString } from "../../aws/input.ts";
 import type { SqsAction } from "../call.ts";
 import { queueDoesNotExist } from "../errors.ts";
@@ -12,6 +11,6 @@ import { isFifoQueueName, isQueueName, queueUrl } from "../queue-url.ts";
 export const getQueueUrl: SqsAction = async (call, input) => {
   const name = requiredString(input, "QueueName");
   if (!isQueueName(name) && !isFifoQueueName(name)) throw queueDoesNotExist();
-  await call.broker.describeQueue(call.context, name, OMIT_COUNTS);
+  await call.broker.describeQueue(call.context, name, { omitCounts: true, isLookup: true });
   return { output: { QueueUrl: queueUrl(call, name) } };
 };
