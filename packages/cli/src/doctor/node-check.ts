@@ -35,6 +35,8 @@ export interface NodeToCheck {
   readonly certificateEndsAtMs?: number | undefined;
   /** False if the cluster itself reports the node as unreachable. */
   readonly healthy: boolean;
+  /** True for the access key of support staff, which is not expected to read metrics. */
+  readonly inspectsOnly: boolean;
   readonly http: NodeHttp;
   readonly signal: AbortSignal;
 }
@@ -88,7 +90,12 @@ async function probeNode(node: NodeToCheck, where: string): Promise<NodeCheck> {
       path: METRICS_PATH,
       signal: node.signal,
     });
-    const { findings, ...facts } = checkMetrics(response.status, await response.text(), where);
+    const { findings, ...facts } = checkMetrics(
+      node,
+      response.status,
+      await response.text(),
+      where,
+    );
     return { findings: [speed, ...findings], clockOffsetMs, ...facts };
   } catch (error) {
     // The cluster-wide checks already report a node that is down.
@@ -134,8 +141,9 @@ async function checkThroughEndpoint(
   const request = { path: METRICS_PATH, signal: node.signal };
   const response = await node.http.forward(node, request).catch(() => undefined);
   // A rejected access key says nothing about the node, because the endpoint itself rejects it.
-  if (response?.status !== 200) return undefined;
-  const { findings, ...facts } = checkMetrics(response.status, response.text, where);
+  if (response?.status !== 200 && !(response?.status === 403 && node.inspectsOnly))
+    return undefined;
+  const { findings, ...facts } = checkMetrics(node, response.status, response.text, where);
   const what = `checked through the endpoint, without latency and clock, because ${node.clientUrl} cannot be used from this machine: ${why}`;
   const next = tlsAdvice(why);
   // A client of a proxy needs to trust only the proxy's certificate, so for that client a TLS error is only a note.
@@ -175,14 +183,16 @@ async function measureLatency(
 }
 
 function checkMetrics(
+  { inspectsOnly }: NodeToCheck,
   status: number,
   text: string,
   where: string,
 ): Omit<NodeCheck, "clockOffsetMs"> {
   if (status !== 200) {
-    const what = `its metrics cannot be read (HTTP ${status}): disk and memory were not checked`;
-    const next = "use an access key that has the watch right";
-    return { findings: [{ severity: "warning", where, what, next }], version: undefined };
+    const what = `its metrics cannot be read (HTTP ${status}): disk, memory and missing queues were not checked`;
+    const next = "use an access key that has the metrics or watch right";
+    const severity = status === 403 && inspectsOnly ? "ok" : "warning";
+    return { findings: [{ severity, where, what, next }], version: undefined };
   }
   const value = parseMetrics(text);
   const findings = [

@@ -223,6 +223,7 @@ export class Admin {
       leader: result.leader,
       term: Number(result.term),
       pausedQueues: result.pausedQueues,
+      ...(result.inspectsOnly && { inspectsOnly: true }),
       ...(failuresTolerated === undefined ? {} : { failuresTolerated, groups }),
       nodes: result.nodes.map((node) => ({
         id: node.id,

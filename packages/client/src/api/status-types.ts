@@ -12,6 +12,8 @@ export interface ClusterStatus {
   readonly nodes: readonly NodeStatus[];
   /** The names of the queues that are paused. */
   readonly pausedQueues: readonly string[];
+  /** Set if the caller's access key has the right `inspect` and no right to change anything. */
+  readonly inspectsOnly?: boolean;
   /** How many more nodes may fail now without making any queue unavailable. Older servers do not report it. */
   readonly failuresTolerated?: number;
   /** The Raft groups, ordered by id. Every cluster has group 0. Older servers report none. */

@@ -53,6 +53,34 @@ test("doctor shows when a node's certificates expire", async () => {
   expect((await t.run("doctor")).out).toMatch(/^OK +node 1 +its cert.* valid until 2099-01-02/m);
 });
 
+test.each([
+  [true, 0],
+  [false, 5],
+])(
+  "if metrics are denied and inspectsOnly is %s, doctor exits with %d",
+  async (inspectsOnly, code) => {
+    const { url, close } = await startHttpNode((request, response) => {
+      response.writeHead(request.url?.startsWith("/metrics") ? 403 : 200).end();
+    });
+    onTestFinished(close);
+    const t = setUp();
+    t.spy.stubStatus([{ clientUrl: url }], { inspectsOnly });
+    expect(await t.run("doctor")).toMatchObject({ code, out: expect.stringContaining("HTTP 403") });
+  },
+);
+
+test("doctor counts a shared condition once, but --json lists it for each node", async () => {
+  const { url, close } = await startHttpNode((_, response) => void response.end());
+  onTestFinished(close);
+  const t = setUp();
+  const node = { clientUrl: url, conditions: ["disk.full"] };
+  t.spy.stubStatus([node, node]);
+  expect((await t.run("doctor")).out).toMatch(/^FAIL +cluster +node 1, node 2: has a full disk/);
+  const { findings } = JSON.parse((await t.run("doctor", "--json")).out);
+  for (const where of ["node 1", "node 2"])
+    expect(findings).toContainEqual(expect.objectContaining({ where, severity: "critical" }));
+});
+
 test("doctor reports a node's condition with the severity and advice from NODE_CONDITIONS", async () => {
   const { url, close } = await startHttpNode((_, response) => void response.end());
   onTestFinished(close);

@@ -75,7 +75,9 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
   const checks = await Promise.all(
     status.nodes
       .filter(({ clientUrl }) => clientUrl !== "")
-      .map((node) => checkNode({ ...node, http, signal })),
+      .map((node) =>
+        checkNode({ ...node, inspectsOnly: status.inspectsOnly === true, http, signal }),
+      ),
   );
   // After Ctrl-C, the cancelled checks would be reported as unreachable nodes.
   context.signal.throwIfAborted();
@@ -83,7 +85,7 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
   const diagnosed = new Set(queueFindings.map(({ diagnosis }) => diagnosis?.queue));
   const pausedQueues = status.pausedQueues.filter((queue) => !diagnosed.has(queue));
   const missingQueues = checkMissingQueues(allMetrics);
-  const findings = [
+  const general = [
     ...checkCluster({ ...status, pausedQueues }, checks),
     ...checkGroups(status),
     ...checkFailingCalls(allMetrics),
@@ -91,14 +93,16 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
     ...checkBackup(status, checks),
     ...queueFindings,
     ...checkDeletedTopics(allMetrics, queueFindings, Date.now()),
-    ...mergeNodeFindings(checks.flatMap((check) => check.findings)),
   ];
+  const ofNodes = checks.flatMap((check) => check.findings);
+  const findings = [...general, ...ofNodes];
   const worst = worstOf(findings);
   const queueNotes = [
     ...findings.filter(({ diagnosis }) => diagnosis !== undefined),
     ...missingQueues,
   ];
-  const text = renderFindings(findings, queueNotes);
+  // Scripts select findings by their node, so only the text merges them.
+  const text = renderFindings([...general, ...mergeNodeFindings(ofNodes)], queueNotes);
   print(context, options, { json: findingsToJson(findings), text });
   if (worst === "critical") throw new CommandExit(EXIT_CODE.unavailable);
   if (worst === "warning") throw new CommandExit(EXIT_CODE.refused);
