@@ -1,4 +1,4 @@
-/** Follows the advice that `kqueuey restore` gives when the sealing key of a backup is lost. */
+/** Tests what becomes of stored access keys in a restore, also if the sealing key of the backup is lost. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -22,17 +22,22 @@ async function prepareNode(sealingKey: string) {
     cluster.start(1, settings);
     await cluster.leader();
   };
-  const run = async (args: readonly string[], { id, secret } = ADMIN): Promise<string> => {
+  const attempt = async (args: readonly string[], { id, secret } = ADMIN) => {
     const env = {
       ...settings,
       KQUEUEY_ENDPOINT: cluster.url(1),
       KQUEUEY_ACCESS_KEY: `${id}:${secret}`,
     };
     const program = new Program(args, { env });
-    expect((await program.ended()).code, program.output).toBe(0);
-    return program.stdout;
+    const { code } = await program.ended();
+    return { code, output: program.output, stdout: program.stdout };
   };
-  return { cluster, start, run };
+  const run = async (args: readonly string[], key = ADMIN): Promise<string> => {
+    const { code, output, stdout } = await attempt(args, key);
+    expect(code, output).toBe(0);
+    return stdout;
+  };
+  return { cluster, start, run, attempt };
 }
 
 test("a backup whose sealing key is lost is restored, and its access keys work again after a rotation", async () => {
@@ -54,4 +59,29 @@ test("a backup whose sealing key is lost is restored, and its access keys work a
   expect(await target.run(["receive", "orders"], shop)).toContain("first order");
   // This command fails if any stored secret still needs the lost key.
   await target.run(["key", "reseal"]);
+});
+
+test("access keys keep their expiry across a restart and a restore", async () => {
+  const source = await prepareNode("same");
+  await source.start();
+  const create = async (id: string, lifetime: string) => {
+    const args = ["key", "create", id, "--allow", "inspect", "--expires", lifetime, "--json"];
+    const key: unknown = JSON.parse(await source.run(args));
+    return { id, secret: textAt(key, "secret"), expiresAt: textAt(key, "expiresAt") };
+  };
+  const expired = await create("expired", "1ms");
+  const valid = await create("valid", "8h");
+  const file = join(source.cluster.folder, "backup.kq");
+  await source.run(["backup", file]);
+  await source.cluster.kill(1);
+  const target = await prepareNode("same");
+  await target.run(["restore", file, ...identityFlags(target.cluster, 1)]);
+
+  for (const node of [source, target]) {
+    await node.start();
+    expect(await node.run(["key", "show", valid.id])).toContain(valid.expiresAt);
+    expect((await node.attempt(["doctor"], valid)).output).toMatch(/^NOTE +node 1 +its metrics/m);
+    const { output } = await node.attempt(["queue", "list"], expired);
+    expect(output).toContain(`expired at ${expired.expiresAt}: ask an administrator`);
+  }
 });

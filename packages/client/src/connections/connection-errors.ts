@@ -3,6 +3,9 @@ import { KQueueyError } from "@kqueuey/contract";
 import { isStandby, type KnownNodes } from "./known-nodes.ts";
 import { TLS_FAILURE_PREFIX } from "./tls-failure.ts";
 
+/** The beginning of a node's response to an access key that has expired. */
+export const EXPIRED_KEY: RegExp = /^the access key \w+ expired at [\d:.T-]+Z/;
+
 /**
  * Returns UNAUTHENTICATED if waiting for a connection is pointless, because some nodes rejected the access key and no
  * other node is reachable.
@@ -14,6 +17,9 @@ export function authenticationError(
   const nodes = [...known.values()].filter(({ sameAs }) => sameAs === undefined);
   if (!nodes.some(({ requiresAccessKey }) => requiresAccessKey)) return undefined;
   if (nodes.some(({ reason }) => reason === "")) return undefined;
+  const expiry = nodes.find(({ reason }) => EXPIRED_KEY.test(reason))?.reason;
+  if (expiry !== undefined)
+    return new KQueueyError("UNAUTHENTICATED", `${expiry}: ask an administrator for a new key`);
   const what = hasAccessKey
     ? "does not know this access key: compare it with `kqueuey key list` and the node's accessKeysFile"
     : "requires an access key: set accessKey in createClient, or KQUEUEY_ACCESS_KEY for the kqueuey command";

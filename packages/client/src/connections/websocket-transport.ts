@@ -7,6 +7,7 @@ import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts"
 import { HostTime } from "../async/host-time.ts";
 import { isBytes } from "../async/is-bytes.ts";
 import { clusterFetch } from "./cluster-fetch.ts";
+import { EXPIRED_KEY } from "./connection-errors.ts";
 import { DirectSocket } from "./direct-socket.ts";
 import { httpUrl } from "./endpoint.ts";
 import { reportedIdentity } from "./identity-check.ts";
@@ -58,12 +59,18 @@ function connectWebSocket(
     upgraded = response.socket;
     coalescer.begin(upgraded);
   });
-  socket.on("unexpected-response", (_request, { statusCode }) => {
+  socket.on("unexpected-response", (_request, response) => {
+    const { statusCode } = response;
     refused = statusCode === 401;
     reason = refused
       ? "the node requires a valid access key"
       : `unexpected HTTP status ${statusCode} in response to the WebSocket upgrade; a proxy must forward the Upgrade and Connection headers`;
-    socket.terminate();
+    if (!refused) return socket.terminate();
+    response.once("close", () => socket.terminate());
+    response.once("data", (body) => {
+      reason = EXPIRED_KEY.exec(String(body))?.[0] ?? reason;
+      socket.terminate();
+    });
   });
   socket.on("open", () => {
     isOpen = true;
