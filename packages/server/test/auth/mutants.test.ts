@@ -114,7 +114,7 @@ const MUTANTS: readonly NamedMutant[] = [
   {
     name: "the right to cancel in a queue also covers its dead letters",
     file: "auth/guarded-jobs.ts",
-    guard: 'authorizer.authorize(context, "cancelMessage", holder)',
+    guard: 'authorizeAgain(authorizer, context, "cancelMessage", holder)',
     replacement: "undefined",
     detectedBy: "cancelling a dead letter needs the right on the queue that holds it",
   },
