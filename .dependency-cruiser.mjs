@@ -56,7 +56,7 @@ const FOLDERS = {
   "queue/src": "format state apply views",
   "storage/src": "io wal api bodies checkpoint repair snapshot group node",
   "replica/src":
-    "api wire links layout clock proposals dedup membership migration health budgets repair snapshot courier receives results history inspect partitions metadata schedules startup apply leader group routing placement recovery backup offline node",
+    "api wire links layout clock proposals dedup membership migration health budgets repair snapshot courier workers receives results history inspect partitions metadata schedules startup apply leader group routing placement recovery backup offline node",
   "server/src":
     "host config transport broker observe members backup http auth api declared edge lifecycle",
   "server/src/broker":
@@ -69,7 +69,8 @@ const FOLDERS = {
     "disk faults history cluster workload auditor checkers ageing outages plans report nemesis shrink traffic campaign",
   "stack/src": "cluster checks workload incidents run",
   "console/src": "text api stats health components attributes messages shell pages",
-  "console/src/pages": "cluster dead-letters find message queues schedules topics overview queue",
+  "console/src/pages":
+    "cluster dead-letters find message queues schedules topics workers overview queue",
 };
 
 /** @type {import('dependency-cruiser').IConfiguration} */

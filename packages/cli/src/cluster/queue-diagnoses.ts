@@ -7,14 +7,8 @@ import {
   type QueueDiagnosis,
 } from "@kqueuey/contract";
 import type { QueueRow } from "../render/dead-letters.ts";
+import type { Diagnoses } from "../render/workers.ts";
 import { ignoreUnlessCancelled } from "./queue-stats.ts";
-
-/** The diagnoses of several queues, most urgent first. */
-export interface Diagnoses {
-  readonly diagnoses: readonly (QueueDiagnosis & { readonly queue: string })[];
-  /** The number of queues that may have a problem, but whose workers were not examined. */
-  readonly unexamined: number;
-}
 
 /** An unavailable partition must not delay a command for long. */
 const TIMEOUT_MS = 3_000;

@@ -10,11 +10,12 @@ import {
   rankBacklogs,
   scanBacklogs,
 } from "@kqueuey/contract";
-import { type Diagnoses, deadLetterCommandOf, diagnoseQueues } from "../cluster/queue-diagnoses.ts";
+import { deadLetterCommandOf, diagnoseQueues } from "../cluster/queue-diagnoses.ts";
 import { ignoreUnlessCancelled } from "../cluster/queue-stats.ts";
 import { formatDeadLetters, type QueueRow } from "../render/dead-letters.ts";
 import { formatShortDuration } from "../render/progress.ts";
 import { formatCount } from "../render/table.ts";
+import type { Diagnoses } from "../render/workers.ts";
 import type { Finding } from "./finding.ts";
 
 /** The pause between two pages of statistics, which leaves the leader time for its clients. */

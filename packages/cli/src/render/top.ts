@@ -1,12 +1,11 @@
 /** Renders one frame of `kqueuey top`. */
 import type { ClusterStatus, QueueStatsSort } from "@kqueuey/client";
 import { dataGroupsOf, describeGroup, formatNames, isMoving, showsGroups } from "@kqueuey/contract";
-import type { Diagnoses } from "../cluster/queue-diagnoses.ts";
 import { formatDeadLetterCounts, formatDeadLetters, type OwnerPage } from "./dead-letters.ts";
 import { formatShortDuration } from "./progress.ts";
 import { formatRole } from "./role.ts";
 import { formatCount, renderTable } from "./table.ts";
-import { diagnosisLines } from "./workers.ts";
+import { type Diagnoses, diagnosisLines } from "./workers.ts";
 
 /** The data of one frame. */
 export interface TopView {

@@ -4,6 +4,13 @@ import { formatNames, type QueueDiagnosis } from "@kqueuey/contract";
 import { formatShortDuration } from "./progress.ts";
 import { escapeControls, formatCount, renderTable } from "./table.ts";
 
+/** The diagnoses of several queues, most urgent first. */
+export interface Diagnoses {
+  readonly diagnoses: readonly (QueueDiagnosis & { readonly queue: string })[];
+  /** The number of queues that may have a problem, but whose workers were not examined. */
+  readonly unexamined: number;
+}
+
 /** How many characters of an error the table shows. */
 const ERROR_LENGTH = 40;
 

@@ -10,11 +10,12 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
-import { type Diagnoses, diagnoseQueues } from "../../cluster/queue-diagnoses.ts";
+import { diagnoseQueues } from "../../cluster/queue-diagnoses.ts";
 import { readOwnerPage } from "../../cluster/queue-stats.ts";
 import type { CliContext } from "../../environment.ts";
 import { groupToJson } from "../../render/groups.ts";
 import { renderTop, SORT_KEYS, type TopView } from "../../render/top.ts";
+import type { Diagnoses } from "../../render/workers.ts";
 
 interface Options extends ClusterOptions {
   readonly sort: string;
