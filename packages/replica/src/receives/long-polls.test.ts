@@ -155,6 +155,8 @@ let bench = new Counted();
 
 beforeEach(() => {
   bench = new Counted();
+  // A leader attaches its roster of workers to the state machine once, in its first iteration.
+  bench.pass(0);
   for (let at = 0; at < POLLS; at++) bench.poll(QUIET);
   expect(bench.replies).toEqual([]);
   bench.machineAccesses = 0;

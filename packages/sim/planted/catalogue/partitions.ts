@@ -166,8 +166,8 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/receives/receive-handler.ts",
-        find: "this.#nowMs, workers);\n    this.#answerWatches(queue);\n  }\n\n  /** Returns true if an earlier",
-        replace: "this.#nowMs, workers);\n  }\n\n  /** Returns true if an earlier",
+        find: "workers);\n    this.#answerWatches(queue);\n  }\n\n  /** Returns true if an earlier",
+        replace: "workers);\n  }\n\n  /** Returns true if an earlier",
       },
     ],
     caughtBy: ["long-polls"],
