@@ -193,7 +193,6 @@ export type {
 } from "./api/types.ts";
 export type {
   ClusterWorkerPage,
-  FailureStreak,
   HostWork,
   JobHolder,
   ListClusterWorkersOptions,

@@ -10,7 +10,7 @@ import { formatCount, formatNames, formatShortDuration } from "./quantities.ts";
 import type {
   DiagnosedStats,
   DiagnosedWorkers,
-  FailureStreak,
+  ObservedHost,
   ObservedWork,
 } from "./queue-evidence.ts";
 
@@ -155,7 +155,7 @@ function checkAbsence(evidence: Evidence): Verdict {
 
 function checkHosts(evidence: Evidence): Verdict {
   const { queue, work, live } = evidence;
-  if (work === undefined) return undefined;
+  if (work?.total === undefined) return undefined;
   const failing = work.hosts.filter(
     (each) => isFailing(each, evidence) && live.some(({ host }) => host === each.host),
   );
@@ -166,7 +166,7 @@ function checkHosts(evidence: Evidence): Verdict {
   // Where over a fifth of all attempts fail, some host has a streak by chance.
   if (sum(others, "failed") * 4 > finished) return undefined;
   const worksElsewhere =
-    work.consecutiveFailures < worst.consecutiveFailures ||
+    work.total.consecutiveFailures < worst.consecutiveFailures ||
     live.some((worker) => worker.isBusy && !failing.some(({ host }) => host === worker.host));
   if (!worksElsewhere || (others.length === 0 && work.hosts.length > 1)) return undefined;
   return {
@@ -183,23 +183,18 @@ function checkFailures(evidence: Evidence): Verdict {
   if (pending + deadLetters < FAILING_JOBS_MIN) return undefined;
   const command = pending === 0 ? `dlq list ${queue}` : `message peek ${queue} --state all`;
   const next = `read the errors, and fix the handler or what it calls: kqueuey ${command}`;
-  if (work === undefined) {
+  if (work?.total === undefined) {
     if (recentFailures < FAILURES_MIN || failedPerSecond === 0 || evidence.deletedPerSecond > 0)
       return undefined;
     const facts = `${formatCount(recentFailures)} attempts failed in 15 minutes; nothing finished in the last few seconds`;
     return { kind: "failing", cause: "jobs are failing", facts, next };
   }
-  if (!isFailing(work, evidence) || (work.lastFinishedAgoMs ?? Infinity) < SETTLE_MS)
+  if (!isFailing(work.total, evidence) || (work.lastFinishedAgoMs ?? Infinity) < SETTLE_MS)
     return undefined;
   // Retries may be far apart, so the incident lasts until jobs run for a while without failing.
-  if (
-    Math.min(Number(work.lastFailedAgoMs ?? 0), Number(work.oldestJob?.runningMs ?? 0)) >= LONG_MS
-  )
-    return undefined;
-  const facts = describeStreak(
-    work,
-    work.hosts.filter((host) => host.consecutiveFailures > 0),
-  );
+  if ((work.total.lastFailedAgoMs ?? 0) >= LONG_MS && hasLongJob(work)) return undefined;
+  const hosts = work.hosts.filter((host) => host.consecutiveFailures > 0);
+  const facts = describeStreak(work.total, hosts);
   return { kind: "failing", cause: "every job fails", facts, next };
 }
 
@@ -230,7 +225,11 @@ function checkStall(evidence: Evidence): Verdict {
 }
 
 function checkLimit(evidence: Evidence): Verdict {
-  if (!evidence.limitedBy || diagnoseBacklog(evidence) === undefined) return undefined;
+  const { limitedBy, work } = evidence;
+  if (!limitedBy || diagnoseBacklog(evidence) === undefined) return undefined;
+  // Until a new leader has seen a job finish, it cannot tell whether the long jobs that fill the limit are hung.
+  if (limitedBy !== "rate" && work && work.lastFinishedAgoMs === undefined && hasLongJob(work))
+    return undefined;
   return {
     kind: "limited",
     cause: `the queue is held back by ${describeBacklogLimit(evidence)}`,
@@ -268,13 +267,21 @@ function checkGroups(evidence: Evidence): Verdict {
   };
 }
 
-/** Unless several jobs are due, a streak may be the retries of one job, so it must be twice as long, and recent. */
-function isFailing({ consecutiveFailures }: FailureStreak, evidence: Evidence): boolean {
+function hasLongJob({ oldestJob }: ObservedWork): boolean {
+  return (oldestJob?.runningMs ?? 0) >= LONG_MS;
+}
+
+/** Unless several jobs are due, no success may have had a chance to end a streak, so it must be longer, and recent. */
+function isFailing(
+  { consecutiveFailures, failingJobs }: ObservedHost,
+  evidence: Evidence,
+): boolean {
+  if (failingJobs < FAILING_JOBS_MIN) return false;
   if (evidence.waiting >= FAILING_JOBS_MIN) return consecutiveFailures >= FAILURES_MIN;
   return Math.min(consecutiveFailures, evidence.recentFailures ?? 0) >= 2 * FAILURES_MIN;
 }
 
-function describeStreak(streak: FailureStreak, hosts: ObservedWork["hosts"]): string {
+function describeStreak(streak: ObservedHost, hosts: ObservedWork["hosts"]): string {
   const { consecutiveFailures, lastFailedAgoMs = 0, lastFailure } = streak;
   const error = lastFailure === "" ? "" : `: ${lastFailure}`;
   return `${formatCount(consecutiveFailures)} attempts in a row failed${onHosts(hosts)}, the last ${formatAge(lastFailedAgoMs)} ago${error}`;

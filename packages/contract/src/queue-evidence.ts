@@ -26,14 +26,12 @@ export interface DiagnosedWorkers {
   readonly work?: ObservedWork | undefined;
 }
 
-/** The failed attempts since the last acknowledgement. */
-export interface FailureStreak {
+/** How the attempts of a host, or of all hosts, have ended. */
+export interface ObservedHost {
   readonly consecutiveFailures: number;
+  readonly failingJobs: number;
   readonly lastFailure: string;
   readonly lastFailedAgoMs?: Milliseconds | undefined;
-}
-
-interface ObservedHost extends FailureStreak {
   readonly host: string;
   readonly finished: number;
   readonly failed: number;
@@ -42,7 +40,7 @@ interface ObservedHost extends FailureStreak {
 }
 
 /** What the leader has seen of a queue's jobs. */
-export interface ObservedWork extends FailureStreak {
+export interface ObservedWork {
   readonly observedMs: Milliseconds;
   readonly lastFinishedAgoMs?: Milliseconds | undefined;
   readonly meanRunMs?: Milliseconds | undefined;

@@ -124,7 +124,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 20,
-    schemas: "d730626e969943db",
+    schemas: "aec8fac30f96aa43",
     summary:
       "Claims of last attempts, suspects, releases that report a crash, the roles of polls, " +
       "reasons for omitted results, holds_leases in the hello, reports and lists of workers, holders of jobs.",

@@ -172,7 +172,7 @@ async function createQueue(queue: string, length: number, jobs?: object): Promis
 
 /** Receives one job as a worker on `host`, reports that it runs, and returns its receipt handle. */
 async function start(queue: string, host: string): Promise<string> {
-  const report = { host, uptimeMs: 200_000_000, concurrency: 4, running: 1 };
+  const report = { host, uptimeMs: 200_000_000, concurrency: 4 };
   const caller = { queue, worker: `${host}:7`, report };
   const visibilityTimeoutMs = 600_000;
   const request = { ...caller, maxMessages: 1, visibilityTimeoutMs, waitMs: 10_000 };

@@ -25,7 +25,6 @@ export function queueWorkOf({ $typeName, $unknown, ...work }: proto.QueueWork): 
     ...work,
     observedMs: Number(work.observedMs),
     lastFinishedAgoMs: numberOf(work.lastFinishedAgoMs),
-    lastFailedAgoMs: numberOf(work.lastFailedAgoMs),
     meanRunMs: numberOf(work.meanRunMs),
     longestRunMs: numberOf(work.longestRunMs),
     oldestJob: work.oldestJob && runningJobOf(work.oldestJob),

@@ -61,15 +61,8 @@ export interface JobHolder {
   readonly isWaiting: boolean;
 }
 
-/** The failed attempts since a job was last acknowledged. */
-export interface FailureStreak {
-  readonly consecutiveFailures: number;
-  readonly lastFailure: string;
-  readonly lastFailedAgoMs: number | undefined;
-}
-
 /** What the leader has seen of a queue's jobs during `observedMs`. */
-export interface QueueWork extends FailureStreak {
+export interface QueueWork {
   readonly observedMs: number;
   readonly lastFinishedAgoMs: number | undefined;
   readonly meanRunMs: number | undefined;
@@ -82,10 +75,16 @@ export interface QueueWork extends FailureStreak {
 }
 
 /** A host's acknowledgements, failed attempts and crashed workers in the last five to ten minutes. */
-export interface HostWork extends FailureStreak {
+export interface HostWork {
   readonly host: string;
   readonly finished: number;
   readonly failed: number;
   readonly crashes: number;
   readonly lastCrashedAgoMs: number | undefined;
+  /** The failed attempts since a job was last acknowledged. */
+  readonly consecutiveFailures: number;
+  /** The number of distinct jobs among those attempts. Counting may stop at 16. */
+  readonly failingJobs: number;
+  readonly lastFailure: string;
+  readonly lastFailedAgoMs: number | undefined;
 }

@@ -15,7 +15,7 @@ import { type RenewalReport, receiptCall } from "./receipt-call.ts";
 const REPORT_EVERY_MS = 7_000;
 
 /** The jobs that occupy a worker's slots, and how many of their handlers ignore their aborted signal. */
-export type WorkerLoad = Pick<HotWorkerReport, "running" | "aborted">;
+export type WorkerLoad = Readonly<Record<"running" | "aborted", number>>;
 
 /** A worker or a `messages()` loop. */
 export interface ReportSource {
@@ -104,10 +104,10 @@ export class WorkerReporter {
     const { concurrency } = this;
     if (concurrency === 0) return undefined;
     const { host, startedMs } = this.#deps.identity;
-    const load = this.#load(nowMs);
+    const { aborted } = this.#load(nowMs);
     this.#dueMs = nowMs + REPORT_EVERY_MS;
-    this.#hadAborted = load.aborted > 0;
-    return { host, uptimeMs: elapsedMs(startedMs, nowMs), concurrency, ...load };
+    this.#hadAborted = aborted > 0;
+    return { host, uptimeMs: elapsedMs(startedMs, nowMs), concurrency, aborted };
   }
 
   #load(nowMs: number): WorkerLoad {

@@ -319,15 +319,10 @@ export class StandbyRenewer {
     this.#ports.send({ renewed: { sentMs, leases: renewed }, ended, cancelled });
   }
 
-  /** This thread cannot see the handlers, so it counts their leases. */
-  #describeWorker({ queue, concurrency }: ThreadBatch, nowMs: number): object | undefined {
+  #describeWorker({ concurrency }: ThreadBatch, nowMs: number): object | undefined {
     if (this.#identity === undefined || concurrency === 0) return undefined;
     const { name, host, startedMs } = this.#identity;
-    const started = [...this.#batches.values()]
-      .flatMap((batch) => (batch.spec.queue === queue ? [...leasesOf(batch).values()] : []))
-      .filter((lease) => this.#mayBeRunning(lease));
-    const running = Math.min(concurrency, started.length);
-    const report = { host, uptimeMs: elapsedMs(startedMs, nowMs), concurrency, running };
+    const report = { host, uptimeMs: elapsedMs(startedMs, nowMs), concurrency };
     return { worker: name, report };
   }
 

@@ -268,7 +268,6 @@ describe("receive", () => {
           host: text,
           uptimeMs: fc.maxSafeNat(),
           concurrency: u32,
-          running: u32,
           aborted: u32,
         }),
       ),

@@ -7,7 +7,6 @@ export interface HotWorkerReport {
   readonly host: string;
   readonly uptimeMs: number;
   readonly concurrency: number;
-  readonly running: number;
   readonly aborted: number;
 }
 
@@ -21,21 +20,19 @@ export function encodeWorkerReport(
   writer.textFieldUnlessEmpty(1, report.host);
   writer.uintFieldUnlessZero(2, report.uptimeMs);
   writer.uintFieldUnlessZero(3, report.concurrency);
-  writer.uintFieldUnlessZero(4, report.running);
-  writer.uintFieldUnlessZero(5, report.aborted);
+  writer.uintFieldUnlessZero(4, report.aborted);
   writer.end(mark);
 }
 
 /** Reads a report, after the reader has consumed its tag. Throws MALFORMED_REQUEST. */
 export function decodeWorkerReport(reader: WireReader): HotWorkerReport {
   const outer = reader.enter();
-  const report = { host: "", uptimeMs: 0, concurrency: 0, running: 0, aborted: 0 };
+  const report = { host: "", uptimeMs: 0, concurrency: 0, aborted: 0 };
   while (reader.next()) {
     if (reader.field === 1) report.host = reader.text();
     else if (reader.field === 2) report.uptimeMs = reader.uint53();
     else if (reader.field === 3) report.concurrency = reader.uint32();
-    else if (reader.field === 4) report.running = reader.uint32();
-    else if (reader.field === 5) report.aborted = reader.uint32();
+    else if (reader.field === 4) report.aborted = reader.uint32();
     else reader.skip();
   }
   reader.leave(outer);

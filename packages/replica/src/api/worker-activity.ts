@@ -51,6 +51,7 @@ export interface Outcomes {
   readonly finished: number;
   readonly failed: number;
   readonly consecutiveFailures: number;
+  readonly failingJobs: number;
   readonly lastFailure: string;
   readonly lastFinishedAgoMs: number | undefined;
   /** The ages of the last few failures, newest first. They tell which of them follow a success in another partition. */

@@ -54,6 +54,7 @@ const OUTCOMES = struct<Outcomes>({
   finished: u48,
   failed: u48,
   consecutiveFailures: u48,
+  failingJobs: u8,
   lastFailure: text,
   lastFinishedAgoMs: AGE,
   failedAgoMs: list(u8, u48),

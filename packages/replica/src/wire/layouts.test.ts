@@ -92,12 +92,12 @@ const REQUESTS: Pinned<EngineRequest> = [
   ["15 0506", { kind: "knowsReceive", command: data }],
   ["28", { kind: "catchUp" }],
   [
-    "1b 010000000000 016101 01 0168 020000000000 03000000 04000000 05000000 0100 0600000000000000 0700000000000000 0108000000",
+    "1b 010000000000 016101 01 0168 020000000000 03000000 05000000 0100 0600000000000000 0700000000000000 0108000000",
     {
       kind: "report",
       queueId: queueId(1),
       worker: { text: "a", isName: true },
-      report: { host: "h", uptimeMs: 2, concurrency: 3, running: 4, aborted: 5 },
+      report: { host: "h", uptimeMs: 2, concurrency: 3, aborted: 5 },
       leases: [{ sequence: 6, token: 7, runningMs: 8 }],
     },
   ],

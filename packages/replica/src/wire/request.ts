@@ -49,7 +49,6 @@ const WORKER_REPORT = struct<HotWorkerReport>({
   host: text,
   uptimeMs: u48,
   concurrency: u32,
-  running: u32,
   aborted: u32,
 });
 const RENEWED_LEASE = struct<RenewedLease>({ sequence: u53, token: u53, runningMs: optional(u32) });

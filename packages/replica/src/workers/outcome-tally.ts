@@ -4,6 +4,7 @@ import type { Outcomes } from "../api/worker-activity.ts";
 /** An attempt is recent for one to two of these periods. */
 export const RECENT_PERIOD_MS = 300_000;
 const FAILURE_TIMES_MAX = 16;
+const FAILING_JOBS_MAX = 16;
 
 /** Returns the whole milliseconds since a time. */
 export function ageOf(atMs: number, nowMs: number): number {
@@ -18,6 +19,8 @@ export class OutcomeTally {
   #current = { finished: 0, failed: 0 };
   #previous = { finished: 0, failed: 0 };
   #consecutiveFailures = 0;
+  /** The sequence numbers of the jobs among the consecutive failures. */
+  #failingJobs: Set<number> | undefined;
   #lastFailure = "";
   #finishedAtMs: number | undefined;
   readonly #failedAtMs: number[] = [];
@@ -26,14 +29,17 @@ export class OutcomeTally {
     this.#advance(nowMs);
     this.#current.finished += count;
     this.#consecutiveFailures = 0;
+    this.#failingJobs = undefined;
     this.#finishedAtMs = nowMs;
     this.endedAtMs = nowMs;
   }
 
-  countFailure(failure: string, nowMs: number): void {
+  countFailure(sequence: number, failure: string, nowMs: number): void {
     this.#advance(nowMs);
     this.#current.failed += 1;
     this.#consecutiveFailures += 1;
+    this.#failingJobs ??= new Set();
+    if (this.#failingJobs.size < FAILING_JOBS_MAX) this.#failingJobs.add(sequence);
     this.#lastFailure = failure;
     if (this.#failedAtMs.unshift(nowMs) > FAILURE_TIMES_MAX) this.#failedAtMs.pop();
     this.endedAtMs = nowMs;
@@ -46,6 +52,7 @@ export class OutcomeTally {
       finished: this.#current.finished + this.#previous.finished,
       failed: this.#current.failed + this.#previous.failed,
       consecutiveFailures: this.#consecutiveFailures,
+      failingJobs: this.#failingJobs?.size ?? 0,
       lastFailure: this.#lastFailure,
       lastFinishedAgoMs:
         this.#finishedAtMs === undefined ? undefined : ageOf(this.#finishedAtMs, nowMs),

@@ -58,7 +58,7 @@ test("failed attempts, hosts and crashes are bounded, and old hosts and crashes 
   grant("ada", 1);
   for (let at = 0; at <= 2 * ATTEMPTS_MAX; at++) {
     clock.aheadMs += 1;
-    const report = { host: `${at}`, uptimeMs: 0, concurrency: 1, running: 1, aborted: 0 };
+    const report = { host: `${at}`, uptimeMs: 0, concurrency: 1, aborted: 0 };
     roster.onReport(QUEUE, { text: "ada", isName: true }, report, [
       { sequence: 1, token: 1, runningMs: 0 },
     ]);

@@ -2,6 +2,7 @@
  * Records at a leader who holds each job and how attempts have ended. The records are bounded and not replicated, so
  * what a failover or a limit has lost is unknown. All times are cluster times. work-queries.ts reads the records.
  */
+import type { HotWorkerReport } from "@kqueuey/contract";
 import type {
   CurrentLease,
   GrantedOutcome,
@@ -10,7 +11,7 @@ import type {
   QueueId,
   QueueMachine,
 } from "@kqueuey/queue";
-import type { WorkerName } from "../api/engine-request.ts";
+import type { RenewedLease, WorkerName } from "../api/engine-request.ts";
 import { RUN_TIME_BOUNDS_MS } from "../api/worker-activity.ts";
 import { GrantTable, startOf } from "./grant-table.ts";
 import { ageOf, OutcomeTally, RECENT_PERIOD_MS } from "./outcome-tally.ts";
@@ -29,21 +30,6 @@ const UPTIME_MS_MAX = 2 ** 46;
 export interface WorkerRosterDeps {
   machine(): Pick<QueueMachine, "leases" | "isLeased" | "now">;
   clusterNow(): number;
-}
-
-/** What a worker says about itself. */
-interface Report {
-  readonly host: string;
-  readonly uptimeMs: number;
-  readonly concurrency: number;
-  readonly aborted: number;
-}
-
-/** A renewed lease. In a renewal with a report, a job without `runningMs` has not started. */
-interface Renewal {
-  readonly sequence: number;
-  readonly token: number;
-  readonly runningMs?: number | undefined;
 }
 
 /** The records of one queue or partition. They are kept until it is deleted. */
@@ -102,8 +88,8 @@ export class WorkerRoster implements LeaseObserver {
   onReport(
     queue: QueueId,
     { text, isName }: WorkerName,
-    report: Report | undefined,
-    renewals: readonly Renewal[] = [],
+    report: HotWorkerReport | undefined,
+    renewals: readonly RenewedLease[] = [],
   ): void {
     const { leases } = this.#deps.machine();
     if (leases.queue(queue) === undefined) return;
@@ -136,6 +122,7 @@ export class WorkerRoster implements LeaseObserver {
       const leases = Array.from({ length: count }, (_, at) => ({
         sequence: outcome.sequences[at] ?? 0,
         token: outcome.tokens[at] ?? 0,
+        runningMs: undefined,
       }));
       this.onReport(queueId, { text: name, isName: worker?.isName === true }, undefined, leases);
       return;
@@ -166,11 +153,11 @@ export class WorkerRoster implements LeaseObserver {
   onFailed(queue: QueueId, { sequence, token, failure, failedAtMs }: ObservedFailure): void {
     const { now, leases } = this.#deps.machine();
     const records = this.recordsOf(queue);
-    records.total.countFailure(failure, now);
+    records.total.countFailure(sequence, failure, now);
     const worker = records.grants.find(token)?.worker;
     if (worker === undefined) return;
-    worker.outcomes.countFailure(failure, now);
-    this.#hostOf(records, worker)?.countFailure(failure, now);
+    worker.outcomes.countFailure(sequence, failure, now);
+    this.#hostOf(records, worker)?.countFailure(sequence, failure, now);
     if (this.#attempts.size >= ATTEMPTS_MAX) {
       this.#olderAttempts = this.#attempts;
       this.#attempts = new Map();
@@ -263,7 +250,7 @@ export class WorkerRoster implements LeaseObserver {
 }
 
 /** A report that arrives late suggests a later start, so only a start after the previous report counts as a restart. */
-function applyReport(worker: Worker, report: Report, nowMs: number): void {
+function applyReport(worker: Worker, report: HotWorkerReport, nowMs: number): void {
   const { uptimeMs, concurrency, aborted } = report;
   const known = worker.process;
   const startedAtMs = nowMs - Math.min(uptimeMs, UPTIME_MS_MAX);

@@ -1,18 +1,12 @@
 /** The lists of workers that the broker returns. They mirror inspect.proto, which describes the fields. */
-import type { ListedWorker, RunningJob, WorkerActivity } from "@kqueuey/replica";
+import type { ListedWorker, Outcomes, RunningJob, WorkerActivity } from "@kqueuey/replica";
 
 /** A worker. Below feature level 9, it has only the fields of `ListedWorker`. */
 export type QueueWorker = ListedWorker & Partial<WorkerActivity> & { readonly queues?: string[] };
 
 /** The recent attempts and crashes of a host, or of all hosts. */
-export interface HostWork {
-  readonly host: string;
-  readonly finished: number;
-  readonly failed: number;
+export interface HostWork extends Omit<Outcomes, "failedAgoMs"> {
   readonly crashes: number;
-  readonly consecutiveFailures: number;
-  readonly lastFailure: string;
-  readonly lastFinishedAgoMs: number | undefined;
   readonly lastFailedAgoMs: number | undefined;
   readonly lastCrashedAgoMs: number | undefined;
 }

@@ -37,7 +37,7 @@ describe("worker reports", () => {
       expect(reports()).toHaveLength(3 + 3 + 1);
       expect(last()).toMatchObject({
         worker: { text: "web-1:7", isName: true },
-        report: { host: "web-1", concurrency: 4, running: 0, aborted: 0 },
+        report: { host: "web-1", concurrency: 4, aborted: 0 },
       });
       expect(last().report?.uptimeMs).toBeGreaterThanOrEqual(40_000);
     }));
@@ -58,7 +58,7 @@ describe("worker reports", () => {
       await stack.sleep(100);
       queue.work(batchHandler(hang, { maxMessages: 3, maxWaitMs: 20_000 }), { concurrency: 2 });
       await stack.sleep(15_000);
-      expect(last().report).toMatchObject({ concurrency: 7, running: 4 });
+      expect(last().report).toMatchObject({ concurrency: 7 });
       expect(last().leases.filter(({ runningMs }) => runningMs === undefined)).toHaveLength(1);
     }));
 
@@ -69,7 +69,7 @@ describe("worker reports", () => {
         await stack.sleep(60_000);
         break;
       }
-      expect(last()).toMatchObject({ report: { concurrency: 1, running: 1 }, leases: [] });
+      expect(last()).toMatchObject({ report: { concurrency: 1 }, leases: [] });
       expect(last().report?.uptimeMs).toBeGreaterThan(45_000);
       const count = reports().length;
       await stack.sleep(20_000);
@@ -83,10 +83,10 @@ describe("worker reports", () => {
       await stack.sleep(1_000);
       await app.client().purgeQueue("jobs");
       await stack.sleep(55_000);
-      expect(last()).toMatchObject({ report: { running: 1, aborted: 1 }, leases: [] });
+      expect(last()).toMatchObject({ report: { aborted: 1 }, leases: [] });
       expect(last().report?.uptimeMs).toBeGreaterThan(40_000);
       await stack.sleep(5_000);
-      expect(last().report).toMatchObject({ running: 0, aborted: 0 });
+      expect(last().report).toMatchObject({ aborted: 0 });
     }));
 
   it.each([
@@ -97,7 +97,7 @@ describe("worker reports", () => {
       const { queue, last } = await setUp(stack, 12);
       queue.work(handler, { concurrency: 1, handlerTimeoutMs: 100, onError });
       await stack.sleep(120_000);
-      expect(last().report).toMatchObject({ concurrency: 1, running: 1, aborted: 1 });
+      expect(last().report).toMatchObject({ concurrency: 1, aborted: 1 });
       expect(last().report?.uptimeMs).toBeGreaterThan(100_000);
     }),
   );
@@ -110,7 +110,7 @@ describe("worker reports", () => {
       app.block(HOUR_MS);
       await stack.sleep(40_000);
       expect(last().worker.text).toBe("web-1:7");
-      expect(last().report).toMatchObject({ host: "web-1", concurrency: 2, running: 1 });
+      expect(last().report).toMatchObject({ host: "web-1", concurrency: 2 });
       expect(last().leases[0]?.runningMs).toBeGreaterThan(30_000);
     }));
 

@@ -57,7 +57,6 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
       work("web-1", (app, id) => (calls++ < 6 ? app.sleep(500) : hang(app, id)));
     },
     expected: ["stalled", /appears hung$/],
-    symptom: "limited",
   },
   "cancelled-handlers": {
     jobs: 20,
@@ -134,6 +133,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
   "poison-among-delayed-jobs": {
     jobs: 1,
+    attributes: QUICK_RETRIES,
     stage: ({ work, send }) => Promise.all([work("web-1", fail), send(10, 900_000)]),
   },
   "rolling-deploy": {
@@ -228,6 +228,10 @@ test.each([
           .soft(kind, `${queue} after a failover`)
           .toBe(SITUATIONS[queue]?.symptom ?? SITUATIONS[queue]?.expected?.[0]);
     }
+    // Leaders are balanced after half a minute, and each then needs a minute to see that nothing finishes.
+    await stack.sleep(90_000);
+    const { diagnosis } = await json("queue", "show", "hung-under-a-limit");
+    expect(diagnosis).toMatchObject({ kind: "stalled" });
   }),
 );
 

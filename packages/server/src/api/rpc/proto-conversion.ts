@@ -137,8 +137,8 @@ export function fromReceiveRequest(request: ReceiveRequest): HotReceiveRequest {
 
 /** Converts a WorkerReport to the plain type. */
 export function fromWorkerReport(report: WorkerReport): HotWorkerReport {
-  const { host, uptimeMs, concurrency, running, aborted } = report;
-  return { host, uptimeMs: Number(uptimeMs), concurrency, running, aborted };
+  const { host, uptimeMs, concurrency, aborted } = report;
+  return { host, uptimeMs: Number(uptimeMs), concurrency, aborted };
 }
 
 /** Converts a TombstoneRequest to the plain type. Throws MALFORMED_REQUEST. */

@@ -38,9 +38,6 @@ function toWork({ total, ...work }: QueueWork): MessageInitShape<typeof QueueWor
   return {
     observedMs: BigInt(work.observedMs),
     lastFinishedAgoMs: optionalMs(total.lastFinishedAgoMs),
-    lastFailedAgoMs: optionalMs(total.lastFailedAgoMs),
-    consecutiveFailures: total.consecutiveFailures,
-    lastFailure: total.lastFailure,
     meanRunMs: optionalMs(work.meanRunMs),
     longestRunMs: optionalMs(work.longestRunMs),
     running: work.running,

@@ -5,7 +5,7 @@ import { JobBench } from "../../../test/job-bench.ts";
 import { context, FIFO, numbered } from "../../../test/partition-bench.ts";
 import type { QueueAttributeChanges, ReceivedMessage, ReceiveOptions } from "../broker.ts";
 
-const REPORT = { host: "web-2", uptimeMs: 60_000, concurrency: 1, running: 1, aborted: 0 };
+const REPORT = { host: "web-2", uptimeMs: 60_000, concurrency: 1, aborted: 0 };
 
 class WorkerBench extends JobBench {
   #batches = 0;
@@ -99,13 +99,13 @@ describe.each([1, 3])("a queue with %d partitions", (partitions) => {
     const bench = await start();
     for (const job of await bench.hold(6, { worker: "ada", report: REPORT }))
       await bench.release("q", job, { failure: "broken", delayMs: 60_000 });
-    expect((await bench.work()).total).toMatchObject({ consecutiveFailures: 6 });
+    expect((await bench.work()).total).toMatchObject({ consecutiveFailures: 6, failingJobs: 6 });
     bench.cluster.advance(1_000);
     await bench.complete("q", await bench.holdOne({ worker: "web-3:1" }));
     expect(await bench.workers()).toMatchObject({
       workers: [{ recentFailures: 6, lastFailure: "broken" }, { recentFailures: 0 }],
       work: {
-        total: { finished: 1, failed: 6, consecutiveFailures: 0, crashes: 0 },
+        total: { finished: 1, failed: 6, consecutiveFailures: 0, failingJobs: 0, crashes: 0 },
         hosts: [
           { host: "web-2", failed: 6, consecutiveFailures: 6 },
           { host: "web-3", finished: 1 },
@@ -122,6 +122,7 @@ describe.each([1, 3])("a queue with %d partitions", (partitions) => {
       await bench.release("q", must(job, "a delivery"), { failure: "broken" });
       bench.settle();
     }
+    expect((await bench.work()).total).toMatchObject({ consecutiveFailures: 2, failingJobs: 1 });
     const job = { attempts: [{ worker: "ada" }, { worker: "bob" }] };
     expect(await bench.explain("q", id)).toMatchObject({ job, record: { job } });
     for (const state of ["dead_letters", "finished"] as const) {

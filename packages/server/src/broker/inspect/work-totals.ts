@@ -123,16 +123,17 @@ function hostWork(
 ): HostWork {
   const lastFinishedAgoMs = least(parts.map((part) => part.lastFinishedAgoMs));
   const lastFailedAgoMs = least(parts.map((part) => part.failedAgoMs[0]));
-  const consecutiveFailures = sum(parts, ({ failedAgoMs, consecutiveFailures: own }) => {
+  const streakOf = ({ failedAgoMs, consecutiveFailures: own }: Outcomes): number => {
     const later = failedAgoMs.findIndex((agoMs) => agoMs > (lastFinishedAgoMs ?? agoMs));
     return later < 0 ? own : Math.min(own, later);
-  });
+  };
   return {
     host,
     finished: sum(parts, (part) => part.finished),
     failed: sum(parts, (part) => part.failed),
     crashes: crashes.length,
-    consecutiveFailures,
+    consecutiveFailures: sum(parts, streakOf),
+    failingJobs: sum(parts, (part) => Math.min(part.failingJobs, streakOf(part))),
     lastFailure: parts.find((part) => part.failedAgoMs[0] === lastFailedAgoMs)?.lastFailure ?? "",
     lastFinishedAgoMs,
     lastFailedAgoMs,

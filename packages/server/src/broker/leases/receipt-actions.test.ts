@@ -108,7 +108,7 @@ test.each([
     await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
     await broker.send(call, "q", [{ body: encodeUtf8("job"), attributes: [] }]);
     const spy = new EngineSpy(node.engine);
-    const report = { host: "web-1", uptimeMs: 1, concurrency: 1, running: 1, aborted: 0 };
+    const report = { host: "web-1", uptimeMs: 1, concurrency: 1, aborted: 0 };
     const { messages } = await broker.receive(call, "q", { maxMessages: 1, report });
     const entries = messages.map(({ receiptHandle }) => ({
       receiptHandle,
