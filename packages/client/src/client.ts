@@ -264,6 +264,7 @@ class PooledClient implements ClusterClient, MoveCalls {
       tracing: tracingOf(options.openTelemetry),
       admin: this.#admin,
       workers: new Set(),
+      cluster: this.#pool,
       featureLevel: () => this.#pool.featureLevel,
       // A worker reads the attributes before it dead-letters a job, which must not wait behind sends.
       describe: (queue) => this.#admin.describeAttributes(queue, {}, { hasPermit: true }),

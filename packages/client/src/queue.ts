@@ -108,6 +108,7 @@ export interface QueueDeps {
    */
   readonly renewalThread: RenewalThread | undefined;
   readonly identity: ProcessIdentity;
+  readonly cluster: { readonly clusterIdentity: string };
   /** The name of the process in the stack simulator, whose clock always advances. */
   readonly simulatedProcess: string | undefined;
   /** Returns a number in [0, 1). */

@@ -26,6 +26,10 @@ export class ClusterVerifier {
     this.#deps = deps;
   }
 
+  get identity(): string {
+    return this.#identity;
+  }
+
   /** Whether a node has reported the cluster's identity. */
   get hasIdentity(): boolean {
     return this.#identity !== "";

@@ -121,6 +121,11 @@ export class Pool {
     }
   }
 
+  /** The cluster's unique identity, or "" while no node has reported one. */
+  get clusterIdentity(): string {
+    return this.#verifier.identity;
+  }
+
   /** The highest feature level that the cluster has reported. It never decreases. */
   get featureLevel(): number {
     const levels = [...this.#nodes.values()].map(({ connection }) => connection?.featureLevel ?? 0);

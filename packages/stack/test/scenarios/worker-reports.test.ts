@@ -29,17 +29,30 @@ async function setUp(stack: StackCluster, jobs: number, partitions = 1) {
 }
 
 describe("worker reports", () => {
-  it("an idle worker reports to all partitions while it is new, and then to one per poll", () =>
+  it("an idle worker reports to all partitions while it is new, and then to one every two minutes", () =>
     simulate({ nodes: 3, edges: 1, secured: true }, async (stack) => {
       const { queue, reports, last } = await setUp(stack, 0, 3);
       queue.work(hang, { concurrency: 4 });
-      await stack.sleep(45_000);
-      expect(reports()).toHaveLength(3 + 3 + 1);
+      await stack.sleep(150_000);
+      expect(reports()).toHaveLength(3 + 1);
       expect(last()).toMatchObject({
         worker: { text: "web-1:7", isName: true },
         report: { host: "web-1", concurrency: 4, aborted: 0 },
       });
-      expect(last().report?.uptimeMs).toBeGreaterThanOrEqual(40_000);
+      expect(last().report?.uptimeMs).toBeGreaterThanOrEqual(120_000);
+    }));
+
+  it("the clients of one process are added up, until one of them closes", () =>
+    simulate({}, async (stack) => {
+      const { app, queue, last } = await setUp(stack, 0);
+      const other = app.client();
+      queue.work(hang, { concurrency: 4 });
+      other.queue("jobs").work(hang, { concurrency: 3 });
+      await stack.sleep(1_000);
+      expect(last().report?.concurrency).toBe(7);
+      await other.close();
+      await stack.sleep(25_000);
+      expect(last().report?.concurrency).toBe(4);
     }));
 
   it("many quick jobs cause one report", () =>
