@@ -38,6 +38,8 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
   const charged: ChargedRequests = new WeakSet();
   const guarded = createCallGuard(authorizer, charged);
   const { createQueue, setQueueAttributes } = withinQuota(broker, authorizer);
+  const mayPeek = (context: CallContext) => (queue: string) =>
+    authorizer.authorize(withCurrentPrincipal(context), "peekMessages", queue) === undefined;
   return {
     ...mapControlOperations((name) =>
       guarded(name, (context, ...args: [string, ...unknown[]]) =>
@@ -59,7 +61,7 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
       sizeOf: ({ to }) => Buffer.byteLength(to),
     }),
     peekMessages: guarded("peekMessages", async (context, queue, query) => {
-      const page = await broker.peekMessages(context, queue, query);
+      const page = await broker.peekMessages(context, queue, query, mayPeek(context));
       // A peek at dead letters returns messages from the dead-letter queue. That queue's name is known only now, so it
       // is authorized after the call.
       const rejection = authorizeAgain(authorizer, context, "peekMessages", page.queue);
@@ -67,13 +69,7 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
       throw rejection;
     }),
     explainMessage: guarded("explainMessage", (context, queue, messageId) =>
-      broker.explainMessage(
-        context,
-        queue,
-        messageId,
-        (holder) =>
-          authorizer.authorize(withCurrentPrincipal(context), "peekMessages", holder) === undefined,
-      ),
+      broker.explainMessage(context, queue, messageId, mayPeek(context)),
     ),
     startMoveTask: guarded("startMoveTask", startAuthorizedMove(broker, authorizer), {
       movesTo: ({ destination }) => [destination],

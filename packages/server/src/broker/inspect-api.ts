@@ -200,7 +200,13 @@ export interface QueueStatsPage {
 
 /** The broker's read-only calls. */
 export interface InspectApi {
-  peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage>;
+  /** A dead letter names the workers of its source only if `mayRead` is given, and is true for that queue. */
+  peekMessages(
+    context: CallContext,
+    queue: string,
+    query: PeekQuery,
+    mayRead?: (queue: string) => boolean,
+  ): Promise<PeekedPage>;
   /** The text omits the message's failure reason and group id if `mayRead` is false for the queue that holds it. */
   explainMessage(
     context: CallContext,

@@ -82,6 +82,7 @@ export class ClusterSearch implements FindApi {
       calls: this.#calls,
       broker: this.#broker(),
       results,
+      mayRead,
     });
     const startMs = this.#calls.host.monotonicMs();
     let hasFailed = false;

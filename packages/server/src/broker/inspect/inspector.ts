@@ -4,7 +4,7 @@
  */
 
 import type { GroupId } from "@kqueuey/base";
-import { KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
+import { KQueueyError } from "@kqueuey/contract";
 import type { JobView, PeekOrder, QueueId } from "@kqueuey/queue";
 import { queueId as asQueueId, messageId, readBodyRecord, sequence } from "@kqueuey/queue";
 import {
@@ -75,21 +75,27 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     this.#finished = new FinishedMessages(calls, calls.host.wallMs);
   }
 
-  async peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
+  async peekMessages(
+    context: CallContext,
+    queue: string,
+    query: PeekQuery,
+    mayRead?: (queue: string) => boolean,
+  ): Promise<PeekedPage> {
     const found = await searchMessages(
       this.#calls.host,
       (page) => this.#peek(context, queue, page),
       query,
       query.state === "dead_letters" ? queue : undefined,
     );
-    // A shared dead-letter queue does not show the workers of its sources, which the caller may not be allowed to read.
-    const holders = this.#holdersOf([queue, found.queue, ownerOfManagedQueue(queue)]);
+    const sources = new Set(found.messages.flatMap((each) => each.deadLetterSource ?? []));
+    const readable = [...sources].filter((source) => mayRead?.(source));
+    const holders = this.#holdersOf([queue, found.queue, ...readable]);
     return { ...found, messages: await withWorkers(this.#calls, context, holders, found.messages) };
   }
 
-  #holdersOf(queues: readonly (string | undefined)[]): readonly Holder[] {
+  #holdersOf(queues: readonly string[]): readonly Holder[] {
     return [...new Set(queues)].flatMap((queue) => {
-      const location = queue === undefined ? undefined : this.#calls.directory.findLocal(queue);
+      const location = this.#calls.directory.findLocal(queue);
       return location === undefined ? [] : holdersOf(location);
     });
   }

@@ -193,6 +193,24 @@ test.each([
   },
 );
 
+test("a custom dead-letter queue names the workers of the sources that the caller may read", async () => {
+  const bench = new WorkerBench();
+  await bench.create("dead");
+  await bench.create("q", { deadLetter: { queue: "dead", maximumReceives: 1 } });
+  const job = await bench.holdOne({ worker: "web-2:1" });
+  await bench.release("q", job, { failure: "broken" });
+  bench.settle();
+  const peek = { state: "all", after: 0, limit: 10, bodyBytes: 0 } as const;
+  const find = { text: job.messageId, queues: ["dead"] };
+  for (const worker of ["web-2:1", undefined]) {
+    const mayRead = (queue: string): boolean => queue === "dead" || worker !== undefined;
+    const page = await bench.run((broker) => broker.peekMessages(context(), "dead", peek, mayRead));
+    const found = await bench.run((broker) => broker.findMessages(context(), find, mayRead));
+    for (const message of [page.messages[0], found.matches[0]?.message])
+      expect(message?.job?.attempts.map((attempt) => attempt.worker)).toEqual([worker]);
+  }
+});
+
 test("a blocked FIFO message names an SQS consumer by key and address, and an expiry is no crash", async () => {
   const bench = new WorkerBench();
   await bench.create("q.fifo", FIFO);

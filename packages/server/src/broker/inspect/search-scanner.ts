@@ -26,6 +26,7 @@ interface SearchScannerDeps {
   readonly calls: QueueCalls;
   readonly broker: Pick<Broker, "describeQueue" | "peekMessages" | "explainMessage">;
   readonly results: SearchResults;
+  readonly mayRead: (queue: string) => boolean;
 }
 
 /** The scans that follow a step, and the work that the step has caused. */
@@ -84,18 +85,19 @@ export class SearchScanner {
   }
 
   async #readPage(context: CallContext, scan: Scan): Promise<ScanStep> {
-    const { broker, calls, results } = this.#deps;
+    const { broker, calls, results, mayRead } = this.#deps;
     const { by, text } = this.#query;
     const { queue, after, recordedMs } = scan;
     const sinceMs = Math.max(this.#query.sinceMs ?? 0, recordedMs + 1);
     const isHistory = scan.part === "history";
-    const { messages, nextAfter } = await broker.peekMessages(context, queue, {
+    const page = {
       state: isHistory ? "finished" : "all",
       after,
       limit: PAGE_SIZE,
       bodyBytes: by === undefined ? SEARCHED_BODY_BYTES : RETURNED_BODY_BYTES,
       groupId: by === "group" && !isHistory ? text : "",
-    });
+    } as const;
+    const { messages, nextAfter } = await broker.peekMessages(context, queue, page, mayRead);
     // A history is read from its newest record.
     const isBeforeRange = (messages.at(-1)?.finished?.finishedAtMs ?? sinceMs) < sinceMs;
     const hasMore = nextAfter !== undefined && !isBeforeRange;
@@ -149,7 +151,7 @@ export class SearchScanner {
     { queue, part }: Scan,
     id: string,
   ): Promise<PeekedMessage | undefined> {
-    const { broker } = this.#deps;
+    const { broker, mayRead } = this.#deps;
     const { sequence, record } = await broker.explainMessage(context, queue, id);
     if (part === "history") return record;
     if (sequence === undefined) return undefined;
@@ -159,7 +161,7 @@ export class SearchScanner {
       limit: 1,
       bodyBytes: RETURNED_BODY_BYTES,
     } as const;
-    const { messages } = await broker.peekMessages(context, queue, query);
+    const { messages } = await broker.peekMessages(context, queue, query, mayRead);
     return messages.find((message) => message.messageId === id);
   }
 }
