@@ -100,10 +100,15 @@ export class GrantTable {
   /**
    * Visits the current leases. Where no renewal says whether a job has started, a worker is assumed to fill its free
    * handlers in the order of delivery. A job that was waiting may have started once another job has ended.
+   * `only` restricts the visit to the leases of some processes.
    */
-  forEachLease(visit: (grant: Grant, at: number, isWaiting: boolean) => void): void {
+  forEachLease(
+    visit: (grant: Grant, at: number, isWaiting: boolean) => void,
+    only?: ReadonlySet<WorkerProcess | undefined>,
+  ): void {
     const started = new Map<WorkerProcess | undefined, number>();
-    for (const grant of this.sweep()) {
+    const grants = only ? this.#grants.filter(({ process }) => only.has(process)) : this.sweep();
+    for (const grant of grants) {
       const { process, worker, sequences, firstToken } = grant;
       const handlers = process ? process.concurrency - process.aborted : Number.POSITIVE_INFINITY;
       let running = started.get(process) ?? 0;

@@ -183,12 +183,16 @@ export class WorkQueries {
   #messageWorkers(queue: QueueId, messages: readonly SoughtMessage[]): MessageWorkers[] {
     const { leases } = this.#deps.machine();
     const { grants } = this.#roster.recordsOf(queue);
-    const inFlight = new Set(messages.flatMap(({ sequence }) => sequence || []));
+    // A search asks about every page, so only the leases of these messages' workers are visited.
+    const tokens = new Set(
+      messages.flatMap(({ sequence }) => leases.of(queue, sequence)?.token ?? []),
+    );
+    const processes = new Set([...tokens].flatMap((token) => grants.find(token)?.process ?? []));
     const waiting = new Set<number>();
-    if (inFlight.size > 0)
-      grants.forEachLease(({ sequences, firstToken }, at, isWaiting) => {
-        if (isWaiting && inFlight.has(sequences[at] ?? 0)) waiting.add(firstToken + at);
-      });
+    if (processes.size > 0)
+      grants.forEachLease(({ firstToken }, at, isWaiting) => {
+        if (isWaiting && tokens.has(firstToken + at)) waiting.add(firstToken + at);
+      }, processes);
     return messages.map(({ messageId, sequence, failedAtMs }) => {
       const failedOn = failedAtMs.map((atMs) =>
         this.#roster.workerOfAttempt(queue, messageId, atMs),

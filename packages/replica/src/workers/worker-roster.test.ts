@@ -1,6 +1,6 @@
 /** Tests the roster's counts of batches, its pages and the bounds on its memory. */
 import { encodeTombstone, fencingToken, NO_REQUEST_ID, queueId, sequence } from "@kqueuey/queue";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
 import { GrantTable, LEASES_MAX } from "./grant-table.ts";
 import { WorkQueries } from "./work-queries.ts";
@@ -38,6 +38,22 @@ test("one range of acknowledgements is divided between the workers of its grants
     list: { workers: [{ isBusy: false }, { running: 1 }] },
     work: { runs: 7, hosts: [{ finished: 3 }, { finished: 4 }] },
   });
+});
+
+test("the lookup of a holder does not visit the leases of other workers", () => {
+  const { log, roster, grant, queries } = startLeader();
+  const report = { host: "a", uptimeMs: 0, concurrency: 1, aborted: 0 };
+  roster.onReport(QUEUE, { text: "a:1", isName: true }, report);
+  grant("a:1", 2);
+  grant("b:1", 50);
+  const isLeased = vi.spyOn(log.machine, "isLeased");
+  const messages = [
+    { messageId: log.machine.leases.messageId(QUEUE, 2), sequence: 2, failedAtMs: [] },
+  ];
+  expect(queries.execute({ kind: "messageWorkers", queueId: QUEUE, messages })).toMatchObject({
+    messages: [{ heldBy: { worker: "a:1", isWaiting: true } }],
+  });
+  expect(isLeased).toHaveBeenCalledTimes(2);
 });
 
 test("grants beyond the limit are unknown, and ended leases free their memory", () => {
