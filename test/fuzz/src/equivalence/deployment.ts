@@ -1,5 +1,6 @@
 /** A deployment on which a program runs: a simulated cluster with its real clients. */
 
+import type { GroupId } from "@kqueuey/base";
 import { type AppProcess, StackCluster } from "@kqueuey/stack";
 import type { ClusterClient } from "../../../../packages/client/src/index.ts";
 import type { Broker } from "../../../../packages/server/src/broker/broker.ts";
@@ -46,6 +47,8 @@ export class Deployment {
   readonly #clients = new Map<number, ClusterClient>();
   /** The clients that moved to another node while theirs was down. They may still have calls in flight. */
   readonly #movedClients: ClusterClient[] = [];
+  /** The term of each Raft group's leader at the first receive during which the group had one. */
+  readonly #receiveTerms = new Map<GroupId, number>();
   #awsRequests = 0;
   #callsInFlight = 0;
   /** The time from which the program has waited for calls, or undefined while it sleeps. */
@@ -74,6 +77,7 @@ export class Deployment {
         hasInstantCalls: true,
         onCall: (operation) => {
           this.called.add(operation);
+          if (operation === "receive") this.#recordTerms();
           this.#callsInFlight += 1;
           return () => {
             this.#callsInFlight = Math.max(0, this.#callsInFlight - 1);
@@ -121,6 +125,13 @@ export class Deployment {
   /** The longest time for which the program has waited for the calls of one round. */
   get delayMsMax(): number {
     return Math.max(this.#delayMsMax, this.#delayMs);
+  }
+
+  /** Whether a leader that may have served a receive has lost its leadership. */
+  get hasNewLeader(): boolean {
+    return [...this.#receiveTerms].some(
+      ([group, term]) => this.sim.leadingReplica(group)?.role.term !== term,
+    );
   }
 
   /** Returns a text that changes whenever a replica gains or loses leadership, or is elected again. */
@@ -236,6 +247,8 @@ export class Deployment {
       this.#callsInFlight = 0;
       return line();
     });
+    // A group may have elected its leader while a receive was waiting.
+    if (this.called.has("receive")) this.#recordTerms();
     const [violation] = stack.result().violations;
     if (violation !== undefined) throw new Error(`${violation.promise}: ${violation.what}`);
     return result;
@@ -263,6 +276,13 @@ export class Deployment {
 
   #wait(ms: number): Promise<void> {
     return this.#stack.sleep(ms);
+  }
+
+  #recordTerms(): void {
+    for (const group of this.sim.activeGroups) {
+      const term = this.#receiveTerms.get(group) ?? this.sim.leadingReplica(group)?.role.term;
+      if (term !== undefined) this.#receiveTerms.set(group, term);
+    }
   }
 
   #knowsLeaders(): boolean {

@@ -13,10 +13,17 @@ function differenceOf(
     layout: PLAIN,
     delayMs: 0,
     mayHaveRetried: false,
+    hasNewLeader: false,
     ...conditions,
   });
   return findDifference(expected, actual, tolerance)?.path.join(".");
 }
+
+test("only a new leader may forget the holder of a job, and it may not name another one", () => {
+  expect(differenceOf({ worker: "a" }, {}, { layout: FAILING })).toBe("worker");
+  expect(differenceOf({ worker: "a" }, {}, { hasNewLeader: true })).toBeUndefined();
+  expect(differenceOf({ worker: "a" }, { worker: "b" }, { hasNewLeader: true })).toBe("worker");
+});
 
 test.each([
   [{ sequence: 1, raftGroup: 1 }, { sequence: 9, raftGroup: 2 }, undefined],

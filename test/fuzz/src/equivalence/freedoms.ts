@@ -14,6 +14,8 @@ export interface RunConditions {
   readonly delayMs: number;
   /** Whether the step ran during a failover, so that a response may be that of a retry. */
   readonly mayHaveRetried: boolean;
+  /** Whether the leader of any Raft group has changed since the first receive. */
+  readonly hasNewLeader: boolean;
 }
 
 /** Opaque values. Message ids are not among them, because `Caller.observe` replaces those with labels. */
@@ -43,7 +45,8 @@ const UNKNOWN_FATE =
   "gone: it was deleted, its retention period expired, or it was never in this queue";
 
 /** Returns the function that says whether a field may have different values on the reference and in a run. */
-export function toleranceOf({ layout, delayMs, mayHaveRetried }: RunConditions): Tolerance {
+export function toleranceOf(conditions: RunConditions): Tolerance {
+  const { layout, delayMs, mayHaveRetried, hasNewLeader } = conditions;
   const driftMs = delayMs + TIMER_DELAY_MS_MAX + SLACK_MS + (layout.hasFailures ? RECOVERY_MS : 0);
   return (field, expected, actual, owner) => {
     if (layout.hasPartitions && PARTITIONING.test(field)) return true;
@@ -51,7 +54,9 @@ export function toleranceOf({ layout, delayMs, mayHaveRetried }: RunConditions):
     if (ESTIMATES.test(field)) return isEstimate(field, actual);
     if (mayHaveRetried && omitsDuplicates(field, expected, actual)) return true;
     if (layout.hasFailures && forgetsFate(field, expected, actual)) return true;
-    if (forgetsWorker(field, expected, actual, owner)) return true;
+    // The workers of failed attempts are also forgotten when their partition is removed.
+    const mayForget = hasNewLeader || (layout.hasPartitions && "failedAtMs" in owner);
+    if (mayForget && forgetsWorker(field, expected, actual, owner)) return true;
     if (typeof expected !== typeof actual) return false;
     const excess = Number(actual) - Number(expected);
     if (layout.hasPartitions && LATER_WITH_PARTITIONS.test(field) && excess > 0) return true;
@@ -105,7 +110,7 @@ function forgetsFate(field: string, expected: unknown, actual: unknown): boolean
   );
 }
 
-/** Leaders change in every cluster, and a new one does not know who holds a job or where an attempt has failed. */
+/** A new leader does not know who holds a job or where an attempt has failed. */
 function forgetsWorker(field: string, expected: unknown, actual: unknown, owner: Fields): boolean {
   if (field === "worker") return actual === undefined && !("outcome" in owner);
   if (field !== "text") return false;

@@ -144,7 +144,9 @@ export async function checkProgram(
         counts.shortenedRuns += 1;
         return undefined;
       }
-      const tolerance = toleranceOf({ layout, delayMs, mayHaveRetried: recoveredAtMs > startMs });
+      const { hasNewLeader } = deployment;
+      const mayHaveRetried = recoveredAtMs > startMs;
+      const tolerance = toleranceOf({ layout, delayMs, mayHaveRetried, hasNewLeader });
       const difference = findDifference(results[at], result, tolerance);
       if (difference === undefined) continue;
       if (deployment.hasPartialSearch && reportsPartialSearch(inspect(result, { depth: null }))) {
