@@ -36,6 +36,7 @@ test.each([
   [{ runMs: 3 }, { runMs: null }, "runMs"],
   [{ sentPerSecond: 1, failedPerSecond: 1 }, { sentPerSecond: 7 }, undefined],
   [{ sentPerSecond: 1 }, { sentPerSecond: -1 }, "sentPerSecond"],
+  [{ recentFailures: 1 }, {}, undefined],
   [{ sentPerSecond: 1 }, {}, "sentPerSecond"],
   [{}, { newField: 0 }, "newField"],
   [{ messages: [] }, { messages: [{ label: "m1" }] }, "messages"],
