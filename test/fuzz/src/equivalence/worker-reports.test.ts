@@ -1,11 +1,14 @@
 /** What workers report about themselves, as the leaders of their queue receive it. */
 import { must } from "@kqueuey/base";
-import { batchHandler } from "@kqueuey/client";
 import type { ReportRequest } from "@kqueuey/replica";
 import { afterEach, describe, expect, it, vi } from "vitest";
-import { QueryHandler } from "../../../replica/src/leader/query-handler.ts";
-import { type StackCluster, simulate } from "../../src/cluster/stack-cluster.ts";
-import { runScenario } from "./scenario.ts";
+import { batchHandler } from "../../../../packages/client/src/index.ts";
+import { QueryHandler } from "../../../../packages/replica/src/leader/query-handler.ts";
+import {
+  type StackCluster,
+  simulate,
+} from "../../../../packages/stack/src/cluster/stack-cluster.ts";
+import { runScenario } from "../../../../packages/stack/test/scenarios/scenario.ts";
 
 const HOUR_MS = 3_600_000;
 const hang = (): Promise<void> => new Promise(() => undefined);
