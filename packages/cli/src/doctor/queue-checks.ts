@@ -11,7 +11,7 @@ import {
   scanBacklogs,
 } from "@kqueuey/contract";
 import { deadLetterCommandOf, diagnoseQueues } from "../cluster/queue-diagnoses.ts";
-import { ignoreUnlessCancelled } from "../cluster/queue-stats.ts";
+import { ignoreUnlessCancelled, sizeOf } from "../cluster/queue-stats.ts";
 import { formatDeadLetters, type QueueRow } from "../render/dead-letters.ts";
 import { formatShortDuration } from "../render/progress.ts";
 import { formatCount } from "../render/table.ts";
@@ -25,7 +25,7 @@ const PAGE_PAUSE_MS = 200;
 export async function checkQueues(
   client: ClusterClient,
   signal: AbortSignal,
-): Promise<readonly Finding[]> {
+): Promise<{ readonly findings: readonly Finding[]; readonly seesNoQueue: boolean }> {
   const found: Backlog[] = [];
   const examined = new Map<string, string | undefined>();
   const notes: Finding[] = [];
@@ -58,7 +58,58 @@ export async function checkQueues(
     const what = `not all queues were checked: ${why}`;
     notes.push({ severity: "ok", where: "queues", what, next: "kqueuey top" });
   }
-  return [...findingsOf(found, examined), ...notes];
+  const warned = found
+    .map(({ queue }) => queue)
+    .filter((queue) => (ownerOfManagedQueue(queue) ?? examined.get(queue)) !== undefined);
+  const findings = [
+    ...findingsOf(found, examined),
+    ...notes,
+    ...deadLetterNotes(rows.values(), warned),
+  ];
+  // A listing that has failed also has no rows, but it has a note.
+  return { findings, seesNoQueue: rows.size === 0 && notes.length === 0 };
+}
+
+/** For a caller that sees no queue, notes that its key is the reason if the nodes' metrics count any queues. */
+export function checkHiddenQueues(metrics: string): readonly Finding[] {
+  if (!/^kqueuey_queues [1-9]/m.test(metrics)) return [];
+  const what = "the queues were not checked, because this access key cannot see them";
+  const next =
+    "use a key that also has the inspect right: kqueuey key create NAME --allow inspect,metrics";
+  return [{ severity: "ok", where: "queues", what, next }];
+}
+
+/** Dead letters are a warning only once they are a minute old and nothing receives them. The others are notes. */
+function deadLetterNotes(rows: Iterable<QueueRow>, warned: readonly string[]): readonly Finding[] {
+  const note = { severity: "ok", where: "queues" } as const;
+  const byStore = new Map<string, Finding>();
+  for (const row of rows) {
+    const owner = ownerOfManagedQueue(row.name);
+    const [source, store, count = 0] =
+      owner === undefined
+        ? [row.name, row.deadLetterQueue, row.deadLetters]
+        : [owner, row.name, sizeOf(row)];
+    if (store === undefined || store === source || count === 0) continue;
+    byStore.set(store, {
+      ...note,
+      ...describeDeadLetters(store, count, `kqueuey dlq list ${source}`),
+    });
+  }
+  for (const store of warned) byStore.delete(store);
+  const notes = [...byStore.values()].slice(0, BACKLOGS_EXAMINED_MAX);
+  if (notes.length === byStore.size) return notes;
+  const what = `more queues have dead letters: ${formatCount(byStore.size - notes.length)}`;
+  return [...notes, { ...note, what, next: "kqueuey dlq list" }];
+}
+
+function describeDeadLetters(
+  store: string,
+  count: number,
+  command: string,
+): Pick<Finding, "what" | "next"> {
+  const owner = ownerOfManagedQueue(store);
+  const what = `${owner === undefined ? `${store} holds` : `${owner} has`} ${formatDeadLetters(count)}`;
+  return { what, next: `check why they failed, then redrive them: ${command}` };
 }
 
 function mostUrgent(backlogs: readonly Backlog[]): readonly Backlog[] {
@@ -81,9 +132,11 @@ function findingsOf(
       owner === undefined ? deadLetterCommands.get(queue) : `kqueuey dlq list ${owner}`;
     if (command !== undefined && warnings.length >= BACKLOGS_EXAMINED_MAX) moreDead += 1;
     else if (command !== undefined) {
-      const what = `${owner === undefined ? `${queue} holds` : `${owner} has`} ${formatDeadLetters(available)}`;
-      const next = `check why they failed, then redrive them: ${command}`;
-      warnings.push({ severity: "warning", where, what, next });
+      warnings.push({
+        severity: "warning",
+        where,
+        ...describeDeadLetters(queue, available, command),
+      });
     } else if (diagnoseBacklog(backlog) !== "blocked") continue;
     else if (warnings.length >= BACKLOGS_EXAMINED_MAX) moreBlocked += 1;
     else {

@@ -202,6 +202,46 @@ test("without the list of workers, doctor reports what the statistics support", 
   );
 });
 
+test.each([
+  [{ attempts: 1 }, "orders has"],
+  [{ deadLetter: { queue: "failed", maximumReceives: 1 } }, "failed holds"],
+])(
+  "with %o, dead letters are a note at first, and a warning after a minute",
+  async (attributes, who) => {
+    const t = setUp();
+    t.spy.stubStatus([{}]);
+    const client = await t.client("failed");
+    await client.createQueue("orders", { attributes });
+    await client.queue("orders").send("a");
+    client
+      .queue("orders")
+      .work(() => Promise.reject(new Error("bad")), { onError: () => undefined });
+    for (const [label, exitCode] of [
+      ["NOTE", 0],
+      ["WARN", 5],
+    ]) {
+      await (await t.cluster()).advance(50_000);
+      const { code, out } = await t.run("doctor");
+      expect(out.match(/^.*dead letter.*/gm)).toEqual([`${label}  queues   ${who} 1 dead letter`]);
+      expect(code).toBe(exitCode);
+    }
+  },
+);
+
+test("doctor notes that the key needs inspect if only the metrics show queues", async () => {
+  let metrics = "kqueuey_queues 0\n";
+  const { url, close } = await startHttpNode((_, response) => void response.end(metrics));
+  onTestFinished(close);
+  const t = setUp();
+  t.spy.stubStatus([{ clientUrl: url }]);
+  const note = /^NOTE +queues .*cannot see them\n.*inspect right/m;
+  expect((await t.run("doctor")).out).not.toMatch(note);
+  metrics = "kqueuey_queues 1\n";
+  expect(await t.run("doctor")).toMatchObject({ code: 0, out: expect.stringMatching(note) });
+  await t.client("orders");
+  expect((await t.run("doctor")).out).not.toMatch(note);
+});
+
 test("doctor counts a node that is down once", async () => {
   const { url, close } = await startHttpNode((request) => void request.socket.destroy());
   onTestFinished(close);

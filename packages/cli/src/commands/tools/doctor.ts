@@ -17,7 +17,7 @@ import { checkGroups } from "../../doctor/group-checks.ts";
 import { mergeNodeFindings } from "../../doctor/merge-findings.ts";
 import { checkNode, type NodeCheck, readMetrics } from "../../doctor/node-check.ts";
 import { checkPartitions } from "../../doctor/partition-checks.ts";
-import { checkQueues } from "../../doctor/queue-checks.ts";
+import { checkHiddenQueues, checkQueues } from "../../doctor/queue-checks.ts";
 import { checkDeletedTopics, checkTopics } from "../../doctor/topic-checks.ts";
 import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
@@ -50,23 +50,23 @@ export function addDoctor(parent: Command, context: CliContext): void {
 }
 
 async function runChecks(context: CliContext, options: ClusterOptions): Promise<void> {
-  const { status, queueFindings } = await withClient(
+  const { status, queueFindings, seesNoQueue } = await withClient(
     context,
     { ...options, timeout: options.timeout ?? TIMEOUT_MS },
     async (client) => {
       const status = await client.clusterStatus({ signal: context.signal });
-      if (status.leader === undefined) return { status, queueFindings: [] };
+      if (status.leader === undefined) return { status, queueFindings: [], seesNoQueue: false };
       const signal = timeLimit(context);
       const http = new NodeHttp(context, options, status);
       const metricsOf = (node: number): Promise<string> =>
         readMetrics(http, status.nodes.find(({ id }) => id === node) ?? NO_NODE, signal);
-      const found = await Promise.all([
+      const [{ findings, seesNoQueue }, ...others] = await Promise.all([
         checkQueues(client, signal),
         checkQueueEncryption(client, signal),
         checkTopics(client, Date.now(), signal),
         checkPartitions({ client, status, metricsOf, nowMs: Date.now(), signal }),
       ]);
-      return { status, queueFindings: found.flat() };
+      return { status, queueFindings: [...findings, ...others.flat()], seesNoQueue };
     },
   );
   learnMembers(context, options, status.nodes);
@@ -86,6 +86,7 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
   const pausedQueues = status.pausedQueues.filter((queue) => !diagnosed.has(queue));
   const missingQueues = checkMissingQueues(allMetrics);
   const general = [
+    ...(seesNoQueue ? checkHiddenQueues(allMetrics) : []),
     ...checkCluster({ ...status, pausedQueues }, checks),
     ...checkGroups(status),
     ...checkFailingCalls(allMetrics),
