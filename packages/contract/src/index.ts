@@ -168,7 +168,12 @@ export {
 } from "./quantities.ts";
 export type { AttributeName, JobAttributeName } from "./queue-attributes.ts";
 export { QUEUE_ATTRIBUTES } from "./queue-attributes.ts";
-export { diagnoseQueue, mayNeedDiagnosis, type QueueDiagnosis } from "./queue-diagnosis.ts";
+export {
+  diagnoseQueue,
+  isLiveWorker,
+  mayNeedDiagnosis,
+  type QueueDiagnosis,
+} from "./queue-diagnosis.ts";
 export type { QueueFeature, QueueKind } from "./queue-features.ts";
 export { excludedBy, QUEUE_FEATURES, whyUnsupported } from "./queue-features.ts";
 export type { PartitionKey } from "./routes.ts";

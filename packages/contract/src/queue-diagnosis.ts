@@ -58,6 +58,11 @@ const FAILING_JOBS_MIN = 3;
 /** A job appears hung at this multiple of the longest run time, and is unusual at this multiple of the mean. */
 const [HUNG_FACTOR, UNUSUAL_FACTOR] = [3, 20];
 
+/** Whether a worker holds a job or still polls. */
+export function isLiveWorker(worker: DiagnosedWorkers["workers"][number]): boolean {
+  return worker.isBusy || worker.lastSeenAgoMs < LIVE_MS;
+}
+
 /** Whether the queue can have a diagnosis at all, so that it is worthwhile to list its workers. */
 export function mayNeedDiagnosis(stats: DiagnosedStats): boolean {
   if (ownerOfManagedQueue(nameOf(stats)) !== undefined) return false;
@@ -76,7 +81,7 @@ export function diagnoseQueue(
 ): QueueDiagnosis | undefined {
   if (!mayNeedDiagnosis(stats)) return undefined;
   const { work, workers = [] } = list ?? {};
-  const live = workers.filter((worker) => worker.isBusy || worker.lastSeenAgoMs < LIVE_MS);
+  const live = workers.filter(isLiveWorker);
   const running = work?.running ?? stats.inFlight;
   const waiting = stats.available + Math.max(0, stats.inFlight - running);
   const evidence = { ...stats, queue: nameOf(stats), work, live, running, waiting };
@@ -107,10 +112,13 @@ function checkCrashes(evidence: Evidence): Verdict {
   const { crashes, lastCrashedAgoMs = 0 } = work.total;
   const hasResumed =
     evidence.running > 0 || (work.lastFinishedAgoMs ?? Infinity) < lastCrashedAgoMs;
-  if (hasResumed && lastCrashedAgoMs >= RECURRENCE_MS) return undefined;
+  // A crash may be noticed only when a lease expires, after other workers have finished all remaining jobs.
+  if ((hasResumed || evidence.waiting === 0) && lastCrashedAgoMs >= RECURRENCE_MS) return undefined;
+  // The worker that has just crashed is no longer listed, and its replacement may still be starting.
+  const starting = lastCrashedAgoMs < SETTLE_MS ? 1 : 0;
   // A deployment may kill every worker once, so only more crashes than workers prove a repetition.
   const repeats = (count: number, workers: number): boolean =>
-    count >= CRASHES_MIN && count > workers;
+    count >= CRASHES_MIN && count > workers + starting;
   const hosts = work.hosts.filter((host) => host.crashes > 0);
   const repeatsOnHost = hosts.some((each) => {
     const workers = live.filter(({ host }) => host === each.host).length;
@@ -144,11 +152,14 @@ function checkAbsence(evidence: Evidence): Verdict {
   if (diagnoseBacklog(evidence) !== "unconsumed" || workers > 0) return undefined;
   // Under a limit, the workers may hold no job, so a new leader must first give them time to return.
   if (evidence.limitedBy && (work?.observedMs ?? Infinity) < SETTLE_MS) return undefined;
-  const next = `start a worker for ${queue}, or check its queue name, address and access key`;
+  // A worker that hangs, or that waits for its application, makes no calls and so looks like an absent worker.
+  const next = `start a worker for ${queue}, or read the log of a running one: it may be stuck, its application may be down, or its queue name, address or key may be wrong`;
+  const hosts = work?.hosts.filter((host) => host.consecutiveFailures > 0) ?? [];
+  const failures = work?.total?.consecutiveFailures ? `; ${describeStreak(work.total, hosts)}` : "";
   return {
     kind: "no_worker",
     cause: "no worker is receiving",
-    facts: describeBacklog(evidence),
+    facts: describeBacklog(evidence) + failures,
     next,
   };
 }
@@ -284,6 +295,8 @@ function isFailing(
 function describeStreak(streak: ObservedHost, hosts: ObservedWork["hosts"]): string {
   const { consecutiveFailures, lastFailedAgoMs = 0, lastFailure } = streak;
   const error = lastFailure === "" ? "" : `: ${lastFailure}`;
+  if (consecutiveFailures === 1)
+    return `the last attempt failed${onHosts(hosts)} ${formatAge(lastFailedAgoMs)} ago${error}`;
   return `${formatCount(consecutiveFailures)} attempts in a row failed${onHosts(hosts)}, the last ${formatAge(lastFailedAgoMs)} ago${error}`;
 }
 

@@ -133,6 +133,16 @@ export class WorkerEstimates {
     return worker;
   }
 
+  /** Removes a worker, unless a later worker has taken its name. */
+  forget(queue: QueueId, worker: Worker): void {
+    const roster = this.#rosters.get(queue);
+    if (roster?.workers.get(worker.name) !== worker) return;
+    roster.workers.delete(worker.name);
+    roster.named -= Number(worker.isName);
+    this.#nameCount -= 1;
+    if (roster.workers.size === 0) this.#rosters.delete(queue);
+  }
+
   #peaks(queue: QueueId, nowMs: number): Peaks {
     this.advance(nowMs);
     let peaks = this.#current.get(queue);
@@ -157,13 +167,8 @@ export class WorkerEstimates {
   #forgetIdle(beforeMs: number): void {
     const busy = this.#findBusy();
     for (const [queue, roster] of this.#rosters) {
-      for (const [name, worker] of roster.workers) {
-        if (worker.seenAtMs >= beforeMs || busy.has(worker)) continue;
-        roster.workers.delete(name);
-        roster.named -= Number(worker.isName);
-        this.#nameCount -= 1;
-      }
-      if (roster.workers.size === 0) this.#rosters.delete(queue);
+      for (const worker of roster.workers.values())
+        if (worker.seenAtMs < beforeMs && !busy.has(worker)) this.forget(queue, worker);
     }
   }
 }

@@ -90,6 +90,18 @@ test("failed attempts, hosts and crashes are bounded, and old hosts and crashes 
   expect(sizes()).toEqual([0, 0]);
 });
 
+test("a worker that reports its crash is neither listed nor counted, and its crash counts once", () => {
+  const { roster, grant, queries } = startLeader();
+  grant("a:1", 2);
+  grant("a:2", 1);
+  for (const token of [1, 2]) roster.onAbandoned(QUEUE, token, false);
+  expect(queries.execute({ kind: "work", queueId: QUEUE })).toMatchObject({
+    list: { workers: [{ name: "a:2" }] },
+    work: { crashes: [{ worker: "a:1" }] },
+  });
+  expect(queries.metricsOf(QUEUE).workers).toBe(1);
+});
+
 test("a group's workers are paged by queue", () => {
   const { log, see, queries } = startLeader();
   log.write(creationOf(queueId(2), "mail"));

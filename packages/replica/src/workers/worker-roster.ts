@@ -104,7 +104,8 @@ export class WorkerRoster implements LeaseObserver {
       if (grants.find(token) === undefined) adopt(grants, lease, worker);
       const grant = grants.find(token);
       if (grant === undefined) continue;
-      grant.worker ??= worker;
+      // A worker that was removed after a crash has a new record if its name is still in use.
+      if (grant.worker === undefined || grant.worker.name === worker?.name) grant.worker = worker;
       grant.process = grant.worker?.process;
       if (runningMs === undefined && report === undefined) continue;
       const atMs = Math.max(grant.atMs, nowMs - (runningMs ?? 0));
@@ -176,6 +177,8 @@ export class WorkerRoster implements LeaseObserver {
     // An SQS consumer has no name, and lets a lease expire whenever a job fails.
     const hasVanished = worker.isName && atMs - worker.seenAtMs >= leaseMs / 3;
     if (hasExpired && !hasVanished && !hasRestarted(worker, process)) return;
+    // After an expiry the worker is kept, because its next call would disprove the crash.
+    if (!hasExpired && !hasRestarted(worker, process)) this.estimates.forget(queue, worker);
     const known = this.#crashes.findLast(
       (each) => each.worker === worker && each.process === process,
     );

@@ -44,6 +44,11 @@ const take =
 
 const SITUATIONS: Readonly<Record<string, Situation>> = {
   "no-worker": { jobs: 5, expected: ["no_worker", /^5 waiting/] },
+  "hung-consumer": {
+    jobs: 5,
+    stage: ({ client, queue }) => client.queue(queue).receive({ maxMessages: 1 }),
+    expected: ["no_worker", /^5 waiting.*; the last attempt failed on /],
+  },
   "nothing-finishes": {
     jobs: 53,
     stage: ({ work }) => work("web-2", hang),
@@ -134,7 +139,10 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   "poison-among-delayed-jobs": {
     jobs: 1,
     attributes: QUICK_RETRIES,
-    stage: ({ work, send }) => Promise.all([work("web-1", fail), send(10, 900_000)]),
+    async stage({ work, send }) {
+      work("web-1", fail);
+      await send(10, 900_000);
+    },
   },
   "rolling-deploy": {
     jobs: 12,
@@ -158,11 +166,27 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
       handler = take(10);
     },
   },
+  "drained-before-leases-expire": {
+    jobs: 0,
+    attributes: { attempts: 1 },
+    async stage({ work, send, sleep }) {
+      for (let round = 0; round < 3; round++) {
+        await send(1);
+        const app = work("web-1", hang);
+        await sleep(2_000);
+        app.kill();
+      }
+      work("web-2", take(10));
+      await send(3);
+    },
+  },
   "delayed-jobs": { jobs: 0, stage: ({ send }) => send(10, 900_000) },
   "just-due-jobs": {
     jobs: 0,
-    stage: ({ work, send }) =>
-      Promise.all([work("web-1", take(20_000)), send(10, CHECK_AT_MS - 5_000)]),
+    async stage({ work, send }) {
+      work("web-1", take(20_000));
+      await send(10, CHECK_AT_MS - 5_000);
+    },
   },
   "dead-letters": {
     jobs: 0,
@@ -270,6 +294,22 @@ test("the commands name the worker that holds a job, and the worker of a failed 
       workers: [{ name: "web-1:7", oldestJob: { messageId: held } }],
       isIncomplete: false,
     });
+  }));
+
+test("workers omits a worker that has crashed, and does not call a stopped worker idle", () =>
+  simulate({}, async (stack) => {
+    const client = stack.spawn("sender").client();
+    await client.createQueue("mail", { attributes: { attempts: 1 } });
+    const { work, send, sleep } = stageOf(stack, client, "mail", 1);
+    await send(1);
+    const crashing = work("web-1", hang);
+    await sleep(500);
+    const killed = work("web-2", hang);
+    await sleep(500);
+    killed.kill();
+    await crashing.crash();
+    await sleep(26_000);
+    expect(await commandLineOf(stack)("workers")).toMatch(/^.*\nweb-2:2 +not polling .*\n$/);
   }));
 
 async function restartRepeatedly(
