@@ -21,7 +21,8 @@ const repeated = (count: number, ...bytes: number[]): Buffer =>
 const EMPTY_ENTRIES = repeated(1_000_000, 0x12, 0);
 /** Field 5 with 2^20 zeros. */
 const ZERO_LENGTHS = Buffer.concat([Buffer.of(0x2a, 0x80, 0x80, 0x40), Buffer.alloc(1 << 20)]);
-const UNKNOWN_FIELDS = repeated(1_000_000, 0x68, 0);
+/** Field 100, which no request has. */
+const UNKNOWN_FIELDS = repeated(1_000_000, 0xa0, 0x06, 0);
 const TOO_COMPLEX = /the request has more than \d+ (fields|nested messages|values)/;
 
 const ATTRIBUTES = Array.from({ length: 10 }, (_, i) => ({ name: `a${i}`, type: "String" }));
