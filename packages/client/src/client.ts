@@ -68,11 +68,7 @@ import type {
   UpdateTopicOptions,
 } from "./api/topic-types.ts";
 import type { CallOptions } from "./api/types.ts";
-import type {
-  ClusterWorkerPage,
-  ListClusterWorkersOptions,
-  WorkerList,
-} from "./api/worker-list-types.ts";
+import type { ListWorkersOptions, WorkerList } from "./api/worker-list-types.ts";
 import { contained } from "./async/warning.ts";
 import { checkEndpoints, streamUrls } from "./connections/endpoint.ts";
 import { Pool } from "./connections/pool.ts";
@@ -389,11 +385,7 @@ class PooledClient implements ClusterClient, MoveCalls {
     return removeMessages(this.#admin, name, handles, options);
   }
 
-  listClusterWorkers(options: ListClusterWorkersOptions = {}): Promise<ClusterWorkerPage> {
-    return this.#inspector.listClusterWorkers(options);
-  }
-
-  listWorkers(name: string, options: CallOptions = {}): Promise<WorkerList> {
+  listWorkers(name: string, options: ListWorkersOptions = {}): Promise<WorkerList> {
     return this.#inspector.listWorkers(name, options);
   }
 

@@ -192,11 +192,10 @@ export type {
   WorkOptions,
 } from "./api/types.ts";
 export type {
-  ClusterWorkerPage,
   HostWork,
   JobHolder,
-  ListClusterWorkersOptions,
   ListedWorker,
+  ListWorkersOptions,
   QueueWork,
   RunningJob,
   WorkerList,

@@ -20,11 +20,7 @@ import type {
   QueueStatsPage,
 } from "../api/inspect-types.ts";
 import type { CallOptions } from "../api/types.ts";
-import type {
-  ClusterWorkerPage,
-  ListClusterWorkersOptions,
-  WorkerList,
-} from "../api/worker-list-types.ts";
+import type { ListWorkersOptions, WorkerList } from "../api/worker-list-types.ts";
 import { requires } from "../compatibility/requirements.ts";
 import {
   CALL_RULES,
@@ -86,7 +82,7 @@ const FIND: RulesOf<FindOptions> = {
   untilMs: integerInRange({ min: 1, max: Number.MAX_SAFE_INTEGER }),
   cursor: isString,
 };
-const WORKERS: RulesOf<ListClusterWorkersOptions> = { ...CALL_RULES, after: isString };
+const WORKERS: RulesOf<ListWorkersOptions> = { ...CALL_RULES, after: isString };
 const HISTORY: RulesOf<QueueHistoryOptions> = { ...CALL_RULES, queue: isString };
 
 /** Implements the client's inspection calls, none of which leases a message. */
@@ -216,7 +212,8 @@ export class Inspector {
     };
   }
 
-  async listWorkers(queue: string, given: CallOptions): Promise<WorkerList> {
+  async listWorkers(queue: string, given: ListWorkersOptions): Promise<WorkerList> {
+    if (queue === "*") return this.#listClusterWorkers(given);
     const options = checkOptions("listWorkers", given, CALL_RULES);
     const request = { queue: checkQueueName(queue) };
     const overrides = { requirement: requires("activity", "listWorkers") };
@@ -226,13 +223,14 @@ export class Inspector {
     return { workers, hasMore, ...(work && { work: queueWorkOf(work) }) };
   }
 
-  async listClusterWorkers(given: ListClusterWorkersOptions): Promise<ClusterWorkerPage> {
-    const options = checkOptions("listClusterWorkers", given, WORKERS);
+  async #listClusterWorkers(given: ListWorkersOptions): Promise<WorkerList> {
+    const options = checkOptions("listWorkers", given, WORKERS);
     const request = { after: options.after ?? "" };
     const overrides = { requirement: requires("listClusterWorkers") };
     const response = await this.#admin.exchange("listClusterWorkers", request, options, overrides);
     const workers = response.workers.map((worker) => listedWorkerOf(worker, true));
-    return { workers, nextAfter: response.nextAfter, isIncomplete: response.isIncomplete };
+    const { nextAfter, isIncomplete } = response;
+    return { workers, nextAfter, hasMore: isIncomplete || nextAfter !== undefined };
   }
 
   async queueHistory(given: QueueHistoryOptions): Promise<readonly QueueSample[]> {

@@ -44,11 +44,7 @@ import type {
 } from "./topic-types.ts";
 import type { Transport } from "./transport.ts";
 import type { CallOptions } from "./types.ts";
-import type {
-  ClusterWorkerPage,
-  ListClusterWorkersOptions,
-  WorkerList,
-} from "./worker-list-types.ts";
+import type { ListWorkersOptions, WorkerList } from "./worker-list-types.ts";
 
 /** Controls how concurrent sends are combined into batches. */
 export interface BatchOptions {
@@ -199,10 +195,8 @@ export interface ClusterClient extends AsyncDisposable {
    * text. A call stops after about 10,000 messages or 100 matches, and returns what it left out and a cursor.
    */
   findMessages(text: string, options?: FindOptions): Promise<FoundPage>;
-  /** Lists the workers of a queue, whichever node they call. It needs the `inspect` right. */
-  listWorkers(name: string, options?: CallOptions): Promise<WorkerList>;
-  /** Returns one page of the workers of all queues that the caller may inspect. */
-  listClusterWorkers(options?: ListClusterWorkersOptions): Promise<ClusterWorkerPage>;
+  /** Lists the workers of a queue or, with the name `"*"`, of all queues for which the caller has the `inspect` right. */
+  listWorkers(name: string, options?: ListWorkersOptions): Promise<WorkerList>;
   /** Returns one sorted page of per-queue message counts and rates. */
   listQueueStats(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
   /**

@@ -7,22 +7,16 @@ export interface WorkerList {
   readonly workers: readonly ListedWorker[];
   /** Whether the queue is known to have further workers, such as those that have been busy since before a failover. */
   readonly hasMore: boolean;
-  /** Absent below feature level 9. */
+  /** Absent below feature level 9, and in the list of all queues. */
   readonly work?: QueueWork;
+  /** Set if the list of all queues has another page. */
+  readonly nextAfter?: string | undefined;
 }
 
-/** Options of {@link ClusterClient.listClusterWorkers}. */
-export interface ListClusterWorkersOptions extends CallOptions {
-  /** Continues after the previous page. Pass its `nextAfter`. */
+/** Options of {@link ClusterClient.listWorkers}. */
+export interface ListWorkersOptions extends CallOptions {
+  /** Continues the list of all queues. Pass the `nextAfter` of the previous page. */
   readonly after?: string | undefined;
-}
-
-/** Up to 1,000 workers, sorted by name. */
-export interface ClusterWorkerPage {
-  readonly workers: readonly ListedWorker[];
-  readonly nextAfter: string | undefined;
-  /** Whether workers may be missing, because a leader could not remember them all. */
-  readonly isIncomplete: boolean;
 }
 
 /** A worker. The optional properties need feature level 9. */

@@ -23,7 +23,7 @@ export function addWorkers(parent: Command, context: CliContext): void {
   addClusterOptions(command, ["kqueuey workers", "kqueuey workers orders --json"]).action(
     async (queue: string | undefined, options: ClusterOptions) => {
       const { workers, isIncomplete } = await withClient(context, options, (client) =>
-        readWorkers(client, queue, context.signal),
+        readWorkers(client, queue ?? "*", context.signal),
       );
       const table = workers.length === 0 ? "no workers\n" : renderWorkerTable(workers);
       const note = isIncomplete
@@ -36,21 +36,14 @@ export function addWorkers(parent: Command, context: CliContext): void {
 
 async function readWorkers(
   client: ClusterClient,
-  queue: string | undefined,
+  queue: string,
   signal: AbortSignal,
 ): Promise<{ workers: readonly ListedWorker[]; isIncomplete: boolean }> {
-  if (queue !== undefined) {
-    const { workers, hasMore } = await client.listWorkers(queue, { signal });
-    return { workers, isIncomplete: hasMore };
-  }
-  const workers: ListedWorker[] = [];
-  let isIncomplete = false;
-  let after: string | undefined;
-  do {
-    const page = await client.listClusterWorkers({ after, signal });
+  let page = await client.listWorkers(queue, { signal });
+  const workers = [...page.workers];
+  while (page.nextAfter !== undefined) {
+    page = await client.listWorkers(queue, { after: page.nextAfter, signal });
     workers.push(...page.workers);
-    isIncomplete ||= page.isIncomplete;
-    after = page.nextAfter;
-  } while (after !== undefined);
-  return { workers, isIncomplete };
+  }
+  return { workers, isIncomplete: page.hasMore };
 }
