@@ -29,6 +29,7 @@ const LONGEST = [
   "packages/sim/test/disks/uneven-disks.test.ts",
   "packages/server/src/api/sqs/cluster-conformance.test.ts",
   "packages/sim/src/run.property.test.ts",
+  "test/system/formats/formats.test.ts",
   "test/system/versions/upgrade.test.ts",
   "test/system/versions/lowest-level.test.ts",
   "test/system/versions/migration.test.ts",

@@ -38,6 +38,7 @@ export const EXTENDED_TESTS: readonly string[] = [
   "test/system/",
   // These files each take about 15 seconds or more.
   "packages/client/src/testing/idle-skipper.test.ts",
+  "packages/queue/test/fifo.test.ts",
   "packages/queue/test/result-eviction.test.ts",
   "packages/queue/test/topics.property.test.ts",
   "packages/replica/src/receives/waiters.test.ts",
@@ -57,6 +58,7 @@ export const EXTENDED_TESTS: readonly string[] = [
   "packages/sim/test/storage/store-snapshot.test.ts",
   "packages/sim/test/storage/store.property.test.ts",
   "packages/sim/test/topic-situations.test.ts",
+  "packages/stack/test/partial-failures/partial-failures.test.ts",
   "scripts/flags.test.ts",
   "test/fuzz/src/equivalence/campaign.test.ts",
   "test/fuzz/src/equivalence/planted-bugs.test.ts",
