@@ -5,8 +5,9 @@
 
 import { type MonotonicMs, monotonic } from "@kqueuey/base";
 import {
+  type ExplainView,
   type MessageView,
-  PARTIAL_SEARCH,
+  type QueueId,
   type QueueMachine,
   readBodyRecord,
   type StoredMessage,
@@ -19,6 +20,7 @@ import { RESULT_IDS_MAX, type StatsQuery } from "../api/inspect-query.ts";
 import { followFinished, readFinished } from "../history/finished-reader.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import type { WorkQueries } from "../workers/work-queries.ts";
+import { MessageSearches } from "./message-searches.ts";
 import { groupActivity } from "./queue-activity.ts";
 import { QueueRates, readCounters, ZERO_RATES } from "./queue-rates.ts";
 import type { QueueSamples } from "./queue-samples.ts";
@@ -56,6 +58,7 @@ export class Inspector {
   readonly #rates = new QueueRates();
   readonly #topics: TopicReporter;
   readonly #work: SlicedWork;
+  readonly #searches: MessageSearches;
   #isSampling = false;
   /** The applied index at which the last sample began. */
   #sampledIndex: number | undefined;
@@ -65,6 +68,10 @@ export class Inspector {
     this.#deps = deps;
     this.#topics = new TopicReporter(deps);
     this.#work = new SlicedWork((task) => deps.later(task));
+    this.#searches = new MessageSearches(
+      () => deps.machine(),
+      (task) => deps.later(task),
+    );
   }
 
   /** Samples the counters of queues and topics if a sample is due. The leader calls it for every request. */
@@ -109,7 +116,11 @@ export class Inspector {
         this.#export(query, respond, reply);
         return;
       case "explain":
-        this.#explain(query, respond, reply);
+        this.#searches.start({
+          ...query,
+          done: (view) => this.#explain(query.queueId, view, respond, reply),
+          fail: reply,
+        });
         return;
       case "finished":
         readFinished(this.#deps, query, this.#deps.clusterNow(), reply);
@@ -242,19 +253,14 @@ export class Inspector {
   }
 
   #explain(
-    { queueId, id }: Extract<InspectQuery, { kind: "explain" }>,
+    queueId: QueueId,
+    explained: ExplainView | undefined,
     respond: (result: InspectResult) => void,
     reply: Reply,
   ): void {
     const { receives } = this.#deps;
-    const explained = this.#deps.machine().explain(queueId, id);
     if (explained === undefined) {
       respond({ kind: "no-queue" });
-      return;
-    }
-    if (explained.isPartial) {
-      // Nodes and clients of every release pass an error on, whereas they would ignore a new field.
-      reply(failure("LIMIT_REACHED", PARTIAL_SEARCH));
       return;
     }
     const { message: view, blocker, ...why } = explained;

@@ -54,12 +54,11 @@ async function findDeadLetters(client: ClusterClient, expect: Expect): Promise<v
     }
   }
   const redrive = (name: string, id: string) => client.queue(name).redrive(id).catch(String);
-  // Only the search for the last dead letter may give up, because the others are in the first page.
+  // The last dead letter is beyond the first slice of a search, after which only `result` may give up.
   for (const { name, id } of letters.slice(-1)) {
     const { status, lastError } = await client.queue(DEAD).result(id);
     if (!reportsPartialSearch(lastError)) expect("the status of a dead letter", status, "waiting");
-    const outcome = await redrive(name, id);
-    if (!reportsPartialSearch(outcome)) expect("the last redrive", outcome, "redriven");
+    expect("the last redrive", await redrive(name, id), "redriven");
   }
   for (const { name, id } of letters.slice(0, NAMES.length).reverse())
     expect(`a redrive to ${name}`, await redrive(name, id), "redriven");

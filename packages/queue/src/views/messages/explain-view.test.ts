@@ -20,7 +20,7 @@ import { Core } from "../../state/core.ts";
 import { FifoState } from "../../state/order/fifo-state.ts";
 import { Page } from "../../state/pages/page.ts";
 import { QueueState } from "../../state/queue.ts";
-import { explain } from "./explain-view.ts";
+import { explain, type SearchProgress } from "./explain-view.ts";
 
 const FIFO = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
 const QUEUE = queueId(1);
@@ -213,4 +213,35 @@ test("the count ahead includes messages that are stored behind a million others"
   putLeased(core, page, 0, 1_000);
   const ahead = [2, 1_010_003].map((n) => explain(core, QUEUE, idOf(secret, n))?.ahead);
   expect(ahead).toEqual([3, 2]);
+});
+
+test("a search continues where it gave up, although pages were freed and added meanwhile", () => {
+  const cap = vi.spyOn(NODE_CAPS, "scannedSlots").mockImplementation((count) => count >= 1);
+  onTestFinished(() => cap.mockRestore());
+  const driver = new Driver();
+  driver.run([
+    { op: "init", secret: 1 },
+    { op: "create", queue: 1, attributes: {} },
+  ]);
+  const addPage = (page: number): void => {
+    const messages = Array.from({ length: 512 }, (_, at) =>
+      arriving(1, { originQueue: queueId(50), originSequence: sequence(page * 512 + at + 1) }),
+    );
+    driver.run([deliver(page + 1, ...messages)]);
+  };
+  for (const page of [0, 1, 2]) addPage(page);
+  const searches = [513, 1_536, 2_048, 2_049].map((n) => {
+    const id = idOf(must(driver.machine.secret, "the secret"), n, queueId(50));
+    const progress: SearchProgress = new Map();
+    return () => driver.machine.explain(QUEUE, id, progress);
+  });
+  for (const next of searches) expect(next()?.isPartial).toBe(true);
+  driver.run([{ op: "tombstone", queue: 1, leases: leasesOf(driver, 1, 512, 1_000) }]);
+  addPage(3);
+  const found = searches.map((next) => {
+    let view = next();
+    for (let left = 20; left > 0 && view?.isPartial; left--) view = next();
+    return view?.isPartial ?? view?.message?.originSequence;
+  });
+  expect(found).toEqual([513, 1_536, 2_048, undefined]);
 });

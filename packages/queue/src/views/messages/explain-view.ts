@@ -77,10 +77,14 @@ export interface Found {
 /** A search finds the message, gives up (`partial`), or is certain that the queue does not have it (undefined). */
 type SearchResult = Found | "partial" | undefined;
 
+/** The sequence number at which a search that reached its cap continues in each queue. */
+export type SearchProgress = Map<QueueId, number>;
+
 /** A 16-byte message id, and its sequence number if the message was sent to the queue that is being searched. */
 interface Sought {
   readonly id: Uint8Array;
   readonly own: Sequence | undefined;
+  readonly progress?: SearchProgress | undefined;
 }
 
 const NOT_FOUND: ExplainView = {
@@ -93,12 +97,20 @@ const NOT_FOUND: ExplainView = {
   isFull: false,
 };
 
-/** Explains the message with the given 16-byte id. Returns undefined if the queue does not exist. */
-export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainView | undefined {
+/**
+ * Explains the message with the given 16-byte id. Returns undefined if the queue does not exist. If the result is
+ * partial, another call with the same `progress` continues the search.
+ */
+export function explain(
+  core: Core,
+  queueId: QueueId,
+  id: Uint8Array,
+  progress?: SearchProgress,
+): ExplainView | undefined {
   const queue = core.queues.get(queueId);
   if (queue === undefined) return undefined;
   const own = ownSequence(core, queue, id);
-  const found = findById(core, queue, { id, own });
+  const found = findById(core, queue, { id, own, progress });
   if (typeof found === "object") {
     const postponements = found.page.postponements(found.slot);
     return { ...explainFound(core, found), ...(postponements > 0 && { postponements }) };
@@ -106,7 +118,7 @@ export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainVi
   const deadLetterQueue = core.queues.get(queue.attributes.deadLetter?.queueId ?? 0);
   const deadLetter =
     deadLetterQueue &&
-    findById(core, deadLetterQueue, { id, own: ownSequence(core, deadLetterQueue, id) });
+    findById(core, deadLetterQueue, { id, own: ownSequence(core, deadLetterQueue, id), progress });
   if (typeof deadLetter !== "object") {
     const gone = explainGone(core, { id, own }, queue, deadLetterQueue);
     const hasExpired = gone.fate === "expired" || gone.fate === "ttl-expired";
@@ -142,10 +154,11 @@ function explainGone(
 }
 
 /** Finds a message by id. A moved message keeps its original id, so it needs a separate search. */
-export function findById(core: Core, queue: QueueState, { id, own }: Sought): SearchResult {
+export function findById(core: Core, queue: QueueState, sought: Sought): SearchResult {
+  const { own } = sought;
   const found = own === undefined ? undefined : locateSent(queue, own);
   if (found !== undefined && found.page.state(found.slot) !== STATE.dead) return found;
-  return findMoved(core, queue, id);
+  return findMoved(core, queue, sought);
 }
 
 /**
@@ -192,27 +205,39 @@ const lastFound = new WeakMap<QueueState, number>();
  * Searches the moved messages. Commands that change many dead letters name them in the order of a listing, so the
  * search first tries the pages that follow its previous result.
  */
-function findMoved(core: Core, queue: QueueState, id: Uint8Array): SearchResult {
-  const from = queue.pages.positionAfter((lastFound.get(queue) ?? 1) - 1);
+function findMoved(core: Core, queue: QueueState, { id, progress }: Sought): SearchResult {
+  const last = lastFound.get(queue);
   const sequenceNear = inverterOf(core, id);
   const nearby =
-    from > 0 && scanMoved(queue, sequenceNear, from, (slots) => slots >= NEARBY_SCAN_MAX);
+    last !== undefined &&
+    queue.pages.positionAfter(last - 1) > 0 &&
+    scanMoved(
+      queue,
+      sequenceNear,
+      (slots) => slots >= NEARBY_SCAN_MAX,
+      new Map([[queue.id, last]]),
+    );
   const found =
-    typeof nearby === "object" ? nearby : scanMoved(queue, sequenceNear, 0, NODE_CAPS.scannedSlots);
+    typeof nearby === "object"
+      ? nearby
+      : scanMoved(queue, sequenceNear, NODE_CAPS.scannedSlots, progress);
   if (typeof found === "object") lastFound.set(queue, found.page.firstSequence + found.slot);
   return found;
 }
 
+/** A scan that reaches the end leaves `progress` at the last page, because more messages may arrive in it. */
 function scanMoved(
-  { pages }: QueueState,
+  { id, pages }: QueueState,
   sequenceNear: SequenceNear,
-  from: number,
   isAtCap: (slots: number) => boolean,
+  progress: SearchProgress | undefined,
 ): SearchResult {
+  const from = pages.positionAfter((progress?.get(id) ?? 1) - 1);
   for (let at = from, slots = 0; ; at++) {
     const page = pages.at(at);
     if (page === undefined) return undefined;
     if (!page.hasMovedMessages || page.live === 0) continue;
+    progress?.set(id, page.firstSequence);
     if (isAtCap(slots)) return "partial";
     slots += page.live + (page.used - page.live) * DEAD_SLOT_COST;
     for (let slot = 0; slot < page.used; slot++) {

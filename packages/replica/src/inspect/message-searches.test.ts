@@ -1,0 +1,69 @@
+/** Tests how searches that need several slices share the engine. */
+import { type ExplainView, type QueueMachine, queueId } from "@kqueuey/queue";
+import { expect, test } from "vitest";
+import type { EngineReply } from "../api/engine-request.ts";
+import { LONG_SEARCHES_MAX, MessageSearches } from "./message-searches.ts";
+
+const ABSENT: ExplainView = {
+  message: undefined,
+  deadLetterQueue: undefined,
+  blocker: undefined,
+  ahead: 0,
+  isAheadInGroups: false,
+  isNoisy: false,
+  isFull: false,
+};
+
+class Bench {
+  /** The first byte of an id is the number of slices that its search needs. */
+  machine: Pick<QueueMachine, "explain"> = {
+    explain: (queue, id, progress) => {
+      const slices = (progress?.get(queue) ?? 0) + 1;
+      progress?.set(queue, slices);
+      return slices === id[0] ? ABSENT : { ...ABSENT, isPartial: true };
+    },
+  };
+  readonly outcomes: (number | EngineReply)[] = [];
+  readonly #deferred: (() => void)[] = [];
+  readonly #searches = new MessageSearches(
+    () => this.machine,
+    (task) => this.#deferred.push(task),
+  );
+
+  start(slices: number): void {
+    this.#searches.start({
+      queueId: queueId(1),
+      id: Uint8Array.of(slices),
+      done: () => this.outcomes.push(slices),
+      fail: (reply) => this.outcomes.push(reply),
+    });
+  }
+
+  finish(): void {
+    while (this.#deferred.length > 0) this.#deferred.shift()?.();
+  }
+}
+
+test("a short search passes long ones, which give up after 100 slices", () => {
+  const bench = new Bench();
+  for (const slices of [2, 100, 101, 1]) bench.start(slices);
+  expect(bench.outcomes).toEqual([1]);
+  bench.finish();
+  expect(bench.outcomes).toMatchObject([1, 2, 100, { code: "LIMIT_REACHED" }]);
+});
+
+test("the number of long searches is limited", () => {
+  const bench = new Bench();
+  for (let count = 0; count <= LONG_SEARCHES_MAX; count++) bench.start(2);
+  expect(bench.outcomes.splice(0)).toMatchObject([{ code: "LIMIT_REACHED" }]);
+  bench.finish();
+  expect(bench.outcomes).toEqual(Array.from({ length: LONG_SEARCHES_MAX }, () => 2));
+});
+
+test("a search does not report a missing queue while a snapshot replaces the state", () => {
+  const bench = new Bench();
+  bench.start(2);
+  bench.machine = { explain: () => undefined };
+  bench.finish();
+  expect(bench.outcomes).toMatchObject([{ code: "UNAVAILABLE" }]);
+});

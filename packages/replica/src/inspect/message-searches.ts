@@ -1,0 +1,70 @@
+/** Searches for messages by id. A long search continues over several runs of the engine, so that calls can pass it. */
+import {
+  type ExplainView,
+  PARTIAL_SEARCH,
+  type QueueId,
+  type QueueMachine,
+  type SearchProgress,
+} from "@kqueuey/queue";
+import { type EngineReply, failure } from "../api/engine-request.ts";
+import { type Sliced, SlicedWork } from "./sliced-work.ts";
+
+/** One slice visits up to a million messages of a queue, and as many of its dead-letter queue. */
+const SLICES_MAX = 100;
+/** The maximum number of unfinished searches. Any other search gives up after its first slice. */
+export const LONG_SEARCHES_MAX = 16;
+
+/** Nodes and clients of every release pass an error on, whereas they would ignore a new field. */
+const GIVEN_UP = failure("LIMIT_REACHED", PARTIAL_SEARCH);
+
+/** One search. Exactly one of its methods is called. */
+interface Search {
+  readonly queueId: QueueId;
+  readonly id: Uint8Array;
+  /** Receives undefined if the queue does not exist. */
+  done(view: ExplainView | undefined): void;
+  fail(reply: EngineReply): void;
+}
+
+type Machine = Pick<QueueMachine, "explain">;
+
+/** The searches of one leader. */
+export class MessageSearches {
+  readonly #machine: () => Machine;
+  readonly #work: SlicedWork;
+
+  /** `later` calls a function in the next run of the engine. */
+  constructor(machine: () => Machine, later: (task: () => void) => void) {
+    this.#machine = machine;
+    this.#work = new SlicedWork(later);
+  }
+
+  /** Runs the first slice at once, so that a short search never waits for a long one. */
+  start(search: Search): void {
+    const machine = this.#machine();
+    const progress: SearchProgress = new Map();
+    const view = machine.explain(search.queueId, search.id, progress);
+    if (view?.isPartial !== true) search.done(view);
+    else if (this.#work.size >= LONG_SEARCHES_MAX) search.fail(GIVEN_UP);
+    else this.#work.add(this.#continue(search, machine, progress));
+  }
+
+  *#continue(search: Search, machine: Machine, progress: SearchProgress): Sliced {
+    for (let slices = 1; slices < SLICES_MAX; slices++) {
+      yield;
+      // A former leader has an empty state machine while it installs a snapshot.
+      if (this.#machine() !== machine) {
+        search.fail(
+          failure("UNAVAILABLE", "the leader changed during the search: retry the request"),
+        );
+        return;
+      }
+      const view = machine.explain(search.queueId, search.id, progress);
+      if (view?.isPartial !== true) {
+        search.done(view);
+        return;
+      }
+    }
+    search.fail(GIVEN_UP);
+  }
+}
