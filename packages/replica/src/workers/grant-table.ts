@@ -9,6 +9,10 @@ export const LEASES_MAX = 250_000;
 /** The memory of a grant, in leases. */
 const GRANT_WEIGHT = 4;
 const SWEEP_GRANTS_MIN = 32;
+/** Up to this usage, expired leases are kept too, because an SQS renewal can revive one and names no worker. */
+const REVIVABLE_USAGE_MAX = 10_000;
+
+type LeaseTest = (sequence: number, token: number) => boolean;
 
 /** The leases of one receive, or a single lease that the leader has learned of later. */
 export interface Grant {
@@ -32,14 +36,16 @@ export function startOf(grant: Grant, at: number): number {
 /** The grants of one queue, ordered by fencing token. */
 export class GrantTable {
   readonly #usage: { leases: number };
-  readonly #isLeased: (sequence: number, token: number) => boolean;
+  readonly #isLeased: LeaseTest;
+  readonly #mayRevive: LeaseTest;
   #grants: Grant[] = [];
   #addsUntilSweep = SWEEP_GRANTS_MIN;
 
   /** All tables of a Raft group share `usage`. */
-  constructor(usage: { leases: number }, isLeased: (sequence: number, token: number) => boolean) {
+  constructor(usage: { leases: number }, isLeased: LeaseTest, mayRevive: LeaseTest) {
     this.#usage = usage;
     this.#isLeased = isLeased;
+    this.#mayRevive = mayRevive;
   }
 
   /** Records a grant whose tokens are not in the table, unless the memory is used up. */
@@ -86,15 +92,21 @@ export class GrantTable {
     grant.renewals = undefined;
   }
 
-  /** Removes the grants whose leases have all ended, and returns the others. */
+  /** Removes the grants whose leases have all ended for good, and returns those with a current lease. */
   sweep(): readonly Grant[] {
-    this.#grants = this.#grants.filter(({ sequences, firstToken }) => {
-      const isHeld = sequences.some((sequence, at) => this.#isLeased(sequence, firstToken + at));
-      if (!isHeld) this.#usage.leases -= sequences.length + GRANT_WEIGHT;
-      return isHeld;
+    const held: Grant[] = [];
+    this.#grants = this.#grants.filter((grant) => {
+      if (hasLease(grant, this.#isLeased)) {
+        held.push(grant);
+        return true;
+      }
+      if (this.#usage.leases <= REVIVABLE_USAGE_MAX && hasLease(grant, this.#mayRevive))
+        return true;
+      this.#usage.leases -= grant.sequences.length + GRANT_WEIGHT;
+      return false;
     });
     this.#addsUntilSweep = this.#grants.length + SWEEP_GRANTS_MIN;
-    return this.#grants;
+    return held;
   }
 
   /**
@@ -134,4 +146,8 @@ export class GrantTable {
     }
     return low;
   }
+}
+
+function hasLease({ sequences, firstToken }: Grant, test: LeaseTest): boolean {
+  return sequences.some((sequence, at) => test(sequence, firstToken + at));
 }

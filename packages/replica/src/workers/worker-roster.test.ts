@@ -59,13 +59,20 @@ test("the lookup of a holder does not visit the leases of other workers", () => 
 test("grants beyond the limit are unknown, and ended leases free their memory", () => {
   const usage = { leases: 0 };
   let isLeased = true;
-  const table = new GrantTable(usage, () => isLeased);
+  let mayRevive = true;
+  const table = new GrantTable(
+    usage,
+    () => isLeased,
+    () => mayRevive,
+  );
   const sequences = new Array<number>(1_000).fill(1);
   for (let firstToken = 0; firstToken <= LEASES_MAX; firstToken += 1_000)
     table.add(undefined, { firstToken, atMs: 0, leaseMs: 0, sequences });
   expect(table.find(0)).toBeDefined();
   expect(table.find(LEASES_MAX)).toBeUndefined();
   isLeased = false;
+  expect([table.sweep(), usage.leases]).toEqual([[], 9 * 1_004]);
+  mayRevive = false;
   expect([table.sweep(), usage.leases]).toEqual([[], 0]);
 });
 

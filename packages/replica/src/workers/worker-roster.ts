@@ -205,8 +205,10 @@ export class WorkerRoster implements LeaseObserver {
 
   #createRecords(queue: QueueId, tokenEnd: number): QueueRecords {
     const machine = this.#deps.machine();
-    const grants = new GrantTable(this.#usage, (sequence, token) =>
-      machine.isLeased(queue, sequence, token),
+    const grants = new GrantTable(
+      this.#usage,
+      (sequence, token) => machine.isLeased(queue, sequence, token),
+      (sequence, token) => machine.leases.mayRevive(queue, sequence, token),
     );
     const inherited = machine.leases.list(queue).filter(({ token }) => token < tokenEnd);
     for (const lease of inherited) {

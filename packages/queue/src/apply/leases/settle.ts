@@ -164,7 +164,7 @@ export function hasLeaseEnded(core: Core, page: QueuePage, slot: number): boolea
  * Whether an expired lease may still be extended. In a FIFO queue it may not, because the expiry has already unlocked
  * the message group. Nor may it in a queue with limits, where another lease may have taken its place.
  */
-function isRevivable(page: QueuePage, slot: number): boolean {
+export function isRevivable(page: QueuePage, slot: number): boolean {
   if (hasLimits(page.queue.attributes.jobs)) return false;
   return (
     page.queue.fifo === undefined &&

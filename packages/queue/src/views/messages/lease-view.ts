@@ -1,4 +1,6 @@
 /** The queries from which a leader derives who holds which message. */
+import { checkLease, isRevivable } from "../../apply/leases/settle.ts";
+import { SETTLED } from "../../format/commands/outcome.ts";
 import { type QueueId, queueId, sequence as toSequence } from "../../format/ids.ts";
 import { messageId } from "../../format/messages/message-id.ts";
 import type { Core } from "../../state/core.ts";
@@ -42,6 +44,14 @@ export class LeaseView {
   of(id: QueueId, sequence: number): CurrentLease | undefined {
     const page = this.#core.queues.get(id)?.find(sequence);
     return page && leaseAt(page, sequence - page.firstSequence);
+  }
+
+  /** Whether a late renewal with this fencing token could still put the message in flight again. */
+  mayRevive(id: QueueId, sequence: number, token: number): boolean {
+    const page = this.#core.queues.get(id)?.find(sequence);
+    if (page === undefined) return false;
+    const slot = sequence - page.firstSequence;
+    return checkLease(page, slot, token) === SETTLED.ok && isRevivable(page, slot);
   }
 
   /** Returns a bounded number of the leases of a queue's oldest messages, ordered by fencing token. */
