@@ -7,8 +7,10 @@ import {
   redriveOneSource,
   retryIntoSlot,
 } from "./generators/dead-letters.ts";
-import { pausedQueues } from "./generators/inspection.ts";
+import { endRound, pausedQueues } from "./generators/inspection.ts";
+import { awaitResults } from "./generators/jobs.ts";
 import { receiveAll, release, send } from "./generators/messages.ts";
+import { completeAllAndRemove } from "./generators/scenarios.ts";
 import { UNIQUE_SCENARIOS } from "./generators/unique-slots.ts";
 import { checkOnClusters, recordProgram } from "./program.ts";
 import { formatFinding } from "./shrink.ts";
@@ -180,6 +182,30 @@ test("a pause and a resumption report their change if the called node dies befor
   );
   const create = step("createQueue('q')", ({ client }) => client.createQueue("q"));
   const lines = [{ step: create, ...at }, ...changes];
+  const finding = await checkOnClusters(await recordProgram({ seed: 1, without: [] }, lines));
+  expect(finding && formatFinding(finding)).toBeUndefined();
+});
+
+test("a wait reports the end of its job, although the queue is deleted right afterwards", async () => {
+  const create = step("createQueues('jobs', 'q')", async ({ client }) => {
+    await client.createQueue("jobs");
+    await client.createQueue("q");
+  });
+  const lines = [1, 2, 3, 4, 5].flatMap((slowNode) => {
+    const labels = [`a${slowNode}`, `b${slowNode}`];
+    const elsewhere = (each: Step) => ({ step: each, node: (slowNode % 5) + 1, slowNode });
+    return [
+      ...[
+        create,
+        send(
+          "q",
+          labels.map((body) => ({ body })),
+        ),
+      ].map(elsewhere),
+      { step: awaitResults("q", labels), node: slowNode, slowNode },
+      ...[completeAllAndRemove("q", "deleteQueue"), endRound()].map(elsewhere),
+    ];
+  });
   const finding = await checkOnClusters(await recordProgram({ seed: 1, without: [] }, lines));
   expect(finding && formatFinding(finding)).toBeUndefined();
 });

@@ -213,7 +213,7 @@ function resultOfSlot(queue: string, slot: string): Step {
 }
 
 /** A step that starts concurrent waits for results, which later steps of the round may end. */
-function awaitResults(queue: string, labels: readonly string[]): Step {
+export function awaitResults(queue: string, labels: readonly string[]): Step {
   const run = async (caller: Caller): Promise<void> => {
     await caller.deployment.avoidFailures();
     for (const label of labels) {

@@ -178,7 +178,7 @@ function work(queue: string, next: string | undefined): Step {
  * A step that completes each message of a queue with a follow-up message, and removes the queue as soon as they are
  * gone. It does not wait for the completions' responses, so the follow-up messages may still be in transit.
  */
-function completeAllAndRemove(queue: string, method: "purgeQueue" | "deleteQueue"): Step {
+export function completeAllAndRemove(queue: string, method: "purgeQueue" | "deleteQueue"): Step {
   const run = async (caller: Caller) => {
     // A description would wait for the messages in transit, and an extension does not.
     const isLeased = async (label: string): Promise<boolean> => {
@@ -189,6 +189,9 @@ function completeAllAndRemove(queue: string, method: "purgeQueue" | "deleteQueue
     };
     const completions: Promise<unknown>[] = [];
     for (const { label } of await drain(caller, queue)) {
+      // The client repeats the other polls of a shared request after its first result. Like the first polls, they must
+      // reach their leaders before their messages end. The last completion still races with the removal.
+      if (method === "deleteQueue" && caller.waiting.length > 1) await caller.deployment.sleep(1);
       const state = { hasResponse: false };
       const completion = caller
         .queue(queue)
