@@ -17,6 +17,7 @@ import { LOST_BODY } from "@kqueuey/storage";
 import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectQuery, InspectResult } from "../api/inspect-query.ts";
 import { RESULT_IDS_MAX, type StatsQuery } from "../api/inspect-query.ts";
+import type { Ticket } from "../api/ticket.ts";
 import { followFinished, readFinished } from "../history/finished-reader.ts";
 import type { ReceiveHandler } from "../receives/receive-handler.ts";
 import type { WorkQueries } from "../workers/work-queries.ts";
@@ -96,8 +97,8 @@ export class Inspector {
     this.#isSampling = false;
   }
 
-  /** Executes a query and replies once, after reading any bodies that it needs. */
-  execute(query: InspectQuery, reply: Reply): void {
+  /** Executes a query and replies once, after reading any bodies that it needs. A long search ends with `ticket`. */
+  execute(query: InspectQuery, reply: Reply, ticket?: Pick<Ticket, "cancelled">): void {
     const respond = (result: InspectResult): void => reply({ kind: "inspected", result });
     switch (query.kind) {
       case "largestGroups":
@@ -118,6 +119,7 @@ export class Inspector {
       case "explain":
         this.#searches.start({
           ...query,
+          ticket,
           done: (view) => this.#explain(query.queueId, view, respond, reply),
           fail: reply,
         });

@@ -30,9 +30,10 @@ class Bench {
     (task) => this.#deferred.push(task),
   );
 
-  start(slices: number): void {
+  start(slices: number, ticket = { cancelled: false }): void {
     this.#searches.start({
       queueId: queueId(1),
+      ticket,
       id: Uint8Array.of(slices),
       done: () => this.outcomes.push(slices),
       fail: (reply) => this.outcomes.push(reply),
@@ -66,4 +67,14 @@ test("a search does not report a missing queue while a snapshot replaces the sta
   bench.machine = { explain: () => undefined };
   bench.finish();
   expect(bench.outcomes).toMatchObject([{ code: "UNAVAILABLE" }]);
+});
+
+test("a search ends when its caller has gone", () => {
+  const bench = new Bench();
+  const ticket = { cancelled: false };
+  bench.start(2, ticket);
+  bench.start(3);
+  ticket.cancelled = true;
+  bench.finish();
+  expect(bench.outcomes).toEqual([3]);
 });

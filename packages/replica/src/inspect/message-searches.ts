@@ -7,6 +7,7 @@ import {
   type SearchProgress,
 } from "@kqueuey/queue";
 import { type EngineReply, failure } from "../api/engine-request.ts";
+import type { Ticket } from "../api/ticket.ts";
 import { type Sliced, SlicedWork } from "./sliced-work.ts";
 
 /** One slice visits up to a million messages of a queue, and as many of its dead-letter queue. */
@@ -17,10 +18,12 @@ export const LONG_SEARCHES_MAX = 16;
 /** Nodes and clients of every release pass an error on, whereas they would ignore a new field. */
 const GIVEN_UP = failure("LIMIT_REACHED", PARTIAL_SEARCH);
 
-/** One search. Exactly one of its methods is called. */
+/** One search. Exactly one of its methods is called, unless it is cancelled. */
 interface Search {
   readonly queueId: QueueId;
   readonly id: Uint8Array;
+  /** It is cancelled when the caller has gone or the request has timed out. */
+  readonly ticket: Pick<Ticket, "cancelled"> | undefined;
   /** Receives undefined if the queue does not exist. */
   done(view: ExplainView | undefined): void;
   fail(reply: EngineReply): void;
@@ -52,6 +55,7 @@ export class MessageSearches {
   *#continue(search: Search, machine: Machine, progress: SearchProgress): Sliced {
     for (let slices = 1; slices < SLICES_MAX; slices++) {
       yield;
+      if (search.ticket?.cancelled === true) return;
       // A former leader has an empty state machine while it installs a snapshot.
       if (this.#machine() !== machine) {
         search.fail(

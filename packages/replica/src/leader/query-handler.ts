@@ -178,7 +178,8 @@ export class QueryHandler {
       );
       return;
     }
-    const execute = (): void => this.#inspector.execute(query, (reply) => ticket.reply(reply));
+    const execute = (): void =>
+      this.#inspector.execute(query, (reply) => ticket.reply(reply), ticket);
     if (query.kind === "topics") {
       const topics = new Set(query.selections.map(({ queueId }) => queueId));
       this.#deps.publishes.read(ticket, topics, execute);

@@ -101,3 +101,21 @@ export class IdentifiedSignal implements CallSignal {
     this.#signal.removeEventListener(type, listener);
   }
 }
+
+/** Calls `run` with a signal that is aborted when `parent` is, and also when `run` has settled. */
+export async function withChildSignal<T>(
+  parent: CallSignal,
+  run: (signal: CallSignal) => Promise<T>,
+): Promise<T> {
+  const child = new CallAborter();
+  const abort = (): void => child.abort();
+  if (parent.aborted) abort();
+  parent.addEventListener("abort", abort);
+  const { callId } = parent;
+  try {
+    return await run(callId === undefined ? child : new IdentifiedSignal(child, callId));
+  } finally {
+    parent.removeEventListener("abort", abort);
+    abort();
+  }
+}

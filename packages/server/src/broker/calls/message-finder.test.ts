@@ -1,6 +1,7 @@
 /** Tests the calls that look up a message by id, when the search of the moved messages gives up. */
 import { NODE_CAPS } from "@kqueuey/base";
 import { PARTIAL_SEARCH } from "@kqueuey/queue";
+import { NodeEngine } from "@kqueuey/replica";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 
@@ -29,3 +30,16 @@ test.each([1, 2])(
     expect((await bench.explain("q", cancelled)).text).toContain("was cancelled");
   },
 );
+
+test("a match in one partition cancels the searches of the others", async () => {
+  const bench = new JobBench();
+  await bench.create("q", { partitions: 2 });
+  const id = await bench.sendOne("q", "wanted");
+  const spy = vi.spyOn(NodeEngine.prototype, "call");
+  onTestFinished(() => spy.mockRestore());
+  expect((await bench.explain("q", id)).sequence).toBeDefined();
+  const signals = spy.mock.calls.flatMap(([, request]) =>
+    request.kind === "inspect" && request.query.kind === "explain" ? [request.caller] : [],
+  );
+  expect(signals).toMatchObject([{ aborted: true }, { aborted: true }]);
+});

@@ -4,6 +4,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import { type CatalogueEntry, messageId, messageIdBytes, PARTIAL_SEARCH } from "@kqueuey/queue";
 import type { InspectedMessage, InspectQuery, InspectResult } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
+import { withChildSignal } from "../call-signal.ts";
 import { callEngine, ignoreNotFound, queueNotFound, unexpectedReply } from "./engine-call.ts";
 import { type Holder, holdersOf } from "./holders.ts";
 import type { MessageCalls, QueueCalls } from "./queue-calls.ts";
@@ -117,9 +118,16 @@ export async function locateDeadLetterQueue(
 
 /**
  * Asks every partition of a queue about a message, and returns the response that says the most. If one partition has
- * the message, the others need not respond.
+ * the message, the searches of the others are cancelled.
  */
-async function search(
+function search(calls: QueueCalls, call: QueueCall, id: Uint8Array): Promise<FoundMessage> {
+  if (call.location.partitions === undefined) return askHolders(calls, call, id);
+  return withChildSignal(call.context.signal, (signal) =>
+    askHolders(calls, { ...call, context: { ...call.context, signal } }, id),
+  );
+}
+
+async function askHolders(
   calls: QueueCalls,
   { context, queue, location }: QueueCall,
   id: Uint8Array,

@@ -9,7 +9,7 @@ import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract"
 import { PARTIAL_SEARCH, type ResultView } from "@kqueuey/queue";
 import { mayHaveReturned, RESULTS_BYTES_MAX } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
-import { CallAborter, type CallSignal, IdentifiedSignal } from "../call-signal.ts";
+import { withChildSignal } from "../call-signal.ts";
 import { hasReached } from "../calls/call-engine.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "../calls/engine-call.ts";
 import { findMessage, parseMessageId, type QueueCall } from "../calls/message-finder.ts";
@@ -51,24 +51,6 @@ export async function readResults(
       return firstResults(lookups);
     }),
   );
-}
-
-/** Calls `run` with a signal that is aborted when `parent` is, and also when `run` has settled. */
-async function withChildSignal<T>(
-  parent: CallSignal,
-  run: (signal: CallSignal) => Promise<T>,
-): Promise<T> {
-  const child = new CallAborter();
-  const abort = (): void => child.abort();
-  if (parent.aborted) abort();
-  parent.addEventListener("abort", abort);
-  const { callId } = parent;
-  try {
-    return await run(callId === undefined ? child : new IdentifiedSignal(child, callId));
-  } finally {
-    parent.removeEventListener("abort", abort);
-    abort();
-  }
 }
 
 async function lookUpSlot(
