@@ -120,6 +120,11 @@ export class MemoryMeter {
     return this;
   }
 
+  /** Measures a queue at once if a command may have emptied it since the last update. */
+  updateIfDrained(id: QueueId): void {
+    if (this.#core.unmeasured?.has(id) === true && this.messagesOf(id) === 0) this.#measure(id);
+  }
+
   #nextOfSweep(): QueueId | undefined {
     const next = this.#sweep?.next();
     if (next?.done === false) return next.value;
