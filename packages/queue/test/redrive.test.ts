@@ -112,6 +112,25 @@ test.for([{}, { source: 1 }])(
   },
 );
 
+test.each([
+  [9, true],
+  [8, false],
+])("at level %i, a dead letter that its destination refuses keeps its age: %s", (level, keeps) => {
+  const remote = 99;
+  const driver = new RedriveDriver(level);
+  driver.deadLetter([IN_SLOT]);
+  const since = driver.machine.oldestSecond(queueId(DEAD));
+  driver.run([{ op: "startMove", queue: DEAD, task: 1, destination: remote }]);
+  const report = new ByteWriter();
+  encodeReportRoom(report, { source: DEAD, target: remote, room: 10 });
+  driver.advance(1_000);
+  driver.apply(entryOf(report.view(), driver.timeMs));
+  driver.advance(1_000);
+  driver.run([ship(1, itemsOf(DEAD, remote, 1)), settle(1, DELIVERY.slotConflict)]);
+  expect(driver.depth(DEAD)).toEqual([1, 0, 0]);
+  expect(driver.machine.oldestSecond(queueId(DEAD)) === since).toBe(keeps);
+});
+
 test("a managed dead-letter queue counts retention from the arrival", () => {
   const driver = new RedriveDriver(6, {
     deadLetter: { ...SOURCE.deadLetter, queueId: queueId(4) },

@@ -35,7 +35,7 @@ const CHANGES = [
   [
     9,
     `ordersCompletions explainsOmittedResults batchesResultWaits slotsKeepLaterSend marksWorkerLeases
-    hasSupportKeys`,
+    returnKeepsAge hasSupportKeys`,
   ],
 ] as const;
 

@@ -113,6 +113,8 @@ const RULES = {
   importsMessages: [0, 0, 0, 0, 0, 0, 0, 1, 1],
   /** A deletion waits for the nodes' read leases on the catalogue, and a forwarded command can have `mustNotWait`. */
   batchesCompletions: [0, 0, 0, 0, 0, 0, 0, 1, 1],
+  /** A message that returns from the outbox counts as waiting since it was enqueued, and not since it left. */
+  returnKeepsAge: [0, 0, 0, 0, 0, 0, 0, 0, 1],
 
   // Schedules
   /** Schedules are stored with their queues, so leaving this level starts their handover to group 0. */

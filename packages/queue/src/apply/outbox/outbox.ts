@@ -96,6 +96,7 @@ export function returnToQueue(core: Core, message: Located, returned: Returned):
   const count = page.receiveCount(slot);
   page.setLease(slot, { token: 0, leaseMs: 0, firstReceived: page.firstReceived(slot), count });
   if (count === 0) page.clearFlag(slot, FLAG_LEASE);
+  if (core.rules.returnKeepsAge) page.setVisibleAt(slot, 0);
   page.setState(slot, STATE.dead);
   const ofQueue = returned.get(page.queue.id) ?? new Map<number, number>();
   returned.set(page.queue.id, ofQueue);
