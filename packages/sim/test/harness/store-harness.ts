@@ -62,6 +62,8 @@ export interface HarnessOptions {
   readonly havePeersCompacted?: boolean;
   /** Whether some of the records are batch records. */
   readonly hasBatches?: boolean;
+  /** Compares the data of an entry with the model's. By default, they must be equal. */
+  readonly matchesEntry?: (actual: Uint8Array, expected: Uint8Array) => boolean;
 }
 
 /** Runs random operations and crashes, asserting the store's guarantees throughout, and ends with a full check. */
@@ -409,7 +411,7 @@ export class StoreHarness {
     assert(entry.term === expected.term, `entry ${entry.index} must have the model's term`);
     assert(entry.kind === expected.kind, `entry ${entry.index} must have the model's kind`);
     assert(
-      equalBytes(entry.data, expected.data),
+      (this.#options.matchesEntry ?? equalBytes)(entry.data, expected.data),
       `entry ${entry.index} must have the model's data`,
     );
   }

@@ -2,9 +2,11 @@
  * Corrupts the files of a stopped node: checkpoints, manifests, pages, bodies, identity and WAL. The store must then
  * refuse to open, report the corruption before it returns affected data, or return exactly what was written.
  */
-import { assert, Prng } from "@kqueuey/base";
+import { crc32 } from "node:zlib";
+import { assert, equalBytes, Prng } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import { type BodyRef, LOST_BODY } from "@kqueuey/storage";
+import { TOY_FRAMING } from "@kqueuey/storage/testing";
 import type { DiskImage } from "../../../../packages/sim/src/disk/disk.ts";
 import { StoreHarness } from "../../../../packages/sim/test/harness/store-harness.ts";
 import { corruptNext } from "../corruption.ts";
@@ -31,6 +33,8 @@ export const store: Target = {
         Uint8Array.of(i, 1, 7, 5, 9, 4, 30),
         // In the first scenario, this flips a bit in a live body.
         Uint8Array.of(i, 0, 181, 1, 0, 251),
+        // This one does so in an entry after the checkpoint, which is replayed.
+        Uint8Array.of(i, 0, 233, 7, 0, 0, 5),
       ]),
       run(input) {
         const decisions = new Decisions(input);
@@ -83,14 +87,16 @@ function buildScenario(seed: number): Scenario {
 }
 
 function runCorrupted(scenario: Scenario, decisions: Decisions): void {
-  const harness = new StoreHarness(new Prng(decisions.byte()), { cacheBytesMax: 0 });
+  const random = new Prng(decisions.byte());
+  const count = decisions.below(CORRUPTIONS_MAX + 1);
+  const matchesEntry = count === 0 ? equalBytes : differsOnlyInInvalidBodies;
+  const harness = new StoreHarness(random, { cacheBytesMax: 0, matchesEntry });
   harness.disk.restore(scenario.image);
   for (const [index, entry] of scenario.entries) harness.entries.set(index, entry);
   for (const [key, entry] of scenario.everAppended) harness.everAppended.set(key, entry);
   harness.last = scenario.last;
   harness.durable = scenario.last;
   harness.lastTerm = scenario.lastTerm;
-  const count = decisions.below(CORRUPTIONS_MAX + 1);
   let small = true;
   for (let i = 0; i < count; i++) {
     const paths = harness.disk.files().map((file) => file.path);
@@ -109,6 +115,22 @@ function runCorrupted(scenario: Scenario, decisions: Decisions): void {
   }
   // Large or multiple corruptions may roll the store back to an older valid state, which Raft has to detect.
   if (count <= 1 && small) compare(harness, count * LOST_ENTRIES_MAX);
+}
+
+/**
+ * Without peers, the store replays an entry in which only bodies are corrupt. Each of them must fail its own checksum,
+ * and `compare` requires that a read reports it as lost.
+ */
+function differsOnlyInInvalidBodies(actual: Uint8Array, expected: Uint8Array): boolean {
+  if (actual.length !== expected.length) return false;
+  const repaired = Uint8Array.from(actual);
+  for (const start of TOY_FRAMING.records(expected) ?? []) {
+    const contents = start + TOY_FRAMING.prefixBytes;
+    const end = start + TOY_FRAMING.recordLength(expected, start);
+    if (!TOY_FRAMING.verify(actual.subarray(start, end), crc32))
+      repaired.set(expected.subarray(contents, end), contents);
+  }
+  return equalBytes(repaired, expected);
 }
 
 /** Reads all data and compares it with the model. A read may fail only if the store reports corruption. */
