@@ -23,6 +23,8 @@ export interface Run {
   /** Whether a worker of the client made the call. Only such a run has a follow-up and a result. */
   readonly isManaged: boolean;
   end?: RunEnd;
+  /** Set if the worker had aborted the handler for a lost lease. It cannot know whether that caused a failure. */
+  hadLostLease?: boolean;
   /** Set if the run's batch has failed. Its work then continues until this signal is aborted. */
   leftoverWork?: { readonly aborted: boolean };
   /** Set if the run's batch has failed, and the later calls of this attempt must have at most this many messages. */

@@ -76,8 +76,9 @@ export class RunningHandlers {
       this.#checkRepeat(run, earlier);
       if (token !== undefined && token <= (earlier.token ?? 0))
         this.#report("exclusive-leases", run, "has a fencing token that did not increase");
+      const hasFailed = earlier.end === "failed" && earlier.hadLostLease !== true;
       // A FIFO batch returns a failed job as unprocessed if an earlier job of its group could not be acknowledged.
-      const isCounted = !earlier.isManaged || (earlier.end === "failed" && !this.#rules.isFifo);
+      const isCounted = !earlier.isManaged || (hasFailed && !this.#rules.isFifo);
       if (attempt < earlier.attempt + Number(isCounted))
         job.unlessRedriven ??= { check: "attempts", what: "failed without using an attempt" };
     }

@@ -8,6 +8,7 @@ import {
   type BatchHandler,
   batchHandler,
   DeadLetter,
+  KQueueyError,
   type Message,
   type MessageContext,
   type MessageHandler,
@@ -42,6 +43,8 @@ export function startManagedWorker(
     const workMs = workMsOf(started);
     if (workMs > 0) await app.sleep(workMs);
     if (started.length > 1) started = await acknowledgeFirst(context, started);
+    if (KQueueyError.is(signal.reason) && signal.reason.code === "RECEIPT_STALE")
+      for (const { run } of started) run.hadLostLease = true;
     // Every other call ignores its signal, as careless handlers do.
     const gaveUp = signal.aborted && started.some(({ run }) => run.call % 2 === 0);
     const hasBadJob = started.some(({ run }) => run.job.behaviour === "bad");
