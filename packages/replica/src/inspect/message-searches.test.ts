@@ -15,12 +15,12 @@ const ABSENT: ExplainView = {
 };
 
 class Bench {
-  /** The first byte of an id is the number of slices that its search needs. */
+  /** The length of an id is the number of slices that its search needs. */
   machine: Pick<QueueMachine, "explain"> = {
     explain: (queue, id, progress) => {
-      const slices = (progress?.get(queue) ?? 0) + 1;
-      progress?.set(queue, slices);
-      return slices === id[0] ? ABSENT : { ...ABSENT, isPartial: true };
+      const slices = (progress?.positions.get(queue) ?? 0) + 1;
+      progress?.positions.set(queue, slices);
+      return slices === id.length ? ABSENT : { ...ABSENT, isPartial: true };
     },
   };
   readonly outcomes: (number | EngineReply)[] = [];
@@ -34,7 +34,7 @@ class Bench {
     this.#searches.start({
       queueId: queueId(1),
       ticket,
-      id: Uint8Array.of(slices),
+      id: new Uint8Array(slices),
       done: () => this.outcomes.push(slices),
       fail: (reply) => this.outcomes.push(reply),
     });
@@ -45,12 +45,12 @@ class Bench {
   }
 }
 
-test("a short search passes long ones, which give up after 100 slices", () => {
+test("a short search passes long ones, which give up after 2,000 slices", () => {
   const bench = new Bench();
-  for (const slices of [2, 100, 101, 1]) bench.start(slices);
+  for (const slices of [2, 2_000, 2_001, 1]) bench.start(slices);
   expect(bench.outcomes).toEqual([1]);
   bench.finish();
-  expect(bench.outcomes).toMatchObject([1, 2, 100, { code: "LIMIT_REACHED" }]);
+  expect(bench.outcomes).toMatchObject([1, 2, 2_000, { code: "LIMIT_REACHED" }]);
 });
 
 test("the number of long searches is limited", () => {

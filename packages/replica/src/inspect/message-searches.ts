@@ -10,8 +10,8 @@ import { type EngineReply, failure } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { type Sliced, SlicedWork } from "./sliced-work.ts";
 
-/** One slice visits up to a million messages of a queue, and as many of its dead-letter queue. */
-const SLICES_MAX = 100;
+/** The first slice visits up to a million messages of a queue and of its dead-letter queue, and each other 50,000. */
+const SLICES_MAX = 2_000;
 /** The maximum number of unfinished searches. Any other search gives up after its first slice. */
 export const LONG_SEARCHES_MAX = 16;
 
@@ -45,7 +45,7 @@ export class MessageSearches {
   /** Runs the first slice at once, so that a short search never waits for a long one. */
   start(search: Search): void {
     const machine = this.#machine();
-    const progress: SearchProgress = new Map();
+    const progress: SearchProgress = { positions: new Map() };
     const view = machine.explain(search.queueId, search.id, progress);
     if (view?.isPartial !== true) search.done(view);
     else if (this.#work.size >= LONG_SEARCHES_MAX) search.fail(GIVEN_UP);

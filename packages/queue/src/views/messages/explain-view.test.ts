@@ -232,7 +232,7 @@ test("a search continues where it gave up, although pages were freed and added m
   for (const page of [0, 1, 2]) addPage(page);
   const searches = [513, 1_536, 2_048, 2_049].map((n) => {
     const id = idOf(must(driver.machine.secret, "the secret"), n, queueId(50));
-    const progress: SearchProgress = new Map();
+    const progress: SearchProgress = { positions: new Map() };
     return () => driver.machine.explain(QUEUE, id, progress);
   });
   for (const next of searches) expect(next()?.isPartial).toBe(true);

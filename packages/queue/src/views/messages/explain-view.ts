@@ -31,6 +31,8 @@ export const PARTIAL_SEARCH =
 const AHEAD_SCAN_MAX = 1_000_000;
 /** The maximum number of slots for the scan that starts at the result of the previous search. */
 const NEARBY_SCAN_MAX = 4_096;
+/** A continued search stops after this part of the cap, because it delays other calls again and again. */
+const CONTINUED_SCAN_PART = 1 / 20;
 /** A search charges this much for skipping the slot of a deleted message, and 1 for testing a live one. */
 const DEAD_SLOT_COST = 1 / 32;
 /** Counting the messages or groups ahead one by one stops at this number. */
@@ -77,8 +79,13 @@ export interface Found {
 /** A search finds the message, gives up (`partial`), or is certain that the queue does not have it (undefined). */
 type SearchResult = Found | "partial" | undefined;
 
-/** The sequence number at which a search that reached its cap continues in each queue. */
-export type SearchProgress = Map<QueueId, number>;
+/** The state with which a search continues after it has reached its cap. */
+export interface SearchProgress {
+  /** The sequence number at which the scan of each queue continues. */
+  readonly positions: Map<QueueId, number>;
+  /** Keeps the inversions of the id, which are costly. */
+  sequenceNear?: SequenceNear;
+}
 
 /** A 16-byte message id, and its sequence number if the message was sent to the queue that is being searched. */
 interface Sought {
@@ -207,7 +214,10 @@ const lastFound = new WeakMap<QueueState, number>();
  */
 function findMoved(core: Core, queue: QueueState, { id, progress }: Sought): SearchResult {
   const last = lastFound.get(queue);
-  const sequenceNear = inverterOf(core, id);
+  const sequenceNear = progress?.sequenceNear ?? inverterOf(core, id);
+  if (progress !== undefined) progress.sequenceNear = sequenceNear;
+  const part = progress?.positions.has(queue.id) === true ? CONTINUED_SCAN_PART : 1;
+  const isAtCap = (slots: number): boolean => NODE_CAPS.scannedSlots(slots / part);
   const nearby =
     last !== undefined &&
     queue.pages.positionAfter(last - 1) > 0 &&
@@ -220,24 +230,24 @@ function findMoved(core: Core, queue: QueueState, { id, progress }: Sought): Sea
   const found =
     typeof nearby === "object"
       ? nearby
-      : scanMoved(queue, sequenceNear, NODE_CAPS.scannedSlots, progress);
+      : scanMoved(queue, sequenceNear, isAtCap, progress?.positions);
   if (typeof found === "object") lastFound.set(queue, found.page.firstSequence + found.slot);
   return found;
 }
 
-/** A scan that reaches the end leaves `progress` at the last page, because more messages may arrive in it. */
+/** A scan that reaches the end leaves its position at the last page, because more messages may arrive in it. */
 function scanMoved(
   { id, pages }: QueueState,
   sequenceNear: SequenceNear,
   isAtCap: (slots: number) => boolean,
-  progress: SearchProgress | undefined,
+  positions: SearchProgress["positions"] | undefined,
 ): SearchResult {
-  const from = pages.positionAfter((progress?.get(id) ?? 1) - 1);
+  const from = pages.positionAfter((positions?.get(id) ?? 1) - 1);
   for (let at = from, slots = 0; ; at++) {
     const page = pages.at(at);
     if (page === undefined) return undefined;
     if (!page.hasMovedMessages || page.live === 0) continue;
-    progress?.set(id, page.firstSequence);
+    positions?.set(id, page.firstSequence);
     if (isAtCap(slots)) return "partial";
     slots += page.live + (page.used - page.live) * DEAD_SLOT_COST;
     for (let slot = 0; slot < page.used; slot++) {
