@@ -97,7 +97,7 @@ export class Inspector {
     this.#isSampling = false;
   }
 
-  /** Executes a query and replies once, after reading any bodies that it needs. A long search ends with `ticket`. */
+  /** Executes a query and replies once, after reading any bodies that it needs. Cancelling `ticket` stops a search. */
   execute(query: InspectQuery, reply: Reply, ticket?: Pick<Ticket, "cancelled">): void {
     const respond = (result: InspectResult): void => reply({ kind: "inspected", result });
     switch (query.kind) {

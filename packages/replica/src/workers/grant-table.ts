@@ -92,7 +92,7 @@ export class GrantTable {
     grant.renewals = undefined;
   }
 
-  /** Removes the grants whose leases have all ended for good, and returns those with a current lease. */
+  /** Returns the grants with a current lease. Removes the others, unless a late renewal may still restore a lease. */
   sweep(): readonly Grant[] {
     const held: Grant[] = [];
     this.#grants = this.#grants.filter((grant) => {

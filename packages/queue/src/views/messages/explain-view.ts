@@ -31,7 +31,7 @@ export const PARTIAL_SEARCH =
 const AHEAD_SCAN_MAX = 1_000_000;
 /** The maximum number of slots for the scan that starts at the result of the previous search. */
 const NEARBY_SCAN_MAX = 4_096;
-/** A continued search stops after this part of the cap, because it delays other calls again and again. */
+/** The fraction of the scan limit that each later slice of a search may use. Every slice delays the other calls. */
 const CONTINUED_SCAN_PART = 1 / 20;
 /** A search charges this much for skipping the slot of a deleted message, and 1 for testing a live one. */
 const DEAD_SLOT_COST = 1 / 32;
