@@ -131,6 +131,38 @@ test.each([
   expect(driver.machine.oldestSecond(queueId(DEAD)) === since).toBe(keeps);
 });
 
+test.each([
+  [9, 1],
+  [8, 0],
+])("at level %i, a retry into the slot of a moved job leaves %i dead letters", (level, left) => {
+  const driver = new RedriveDriver(level);
+  driver.deadLetter([IN_SLOT]);
+  driver.job({ op: "sendJobs", queue: 2, messages: [IN_SLOT] });
+  driver.run([{ op: "startMove", queue: 2, task: 1, destination: 1 }]);
+  driver.advance(1_000);
+  driver.retry(1);
+  expect(driver.depth(1)).toEqual([1, 0, 0]);
+  expect(driver.depth(DEAD)).toEqual([left, 0, 0]);
+});
+
+test("a message that returns from the outbox survives a moved job in its slot", () => {
+  const remote = 9;
+  const driver = new RedriveDriver(9);
+  driver.send(IN_SLOT);
+  driver.run([{ op: "startMove", queue: 1, task: 1, destination: remote }]);
+  const report = new ByteWriter();
+  encodeReportRoom(report, { source: 1, target: remote, room: 10 });
+  driver.advance(1_000);
+  driver.apply(entryOf(report.view(), driver.timeMs));
+  driver.advance(1_000);
+  driver.job({ op: "sendJobs", queue: 2, messages: [IN_SLOT] });
+  driver.run([{ op: "startMove", queue: 2, task: 2, destination: 1 }]);
+  driver.advance(1_000);
+  driver.run([ship(1, itemsOf(1, remote, 1)), settle(1, DELIVERY.slotConflict)]);
+  driver.reload();
+  expect(driver.lease(2)).toHaveLength(2);
+});
+
 test("a managed dead-letter queue counts retention from the arrival", () => {
   const driver = new RedriveDriver(6, {
     deadLetter: { ...SOURCE.deadLetter, queueId: queueId(4) },

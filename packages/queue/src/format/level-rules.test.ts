@@ -34,8 +34,8 @@ const CHANGES = [
   ],
   [
     9,
-    `ordersCompletions explainsOmittedResults batchesResultWaits slotsKeepLaterSend marksWorkerLeases
-    returnKeepsAge hasSupportKeys`,
+    `ordersCompletions explainsOmittedResults batchesResultWaits slotsKeepLaterSend marksSlotArrivals
+    marksWorkerLeases returnKeepsAge hasSupportKeys`,
   ],
 ] as const;
 

@@ -53,6 +53,8 @@ const RULES = {
   batchesResultWaits: [0, 0, 0, 0, 0, 0, 0, 0, 1],
   /** A message in a slot stores when it was sent, and a follow-up message that is provably older yields to it. */
   slotsKeepLaterSend: [0, 0, 0, 0, 0, 0, 0, 0, 1],
+  /** A message from another queue stores its order, and cancels no returning message whose order is unknown. */
+  marksSlotArrivals: [0, 0, 0, 0, 0, 0, 0, 0, 1],
 
   // Leases
   /** A worker can end a lease without using up an attempt. */

@@ -19,7 +19,7 @@ import { raiseLevelFor } from "../levels/raise-level.ts";
 import { cancelLease } from "../messages/cancelled-lease.ts";
 import { hasExpired, isAcknowledged, startTimeToLive } from "../messages/job-index.ts";
 import { restartRetention } from "../messages/retention.ts";
-import { violatesUniqueness } from "../messages/slot-precedence.ts";
+import { hasSlotConflict, orderOf } from "../messages/slot-precedence.ts";
 import { detach, putDue } from "../messages/state-transitions.ts";
 import { canTakeFrom, moveAsNew } from "../moves/move.ts";
 import { putOutbox } from "../outbox/outbox.ts";
@@ -128,7 +128,8 @@ function retry(core: Core, message: Located): JobResult {
       : !canTakeFrom(target, page.queue)
   )
     return "source-gone";
-  if (target !== undefined && violatesUniqueness(target, page.job(slot))) return "slot-conflict";
+  const arrival = { job: page.job(slot), order: orderOf(message) };
+  if (target !== undefined && hasSlotConflict(core, target, arrival)) return "slot-conflict";
   core.touch(page);
   detach(core, page, slot);
   if (target === undefined) putOutbox(core, message, source, "retry");

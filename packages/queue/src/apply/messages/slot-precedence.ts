@@ -42,6 +42,40 @@ export function whySlotRefuses(
   return sequence > order.sequence ? "superseded" : undefined;
 }
 
+/** A message that is about to join its slot. */
+interface SlotArrival {
+  readonly job: Job | undefined;
+  readonly order: SendOrder;
+  /** Whether it comes from another queue, instead of returning to its own. */
+  readonly changesQueue?: boolean | undefined;
+}
+
+/** Whether a moved or redriven message must stay in its source because of the newest message of its slot. */
+export function hasSlotConflict(core: Core, queue: QueueState, arrival: SlotArrival): boolean {
+  return violatesUniqueness(queue, arrival.job) || hasUnknownOrder(core, queue, arrival);
+}
+
+/**
+ * Whether neither a message nor the newest message of its slot is provably the newer one. A returning message is
+ * compared by `leftAtMs`. For a message from another queue that is the time of arrival, and it may be much older.
+ */
+export function hasUnknownOrder(
+  core: Core,
+  queue: QueueState,
+  { job, order, changesQueue }: SlotArrival,
+): boolean {
+  const ours = job?.movedSlot;
+  const other = newestInSlot(queue, ours?.name ?? job?.slot ?? "");
+  if (other === undefined || orderOf(other).source === order.source) return false;
+  if (changesQueue) return true;
+  const theirs = other.page.job(other.slot)?.movedSlot;
+  if (!core.rules.marksSlotArrivals || ours === undefined || theirs === undefined) return false;
+  return (
+    (theirs.order !== undefined && theirs.leftAtMs >= ours.leftAtMs) ||
+    (ours.order !== undefined && ours.leftAtMs >= theirs.leftAtMs)
+  );
+}
+
 /**
  * Whether a follow-up message from an outbox is provably older than the newest message of its slot. Messages of one
  * outbox compare by their orders, and others by their send times if these differ by more than their possible errors.

@@ -41,7 +41,7 @@ import { type Call, queueOf, reject } from "../call.ts";
 import { originFor, relocate } from "../dead-letters/dead-letter.ts";
 import { recordFinished } from "../history/recording.ts";
 import { raiseLevelFor } from "../levels/raise-level.ts";
-import { orderOf, violatesUniqueness, whySlotRefuses } from "../messages/slot-precedence.ts";
+import { hasSlotConflict, orderOf } from "../messages/slot-precedence.ts";
 import { detach } from "../messages/state-transitions.ts";
 import { refreshReadyHeads } from "../order/fifo.ts";
 import { markDestination } from "../outbox/moved-jobs.ts";
@@ -367,7 +367,8 @@ function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure
   // A destination of the wrong type is treated like a deleted one.
   if (target === undefined ? !mayBeRemote : !canTakeFrom(target, page.queue)) return "queue-gone";
   const changesQueue = core.rules.importsMessages && destination !== sourceOf(task, page, slot);
-  if (target !== undefined && hasSlotConflict(target, { page, slot }, changesQueue)) {
+  const arrival = { job: page.job(slot), order: orderOf({ page, slot }), changesQueue };
+  if (target !== undefined && hasSlotConflict(core, target, arrival)) {
     core.chain.number(page.firstSequence + slot);
     skipMessage(task, page.firstSequence + slot);
     return undefined;
@@ -387,14 +388,6 @@ function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure
   task.moved += 1;
   moveAsNew(core, { page, slot }, target);
   return undefined;
-}
-
-function hasSlotConflict(target: QueueState, message: Found, changesQueue: boolean): boolean {
-  const job = message.page.job(message.slot);
-  const name = job?.movedSlot?.name ?? job?.slot ?? "";
-  if (name === "") return false;
-  if (violatesUniqueness(target, job)) return true;
-  return changesQueue && whySlotRefuses(target, name, orderOf(message)) === "slot-conflict";
 }
 
 /** Moves a detached message to a queue of this Raft group, where it counts as newly enqueued and never received. */

@@ -15,7 +15,12 @@ import { locate } from "../../state/message-location.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { detachJob } from "../messages/job-index.ts";
-import { newestInSlot, orderOf, violatesUniqueness } from "../messages/slot-precedence.ts";
+import {
+  hasUnknownOrder,
+  newestInSlot,
+  orderOf,
+  violatesUniqueness,
+} from "../messages/slot-precedence.ts";
 import { deleteMessage, putReady } from "../messages/state-transitions.ts";
 import { storeResult } from "../results/results.ts";
 import { enqueue, removeWaiting, waitingInSlot } from "../sends/store-message.ts";
@@ -50,7 +55,12 @@ export function resumeJob(core: Core, message: Located): void {
     return;
   }
   const { movedSlot } = job;
-  if (movedSlot !== undefined && isSuperseded(message, movedSlot)) {
+  // Only a message that returns from its own outbox can be unordered here. Neither may be lost, so it gets no slot.
+  const competes =
+    movedSlot !== undefined &&
+    (violatesUniqueness(page.queue, job) ||
+      !hasUnknownOrder(core, page.queue, { job, order: orderOf(message) }));
+  if (competes && isSuperseded(message, movedSlot)) {
     countEvent(page.queue, "replaced");
     // Only the history sees the slot. The message does not join it, so it must not leave it either.
     if (core.rules.recordsSupersededSlot) page.setJob(slot, { ...job, slot: movedSlot.name });
@@ -59,7 +69,7 @@ export function resumeJob(core: Core, message: Located): void {
     deleteMessage(core, page, slot);
     return;
   }
-  const name = movedSlot !== undefined && canJoin(message, movedSlot) ? movedSlot.name : "";
+  const name = competes && canJoin(message, movedSlot) ? movedSlot.name : "";
   const waiting = waitingInSlot(page.queue, name);
   if (waiting !== undefined) {
     countEvent(page.queue, "replaced");
@@ -70,15 +80,17 @@ export function resumeJob(core: Core, message: Located): void {
   enqueue(
     core,
     message,
-    { ...job, ...inSlot, movedSlot: movedSlot && onArrival(core, movedSlot) },
+    { ...job, ...inSlot, movedSlot: movedSlot && onArrival(core, message, movedSlot) },
     core.now,
   );
 }
 
-/** For later redrives, a message from another queue counts as sent when it arrived. */
-function onArrival(core: Core, moved: MovedSlot): MovedSlot {
+/** Records for later redrives that a message has come from another queue, and when. */
+function onArrival(core: Core, message: Located, moved: MovedSlot): MovedSlot {
   const { changesQueue, ...unmarked } = moved;
-  return changesQueue ? { ...unmarked, leftAtMs: core.wall } : moved;
+  if (!changesQueue) return moved;
+  const order = core.rules.marksSlotArrivals && { order: orderOf(message) };
+  return { ...unmarked, leftAtMs: core.wall, ...order };
 }
 
 /**

@@ -22,7 +22,7 @@ import { recordFollowUp } from "../../state/statistics/fates.ts";
 import { type Call, reject } from "../call.ts";
 import { appendMovedMessage, NO_GROUP_KEY } from "../dead-letters/dead-letter.ts";
 import { raiseLevelFor } from "../levels/raise-level.ts";
-import { violatesUniqueness, whySlotRefuses } from "../messages/slot-precedence.ts";
+import { hasSlotConflict } from "../messages/slot-precedence.ts";
 import { joinOccupant } from "../messages/unique-slots.ts";
 import { suspendedJob } from "../outbox/moved-jobs.ts";
 import { turnsAway, turnsMessageAway } from "../partitions/sealed.ts";
@@ -99,8 +99,7 @@ function store(
   if (queue.topic !== undefined) return publishFollowUp(core, queue, message);
   const isOfMoveTask = envelope.sourceQueue === 0 && !envelope.isRetry && followUp === undefined;
   if (isOfMoveTask && core.roomIn(queue) <= 0) return DELIVERY.queueFull;
-  if (isOfMoveTask && hasSlotConflict(queue, envelope)) return DELIVERY.slotConflict;
-  if (envelope.sourceQueue === 0 && violatesUniqueness(queue, envelope.job))
+  if (envelope.sourceQueue === 0 && collidesInSlot(core, queue, envelope))
     return DELIVERY.slotConflict;
   if (usesJobFields(envelope)) raiseLevelFor(core, "hasJobRecords");
   core.touch(queue);
@@ -136,13 +135,14 @@ function store(
   return DELIVERY.stored;
 }
 
-function hasSlotConflict(
+function collidesInSlot(
+  core: Core,
   queue: QueueState,
   { job, originQueue, originSequence }: Envelope,
 ): boolean {
-  if (job?.movedSlot?.changesQueue !== true) return false;
-  const { name, order = { source: originQueue, sequence: originSequence } } = job.movedSlot;
-  return whySlotRefuses(queue, name, order) === "slot-conflict";
+  if (job === undefined) return false;
+  const order = job.movedSlot?.order ?? { source: originQueue, sequence: originSequence };
+  return hasSlotConflict(core, queue, { job, order, changesQueue: job.movedSlot?.changesQueue });
 }
 
 function isTurnedAway(core: Core, queue: QueueState, envelope: Envelope): boolean {

@@ -45,7 +45,7 @@ export interface MovedSlot {
   readonly name: string;
   /** When the message first left its slot, or when it arrived from another queue, in wall-clock ms. */
   readonly leftAtMs: number;
-  /** The order of an imported message. That of any other message is its id. */
+  /** The order of an imported message and, from level 9, of one from another queue. Otherwise it is the id. */
   readonly order?: SendOrder;
   /** Set while a move task takes the message to another queue than the one that dead-lettered it. */
   readonly changesQueue?: true;
