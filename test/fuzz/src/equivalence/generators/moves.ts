@@ -7,6 +7,7 @@ import { callText, type Step, step } from "../step.ts";
 import { DRIFT_MS_MAX, ROUND_MS } from "../timing.ts";
 import { anyMessage, plainMessage } from "./arguments.ts";
 import type { Choices, Generator } from "./choices.ts";
+import { exportAll } from "./exports.ts";
 import { readAllQueues } from "./inspection.ts";
 import { failOnce } from "./jobs.ts";
 import { isNotEmpty, send } from "./messages.ts";
@@ -18,6 +19,8 @@ export interface Move {
   readonly from: string;
   readonly destination?: string;
   readonly messagesPerSecond?: number;
+  /** Whether dead letters of several queues may compete for a slot in the destination. */
+  readonly sharesSlots?: boolean;
 }
 
 /** The generators of the operations on move tasks. */
@@ -55,13 +58,17 @@ export function redrive(choices: Choices, createStep: (move: Move) => Step): Ste
   // A message without a source fails a task, and the order of the queue would decide what has moved by then.
   const returns = kind !== "grouped" && choices.random.chance(1, 2) && !choices.has("removal");
   const destination = kind === "grouped" ? JOBS.name : name;
+  const isShared = choices.sources.some(
+    (each) => each !== queue && each.deadLetters === deadLetters,
+  );
+  const sharesSlots = isShared && choices.has("slots");
   return [
     ...failOnce(
       queue,
       choices.several(2, () => anyMessage(choices, queue)),
     ),
     ...maybeRepartition(choices, choices.random.pick([queue, deadLetters])),
-    createStep({ from: deadLetters.name, ...(!returns && { destination }) }),
+    createStep({ from: deadLetters.name, sharesSlots, ...(!returns && { destination }) }),
     readAllQueues(),
   ];
 }
@@ -90,12 +97,43 @@ export async function inOwnRound<Task, Result>(
   return finish(task).finally(() => caller.sleepUntil(ROUND_MS));
 }
 
-function runTask({ from, ...options }: Move, expected: "completed" | "cancelled"): Step {
+/**
+ * Handles the slots that have dead letters from several queues. The first to arrive takes such a slot, and a standard
+ * queue has no order, so a task would have two correct results. The dead letters that return to their own queues are
+ * therefore redriven first, one at a time. slots-across-queues.test.ts lets one task move both kinds.
+ */
+export async function fillContestedSlots(caller: Caller, move: Move): Promise<void> {
+  if (move.sharesSlots !== true) return;
+  const { client } = caller;
+  const slots = new Map(
+    (await exportAll(caller, move.from)).map(({ id, message }) => [id, message.slot]),
+  );
+  const { messages } = await client.peekMessages(move.from, { state: "all", limit: 100 });
+  const letters = messages
+    .filter(({ id }) => slots.get(id))
+    .map(({ id, text = "", deadLetterSource: source }) => {
+      const target = move.destination ?? source;
+      const origin = caller.messages.get(text)?.queue ?? source;
+      return { id, text, source, target, origin, slot: `${target}/${slots.get(id)}` };
+    })
+    .sort((one, other) => one.text.localeCompare(other.text, "en"));
+  for (const { id, source, target, origin, slot } of letters) {
+    const isContested = letters.some((each) => each.slot === slot && each.origin !== origin);
+    if (isContested && source !== undefined && source === target)
+      await client.queue(source).redrive(id).catch(describeFailure);
+  }
+}
+
+function runTask(move: Move, expected: "completed" | "cancelled"): Step {
+  const { from, sharesSlots: _, ...options } = move;
   const run = (caller: Caller) => {
     const { client } = caller;
     return inOwnRound(
       caller,
-      () => client.startMoveTask(from, options),
+      async () => {
+        await fillContestedSlots(caller, move);
+        return client.startMoveTask(from, options);
+      },
       async ({ taskId }) => ({
         source: await client.describeQueue(from),
         receivable: (await client.peekMessages(from, { state: "next" })).messages.length,

@@ -4,7 +4,7 @@ import { type Caller, describeFailure } from "../caller.ts";
 import { callText, type Step, step } from "../step.ts";
 import type { Choices, Generator } from "./choices.ts";
 import { describe } from "./inspection.ts";
-import { inOwnRound, type Move, redrive, redriveToFullQueue } from "./moves.ts";
+import { fillContestedSlots, inOwnRound, type Move, redrive, redriveToFullQueue } from "./moves.ts";
 import { JOBS } from "./queue-roles.ts";
 import { createQueue } from "./queues.ts";
 import { arnOf, callSqs, sqsGenerator, urlOf } from "./sqs-calls.ts";
@@ -122,20 +122,20 @@ function attributes(choices: Choices): object {
   return { VisibilityTimeout, ...(choices.uses("retention", 2) && LONG_RETENTION) };
 }
 
-function runTask(
-  { from, destination, messagesPerSecond }: Move,
-  expected: "COMPLETED" | "CANCELLED",
-): Step {
+function runTask(move: Move, expected: "COMPLETED" | "CANCELLED"): Step {
+  const { from, destination, messagesPerSecond } = move;
   const SourceArn = arnOf(from);
   const input = { SourceArn, DestinationArn: destination && arnOf(destination) };
   const run = (caller: Caller) =>
     inOwnRound(
       caller,
-      () =>
-        callSqs<StartMessageMoveTaskResult>(caller, "StartMessageMoveTask", {
+      async () => {
+        await fillContestedSlots(caller, move);
+        return callSqs<StartMessageMoveTaskResult>(caller, "StartMessageMoveTask", {
           MaxNumberOfMessagesPerSecond: messagesPerSecond,
           ...input,
-        }),
+        });
+      },
       async ({ TaskHandle }) => ({
         cancelled: await callSqs(caller, "CancelMessageMoveTask", { TaskHandle }).catch(
           describeFailure,
