@@ -1,9 +1,10 @@
 /** Publishes a batch that has deduplication keys to a standard topic. send/keyed-batch.ts decides how it is stored. */
+import { must } from "@kqueuey/base";
 import { PUBLISH_COPIES_MAX, storedTopicName } from "@kqueuey/queue";
 import { METADATA_GROUP, type SentMessage } from "@kqueuey/replica";
 import type { CallContext, SendResult } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
-import { callEngine } from "../calls/engine-call.ts";
+import { callEngine, throwAsPartial } from "../calls/engine-call.ts";
 import type { MessageCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
 import type { PublishedMessage } from "../publish-api.ts";
@@ -27,6 +28,14 @@ interface KeyedPublisherDeps {
   publishAll(context: CallContext, topic: string, batch: Batch): Promise<readonly SentMessage[]>;
   publishOne(context: CallContext, topic: string, batch: Batch): Promise<SentReply>;
   resultOf(sent: SentMessage): SendResult;
+}
+
+/** The arguments of {@link KeyedPublisher.publish}. */
+interface KeyedCall {
+  readonly context: CallContext;
+  readonly topic: string;
+  readonly batch: Batch;
+  readonly hash: Uint8Array;
 }
 
 /** Filters and encodes the parts of keyed batches. */
@@ -71,13 +80,36 @@ export class KeyedPublisher {
         return sent.map((each) => deps.resultOf(each));
       },
     }).store();
-    const duplicates = batch.messages.filter((message, at) => {
-      const result = results[at];
-      return result?.ok === true && result.duplicate === true && batch.matchCounts.has(message);
-    });
-    if (duplicates.length > 0)
-      await this.#recount(context, topic, route, { ...batch, messages: duplicates });
-    return results;
+    return this.#confirmDuplicates({ context, topic, batch, hash }, route, results);
+  }
+
+  /**
+   * The topic's group recognises a key before it checks the version, so `known` may be outdated. It may even be a
+   * deleted topic whose copies are still leaving, and the duplicates are then published to its successor.
+   */
+  async #confirmDuplicates(
+    { context, topic, batch, hash }: KeyedCall,
+    known: TopicRoute,
+    results: readonly SendResult[],
+  ): Promise<readonly SendResult[]> {
+    const isDuplicate = (at: number): boolean =>
+      results[at]?.ok === true && results[at].duplicate === true;
+    const messages = batch.messages.filter((_, at) => isDuplicate(at));
+    const matched = messages.filter((message) => batch.matchCounts.has(message));
+    if (matched.length === 0) return results;
+    const route = await this.#refreshBriefly(context, topic, known);
+    if (isSameVersion(known, route)) return results;
+    if (route === undefined || route.queueId === known.queueId) {
+      await this.#recount(route, { ...batch, messages: matched });
+      return results;
+    }
+    const repeated = await this.publish(context, topic, { ...batch, messages }, hash).catch(
+      throwAsPartial,
+    );
+    let next = 0;
+    return results.map((result, at) =>
+      isDuplicate(at) ? must(repeated[next++], "a result for each duplicate") : result,
+    );
   }
 
   /** Encodes the first parts, as far as one command has room for their copies. */
@@ -102,22 +134,23 @@ export class KeyedPublisher {
     return commands;
   }
 
-  /**
-   * Corrects the numbers of matches of duplicates. The topic's group recognises a key before it checks the version, so
-   * `known` may be outdated. A publish must not depend on group 0, so the numbers are omitted if it does not respond.
-   */
-  async #recount(
+  /** A publish must not depend on group 0, so this resolves with undefined if that group does not respond. */
+  async #refreshBriefly(
     context: CallContext,
     topic: string,
     known: TopicRoute,
-    batch: Batch,
-  ): Promise<void> {
+  ): Promise<TopicRoute | undefined> {
     const { calls, topics } = this.#deps;
     const signal = new CallAborter();
     const cancelTimer = calls.host.after(RECOUNT_WAIT_MS, () => signal.abort());
     const route = await topics.refresh({ ...context, signal }, topic, known).catch(() => undefined);
     cancelTimer();
-    if (isSameVersion(known, route)) return;
+    return route;
+  }
+
+  /** Corrects the numbers of matches of duplicates, or omits them if the topic's current state is unknown. */
+  async #recount(route: TopicRoute | undefined, batch: Batch): Promise<void> {
+    const { calls } = this.#deps;
     for (const message of batch.messages) {
       const matches =
         route && (await matchPart(calls, [message], route.subscriptions, batch.signal))[0];

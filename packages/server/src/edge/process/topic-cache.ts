@@ -27,11 +27,11 @@ export class TopicCache implements TopicSource {
     this.#catalogue = catalogue;
   }
 
-  /** Ignores a topic that has left its Raft group, because that group may be unavailable. */
+  /** Ignores a topic that was deleted, and one that has left its Raft group, because that group may be unavailable. */
   local(name: string): TopicRoute | undefined {
     const route = this.#routes.get(name);
     const entry = this.#catalogue.machine.findQueue(storedTopicName(name));
-    return route?.group === entry?.group ? route : undefined;
+    return route?.queueId === entry?.queueId && route?.group === entry?.group ? route : undefined;
   }
 
   async refresh(
