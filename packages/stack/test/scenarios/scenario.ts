@@ -18,7 +18,7 @@ export interface JsonResponse {
 /** Runs a script in virtual time. Rejects if a node exits, has an internal error or violates a property of Raft. */
 export function runScenario(
   script: (scenario: Scenario) => Promise<void>,
-  options: StackOptions = {},
+  options: StackOptions & { readonly edges?: number } = {},
 ): Promise<void> {
   return simulate({ nodes: 3, ...options }, (stack) => script(new Scenario(stack)));
 }
