@@ -61,9 +61,18 @@ export function findResult(
   });
 }
 
-function ask(lookup: Lookup, list: PartitionList, progress: Progress): void {
+/**
+ * Asks overloaded partitions again as long as others respond. A retry by the caller would ask all of them, and the same
+ * ones could take the capacity of a shared leader every time.
+ */
+function ask(
+  lookup: Lookup,
+  list: PartitionList,
+  progress: Progress,
+  partitions = list.partitions.filter(({ generation }) => generation > progress.generation),
+): void {
   const { call, request } = lookup;
-  const partitions = list.partitions.filter(({ generation }) => generation > progress.generation);
+  const refused: Partition[] = [];
   let left = partitions.length;
   let failed: EngineReply | undefined;
   let isRecognised = false;
@@ -74,7 +83,10 @@ function ask(lookup: Lookup, list: PartitionList, progress: Progress): void {
     const shortPoll = { ...request, queueId: partition.queueId, waitMs: 0 };
     call.inner.call(partition.group, shortPoll, (reply) => {
       left -= 1;
-      if (reply.kind !== "result") failed ??= naming(partition, reply);
+      const isRefused = reply.kind === "failed" && reply.reason === "overloaded";
+      if (isRefused) refused.push(partition);
+      const mayRepeat = isRefused && refused.length < partitions.length;
+      if (reply.kind !== "result" && !mayRepeat) failed ??= naming(partition, reply);
       const result = (reply.kind === "result" ? reply.result : undefined) ?? UNKNOWN;
       // The caller must learn that a partition has given up its search.
       if (known.result.status === "unknown" && result.failure !== "") known = { ...known, result };
@@ -88,6 +100,7 @@ function ask(lookup: Lookup, list: PartitionList, progress: Progress): void {
           waitAt(lookup, list, partition);
         else call.end(reply);
       } else if (left === 0 && failed !== undefined) call.end(failed);
+      else if (left === 0 && refused.length > 0) ask(lookup, list, known, refused);
       else if (left === 0) askNewer(lookup, list, known);
     });
   }

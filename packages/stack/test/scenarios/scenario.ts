@@ -2,6 +2,7 @@
 import { type SQSClient, SQSServiceException } from "@aws-sdk/client-sqs";
 import { must, type NodeId } from "@kqueuey/base";
 import type { AppProcess } from "../../src/cluster/app-process.ts";
+import type { ClusterPlan } from "../../src/cluster/cluster-plan.ts";
 import { type StackCluster, type StackOptions, simulate } from "../../src/cluster/stack-cluster.ts";
 import { sqsClient } from "../sqs-sdk.ts";
 
@@ -18,7 +19,7 @@ export interface JsonResponse {
 /** Runs a script in virtual time. Rejects if a node exits, has an internal error or violates a property of Raft. */
 export function runScenario(
   script: (scenario: Scenario) => Promise<void>,
-  options: StackOptions & { readonly edges?: number } = {},
+  options: StackOptions & Partial<ClusterPlan> = {},
 ): Promise<void> {
   return simulate({ nodes: 3, ...options }, (stack) => script(new Scenario(stack)));
 }

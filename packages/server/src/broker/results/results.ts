@@ -4,10 +4,11 @@
  * others, so neither a slow job nor an unavailable partition delays a result.
  */
 
-import { must } from "@kqueuey/base";
+import { must, WORK_WAIT_MS_MAX } from "@kqueuey/base";
 import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
 import { PARTIAL_SEARCH, type ResultView } from "@kqueuey/queue";
 import { mayHaveReturned, RESULTS_BYTES_MAX } from "@kqueuey/replica";
+import type { Host } from "../../host/host-port.ts";
 import type { CallContext } from "../call-context.ts";
 import { withChildSignal } from "../call-signal.ts";
 import { hasReached } from "../calls/call-engine.ts";
@@ -48,7 +49,7 @@ export async function readResults(
       if (isBatch && hasReached(calls.engine, "batchesResultWaits"))
         return lookUpBatch(calls, call, query, messages);
       const lookups = messages.map((message) => lookUp(calls, call, query, message));
-      return firstResults(lookups);
+      return firstResults(calls.host, lookups);
     }),
   );
 }
@@ -79,6 +80,7 @@ async function lookUpBatch(
   });
   if (reply.kind !== "results") throw unexpectedReply(reply);
   return firstResults(
+    calls.host,
     reply.found.map(({ index, result }) =>
       toJobResult(calls, call, query, { result, ...must(messages[index], "a requested id") }),
     ),
@@ -134,19 +136,33 @@ async function toJobResult(
   };
 }
 
-/** Collects the lookups that end together with the first one. Rejects if all of those fail. */
-function firstResults(lookups: readonly Promise<JobResult>[]): Promise<JobResult[]> {
+/**
+ * Collects the lookups that end together with the first one. Rejects if all of those fail. After an overloaded leader
+ * has refused a lookup, the admitted ones get time to end, because every retry could otherwise cancel them again.
+ */
+function firstResults(host: Host, lookups: readonly Promise<JobResult>[]): Promise<JobResult[]> {
   return new Promise((resolve, reject) => {
     const results: JobResult[] = [];
     let firstError: unknown;
     let bytes = 0;
     let ended = 0;
-    const respond = (): void => (results.length > 0 ? resolve([...results]) : reject(firstError));
-    const onEnd = (): void => {
+    let isEnding = false;
+    let cancelTimer: (() => void) | undefined;
+    const respond = (): void => {
+      cancelTimer?.();
+      if (results.length > 0) resolve([...results]);
+      else reject(firstError);
+    };
+    const onEnd = (isRefused = false): void => {
       ended += 1;
       if (ended === lookups.length) respond();
-      // One run of the engine ends many lookups, whose promise callbacks all run before the next tick.
-      else if (ended === 1) process.nextTick(respond);
+      else if (isEnding) return;
+      else if (isRefused) cancelTimer ??= host.after(WORK_WAIT_MS_MAX, respond);
+      else {
+        isEnding = true;
+        // One run of the engine ends many lookups, whose promise callbacks all run before the next tick.
+        process.nextTick(respond);
+      }
     };
     const onResult = (found: JobResult): void => {
       if (bytes < RESULTS_BYTES_MAX) results.push(found);
@@ -155,7 +171,7 @@ function firstResults(lookups: readonly Promise<JobResult>[]): Promise<JobResult
     };
     const onError = (error: unknown): void => {
       firstError ??= error;
-      onEnd();
+      onEnd(KQueueyError.is(error) && error.details["resource"] === "cpu");
     };
     for (const lookup of lookups) lookup.then(onResult, onError);
   });
