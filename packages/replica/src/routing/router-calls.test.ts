@@ -102,7 +102,7 @@ beforeEach(() => {
 });
 
 describe("a call", () => {
-  test("a waiting poll is visited only after a change of leader and at its deadline", () => {
+  test("a waiting poll is visited only after a change of leader, when it is overdue and at its deadline", () => {
     const scans = vi.spyOn(TransientMap.prototype, "values");
     bench.call(RECEIVE);
     for (let ms = 0; ms <= 1_000; ms += 10) bench.run(ms);
@@ -114,6 +114,8 @@ describe("a call", () => {
     expect(bench.router.nextScanMs).toBe(1_050);
     for (const ms of [1_050, 1_100]) bench.run(ms);
     expect(bench.take()).toEqual(["request to 2", "request to 3"]);
+    expect(bench.router.nextScanMs).toBe(3_100);
+    bench.run(3_100);
     expect(bench.router.nextScanMs).toBe(6_000);
     bench.run(6_000);
     expect(bench.replies).toMatchObject([{ code: "UNAVAILABLE" }]);
@@ -194,17 +196,17 @@ describe("a call", () => {
     expect(bench.take()).toHaveLength(3);
   });
 
-  test.each<[EngineRequest, number]>([
-    [FIND, 5_000],
-    [RECEIVE, 6_000],
-  ])("a $kind call that times out fails and is cancelled at the leader", (request, ms) => {
+  test.each<[EngineRequest, number, string[]]>([
+    [FIND, 5_000, ["cancel to 2"]],
+    [RECEIVE, 6_000, ["request to 2", "cancel to 2"]],
+  ])("a $kind call that times out fails and is cancelled at the leader", (request, ms, frames) => {
     const handle = bench.call(request);
     bench.run(ms - 50);
     expect([bench.replies, bench.take()]).toEqual([[], ["request to 2"]]);
     bench.run(ms);
     expect(bench.replies).toMatchObject([{ kind: "failed", code: "UNAVAILABLE" }]);
     expect(bench.replies[0]).toMatchObject({ message: expect.stringContaining("within 5 s:") });
-    expect(bench.take()).toEqual(["cancel to 2"]);
+    expect(bench.take()).toEqual(frames);
     bench.respond(handle, NOT_FOUND);
     expect(bench.replies).toHaveLength(1);
   });

@@ -21,6 +21,7 @@ import {
   type Granted,
 } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import { emptyGrant } from "../receives/empty-grant.ts";
 import { undoGrantCommand } from "../receives/undo-grant.ts";
 import { decodeFrame, type Frame } from "../wire/frame.ts";
 import { encodeReply } from "../wire/reply.ts";
@@ -453,5 +454,38 @@ describe("forwarded requests", () => {
       leader.router.forwarded.peerUp(FOLLOWER);
       expect(leader.sent).toHaveLength(i + 1);
     }
+  });
+});
+
+describe("a forwarded receive whose response is overdue", () => {
+  function startOverdue() {
+    const { router, sent } = new Bench(FOLLOWER, 1);
+    const counts: unknown[] = [];
+    const handle = router.call(GROUP, RECEIVE, (reply) =>
+      counts.push(reply.kind === "granted" && reply.grant.count),
+    );
+    for (let ms = 0; ms < 5_900; ms += 100) router.run(monotonic(ms));
+    return {
+      counts,
+      reply: (reply: EngineReply) => router.onReply(LEADER, handle, encodeReply(reply)),
+      requests: () =>
+        sent.flatMap((frame) => (frame.kind === "request" ? [decodeRequest(frame.request)] : [])),
+    };
+  }
+
+  test("is repeated once, and keeps the leases that its caller gets", () => {
+    const { counts, reply, requests } = startOverdue();
+    reply(grantOf(100));
+    reply(grantOf(100));
+    expect(counts).toEqual([1]);
+    expect(requests()).toMatchObject([RECEIVE, { ...RECEIVE, waitMs: 0 }]);
+  });
+
+  test("undoes the leases of the repetition if an empty response was only late", () => {
+    const { counts, reply, requests } = startOverdue();
+    reply(emptyGrant(queueId(1)));
+    reply(grantOf(100));
+    expect(counts).toEqual([0]);
+    expect(requests().at(-1)).toMatchObject({ command: undoGrantCommand(grantOf(100).grant) });
   });
 });

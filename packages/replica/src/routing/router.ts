@@ -44,6 +44,9 @@ const CUT_OFF_WAIT_MS = 2_000;
 /** A call whose data is still crossing a slow link may exceed its deadline by this long. */
 const TRANSFER_MS_MAX = 120_000;
 
+/** A forwarded receive is repeated this long after its wait, because a lost response may have had leases. */
+const RECEIVE_OVERDUE_MS = 2_000;
+
 /** The shortest time between two scans of all calls. */
 const SCAN_INTERVAL_MS = 50;
 
@@ -75,11 +78,15 @@ interface Call {
   request: TracedRequest;
   /** When a receive stops waiting for messages. The call itself may take longer. */
   waitUntilMs: number;
+  /** When a forwarded receive is repeated. */
+  overdueMs: number;
   deadlineMs: number;
   readonly done: (reply: EngineReply) => void;
   state: CallState;
   /** True if an earlier attempt ended without a definite outcome, so it may have been executed. */
   mayHaveExecuted: boolean;
+  /** True if the call was overdue and has been repeated, so that it may get two responses. */
+  isRepeated: boolean;
 }
 
 /** An abandoned receive, and the time until which a late response to it is still handled. */
@@ -199,10 +206,12 @@ export class Router {
       group,
       request,
       waitUntilMs: this.#nowMs + waitMs,
+      overdueMs: Number.POSITIVE_INFINITY,
       deadlineMs: this.#nowMs + waitMs + this.#timeoutMs,
       done,
       state: { kind: "waiting", untilMs: 0 },
       mayHaveExecuted: false,
+      isRepeated: false,
     };
     this.#calls.set(serial, call);
     if (request.kind === "receive") this.#receives += 1;
@@ -234,6 +243,7 @@ export class Router {
     this.forwarded.setTime(nowMs);
     for (const call of this.#newCalls) {
       call.waitUntilMs += lateMs;
+      call.overdueMs += lateMs;
       call.deadlineMs += lateMs;
     }
     this.#newCalls = [];
@@ -265,7 +275,7 @@ export class Router {
     return leader;
   }
 
-  /** Visits every call. While calls get their replies in time, this happens about once per request timeout. */
+  /** Visits every call. While calls get their replies in time, this happens every few seconds at most. */
   #scan(nowMs: MonotonicMs): void {
     this.#scanDueMs = Number.POSITIVE_INFINITY;
     this.#leaders.clear();
@@ -276,10 +286,21 @@ export class Router {
       else if (this.#deps.isStopped?.(call.group) === true) this.#end(call, whyStopped(call.group));
       else if (this.#isCutOff(call)) this.#end(call, CUT_OFF);
       else if (this.#isAtFormerLeader(call)) this.#retryLater(call);
+      else this.#repeatIfOverdue(call);
     }
     for (const call of this.#abandoned.values()) {
       if (call.untilMs <= nowMs) this.#abandoned.delete(call.serial);
       else this.#scanDueMs = Math.min(this.#scanDueMs, call.untilMs);
+    }
+  }
+
+  /** The leader ignores the repetition of a receive that is still in progress, and otherwise replays its grant. */
+  #repeatIfOverdue(call: Call): void {
+    if (call.state.kind !== "forwarded" || call.isRepeated) return;
+    if (this.#nowMs < call.overdueMs) this.#scanDueMs = Math.min(this.#scanDueMs, call.overdueMs);
+    else if (this.#deps.links?.isBusy !== true) {
+      call.isRepeated = true;
+      this.#retryLater(call);
     }
   }
 
@@ -385,6 +406,10 @@ export class Router {
       if (this.#deps.send(leader, frame, urgencyOf(frame))) {
         this.#waiting.delete(call);
         call.state = { kind: "forwarded", node: leader };
+        if (request.kind === "receive" && !call.isRepeated) {
+          call.overdueMs = Math.max(call.waitUntilMs, this.#nowMs) + RECEIVE_OVERDUE_MS;
+          this.#scanDueMs = Math.min(this.#scanDueMs, call.overdueMs);
+        }
         return;
       }
     }
@@ -450,7 +475,9 @@ export class Router {
       this.#retryLater(call);
       return;
     }
-    this.#forget(call);
+    const mayStillLease = call.isRepeated && (reply.kind !== "granted" || reply.grant.count === 0);
+    if (mayStillLease) this.#abandon(call, this.#nowMs + this.#timeoutMs);
+    else this.#forget(call);
     this.#deps.completed?.(reply);
     if (reply.kind === "granted" && hasDeadLetters(reply.grant)) this.#deferGrant(call, reply);
     else call.done(call.mayHaveExecuted ? asUncertain(reply) : reply);
