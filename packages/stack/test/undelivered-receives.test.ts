@@ -1,4 +1,4 @@
-/** Tests the leases of a response that turns out to be undeliverable after its queue has changed leaders. */
+/** Tests the leases of receives whose response cannot reach their caller. */
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { runScenario } from "./scenarios/scenario.ts";
@@ -23,5 +23,24 @@ test.each([
     delivery.undelivered();
     await stack.sleep(1_000);
     expect(await client.describeQueue("jobs")).toMatchObject({ inFlight, available: 1 - inFlight });
+  }),
+);
+
+test.each([
+  { partitions: 1, node: 2 },
+  { partitions: 3, node: 1 },
+  { partitions: 3, node: 2 },
+])("a retry at node $node ends a long poll of $partitions partitions at node 1", (each) =>
+  runScenario(async (scenario) => {
+    const client = scenario.app.client();
+    await client.createQueue("jobs", { attributes: { partitions: each.partitions } });
+    const poll = { queue: "jobs", maxMessages: 1, requestId: "poll" };
+    const first = scenario.call(1, "Receive", { ...poll, waitMs: 20_000, firstAttempt: true });
+    await scenario.stack.sleep(1_000);
+    await scenario.call(each.node, "Receive", { ...poll, waitMs: 0 });
+    await client.queue("jobs").send("job");
+    const { status, output } = await first;
+    expect([status, output["messages"] ?? []]).toEqual([200, []]);
+    expect(await client.describeQueue("jobs")).toMatchObject({ inFlight: 0, available: 1 });
   }),
 );

@@ -159,7 +159,8 @@ interface Conditional {
   readonly isRetry?: boolean | undefined;
   /**
    * For a partitioned queue, a 32-bit hash of the caller's request id. It selects the partition that stores a standard
-   * send, and the one that a receive prefers. It is absent if the caller gave no request id.
+   * send, and the one that a receive prefers. It is absent if the caller gave no request id. A receive carries it
+   * to the leader of a partition only if it is a first attempt that a retry may replace.
    */
   readonly route?: number | undefined;
   /** For a receive from a partitioned queue: true if a partition may have granted an earlier attempt. */

@@ -223,7 +223,7 @@ describe("a receive", () => {
 
   test("a valid receive is passed to the receive handler", () => {
     expect(submitReceive(RECEIVE)).toBeUndefined();
-    const submitted = { queue: QUEUE, maxMessages: 2, waitMs: 7, nowMs: 5 };
+    const submitted = { queue: QUEUE, maxMessages: 2, waitMs: 7, isReplaceable: false, nowMs: 5 };
     expect(bench.receives).toEqual([{ command: RECEIVE, ...submitted }]);
   });
 

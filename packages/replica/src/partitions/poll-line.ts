@@ -57,6 +57,7 @@ export class Poll {
   readonly call: PartitionedCall;
   readonly request: ReceiveRequest;
   readonly maxMessages: number;
+  readonly mayBeRetry: boolean;
   phase: "new" | "asking" | "sweeping" | "waiting" = "new";
   startedMs = 0;
   /** When the wait for messages ends. */
@@ -81,6 +82,7 @@ export class Poll {
     this.call = call;
     this.request = request;
     this.maxMessages = maxMessages;
+    this.mayBeRetry = request.mayBeRetry === true || attemptKeyBytes(request.command) !== undefined;
     this.isFirstTry = request.isFirstTry === true;
   }
 }
@@ -180,9 +182,7 @@ export class PollLine {
       if (!sources.isRefreshing) poll.call.end(sources.listFailure ?? NO_LEADER);
       return;
     }
-    const { command, mayBeRetry } = poll.request;
-    const mustAsk = mayBeRetry === true || attemptKeyBytes(command) !== undefined;
-    if (mustAsk && sources.all.length > 1) this.#ask(poll);
+    if (poll.mayBeRetry && sources.all.length > 1) this.#ask(poll);
     else this.#proceed(poll);
   }
 
@@ -333,6 +333,8 @@ export class PollLine {
       precondition,
       isFirstTry,
       isRetry,
+      // Some AWS SDKs reuse their ids, so a retry of another call must not replace their first attempt.
+      route: poll.mayBeRetry || poll.request.isFirstTry === true ? undefined : poll.request.route,
       role,
       caller,
     } as const;

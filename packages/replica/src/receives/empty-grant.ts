@@ -28,3 +28,9 @@ export function emptyGrant(queue: QueueId, pacing?: GrantedOutcome["pacing"]): G
   };
   return { kind: "granted", grant, records: [], checked: true };
 }
+
+/** Builds an empty response after which a receive does not try other partitions. */
+export function finalEmptyGrant(queue: QueueId): Granted {
+  const empty = emptyGrant(queue);
+  return { ...empty, grant: { ...empty.grant, replayed: true } };
+}

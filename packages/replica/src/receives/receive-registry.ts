@@ -1,9 +1,11 @@
 /** The receives in progress at a replica, indexed so that a retry finds its original attempt. */
 
-import { type MonotonicMs, TransientMap } from "@kqueuey/base";
+import { type MonotonicMs, RecentMap, TransientMap } from "@kqueuey/base";
 import { type QueueId, requestIdBytes } from "@kqueuey/queue";
 import type { Ticket } from "../api/ticket.ts";
 import type { Waiter } from "./waiters.ts";
+
+const REPLACED_MAX = 10_000;
 
 /** A receive that has not been replied to yet. */
 export interface Receive {
@@ -28,6 +30,8 @@ export interface Receive {
 export class ReceiveRegistry {
   readonly bySerial: TransientMap<number, Receive> = new TransientMap();
   readonly byRequest: TransientMap<string, Receive> = new TransientMap();
+  /** The keys of the receives that were retried or cancelled. Their first attempts may still wait at other nodes. */
+  readonly replaced: RecentMap<string, true> = new RecentMap(REPLACED_MAX);
   #serial = 0;
 
   /** Returns an unused serial, starting at 1. */
