@@ -17,6 +17,9 @@ import {
 import { runStack } from "./stack-run.ts";
 import { UNIQUE_FEATURES } from "./unique-jobs.ts";
 
+/** Most drawn plans have the default reserve, so a saved plan need not state it. */
+const { reserveBytes: _, ...REQUIRED_SIZES } = PLAIN_CLUSTER.sizes;
+
 /** The simulator of the whole stack. */
 export const STACK_SIMULATOR: Simulator<StackPlan> = {
   parts: { cluster: "three nodes and the nemesis", edges: "edge processes on every node" },
@@ -26,7 +29,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
       withRenewalThreads(withUniqueJobs(withBystander(withLowCaps(planOfSeed(...draw))))),
     ),
   }),
-  sample: { ...PLAIN_CLUSTER, workload: PLAIN_WORKLOAD, faultyMs: 0 },
+  sample: { ...PLAIN_CLUSTER, sizes: REQUIRED_SIZES, workload: PLAIN_WORKLOAD, faultyMs: 0 },
   execute: runStack,
   simplifications: [
     simplerIncidents,
