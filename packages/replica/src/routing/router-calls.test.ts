@@ -196,17 +196,17 @@ describe("a call", () => {
     expect(bench.take()).toHaveLength(3);
   });
 
-  test.each<[EngineRequest, number, string[]]>([
-    [FIND, 5_000, ["cancel to 2"]],
-    [RECEIVE, 6_000, ["request to 2", "cancel to 2"]],
-  ])("a $kind call that times out fails and is cancelled at the leader", (request, ms, frames) => {
+  test.each<[EngineRequest, number]>([
+    [FIND, 5_000],
+    [RECEIVE, 6_000],
+  ])("a $kind call that times out fails and is cancelled at the leader", (request, ms) => {
     const handle = bench.call(request);
     bench.run(ms - 50);
     expect([bench.replies, bench.take()]).toEqual([[], ["request to 2"]]);
     bench.run(ms);
     expect(bench.replies).toMatchObject([{ kind: "failed", code: "UNAVAILABLE" }]);
     expect(bench.replies[0]).toMatchObject({ message: expect.stringContaining("within 5 s:") });
-    expect(bench.take()).toEqual(frames);
+    expect(bench.take()).toEqual(["cancel to 2"]);
     bench.respond(handle, NOT_FOUND);
     expect(bench.replies).toHaveLength(1);
   });

@@ -1,5 +1,6 @@
 /** Tests forwarding between a follower's and a leader's router, including broken connections and backpressure. */
 import {
+  ByteWriter,
   clusterTime,
   duration,
   groupId,
@@ -12,7 +13,7 @@ import {
   term,
 } from "@kqueuey/base";
 import type { GrantedOutcome } from "@kqueuey/queue";
-import { queueId } from "@kqueuey/queue";
+import { encodeReceive, queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import {
   type EngineReply,
@@ -21,7 +22,6 @@ import {
   type Granted,
 } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
-import { emptyGrant } from "../receives/empty-grant.ts";
 import { undoGrantCommand } from "../receives/undo-grant.ts";
 import { decodeFrame, type Frame } from "../wire/frame.ts";
 import { encodeReply } from "../wire/reply.ts";
@@ -457,35 +457,23 @@ describe("forwarded requests", () => {
   });
 });
 
-describe("a forwarded receive whose response is overdue", () => {
-  function startOverdue() {
-    const { router, sent } = new Bench(FOLLOWER, 1);
-    const counts: unknown[] = [];
-    const handle = router.call(GROUP, RECEIVE, (reply) =>
-      counts.push(reply.kind === "granted" && reply.grant.count),
-    );
-    for (let ms = 0; ms < 5_900; ms += 100) router.run(monotonic(ms));
-    return {
-      counts,
-      reply: (reply: EngineReply) => router.onReply(LEADER, handle, encodeReply(reply)),
-      requests: () =>
-        sent.flatMap((frame) => (frame.kind === "request" ? [decodeRequest(frame.request)] : [])),
-    };
-  }
-
-  test("is repeated once, and keeps the leases that its caller gets", () => {
-    const { counts, reply, requests } = startOverdue();
-    reply(grantOf(100));
-    reply(grantOf(100));
-    expect(counts).toEqual([1]);
-    expect(requests()).toMatchObject([RECEIVE, { ...RECEIVE, waitMs: 0 }]);
-  });
-
-  test("undoes the leases of the repetition if an empty response was only late", () => {
-    const { counts, reply, requests } = startOverdue();
-    reply(emptyGrant(queueId(1)));
-    reply(grantOf(100));
-    expect(counts).toEqual([0]);
-    expect(requests().at(-1)).toMatchObject({ command: undoGrantCommand(grantOf(100).grant) });
-  });
+test.each([
+  { title: "is repeated if its grant was lost", isKnown: true, isLate: false, receives: 2 },
+  { title: "is not repeated if its grant is only late", isKnown: true, isLate: true, receives: 1 },
+  { title: "is not repeated if it has leased nothing", isKnown: false, isLate: false, receives: 1 },
+])("an overdue receive $title", ({ isKnown, isLate, receives }) => {
+  const { router, sent } = new Bench(FOLLOWER, 1);
+  const writer = new ByteWriter();
+  const requestId = { kind: "hash", hash: new Uint8Array(16).fill(7) } as const;
+  encodeReceive(writer, { requestId, queueId: queueId(1), limit: 1, maxBytes: 1_000 });
+  const handle = router.call(GROUP, { ...RECEIVE, command: writer.take() }, () => undefined);
+  router.run(monotonic(3_000));
+  if (isLate) router.onReply(LEADER, handle, encodeReply(grantOf(100)));
+  router.onReply(LEADER, handle + 1, encodeReply({ kind: "known", isKnown }));
+  for (let ms = 3_100; ms < 6_000; ms += 100) router.run(monotonic(ms));
+  const requests = sent.flatMap((frame) =>
+    frame.kind === "request" ? [decodeRequest(frame.request)] : [],
+  );
+  expect(requests[1]).toEqual({ kind: "isKnown", hash: requestId.hash });
+  expect(requests.filter((request) => request?.kind === "receive")).toHaveLength(receives);
 });

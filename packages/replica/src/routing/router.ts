@@ -5,7 +5,7 @@
  */
 import type { GroupId, MonotonicMs, NodeId, Random, Term } from "@kqueuey/base";
 import { ByteReader, between, monotonic, TransientMap } from "@kqueuey/base";
-import { withOlderFollowUps } from "@kqueuey/queue";
+import { requestIdBytes, withOlderFollowUps } from "@kqueuey/queue";
 import type { EngineReply, Granted, RequestHandle, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
 import { headroomOf } from "../api/lease-headroom.ts";
@@ -44,7 +44,7 @@ const CUT_OFF_WAIT_MS = 2_000;
 /** A call whose data is still crossing a slow link may exceed its deadline by this long. */
 const TRANSFER_MS_MAX = 120_000;
 
-/** A forwarded receive is repeated this long after its wait, because a lost response may have had leases. */
+/** A forwarded receive without a response is overdue this long after its wait. */
 const RECEIVE_OVERDUE_MS = 2_000;
 
 /** The shortest time between two scans of all calls. */
@@ -78,15 +78,15 @@ interface Call {
   request: TracedRequest;
   /** When a receive stops waiting for messages. The call itself may take longer. */
   waitUntilMs: number;
-  /** When a forwarded receive is repeated. */
+  /** When a forwarded receive becomes overdue. */
   overdueMs: number;
   deadlineMs: number;
   readonly done: (reply: EngineReply) => void;
   state: CallState;
   /** True if an earlier attempt ended without a definite outcome, so it may have been executed. */
   mayHaveExecuted: boolean;
-  /** True if the call was overdue and has been repeated, so that it may get two responses. */
-  isRepeated: boolean;
+  /** The call that has asked the leader about this overdue receive, or 0. */
+  question: RequestHandle;
 }
 
 /** An abandoned receive, and the time until which a late response to it is still handled. */
@@ -211,7 +211,7 @@ export class Router {
       done,
       state: { kind: "waiting", untilMs: 0 },
       mayHaveExecuted: false,
-      isRepeated: false,
+      question: 0,
     };
     this.#calls.set(serial, call);
     if (request.kind === "receive") this.#receives += 1;
@@ -286,7 +286,7 @@ export class Router {
       else if (this.#deps.isStopped?.(call.group) === true) this.#end(call, whyStopped(call.group));
       else if (this.#isCutOff(call)) this.#end(call, CUT_OFF);
       else if (this.#isAtFormerLeader(call)) this.#retryLater(call);
-      else this.#repeatIfOverdue(call);
+      else this.#checkIfOverdue(call);
     }
     for (const call of this.#abandoned.values()) {
       if (call.untilMs <= nowMs) this.#abandoned.delete(call.serial);
@@ -294,14 +294,22 @@ export class Router {
     }
   }
 
-  /** The leader ignores the repetition of a receive that is still in progress, and otherwise replays its grant. */
-  #repeatIfOverdue(call: Call): void {
-    if (call.state.kind !== "forwarded" || call.isRepeated) return;
-    if (this.#nowMs < call.overdueMs) this.#scanDueMs = Math.min(this.#scanDueMs, call.overdueMs);
-    else if (this.#deps.links?.isBusy !== true) {
-      call.isRepeated = true;
-      this.#retryLater(call);
+  /**
+   * Repeats an overdue receive if the leader says that it was granted. A response that is only late arrives before that
+   * answer. Its receive must not be repeated, because the leader refuses to undo a grant that it has replayed.
+   */
+  #checkIfOverdue(call: Call): void {
+    const { state, request } = call;
+    if (state.kind !== "forwarded" || request.kind !== "receive" || call.question !== 0) return;
+    if (this.#nowMs < call.overdueMs || this.#deps.links?.isBusy === true) {
+      this.#scanDueMs = Math.min(this.#scanDueMs, call.overdueMs);
+      return;
     }
+    const hash = requestIdBytes(request.command)?.subarray(1);
+    if (hash === undefined) return;
+    call.question = this.#start(call.group, { kind: "isKnown", hash }, (reply) => {
+      if (reply.kind === "known" && reply.isKnown && call.state === state) this.#retryLater(call);
+    });
   }
 
   /** Handles the response to a call that this node forwarded. */
@@ -406,7 +414,7 @@ export class Router {
       if (this.#deps.send(leader, frame, urgencyOf(frame))) {
         this.#waiting.delete(call);
         call.state = { kind: "forwarded", node: leader };
-        if (request.kind === "receive" && !call.isRepeated) {
+        if (request.kind === "receive") {
           call.overdueMs = Math.max(call.waitUntilMs, this.#nowMs) + RECEIVE_OVERDUE_MS;
           this.#scanDueMs = Math.min(this.#scanDueMs, call.overdueMs);
         }
@@ -475,9 +483,7 @@ export class Router {
       this.#retryLater(call);
       return;
     }
-    const mayStillLease = call.isRepeated && (reply.kind !== "granted" || reply.grant.count === 0);
-    if (mayStillLease) this.#abandon(call, this.#nowMs + this.#timeoutMs);
-    else this.#forget(call);
+    this.#forget(call);
     this.#deps.completed?.(reply);
     if (reply.kind === "granted" && hasDeadLetters(reply.grant)) this.#deferGrant(call, reply);
     else call.done(call.mayHaveExecuted ? asUncertain(reply) : reply);
@@ -545,6 +551,7 @@ export class Router {
 
   #forget(call: Call): void {
     if (this.#calls.delete(call.serial) && call.request.kind === "receive") this.#receives -= 1;
+    if (call.question !== 0) this.cancel(call.question);
     this.#waiting.delete(call);
   }
 }

@@ -166,8 +166,8 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/receives/receive-handler.ts",
-        find: "workers);\n    this.#answerWatches(queue);\n  }\n\n  /** Returns true if an earlier",
-        replace: "workers);\n  }\n\n  /** Returns true if an earlier",
+        find: "workers);\n    this.#answerWatches(queue);\n",
+        replace: "workers);\n",
       },
     ],
     caughtBy: ["long-polls"],
@@ -205,7 +205,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "replica/src/partitions/poll-line.ts",
-        find: "mayBeRetry === true || attemptKeyBytes(command) !== undefined",
+        find: "mayBeRetry === true || attemptKeyBytes(request.command) !== undefined",
         replace: "mayBeRetry === true",
       },
     ],
