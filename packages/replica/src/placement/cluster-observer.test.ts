@@ -83,13 +83,15 @@ describe("ClusterObserver", () => {
     expect(watcher.watch(1)).toMatchObject({ boot: 7, downMs: 0 });
   });
 
-  test("a disk that was nearly full takes no replica for a while after it has space again", () => {
+  test("a disk that was nearly full takes no replica for a while, and for longer if it fills again", () => {
     const watcher = new Watcher();
-    watcher.report = { conditions: ["disk.tight"] };
-    watcher.watch(1);
-    watcher.report = {};
-    expect(watcher.watch(59).isFull).toBe(true);
-    expect(watcher.watch(1).isFull).toBe(false);
+    for (const seconds of [30, 60, 60]) {
+      watcher.report = { conditions: ["disk.tight"] };
+      watcher.watch(40);
+      watcher.report = {};
+      expect(watcher.watch(seconds - 1).isFull).toBe(true);
+      expect(watcher.watch(1).isFull).toBe(false);
+    }
   });
 
   test("a node without a zone is in the zone of its host", () => {

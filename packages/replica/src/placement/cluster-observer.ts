@@ -16,6 +16,8 @@ import type { GroupTable } from "../routing/group-table.ts";
 
 /** The conditions with which a node reports that its disk or its memory has no room for another replica. */
 const FULL_CONDITIONS: readonly string[] = ["disk.full", "disk.tight", MEMORY_SHORT];
+/** A first shortage may have had a passing cause, so it must not hold back repairs and removals for long. */
+const FIRST_FULL_MS_MAX = 30_000;
 /** A longer interval between two observations means that this process was paused. */
 const INTERVAL_MS_MAX = 1_000;
 
@@ -43,6 +45,8 @@ export class ClusterObserver {
   #leaderlessMs = new Map<GroupId, number>();
   /** Cancelling a copy frees space. A disk therefore counts as full for a while, or the copy would start again. */
   readonly #fullUntilMs = new Map<NodeId, number>();
+  /** The nodes that have become full a second time. */
+  readonly #fullAgain = new Set<NodeId>();
   #lastMs: number | undefined;
   #leaderTerm = 0;
 
@@ -68,7 +72,7 @@ export class ClusterObserver {
       const report = reports.get(id);
       const boot = isAdmitted(report) ? this.#deps.groups.reportOf(id)?.boot : undefined;
       if (report?.conditions?.some((name) => FULL_CONDITIONS.includes(name)) === true) {
-        this.#fullUntilMs.set(id, nowMs + this.#deadAfterMs);
+        this.#recordFull(id, nowMs);
       }
       nodes.set(id, {
         id,
@@ -94,6 +98,12 @@ export class ClusterObserver {
     this.#leaderlessMs = leaderlessMs;
     const { leader } = role;
     return { nodes, groups, leaderlessMs, queues, leader, deadAfterMs: this.#deadAfterMs };
+  }
+
+  #recordFull(id: NodeId, nowMs: MonotonicMs): void {
+    if (nowMs > (this.#fullUntilMs.get(id) ?? nowMs)) this.#fullAgain.add(id);
+    const firstMs = Math.min(this.#deadAfterMs, FIRST_FULL_MS_MAX);
+    this.#fullUntilMs.set(id, nowMs + (this.#fullAgain.has(id) ? this.#deadAfterMs : firstMs));
   }
 }
 

@@ -36,7 +36,7 @@ export function withDataGroups(plan: Plan, faultyMs: number, nodeCount?: number)
   const aimed = drawAimedFaults(stream(seed, "aimed faults"), size, own);
   const faults = [...ordinary, ...own, ...aimed].sort((a, b) => a.atMs - b.atMs);
   const compound = drawCompoundFaults(seed, size, faults);
-  // The planner avoids a disk that was full for as long as it waits for a dead node, and no run lasts ten minutes.
+  // The planner may avoid a disk that was full for as long as it waits for a dead node, and no run lasts ten minutes.
   const hasFullDisks = compound.faults.some(({ kind }) => kind.startsWith("full-disk"));
   const workload = withWorkFor(aimed, plan.workload);
   const pauses = stream(seed, "queue pauses");
