@@ -18,8 +18,6 @@ const SAMPLE_EVERY_MS = 20;
 const PROMPT_MS = 100;
 /** A node pauses for 250 ms before it turns to a partition that has failed, so calm begins this much later. */
 const RECOVERY_MS = 300;
-/** A node waits this long for the reply to a watch, if the network has dropped it without closing the connection. */
-const LOST_CALL_MS = 15_100;
 
 /** Samples the cluster after the steps of its nodes. */
 export class CalmPeriods implements Checker {
@@ -50,29 +48,20 @@ export class CalmPeriods implements Checker {
     this.#wasCalm = isCalm;
   }
 
-  /** Returns the parts of a period in which the cluster was calm, and `node` was not waiting for a lost frame. */
-  within(period: Period, node: number | undefined): Period[] {
-    const lost = this.#groups.cluster.network.lostCalls.find(
-      ({ caller, atMs }) => caller === node && atMs + LOST_CALL_MS > period.fromMs,
-    );
-    const endMs = Math.min(period.untilMs, lost?.atMs ?? Number.POSITIVE_INFINITY);
+  /** Returns the parts of a period in which the cluster was calm. */
+  within(period: Period): Period[] {
     return this.#periods
       .map(({ fromMs, untilMs }) => ({
         fromMs: Math.max(fromMs, period.fromMs),
-        untilMs: Math.min(untilMs, endMs),
+        untilMs: Math.min(untilMs, period.untilMs),
       }))
       .filter(({ fromMs, untilMs }) => fromMs <= untilMs);
   }
 
   /** Whether `within` returns the whole period. */
-  covers(period: Period, node: number | undefined): boolean {
-    const [first] = this.within(period, node);
+  covers(period: Period): boolean {
+    const [first] = this.within(period);
     return first?.fromMs === period.fromMs && first.untilMs === period.untilMs;
-  }
-
-  /** Like `covers`, for a promise that depends on the calls of any node. */
-  coversAllNodes(period: Period): boolean {
-    return this.#groups.cluster.ids.every((node) => this.covers(period, node));
   }
 
   #isCalm(nowMs: number): boolean {

@@ -64,7 +64,7 @@ export class LongPolls implements Checker {
       const fromMs = Math.max(idle.fromMs, attempt.fromMs);
       const untilMs = Math.min(idle.untilMs, attempt.untilMs);
       if (fromMs > untilMs) continue;
-      const calm = this.#calm.within({ fromMs, untilMs }, node);
+      const calm = this.#calm.within({ fromMs, untilMs });
       const slept = calm.find((period) => period.untilMs - period.fromMs >= WAKE_MS);
       if (slept !== undefined)
         return `call ${call} waited at node ${node} from ${slept.fromMs} to ${slept.untilMs}`;

@@ -54,7 +54,7 @@ export class PartitionedAttempts implements Checker {
       if (before === undefined || completed?.partition === undefined) continue;
       if (completed.partition === before.partition || completed.atMs >= before.untilMs) continue;
       // A partition that does not respond is left out.
-      if (!this.#calm.covers({ fromMs: atMs, untilMs: completed.atMs }, completed.node)) continue;
+      if (!this.#calm.covers({ fromMs: atMs, untilMs: completed.atMs })) continue;
       this.#violations.report(
         `${name}: call ${before.call} holds messages of partition ${before.partition}, but call ${call} ` +
           `received from partition ${completed.partition}`,

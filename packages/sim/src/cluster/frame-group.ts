@@ -10,15 +10,10 @@ const REQUEST = 2;
 const REPLY = 3;
 const LINK = 66;
 
-/** Returns true for a fragment, a probe or an echo. Its loss may lose or delay a call in either direction. */
-export function isLinkFrame(bytes: Uint8Array | undefined): boolean {
-  return bytes?.[0] === LINK;
-}
-
-/** Returns the end of the link whose call the frame belongs to, or undefined if it is neither a request nor a reply. */
-export function callerOfFrame(bytes: Uint8Array | undefined): "from" | "to" | undefined {
-  if (bytes?.[0] === REQUEST) return "from";
-  return bytes?.[0] === REPLY ? "to" : undefined;
+/** Returns true for a request or a reply, and for a fragment, probe or echo, whose loss may lose or delay a call. */
+export function mayBelongToCall(bytes: Uint8Array | undefined): boolean {
+  const kind = bytes?.[0];
+  return kind === REQUEST || kind === REPLY || kind === LINK;
 }
 
 /** Removes the traffic of `groups` from a frame, and returns the chunks that remain. */

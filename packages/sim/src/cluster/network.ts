@@ -4,13 +4,14 @@
  *
  * Each pair of nodes also has a TCP-like connection. A send without a connection fails, and a broken connection loses
  * its in-flight frames and notifies both ends. Cutting a link notifies neither end, because a cut link looks like an
- * idle link.
+ * idle link. TCP never continues after a gap, so a connection that has dropped a part of a call is reset when the fault
+ * ends. The loss of other frames stays unreported, because Raft must tolerate it.
  */
 import { must, type NodeId } from "@kqueuey/base";
 import type { Channel } from "@kqueuey/replica";
 import { stream } from "../random-streams.ts";
 import type { World } from "../world.ts";
-import { callerOfFrame, isLinkFrame, withoutGroups } from "./frame-group.ts";
+import { mayBelongToCall, withoutGroups } from "./frame-group.ts";
 
 /** The delay and error rates of all links. */
 export interface NetworkFaults {
@@ -79,6 +80,8 @@ interface Connection {
   up: boolean;
   /** Counts how often the connection has broken. Frames that were sent before the latest break are dropped. */
   epoch: number;
+  /** The latest epoch in which a part of a call was dropped. */
+  lossEpoch?: number;
   /** Whether a connection attempt is already scheduled. */
   dialling: boolean;
 }
@@ -92,8 +95,6 @@ export class SimNetwork {
   deliveredBytes = 0;
   /** The latest time at which any frame that has been sent arrives. */
   lastArrivalMs = 0;
-  /** The requests and replies that were dropped while their connection stayed up, so that the caller was not told. */
-  readonly lostCalls: { readonly caller: NodeId; readonly atMs: number }[] = [];
   /** If set, it is given each frame that arrives, and may hold the frame back before it calls `deliver`. */
   relay:
     | ((
@@ -239,11 +240,25 @@ export class SimNetwork {
   }
 
   #drop(link: Link, start: Uint8Array | undefined): void {
-    const end = callerOfFrame(start);
-    if (isLinkFrame(start))
-      for (const caller of [link.from, link.to])
-        this.lostCalls.push({ caller, atMs: this.#world.nowMs });
-    if (end !== undefined) this.lostCalls.push({ caller: link[end], atMs: this.#world.nowMs });
+    const connection = this.#connection(link.from, link.to);
+    if (!mayBelongToCall(start) || connection.lossEpoch === connection.epoch) return;
+    connection.lossEpoch = connection.epoch;
+    this.#resetAfterFault(connection, connection.epoch);
+  }
+
+  /** Resets a connection as soon as it carries all frames again, unless it breaks before that. */
+  #resetAfterFault(connection: Connection, epoch: number): void {
+    this.#world.schedule(RETRY_MS, () => {
+      const { a, b } = connection;
+      if (connection.epoch !== epoch || !this.#receivers.has(a) || !this.#receivers.has(b)) return;
+      const links = [this.#link(a, b), this.#link(b, a)];
+      const isCut = links.some(({ cuts, cutGroups }) => cuts + cutGroups.length > 0);
+      if (isCut || this.faults.lossPer10k > 0) this.#resetAfterFault(connection, epoch);
+      else {
+        this.#break(connection);
+        this.#dial(connection, CONNECT_MS);
+      }
+    });
   }
 
   #deliver(
@@ -279,7 +294,7 @@ export class SimNetwork {
     else link.bulkArrivalMs = arrivalMs;
     if (arrivalMs > this.lastArrivalMs) this.lastArrivalMs = arrivalMs;
     this.#world.schedule(arrivalMs - nowMs, () => {
-      if (link.cuts > 0) this.#drop(link, packet.bytes);
+      if (link.cuts > 0 && connection.epoch === packet.epoch) this.#drop(link, packet.bytes);
       if (link.cuts > 0 || connection.epoch !== packet.epoch) return;
       if (this.#receivers.get(link.to) !== packet.target) return;
       this.delivered += 1;

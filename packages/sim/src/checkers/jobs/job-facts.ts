@@ -135,7 +135,7 @@ export function undisturbedAttempt(
   const attempt = { fromMs: completed.attemptAtMs, untilMs: completed.atMs };
   const termAt = (ms: number): number | undefined => auditor.at(log.indexBefore(ms))?.term;
   const keptLeader = termAt(attempt.fromMs) === termAt(attempt.untilMs + 1);
-  return keptLeader && calm.covers(attempt, completed.node) ? attempt : undefined;
+  return keptLeader && calm.covers(attempt) ? attempt : undefined;
 }
 
 /** Returns the length of the time that two periods share. It is negative if they share none. */

@@ -20,8 +20,6 @@ const OVERDUE_MS_MAX = 1_000;
 /** A period of true time in which one tick was due at one leader. */
 interface Overdue {
   readonly what: string;
-  /** The leader, if it depends on the reply to a call, which the network may have dropped. */
-  readonly caller?: number;
   readonly fromMs: number;
   untilMs: number;
 }
@@ -54,9 +52,8 @@ export class OverdueSchedules implements Checker {
     if (this.#hasFullDisks || nowMs < this.#sampledMs + SAMPLE_EVERY_MS) return;
     this.#sampledMs = nowMs;
     const open = new Map<string, Overdue>();
-    for (const due of this.#due()) {
-      const { what } = due;
-      const period = this.#open.get(what) ?? { fromMs: nowMs, untilMs: nowMs, ...due };
+    for (const what of this.#due()) {
+      const period = this.#open.get(what) ?? { fromMs: nowMs, untilMs: nowMs, what };
       if (!this.#open.has(what)) this.#periods.push(period);
       period.untilMs = nowMs;
       open.set(what, period);
@@ -66,7 +63,7 @@ export class OverdueSchedules implements Checker {
 
   ended(): void {
     for (const period of this.#periods) {
-      const calm = this.#calm.within(period, period.caller);
+      const calm = this.#calm.within(period);
       if (calm.some(({ fromMs, untilMs }) => untilMs - fromMs >= OVERDUE_MS_MAX))
         this.#violations.report(`${period.what} from ${period.fromMs} to ${period.untilMs}`);
     }
@@ -81,19 +78,19 @@ export class OverdueSchedules implements Checker {
     }
   }
 
-  *#due(): Iterable<Pick<Overdue, "what" | "caller">> {
+  *#due(): Iterable<string> {
     const { cluster, audits } = this.#groups;
     const rules = audits.get(METADATA_GROUP)?.auditor.schedules;
     const leader = cluster.leader(METADATA_GROUP);
     if (rules === undefined || leader === undefined) return;
     for (const [number, { key }] of rules.pending)
-      yield { what: `run ${number} of ${key} was pending at node ${leader}`, caller: leader };
+      yield `run ${number} of ${key} was pending at node ${leader}`;
     for (const [key, { isPaused, nextTickMs, version }] of rules.schedules) {
       const isWaiting = isPaused || rules.pendingOf(key).some(({ mode }) => mode !== "manual");
       if (!isWaiting && nextTickMs > cluster.wallMs(leader) + AHEAD_MS_MAX)
-        yield { what: `tick ${nextTickMs} of ${key} was far ahead of the clock of node ${leader}` };
+        yield `tick ${nextTickMs} of ${key} was far ahead of the clock of node ${leader}`;
       if (isWaiting || cluster.wallMs(leader) < nextTickMs) continue;
-      yield { what: `tick ${nextTickMs} of ${key} (version ${version}) was due at node ${leader}` };
+      yield `tick ${nextTickMs} of ${key} (version ${version}) was due at node ${leader}`;
     }
   }
 }

@@ -109,7 +109,7 @@ function* checkHolds(holder: JobQueue, other: JobQueue, calm: CalmPeriods): Iter
       const atMs = other.log.timeOf(grant.index);
       const isHeld = heldAtMs + WAKE_MS < atMs && atMs < heldAtMs + ms - COMMIT_MS_MAX;
       if (!isHeld || grant.message.group !== group) continue;
-      if (calm.coversAllNodes({ fromMs: heldAtMs - WAKE_MS, untilMs: atMs }))
+      if (calm.covers({ fromMs: heldAtMs - WAKE_MS, untilMs: atMs }))
         yield `${grant.message.body} was granted at ${atMs}, but partition ${holder.model.id} held its group for ${ms} ms from ${heldAtMs}`;
     }
   }

@@ -65,7 +65,7 @@ function checkArrivals(facts: TopicFacts, copy: Copy): string | undefined {
 function isAddressedTo(facts: TopicFacts, copy: Copy, arrival: Arrival): boolean {
   const { atMs: untilMs, isDeadLetter, message } = arrival;
   const fromMs = facts.timeOf(copy.publication) - CATALOGUE_LAG_MS;
-  const period = [facts.calm.coversAllNodes({ fromMs, untilMs }) ? fromMs : 0, untilMs] as const;
+  const period = [facts.calm.covers({ fromMs, untilMs }) ? fromMs : 0, untilMs] as const;
   const isRight = ({ queue, isOpen }: LaneTarget): boolean =>
     isOpen && queue === message.queue.publicId;
   return (

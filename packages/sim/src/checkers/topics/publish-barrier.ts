@@ -21,7 +21,7 @@ export const publishBarrier: TopicCheck = {
       const { invoked, completed } = call;
       if (completed?.response.kind !== "sent") continue;
       const period = { fromMs: invoked.atMs - RESUME_MS, untilMs: completed.atMs };
-      if (!facts.calm.coversAllNodes(period) || hasInterruptedCreation(facts, period)) continue;
+      if (!facts.calm.covers(period) || hasInterruptedCreation(facts, period)) continue;
       if (completed.atMs - (completed.attemptAtMs ?? 0) > REPLY_MS_MAX)
         yield `call ${invoked.call} waited from ${completed.attemptAtMs} to ${completed.atMs}`;
       for (const publication of facts.confirmedBy(call))
