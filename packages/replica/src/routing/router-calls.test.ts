@@ -102,7 +102,7 @@ beforeEach(() => {
 });
 
 describe("a call", () => {
-  test("a waiting poll is visited only after a change of leader, when it is overdue and at its deadline", () => {
+  test("a waiting poll is visited only after a change of leader and at its deadline", () => {
     const scans = vi.spyOn(TransientMap.prototype, "values");
     bench.call(RECEIVE);
     for (let ms = 0; ms <= 1_000; ms += 10) bench.run(ms);
@@ -114,8 +114,6 @@ describe("a call", () => {
     expect(bench.router.nextScanMs).toBe(1_050);
     for (const ms of [1_050, 1_100]) bench.run(ms);
     expect(bench.take()).toEqual(["request to 2", "request to 3"]);
-    expect(bench.router.nextScanMs).toBe(3_100);
-    bench.run(3_100);
     expect(bench.router.nextScanMs).toBe(6_000);
     bench.run(6_000);
     expect(bench.replies).toMatchObject([{ code: "UNAVAILABLE" }]);

@@ -1,6 +1,5 @@
 /** Tests forwarding between a follower's and a leader's router, including broken connections and backpressure. */
 import {
-  ByteWriter,
   clusterTime,
   duration,
   groupId,
@@ -13,7 +12,7 @@ import {
   term,
 } from "@kqueuey/base";
 import type { GrantedOutcome } from "@kqueuey/queue";
-import { encodeReceive, queueId } from "@kqueuey/queue";
+import { queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import {
   type EngineReply,
@@ -455,25 +454,4 @@ describe("forwarded requests", () => {
       expect(leader.sent).toHaveLength(i + 1);
     }
   });
-});
-
-test.each([
-  { title: "is repeated if its grant was lost", isKnown: true, isLate: false, receives: 2 },
-  { title: "is not repeated if its grant is only late", isKnown: true, isLate: true, receives: 1 },
-  { title: "is not repeated if it has leased nothing", isKnown: false, isLate: false, receives: 1 },
-])("an overdue receive $title", ({ isKnown, isLate, receives }) => {
-  const { router, sent } = new Bench(FOLLOWER, 1);
-  const writer = new ByteWriter();
-  const requestId = { kind: "hash", hash: new Uint8Array(16).fill(7) } as const;
-  encodeReceive(writer, { requestId, queueId: queueId(1), limit: 1, maxBytes: 1_000 });
-  const handle = router.call(GROUP, { ...RECEIVE, command: writer.take() }, () => undefined);
-  router.run(monotonic(3_000));
-  if (isLate) router.onReply(LEADER, handle, encodeReply(grantOf(100)));
-  router.onReply(LEADER, handle + 1, encodeReply({ kind: "known", isKnown }));
-  for (let ms = 3_100; ms < 6_000; ms += 100) router.run(monotonic(ms));
-  const requests = sent.flatMap((frame) =>
-    frame.kind === "request" ? [decodeRequest(frame.request)] : [],
-  );
-  expect(requests[1]).toEqual({ kind: "isKnown", hash: requestId.hash });
-  expect(requests.filter((request) => request?.kind === "receive")).toHaveLength(receives);
 });

@@ -5,7 +5,7 @@
  */
 import type { GroupId, MonotonicMs, NodeId, Random, Term } from "@kqueuey/base";
 import { ByteReader, between, monotonic, TransientMap } from "@kqueuey/base";
-import { requestIdBytes, withOlderFollowUps } from "@kqueuey/queue";
+import { withOlderFollowUps } from "@kqueuey/queue";
 import type { EngineReply, Granted, RequestHandle, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
 import { headroomOf } from "../api/lease-headroom.ts";
@@ -44,9 +44,6 @@ const CUT_OFF_WAIT_MS = 2_000;
 /** A call whose data is still crossing a slow link may exceed its deadline by this long. */
 const TRANSFER_MS_MAX = 120_000;
 
-/** A forwarded receive without a response is overdue this long after its wait. */
-const RECEIVE_OVERDUE_MS = 2_000;
-
 /** The shortest time between two scans of all calls. */
 const SCAN_INTERVAL_MS = 50;
 
@@ -78,15 +75,11 @@ interface Call {
   request: TracedRequest;
   /** When a receive stops waiting for messages. The call itself may take longer. */
   waitUntilMs: number;
-  /** When a forwarded receive becomes overdue. */
-  overdueMs: number;
   deadlineMs: number;
   readonly done: (reply: EngineReply) => void;
   state: CallState;
   /** True if an earlier attempt ended without a definite outcome, so it may have been executed. */
   mayHaveExecuted: boolean;
-  /** The call that has asked the leader about this overdue receive, or 0. */
-  question: RequestHandle;
 }
 
 /** An abandoned receive, and the time until which a late response to it is still handled. */
@@ -206,12 +199,10 @@ export class Router {
       group,
       request,
       waitUntilMs: this.#nowMs + waitMs,
-      overdueMs: Number.POSITIVE_INFINITY,
       deadlineMs: this.#nowMs + waitMs + this.#timeoutMs,
       done,
       state: { kind: "waiting", untilMs: 0 },
       mayHaveExecuted: false,
-      question: 0,
     };
     this.#calls.set(serial, call);
     if (request.kind === "receive") this.#receives += 1;
@@ -243,7 +234,6 @@ export class Router {
     this.forwarded.setTime(nowMs);
     for (const call of this.#newCalls) {
       call.waitUntilMs += lateMs;
-      call.overdueMs += lateMs;
       call.deadlineMs += lateMs;
     }
     this.#newCalls = [];
@@ -275,7 +265,7 @@ export class Router {
     return leader;
   }
 
-  /** Visits every call. While calls get their replies in time, this happens every few seconds at most. */
+  /** Visits every call. While calls get their replies in time, this happens about once per request timeout. */
   #scan(nowMs: MonotonicMs): void {
     this.#scanDueMs = Number.POSITIVE_INFINITY;
     this.#leaders.clear();
@@ -286,30 +276,11 @@ export class Router {
       else if (this.#deps.isStopped?.(call.group) === true) this.#end(call, whyStopped(call.group));
       else if (this.#isCutOff(call)) this.#end(call, CUT_OFF);
       else if (this.#isAtFormerLeader(call)) this.#retryLater(call);
-      else this.#checkIfOverdue(call);
     }
     for (const call of this.#abandoned.values()) {
       if (call.untilMs <= nowMs) this.#abandoned.delete(call.serial);
       else this.#scanDueMs = Math.min(this.#scanDueMs, call.untilMs);
     }
-  }
-
-  /**
-   * Repeats an overdue receive if the leader says that it was granted. A response that is only late arrives before that
-   * answer. Its receive must not be repeated, because the leader refuses to undo a grant that it has replayed.
-   */
-  #checkIfOverdue(call: Call): void {
-    const { state, request } = call;
-    if (state.kind !== "forwarded" || request.kind !== "receive" || call.question !== 0) return;
-    if (this.#nowMs < call.overdueMs || this.#deps.links?.isBusy === true) {
-      this.#scanDueMs = Math.min(this.#scanDueMs, call.overdueMs);
-      return;
-    }
-    const hash = requestIdBytes(request.command)?.subarray(1);
-    if (hash === undefined) return;
-    call.question = this.#start(call.group, { kind: "isKnown", hash }, (reply) => {
-      if (reply.kind === "known" && reply.isKnown && call.state === state) this.#retryLater(call);
-    });
   }
 
   /** Handles the response to a call that this node forwarded. */
@@ -414,10 +385,6 @@ export class Router {
       if (this.#deps.send(leader, frame, urgencyOf(frame))) {
         this.#waiting.delete(call);
         call.state = { kind: "forwarded", node: leader };
-        if (request.kind === "receive") {
-          call.overdueMs = Math.max(call.waitUntilMs, this.#nowMs) + RECEIVE_OVERDUE_MS;
-          this.#scanDueMs = Math.min(this.#scanDueMs, call.overdueMs);
-        }
         return;
       }
     }
@@ -551,7 +518,6 @@ export class Router {
 
   #forget(call: Call): void {
     if (this.#calls.delete(call.serial) && call.request.kind === "receive") this.#receives -= 1;
-    if (call.question !== 0) this.cancel(call.question);
     this.#waiting.delete(call);
   }
 }
