@@ -5,6 +5,8 @@ import { importsOfKey } from "../apply/dedup/imported-keys.ts";
 import { isNearLimit, queueAllowance } from "../apply/limits/delivery-limits.ts";
 import { findOccupant, newestInSlot } from "../apply/messages/slot-precedence.ts";
 import { resultKeyOf } from "../apply/results/results.ts";
+import { exceedsHardLimits } from "../apply/sends/store-message.ts";
+import { partsOf } from "../format/commands/keyed-batch.ts";
 import type { StoredMessage } from "../format/commands/outcome.ts";
 import { commandSpec } from "../format/entries/command-spec.ts";
 import { sequence as asSequence, type QueueId } from "../format/ids.ts";
@@ -194,6 +196,15 @@ export class JobsView {
     if (!queue?.jobs?.slots.size || commandSpec(command).kind !== "sendJobs") return false;
     return splitSend(command).every(
       ({ options }) => findOccupant(this.#core, queue, options) !== undefined,
+    );
+  }
+
+  /** Whether a validated command is a send that needs a new slot, which a capped queue refuses. */
+  exceedsCap(queueId: QueueId, command: Uint8Array): boolean {
+    const queue = this.#core.queues.get(queueId);
+    if (queue?.isCapped !== true) return false;
+    return partsOf(command).some(
+      (part) => commandSpec(part).kind === "sendJobs" && exceedsHardLimits(queue, splitSend(part)),
     );
   }
 
