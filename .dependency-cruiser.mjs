@@ -121,7 +121,10 @@ export default {
       name: "packages-do-not-import-scripts",
       comment: "The scripts build the packages. Pass what a package's build needs as an argument.",
       severity: "error",
-      from: { path: "^packages/", pathNot: "^packages/sim/planted/command\\.ts$" },
+      from: {
+        path: "^packages/",
+        pathNot: "^packages/(sim/planted/command|stack/cost/main)\\.ts$",
+      },
       to: { path: "^scripts/" },
     },
     {

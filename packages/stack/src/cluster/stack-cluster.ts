@@ -40,6 +40,10 @@ export interface StackOptions {
   readonly onCall?: NodeServerDeps["onCall"];
   /** Whether the connections of clients, the pipes of edges and searches take no virtual time. */
   readonly hasInstantCalls?: boolean;
+  /** A fixed latency for the connections of clients. By default each frame takes 1 or 2 ms. */
+  readonly clientLatencyMs?: number;
+  /** Whether to run without the Raft checkers, whose calls into the replicas would distort a count of calls. */
+  readonly skipsCheckers?: boolean;
 }
 
 /** The default of a production node. */
@@ -111,7 +115,8 @@ export class StackCluster {
       serverOf: (id) => this.#createServer(id),
     });
     this.#network = new ClientNetwork(this.sim);
-    if (options.hasInstantCalls === true) this.#network.latencyMs = { from: 0, to: 0 };
+    const latencyMs = options.hasInstantCalls === true ? 0 : options.clientLatencyMs;
+    if (latencyMs !== undefined) this.#network.latencyMs = { from: latencyMs, to: latencyMs };
     this.links = this.#network.links;
     this.#faults = new FaultInjector(this.#network, plan);
   }
@@ -284,7 +289,7 @@ export class StackCluster {
   }
 
   #observersOf(group: GroupId): Observer[] {
-    const checkers = raftCheckers();
+    const checkers = this.#options.skipsCheckers === true ? [] : raftCheckers();
     this.#checkers.push(...checkers);
     return [...checkers, ...(this.#options.observersOf?.(group) ?? [])];
   }

@@ -1,0 +1,151 @@
+/** Entry point of `npm run cost`, which counts the work of the product in simulated clusters. `--help` explains it. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { join, resolve } from "node:path";
+import { exitWithUsageError, integerFlag, readFlags } from "../../../scripts/flags.ts";
+import { type RunOptions, runCases } from "./case-runner.ts";
+import { CASES } from "./cases.ts";
+import {
+  type CommittedFigures,
+  findDeviations,
+  formatFigures,
+  updateFigures,
+} from "./committed-figures.ts";
+import type { Run } from "./measurement.ts";
+import { PLANTED_STEP } from "./planted-step.ts";
+import { formatComparison, formatDeviations, formatRun, type Listing } from "./report.ts";
+
+const HELP = `Counts function calls, peer frames, log entries, disk writes and engine runs in simulated clusters.
+
+  npm run cost -- [CASE...]              print the figures of these cases, by default of all
+  npm run cost -- check [CASE...]        fail if a figure differs from the committed one by more than its tolerance
+  npm run cost -- update [CASE...]       rewrite the committed values, and keep their tolerances
+  npm run cost -- calibrate [CASE...]    rewrite the values and the tolerances, from five seeds
+  npm run cost -- compare BEFORE AFTER   compare two saved runs
+
+  --by file, --by function   also list the files or functions with the most calls, or with the largest changes
+  --rows N                   the length of that list (default: 20)
+  --save FILE                save the run for a comparison
+  --workers N                the number of cases that run at a time (default: one for each core)
+
+Cases:
+${Object.entries(CASES)
+  .map(([name, { description }]) => `  ${name.padEnd(15)}${description}`)
+  .join("\n")}
+
+Exit codes: 0 success, 1 the check or a case failed, 2 invalid command line.`;
+
+const FIGURES_FILE = join(import.meta.dirname, "figures.json");
+const COMMANDS = ["check", "update", "calibrate", "compare"] as const;
+/** The committed values are those of this seed. */
+const SEED = 1;
+const OTHER_SEEDS = [2, 3, 4, 5];
+
+const { values: flags, positionals } = readFlags(HELP, {
+  allowPositionals: true,
+  options: {
+    by: { type: "string", default: "package" },
+    rows: { type: "string", default: "20" },
+    save: { type: "string" },
+    workers: { type: "string", default: String(availableParallelism()) },
+  },
+});
+
+process.exitCode = await main();
+
+async function main(): Promise<number> {
+  const command = COMMANDS.find((name) => name === positionals[0]);
+  const operands = positionals.slice(command === undefined ? 0 : 1);
+  const listing = readListing();
+  if (command === "compare") return compare(operands, listing);
+  const workers = integerFlag("workers", flags.workers, 1);
+  const options = { cases: selectCases(operands), seed: SEED, workers };
+  const run = await runCases(options);
+  if (flags.save !== undefined) writeFileSync(userPath(flags.save), JSON.stringify(run));
+  if (command === "check") return check(run, options);
+  if (command !== undefined)
+    return update(run, options, command === "calibrate" ? OTHER_SEEDS : []);
+  process.stdout.write(formatRun(run, listing));
+  return 0;
+}
+
+function compare(files: readonly string[], listing: Listing): number {
+  const [before, after, ...more] = files.map(readRun);
+  if (before === undefined || after === undefined || more.length > 0)
+    return exitWithUsageError("compare needs two files that --save has written");
+  process.stdout.write(formatComparison(before, after, listing));
+  return 0;
+}
+
+async function check(run: Run, options: RunOptions): Promise<number> {
+  const committed = readFigures();
+  const deviations = findDeviations(committed, run);
+  if (deviations.length > 0) {
+    process.stdout.write(formatDeviations(deviations));
+    print('\nThe cost has changed. If that is intended, run "npm run cost -- update".');
+    print("Then commit the new figures, and give the reason in the commit message.");
+    return 1;
+  }
+  print("All figures are within their tolerances.");
+  const { caseName, description, patch } = PLANTED_STEP;
+  if (!options.cases.includes(caseName)) return 0;
+  const planted = await runCases({ ...options, cases: [caseName], patch });
+  if (findDeviations(committed, planted).length > 0) {
+    print(`The check detects the planted step, in which ${description}.`);
+    return 0;
+  }
+  print(`The check missed the planted step, in which ${description}.`);
+  print(`The tolerances may be too wide. Run "npm run cost -- calibrate ${caseName}".`);
+  return 1;
+}
+
+async function update(run: Run, options: RunOptions, seeds: readonly number[]): Promise<number> {
+  const otherRuns: Run[] = [];
+  for (const seed of seeds) otherRuns.push(await runCases({ ...options, seed }));
+  const committed = readFigures();
+  writeFileSync(FIGURES_FILE, formatFigures(updateFigures(committed, run, otherRuns)));
+  const deviations = findDeviations(committed, run);
+  if (deviations.length > 0) process.stdout.write(formatDeviations(deviations));
+  print(
+    `Rewrote ${FIGURES_FILE}. Figures that moved beyond their tolerance: ${deviations.length}.`,
+  );
+  return 0;
+}
+
+function readListing(): Listing {
+  const { by } = flags;
+  if (by !== "package" && by !== "file" && by !== "function")
+    return exitWithUsageError(`--by must be package, file or function, not "${by}"`);
+  return { by, rows: integerFlag("rows", flags.rows, 1) };
+}
+
+function selectCases(names: readonly string[]): readonly string[] {
+  const all = Object.keys(CASES);
+  const unknown = names.find((name) => !all.includes(name));
+  if (unknown !== undefined)
+    return exitWithUsageError(`"${unknown}" is not a case. The cases are ${all.join(", ")}`);
+  return names.length === 0 ? all : all.filter((name) => names.includes(name));
+}
+
+function readFigures(): CommittedFigures {
+  return JSON.parse(readFileSync(FIGURES_FILE, "utf8"));
+}
+
+function readRun(file: string): Run {
+  try {
+    const run: Run = JSON.parse(readFileSync(userPath(file), "utf8"));
+    if (Object.values(run).every((measurement) => measurement.functions !== undefined)) return run;
+    return exitWithUsageError(`${file} was not written by --save`);
+  } catch (error) {
+    return exitWithUsageError(`${file} cannot be read as a saved run: ${String(error)}`);
+  }
+}
+
+/** npm runs its scripts in the repository's root, and passes the folder in which the user started it. */
+function userPath(path: string): string {
+  return resolve(process.env["INIT_CWD"] ?? ".", path);
+}
+
+function print(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
