@@ -9,6 +9,7 @@ const PROGRAMS = [
   "test/fuzz/src/main.ts",
   "test/fuzz/src/equivalence/main.ts",
   "packages/stack/src/main.ts",
+  "packages/stack/cost/main.ts",
   "scripts/explore/main.ts",
   "packages/sim/planted/main.ts",
   "packages/sim/src/main.ts",

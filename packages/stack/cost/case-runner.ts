@@ -52,7 +52,7 @@ export async function runCases({ cases, seed, workers, patch }: RunOptions): Pro
 
 /**
  * Returns the path of the Node in `.nvmrc`, and installs it as `.ci/run` does if this process runs on another version.
- * The counts belong to one version, because built-in functions such as `sort` decide how often they call the product.
+ * Another version may count differently, because built-in functions such as `sort` decide how often they call back.
  */
 async function pinnedNode(): Promise<string> {
   const version = (await readFile(join(ROOT, ".nvmrc"), "utf8")).trim();

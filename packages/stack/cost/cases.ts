@@ -49,7 +49,8 @@ export const CASES: Readonly<Record<string, CostCase>> = {
   plain: {
     description: "one client that sends and handles jobs on one queue",
     warmUp: WARM_UP,
-    script: ONE_CLIENT,
+    // These jobs are so cheap that the heartbeats would dominate the spread of a shorter period.
+    script: { ...ONE_CLIENT, durationMs: 1_000, bursts: 40 },
     start: (stack, recordJob) => startPlainJobs(stack, recordJob, 1),
   },
   results: {

@@ -11,7 +11,7 @@ import {
   formatFigures,
   updateFigures,
 } from "./committed-figures.ts";
-import type { Run } from "./measurement.ts";
+import { mapValues, type Run } from "./measurement.ts";
 import { PLANTED_STEP } from "./planted-step.ts";
 import { formatComparison, formatDeviations, formatRun, type Listing } from "./report.ts";
 
@@ -127,8 +127,10 @@ function selectCases(names: readonly string[]): readonly string[] {
   return names.length === 0 ? all : all.filter((name) => names.includes(name));
 }
 
+/** Leaves out the cases that no longer exist, so that an update removes them from the file. */
 function readFigures(): CommittedFigures {
-  return JSON.parse(readFileSync(FIGURES_FILE, "utf8"));
+  const figures: CommittedFigures = JSON.parse(readFileSync(FIGURES_FILE, "utf8"));
+  return mapValues(CASES, (_case, name) => figures[name] ?? {});
 }
 
 function readRun(file: string): Run {
