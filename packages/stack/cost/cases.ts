@@ -210,10 +210,9 @@ async function startLongJobs(stack: StackCluster, recordJob: () => void): Promis
   return NO_LOAD;
 }
 
-/** Creates the queues one after the other, so that every seed assigns them to the same Raft groups. */
 async function createQueues(stack: StackCluster, count: number): Promise<void> {
   const client = stack.spawn("administrator").client();
-  for (const index of range(count)) await client.ensureQueue(queueName(index));
+  await Promise.all(range(count).map((index) => client.ensureQueue(queueName(index))));
   await client.close();
 }
 

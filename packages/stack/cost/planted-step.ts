@@ -7,15 +7,15 @@ export const PLANTED_STEP: {
   readonly caseName: string;
   readonly patch: Patch;
 } = {
-  description: "every Raft message is encoded twice",
+  description: "the client validates each message twice",
   caseName: "plain",
   patch: {
-    file: "replica/dist/wire/raft-message.js",
-    find: "export function encodeRaftMessage(",
-    replace: `export function encodeRaftMessage(...args) {
-      encodeRaftMessageOnce(...args);
-      return encodeRaftMessageOnce(...args);
+    file: "client/dist/producer/outgoing-message.js",
+    find: "export function toOutgoingMessage(",
+    replace: `export function toOutgoingMessage(...args) {
+      toOutgoingMessageOnce(...args);
+      return toOutgoingMessageOnce(...args);
     }
-    function encodeRaftMessageOnce(`,
+    function toOutgoingMessageOnce(`,
   },
 };
