@@ -5,7 +5,7 @@
 
 import { STATUS_CODES } from "node:http";
 import type { Duplex, Writable } from "node:stream";
-import type { PlainResponse } from "./exchange.ts";
+import type { DeliveryHooks, PlainResponse } from "./exchange.ts";
 import type { NodeResponse } from "./node-types.ts";
 import { ResponseCharge, type ResponseSink, type WriteBudget } from "./write-budget.ts";
 
@@ -167,10 +167,14 @@ function bufferedBytes(response: NodeResponse): number {
  * the socket failed, in which case it is already destroyed. The listener is prepended because Node's own listener
  * closes the socket.
  */
-function trackDelivery(
+export function trackDelivery(
   response: NodeResponse,
-  hooks: NonNullable<PlainResponse["deliveryHooks"]>,
+  hooks: Pick<DeliveryHooks, "written" | "undelivered">,
 ): void {
+  if (isGone(response)) {
+    hooks.undelivered();
+    return;
+  }
   let settled = false;
   const settle = (written: boolean): void => {
     if (settled) return;
@@ -187,6 +191,10 @@ function wasWritten(response: NodeResponse): boolean {
     const { socket } = response;
     return socket !== null && !socket.destroyed && socket.errored === null;
   }
-  // HTTP/2 emits "finish" whenever the stream closes. A reset code of 0 means that it ended normally.
-  return response.stream.writableFinished && response.stream.rstCode === 0;
+  // HTTP/2 emits "finish" whenever the stream closes, and itself ends a response that was aborted between two writes.
+  const { writableFinished, aborted, sentHeaders, rstCode } = response.stream;
+  if (!writableFinished || aborted) return false;
+  // Node ends the stream in a separate, later frame. A client that knows the length may reset the stream before that,
+  // although it has the whole body. Other clients, such as those of gRPC, need the normal end (code 0).
+  return sentHeaders["content-length"] !== undefined || rstCode === 0;
 }

@@ -18,7 +18,7 @@ import {
   universalResponseToNodeResponse,
 } from "@connectrpc/connect-node";
 import { ERRORS, errorMessage, KQueueyError } from "@kqueuey/contract";
-import type { Broker, Delivery } from "../../broker/broker.ts";
+import type { Broker } from "../../broker/broker.ts";
 import { CALL_ID_HEADER, callIdOf } from "../../broker/call-id.ts";
 import { createUuidSource } from "../../broker/uuids.ts";
 import type { Host } from "../../host/host-port.ts";
@@ -28,7 +28,7 @@ import { CHALLENGE } from "../../http/guard.ts";
 import { HTTP_LIMITS } from "../../http/limits.ts";
 import type { NodeHandler, NodeRequest, NodeResponse } from "../../http/node-types.ts";
 import { OVERLOADED, RequestScheduler } from "../../http/request-scheduler.ts";
-import { chargedBody, chargeFor, isGone, setWriteTimeout } from "../../http/respond.ts";
+import { chargedBody, chargeFor, isGone, setWriteTimeout, trackDelivery } from "../../http/respond.ts";
 import { type ResponseCharge, WriteBudget } from "../../http/write-budget.ts";
 import type { OnRefusal } from "../../observe/recent-refusals.ts";
 import type { Caller } from "./caller.ts";
@@ -234,31 +234,6 @@ function drainBody(request: NodeRequest, bodyBytesMax: number): Promise<void> {
     request.on("error", () => resolve());
     request.on("close", () => resolve());
   });
-}
-
-/** Reports to a delivery whether its whole response was written to the socket. */
-function trackDelivery(response: NodeResponse, delivery: Delivery): void {
-  if (response.destroyed) {
-    delivery.undelivered();
-    return;
-  }
-  let settled = false;
-  const onEnd = (): void => {
-    if (settled) return;
-    settled = true;
-    if (wasWritten(response)) delivery.written();
-    else delivery.undelivered();
-  };
-  response.once("finish", onEnd);
-  response.once("close", onEnd);
-}
-
-/** HTTP/2 also emits "finish" for a stream that was reset, so the stream's state must be checked. */
-function wasWritten(response: NodeResponse): boolean {
-  if ("stream" in response) {
-    return response.writableEnded && !response.stream.aborted && response.stream.rstCode === 0;
-  }
-  return response.writableFinished;
 }
 
 /**
