@@ -207,6 +207,8 @@ export interface PartitionDepth extends Pick<QueueView, "available" | "inFlight"
  * - `content-changed`: an earlier attempt has stored other messages under the request id.
  * - `partition-unavailable`: one partition of the queue is unavailable.
  * - `overloaded`: the request has waited too long at the leader.
+ * - `no-quorum`: this node reaches no leader, or no quorum that could confirm its copy of the metadata.
+ * - `partition-no-quorum`: the same, for one partition of the queue.
  */
 export const FAILURE_REASONS = [
   "memory-full",
@@ -214,6 +216,8 @@ export const FAILURE_REASONS = [
   "content-changed",
   "partition-unavailable",
   "overloaded",
+  "no-quorum",
+  "partition-no-quorum",
 ] as const;
 
 /** One of {@link FAILURE_REASONS}. */

@@ -111,5 +111,6 @@ export function rejected(reason: RejectionReason): EngineReply {
 export function naming(partition: Partition, reply: EngineReply): EngineReply {
   if (reply.kind !== "failed" || reply.code !== "UNAVAILABLE") return reply;
   const message = describeUnavailablePartition(partition, reply.message);
-  return failure("UNAVAILABLE", message, "partition-unavailable");
+  const reason = reply.reason === "no-quorum" ? "partition-no-quorum" : "partition-unavailable";
+  return failure("UNAVAILABLE", message, reason);
 }

@@ -34,6 +34,7 @@ const POLLED_NODES_MIN = 3;
 const NO_LEADER = failure(
   "UNAVAILABLE",
   "no partition of the queue has a leader: an election is in progress or too many nodes are down; retry the request",
+  "no-quorum",
 );
 const TOO_MANY = failure(
   "THROTTLED",
@@ -151,7 +152,7 @@ export class PollLine {
     this.#nowMs = nowMs;
     this.#sources.update(nowMs);
     if (this.#sources.areAllCutOff) {
-      for (const poll of this.#all()) poll.call.end(failure("UNAVAILABLE", CUT_OFF));
+      for (const poll of this.#all()) poll.call.end(failure("UNAVAILABLE", CUT_OFF, "no-quorum"));
     }
     if (nowMs >= this.#nextEndMs) this.#endExpiredWaits();
     for (const poll of [...this.#active]) if (!poll.call.isEnded) this.#advance(poll);
@@ -376,7 +377,8 @@ export class PollLine {
     const sources = this.#sources;
     if (!sources.isDown(source) || !sources.all.some((each) => sources.hasLeader(each))) return;
     poll.call.inner.cancelAll();
-    this.#onReply(poll, source, failure("UNAVAILABLE", "it has no leader; retry the request"));
+    const reply = failure("UNAVAILABLE", "it has no leader; retry the request", "no-quorum");
+    this.#onReply(poll, source, reply);
   }
 
   #endAllAsDeleted(): void {

@@ -27,6 +27,7 @@ export const BUSY: EngineReply = failure(
 export const METADATA_BEHIND: EngineReply = failure(
   "UNAVAILABLE",
   "this node has not caught up with the cluster's metadata: retry shortly or on another node",
+  "no-quorum",
 );
 
 /** Explains why a call to a stopped group fails. */

@@ -7,7 +7,7 @@ import type { GroupId, MonotonicMs, NodeId, Random, Term } from "@kqueuey/base";
 import { ByteReader, between, monotonic, TransientMap } from "@kqueuey/base";
 import { withOlderFollowUps } from "@kqueuey/queue";
 import type { EngineReply, Granted, RequestHandle, TracedRequest } from "../api/engine-request.ts";
-import { failure } from "../api/engine-request.ts";
+import { type FailureReason, failure } from "../api/engine-request.ts";
 import { headroomOf } from "../api/lease-headroom.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { CUT_OFF } from "../health/isolation.ts";
@@ -274,7 +274,7 @@ export class Router {
       if (!this.#leaders.has(call.group)) this.#observeLeader(call.group);
       if (call.deadlineMs <= nowMs && !this.#isTransferring(call)) this.#expire(call);
       else if (this.#deps.isStopped?.(call.group) === true) this.#end(call, whyStopped(call.group));
-      else if (this.#isCutOff(call)) this.#end(call, CUT_OFF);
+      else if (this.#isCutOff(call)) this.#end(call, CUT_OFF, "no-quorum");
       else if (this.#isAtFormerLeader(call)) this.#retryLater(call);
     }
     for (const call of this.#abandoned.values()) {
@@ -486,12 +486,13 @@ export class Router {
     this.#end(
       call,
       `no leader responded within ${seconds} s: an election is in progress or a majority of ${voters} is down; retry the request`,
+      "no-quorum",
     );
   }
 
-  #end(call: Call, why: string): void {
+  #end(call: Call, why: string, reason?: FailureReason): void {
     this.#abandon(call, this.#nowMs + this.#timeoutMs);
-    const reply = failure("UNAVAILABLE", why);
+    const reply = failure("UNAVAILABLE", why, reason);
     this.#deps.completed?.(reply);
     call.done(reply);
   }

@@ -56,7 +56,7 @@ export class CatchUpGate {
 export function notCaughtUpError(): KQueueyError {
   const text =
     "this node has not caught up with its cluster yet, so it cannot authenticate callers: retry later";
-  return new KQueueyError("UNAVAILABLE", text);
+  return new KQueueyError("UNAVAILABLE", text, { details: { resource: "quorum" } });
 }
 
 /**

@@ -40,7 +40,7 @@ const FORWARDING_HEADERS = [
   "x-forwarded-host",
 ];
 const EXPOSED_HEADERS =
-  "x-request-id, x-amzn-requestid, x-amzn-query-error, retry-after, grpc-status, grpc-message, grpc-status-details-bin";
+  "x-request-id, x-amzn-requestid, x-amzn-query-error, x-amz-retry-after, retry-after, grpc-status, grpc-message, grpc-status-details-bin";
 
 /** Decides which requests from browsers the node serves. */
 export class CrossOriginPolicy {

@@ -60,6 +60,12 @@ export interface FrontEndDeps {
   readonly onFault?: (error: KQueueyError, requestId: string) => void;
 }
 
+/**
+ * Tells an AWS SDK how many milliseconds to wait before its next attempt. By default, an SDK spends its three attempts
+ * within 150 ms, and with this hint they span six seconds. Other refusals have no hint, because they pass sooner.
+ */
+const RETRY_HINT = { "x-amz-retry-after": "3000" };
+
 /** Creates the handler for the requests of `services`. */
 export function createFrontEnd(deps: FrontEndDeps, services: Services): PlainHandler {
   const [first] = services;
@@ -79,7 +85,10 @@ export function createFrontEnd(deps: FrontEndDeps, services: Services): PlainHan
         if (awsError.kind === "InternalFailure") {
           deps.onFault?.(KQueueyError.from(error), requestId);
         }
-        return protocol.writeError(awsError, requestId, request);
+        const response = protocol.writeError(awsError, requestId, request);
+        const lacksQuorum = KQueueyError.is(error) && error.details["resource"] === "quorum";
+        if (!lacksQuorum) return response;
+        return { ...response, headers: { ...response.headers, ...RETRY_HINT } };
       }
     },
     kindOf: awsRequestKind,

@@ -27,6 +27,8 @@ const DETAILS: Readonly<Record<FailureReason, ErrorDetails>> = {
   "content-changed": { reason: "content-changed" },
   "partition-unavailable": { reason: "partition-unavailable" },
   overloaded: { resource: "cpu" },
+  "no-quorum": { resource: "quorum" },
+  "partition-no-quorum": { reason: "partition-unavailable", resource: "quorum" },
 };
 
 /** The first result of a batch cancels the other waits, and a stack trace for each would be costly. */

@@ -122,7 +122,8 @@ export function namingUnavailablePartition(
     const down = partitions.find(({ group }) => engine.leaderOf(group) === 0);
     if (down === undefined) throw error;
     const reason = `it has no leader, so the change of queue ${queue} may have reached only the other partitions; retry the request`;
-    throw errorWithReason("partition-unavailable", describeUnavailablePartition(down, reason));
+    const text = describeUnavailablePartition(down, reason);
+    throw errorWithReason("partition-unavailable", text, { resource: "quorum" });
   };
 }
 
