@@ -127,6 +127,8 @@ function post(url: string, body: string | Uint8Array, timeoutMs: number): Return
       headers: {
         "content-type": typeof body === "string" ? "application/json" : "application/proto",
         "content-length": Buffer.byteLength(body),
+        // A node serves this agent even when the access key has reached its connection limit.
+        "user-agent": "kqueuey-renewal-thread",
         ...(authorization === undefined ? {} : { authorization }),
       },
       signal,

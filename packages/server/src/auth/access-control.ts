@@ -18,7 +18,6 @@ import { BACKUP_RIGHT_RULE, backupsRevealSecrets } from "../broker/settings/key-
 import type { Action } from "../config/rights-syntax.ts";
 import type { AuthMode } from "../config/spec.ts";
 import type { Host } from "../host/host-port.ts";
-import type { Connection } from "../http/exchange.ts";
 import type { Guard, RequestCredentials } from "../http/guard.ts";
 import type { OnRefusal } from "../observe/recent-refusals.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
@@ -122,7 +121,7 @@ export class AccessControl implements Authorizer {
     return this.auth === "off" && this.#deps.catchUp.isCaughtUp ? undefined : this.#verify;
   }
 
-  readonly #verify: Authenticate = async (request, service) => {
+  readonly #verify: Authenticate = async (request, service, isLeaseCall = false) => {
     const { pending } = this;
     if (pending !== undefined) await pending;
     if (this.auth === "off") return undefined;
@@ -133,7 +132,8 @@ export class AccessControl implements Authorizer {
       this.audit.recordRejection({ who: ANONYMOUS, from: request.from, what, answer });
       throw error;
     });
-    if (signer !== undefined) this.#countConnection(signer.principal, request.connection);
+    const { connection } = request;
+    if (signer !== undefined) this.#countConnection(signer.principal, { connection, isLeaseCall });
     return signer;
   };
 
@@ -146,12 +146,12 @@ export class AccessControl implements Authorizer {
     const { authorization } = credentials;
     const id = authorization === undefined ? undefined : this.#verifiedKeyId(authorization);
     if (id !== undefined) {
-      this.#countConnection(id, credentials.connection);
+      this.#countConnection(id, credentials);
       return id;
     }
     if (authorization !== undefined && !this.#deps.catchUp.isCaughtUp) throw notCaughtUpError();
     if (this.auth !== "all") {
-      this.#countConnection(ANONYMOUS, credentials.connection);
+      this.#countConnection(ANONYMOUS, credentials);
       return ANONYMOUS;
     }
     const what =
@@ -383,11 +383,14 @@ export class AccessControl implements Authorizer {
   }
 
   /** Counts a connection against the key's limit. Throws THROTTLED if the key already has its maximum. */
-  #countConnection(id: string, connection: Connection | undefined): void {
+  #countConnection(
+    id: string,
+    { connection, isLeaseCall }: Pick<RequestCredentials, "connection" | "isLeaseCall">,
+  ): void {
     if (connection === undefined || this.auth === "off") return;
     const max = this.#deps.keys.get(id)?.limits?.connections;
     if (max === undefined) this.#connections.keep(connection);
-    const rejection = max === undefined ? undefined : this.#connections.admit(id, max, connection);
+    const rejection = max === undefined ? undefined : this.#connections.admit(id, max, connection, isLeaseCall);
     if (rejection === undefined) return;
     this.#deps.onRefusal?.(rejection);
     throw rejection;

@@ -118,7 +118,7 @@ export interface NodeCalls {
   ];
   /** Authenticates an SQS request. The key is undefined if no signature is required. */
   readonly authenticate: [
-    call: { readonly service: AwsServiceName; readonly request: RemoteRequest },
+    call: { readonly service: AwsServiceName; readonly request: RemoteRequest; readonly isLeaseCall: boolean },
     result:
       | { readonly key: VerifiedKey | undefined }
       | { readonly rejection: SignatureErrorKind; readonly message: string },

@@ -15,10 +15,16 @@ export interface RequestCredentials {
   readonly isEncrypted?: boolean;
   /** Omitted if the connection has already been counted against the access key's connection limit. */
   readonly connection?: Connection | undefined;
+  /** Whether the call renews or ends leases, or comes from a renewal thread. It may then exceed that limit. */
+  readonly isLeaseCall?: boolean;
 }
 
 /** Throws a `KQueueyError` if the caller may not proceed. */
 export type Guard = (credentials: RequestCredentials) => void;
+
+const LEASE_PATH = /^\/kqueuey\.v1\.\w+\/(Extend|Release|Tombstone|Complete|CompleteBatch)$/;
+/** The renewal thread names itself, because it also probes the connection and cancels the polls of a blocked worker. */
+const RENEWAL_THREAD_AGENT = "kqueuey-renewal-thread";
 
 /** Extracts the credentials of a Node request. */
 export function credentialsOf(request: NodeRequest, origins: Origins): RequestCredentials {
@@ -29,6 +35,7 @@ export function credentialsOf(request: NodeRequest, origins: Origins): RequestCr
     operation: `${method} ${url?.split("?", 1)[0]}`,
     isEncrypted: origins.isEncrypted(request),
     connection: connectionOf(request),
+    isLeaseCall: LEASE_PATH.test(url ?? "") || headers["user-agent"] === RENEWAL_THREAD_AGENT,
   };
 }
 

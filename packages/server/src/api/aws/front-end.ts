@@ -77,7 +77,7 @@ export function createFrontEnd(deps: FrontEndDeps, services: Services): PlainHan
       const protocol = service === first ? usual : service.protocolOf(request);
       try {
         const { authenticate } = deps;
-        const signer = authenticate && (await authenticate(request, service.name));
+        const signer = authenticate && (await authenticate(request, service.name, isLeaseCall(request)));
         const context = contextOf(request, signer, requestId);
         return await service.run({ request, protocol, requestId, context });
       } catch (error) {
@@ -117,6 +117,11 @@ function signedService(head: RequestHead, services: Services): AwsService {
   return (
     services.find(({ name }) => authorization.includes(`/${name}/aws4_request`)) ?? services[0]
   );
+}
+
+function isLeaseCall(request: PlainRequest): boolean {
+  const kind = awsRequestKind(request, request.body);
+  return kind === "lease" || kind === "completion";
 }
 
 function contextOf(request: PlainRequest, signer: Signer | undefined, callId: string): CallContext {

@@ -24,11 +24,12 @@ export interface Signer extends Pick<CallContext, "principal" | "currentPrincipa
 
 /**
  * Returns the access key that signed the request, or undefined if no signature is required. Throws
- * `SignatureError` if the request is not validly signed for `service`.
+ * `SignatureError` if the request is not validly signed for `service`. `isLeaseCall` is as in `RequestCredentials`.
  */
 export type Authenticate = (
   request: PlainRequest,
   service: AwsServiceName,
+  isLeaseCall?: boolean,
 ) => Promise<Signer | undefined>;
 
 /** The dependencies of `createAuthenticator`. */

@@ -79,8 +79,8 @@ export class ProxyServer {
       lookUp: (name) => this.#lookUp(name),
       lookUpTopic: ({ name, known }, signal) =>
         topics.refresh({ principal: ANONYMOUS, signal }, name, known),
-      authenticate: ({ request, service }, signal) =>
-        this.#authenticate(this.#requestOf(request, signal), service),
+      authenticate: ({ request, service, isLeaseCall }, signal) =>
+        this.#authenticate(this.#requestOf(request, signal), service, isLeaseCall),
       identify: (credentials) => this.#identify(this.#credentialsOf(credentials)),
       broker: ({ name, context, args }, signal) =>
         callOperation(broker, name, this.#contextOf(context, signal), args),
@@ -135,9 +135,10 @@ export class ProxyServer {
   async #authenticate(
     request: PlainRequest,
     service: AwsServiceName,
+    isLeaseCall: boolean,
   ): Promise<NodeCalls["authenticate"][1]> {
     try {
-      const signer = await this.#deps.services.access.authenticate?.(request, service);
+      const signer = await this.#deps.services.access.authenticate?.(request, service, isLeaseCall);
       if (signer?.secret === undefined) return { key: undefined };
       return { key: this.#verified(signer.principal, signer.secret) };
     } catch (error) {

@@ -78,7 +78,7 @@ export class EdgeAuthenticator {
     }
     return rpc
       .call("identify", proxy.credentialsOf(credentials))
-      .then((key) => identityOf(key === undefined ? this.#anonymous : this.#add(key, connection)));
+      .then((key) => identityOf(key === undefined ? this.#anonymous : this.#add(key, credentials)));
   }
 
   /** Returns the secret of a context's caller, as `RemoteCaller` describes it. */
@@ -91,7 +91,7 @@ export class EdgeAuthenticator {
     if (this.#keys.has(id)) this.#keys.set(id, []);
   }
 
-  readonly #verify: Authenticate = async (request, service) => {
+  readonly #verify: Authenticate = async (request, service, isLeaseCall = false) => {
     const { connection } = request;
     const local = await this.#verifyLocally?.(request, service).catch(ignoreSignatureError);
     const found = local && signerOn(connection, this.#cached(local.principal), local.secret);
@@ -100,10 +100,10 @@ export class EdgeAuthenticator {
       proxy.keep(connection);
       return found;
     }
-    const result = await rpc.call("authenticate", { service, request: proxy.requestOf(request) });
+    const result = await rpc.call("authenticate", { service, request: proxy.requestOf(request), isLeaseCall });
     if ("rejection" in result) throw new SignatureError(result.rejection, result.message);
     if (result.key === undefined) return undefined;
-    const signer = this.#add(result.key, connection);
+    const signer = this.#add(result.key, { connection, isLeaseCall });
     this.#verifyLocally ??= await this.#deps.loadAuthenticator({
       secretsOf: (id) => this.#cached(id).map(({ text }) => text),
       wallMs: this.#deps.host.wallMs,
@@ -129,7 +129,7 @@ export class EdgeAuthenticator {
     return (cached[0]?.revision ?? -1) >= this.#deps.state().revision ? cached : [];
   }
 
-  #add(key: VerifiedKey, connection: Connection | undefined): Signer {
+  #add(key: VerifiedKey, { connection, isLeaseCall }: Pick<RequestCredentials, "connection" | "isLeaseCall">): Signer {
     const { id, secret, revision, limitsConnections, untilMs } = key;
     const current = (this.#keys.get(id) ?? []).filter((each) => each.revision === revision);
     let cached = current.find(({ text }) => text === secret);
@@ -143,7 +143,8 @@ export class EdgeAuthenticator {
       };
       this.#keys.set(id, [cached, ...current.slice(0, 1)]);
     }
-    if (connection !== undefined) cached.counted?.add(connection);
+    // The node may have admitted a lease call through the key's reserve, so it must also see the next call.
+    if (connection !== undefined && isLeaseCall !== true) cached.counted?.add(connection);
     return cached.signer;
   }
 
