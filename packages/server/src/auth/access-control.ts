@@ -390,7 +390,8 @@ export class AccessControl implements Authorizer {
     if (connection === undefined || this.auth === "off") return;
     const max = this.#deps.keys.get(id)?.limits?.connections;
     if (max === undefined) this.#connections.keep(connection);
-    const rejection = max === undefined ? undefined : this.#connections.admit(id, max, connection, isLeaseCall);
+    const rejection =
+      max === undefined ? undefined : this.#connections.admit(id, max, connection, isLeaseCall);
     if (rejection === undefined) return;
     this.#deps.onRefusal?.(rejection);
     throw rejection;

@@ -118,7 +118,11 @@ export interface NodeCalls {
   ];
   /** Authenticates an SQS request. The key is undefined if no signature is required. */
   readonly authenticate: [
-    call: { readonly service: AwsServiceName; readonly request: RemoteRequest; readonly isLeaseCall: boolean },
+    call: {
+      readonly service: AwsServiceName;
+      readonly request: RemoteRequest;
+      readonly isLeaseCall: boolean;
+    },
     result:
       | { readonly key: VerifiedKey | undefined }
       | { readonly rejection: SignatureErrorKind; readonly message: string },

@@ -77,7 +77,8 @@ export function createFrontEnd(deps: FrontEndDeps, services: Services): PlainHan
       const protocol = service === first ? usual : service.protocolOf(request);
       try {
         const { authenticate } = deps;
-        const signer = authenticate && (await authenticate(request, service.name, isLeaseCall(request)));
+        const signer =
+          authenticate && (await authenticate(request, service.name, isLeaseCall(request)));
         const context = contextOf(request, signer, requestId);
         return await service.run({ request, protocol, requestId, context });
       } catch (error) {

@@ -28,7 +28,13 @@ import { CHALLENGE } from "../../http/guard.ts";
 import { HTTP_LIMITS } from "../../http/limits.ts";
 import type { NodeHandler, NodeRequest, NodeResponse } from "../../http/node-types.ts";
 import { OVERLOADED, RequestScheduler } from "../../http/request-scheduler.ts";
-import { chargedBody, chargeFor, isGone, setWriteTimeout, trackDelivery } from "../../http/respond.ts";
+import {
+  chargedBody,
+  chargeFor,
+  isGone,
+  setWriteTimeout,
+  trackDelivery,
+} from "../../http/respond.ts";
 import { type ResponseCharge, WriteBudget } from "../../http/write-budget.ts";
 import type { OnRefusal } from "../../observe/recent-refusals.ts";
 import type { Caller } from "./caller.ts";

@@ -100,7 +100,11 @@ export class EdgeAuthenticator {
       proxy.keep(connection);
       return found;
     }
-    const result = await rpc.call("authenticate", { service, request: proxy.requestOf(request), isLeaseCall });
+    const result = await rpc.call("authenticate", {
+      service,
+      request: proxy.requestOf(request),
+      isLeaseCall,
+    });
     if ("rejection" in result) throw new SignatureError(result.rejection, result.message);
     if (result.key === undefined) return undefined;
     const signer = this.#add(result.key, { connection, isLeaseCall });
@@ -129,7 +133,10 @@ export class EdgeAuthenticator {
     return (cached[0]?.revision ?? -1) >= this.#deps.state().revision ? cached : [];
   }
 
-  #add(key: VerifiedKey, { connection, isLeaseCall }: Pick<RequestCredentials, "connection" | "isLeaseCall">): Signer {
+  #add(
+    key: VerifiedKey,
+    { connection, isLeaseCall }: Pick<RequestCredentials, "connection" | "isLeaseCall">,
+  ): Signer {
     const { id, secret, revision, limitsConnections, untilMs } = key;
     const current = (this.#keys.get(id) ?? []).filter((each) => each.revision === revision);
     let cached = current.find(({ text }) => text === secret);
