@@ -14,8 +14,8 @@ function basic(secret: string): string {
 const [RIGHT, WRONG] = [basic("right"), basic("guessed")];
 
 /** Starts a node that requires an access key, and returns its URL. */
-async function startWithAuth(): Promise<string> {
-  const cluster = await prepareCluster({ nodes: 1 });
+async function startWithAuth(edges = 0): Promise<string> {
+  const cluster = await prepareCluster({ nodes: 1, flags: ["--edges", `${edges}`] });
   const file = join(cluster.folder, "keys.yaml");
   writeFileSync(file, "ORDERS: right\n", { mode: 0o600 });
   cluster.start(1, { KQUEUEY_AUTH: "all", KQUEUEY_ACCESS_KEYS_FILE: file });
@@ -74,6 +74,42 @@ test("the client and its renewal thread authenticate, and a missing or wrong key
     { code: "UNAUTHENTICATED", message: expect.stringContaining("does not know this access key") },
   ]);
 });
+
+test.for([0, 1])(
+  "with %i edges, a blocked handler keeps its job although its key has reached its connection limit",
+  async (edges) => {
+    const url = await startWithAuth(edges);
+    const post = (method: string, input: object, headers: Record<string, string>) =>
+      fetch(`${url}/kqueuey.v1.${method}`, {
+        method: "POST",
+        headers: { "content-type": "application/json", ...headers },
+        body: JSON.stringify(input),
+      });
+    const key = { id: "lonely", allow: ["all"], limits: { connections: 1 } };
+    const created = await post("AdminService/CreateKey", key, { authorization: RIGHT });
+    const secret = textAt(await created.json(), "secret");
+    const client = createClient({ endpoints: [url], accessKey: { id: key.id, secret } });
+    onTestFinished(() => client.close());
+    await client.ensureQueue("q", { attributes: { visibilityTimeoutMs: 6_000 } });
+    const queue = client.queue("q");
+    await queue.send("slow");
+    const worker = queue.work(() => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 7_500);
+    });
+    await until(() => worker.stats().completed + worker.stats().lost > 0, {
+      what: "the job to end",
+    });
+    expect(worker.stats()).toMatchObject({ completed: 1, lost: 0 });
+    // The probe of the renewal thread is not a lease call, so only the thread's name lets it through.
+    const probe = async (agent: string): Promise<number> => {
+      const headers = { authorization: `Bearer ${key.id}:${secret}`, "user-agent": agent };
+      const response = await post("QueueService/ListQueues", {}, headers);
+      await response.text();
+      return response.status;
+    };
+    expect([await probe("kqueuey-renewal-thread"), await probe("other")]).toEqual([200, 429]);
+  },
+);
 
 test("enabling authentication takes effect on every node and survives a restart", async () => {
   const cluster = await startCluster();

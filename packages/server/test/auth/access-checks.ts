@@ -139,7 +139,12 @@ export class AccessFixture implements AsyncDisposable {
 }
 
 /** Lists the queues on a connection of `agent`, and returns the status and that connection. */
-function listOn(
+function listOn(url: string, key: TestKey, agent: Agent | undefined): ReturnType<typeof postOn> {
+  return postOn(url + pathOf("ListQueues"), key, agent);
+}
+
+/** Makes a native call with an empty request on a connection of `agent`. */
+function postOn(
   url: string,
   key: TestKey,
   agent: Agent | undefined,
@@ -147,7 +152,7 @@ function listOn(
   const headers = { "content-type": "application/json", authorization: authorizationOf(key) };
   return new Promise((resolve, reject) => {
     const options = { agent, method: "POST", headers };
-    const call = request(`${url}/kqueuey.v1.QueueService/ListQueues`, options, (response) => {
+    const call = request(url, options, (response) => {
       const { socket, statusCode: status } = response;
       response.resume().once("end", () => resolve({ status, socket }));
     });
@@ -340,6 +345,47 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
     const key = await fixture.makeKey("lonely", ["all"], { connections: 1 });
     await fixture.onStream(key, async () => {
       assert.equal(await fixture.callAs(sqsJson("ListQueues", {}), "lonely"), "throttled");
+    });
+  },
+
+  "a key at its connection limit can renew and end leases on four more connections, and start no work there":
+    async (fixture) => {
+      const key = await fixture.makeKey("renewing", ["all"], { connections: 1 });
+      const agents = Array.from({ length: 5 }, () => new Agent({ keepAlive: true }));
+      const isThrottled = async (method: string, agent: Agent | undefined): Promise<boolean> =>
+        (await postOn(fixture.node.url + pathOf(method), key, agent)).status === 429;
+      await fixture.onStream(key, async () => {
+        for (const [at, agent] of agents.entries())
+          assert.equal(await isThrottled("Extend", agent), at === 4);
+        for (const method of ["Release", "Tombstone", "Complete", "CompleteBatch"])
+          assert.equal(await isThrottled(method, agents[0]), false);
+        for (const method of ["Send", "Receive"])
+          assert.equal(await isThrottled(method, agents[0]), true);
+      });
+      for (const agent of agents) agent.destroy();
+    },
+
+  "a connection that only renews leases takes no place within the key's limit": async (fixture) => {
+    const key = await fixture.makeKey("reconnecting", ["all"], { connections: 1 });
+    const agent = new Agent({ keepAlive: true });
+    await postOn(fixture.node.url + pathOf("Extend"), key, agent);
+    await fixture.onStream(key, () => Promise.resolve());
+    agent.destroy();
+  },
+
+  "an SQS consumer at its connection limit can renew and end leases": async (fixture) => {
+    const key = await fixture.makeKey("consuming", ["all"], { connections: 1 });
+    const lease = { QueueUrl: "q", ReceiptHandle: "x", VisibilityTimeout: 30 };
+    await fixture.onStream(key, async () => {
+      for (const call of [
+        sqsJson("ChangeMessageVisibility", lease),
+        sqsQuery("DeleteMessage", lease),
+      ])
+        assert.equal(await fixture.callAs(call, "consuming"), "allowed");
+      assert.equal(
+        await fixture.callAs(sqsJson("ReceiveMessage", lease), "consuming"),
+        "throttled",
+      );
     });
   },
 
