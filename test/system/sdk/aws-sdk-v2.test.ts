@@ -12,7 +12,7 @@ const COUNT = 60;
 function client(endpoint: string, secretAccessKey: string = CREDENTIALS.secretAccessKey): SQS {
   const { accessKeyId } = CREDENTIALS;
   const credentials = { accessKeyId, secretAccessKey };
-  return new SQS({ endpoint, region: "eu-west-1", ...credentials, maxRetries: 12 });
+  return new SQS({ endpoint, region: "eu-west-1", ...credentials });
 }
 
 function attributes(number: number): SQS.MessageBodyAttributeMap {

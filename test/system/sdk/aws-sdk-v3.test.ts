@@ -18,7 +18,7 @@ import { CREDENTIALS, certificates, keyFlags, startSecureCluster } from "./scena
 
 function client(endpoint: string, credentials = CREDENTIALS, ca?: Buffer): SQSClient {
   const sqs = new SQSClient({
-    ...{ endpoint, region: "eu-west-1", credentials, maxAttempts: 10 },
+    ...{ endpoint, region: "eu-west-1", credentials },
     ...(ca === undefined ? {} : { requestHandler: { httpsAgent: { ca } } }),
   });
   onTestFinished(() => sqs.destroy());

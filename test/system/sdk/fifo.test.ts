@@ -17,7 +17,7 @@ const MESSAGES = 200;
 
 function client(endpoint: string): SQSClient {
   const credentials = CREDENTIALS;
-  const sqs = new SQSClient({ endpoint, region: "eu-west-1", credentials, maxAttempts: 10 });
+  const sqs = new SQSClient({ endpoint, region: "eu-west-1", credentials });
   onTestFinished(() => sqs.destroy());
   return sqs;
 }

@@ -29,10 +29,13 @@ export async function startSigningCluster(): Promise<Cluster> {
 /**
  * Starts a cluster with TLS and signature checks. The access key may use only the queue `name`, and may list queues.
  */
-export async function startSecureCluster(name: string): Promise<Cluster> {
+export async function startSecureCluster(
+  name: string,
+  flags: readonly string[] = [],
+): Promise<Cluster> {
   const allow = ["watch", ...["manage", "send", "receive"].map((action) => `${action}:${name}`)];
   const key = JSON.stringify({ secret: CREDENTIALS.secretAccessKey, allow });
-  return startCluster({ flags: keyFlags(key), certificates: await certificates() });
+  return startCluster({ flags: [...keyFlags(key), ...flags], certificates: await certificates() });
 }
 
 /** Returns the flags that require the access key of `CREDENTIALS`, whose entry in the key file is `key`. */

@@ -27,7 +27,6 @@ function sdk(cluster: Cluster, node = 1): SQSClient {
     endpoint: cluster.url(node),
     region: "us-east-1",
     credentials: { accessKeyId: "test", secretAccessKey: "test" },
-    maxAttempts: 10,
   });
   onTestFinished(() => client.destroy());
   return client;

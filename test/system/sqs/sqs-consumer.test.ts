@@ -20,7 +20,6 @@ test("sqs-consumer processes a whole queue although the leader is killed", async
     endpoint: cluster.url(cluster.otherThan(oldLeader)),
     region: "us-east-1",
     credentials: { accessKeyId: "test", secretAccessKey: "test" },
-    maxAttempts: 10,
   });
   onTestFinished(() => client.destroy());
   const { QueueUrl = "" } = await client.send(

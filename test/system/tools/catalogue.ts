@@ -45,7 +45,7 @@ export const LATEST_NODE = { name: IMAGE_NODE.name, version: "26.15.1" };
 export const OLDEST_NODE = { name: IMAGE_NODE.name, version: "20.19.0" };
 
 export const TOOLS = {
-  boto3: pythonTool("boto3", "boto3==1.43.11"),
+  boto3: pythonTool("boto3", "boto3==1.45.11"),
   /** The version in Debian 12, which still uses the Query protocol. */
   boto3Query: pythonTool("boto3-query", "boto3==1.26.27"),
   awsCli: pythonTool("aws-cli", "awscli==1.46.3"),

@@ -6,8 +6,9 @@ import type { ClusterPlan } from "../../src/cluster/cluster-plan.ts";
 import { type StackCluster, type StackOptions, simulate } from "../../src/cluster/stack-cluster.ts";
 import { sqsClient } from "../sqs-sdk.ts";
 
-const SDK_ATTEMPTS_MAX = 20;
-const RETRY_MS = 100;
+/** The defaults of the AWS SDKs: three attempts, and a short delay unless the response has a retry hint. */
+const SDK_ATTEMPTS_MAX = 3;
+const RETRY_MS = 50;
 
 /** An HTTP response with its parsed body. */
 export interface JsonResponse {
@@ -109,15 +110,17 @@ export class Scenario {
     const client = sqsClient(this.app, node);
     client.middlewareStack.add(
       (next) => async (args) => {
-        Object(args.request).headers["amz-sdk-invocation-id"] = this.newInvocationId();
+        const { headers } = Object(args.request);
+        headers["amz-sdk-invocation-id"] = this.newInvocationId();
         for (let attempt = 1; attempt < SDK_ATTEMPTS_MAX; attempt++) {
           try {
             return await next(args);
           } catch (error) {
             if (!(error instanceof SQSServiceException && error.$metadata.httpStatusCode === 503))
               throw error;
+            await this.app.sleep(Number(error.$response?.headers["x-amz-retry-after"] ?? RETRY_MS));
           }
-          await this.app.sleep(RETRY_MS);
+          headers["amz-sdk-request"] = `attempt=${attempt + 1}; max=${SDK_ATTEMPTS_MAX}`;
         }
         return next(args);
       },

@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
@@ -45,16 +44,14 @@ func attributes(number int) map[string]types.MessageAttributeValue {
 
 func main() {
 	ctx := context.Background()
-	retryer := func() aws.Retryer {
-		return retry.NewStandard(func(options *retry.StandardOptions) {
-			options.MaxAttempts = 12
-			options.RateLimiter = noLimit{}
-		})
-	}
-	settings := must(config.LoadDefaultConfig(ctx, config.WithRetryer(retryer)))
+	settings := must(config.LoadDefaultConfig(ctx))
 	client := sqs.NewFromConfig(settings, func(options *sqs.Options) {
 		options.BaseEndpoint = aws.String(os.Getenv("KQUEUEY_TEST_ENDPOINT"))
 	})
+	if len(os.Args) > 1 && os.Args[1] == "defaults" {
+		runDefaults(ctx, client)
+		return
+	}
 	url := prepare(ctx, client)
 	ids := sendAll(ctx, client, url)
 	receiveAll(ctx, client, url, ids)
@@ -62,15 +59,6 @@ func main() {
 	must(client.DeleteQueue(ctx, &sqs.DeleteQueueInput{QueueUrl: url}))
 	fmt.Println("done")
 }
-
-// noLimit disables the retry rate limit, so that retries can outlast an election.
-type noLimit struct{}
-
-func (noLimit) GetToken(context.Context, uint) (func() error, error) {
-	return func() error { return nil }, nil
-}
-
-func (noLimit) AddTokens(uint) error { return nil }
 
 func prepare(ctx context.Context, client *sqs.Client) *string {
 	created := must(client.CreateQueue(ctx, &sqs.CreateQueueInput{

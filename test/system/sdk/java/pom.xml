@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Builds the client that implements the scenario of scenario.ts with the AWS SDK for Java v2. -->
+<!-- Builds the clients of scenario.ts and default-settings.test.ts with the AWS SDK for Java v2. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>scenario</groupId>
@@ -13,7 +13,12 @@
     <dependency>
       <groupId>software.amazon.awssdk</groupId>
       <artifactId>sqs</artifactId>
-      <version>2.54.14</version>
+      <version>2.59.7</version>
+    </dependency>
+    <dependency>
+      <groupId>software.amazon.awssdk</groupId>
+      <artifactId>netty-nio-client</artifactId>
+      <version>2.59.7</version>
     </dependency>
   </dependencies>
   <build>

@@ -4,16 +4,11 @@ import os
 import sys
 
 import boto3
-from botocore.config import Config
 from botocore.exceptions import ClientError
 
 COUNT = 100
 
-sqs = boto3.client(
-    "sqs",
-    endpoint_url=os.environ["KQUEUEY_TEST_ENDPOINT"],
-    config=Config(retries={"max_attempts": 12, "mode": "standard"}, read_timeout=30),
-)
+sqs = boto3.client("sqs", endpoint_url=os.environ["KQUEUEY_TEST_ENDPOINT"])
 print("boto3", boto3.__version__, sqs.meta.service_model.metadata["protocol"])
 if len(sys.argv) > 1:
     assert sqs.meta.service_model.metadata["protocol"] == sys.argv[1]

@@ -7,7 +7,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import software.amazon.awssdk.core.SdkBytes;
-import software.amazon.awssdk.retries.StandardRetryStrategy;
 import software.amazon.awssdk.services.sqs.SqsClient;
 import software.amazon.awssdk.services.sqs.model.MessageAttributeValue;
 import software.amazon.awssdk.services.sqs.model.QueueAttributeName;
@@ -27,11 +26,9 @@ public final class Scenario {
   }
 
   public static void main(String[] arguments) {
-    var retries = StandardRetryStrategy.builder().maxAttempts(12).circuitBreakerEnabled(false).build();
     try (var client =
         SqsClient.builder()
             .endpointOverride(URI.create(System.getenv("KQUEUEY_TEST_ENDPOINT")))
-            .overrideConfiguration(overrides -> overrides.retryStrategy(retries))
             .build()) {
       new Scenario(client).run();
     }
