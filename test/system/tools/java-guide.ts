@@ -1,4 +1,4 @@
-/** Compiles the application of the Java guide. Its source and the version of Spring Cloud AWS come from that page. */
+/** Compiles the application of the Java guide. Its source and the versions of its AWS libraries come from that page. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Tool } from "./cache.ts";
@@ -7,6 +7,7 @@ import { run } from "./run.ts";
 const GUIDE = readFileSync(new URL("../../../docs/guides/java.md", import.meta.url), "utf8");
 const [, SOURCE = ""] = /^```java\n(.*?)^```$/ms.exec(GUIDE) ?? [];
 const [, GROUP, ARTIFACT, VERSION] = /`([\w.]+):([\w-]+):([\d.]+)`/.exec(GUIDE) ?? [];
+const [, SDK_VERSION] = /`software\.amazon\.awssdk:bom:([\d.]+)`/.exec(GUIDE) ?? [];
 
 const POM = `<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -18,6 +19,17 @@ const POM = `<project xmlns="http://maven.apache.org/POM/4.0.0">
   </parent>
   <groupId>shop</groupId>
   <artifactId>shop</artifactId>
+  <dependencyManagement>
+    <dependencies>
+      <dependency>
+        <groupId>software.amazon.awssdk</groupId>
+        <artifactId>bom</artifactId>
+        <version>${SDK_VERSION}</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+    </dependencies>
+  </dependencyManagement>
   <dependencies>
     <dependency>
       <groupId>${GROUP}</groupId>
