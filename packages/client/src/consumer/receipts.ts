@@ -218,7 +218,8 @@ export class Receipts {
         if (position !== undefined) outcomes[position] = toOutcome(result);
       }
     });
-    await allSettledOrThrow(calls);
+    const all = allSettledOrThrow(calls);
+    await (action === "extend" ? all : this.completions.pending.add(all));
     return outcomes;
   }
 
@@ -280,7 +281,7 @@ export class Receipts {
       const { tombstone, release, releaseUnprocessed, hold, postpone } = unawaited;
       return [tombstone, release, releaseUnprocessed, hold, postpone, ...awaited.values()];
     });
-    return Promise.all(batchers.map((batcher) => batcher.idle()));
+    return Promise.all([...batchers, this.completions.pending].map((each) => each.idle()));
   }
 
   #runBatch(

@@ -70,7 +70,8 @@ async function start(script: Script = {}) {
     timeoutMs: 2_000,
     maxCallsInFlight: 2,
   });
-  onTestFinished(async () => void (await Promise.all([client.close(), cluster.advance(100)])));
+  // Closing waits for the completions that the node has ignored, until they time out.
+  onTestFinished(async () => void (await Promise.all([client.close(), cluster.advance(4_000)])));
   await client.createQueue("q");
   await client.createQueue("other", { attributes: { maximumMessageBytes: 1_024 } });
   const queue = client.queue("q");

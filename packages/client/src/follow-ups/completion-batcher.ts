@@ -24,6 +24,7 @@ import {
 } from "@kqueuey/contract";
 import type { CallOptions } from "../api/types.ts";
 import { Batcher, type BatcherConfig } from "../async/batcher.ts";
+import { PendingCalls } from "../async/pending-calls.ts";
 import { Semaphore } from "../async/semaphore.ts";
 import type { Turn } from "../async/turns.ts";
 import { type Requirement, requires } from "../compatibility/requirements.ts";
@@ -69,6 +70,8 @@ const OUTCOMES = ["effective", "gone", "stale"] as const;
 
 /** Batches the completions of one queue. */
 export class CompletionBatcher {
+  /** The acknowledgements and releases that a closing client waits for, besides those in the receipts' batchers. */
+  readonly pending: PendingCalls = new PendingCalls();
   readonly #queue: string;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;

@@ -145,7 +145,7 @@ export abstract class BaseQueue {
         turn?.end();
       }
     };
-    return job === undefined ? run() : job.completeWith(run);
+    return this.#deps.completions.pending.add(job === undefined ? run() : job.completeWith(run));
   }
 
   async putSchedule(
