@@ -62,7 +62,7 @@ import {
 import type { DataSchema, InvalidMessage } from "./validation/data-schema.ts";
 import { batchDefinitionOf } from "./worker/batches/batch-handler.ts";
 import { DeadLetters } from "./worker/dead-letters.ts";
-import { type Iteration, iterateMessages } from "./worker/message-iterator.ts";
+import { iterateMessages } from "./worker/message-iterator.ts";
 import { QueueWorker, type WorkerDeps } from "./worker/worker.ts";
 
 /** How long closing the client waits for a node to confirm the cancellation of a poll. */
@@ -135,8 +135,6 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
   readonly #deps: WorkerDeps;
   readonly #tracing: Tracing | undefined;
   readonly #workers: Set<QueueWorker>;
-  /** The `messages()` iterations that are still active. */
-  readonly #iterations = new Set<Iteration>();
 
   constructor(
     name: string,
@@ -185,6 +183,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
     this.#deps = {
       queue: name,
       timers,
+      leaseOwners: new Set(),
       receiver: this.#receiver,
       receipts: this.#receipts,
       reporter,
@@ -288,7 +287,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
     prepare?: PrepareMessages,
   ): AsyncGenerator<Message, void, undefined> {
     const options = checkOptions("messages", given, MESSAGES);
-    return iterateMessages(this.#depsWith(prepare), options, this.#iterations);
+    return iterateMessages(this.#depsWith(prepare), options);
   }
 
   #depsWith(prepare: PrepareMessages | undefined): WorkerDeps {
@@ -314,11 +313,11 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
   }
 
   /**
-   * Flushes pending requests. Also releases the messages that `messages()` loops prefetched or that cancelled polls
-   * received.
+   * Flushes pending requests. Also releases the messages that `messages()` loops prefetched, that cancelled polls
+   * received, or whose handlers have outlasted their worker.
    */
   async drain(): Promise<void> {
-    for (const iteration of this.#iterations) iteration.shutDown();
+    for (const owner of this.#deps.leaseOwners) owner.shutDown();
     if (!this.#receiver.isDrained) {
       const { timers } = this.#deps;
       const whenDrained = (resolve: () => void): void =>

@@ -55,6 +55,18 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "if (false) {",
     tuning: { features: ["history", "failures"] },
   }),
+  bug("early-return-is-acknowledged", "ends-once", {
+    file: "client/src/worker/active-handlers.ts",
+    find: "return this.#controller !== undefined;",
+    replace: "return false;",
+    tuning: incident("longOutage", 45_000),
+  }),
+  bug("early-return-of-a-batch-is-acknowledged", "ends-once", {
+    file: "client/src/worker/batches/batch-call.ts",
+    find: "this.#hasTakenSignal = true;",
+    replace: "",
+    tuning: incident("longOutage", 45_000, 1, 3),
+  }),
   bug("keyed-message-is-stored-last", "ends-once", {
     file: "server/src/broker/send/batch-parts.ts",
     find: "if (!hasOneRun) run = undefined;",
@@ -129,7 +141,7 @@ export const STACK_BUGS: readonly StackBug[] = [
   }),
   bug("failed-call-is-not-aborted", "repeats", {
     file: "client/src/worker/batches/batch-call.ts",
-    find: "if (this.#hasFailed) this.#abort(failedCallError());",
+    find: "if (this.#hasFailed) this.#controller.abort(failedCallError());",
     replace: "",
     tuning: SPLITS,
   }),
@@ -310,10 +322,11 @@ function incident(
   kind: IncidentPlan["kind"],
   durationMs: number,
   attempts = 1,
+  batchSize = 1,
 ): StackBug["tuning"] {
   return {
     senders: [],
-    incident: { ...PLAIN_INCIDENT, kind, durationMs, attempts, concurrency: 4 },
+    incident: { ...PLAIN_INCIDENT, kind, durationMs, attempts, batchSize, concurrency: 4 },
   };
 }
 

@@ -34,6 +34,9 @@ const SHARED_TMP_WARNING =
   "warning: each runtime has its own TMPDIR, but unlike in Lambda they all share /tmp: " +
   "if the handler uses fixed paths under /tmp, pass --concurrency 1";
 
+/** An internal option of the worker. The handlers always take their signal, but an abort never makes them return. */
+const RETURNS_ONLY_WHEN_DONE = { [Symbol.for("@kqueuey/client/returnsOnlyWhenDone")]: true };
+
 /** The arguments and options of `kqueuey work`. */
 export interface WorkCommandOptions extends ClusterOptions {
   readonly queue: string;
@@ -145,6 +148,7 @@ async function processJobs(
   const worker: WorkerHandle = client.queue(queue).work(handle, {
     concurrency,
     signal: stopping,
+    ...RETURNS_ONLY_WHEN_DONE,
     stopTimeoutMs,
     visibilityTimeoutMs: options.visibilityTimeout,
     onError: (error, message) => {

@@ -20,7 +20,8 @@ export type BatchHandler<Data = unknown, Result = unknown> = (
 export interface BatchContext<Result = unknown> {
   /**
    * Aborted when {@link MessageContext.signal} would be for any of the messages, and when the handler throws, or
-   * returns after `retryAlone`. A handler that stops early must throw, because returning acknowledges the messages.
+   * returns after `retryAlone`. If a handler has read this property and returns after an abort, the call counts as if
+   * it had thrown.
    */
   readonly signal: AbortSignal;
   /**

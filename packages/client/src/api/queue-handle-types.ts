@@ -258,6 +258,9 @@ export interface MessageContext {
    * - when `handlerTimeoutMs` elapses;
    * - when the job is cancelled with the option `running`;
    * - while the worker is stopping, shortly before `stopTimeoutMs` elapses.
+   *
+   * If a handler has read this property and returns after an abort, its work counts as unfinished. A handler that has
+   * completed its work anyway calls {@link Message.ack} first.
    */
   readonly signal: AbortSignal;
   /**

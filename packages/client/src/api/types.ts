@@ -267,9 +267,10 @@ export interface WorkOptions {
   readonly errorText?: (error: unknown) => string | undefined;
   /**
    * Called when a handler throws, when a lease is lost while its handler runs, when a receive, acknowledgement or
-   * release fails, and when a handler finishes after its lease has expired. It is not called for a handler that is
-   * aborted because the worker stops, even if the handler rethrows the abort reason of the `signal` option. By default
-   * errors are emitted as process warnings, and so is an exception or rejection of this callback.
+   * release fails, when a handler finishes after its lease has expired, and when one returns after an abort with its
+   * work possibly unfinished. It is not called for a handler that throws because the worker stops, even if the handler
+   * rethrows the abort reason of the `signal` option. By default errors are emitted as process warnings, and so is an
+   * exception or rejection of this callback.
    */
   readonly onError?: (error: unknown, message: Message | undefined) => void;
   /** Aborting the signal stops the worker, like {@link WorkerHandle.stop}. */

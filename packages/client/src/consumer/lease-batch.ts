@@ -44,6 +44,17 @@ export interface Leased {
   readonly grant?: Grant | undefined;
 }
 
+/** Why a process exits: soon after an uncaught exception, with another failing exit code, or on purpose. */
+export type ExitCause = "exception" | "failure" | "success";
+
+/** What an exiting process needs to know about a worker's shutdown. */
+export interface WorkerShutdown {
+  /** Whether the exit is a part of a graceful shutdown. Any other exit is a crash. */
+  isGracefulExit(cause: ExitCause): boolean;
+  /** Returns the delay with which a running job is released. */
+  exitDelayMs(message: Leased): number;
+}
+
 /** When the leases of a batch are renewed, and the callbacks for their changes. */
 export interface LeasePolicy {
   /** The fraction of a lease that elapses before it is renewed. */
@@ -52,8 +63,8 @@ export interface LeasePolicy {
   readonly marginMs: number;
   /** Whether a release at process exit lets the queue's retry policy choose the delay. */
   readonly usesRetryPolicy?: boolean;
-  /** Returns how long ago the worker began a graceful shutdown, if it has. */
-  readonly stoppingMs?: (() => number | undefined) | undefined;
+  /** Returns the shutdown of the worker that holds the leases, whether or not it has begun. */
+  readonly shutdown?: (() => WorkerShutdown) | undefined;
   /** The renewal thread has returned a message that had not started. */
   returned?(message: Leased): void;
   /** A node reported that the lease has ended. */

@@ -3,24 +3,16 @@
  *
  * - A job that has not started is returned without counting its delivery.
  * - A job that has ended gets the acknowledgement, completion or release that was still unconfirmed.
- * - A running job of a stopping worker is treated as in any graceful shutdown, which never uses the last attempt.
- *   That excludes a worker that was stopped because of a crash, or the job that causes it would run for ever.
- * - Any other running job has failed, and may have caused the exit.
+ * - A running job is released as job-ending.ts decides. An exit counts as a crash unless the worker was stopping
+ *   gracefully.
  */
 import { encodeCompleteRequest, WireWriter } from "@kqueuey/contract";
-import type { Leased } from "../consumer/lease-batch.ts";
+import type { ExitCause, Leased } from "../consumer/lease-batch.ts";
 import { releaseEntryOf } from "../consumer/receipt-call.ts";
 import { BATCH_MAX, groupOf } from "../consumer/receipt-groups.ts";
 import type { LeaseEnding } from "../consumer/receipt-operation.ts";
-import { defaultRetryDelay } from "../failures/retry-delays.ts";
-import type { ExitCause } from "./exit-hooks.ts";
+import { actionFor, isRelease, requestFor } from "./job-ending.ts";
 import type { ExitCall } from "./thread-messages.ts";
-
-/** The failure reason of a job that a graceful shutdown has interrupted. */
-export const STOPPED = "the worker stopped while processing this message";
-const EXITED = "the worker's process exited while processing this message";
-/** A failing exit this soon after `stop()` comes from an error handler, and not from a deadline for the shutdown. */
-const CRASH_STOP_MS = 1_000;
 
 /** Returns the calls that end the leases. */
 export function exitCallsOf(messages: readonly Leased[], cause: ExitCause): ExitCall[] {
@@ -69,22 +61,17 @@ function receiptCallsOf(messages: readonly Leased[], cause: ExitCause): ExitCall
 }
 
 function endingOf(message: Leased, cause: ExitCause): LeaseEnding {
-  const { receipt, batch, isStarted, isLastAttempt } = message;
-  const stoppingMs = batch?.policy.stoppingMs?.();
-  const isStopping =
-    stoppingMs !== undefined &&
-    (cause === "success" || (cause === "failure" && stoppingMs > CRASH_STOP_MS));
-  if (!isStarted || (isStopping && isLastAttempt !== false))
-    return { action: "releaseUnprocessed", receipt, ms: 0 };
-  if (isStopping) return { action: "release", receipt, ms: 0, failure: STOPPED };
-  return {
-    action: "release",
-    receipt,
-    ms: defaultRetryDelay(message),
-    failure: EXITED,
-    usesRetryPolicy: batch?.policy.usesRetryPolicy,
-    hasCrashed: message.grant?.requiresClaims,
+  const { batch, isStarted, isLastAttempt } = message;
+  const shutdown = batch?.policy.shutdown?.();
+  // A request of the handler itself may not have been sent, so the message does not count as settled.
+  const job = {
+    abortCause: undefined,
+    hasTakenSignal: false,
+    message: { settled: false, isLastAttempt },
   };
+  const action = actionFor("running", job, shutdown?.isGracefulExit(cause) !== true);
+  if (!isStarted || !isRelease(action)) return requestFor("releaseUncounted", message, 0);
+  return requestFor(action, message, shutdown?.exitDelayMs(message) ?? 0);
 }
 
 /** A node of an earlier release may reject a JSON field that it does not know, even with its default value. */

@@ -6,10 +6,10 @@
  * observe, and they ignore an error that the application handles, because the process then keeps running.
  */
 import { isMainThread } from "node:worker_threads";
+import type { ExitCause } from "../consumer/lease-batch.ts";
 
-/** Why a process exits: soon after an uncaught exception, with another failing exit code, or on purpose. */
-export type ExitCause = "exception" | "failure" | "success";
-
+/** A shutdown or an exit that begins this soon after an error is taken to be its consequence. */
+export const CRASH_WINDOW_MS = 1_000;
 /** An application may handle an uncaught exception by shutting down, which takes up to this long. */
 const EXCEPTION_AGE_MS_MAX = 60_000;
 /** A process that ends because of a signal conventionally adds the signal's number to this exit code. */
@@ -17,12 +17,20 @@ const SIGNAL_EXIT_CODE = 128;
 
 const hooks = new Set<() => void>();
 let exceptionMs = Number.NEGATIVE_INFINITY;
+let rejectionMs = Number.NEGATIVE_INFINITY;
+let restoreEmit: (() => void) | undefined;
 
 /** Returns the cause of the exit that is in progress. */
 export function exitCause(): ExitCause {
-  if (performance.now() - exceptionMs < EXCEPTION_AGE_MS_MAX) return "exception";
   const code = Number(process.exitCode ?? 0);
-  return code === 0 || code > SIGNAL_EXIT_CODE ? "success" : "failure";
+  const cause = code === 0 || code > SIGNAL_EXIT_CODE ? "success" : "failure";
+  const ageMaxMs = cause === "success" ? CRASH_WINDOW_MS : EXCEPTION_AGE_MS_MAX;
+  return performance.now() - exceptionMs < ageMaxMs ? "exception" : cause;
+}
+
+/** Returns the age of the latest uncaught exception or unhandled rejection. They are observed while a hook exists. */
+export function errorAgeMs(): number {
+  return performance.now() - Math.max(exceptionMs, rejectionMs);
 }
 
 /** Registers a synchronous callback, which runs at most once. */
@@ -40,6 +48,8 @@ function setListeners(change: "on" | "off"): void {
   const emitter: NodeJS.EventEmitter = process;
   emitter[change]("exit", runHooks);
   emitter[change]("uncaughtExceptionMonitor", recordException);
+  if (change === "on") restoreEmit ??= observeRejections();
+  else restoreEmit?.();
   const scope = denoScope();
   if (scope === undefined) return;
   emitter[change]("uncaughtExceptionMonitor", onDenoRejection);
@@ -50,6 +60,25 @@ function setListeners(change: "on" | "off"): void {
 
 function recordException(): void {
   exceptionMs = performance.now();
+}
+
+/**
+ * Node.js has no monitor event for rejections. A listener would keep the process alive, and even beside the
+ * application's own it would mislead libraries that act only if they are the sole listener, as Vitest does.
+ */
+function observeRejections(): () => void {
+  const emit: unknown = Reflect.get(process, "emit");
+  function observer(this: unknown, ...event: unknown[]): unknown {
+    if (event[0] === "unhandledRejection") rejectionMs = performance.now();
+    return typeof emit === "function" && Reflect.apply(emit, this, event);
+  }
+  Reflect.set(process, "emit", observer);
+  return () => {
+    // If another library has wrapped the observer, it must stay.
+    if (Reflect.get(process, "emit") !== observer) return;
+    Reflect.set(process, "emit", emit);
+    restoreEmit = undefined;
+  };
 }
 
 function runHooks(): void {

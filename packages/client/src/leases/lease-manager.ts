@@ -81,7 +81,7 @@ export interface LeaseManagerDeps {
 /** What a `LeaseManager` needs from a worker. A `messages()` loop has none of this. */
 interface LeaseWorker {
   readonly handlerTimeoutMs: number | undefined;
-  readonly stoppingMs: () => number | undefined;
+  readonly shutdown: LeasePolicy["shutdown"];
   /** Called for an unstarted message that the renewal thread has returned. Its lease is no longer tracked. */
   returned(message: Leased): void;
   /** Resolves to the queue's visibility timeout. */
@@ -296,7 +296,7 @@ export class LeaseManager {
       renewAfterFraction: this.#shortensLeases ? SHORT_LEASE_RENEW_FRACTION : 1 / 2,
       marginMs: Math.min(MARGIN_MAX_MS, Math.max(MARGIN_MIN_MS, leaseMs / 10)),
       usesRetryPolicy: this.#usesRetryPolicy?.() === true,
-      stoppingMs: this.#worker?.stoppingMs,
+      shutdown: this.#worker?.shutdown,
       returned: (message) => {
         this.drop(message);
         this.#worker?.returned(message);

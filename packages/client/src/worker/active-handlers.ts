@@ -6,12 +6,13 @@ import type { Turn } from "../async/turns.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
 import type { FollowUps } from "../follow-ups/completion.ts";
+import type { AbortCause, JobFacts } from "../leases/job-ending.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
 import type { HandlerSpan } from "../tracing/tracing.ts";
 import type { HandlerOutputs } from "./handler-outputs.ts";
 
 /** One running handler and its context. The signal is created on first use, because most handlers never read it. */
-export class ActiveHandler implements MessageContext {
+export class ActiveHandler implements MessageContext, JobFacts {
   readonly message: DeliveredMessage;
   /** When the handler started, in monotonic milliseconds. */
   readonly startedMs: number;
@@ -33,9 +34,8 @@ export class ActiveHandler implements MessageContext {
   cancelTimeout: (() => void) | undefined;
   /** Why the handler was aborted, if it was. */
   abortReason: KQueueyError | undefined;
+  abortCause: AbortCause | undefined;
   abortedMs: number | undefined;
-  /** Whether `stop` or `handlerTimeoutMs` has asked the handler to end early. */
-  #isInterrupted = false;
   #controller: AbortController | undefined;
 
   constructor(
@@ -80,22 +80,16 @@ export class ActiveHandler implements MessageContext {
     return this.#controller.signal;
   }
 
-  abort(reason: KQueueyError): void {
+  get hasTakenSignal(): boolean {
+    return this.#controller !== undefined;
+  }
+
+  abort(reason: KQueueyError, cause: AbortCause): void {
     if (this.abortReason !== undefined) return;
     this.abortReason = reason;
+    this.abortCause = cause;
     this.abortedMs = this.#leases.nowMs;
     this.#controller?.abort(reason);
-  }
-
-  /** Aborts the handler although its job is still wanted. */
-  interrupt(reason: KQueueyError): void {
-    this.#isInterrupted ||= this.abortReason === undefined;
-    this.abort(reason);
-  }
-
-  /** Whether an interruption may have ended the handler early. That requires it to have read its signal. */
-  get mayBeUnfinished(): boolean {
-    return this.#isInterrupted && this.#controller !== undefined && !this.message.settled;
   }
 
   /** Called once, when the handler no longer counts as running. */
@@ -147,7 +141,8 @@ export class ActiveHandlers {
   /** Aborts the handler of a message that the cluster reports as cancelled. */
   cancel(message: Leased): void {
     const details = { messageId: message.id };
-    this.of(message)?.abort(new KQueueyError("CANCELLED", "the job was cancelled", { details }));
+    const reason = new KQueueyError("CANCELLED", "the job was cancelled", { details });
+    this.of(message)?.abort(reason, "cancellation");
   }
 
   add(running: ActiveHandler): void {

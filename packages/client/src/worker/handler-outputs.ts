@@ -232,3 +232,15 @@ export function lostOutputsError({ id: messageId }: DeliveredMessage): KQueueyEr
     "the result and follow-up messages were not stored, because the worker no longer held the message";
   return new KQueueyError("RECEIPT_STALE", text, { details: { messageId } });
 }
+
+/** Creates the error for a handler that returned after an abort, so that its work may be unfinished. */
+export function unfinishedError(
+  abortReason: KQueueyError | undefined,
+  hadOutputs: boolean,
+): KQueueyError {
+  const outputs = hadOutputs ? ", and its result and follow-up messages were discarded" : "";
+  const text =
+    `the handler returned after its signal was aborted, so its work counts as unfinished${outputs}: throw if it is ` +
+    "unfinished, and otherwise call message.ack(), or queue.complete if there are outputs";
+  return new KQueueyError("CANCELLED", text, { cause: abortReason });
+}

@@ -1,6 +1,6 @@
 /**
- * Calls the handler for a message, enforces its timeout, and settles the message according to how the handler ended:
- * the message is acknowledged, completed with its outputs, retried or dead-lettered.
+ * Calls the handler for a message, enforces its timeout, and carries out the action that job-ending.ts chooses: the
+ * message is acknowledged, completed with its outputs, retried, released or dead-lettered.
  */
 
 import { KQueueyError } from "@kqueuey/contract";
@@ -11,9 +11,17 @@ import { isAbort } from "../async/is-abort.ts";
 import { noop } from "../async/noop.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import type { Receipts } from "../consumer/receipts.ts";
 import { Postpone } from "../failures/postpone.ts";
 import { InvalidResultError } from "../follow-ups/completion.ts";
-import { STOPPED } from "../leases/exit-calls.ts";
+import {
+  actionFor,
+  type HandlerEnd,
+  isRelease,
+  isRepeat,
+  type Release,
+  requestFor,
+} from "../leases/job-ending.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
 import { hasActiveHolder } from "../rpc/call.ts";
 import { RETRYABLE_CODES } from "../rpc/running-call.ts";
@@ -26,6 +34,7 @@ import {
   hasOutputs,
   lostOutputsError,
   type SlotControl,
+  unfinishedError,
 } from "./handler-outputs.ts";
 import type { OverdueHandlers } from "./overdue-handlers.ts";
 import type { Releaser } from "./releaser.ts";
@@ -33,8 +42,6 @@ import type { Retry, Settlements } from "./settlements.ts";
 import type { Shutdown } from "./shutdown.ts";
 import type { WorkerSettings } from "./worker-settings.ts";
 
-/** The release of a message whose handler was interrupted by `stop`. */
-const INTERRUPTED: Retry = { ms: 0, failure: STOPPED };
 /** The pause before the dead-letter policy is requested again from a cluster that did not answer. */
 const DEAD_LETTER_PAUSE_MS = 100;
 
@@ -43,6 +50,7 @@ export type WorkerHandler = (message: Message, running: ActiveHandler) => unknow
 
 interface HandlerRunnerDeps extends SlotControl<ActiveHandler> {
   readonly timers: Timers;
+  readonly receipts: Pick<Receipts, "completions">;
   readonly deadLetters: DeadLetters;
   readonly context: CallerContext;
   readonly leases: LeaseManager;
@@ -51,7 +59,7 @@ interface HandlerRunnerDeps extends SlotControl<ActiveHandler> {
   readonly failurePolicy: FailurePolicy;
   readonly settlements: Settlements;
   readonly releaser: Releaser;
-  readonly shutdown: Pick<Shutdown, "hasBegun">;
+  readonly shutdown: Pick<Shutdown, "hasBegun" | "hasEnded" | "isCrash">;
   isPaused(): boolean;
   /** Passes an error to the worker's `onError`. */
   report(error: unknown, message: Message): void;
@@ -65,11 +73,14 @@ export class HandlerRunner {
   failed = 0;
   /** The number of `Complete` calls that are pending, or that failed unreported during the shutdown. */
   unconfirmedCompletions = 0;
+  /** What a return of the handler shows. */
+  readonly returnEnd: Extract<HandlerEnd, "returned" | "finished">;
   readonly #handler: WorkerHandler;
   readonly #settings: WorkerSettings;
   readonly #deps: HandlerRunnerDeps;
 
   constructor(handler: WorkerHandler, settings: WorkerSettings, deps: HandlerRunnerDeps) {
+    this.returnEnd = settings.returnsOnlyWhenDone ? "finished" : "returned";
     this.#handler = handler;
     this.#settings = settings;
     this.#deps = deps;
@@ -88,7 +99,7 @@ export class HandlerRunner {
         const error = new KQueueyError("DEADLINE_EXCEEDED", text, { details });
         this.failed += 1;
         this.#deps.report(error, message);
-        running.interrupt(error);
+        running.abort(error, "timeout");
         this.#deps.overdue.timedOut(running);
       });
     }
@@ -112,21 +123,38 @@ export class HandlerRunner {
   }
 
   #onReturn(running: ActiveHandler, value: unknown): void {
-    const { message } = running;
+    const { message, abortReason } = running;
+    if (isRepeat(actionFor(this.returnEnd, running, this.#deps.shutdown.isCrash))) {
+      running.span?.fail(abortReason);
+      this.#deps.report(unfinishedError(abortReason, hasOutputs(running, value)), message);
+      this.handlerThrew(running, abortReason);
+      return;
+    }
     // The acknowledgement would not reveal that a blocked handler has lost its last attempt, because the job is gone.
     if (message.isLastAttempt === true && !this.#deps.leases.isSafe(message))
       this.#deps.leases.checkLease(message);
-    if (running.mayBeUnfinished) this.handlerThrew(running, running.abortReason);
-    else this.handlerReturned(running, value);
+    this.handlerSucceeded(running, value);
+  }
+
+  /** Returns the message of a handler that ignores its timeout, as if the handler had thrown. */
+  abandon(running: ActiveHandler): void {
+    const action = actionFor("threw", running, this.#deps.shutdown.isCrash);
+    if (action === "retry") this.#retry(running.message, running.abortReason);
+    else if (isRelease(action)) this.#release(running.message, action);
   }
 
   /** Releases a message for another attempt after `error`. */
-  retry(message: DeliveredMessage, error: unknown, done: () => void = noop): void {
+  #retry(message: DeliveredMessage, error: unknown, done: () => void = noop): void {
     if (this.#deps.isPaused() && Postpone.is(error) && error.delayMs === 0) {
       this.#deps.releaser.releaseUnprocessed(message);
       done();
     } else
       this.#deps.releaser.release(message, this.#deps.failurePolicy.evaluate(message, error), done);
+  }
+
+  #release(message: DeliveredMessage, release: Release): void {
+    if (release === "releaseUncounted") this.#deps.releaser.releaseUnprocessed(message);
+    else this.#deps.releaser.release(message, requestFor(release, message, 0));
   }
 
   /** Returns a promise unless the handler is synchronous. A thenable's own code also runs in the handler's context. */
@@ -135,10 +163,18 @@ export class HandlerRunner {
     return isPromiseLike(result) ? Promise.resolve(result) : result;
   };
 
-  /** Returns a message of a batch to the queue without counting the receive, unless it is already settled. */
+  /** Returns a message that no call has got to the queue without counting the receive, unless it is already settled. */
   skip(running: ActiveHandler): void {
     running.hasEnded = true;
     if (!running.message.settled) this.#deps.releaser.releaseUnprocessed(running.message);
+    this.#deps.ended(running);
+  }
+
+  /** Returns a message that its call has left undecided, and that this worker must not repeat. */
+  withdraw(running: ActiveHandler): void {
+    running.hasEnded = true;
+    const action = actionFor("undecided", running, this.#deps.shutdown.isCrash);
+    if (isRelease(action)) this.#release(running.message, action);
     this.#deps.ended(running);
   }
 
@@ -150,7 +186,7 @@ export class HandlerRunner {
   }
 
   /** Acknowledges the message, together with its outputs. */
-  handlerReturned(running: ActiveHandler, value: unknown): void {
+  handlerSucceeded(running: ActiveHandler, value: unknown): void {
     const { message } = running;
     running.hasEnded = true;
     if (hasOutputs(running, value)) {
@@ -158,13 +194,14 @@ export class HandlerRunner {
         this.#complete(running, value);
         return;
       }
-      const error = discardedOutputsError(message);
+      const isOwnChoice = message.ending === undefined;
+      const error = isOwnChoice ? discardedOutputsError(message) : lostOutputsError(message);
       running.span?.fail(error);
-      if (running.abortReason === undefined) this.#deps.report(error, message);
+      this.#deps.report(error, message);
     }
     // A handler that timed out was already counted as failed. Its message is still deleted if the lease has not
     // expired.
-    if (running.abortReason?.code !== "DEADLINE_EXCEEDED") this.completed += 1;
+    if (running.abortCause !== "timeout") this.completed += 1;
     if (!message.settled) {
       const isAwaited = message.keepsResult && !message.isResultOptional;
       const endShared = isAwaited ? this.#deps.outputs.share(message) : undefined;
@@ -175,16 +212,20 @@ export class HandlerRunner {
 
   /** The worker tracks the handler until the call ends, so that the lease is renewed and `stop` waits for it. */
   #complete(running: ActiveHandler, value: unknown): void {
-    const { message, abortReason } = running;
+    const { message, abortCause } = running;
     running.cancelTimeout?.();
     message.settled = true;
     this.unconfirmedCompletions += 1;
-    this.#deps.outputs.complete(running, value, this.#deps).then(
+    const completion = this.#deps.outputs.complete(running, value, this.#deps);
+    if (this.#deps.shutdown.hasEnded) this.#deps.receipts.completions.pending.add(completion);
+    completion.then(
       (outcome) => {
         this.unconfirmedCompletions -= 1;
-        if (abortReason?.code !== "DEADLINE_EXCEEDED") this.completed += 1;
+        if (abortCause !== "timeout") this.completed += 1;
         if (outcome !== "effective") running.span?.fail(lostOutputsError(message));
-        this.#deps.settlements.completed(message, outcome, abortReason === undefined);
+        if (outcome !== "effective" && abortCause !== undefined)
+          this.#deps.report(lostOutputsError(message), message);
+        this.#deps.settlements.completed(message, outcome, abortCause === undefined);
         this.#deps.ended(running);
       },
       (error: unknown) => {
@@ -204,33 +245,31 @@ export class HandlerRunner {
 
   /** Retries, postpones or dead-letters the message. A `permanentFailure` is a reason to dead-letter it at once. */
   handlerThrew(running: ActiveHandler, error: unknown, permanentFailure?: string): void {
-    const { message, abortReason } = running;
+    const { message } = running;
+    const { shutdown } = this.#deps;
     running.hasEnded = true;
     running.hasThrown = true;
-    const isInterrupted = this.#isInterrupted(running, error);
+    // The handler may have been aborted through the worker's own signal.
+    if (shutdown.hasBegun && isAbort(error, this.#settings.signal?.reason))
+      running.abortCause ??= "stop";
     const isPostponed = Postpone.is(error);
     // Do not count or report an aborted handler. Either the worker is stopping, or the timeout or lost lease has
     // already been reported.
-    if (abortReason === undefined && !isInterrupted && !isPostponed) {
+    if (running.abortCause === undefined && !isPostponed) {
       this.failed += 1;
       this.#deps.report(error, message);
     }
-    if (abortReason?.code === "RECEIPT_STALE")
-      this.returnLapsed(message, isPostponed ? error.delayMs : 0);
-    else if (!message.settled) {
+    const action = actionFor(isPostponed ? "postponed" : "threw", running, shutdown.isCrash);
+    if (action === "retry") {
       const reason =
         permanentFailure ?? deadLetterReason(message, error, this.#settings.invalidData);
-      if (!isInterrupted || isPostponed) {
-        running.cancelTimeout?.();
-        if (reason === undefined) this.retry(message, error, () => this.#deps.ended(running));
-        else this.#deadLetter(running, reason, error);
-        return;
-      }
-      // The attempt counts, unless that could dead-letter the message.
-      if (this.#deps.shutdown.hasBegun && message.isLastAttempt === false)
-        this.#deps.releaser.release(message, INTERRUPTED);
-      else this.#deps.releaser.releaseUnprocessed(message);
+      running.cancelTimeout?.();
+      if (reason === undefined) this.#retry(message, error, () => this.#deps.ended(running));
+      else this.#deadLetter(running, reason, error);
+      return;
     }
+    if (action === "releaseLapsed") this.returnLapsed(message, isPostponed ? error.delayMs : 0);
+    else if (isRelease(action)) this.#release(message, action);
     this.#deps.ended(running);
   }
 
@@ -245,12 +284,6 @@ export class HandlerRunner {
       this.#deps.leases.mayHold(message)
     )
       this.#deps.releaser.release(message, { postpone: true, ms });
-  }
-
-  /** Whether a shutdown or cancellation ended the handler. Libraries wrap abort errors, so any error qualifies. */
-  #isInterrupted({ abortReason }: ActiveHandler, error: unknown): boolean {
-    if (abortReason !== undefined) return abortReason.code === "CANCELLED";
-    return this.#deps.shutdown.hasBegun && isAbort(error, this.#settings.signal?.reason);
   }
 
   /**
@@ -276,7 +309,7 @@ export class HandlerRunner {
         }
         // A handler with an invalid result did not ask for a dead-letter queue.
         if (!(cause instanceof InvalidResultError)) this.#deps.report(error, message);
-        this.retry(message, cause);
+        this.#retry(message, cause);
         this.#deps.ended(running);
       },
     );

@@ -8,22 +8,16 @@ import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { LeaseManager } from "../leases/lease-manager.ts";
 import { withDeadline } from "../rpc/with-deadline.ts";
 import { checkRange } from "../validation/arguments.ts";
+import type { LeaseOwner } from "./outlasting-handlers.ts";
 import { pauseAfterEmpty } from "./poll-backoff.ts";
 import { PrefetchTuner } from "./prefetch.ts";
 import { PrefetchBuffer } from "./prefetch-buffer.ts";
 import type { WorkerDeps } from "./worker.ts";
 
-/** An active iteration, as its queue handle sees it. */
-export interface Iteration {
-  /** Called when the client closes. It releases the prefetched messages and stops receiving. */
-  shutDown(): void;
-}
-
 /** Yields messages until the loop exits, the signal is aborted or a poll fails. */
 export async function* iterateMessages(
   deps: WorkerDeps,
   options: MessagesOptions,
-  iterations: Set<Iteration>,
 ): AsyncGenerator<Message, void, undefined> {
   const { receiveMessages, receiveWaitMs } = RELAXED_LIMITS;
   const prefetch = checkRange("prefetch", options.prefetch ?? 10, 1, receiveMessages.max);
@@ -34,7 +28,7 @@ export async function* iterateMessages(
     receiveWaitMs.max,
   );
   const fetcher = new Fetcher(deps, { ...options, prefetch, waitMs });
-  iterations.add(fetcher);
+  deps.leaseOwners.add(fetcher);
   try {
     for (;;) {
       const message = await fetcher.next();
@@ -43,7 +37,7 @@ export async function* iterateMessages(
       fetcher.moveOn(message);
     }
   } finally {
-    iterations.delete(fetcher);
+    deps.leaseOwners.delete(fetcher);
     await fetcher.close();
   }
 }
@@ -54,7 +48,7 @@ interface FetcherSettings extends MessagesOptions {
 }
 
 /** Polls ahead of the loop, holding at most `prefetch` messages that have not been yielded. */
-class Fetcher implements Iteration {
+class Fetcher implements LeaseOwner {
   readonly #deps: WorkerDeps;
   readonly #settings: FetcherSettings;
   readonly #leases: LeaseManager;

@@ -34,7 +34,7 @@ export interface SettlementsDeps {
 export interface Retry
   extends Pick<
     ReceiptOperation,
-    "ms" | "failure" | "stack" | "usesRetryPolicy" | "holdGroupMs" | "batchCap"
+    "ms" | "failure" | "stack" | "usesRetryPolicy" | "holdGroupMs" | "batchCap" | "hasCrashed"
   > {
   readonly postpone?: true;
 }
@@ -51,6 +51,7 @@ class Settlement implements ReceiptEntry {
   readonly usesRetryPolicy: boolean | undefined;
   readonly holdGroupMs: number | undefined;
   readonly batchCap: number | undefined;
+  readonly hasCrashed: boolean | undefined;
   /** For a tombstone: true if the handler was not aborted, and so assumed that it still held the lease. */
   readonly expectsLease: boolean;
   readonly #onSettled: (() => void) | undefined;
@@ -68,6 +69,7 @@ class Settlement implements ReceiptEntry {
       usesRetryPolicy,
       holdGroupMs,
       batchCap,
+      hasCrashed,
       onSettled,
       expectsLease = false,
     }: Details = NO_DETAILS,
@@ -84,6 +86,7 @@ class Settlement implements ReceiptEntry {
     this.usesRetryPolicy = usesRetryPolicy;
     this.holdGroupMs = holdGroupMs;
     this.batchCap = batchCap;
+    this.hasCrashed = hasCrashed;
     this.expectsLease = expectsLease;
   }
 

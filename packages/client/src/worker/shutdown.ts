@@ -1,9 +1,15 @@
 /**
  * The timeline of a worker's graceful shutdown. The worker waits for its last poll and its running handlers. Shortly
  * before the stop timeout it aborts the handlers, and then it gives up on those that ignore their signal.
+ *
+ * Many applications stop their workers after an uncaught error. Such a shutdown is a *crash*: it has the same timeline,
+ * but its unfinished jobs use their last attempts too, or the job that causes the error would run for ever.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
+import type { ExitCause, Leased, WorkerShutdown } from "../consumer/lease-batch.ts";
+import { CRASH_WINDOW_MS } from "../leases/exit-hooks.ts";
+import type { ErrorObservation } from "../leases/thread-host.ts";
 
 /**
  * How long to wait for the messages that the cancelled polls may have leased. If their node has failed, the client must
@@ -17,6 +23,8 @@ const RELEASE_FRACTION = 1 / 4;
 
 interface ShutdownDeps {
   readonly timers: Timers;
+  /** Undefined with a custom transport. */
+  readonly endObservation: ErrorObservation | undefined;
   /** Resolves when the cancelled polls can deliver no more messages. */
   drained(): Promise<void>;
   /** Whether all handlers and settlements have ended. */
@@ -28,10 +36,11 @@ interface ShutdownDeps {
 }
 
 /** Runs the shutdown of one worker. */
-export class Shutdown {
+export class Shutdown implements WorkerShutdown {
   readonly #deps: ShutdownDeps;
   #state: "running" | "awaiting-poll" | "awaiting-handlers" | "ended" = "running";
   #begunMs: number | undefined;
+  #isCrash = false;
   #cancelTimers: readonly (() => void)[] = [];
 
   constructor(deps: ShutdownDeps) {
@@ -42,13 +51,23 @@ export class Shutdown {
     return this.#state !== "running";
   }
 
-  /** How long ago the shutdown began, or undefined if it has not. */
-  get elapsedMs(): number | undefined {
-    return this.#begunMs === undefined ? undefined : this.#deps.timers.nowMs() - this.#begunMs;
+  get isCrash(): boolean {
+    return this.#isCrash;
   }
 
   get hasEnded(): boolean {
     return this.#state === "ended";
+  }
+
+  isGracefulExit(cause: ExitCause): boolean {
+    if (this.#begunMs === undefined || this.#isCrash || cause === "exception") return false;
+    // A failing exit right after `stop()` comes from an error handler, and not from a deadline for the shutdown.
+    return cause === "success" || this.#deps.timers.nowMs() - this.#begunMs > CRASH_WINDOW_MS;
+  }
+
+  /** A job that has outlasted the shutdown waits for the rest of its lease, as it does when the client closes. */
+  exitDelayMs({ deadlineMs }: Leased): number {
+    return this.hasEnded ? Math.max(0, deadlineMs - this.#deps.timers.nowMs()) : 0;
   }
 
   /** Begins the shutdown. The worker must have cancelled its polls. */
@@ -59,6 +78,7 @@ export class Shutdown {
     const text = `the worker is stopping and stopTimeoutMs (${timeoutMs} ms) has almost elapsed`;
     this.#state = "awaiting-poll";
     this.#begunMs = timers.nowMs();
+    this.#isCrash = deps.endObservation !== undefined && deps.endObservation() <= CRASH_WINDOW_MS;
     this.#cancelTimers = [
       timers.schedule(Math.min(LAST_POLL_MS, timeoutMs), this.#onDrained),
       timers.schedule(timeoutMs - graceMs, () =>

@@ -9,6 +9,8 @@ import { BLOCKED_MAX_MS } from "../leases/lease-manager.ts";
 import { checkRange } from "../validation/arguments.ts";
 import { DeadLetter } from "./dead-letters.ts";
 
+/** The key of an internal option for `kqueuey work`, whose handlers never return early because of an abort. */
+const RETURNS_ONLY_WHEN_DONE = Symbol.for("@kqueuey/client/returnsOnlyWhenDone");
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
 /** The effective settings of a worker. See `WorkOptions` for their meanings. */
@@ -27,6 +29,7 @@ export interface WorkerSettings {
   readonly errorText: (error: unknown) => string | undefined;
   /** Never throws. */
   readonly onError: (error: unknown, message: Message | undefined) => void;
+  readonly returnsOnlyWhenDone: boolean;
   readonly signal: AbortSignal | undefined;
   readonly stopTimeoutMs: number;
 }
@@ -66,6 +69,7 @@ export function settingsOf(
     invalidData: options.invalidData ?? "retry",
     errorText: options.errorText ?? failureText,
     onError: contained(options.onError ?? ((error, message) => warnOfError(queue, error, message))),
+    returnsOnlyWhenDone: RETURNS_ONLY_WHEN_DONE in options,
     signal: options.signal,
     stopTimeoutMs: checkRange("stopTimeoutMs", options.stopTimeoutMs ?? 30_000, 0, TIMER_MAX_MS),
   };

@@ -45,6 +45,7 @@ import type { WorkerHandler } from "./handler-runner.ts";
 import { HandlerRunner } from "./handler-runner.ts";
 import { Intake } from "./intake.ts";
 import { JobStarter } from "./job-starter.ts";
+import { type LeaseOwner, OutlastingHandlers } from "./outlasting-handlers.ts";
 import { OverdueHandlers } from "./overdue-handlers.ts";
 import { Poller } from "./poller.ts";
 import { PrefetchTuner } from "./prefetch.ts";
@@ -65,6 +66,8 @@ export interface WorkerDeps
   readonly receipts: Receipts;
   readonly receiver: Pick<Receiver, "receive" | "drained">;
   readonly deadLetters: DeadLetters;
+  /** The objects that the queue shuts down when the client closes. */
+  readonly leaseOwners: Set<LeaseOwner>;
   /** On a FIFO queue, one response may have several messages of a group, which must run in sequence. */
   readonly isFifo: boolean;
   /** Returns a number in [0, 1). */
@@ -86,6 +89,7 @@ export class QueueWorker implements WorkerHandle {
   readonly #poller: Poller;
   readonly #running = new ActiveHandlers();
   readonly #overdue: OverdueHandlers;
+  readonly #outlasting: OutlastingHandlers;
   readonly #claims: Claims;
   readonly #starvation: Starvation;
   readonly #intake: Intake;
@@ -127,7 +131,10 @@ export class QueueWorker implements WorkerHandle {
     this.#overdue = new OverdueHandlers(concurrency, {
       timers: deps.timers,
       isFull: () => this.#occupiedSlots >= concurrency,
-      abandoned: (running) => this.#onAbandoned(running),
+      abandoned: (running) => {
+        this.#runner.abandon(running);
+        this.#resumeUnlessStuck();
+      },
     });
     this.#claims = new Claims(deps, this.#leases, report);
     this.#starvation = new Starvation(deps.timers);
@@ -148,6 +155,7 @@ export class QueueWorker implements WorkerHandle {
       held: (groupId) => this.#batches?.holdGroup(groupId),
     });
     this.#runner = this.#createRunner(handler);
+    this.#outlasting = new OutlastingHandlers(this.#runner, this.#leases, deps);
     this.#batches = batch && this.#createBatches(batch);
     this.#intake = this.#createIntake();
     this.#starter = this.#createStarter(batch);
@@ -204,7 +212,7 @@ export class QueueWorker implements WorkerHandle {
     return new LeaseManager(this.#deps, (message, error) => this.#onLeaseLost(message, error), {
       worker: {
         handlerTimeoutMs: this.#settings.handlerTimeoutMs,
-        stoppingMs: () => this.#shutdown.elapsedMs,
+        shutdown: () => this.#shutdown,
         returned: (message) => {
           this.#starvation.recordLoss();
           this.#giveUpUnstarted(message);
@@ -294,6 +302,7 @@ export class QueueWorker implements WorkerHandle {
   #createRunner(handler: WorkerHandler): HandlerRunner {
     return new HandlerRunner(handler, this.#settings, {
       timers: this.#deps.timers,
+      receipts: this.#deps.receipts,
       deadLetters: this.#deps.deadLetters,
       context: this.#context,
       leases: this.#leases,
@@ -406,14 +415,14 @@ export class QueueWorker implements WorkerHandle {
     // The outcome of a pending acknowledgement or release shows whether anything was lost.
     if (message.ending !== undefined) return;
     const running = this.#running.of(message);
-    if (running?.abortReason?.code === "RECEIPT_STALE") return;
+    if (running?.abortCause === "lostLease") return;
     this.#lost += 1;
     if (running === undefined) {
       this.#giveUpUnstarted(message);
       return;
     }
     this.#overdue.lostLease(running);
-    running.abort(error);
+    running.abort(error, "lostLease");
     this.#report(error, running.message);
   }
 
@@ -469,12 +478,6 @@ export class QueueWorker implements WorkerHandle {
     this.#poller.fill();
   }
 
-  #onAbandoned({ message, abortReason }: ActiveHandler): void {
-    if (!message.settled && abortReason?.code !== "RECEIPT_STALE")
-      this.#runner.retry(message, abortReason);
-    this.#resumeUnlessStuck();
-  }
-
   #releaseWaiting(): void {
     this.#starter.releaseClaiming();
     this.#releaser.releaseWaiting();
@@ -500,7 +503,7 @@ export class QueueWorker implements WorkerHandle {
   }
 
   #freeSlot(running: ActiveHandler): void {
-    if (running.abortReason?.code === "RECEIPT_STALE") this.#pruneOnNextTick();
+    if (running.abortCause === "lostLease") this.#pruneOnNextTick();
     // `OverdueHandlers` decides when an aborted handler frees its slot.
     if (this.#batches !== undefined || running.abortReason !== undefined) return;
     this.#running.setSettling(running, true);
@@ -515,6 +518,7 @@ export class QueueWorker implements WorkerHandle {
     this.#running.delete(running);
     this.#overdue.delete(running);
     if (this.#shutdown.hasBegun) {
+      this.#outlasting.delete(running);
       this.#shutdown.endIfIdle();
       return;
     }
@@ -559,32 +563,16 @@ export class QueueWorker implements WorkerHandle {
   #createShutdown(): Shutdown {
     return new Shutdown({
       timers: this.#deps.timers,
+      endObservation: this.#deps.renewalThread?.observeErrors(),
       drained: () => this.#deps.receiver.drained(),
       isIdle: () => this.#running.size === 0 && this.#settlements.pending === 0,
       abortHandlers: (reason) => {
-        for (const running of [...this.#running.all]) running.interrupt(reason);
+        for (const running of [...this.#running.all]) running.abort(reason, "stop");
         this.#leases.endGrowth();
       },
-      giveUpOnHandlers: () => this.#postponeLastAttempts(),
+      giveUpOnHandlers: () => this.#outlasting.giveUpOn(this.#running.all, this.#shutdown.isCrash),
       ended: () => this.#end(),
     });
-  }
-
-  /**
-   * The leases of handlers that outlast the shutdown are left to expire, unless that would dead-letter the message. It
-   * is then postponed for the rest of its lease, because its handler is still running.
-   */
-  #postponeLastAttempts(): void {
-    for (const { message, abortReason } of this.#running.all) {
-      if (abortReason?.code === "RECEIPT_STALE")
-        this.#runner.returnLapsed(message, message.remainingMs());
-      else if (
-        abortReason?.code === "CANCELLED" &&
-        message.isLastAttempt === true &&
-        !message.settled
-      )
-        this.#releaser.release(message, { postpone: true, ms: message.remainingMs() });
-    }
   }
 
   #end(): void {
@@ -593,7 +581,7 @@ export class QueueWorker implements WorkerHandle {
     for (const running of this.#running.all) running.cancelTimeout?.();
     for (const running of this.#running.all) running.reservedTurn?.end();
     this.#running.clear();
-    this.#leases.close();
+    this.#outlasting.closeLeases();
     this.#finish();
   }
 }

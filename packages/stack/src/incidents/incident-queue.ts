@@ -10,6 +10,7 @@ import {
 import type { Check, Findings } from "../checks/findings.ts";
 import type { AppProcess } from "../cluster/app-process.ts";
 import type { StackCluster } from "../cluster/stack-cluster.ts";
+import type { REACTIONS } from "../workload/managed-worker.ts";
 import type { IncidentPlan } from "./incident-plan.ts";
 
 /** A process of the application with its client. */
@@ -32,8 +33,8 @@ export interface Incident {
 /** What a handler does with a job. */
 export interface JobScript {
   readonly workMs: number;
-  /** Whether the handler finishes its work although its signal is aborted. Otherwise it throws at once. */
-  readonly ignoresSignal?: boolean;
+  /** What the handler does about an abort. By default it throws at once. A batch follows its first job. */
+  readonly reaction?: (typeof REACTIONS)[number];
   onStart?(app: AppProcess): void;
   onFinish?(context: MessageContext, number: number): void;
 }
@@ -43,8 +44,10 @@ export interface IncidentJob extends JobScript {
   readonly number: number;
   /** The attempt of each run that has started. */
   readonly attempts: number[];
-  /** How many runs have returned. */
+  /** How many runs have finished their work. */
   finishes: number;
+  /** How many of those had taken their signal and were aborted first, so that the worker had to repeat them. */
+  doubtfulFinishes: number;
   isDead: boolean;
 }
 
@@ -84,7 +87,8 @@ export class IncidentQueue {
   async send(count: number, draw: () => JobScript): Promise<IncidentJob[]> {
     const { operator, plan } = this.#incident;
     const jobs = Array.from({ length: count }, (_, at): IncidentJob => {
-      return { ...draw(), number: this.jobs.length + at, attempts: [], finishes: 0, isDead: false };
+      const record = { attempts: [], finishes: 0, doubtfulFinishes: 0, isDead: false };
+      return { ...draw(), number: this.jobs.length + at, ...record };
     });
     this.jobs.push(...jobs);
     const hasGroups = plan.isFifo || plan.partitions > 1;
@@ -107,8 +111,8 @@ export class IncidentQueue {
     const handler =
       plan.batchSize === 1
         ? (message: Message, context: MessageContext) =>
-            this.#handle(app, [message], context.signal, () => context)
-        : batchHandler((messages, { signal, job }) => this.#handle(app, messages, signal, job), {
+            this.#handle(app, [message], context, () => context)
+        : batchHandler((messages, batch) => this.#handle(app, messages, batch, batch.job), {
             maxMessages: plan.batchSize,
           });
     client.queue(this.name).work(handler, {
@@ -157,26 +161,34 @@ export class IncidentQueue {
   async #handle(
     app: AppProcess,
     messages: readonly Message[],
-    signal: AbortSignal,
+    call: Pick<MessageContext, "signal">,
     contextOf: (message: Message) => MessageContext,
   ): Promise<void> {
-    const { stack } = this.#incident;
+    const { stack, findings } = this.#incident;
     const runs = messages.map((message) => ({ message, job: this.#jobOf(message.text) }));
     for (const { job, message } of runs) {
       stack.log(`${app.name} starts ${this.name} ${job.number}, attempt ${message.attempt}`);
       job.attempts.push(message.attempt ?? 0);
       job.onStart?.(app);
     }
-    await new Promise<void>((resolve, reject) => {
+    const { reaction = "throws" } = runs[0]?.job ?? {};
+    const signal = reaction === "ignores" ? undefined : call.signal;
+    await new Promise<void>((resolve) => {
       const workMs = Math.max(...runs.map(({ job }) => job.workMs));
       if (workMs === 0) resolve();
       else app.after(workMs, resolve);
-      if (runs[0]?.job.ignoresSignal !== true)
-        signal.addEventListener("abort", () => reject(ABORTED));
+      if (reaction !== "finishes") signal?.addEventListener("abort", () => resolve());
     });
+    const isAborted = signal?.aborted === true;
+    if (isAborted && reaction === "throws") throw ABORTED;
+    if (isAborted && reaction === "returns") {
+      findings.add("earlyReturns");
+      return;
+    }
     for (const { job, message } of runs) {
       stack.log(`${app.name} finishes ${this.name} ${job.number}`);
       job.finishes += 1;
+      job.doubtfulFinishes += Number(isAborted);
       job.onFinish?.(contextOf(message), job.number);
     }
   }

@@ -1,5 +1,6 @@
 /** The incidents in which the workers cannot reach the cluster for longer than a short lease lasts. */
 import { CLIENTS } from "../cluster/links.ts";
+import { REACTIONS } from "../workload/managed-worker.ts";
 import { type Incident, IncidentQueue, type JobScript, takeAll } from "./incident-queue.ts";
 
 const FOLLOW_UPS = "invoices";
@@ -15,11 +16,14 @@ export async function longOutage(incident: Incident): Promise<void> {
   await operator.createQueue(FOLLOW_UPS);
   const job = (workMs: number): JobScript => ({
     workMs,
-    ignoresSignal: random.chance(1, 2),
+    reaction: random.pick(REACTIONS),
     ...(random.chance(1, 2) && {
       onFinish: (context, number) => context.send(FOLLOW_UPS, String(number)),
     }),
   });
+  // A long job whose handler returns early occupies one handler, unless that would leave none for the other jobs.
+  if (plan.concurrency > 1)
+    await queue.send(plan.batchSize, () => ({ ...job(15_000), reaction: "returns" }));
   await queue.send(3, () => job(random.pick([20, 1_000, 1_000, 15_000])));
   await queue.send(20, () => job(random.pick([5, 5, 300])));
   queue.startWorkers();
@@ -35,7 +39,11 @@ export async function longOutage(incident: Incident): Promise<void> {
   await stack.heal();
   await queue.drain();
   queue.forbid("outages", "were dead-lettered", ({ isDead }) => isDead);
-  queue.forbid("outages", "were repeated after they had finished", ({ finishes }) => finishes > 1);
+  queue.forbid(
+    "outages",
+    "were repeated after they had finished",
+    ({ finishes, doubtfulFinishes }) => finishes - doubtfulFinishes > 1,
+  );
   const bodies = await takeAll(operator, FOLLOW_UPS);
   queue.forbid("follow-ups", "have the wrong number of follow-ups", (each) => {
     const count = bodies.filter((body) => body === String(each.number)).length;

@@ -48,6 +48,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     ...CAP_FEATURES,
     ...["bystander", "memoryFlood", "diskFlood", "refusedSends"],
     "ownAcknowledgements",
+    "earlyReturns",
     "namedHolders",
     ...["singleHandlers", "batchHandlers", "sqsConsumers", "sqsSenders", "snsSenders"],
     ...["cluster", "edges", "secured", "key-change", "partitions", "repartition", "deadLetters"],

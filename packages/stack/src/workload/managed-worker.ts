@@ -1,9 +1,10 @@
 /**
  * Runs jobs in the client's worker. A run's follow-up and result name its call, so that the checks can trace them.
  *
- * The handlers are as careless as real ones. They overwrite their messages, acknowledge some of them themselves, and
- * leave work running when a batch fails.
+ * The handlers are as careless as real ones. They overwrite their messages, acknowledge some of them themselves,
+ * return early after an abort, and leave work running when a batch fails.
  */
+import { must } from "@kqueuey/base";
 import {
   type BatchHandler,
   batchHandler,
@@ -25,6 +26,11 @@ export const RETRY = { initialMs: 50, maxMs: 400 } as const;
 const FAILURE = new Error("this attempt is meant to fail");
 const FATAL_FAILURE = new DeadLetter("this job is meant to fail");
 
+/** What a handler does about an abort. One that `finishes` takes its signal, and one that `ignores` it does not. */
+export const REACTIONS = ["returns", "ignores", "throws", "finishes"] as const;
+
+type HasSignal = Pick<MessageContext, "signal">;
+
 /** Starts a worker with a handler for single messages or for batches. */
 export function startManagedWorker(
   context: WorkloadContext,
@@ -33,37 +39,41 @@ export function startManagedWorker(
   isBatch: boolean,
 ): WorkerHandle {
   const { plan, findings } = context;
-  const perform = async (messages: Message[], signal: AbortSignal): Promise<Started<Message>[]> => {
+  /** The messages whose leases the worker has reported as lost. A handler that ignores its signal learns it only so. */
+  const lost = new WeakSet<Message>();
+  const perform = async (messages: Message[], from: HasSignal): Promise<Started<Message>[]> => {
+    const reaction = must(REACTIONS[context.calls % REACTIONS.length], "a reaction");
+    const signal = reaction === "ignores" ? undefined : from.signal;
     let started = startRuns(context, { worker, isManaged: true }, messages, (message) => {
       const ageMs = ageMsOf(context, message);
-      return () => !signal.aborted && message.remainingMs() > ageMs;
+      return () => !(signal?.aborted ?? lost.has(message)) && message.remainingMs() > ageMs;
     });
     findings.add(messages.length > 1 ? "batchHandlers" : "singleHandlers");
     for (const message of messages) overwrite(message);
     const workMs = workMsOf(started);
     if (workMs > 0) await app.sleep(workMs);
     if (started.length > 1) started = await acknowledgeFirst(context, started);
-    if (KQueueyError.is(signal.reason) && signal.reason.code === "RECEIPT_STALE")
+    if (messages.some((message) => lost.has(message)))
       for (const { run } of started) run.hadLostLease = true;
-    // Every other call ignores its signal, as careless handlers do.
-    const gaveUp = signal.aborted && started.some(({ run }) => run.call % 2 === 0);
+    const gaveUp = signal?.aborted === true && reaction !== "finishes";
     const hasBadJob = started.some(({ run }) => run.job.behaviour === "bad");
     const splits = hasBadJob && messages.length > 1 && context.has("splitBatches");
-    if (splits) recordSplit(context, started, signal);
-    if (gaveUp || splits) {
-      endRuns(context, started, gaveUp ? "aborted" : "skipped");
-      throw FAILURE;
+    if (splits) recordSplit(context, started, from.signal);
+    endRuns(context, started, gaveUp ? "aborted" : splits ? "skipped" : undefined);
+    if (gaveUp && reaction === "returns" && !splits) {
+      findings.add("earlyReturns");
+      return [];
     }
-    endRuns(context, started);
+    if (gaveUp || splits) throw FAILURE;
     return started;
   };
   const single: MessageHandler = async (message, job) => {
-    const [started] = await perform([message], job.signal);
+    const [started] = await perform([message], job);
     if (started && started.run.end !== "done") throw errorOf(context, started.run);
     return started && produceOutputs(context, started.run, job);
   };
   const batch: BatchHandler = async (messages, marks) => {
-    for (const { run, message } of await perform(messages, marks.signal)) {
+    for (const { run, message } of await perform(messages, marks)) {
       if (run.end === "done")
         marks.setResult(message, produceOutputs(context, run, marks.job(message)));
       else if (run.end !== "skipped") marks.fail(message, errorOf(context, run));
@@ -77,8 +87,10 @@ export function startManagedWorker(
     .work(isBatch ? batchHandler(batch, batchOptions) : single, {
       concurrency: plan.concurrency,
       ...(!context.has("retryPolicy") && { retry: RETRY }),
-      onError: (error) => {
-        if (error !== FAILURE && error !== FATAL_FAILURE)
+      onError: (error, message) => {
+        if (message && KQueueyError.is(error) && error.code === "RECEIPT_STALE") lost.add(message);
+        const isEarlyReturn = String(error).includes("returned after its signal was aborted");
+        if (error !== FAILURE && error !== FATAL_FAILURE && !isEarlyReturn)
           context.failed(worker, error, ["RECEIPT_STALE"]);
       },
     });

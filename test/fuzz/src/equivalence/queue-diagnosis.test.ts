@@ -94,7 +94,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
   "uncaught-exceptions": {
     jobs: 30,
-    stage: (stage) => restartRepeatedly(stage, (app) => app.crash()),
+    stage: (stage) => restartRepeatedly(stage, (app) => app.exit("exception")),
     expected: ["crashing", /crashes on web-1/],
     symptom: "no_worker",
   },
@@ -307,7 +307,7 @@ test("workers omits a worker that has crashed, and does not call a stopped worke
     const killed = work("web-2", hang);
     await sleep(500);
     killed.kill();
-    await crashing.crash();
+    await crashing.exit("exception");
     await sleep(26_000);
     expect(await commandLineOf(stack)("workers")).toMatch(/^.*\nweb-2:2 +not polling .*\n$/);
   }));

@@ -7,8 +7,11 @@ import type { Timers } from "../../api/transport.ts";
 import type { CallerContext } from "../../async/caller-context.ts";
 import { noop } from "../../async/noop.ts";
 import { Postpone } from "../../failures/postpone.ts";
+import { type AbortCause, actionFor, isRepeat } from "../../leases/job-ending.ts";
 import type { LeaseManager } from "../../leases/lease-manager.ts";
 import type { HandlerSpan, Tracing } from "../../tracing/tracing.ts";
+import { hasOutputs, unfinishedError } from "../handler-outputs.ts";
+import type { HandlerRunner } from "../handler-runner.ts";
 import { GRACE_MS } from "../overdue-handlers.ts";
 import { BatchMarks } from "./batch-marks.ts";
 import type { BatchMember } from "./batch-member.ts";
@@ -20,6 +23,9 @@ export interface BatchCallDeps {
   readonly context: CallerContext;
   readonly leases: LeaseManager;
   readonly tracing: Tracing | undefined;
+  readonly runner: Pick<HandlerRunner, "returnEnd">;
+  /** Passes an error that belongs to no message to the worker's `onError`. */
+  report(error: unknown): void;
   /** Called if the handler ignores its timeout. `ended` resolves if it ever returns or throws. */
   abandoned(ended: Promise<void>): void;
 }
@@ -35,7 +41,7 @@ export class BatchCall {
   readonly members: readonly BatchMember[];
   /** Whether the handler has returned, has thrown or has been abandoned. */
   hasEnded = false;
-  /** Set if the handler threw or was abandoned. */
+  /** Set if the handler threw, was abandoned, or may have returned early because of an abort. */
   thrown: { readonly error: unknown } | undefined;
   /** Like `thrown`, but not set if a cancellation, a lost lease or the shutdown had aborted the call. */
   ownError: BatchCall["thrown"];
@@ -44,6 +50,8 @@ export class BatchCall {
   readonly #deps: BatchCallDeps;
   readonly #marks: BatchMarks;
   readonly #controller = new AbortController();
+  #abortCause: AbortCause | undefined;
+  #hasTakenSignal = false;
   #cancelTimer: () => void = noop;
 
   constructor(members: readonly BatchMember[], deps: BatchCallDeps) {
@@ -55,6 +63,7 @@ export class BatchCall {
   }
 
   get signal(): AbortSignal {
+    this.#hasTakenSignal = true;
     // A handler that blocks the event loop has no other way to learn that a lease is lost.
     const { leases, timers } = this.#deps;
     const nowMs = timers.nowMs();
@@ -82,7 +91,7 @@ export class BatchCall {
         this.thrown = thrown;
         if (!this.isAborted || this.timeoutError !== undefined) this.ownError = thrown;
         // Work that the handler has left running must stop before its messages can be delivered again.
-        if (this.#hasFailed) this.#abort(failedCallError());
+        if (this.#hasFailed) this.#controller.abort(failedCallError());
         this.hasEnded = true;
         this.#cancelTimer();
         resolve();
@@ -95,7 +104,7 @@ export class BatchCall {
         });
       }
       const ended = this.#deps.context.run(this.#invoke, handler, undefined).then(
-        () => end(undefined),
+        () => end(this.#judgeReturn()),
         (error: unknown) => end({ error: this.timeoutError ?? error }),
       );
     });
@@ -115,6 +124,26 @@ export class BatchCall {
       : { kind: "undecided", error };
   }
 
+  /** Returns the error with which a call that has returned counts as thrown, if it does. */
+  #judgeReturn(): BatchCall["thrown"] {
+    if (this.#abortCause === undefined) return undefined;
+    const call = { abortCause: this.#abortCause, hasTakenSignal: this.#hasTakenSignal };
+    const hadOutputs = this.members.some((member) =>
+      hasOutputs(member, this.#marks.results.get(member.message)),
+    );
+    // The call of an abandoned handler has failed already. A crash changes only how the messages are released.
+    const isUnfinished = this.hasEnded
+      ? hadOutputs
+      : this.members.some(({ message }) =>
+          isRepeat(actionFor(this.#deps.runner.returnEnd, { message, ...call }, false)),
+        );
+    if (!isUnfinished) return undefined;
+    const { reason } = this.#controller.signal;
+    if (!this.hasEnded) this.span?.fail(reason);
+    this.#deps.report(unfinishedError(reason, hadOutputs));
+    return { error: reason };
+  }
+
   get #hasFailed(): boolean {
     if (this.thrown !== undefined) return true;
     return [...this.#marks.failures.values()].some(({ isCertain }) => !isCertain);
@@ -127,8 +156,10 @@ export class BatchCall {
     return tracing === undefined ? call() : tracing.batch(queue, messages, this, call);
   };
 
-  readonly #abort = (reason: KQueueyError): void => {
-    if (!this.hasEnded) this.#controller.abort(reason);
+  readonly #abort = (reason: KQueueyError, cause: AbortCause): void => {
+    if (this.hasEnded) return;
+    this.#abortCause ??= cause;
+    this.#controller.abort(reason);
   };
 
   readonly #cancelTimeout = (): void => this.#cancelTimer();
@@ -141,7 +172,7 @@ export class BatchCall {
       const details = { handlerTimeoutMs };
       this.timeoutError = new KQueueyError("DEADLINE_EXCEEDED", text, { details });
       this.#cancelTimer = timers.schedule(GRACE_MS, abandon);
-      this.#abort(this.timeoutError);
+      this.#abort(this.timeoutError, "timeout");
     });
   }
 }

@@ -58,7 +58,14 @@ export function batchHandler(
   } = checkOptions("batchHandler", options, RULES);
   const definition: BatchDefinition = { handler, maxMessages, maxWaitMs, maxBytes };
   const handleOne: MessageHandler = async (message, job) => {
-    const call = { signal: job.signal, isAborted: false, hasEnded: false };
+    const call = {
+      // The worker must see whether the handler takes its signal.
+      get signal() {
+        return job.signal;
+      },
+      isAborted: false,
+      hasEnded: false,
+    };
     const marks = new BatchMarks(new Map([[message, job]]), call);
     await handler([message], marks);
     const failure = marks.failures.get(message);

@@ -5,6 +5,7 @@
 
 import type { KQueueyError } from "@kqueuey/contract";
 import { noop } from "../../async/noop.ts";
+import type { AbortCause } from "../../leases/job-ending.ts";
 import { ActiveHandler } from "../active-handlers.ts";
 
 /** One message of a batch. */
@@ -14,7 +15,7 @@ export class BatchMember extends ActiveHandler {
   /** Whether the message's group has been put on hold, so that the call must not get the message. */
   isOnHold = false;
   /** Aborts the call that has this message. */
-  abortCall: (reason: KQueueyError) => void = noop;
+  abortCall: (reason: KQueueyError, cause: AbortCause) => void = noop;
   /** Resolves when the message has been acknowledged, or released by the handler, to whether it was deleted. */
   readonly deleted: Promise<boolean> = new Promise((resolve) => this.message.whenSettled(resolve));
   #resolveEnded: () => void = noop;
@@ -28,9 +29,9 @@ export class BatchMember extends ActiveHandler {
     return this.message.settled || this.abortReason !== undefined;
   }
 
-  override abort(reason: KQueueyError): void {
-    super.abort(reason);
-    this.abortCall(reason);
+  override abort(reason: KQueueyError, cause: AbortCause): void {
+    super.abort(reason, cause);
+    this.abortCall(reason, cause);
   }
 
   override end(): void {

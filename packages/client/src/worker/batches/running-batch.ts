@@ -164,8 +164,10 @@ export class RunningBatch {
       // If the process exits now, the message uses no attempt.
       member.message.isStarted = false;
       const isBlocked = this.#isBlocked(member) && call.verdictOf(member).kind !== "undecided";
-      if (member.isWithdrawn || isBlocked) this.#skip(member);
-      else undecided.push(member);
+      if (member.isWithdrawn || isBlocked) {
+        this.#block(member);
+        runner.withdraw(member);
+      } else undecided.push(member);
     }
     if (undecided.length === 0) return;
     const delays = this.#delaysOf(undecided, call);
@@ -205,7 +207,7 @@ export class RunningBatch {
     errors.recordOutcome(member.message, verdict.kind === "failed" && !isPostponed);
     if (verdict.kind === "succeeded") {
       pacer.recordSuccess();
-      this.#deps.runner.handlerReturned(member, verdict.result);
+      this.#deps.runner.handlerSucceeded(member, verdict.result);
     } else {
       if (call.thrown === undefined && !isPostponed) call.span?.fail(verdict.error);
       this.#deps.runner.handlerThrew(member, verdict.error);
