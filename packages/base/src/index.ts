@@ -64,5 +64,5 @@ export { RecentMap } from "./recent-map.ts";
 export { Ring } from "./ring.ts";
 export { TransientMap } from "./transient-map.ts";
 export { decodeUtf8, encodeUtf8 } from "./utf8.ts";
-export { WORK_WAIT_MS_MAX, WorkQueue } from "./work-queue.ts";
+export { NEW_WORK_WAITS, type WaitLimits, WorkQueue } from "./work-queue.ts";
 export { assertWriterRanges } from "./writer-ranges.ts";

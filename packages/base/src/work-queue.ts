@@ -1,23 +1,42 @@
 /**
  * Spreads work over event-loop iterations, so that a flood of calls cannot delay Raft or calls of other kinds. The cost
  * of a piece of work is its fraction of the budget of one iteration. Work starts in the order of its arrival.
+ *
+ * A queue has *caught up* while its oldest work has waited only briefly. A *backlog* lasts until the queue has caught
+ * up again. Each backlog is treated as a burst, which may wait, until it has lasted too long or has kept growing.
+ *
+ * The time for a burst counts from the start of the backlog, and not from the arrival of each call. A burst reaches a
+ * transport and its leader at nearly the same time, so their waits overlap instead of adding up.
  */
 import { Ring } from "./ring.ts";
 
-/** New work that has waited this long is refused, because its caller might time out before the response. */
-export const WORK_WAIT_MS_MAX = 1_000;
+/** How long work may wait before it is refused. */
+export interface WaitLimits {
+  /** Work that has waited this long is overdue. It is refused unless it belongs to a burst. */
+  readonly waitMs: number;
+  /** How long a backlog may last and still count as a burst. */
+  readonly burstMs: number;
+  /** Replaces `waitMs` from a refusal until the queue has caught up, so that admitted calls do not time out. */
+  readonly overloadWaitMs: number;
+}
+
+/** The limits for new work, such as sends. */
+export const NEW_WORK_WAITS: WaitLimits = { waitMs: 1_000, burstMs: 5_000, overloadWaitMs: 200 };
+
+/** A queue has caught up if its oldest work has waited for less than this part of `overloadWaitMs`. */
+const CAUGHT_UP_SHARE = 1 / 4;
 /**
- * Deadlines are this much earlier for a second after each refusal. The overload is then more than a burst, and a long
- * queue would only bring the admitted work closer to its callers' timeouts.
+ * A backlog is no burst if it grows by more than this factor after its oldest work has become overdue. Work that
+ * arrives at any even rate, and that takes five times `waitMs` in total, grows by a factor of at most 1.25.
  */
-const SHORTENING_MS = 900;
+const BURST_GROWTH_MAX = 1.5;
 /** A refusal is cheap, but not free. */
 const REFUSALS_PER_ITERATION = 512;
 
 /** A piece of work that has to wait. */
 export interface Work {
   readonly cost: number;
-  readonly deadlineMs: number;
+  readonly arrivedMs: number;
   /** Called once, to start the work or to refuse it. */
   settle(isAdmitted: boolean): void;
 }
@@ -25,14 +44,21 @@ export interface Work {
 /** The waiting work of one kind. Its owner limits the memory of that work. */
 export class WorkQueue {
   readonly #waiting = new Ring<Work>(Number.MAX_SAFE_INTEGER);
+  readonly #limits: WaitLimits;
   readonly #hasRoom: () => boolean;
   #waitingCost = 0;
   #budget = 1;
   #spent = 0;
-  #overloadedUntilMs = Number.NEGATIVE_INFINITY;
+  /** When the current backlog began. */
+  #backlogSinceMs = 0;
+  /** The waiting cost when the current backlog first had overdue work, or undefined until then. */
+  #costWhenOverdue: number | undefined;
+  /** Whether work of the current backlog has been refused. */
+  #isOverloaded = false;
 
   /** No work starts while `hasRoom` returns false. */
-  constructor(hasRoom: () => boolean = () => true) {
+  constructor(limits: WaitLimits, hasRoom: () => boolean = () => true) {
+    this.#limits = limits;
     this.#hasRoom = hasRoom;
   }
 
@@ -68,11 +94,17 @@ export class WorkQueue {
   }
 
   add(work: Work): void {
+    const waitedMs = work.arrivedMs - (this.#waiting.peek() ?? work).arrivedMs;
+    if (waitedMs < this.#limits.overloadWaitMs * CAUGHT_UP_SHARE) {
+      this.#backlogSinceMs = work.arrivedMs;
+      this.#costWhenOverdue = undefined;
+      this.#isOverloaded = false;
+    }
     this.#waiting.push(work);
     this.#waitingCost += work.cost;
   }
 
-  /** Renews `share` of the budget, starts the work that fits into it, and refuses the other work that is overdue. */
+  /** Renews `share` of the budget, starts the work that fits into it, and refuses overdue work in an overload. */
   run(nowMs: number, share = 1): void {
     this.#budget = share;
     this.#spent = 0;
@@ -84,11 +116,11 @@ export class WorkQueue {
       this.charge(next.cost);
       this.#settle(next, true);
     }
-    const dueMs = nowMs < this.#overloadedUntilMs ? nowMs + SHORTENING_MS : nowMs;
+    this.#isOverloaded ||= this.#detectOverload(nowMs);
+    if (!this.#isOverloaded) return;
     for (let left = REFUSALS_PER_ITERATION; left > 0; left--) {
       const next = this.#waiting.peek();
-      if (next === undefined || next.deadlineMs > dueMs) return;
-      this.#overloadedUntilMs = nowMs + WORK_WAIT_MS_MAX;
+      if (next === undefined || nowMs - next.arrivedMs < this.#limits.overloadWaitMs) return;
       this.#settle(next, false);
     }
   }
@@ -96,6 +128,15 @@ export class WorkQueue {
   refuseAll(): void {
     for (let next = this.#waiting.peek(); next; next = this.#waiting.peek())
       this.#settle(next, false);
+  }
+
+  /** Returns true if work is overdue, and the backlog is more than a burst. */
+  #detectOverload(nowMs: number): boolean {
+    const oldest = this.#waiting.peek();
+    if (oldest === undefined || nowMs - oldest.arrivedMs < this.#limits.waitMs) return false;
+    this.#costWhenOverdue ??= this.#waitingCost;
+    const hasGrown = this.#waitingCost > this.#costWhenOverdue * BURST_GROWTH_MAX;
+    return hasGrown || nowMs - this.#backlogSinceMs >= this.#limits.burstMs;
   }
 
   #fits(cost: number): boolean {

@@ -1,5 +1,5 @@
 /** The configuration of a node engine, and the events that it reports to its host. */
-import type { GroupId, NodeId } from "@kqueuey/base";
+import type { GroupId, NodeId, WaitLimits } from "@kqueuey/base";
 import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftConfig, SoftState } from "@kqueuey/raft";
 import type { GroupStoreLimits, MemberAddress, OpenRejection, SyncMode } from "@kqueuey/storage";
@@ -94,7 +94,7 @@ export interface ReplicaLimits {
 export interface PacingLimits {
   readonly callsPerRun: number;
   readonly runsInFlight: number;
-  readonly waitMs: number;
+  readonly waits: WaitLimits;
 }
 
 /** The callbacks through which the engine notifies its host. */

@@ -1,5 +1,5 @@
 /** Tests how a leader paces sends, and that the commands of workers pass them. */
-import { ByteWriter, monotonic, nodeId, WORK_WAIT_MS_MAX } from "@kqueuey/base";
+import { ByteWriter, monotonic, NEW_WORK_WAITS, nodeId } from "@kqueuey/base";
 import { encodeUndelivered, fencingToken, NO_REQUEST_ID, sequence } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { AdmissionBench, QUEUE } from "../../test/admission-bench.ts";
@@ -40,7 +40,7 @@ test("a send waits for those in flight, and is refused without a proposal when i
   const [first, second] = send(bench, 2);
   expect(bench.requests.isDue).toBe(false);
   bench.proposed[0]?.settled({ kind: "done", changed: true, replayed: false });
-  bench.requests.run(monotonic(WORK_WAIT_MS_MAX));
+  bench.requests.run(monotonic(NEW_WORK_WAITS.burstMs));
   expect(bench.commands).toHaveLength(1);
   expect([first?.replies, second?.replies]).toMatchObject([[], [{ code: "THROTTLED" }]]);
 });

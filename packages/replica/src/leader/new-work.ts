@@ -3,7 +3,7 @@
  * and edges together can still forward more than one leader can serve. The number of sends in flight is limited too,
  * because a renewal that follows them in the log is applied only after them.
  */
-import { WORK_WAIT_MS_MAX, WorkQueue } from "@kqueuey/base";
+import { NEW_WORK_WAITS, WorkQueue } from "@kqueuey/base";
 import {
   type EngineReply,
   failure,
@@ -16,7 +16,7 @@ import type { Ticket } from "../api/ticket.ts";
 const DEFAULT_LIMITS: PacingLimits = {
   callsPerRun: 256,
   runsInFlight: 8,
-  waitMs: WORK_WAIT_MS_MAX,
+  waits: NEW_WORK_WAITS,
 };
 /** This many messages cost about as much as one call. */
 const MESSAGES_PER_CALL = 16;
@@ -55,7 +55,10 @@ export class NewWork {
   /** `inFlight` returns the total weight of the calls that have started and are waiting for Raft. */
   constructor(inFlight: () => number, limits: PacingLimits = DEFAULT_LIMITS) {
     this.#limits = limits;
-    this.#queue = new WorkQueue(() => inFlight() < limits.callsPerRun * limits.runsInFlight);
+    this.#queue = new WorkQueue(
+      limits.waits,
+      () => inFlight() < limits.callsPerRun * limits.runsInFlight,
+    );
   }
 
   /** The size of the waiting commands. */
@@ -77,7 +80,7 @@ export class NewWork {
     this.#bytes += bytes;
     this.#queue.add({
       cost: weight / this.#limits.callsPerRun,
-      deadlineMs: nowMs + this.#limits.waitMs,
+      arrivedMs: nowMs,
       settle: (isAdmitted) => {
         this.#bytes -= bytes;
         if (ticket.cancelled) return;

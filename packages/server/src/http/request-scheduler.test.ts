@@ -1,5 +1,5 @@
 /** Tests how the request scheduler spreads requests over event-loop iterations, and which ones it refuses. */
-import { monotonic, WORK_WAIT_MS_MAX } from "@kqueuey/base";
+import { monotonic, NEW_WORK_WAITS } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import type { RequestKind } from "./exchange.ts";
 import { RequestScheduler } from "./request-scheduler.ts";
@@ -97,25 +97,10 @@ describe("RequestScheduler", () => {
 });
 
 describe("overload", () => {
-  it.each([
-    [0, true],
-    [WORK_WAIT_MS_MAX, false],
-  ])("%i ms after a refusal, a wait of 100 ms is too long: %s", async (pauseMs, isRefused) => {
-    const loop = new FakeEventLoop();
-    await loop.next(200);
-    loop.nowMs += WORK_WAIT_MS_MAX;
-    await loop.next();
-    loop.nowMs += pauseMs;
-    await loop.next(200);
-    loop.nowMs += 100;
-    await loop.next();
-    expect(loop.refused.includes(399)).toBe(isRefused);
-  });
-
   it("a slow iteration admits few sends, refuses the overdue ones, and keeps later ones", async () => {
     const loop = new FakeEventLoop();
     await loop.next(200);
-    loop.nowMs += WORK_WAIT_MS_MAX;
+    loop.nowMs += NEW_WORK_WAITS.burstMs;
     await loop.next(2);
     expect(loop.refused).toEqual(Array.from({ length: 128 }, (_, at) => 72 + at));
     await loop.next();
@@ -152,7 +137,7 @@ describe("overload", () => {
   it("large sends wait for up to 20 seconds, and small ones pass them", async () => {
     const loop = new FakeEventLoop();
     await loop.next(24, 1_000_000);
-    loop.nowMs += 2 * WORK_WAIT_MS_MAX;
+    loop.nowMs += 2 * NEW_WORK_WAITS.burstMs;
     await loop.next(1);
     expect([loop.handled, loop.refused]).toEqual([[0, 1, 24], []]);
     loop.nowMs = 20_000;

@@ -5,7 +5,7 @@
  * An HTTP request also waits as long as each iteration brings more requests, so that they all go into one Raft log
  * entry. This separates socket I/O from request handling, so each runs with warm CPU caches.
  */
-import { WORK_WAIT_MS_MAX, WorkQueue } from "@kqueuey/base";
+import { NEW_WORK_WAITS, type WaitLimits, WorkQueue } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Host } from "../host/host-port.ts";
 import type { RequestKind } from "./exchange.ts";
@@ -36,12 +36,13 @@ const SMALL_SEND_BYTES_MAX = 65_536;
 type QueueKind = RequestKind | "largeSend";
 
 /** How long new work may wait. Other requests are never refused. */
-const NEW_WORK: ReadonlyMap<QueueKind, number> = new Map([
-  ["send", WORK_WAIT_MS_MAX],
-  ["largeSend", 20_000],
-  ["result", WORK_WAIT_MS_MAX],
-  ["other", WORK_WAIT_MS_MAX],
+const NEW_WORK: ReadonlyMap<QueueKind, WaitLimits> = new Map([
+  ["send", NEW_WORK_WAITS],
+  ["largeSend", fixedWait(20_000)],
+  ["result", NEW_WORK_WAITS],
+  ["other", NEW_WORK_WAITS],
 ]);
+const NEVER_REFUSED = fixedWait(Number.POSITIVE_INFINITY);
 
 /** The waiting requests of one transport. */
 export class RequestScheduler {
@@ -87,14 +88,13 @@ export class RequestScheduler {
   }
 
   #queueOf(kind: QueueKind): WorkQueue {
-    const queue = this.#queues.get(kind) ?? new WorkQueue();
+    const queue = this.#queues.get(kind) ?? new WorkQueue(NEW_WORK.get(kind) ?? NEVER_REFUSED);
     this.#queues.set(kind, queue);
     return queue;
   }
 
   #add(kind: QueueKind, cost: number, settle: (isAdmitted: boolean) => void): void {
-    const deadlineMs = this.#host.monotonicMs() + (NEW_WORK.get(kind) ?? Number.POSITIVE_INFINITY);
-    this.#queueOf(kind).add({ cost, deadlineMs, settle });
+    this.#queueOf(kind).add({ cost, arrivedMs: this.#host.monotonicMs(), settle });
     this.#schedule();
   }
 
@@ -125,6 +125,10 @@ export class RequestScheduler {
       if (queue.isDue) this.#schedule();
     }
   };
+}
+
+function fixedWait(waitMs: number): WaitLimits {
+  return { waitMs, burstMs: 0, overloadWaitMs: waitMs };
 }
 
 function bytesPerIteration(kind: RequestKind): number {

@@ -2,7 +2,15 @@
  * A simulated cluster with the whole stack: the real server on each process of the engine simulator, and application
  * processes with the real client. It opens no socket and replaces no global, and its plan determines the whole run.
  */
-import { assert, type GroupId, groupId, must, type NodeId, type Prng } from "@kqueuey/base";
+import {
+  assert,
+  type GroupId,
+  groupId,
+  must,
+  type NodeId,
+  type Prng,
+  type WaitLimits,
+} from "@kqueuey/base";
 import type { AccessKey } from "@kqueuey/contract";
 import type { ServedNode, ServerConfig } from "@kqueuey/server/testing";
 import {
@@ -44,7 +52,11 @@ export interface StackOptions {
   readonly clientLatencyMs?: number;
   /** Whether to run without the Raft checkers, whose calls into the replicas would distort a count of calls. */
   readonly skipsCheckers?: boolean;
+  /** How long calls wait at a leader with a low capacity. The default is a few milliseconds. */
+  readonly waits?: WaitLimits;
 }
+
+const BRIEF_WAITS: WaitLimits = { waitMs: 10, burstMs: 20, overloadWaitMs: 4 };
 
 /** The default of a production node. */
 const REQUEST_TIMEOUT_MS = 10_000;
@@ -101,7 +113,7 @@ export class StackCluster {
       ...plan.sizes,
       ...(memoryBytes !== undefined && { memoryBytes }),
       ...(plan.hasLowCapacity === true && {
-        pacing: { callsPerRun: 1, runsInFlight: 1, waitMs: 10 },
+        pacing: { callsPerRun: 1, runsInFlight: 1, waits: options.waits ?? BRIEF_WAITS },
       }),
       requestTimeoutMs: options.config?.requestTimeoutMs ?? REQUEST_TIMEOUT_MS,
       observers: this.#observersOf(groupId(0)),

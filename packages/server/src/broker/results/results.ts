@@ -4,7 +4,7 @@
  * others, so neither a slow job nor an unavailable partition delays a result.
  */
 
-import { must, WORK_WAIT_MS_MAX } from "@kqueuey/base";
+import { must, NEW_WORK_WAITS } from "@kqueuey/base";
 import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
 import { PARTIAL_SEARCH, type ResultView } from "@kqueuey/queue";
 import { mayHaveReturned, RESULTS_BYTES_MAX } from "@kqueuey/replica";
@@ -157,7 +157,7 @@ function firstResults(host: Host, lookups: readonly Promise<JobResult>[]): Promi
       ended += 1;
       if (ended === lookups.length) respond();
       else if (isEnding) return;
-      else if (isRefused) cancelTimer ??= host.after(WORK_WAIT_MS_MAX, respond);
+      else if (isRefused) cancelTimer ??= host.after(NEW_WORK_WAITS.waitMs, respond);
       else {
         isEnding = true;
         // One run of the engine ends many lookups, whose promise callbacks all run before the next tick.
