@@ -18,7 +18,7 @@ import { CLIENT_TIMEOUT_MS, expectCleanDrain, startLoad } from "../load/fixture.
 import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
 import { buildRelease } from "../versions/earlier-program.ts";
-import { PREVIOUS_RELEASE } from "../versions/releases.ts";
+import { LOWEST_LEVEL_RELEASE } from "../versions/releases.ts";
 import { startNginx } from "./nginx.ts";
 
 const BACKLOG_MESSAGES = 500;
@@ -32,7 +32,7 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
   timeout: 900_000,
 }, async ({ skip }) => {
   const tool = requireTool(TOOLS.nginx, skip);
-  const earlier = await buildRelease(PREVIOUS_RELEASE, skip);
+  const earlier = await buildRelease(LOWEST_LEVEL_RELEASE, skip);
 
   const site = await SecureSite.create();
   site.install(earlier.program);
@@ -95,7 +95,7 @@ test("a secured cluster behind nginx loses no message in an upgrade, a node repl
   await renewCertificates(site);
   await waitForProgress();
 
-  // This backup reuses the repository of the previous release.
+  // This backup reuses the repository of the earlier release.
   await admin("backup backups/ --retain 48");
   await admin("verify backups/");
 

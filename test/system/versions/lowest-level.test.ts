@@ -1,4 +1,4 @@
-/** Tests clusters in which the current version runs beside the release of the lowest served feature level. */
+/** Tests the rise from the lowest served feature level, and new clusters in which only some nodes are current. */
 import { createAdminClient, createClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
@@ -6,7 +6,7 @@ import { prepareCluster, startCluster } from "../harness/fixture.ts";
 import { HttpQueue } from "../harness/http-queue.ts";
 import { until } from "../harness/until.ts";
 import { expectCleanDrain, startLoad } from "../load/fixture.ts";
-import { expectLowestLevel, expectRefusal, waitForGroups } from "./cluster-checks.ts";
+import { expectLevel, expectLowestLevel, expectRefusal, waitForGroups } from "./cluster-checks.ts";
 import { buildRelease } from "./earlier-program.ts";
 import {
   expectMessagesKept,
@@ -14,13 +14,13 @@ import {
   storeMessages,
   storeSchedule,
 } from "./queue-checks.ts";
-import { CURRENT_LEVEL, PREVIOUS_RELEASE } from "./releases.ts";
+import { CURRENT_LEVEL, LOWEST_LEVEL_RELEASE, ROLLING_RELEASES } from "./releases.ts";
 import { rollTo, startWith, stopNode } from "./rolling-restart.ts";
 
-test("the feature level rises under load once every node is upgraded, and the previous release then refuses the data", async ({
+test("the feature level rises under load once every node is upgraded, and the earlier release then refuses the data", async ({
   skip,
 }) => {
-  const earlier = await buildRelease(PREVIOUS_RELEASE, skip);
+  const earlier = await buildRelease(LOWEST_LEVEL_RELEASE, skip);
   const cluster = await startCluster({ program: earlier.program });
   const options = { endpoints: cluster.endpoints, timeoutMs: 60_000 };
   await using client = createClient(options);
@@ -49,15 +49,15 @@ test("the feature level rises under load once every node is upgraded, and the pr
   );
 });
 
-test.for([{ ids: [1] }, { ids: [2, 3] }])(
-  "a new cluster whose nodes $ids run the previous release serves every queue through every node",
-  async ({ ids }, { skip }) => {
-    const earlier = await buildRelease(PREVIOUS_RELEASE, skip);
+test.for(ROLLING_RELEASES.flatMap((release) => [[1], [2, 3]].map((ids) => ({ release, ids }))))(
+  "a new cluster whose nodes $ids run release $release.version serves every queue through every node",
+  async ({ release, ids }, { skip }) => {
+    const earlier = await buildRelease(release, skip);
     const cluster = await prepareCluster();
     for (const { id } of cluster.nodes) {
       startWith(cluster, id, ids.includes(id) ? earlier.program : undefined);
     }
-    await expectLowestLevel(cluster);
+    await expectLevel(cluster, release.level);
     await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
     await waitForGroups(client, 3);
     await expectForwarding(cluster);

@@ -32,7 +32,7 @@ import {
   storeMessages,
   storeSchedule,
 } from "./queue-checks.ts";
-import { LOWEST_LEVEL, MIGRATED_RELEASES, PREVIOUS_RELEASE, releaseOf } from "./releases.ts";
+import { LOWEST_LEVEL, LOWEST_LEVEL_RELEASE, MIGRATED_RELEASES, releaseOf } from "./releases.ts";
 import { startWith, stopNode } from "./rolling-restart.ts";
 
 const NODES = [1, 2, 3];
@@ -72,7 +72,7 @@ test.for(MIGRATED_RELEASES)(
     await client.createTopic("early");
     await expectLowestLevel(cluster);
     const finished = new RegExp(
-      `migration\\.finished .*from=${level} to=${LOWEST_LEVEL} .*${level <= JOBS_LEVEL ? "the right send" : `before ${PREVIOUS_RELEASE.version}`}`,
+      `migration\\.finished .*from=${level} to=${LOWEST_LEVEL} .*${level <= JOBS_LEVEL ? "the right send" : `before ${LOWEST_LEVEL_RELEASE.version}`}`,
     );
     for (const id of NODES) await cluster.program(id).waitForOutput(finished);
     await load.waitForSends(100);

@@ -14,7 +14,7 @@ import {
 } from "./cluster-checks.ts";
 import { buildRelease } from "./earlier-program.ts";
 import { expectFanOut, expectJobControl } from "./queue-checks.ts";
-import { LOWEST_LEVEL, PREVIOUS_RELEASE, releaseOf } from "./releases.ts";
+import { LOWEST_LEVEL, LOWEST_LEVEL_RELEASE, releaseOf } from "./releases.ts";
 import { rollTo, startWith, stopNode } from "./rolling-restart.ts";
 
 const DEAD_NODE = 3;
@@ -62,10 +62,10 @@ test.for([
   },
 );
 
-test("a cluster that runs the previous release at an older level migrates when one follower is upgraded", async ({
+test("a cluster that runs the release of the lowest served level at an older level migrates when one follower is upgraded", async ({
   skip,
 }) => {
-  const earlier = await buildRelease(PREVIOUS_RELEASE, skip);
+  const earlier = await buildRelease(LOWEST_LEVEL_RELEASE, skip);
   const { cluster, notes } = await prepareFixture(new URL("0.5.0-jobs.br", DATA_FOLDER), 3);
   for (const { id } of cluster.nodes) startWith(cluster, id, earlier.program);
   const follower = cluster.otherThan(await cluster.leader());

@@ -22,15 +22,24 @@ const RELEASES: readonly Release[] = [
   { version: "0.6.0", commit: "eba008f7", level: 6, hasBackups: true },
   { version: "1.0.0", commit: "9699d531", level: 7, hasBackups: true },
   { version: "1.1.0", commit: "e4c5cb78", level: 8, hasBackups: true },
+  { version: "1.2.0", commit: "d7b9c3dd3", level: 9, hasBackups: true },
 ];
 
-/** The newest release, from which the gate tests a rolling upgrade and a rollback. Its level is `LOWEST_LEVEL`. */
-export const PREVIOUS_RELEASE: Release = releaseOf("1.1.0");
+/** The newest release. Its level is `CURRENT_LEVEL` until the current version adds a level. */
+export const PREVIOUS_RELEASE: Release = releaseOf("1.2.0");
+
+/** The release of `LOWEST_LEVEL`. A test that must raise the level after a rolling upgrade starts from this release. */
+export const LOWEST_LEVEL_RELEASE: Release = releaseOf("1.1.0");
 
 const TESTS_ALL = process.env["ALL_RELEASES"] === "1";
 
 /** The releases whose clients and backups this run tests: the oldest and the newest, or all of them. */
 export const TESTED_RELEASES: readonly Release[] = RELEASES.filter(isTested);
+
+/** The releases from which this run tests a rolling upgrade: the previous one, or all whose level is served. */
+export const ROLLING_RELEASES: readonly Release[] = TESTS_ALL
+  ? RELEASES.filter(({ level }) => level >= LOWEST_LEVEL)
+  : [PREVIOUS_RELEASE];
 
 /** The releases below the served levels whose clusters this run migrates: the oldest and the newest, or all of them. */
 export const MIGRATED_RELEASES: readonly Release[] = RELEASES.filter(

@@ -6,7 +6,7 @@ import { MESSAGE_CASES, OTHER_CASES, type RetryCase } from "./retry-cases.ts";
 /** Repeats calls through the node at `url`, and expects their first responses and no further effect. */
 export type Retry = (url: string) => Promise<void>;
 
-/** The fields that the previous release does not know. Its `Extend` also lacks `worker`. */
+/** The fields that release 1.1.0 does not know. Its `Extend` also lacks `worker`. */
 const NEW_FIELDS = [
   "claimsLastAttempts",
   "pollRole",
@@ -114,7 +114,7 @@ function settingsOf(description: unknown): unknown[] {
   return ["attributes", "createdAtMs", "pausedAtMs"].map((field) => at(description, field));
 }
 
-/** Removes the remaining time of leases, and adds the defaults of the fields that the previous release lacks. */
+/** Removes the remaining time of leases, and adds the defaults of the fields that release 1.1.0 lacks. */
 function normalize(response: unknown, ignored: readonly string[]): object {
   return {
     requiresClaims: false,

@@ -7,22 +7,22 @@ import { describe, expect, test } from "vitest";
 import { type Cluster, STABLE_LEADERS } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { until } from "../harness/until.ts";
-import { expectLowestLevel, waitForGroups } from "./cluster-checks.ts";
+import { expectLevel, waitForGroups } from "./cluster-checks.ts";
 import { buildRelease } from "./earlier-program.ts";
-import { CURRENT_LEVEL, PREVIOUS_RELEASE } from "./releases.ts";
+import { CURRENT_LEVEL, ROLLING_RELEASES } from "./releases.ts";
 import { makeFirstAttempts, type Retry } from "./retried-calls.ts";
 import { startWith, stopNode } from "./rolling-restart.ts";
 
 const TIMEOUT_MS = 120_000;
 
-describe.each([1, 3])(
-  "retried calls and jobs in a cluster of size %i",
+describe.each(ROLLING_RELEASES.flatMap((release) => [1, 3].map((nodes) => ({ release, nodes }))))(
+  "retried calls and jobs in a cluster of size $nodes that starts with release $release.version",
   { timeout: 600_000 },
-  (nodes) => {
-    test("each takes effect once across an upgrade and the rise of the feature level", async ({
+  ({ release, nodes }) => {
+    test("each takes effect once across an upgrade and any rise of the feature level", async ({
       skip,
     }) => {
-      const { program } = await buildRelease(PREVIOUS_RELEASE, skip);
+      const { program } = await buildRelease(release, skip);
       const cluster = await startCluster({ nodes, program, flags: STABLE_LEADERS });
       const options = { endpoints: cluster.endpoints, timeoutMs: TIMEOUT_MS };
       await using client = createClient(options);
@@ -45,13 +45,13 @@ describe.each([1, 3])(
     });
 
     test("each takes effect once across a rollback", async ({ skip }) => {
-      const { program } = await buildRelease(PREVIOUS_RELEASE, skip);
+      const { program } = await buildRelease(release, skip);
       const cluster = await startCluster({ nodes, program, flags: STABLE_LEADERS });
       await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: TIMEOUT_MS });
       await waitForGroups(client, nodes);
       await Promise.all(cluster.nodes.map(({ id }) => stopNode(cluster, id)));
       for (const { id } of cluster.nodes) startWith(cluster, id, undefined);
-      await expectLowestLevel(cluster);
+      await expectLevel(cluster, release.level);
       const worker = await startWorker(client);
       for (const { id } of cluster.nodes)
         await expectRetriesAcrossRestart(cluster, worker, id, program);

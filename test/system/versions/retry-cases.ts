@@ -1,6 +1,6 @@
 /**
  * Lists the calls that change state and have a request id. Each case is arranged so that a second execution would
- * change either the response or the queue. The requests include the fields that the previous release lacks.
+ * change either the response or the queue. The requests include the fields that release 1.1.0 lacks.
  */
 import { listAt, textAt } from "../harness/rpc.ts";
 

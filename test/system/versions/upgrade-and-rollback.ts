@@ -1,5 +1,7 @@
 /** The scenario of a rolling upgrade and a rollback, which the tests run with several releases. */
-import { join } from "node:path";
+import { execFileSync } from "node:child_process";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { type ClusterClient, createClient, moveCallsOf } from "@kqueuey/client";
 import { expect } from "vitest";
 import { edgesOf } from "../edges/edge-processes.ts";
@@ -8,6 +10,7 @@ import { run } from "../harness/commands.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { callWithRetries } from "../harness/rpc.ts";
 import { expectCleanDrain, startLoad } from "../load/fixture.ts";
+import { expectLevel } from "./cluster-checks.ts";
 import type { BuiltRelease } from "./earlier-program.ts";
 import {
   expectCurrentFeatures,
@@ -21,11 +24,15 @@ import {
 import { rollTo } from "./rolling-restart.ts";
 
 const KEYED_JOB = { body: "finished", slot: "s", key: "k", keepResultMs: 3_600_000 };
+const CURRENT_FOLDER = fileURLToPath(new URL("../../../packages/cli/", import.meta.url));
 
-/** Upgrades a cluster under load and rolls it back, and expects that it keeps all data. Each node has `edges` edges. */
+/**
+ * Upgrades a cluster under load and rolls it back, and expects that it keeps all data and stays at `level`, which is
+ * the feature level of the earlier release. Each node has `edges` edges.
+ */
 export async function expectUpgradeAndRollback(
   earlier: BuiltRelease,
-  { edges }: { readonly edges: number },
+  { level, edges }: { readonly level: number; readonly edges: number },
 ): Promise<void> {
   const cluster = await startCluster({
     program: earlier.program,
@@ -42,8 +49,14 @@ export async function expectUpgradeAndRollback(
     await edgesOf(cluster, id, edges);
     await load.waitForSends(100);
   };
+  const expectVersion = async (folder: string): Promise<void> => {
+    await expectLevel(cluster, level);
+    await expectRunningFrom(cluster, folder, edges);
+  };
 
+  await expectVersion(dirname(earlier.program));
   await rollTo(cluster, undefined, afterRestart);
+  await expectVersion(CURRENT_FOLDER);
   await expectScheduleKept(client);
   // The earlier release must read what the current version writes, both from checkpoints and from the log.
   await expectPartitioning(client, "kept", 2);
@@ -57,6 +70,7 @@ export async function expectUpgradeAndRollback(
   await expectFanOut(client, ["old", "new"]);
 
   await rollTo(cluster, earlier.program, afterRestart);
+  await expectVersion(dirname(earlier.program));
   await expectCleanDrain(load);
   await expectScheduleKept(client);
   await expectFanOut(client, ["old", "new"]);
@@ -71,6 +85,19 @@ export async function expectUpgradeAndRollback(
     ]);
   }
   await earlier.run(["verify", repository]);
+}
+
+/**
+ * Expects that every node and edge runs a program in `folder`. Nothing else tells the versions apart, because the
+ * current one has the version number and may have the feature level of the previous release.
+ */
+async function expectRunningFrom(cluster: Cluster, folder: string, edges: number): Promise<void> {
+  for (const { id } of cluster.nodes) {
+    for (const pid of [cluster.program(id).pid, ...(await edgesOf(cluster, id, edges))]) {
+      const args = ["-ww", "-o", "args=", "-p", String(pid)];
+      expect(execFileSync("ps", args, { encoding: "utf8" })).toContain(` ${folder}`);
+    }
+  }
 }
 
 /** Makes calls whose commands or effects depend on the feature level, and leaves one message in a new queue. */
