@@ -8,6 +8,8 @@ import {
   CAMPAIGN_TESTS,
   CORE_SYSTEM_TESTS,
   EXTENDED_TESTS,
+  SLOW_UNIT_TESTS,
+  SMOKE_TEST,
 } from "./scripts/checks/test-selection.ts";
 
 /** By default `expect.poll` gives up after one second, which a busy machine can exceed. */
@@ -26,6 +28,7 @@ const LOADED_BY_VITE = [
 
 /** The slowest files. If they started last, they would run alone while the other cores are idle. */
 const LONGEST = [
+  SMOKE_TEST,
   "packages/sim/test/disks/uneven-disks.test.ts",
   "packages/server/src/api/sqs/cluster-conformance.test.ts",
   "packages/sim/src/run.property.test.ts",
@@ -78,6 +81,13 @@ const NATIVE = {
   expect: POLLING,
 };
 
+const UNIT = {
+  ...NATIVE,
+  // Reloading all modules for each file would take as long as the tests.
+  isolate: false,
+  testTimeout: 180_000,
+};
+
 const globOf = (path: string): string => (path.endsWith("/") ? `${path}**/*.test.ts` : path);
 const CAMPAIGNS = CAMPAIGN_TESTS.map(globOf);
 const CORE_SYSTEM = CORE_SYSTEM_TESTS.map(globOf);
@@ -117,10 +127,7 @@ export default defineConfig({
         ...dev,
         test: {
           name: "unit",
-          ...NATIVE,
-          // Reloading all modules for each file would take as long as the tests.
-          isolate: false,
-          testTimeout: 180_000,
+          ...UNIT,
           include: [
             "packages/*/src/**/*.test.ts",
             "packages/*/test/**/*.test.ts",
@@ -132,6 +139,7 @@ export default defineConfig({
           ],
           exclude: [
             ...LOADED_BY_VITE,
+            ...SLOW_UNIT_TESTS,
             ...CAMPAIGNS,
             ...EXTENDED,
             "**/*.property.test.ts",
@@ -141,6 +149,8 @@ export default defineConfig({
           ],
         },
       },
+      { ...dev, test: { name: "smoke", ...UNIT, include: [SMOKE_TEST] } },
+      { ...dev, test: { name: "slow-unit", ...UNIT, include: [...SLOW_UNIT_TESTS] } },
       {
         ...dev,
         test: {
@@ -186,7 +196,14 @@ export default defineConfig({
           name: "extended",
           ...BUILT,
           include: EXTENDED,
-          exclude: [...CORE_SYSTEM, ...BOUNDARY, ...LARGE, ...IN_PACKAGES, "**/node_modules/**"],
+          exclude: [
+            SMOKE_TEST,
+            ...CORE_SYSTEM,
+            ...BOUNDARY,
+            ...LARGE,
+            ...IN_PACKAGES,
+            "**/node_modules/**",
+          ],
           ...SYSTEM,
         },
       },

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { build, ensureInstalled, ROOT, requireNode, run } from "./bootstrap.mjs";
 
 /** These programs need POSIX signals, process groups or a POSIX shell. */
-const POSIX_ONLY = /^(test\/system\/|scripts\/checks\/main\.ts (core|gate|full))/;
+const POSIX_ONLY = /^(test\/system\/|scripts\/checks\/main\.ts (quick|core|gate|full))/;
 
 requireNode();
 const [first, ...rest] = process.argv.slice(2);

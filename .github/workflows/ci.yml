@@ -42,6 +42,8 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
       - run: npm test
+      - run: npm run test:core
+        if: ${{ !cancelled() }}
 
   windows:
     runs-on: windows-2025

@@ -31,6 +31,8 @@ export interface Check {
 /** The name of a project in `vitest.config.ts`. */
 export type TestKind =
   | "unit"
+  | "smoke"
+  | "slow-unit"
   | "script"
   | "property"
   | "campaign"

@@ -9,9 +9,10 @@ import { suites } from "./suites.ts";
 
 const REPORTS = ".kqueuey/checks";
 
-const HELP = `npm test                       the quick tests
-npm run check                  the static checks and the quick in-process tests
-.ci/run                        the gate: npm test, and then npm run test:gate
+const HELP = `npm test                       the quick unit tests and one test of a real cluster
+npm run test:core              the other tests that every supported Node version must pass
+npm run check                  the static checks and the unit, script and property tests
+.ci/run                        the gate: npm test, npm run test:core and npm run test:gate
 npm run test:full              every test
 npm run test:full -- PATH...   every test file whose path contains a PATH
 

@@ -84,6 +84,8 @@ describe("test reports", () => {
   test("the project of a file is derived from its path", () => {
     expect(kindOf("/r/packages/raft/src/elections.script.test.ts")).toBe("script");
     expect(kindOf("/r/packages/raft/src/safety.property.test.ts")).toBe("property");
+    expect(kindOf("/r/test/system/cluster/smoke.test.ts")).toBe("smoke");
+    expect(kindOf("/r/packages/replica/src/budgets/memory-budget.test.ts")).toBe("slow-unit");
     expect(kindOf("/r/test/system/cluster/crash.test.ts")).toBe("system");
     expect(kindOf("/r/packages/sim/src/run.property.test.ts")).toBe("campaign");
     expect(kindOf("/r/test/system/faults/power.test.ts")).toBe("extended");

@@ -6,6 +6,8 @@ import {
   CAMPAIGN_TESTS,
   CORE_SYSTEM_TESTS,
   EXTENDED_TESTS,
+  SLOW_UNIT_TESTS,
+  SMOKE_TEST,
 } from "./test-selection.ts";
 
 export interface Counts {
@@ -81,12 +83,14 @@ export function slowestOf(files: readonly TimedFile[]): TimedFile[] {
 export function kindOf(name: string): TestKind {
   const isIn = (paths: readonly string[]): boolean =>
     paths.some((path) => name.includes(`/${path}`));
+  if (isIn([SMOKE_TEST])) return "smoke";
   if (isIn(CORE_SYSTEM_TESTS)) return "system";
   if (isIn(BOUNDARY_TESTS)) return "boundary";
   if (isIn(EXTENDED_TESTS)) return "extended";
   if (name.endsWith(".script.test.ts")) return "script";
   if (isIn(CAMPAIGN_TESTS)) return "campaign";
-  return name.endsWith(".property.test.ts") ? "property" : "unit";
+  if (name.endsWith(".property.test.ts")) return "property";
+  return isIn(SLOW_UNIT_TESTS) ? "slow-unit" : "unit";
 }
 
 function failure(problem: string): Counts {

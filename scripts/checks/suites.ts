@@ -1,4 +1,4 @@
-/** Defines which checks `npm run check`, `npm test`, the gate and `npm run test:full` run. All seeds are fixed. */
+/** Defines which checks `npm run check`, `npm test`, the rest of the gate and `npm run test:full` run. All seeds are fixed. */
 import { join } from "node:path";
 import type { Check, TestKind } from "./check.ts";
 
@@ -67,9 +67,10 @@ const DOCS_SITE = check("docs site", ["scripts/site.mjs"]);
  * Returns the suites by name. Test reports are written to `folder`.
  *
  * - `check` is for quick feedback, and starts no cluster.
- * - `core` is `npm test`. It needs only Node and npm, and compiles no outside program.
- * - `gate` is what `.ci/run` adds: static checks, slow in-process tests, and the boundary tests.
- * - `full` is `npm run test:full`: both of those, with every earlier release, and all other tests.
+ * - `quick` is `npm test`. It needs no build, and should take about a minute on two cores.
+ * - `core` has the other tests that run on every supported Node version. Like `quick`, it needs only Node and npm.
+ * - `gate` is what `.ci/run` adds on the pinned version: static checks, campaigns, and the boundary tests.
+ * - `full` is `npm run test:full`: the last three, with every earlier release, and all other tests.
  *
  * With `paths`, `full` runs only the test files whose path contains one of them.
  */
@@ -97,7 +98,10 @@ export function suites(
       progressPath,
     };
   };
-  const inProcess = vitest("unit, script and property tests", "unit", "script", "property");
+  const slowKinds = ["slow-unit", "script", "property"] as const;
+  const quick = vitest("quick unit tests and cluster smoke test", "unit", "smoke");
+  const slow = vitest("slow unit, script and property tests", ...slowKinds);
+  const inProcess = vitest("unit, script and property tests", "unit", ...slowKinds);
   const system = vitest("core system tests", "system");
   const campaigns = vitest("campaigns", "campaign");
   const boundaries = vitest("boundary tests", "boundary");
@@ -106,7 +110,11 @@ export function suites(
   const cached = { NODE_COMPILE_CACHE: join(folder, "compile-cache") };
   const withAllReleases = (tests: Check): Check =>
     live({ ...tests, env: { ...cached, ALL_RELEASES: "1" } });
-  const core = [inProcess, system, simulation("stack", 1, 2, "--twice")];
+  // The simulator needs no build, and uses the core that the build leaves idle for much of its time.
+  const core = [
+    [BUILD, simulation("stack", 1, 2, "--twice")],
+    [slow, system],
+  ];
   const deterministic = [
     campaigns,
     simulation("stack", 1, 70),
@@ -117,9 +125,10 @@ export function suites(
   // Tests with real processes are subject to timing, so nothing runs beside them.
   const full =
     paths.length > 0
-      ? [[TOOLS, DOCS_SITE], [withAllReleases(vitest("selected tests"))]]
+      ? [[BUILD], [TOOLS, DOCS_SITE], [withAllReleases(vitest("selected tests"))]]
       : [
-          core,
+          [quick],
+          ...core,
           [TOOLS, ...deterministic, DOCS_SITE, EQUIVALENCE],
           [simulation("engine", 41, 200), PLANTED_BUGS, simulation("stack", 71, 260)],
           [withAllReleases(boundaries)],
@@ -127,9 +136,10 @@ export function suites(
         ];
   return new Map([
     ["check", [[BUILD], STATIC, [inProcess]]],
-    ["core", [[BUILD], core]],
+    ["quick", [[quick]]],
+    ["core", core],
     ["gate", [[BUILD], deterministic, [live({ ...boundaries, env: cached })]]],
-    ["full", [[BUILD], ...full]],
+    ["full", full],
   ]);
 }
 

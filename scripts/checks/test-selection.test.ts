@@ -4,16 +4,33 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { ROOT } from "../bootstrap.mjs";
 import { kindOf } from "./report.ts";
+import { suites } from "./suites.ts";
 import {
   BOUNDARY_TESTS,
   CAMPAIGN_TESTS,
   CORE_SYSTEM_TESTS,
   EXTENDED_TESTS,
+  SLOW_UNIT_TESTS,
+  SMOKE_TEST,
 } from "./test-selection.ts";
 
 test("every listed test file and folder exists", () => {
-  const paths = [...CORE_SYSTEM_TESTS, ...BOUNDARY_TESTS, ...EXTENDED_TESTS, ...CAMPAIGN_TESTS];
+  const paths = [
+    SMOKE_TEST,
+    ...SLOW_UNIT_TESTS,
+    ...CORE_SYSTEM_TESTS,
+    ...BOUNDARY_TESTS,
+    ...EXTENDED_TESTS,
+    ...CAMPAIGN_TESTS,
+  ];
   expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+});
+
+test("the suites of .ci/run together run each kind of test once, except the extended tests", () => {
+  const kindsOf = (suite: string): string[] =>
+    (suites(ROOT).get(suite) ?? []).flat().flatMap(({ kinds = [] }) => kinds);
+  const gate = ["quick", "core", "gate"].flatMap(kindsOf);
+  expect([...gate, "extended"].toSorted()).toEqual([...new Set(kindsOf("full"))].toSorted());
 });
 
 const PACKAGES = readdirSync(join(ROOT, "packages")).filter((name) => !name.startsWith("."));

@@ -58,7 +58,7 @@ async function runInRepository(skip: TestContext["skip"], script: string): Promi
 
 test.for([
   ["npm start -- --nodes 1", "ran dev --nodes 1"],
-  ["npm test", "ran core"],
+  ["npm test", "ran quick"],
 ] as const)(
   "%s installs the dependencies of a fresh clone with npm 12",
   async ([command, text], { skip }) => {

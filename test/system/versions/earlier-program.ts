@@ -13,9 +13,9 @@ import {
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { createClient } from "@kqueuey/client";
-import { build } from "esbuild";
 import type { TestContext } from "vitest";
 import { Program } from "../harness/node-process.ts";
+import { bundleSource } from "../harness/source-bundle.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 /** Holds one folder per built commit. `npm ci` deletes it together with the dependencies that were bundled. */
@@ -23,11 +23,6 @@ const CACHE = join(ROOT, "node_modules", ".cache", "kqueuey-releases");
 const PROGRAM = "packages/cli/dist/main.js";
 const EDGE = "packages/cli/dist/edge.js";
 const CLIENT = "packages/client/dist/index.js";
-
-/** The same banner as in scripts/bundle.mjs, which lets bundled CommonJS code call `require`. */
-const REQUIRE =
-  'import { createRequire as __createRequire } from "node:module";\n' +
-  "const require = __createRequire(import.meta.url);";
 
 /** An earlier release. */
 export interface Release {
@@ -104,7 +99,9 @@ async function buildOnce(commit: string): Promise<string> {
     const outputs = [PROGRAM, EDGE, CLIENT].filter((path) =>
       existsSync(join(staging, sourceOf(path))),
     );
-    await Promise.all(outputs.map((path) => bundle(staging, path)));
+    await Promise.all(
+      outputs.map((path) => bundleSource(join(staging, sourceOf(path)), join(staging, path))),
+    );
     renameSync(staging, folder);
   } catch (error) {
     rmSync(staging, { recursive: true, force: true });
@@ -126,25 +123,6 @@ function extract(commit: string, folder: string): void {
     symlinkSync(join("..", "..", "packages", name), join(scopeFolder, name));
   }
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }\n');
-}
-
-/** Bundles the source file that corresponds to `output`, a path within `folder`. */
-async function bundle(folder: string, output: string): Promise<void> {
-  await build({
-    absWorkingDir: folder,
-    entryPoints: [sourceOf(output)],
-    outfile: output,
-    bundle: true,
-    format: "esm",
-    platform: "node",
-    target: "node20",
-    // Resolve workspace packages to their sources, because the old commit has not been built.
-    conditions: ["dev"],
-    nodePaths: [join(ROOT, "node_modules")],
-    banner: { js: REQUIRE },
-    external: ["bufferutil", "utf-8-validate"],
-    logLevel: "error",
-  });
 }
 
 function sourceOf(output: string): string {
