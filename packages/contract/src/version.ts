@@ -4,7 +4,7 @@
  */
 
 /** The protocol version that this code implements. */
-export const PROTOCOL_VERSION = 20;
+export const PROTOCOL_VERSION = 21;
 
 /** The oldest protocol version that this code still supports. */
 export const PROTOCOL_VERSION_MIN = 1;
@@ -128,5 +128,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
     summary:
       "Claims of last attempts, suspects, releases that report a crash, the roles of polls, " +
       "reasons for omitted results, holds_leases in the hello, reports and lists of workers, holders of jobs.",
+  },
+  {
+    version: 21,
+    schemas: "74ea3fe8c803da94",
+    summary: "The messages of a receive that have crashed twice.",
   },
 ];

@@ -158,6 +158,16 @@ test.each([
   },
 );
 
+test("a worker learns that the previous two attempts have crashed, also before the last attempt", () => {
+  const driver = new WorkerDriver(9);
+  const reported = ["fail", "expire", "crash", "expire", "fail", "expire"].map((ending) => {
+    const { crashedTwice } = driver.receive();
+    must(ENDINGS[ending], ending)(driver);
+    return crashedTwice;
+  });
+  expect(reported).toEqual([undefined, undefined, undefined, [1], [1], undefined]);
+});
+
 test("a grace protects more leases than two entries can move", () => {
   const driver = new WorkerDriver(3);
   for (let leased = 0; leased <= 2 * HOUSEKEEPING_STEPS_MAX; leased += 900) {

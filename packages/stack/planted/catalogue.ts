@@ -264,8 +264,8 @@ export const STACK_BUGS: readonly StackBug[] = [
   }),
   bug("suspects-run-together", "poison-jobs", {
     file: "client/src/worker/job-starter.ts",
-    find: "message.isSuspect ?",
-    replace: "false ?",
+    find: "return takeTurn(message, turn, deps);",
+    replace: "return 0;",
     tuning: incident("poisonJob", 50, 3),
   }),
   bug("renewal-thread-renews-nothing", "blocked-handlers", {

@@ -119,6 +119,7 @@ function normalize(response: unknown, ignored: readonly string[]): object {
   return {
     requiresClaims: false,
     suspects: [],
+    crashedTwice: [],
     ...withoutFields(response, ["leaseRemainingMs", ...ignored]),
   };
 }

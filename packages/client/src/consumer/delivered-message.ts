@@ -41,6 +41,9 @@ const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 /** How long the client relies on `discardedStacksAtMs`. The queue's history may be turned on while a job runs. */
 const DISCARDS_STACKS_MS = 1_000;
 
+/** A suspect needs an exclusive turn, and any other job that has crashed twice a shared one. See suspects.ts. */
+export type Turn = "shared" | "exclusive";
+
 /** What a message needs from the queue that it was received from. */
 export interface DeliveryContext {
   readonly queue: string;
@@ -82,8 +85,8 @@ export class DeliveredMessage implements Message, Leased {
   handlerIndex = 0;
   /** Whether this is a provisional last attempt that the worker has not claimed yet. */
   needsClaim = false;
-  /** Whether this is a last attempt after two attempts that ended with the loss of their worker. */
-  isSuspect = false;
+  /** The turn that the job needs according to the cluster, if it has crashed twice. */
+  turn: Turn | undefined;
   readonly #grant: Grant | undefined;
   #ending: LeaseEnding | undefined;
   #completion: CompletionRequest | undefined;

@@ -263,7 +263,7 @@ export class Receiver {
     const delivered = all.map(
       (hot) => new DeliveredMessage(hot, this.#context, respondedMs, grant),
     );
-    markLastAttempts(delivered, response);
+    markAttempts(delivered, response);
     return delivered;
   }
 
@@ -274,16 +274,21 @@ export class Receiver {
   }
 }
 
-function markLastAttempts(
+function markAttempts(
   messages: readonly DeliveredMessage[],
-  { lastAttempts, suspects, requiresClaims = false }: ReturnType<typeof decodeReceiveResponse>,
+  response: ReturnType<typeof decodeReceiveResponse>,
 ): void {
+  const { lastAttempts, suspects, crashedTwice, requiresClaims = false } = response;
+  for (const index of crashedTwice ?? []) {
+    const message = messages[index];
+    if (message !== undefined) message.turn = "shared";
+  }
   for (const index of lastAttempts ?? []) {
     const message = messages[index];
     if (message === undefined) continue;
     message.isLastAttempt = true;
     message.needsClaim = requiresClaims;
-    message.isSuspect = suspects?.includes(index) === true;
+    if (suspects?.includes(index) === true) message.turn = "exclusive";
   }
 }
 

@@ -21,6 +21,7 @@ import type { WorkerSettings } from "./worker-settings.ts";
 interface FailureSettings
   extends Pick<WorkerSettings, "errorText" | "retryDelayMs" | "hasOwnRetryDelays"> {
   readonly shared?: SharedLeases | undefined;
+  readonly applicationCrashes?: WorkerSettings["applicationCrashes"];
 }
 
 /** Applies one worker's `retryDelayMs` and `errorText` options. */
@@ -49,7 +50,7 @@ export class FailurePolicy {
 
   /** Returns how to release a message whose handler failed with `error`. */
   evaluate(message: DeliveredMessage, error: unknown): Retry {
-    const { shared } = this.#settings;
+    const { shared, applicationCrashes } = this.#settings;
     const { delayMs = shared?.chosenDelayMs(error), holdGroupMs = 0 } = requestOf(error) ?? {};
     if (Postpone.is(error)) {
       const holds = holdGroupMs > 0 && message.groupId !== undefined;
@@ -68,6 +69,7 @@ export class FailurePolicy {
       stack: failure !== undefined && message.mayStoreStack() ? stackFrames(error) : undefined,
       usesRetryPolicy: delayMs === undefined && this.usesRetryPolicy,
       holdGroupMs: holdGroupMs > 0 && this.#canHold(message) ? holdGroupMs : undefined,
+      hasCrashed: applicationCrashes?.isCrash(error) && message.grant?.requiresClaims,
     };
   }
 

@@ -3,18 +3,20 @@
  *
  * - enough of its lease is left, and the renewal thread has not returned it,
  * - the worker does not have too many finished jobs that the cluster has yet to confirm,
- * - it is no suspect, or no other suspect is running in the process, and
+ * - it has its turn, if earlier crashes make it need one (see suspects.ts), and
  * - its claim, if it needs one, is confirmed. A claim occupies the handler's slot. A batch makes its own claims.
  */
 import type { Timers } from "../api/transport.ts";
+import { offers } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Receipts } from "../consumer/receipts.ts";
+import type { Pacing } from "../consumer/receiver.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
 import type { BatchCollector } from "./batches/batch-collector.ts";
 import type { Claims } from "./claims.ts";
 import type { PrefetchBuffer } from "./prefetch-buffer.ts";
 import type { Releaser } from "./releaser.ts";
-import { takeTurn } from "./suspects.ts";
+import { type ApplicationCrashes, takeTurn } from "./suspects.ts";
 import { TimeSlice } from "./time-slice.ts";
 
 interface JobStarterDeps {
@@ -26,8 +28,12 @@ interface JobStarterDeps {
   readonly claims: Claims;
   /** Set for a batch handler only. */
   readonly batches: BatchCollector | undefined;
+  readonly applicationCrashes: ApplicationCrashes | undefined;
   /** Returns a number in [0, 1). */
   random(): number;
+  pacing(): Pacing;
+  /** Returns the feature level that all nodes of the cluster support. */
+  featureLevel(): number;
   hasFreeSlot(): boolean;
   /** Whether the message must wait until the cluster has confirmed earlier jobs. */
   isBehind(message: DeliveredMessage): boolean;
@@ -109,13 +115,24 @@ export class JobStarter {
       deps.receipts.flushOnNextTick();
       return;
     }
-    const delayMs = message.isSuspect ? takeTurn(message, deps) : 0;
+    const delayMs = this.#takeTurn(message);
     if (delayMs > 0) releaser.release(message, { postpone: true, ms: delayMs });
     else if (batches !== undefined) {
       if (!batches.add(message, nowMs)) deps.waiting.putBack(message);
     } else if (message.needsClaim) this.#claim(message);
     else if (leases.mayStart(message)) deps.startHandler(message, nowMs);
     else if (!message.settled) releaser.releaseUnprocessed(message);
+  }
+
+  /** Returns 0 if the job may start, and otherwise how long it must be postponed. */
+  #takeTurn(message: DeliveredMessage): number {
+    const deps = this.#deps;
+    const isSuspect = message.turn === "exclusive";
+    const turn = isSuspect
+      ? message.turn
+      : (deps.applicationCrashes?.turnOf(message) ?? message.turn);
+    if (turn === undefined || !offers(deps.featureLevel(), "postpone")) return 0;
+    return takeTurn(message, turn, deps);
   }
 
   #claim(message: DeliveredMessage): void {

@@ -2,42 +2,13 @@
 import { describe, expect, test } from "vitest";
 import { startJobCluster, textsIn } from "../../test/job-cluster.ts";
 import { QUEUE_KINDS, sleep, startKindOfQueue } from "../../test/queue-kinds.ts";
+import { startProcess } from "../../test/worker-process.ts";
 import type { MessageContext } from "../api/queue-handle-types.ts";
-import type { Transport } from "../api/transport.ts";
 import type { Message } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
 import { createClient } from "../client.ts";
-import { createTestCluster, type InProcessCluster } from "../testing/index.ts";
+import { createTestCluster } from "../testing/index.ts";
 import { batchHandler } from "./batches/batch-handler.ts";
-
-/** Returns a client with timers of its own. After `kill`, it runs no timer and has no connection. */
-function startProcess({ endpoints, transport: direct }: InProcessCluster) {
-  const sockets: ReturnType<Transport["connect"]>[] = [];
-  const state = { isDead: false, isCutOff: false };
-  const transport: Transport = {
-    ...direct,
-    timers: {
-      nowMs: () => direct.timers.nowMs(),
-      schedule: (ms, run) => direct.timers.schedule(ms, () => void (state.isDead || run())),
-    },
-    connect: (url, events) => {
-      const opened = (): void => (state.isCutOff ? socket.terminate() : events.opened());
-      const socket = direct.connect(url, { ...events, opened });
-      sockets.push(socket);
-      return socket;
-    },
-  };
-  const cutOff = (): void => {
-    state.isCutOff = true;
-    for (const socket of sockets.splice(0)) socket.terminate();
-  };
-  const kill = (): Promise<never> => {
-    state.isDead = true;
-    cutOff();
-    return new Promise(noop);
-  };
-  return { client: createClient({ endpoints, transport }), state, cutOff, kill };
-}
 
 function aborted({ signal }: MessageContext): Promise<unknown> {
   return new Promise((resolve) => signal.addEventListener("abort", resolve));

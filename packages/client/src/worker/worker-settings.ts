@@ -8,9 +8,12 @@ import { RetryLater } from "../failures/retry-later.ts";
 import { BLOCKED_MAX_MS } from "../leases/lease-manager.ts";
 import { checkRange } from "../validation/arguments.ts";
 import { DeadLetter } from "./dead-letters.ts";
+import type { ApplicationCrashes } from "./suspects.ts";
 
 /** The key of an internal option for `kqueuey work`, whose handlers never return early because of an abort. */
 const RETURNS_ONLY_WHEN_DONE = Symbol.for("@kqueuey/client/returnsOnlyWhenDone");
+/** The key of an internal option for `kqueuey work --post`, whose application can crash. */
+const APPLICATION_CRASHES = Symbol.for("@kqueuey/client/applicationCrashes");
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
 /** The effective settings of a worker. See `WorkOptions` for their meanings. */
@@ -32,6 +35,7 @@ export interface WorkerSettings {
   readonly returnsOnlyWhenDone: boolean;
   readonly signal: AbortSignal | undefined;
   readonly stopTimeoutMs: number;
+  readonly applicationCrashes: ApplicationCrashes | undefined;
 }
 
 /** Resolves the options. `random` returns numbers in [0, 1). Throws INVALID_ARGUMENT. */
@@ -72,6 +76,7 @@ export function settingsOf(
     returnsOnlyWhenDone: RETURNS_ONLY_WHEN_DONE in options,
     signal: options.signal,
     stopTimeoutMs: checkRange("stopTimeoutMs", options.stopTimeoutMs ?? 30_000, 0, TIMER_MAX_MS),
+    applicationCrashes: Reflect.get(options, APPLICATION_CRASHES),
   };
 }
 

@@ -280,6 +280,7 @@ export class QueueWorker implements WorkerHandle {
       releaser: this.#releaser,
       claims: this.#claims,
       batches: this.#batches,
+      applicationCrashes: this.#settings.applicationCrashes,
       hasFreeSlot: () => this.#occupiedSlots < concurrency,
       isBehind: (message) =>
         this.#settlements.tombstonesBeside(message) >=

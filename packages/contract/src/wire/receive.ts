@@ -197,12 +197,13 @@ export function encodePacing(
   writer: WireWriter,
   fields: Omit<HotReceiveResponse, "messages" | "packed">,
 ): void {
-  const { pacing, lastAttempts, suspects } = fields;
+  const { pacing, lastAttempts, suspects, crashedTwice } = fields;
   if (pacing !== undefined) writer.textField(3, pacing);
   if (lastAttempts !== undefined) writer.uint32sField(4, lastAttempts);
   writer.boolFieldUnlessFalse(5, fields.discardsStacks === true);
   writer.boolFieldUnlessFalse(6, fields.requiresClaims === true);
   if (suspects !== undefined) writer.uint32sField(7, suspects);
+  if (crashedTwice !== undefined) writer.uint32sField(8, crashedTwice);
 }
 
 /** A decoded ReceiveResponse, which has either individual or packed messages. */
@@ -219,6 +220,8 @@ export interface HotReceiveResponse {
   readonly requiresClaims?: boolean | undefined;
   /** Those of `lastAttempts` whose previous two attempts ended in a crash. */
   readonly suspects?: Uint32Array | undefined;
+  /** The indexes of all messages whose previous two attempts ended in a crash. Release 1.2.0 does not send them. */
+  readonly crashedTwice?: Uint32Array | undefined;
 }
 
 /** Reads a ReceiveResponse from `start` on. Throws MALFORMED_REQUEST. */
@@ -231,6 +234,7 @@ export function decodeReceiveResponse(bytes: Uint8Array, start = 0): HotReceiveR
   let discardsStacks: boolean | undefined;
   let requiresClaims: boolean | undefined;
   let suspects: Uint32Array | undefined;
+  let crashedTwice: Uint32Array | undefined;
   while (reader.next()) {
     if (reader.field === 1) messages.push(decodeReceivedMessage(reader));
     else if (reader.field === 2) packed = decodePackedMessages(reader);
@@ -239,9 +243,19 @@ export function decodeReceiveResponse(bytes: Uint8Array, start = 0): HotReceiveR
     else if (reader.field === 5) discardsStacks = reader.bool();
     else if (reader.field === 6) requiresClaims = reader.bool();
     else if (reader.field === 7) suspects = reader.uint32s(suspects ?? new Uint32Array(0));
+    else if (reader.field === 8) crashedTwice = reader.uint32s(crashedTwice ?? new Uint32Array(0));
     else reader.skip();
   }
-  return { messages, packed, pacing, lastAttempts, discardsStacks, requiresClaims, suspects };
+  return {
+    messages,
+    packed,
+    pacing,
+    lastAttempts,
+    discardsStacks,
+    requiresClaims,
+    suspects,
+    crashedTwice,
+  };
 }
 
 function decodeReceivedMessage(reader: WireReader): HotReceivedMessage {

@@ -264,5 +264,6 @@ function without(grant: GrantedOutcome, isLost: (at: number) => boolean): Grante
     keepsResult: grant.keepsResult?.filter(stays),
     batchCaps: grant.batchCaps?.filter(stays),
     isLastAttempt: grant.isLastAttempt?.filter(stays),
+    crashedTwice: grant.crashedTwice?.filter(stays),
   };
 }

@@ -205,8 +205,7 @@ export class ForwardedRequests {
    */
   #reply(to: Requester, reply: EngineReply, lost: () => void = () => undefined): void {
     const { peer, serial } = to;
-    const omitsReason = reply.kind === "failed" && !this.#deps.understands(peer, "failure-reasons");
-    const readable = omitsReason ? failure(reply.code, reply.message) : reply;
+    const readable = this.#readableBy(peer, reply);
     const frame = controlFrame({ kind: "reply", serial, reply: encodeReply(readable) });
     // The outcome of a command must never be rejected for its size.
     const urgency = reply.kind === "outcome" ? "urgent" : urgencyOf(frame);
@@ -220,5 +219,15 @@ export class ForwardedRequests {
       const rejection = controlFrame({ kind: "reply", serial, reply: encodeReply(BUSY) });
       if (!this.#deps.send(peer, rejection, "urgent")) this.#unsentReplies.set(key, to);
     }
+  }
+
+  /** Returns the reply without the fields that the peer's release cannot decode. */
+  #readableBy(peer: NodeId, reply: EngineReply): EngineReply {
+    if (reply.kind === "failed" && !this.#deps.understands(peer, "failure-reasons"))
+      return failure(reply.code, reply.message);
+    const hasCrashes = reply.kind === "granted" && reply.grant.crashedTwice !== undefined;
+    if (hasCrashes && !this.#deps.understands(peer, "crashed-twice"))
+      return { ...reply, grant: { ...reply.grant, crashedTwice: undefined } };
+    return reply;
   }
 }

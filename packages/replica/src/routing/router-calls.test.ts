@@ -9,7 +9,7 @@ import {
   TransientMap,
   term,
 } from "@kqueuey/base";
-import { COMMAND } from "@kqueuey/queue";
+import { COMMAND, queueId } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import {
   type EngineReply,
@@ -19,6 +19,7 @@ import {
   type TracedRequest,
 } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import { emptyGrant } from "../receives/empty-grant.ts";
 import { decodeFrame, type Frame } from "../wire/frame.ts";
 import { decodeReply, encodeReply } from "../wire/reply.ts";
 import { decodeRequest, encodeRequest } from "../wire/request.ts";
@@ -368,6 +369,20 @@ describe("a forwarded request", () => {
     bench.executed[0]?.ticket.reply(failure("THROTTLED", "later", "memory-full"));
     const reply = encodeReply(failure("THROTTLED", "later", reason));
     expect(bench.sent).toMatchObject([{ frame: { reply } }]);
+  });
+
+  test.each([
+    [[], undefined],
+    [["crashed-twice"], new Uint8Array(0)],
+  ] as const)("a peer with the features %j is sent the crashes %o", (features, sent) => {
+    const grantWith = (crashedTwice: Uint8Array | undefined): EngineReply => {
+      const empty = emptyGrant(queueId(1));
+      return { ...empty, grant: { ...empty.grant, crashedTwice } };
+    };
+    bench.peerFeatures = features;
+    forward(7);
+    bench.executed[0]?.ticket.reply(grantWith(new Uint8Array(0)));
+    expect(bench.sent).toMatchObject([{ frame: { reply: encodeReply(grantWith(sent)) } }]);
   });
 
   test("a duplicate of a rejected request is rejected again without being executed", () => {

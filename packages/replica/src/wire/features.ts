@@ -38,6 +38,7 @@ export const FEATURES: readonly string[] = [
   "fragments",
   "suspension",
   "failure-reasons",
+  "crashed-twice",
   ...LEVELS,
 ];
 

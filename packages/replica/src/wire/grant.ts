@@ -3,11 +3,12 @@
  *
  *     u48 queue · u8 flags (1 replayed, 2 origins, 4 failures, 8 limited, 16 prioritized, 32 results, 64 last attempts,
  *                 128 envelopes)
- *     u48 first token · u16 messages of the whole grant · u16 count (+ 32,768 batch caps, + 16,384 requires claims)
+ *     u48 first token · u16 messages of the whole grant
+ *     u16 count (+ 32,768 batch caps, + 16,384 requires claims, + 8,192 crashes)
  *     u32 lease ms · u48 now
  *     per message: u48 sequence · u48 token · u48 deadline · u32 receive count · u48 first received
  *                  [u48 origin queue · u48 origin sequence · u48 source queue] · [text: last error]
- *                  [u8 keeps its result] · [u8 has its last attempt] · [u16 batch cap]
+ *                  [u8 keeps its result] · [u8 has its last attempt] · [u16 batch cap] · [u8 has crashed twice]
  *                  [u48 subscription, or 0 without an envelope · u48 sequence of the publish]
  *     then the body records in order, each starting with its length; some may be batch records
  */
@@ -29,11 +30,13 @@ const ENVELOPES = 128;
 const BATCH_CAPS = 0x8000;
 /** This flag is also part of the count, from feature level 9. */
 const REQUIRES_CLAIMS = 0x4000;
+/** This flag is also part of the count. Only a peer with the feature `crashed-twice` reads it. */
+const CRASHED_TWICE = 0x2000;
 const MESSAGES_MAX = 1_000;
 
 /** Encodes a grant and its body records. */
 export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): void {
-  const { failures, keepsResult, isLastAttempt, batchCaps, envelopes } = grant;
+  const { failures, keepsResult, isLastAttempt, batchCaps, crashedTwice, envelopes } = grant;
   const origins = grant.originQueues !== undefined;
   writer.u48(grant.queueId);
   writer.u8(flagsOf(grant));
@@ -42,6 +45,7 @@ export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): 
   writer.u16(
     grant.count |
       (batchCaps === undefined ? 0 : BATCH_CAPS) |
+      (crashedTwice === undefined ? 0 : CRASHED_TWICE) |
       (grant.requiresClaims ? REQUIRES_CLAIMS : 0),
   );
   writer.u32(grant.leaseMs);
@@ -61,6 +65,7 @@ export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): 
     if (keepsResult !== undefined) writer.u8(keepsResult[i] ?? 0);
     if (isLastAttempt !== undefined) writer.u8(isLastAttempt[i] ?? 0);
     if (batchCaps !== undefined) writer.u16(batchCaps[i] ?? 0);
+    if (crashedTwice !== undefined) writer.u8(crashedTwice[i] ?? 0);
     if (envelopes !== undefined) writeEnvelope(writer, envelopes[i]);
   }
   // Grow the buffer once, because the records may total several megabytes.
@@ -97,7 +102,7 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
   const grantFirst = reader.u48();
   const grantCount = reader.u16();
   const countAndFlag = reader.u16();
-  const count = countAndFlag & ~(BATCH_CAPS | REQUIRES_CLAIMS);
+  const count = countAndFlag & ~(BATCH_CAPS | REQUIRES_CLAIMS | CRASHED_TWICE);
   const leaseMs = reader.u32();
   const nowMs = reader.u48();
   if (!reader.ok || id === 0 || count > MESSAGES_MAX) return undefined;
@@ -129,6 +134,7 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
     ...((flags & RESULTS) !== 0 && { keepsResult: new Uint8Array(count) }),
     ...((flags & LAST_ATTEMPTS) !== 0 && { isLastAttempt: new Uint8Array(count) }),
     ...((countAndFlag & BATCH_CAPS) !== 0 && { batchCaps: new Uint16Array(count) }),
+    ...((countAndFlag & CRASHED_TWICE) !== 0 && { crashedTwice: new Uint8Array(count) }),
   };
   const failures: string[] | undefined = (flags & FAILURES) === 0 ? undefined : [];
   for (let i = 0; i < count; i++) {
@@ -137,6 +143,7 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
     if (grant.keepsResult !== undefined) grant.keepsResult[i] = reader.u8();
     if (grant.isLastAttempt !== undefined) grant.isLastAttempt[i] = reader.u8();
     if (grant.batchCaps !== undefined) grant.batchCaps[i] = reader.u16();
+    if (grant.crashedTwice !== undefined) grant.crashedTwice[i] = reader.u8();
     grant.envelopes?.push(readEnvelope(reader, at(grant.originQueues, i)));
   }
   const records = readRecords(reader, count);

@@ -443,6 +443,7 @@ pin("a reply of job control", REPLY, [
     "0201000000000031",
     grantOf(2, { replayed: true, pacing: "prioritized", keepsResult: Uint8Array.of(0, 1) }),
   ],
+  ["02010000000000000a000000000003000220", grantOf(2, { crashedTwice: Uint8Array.of(0, 1) })],
   ["1701", { kind: "described", view: JOB_VIEW }],
   ["1701", { kind: "described", view: { ...JOB_VIEW, isSealed: true }, jobCounts: JOB_COUNTS }],
   [

@@ -309,6 +309,8 @@ export interface Delivery {
   readonly lastAttempts?: Uint32Array | undefined;
   /** Those of `lastAttempts` whose previous two attempts ended in a crash. */
   readonly suspects?: Uint32Array | undefined;
+  /** The indexes of all messages whose previous two attempts ended in a crash. */
+  readonly crashedTwice?: Uint32Array | undefined;
   /** True if a last attempt that expires without a claim is not counted. */
   readonly requiresClaims?: boolean;
   /** True if the queue is known to keep no history, which is where the stack traces of failures are stored. */

@@ -3,7 +3,8 @@
  *
  * A last attempt is *unclaimed* until its worker announces that it is about to start the job. If it expires before
  * that, no handler has run, and the receive is undone. A *crash* is a counted attempt of a worker that ended by expiry
- * or with a flagged release. A last attempt that follows two crashes is a *suspect*, which workers run one at a time.
+ * or with a flagged release. A last attempt that follows two crashes is a *suspect*. Workers run a suspect beside no
+ * other job that has crashed twice.
  */
 
 import { LAST_ATTEMPT } from "../../format/commands/outcome.ts";
@@ -53,8 +54,12 @@ export function isUnclaimed(page: QueuePage, slot: number): boolean {
 /** Returns the `LAST_ATTEMPT` of a message that has been granted. */
 export function lastAttemptOf(core: Core, page: QueuePage, slot: number): number {
   if (!isExhausted(core, page, slot)) return LAST_ATTEMPT.no;
-  const isSuspect = isWorkerLease(page, slot) && crashesOf(page, slot) >= SUSPECT_CRASHES_MIN;
-  return isSuspect ? LAST_ATTEMPT.suspect : LAST_ATTEMPT.yes;
+  return hasCrashedTwice(page, slot) ? LAST_ATTEMPT.suspect : LAST_ATTEMPT.yes;
+}
+
+/** Whether a message has been granted to a worker, and its previous two attempts were crashes. */
+export function hasCrashedTwice(page: QueuePage, slot: number): boolean {
+  return isWorkerLease(page, slot) && crashesOf(page, slot) >= SUSPECT_CRASHES_MIN;
 }
 
 /** Claims a lease that has not ended. The caller must have touched the page, here and in the functions below. */

@@ -19,7 +19,12 @@ import type { Call } from "../call.ts";
 import { queueOf, reject } from "../call.ts";
 import { requeue } from "../dead-letters/dead-letter.ts";
 import { recordReceiver } from "../history/recording.ts";
-import { isWorkerLease, lastAttemptOf, markWorkerLeases } from "../leases/worker-leases.ts";
+import {
+  hasCrashedTwice,
+  isWorkerLease,
+  lastAttemptOf,
+  markWorkerLeases,
+} from "../leases/worker-leases.ts";
 import { chargeQueue, isNearLimit, queueAllowance } from "../limits/delivery-limits.ts";
 import { leaseRange } from "../messages/ranges.ts";
 import { resultDemandOf } from "../messages/unique-slots.ts";
@@ -216,7 +221,8 @@ export function grantedOutcome(
     call,
     queue,
   );
-  return queue.jobs === undefined ? marked : withJobFields(core, marked, call, queue);
+  const whole = withCrashes(marked, call);
+  return queue.jobs === undefined ? whole : withJobFields(core, whole, call, queue);
 }
 
 /** Adds the origins from which the node or edge that responds renders envelopes. */
@@ -240,6 +246,13 @@ function withLastAttempts(
     call.leased.map((page, slot) => lastAttemptOf(core, page, slot)),
   );
   return isLastAttempt.some(Boolean) ? { isLastAttempt, ...outcome } : outcome;
+}
+
+/** Marks the messages that have crashed twice, which have had at least two deliveries before this one. */
+function withCrashes(outcome: GrantedOutcome, { leased }: Call): GrantedOutcome {
+  if (!outcome.requiresClaims || outcome.receiveCounts.every((count) => count <= 2)) return outcome;
+  const column = leased.map((page, slot) => Number(hasCrashedTwice(page, slot)));
+  return column.some(Boolean) ? { crashedTwice: new Uint8Array(column), ...outcome } : outcome;
 }
 
 /** Adds what the worker needs to know about the job features of the queue and of the messages. */

@@ -164,6 +164,8 @@ export interface GrantedOutcome {
   readonly requiresClaims?: true | undefined;
   /** The `LAST_ATTEMPT` of each message. Absent if it is `no` for all, and below feature level 6. */
   readonly isLastAttempt?: Uint8Array | undefined;
+  /** 1 for each lease of a worker whose previous two attempts crashed, and otherwise 0. Absent if it is 0 for all. */
+  readonly crashedTwice?: Uint8Array | undefined;
   /** The `Job.batchCap` of each message, or 0. Absent if no message has one. */
   readonly batchCaps?: Uint16Array | undefined;
 }

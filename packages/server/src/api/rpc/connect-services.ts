@@ -172,6 +172,7 @@ function registerMessageMethods(router: ConnectRouter, broker: Broker, run: Run)
         lastAttempts: [...(delivery.lastAttempts ?? [])],
         requiresClaims: delivery.requiresClaims === true,
         suspects: [...(delivery.suspects ?? [])],
+        crashedTwice: [...(delivery.crashedTwice ?? [])],
       };
     }),
   );

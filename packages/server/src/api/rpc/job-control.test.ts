@@ -120,10 +120,11 @@ describe.each([
     for (let attempt = 1; attempt < 5; attempt++) {
       const response = await call("receive", worker);
       expect([response["requiresClaims"], response["suspects"]]).toEqual([true, undefined]);
+      expect(response["crashedTwice"]).toEqual(attempt > 2 ? [0] : undefined);
       const { receiptHandle = "" } = first(response, "messages");
       await call("release", { entries: [{ receiptHandle, crashed: true }] });
     }
-    const last = { requiresClaims: true, lastAttempts: [0], suspects: [0] };
+    const last = { requiresClaims: true, lastAttempts: [0], suspects: [0], crashedTwice: [0] };
     const request = { packed: true, requestId: "the-last-attempt" };
     expect(await call("receive", { ...worker, ...request })).toMatchObject(last);
     const replayed = await call("receive", request);

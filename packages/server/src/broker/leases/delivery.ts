@@ -90,6 +90,10 @@ class GrantDelivery implements Delivery {
     return indexesFrom(this.#granted.grant.isLastAttempt, LAST_ATTEMPT.suspect);
   }
 
+  get crashedTwice(): Uint32Array | undefined {
+    return indexesFrom(this.#granted.grant.crashedTwice, 1);
+  }
+
   get requiresClaims(): boolean {
     const { count, requiresClaims } = this.#granted.grant;
     return (count === 0 ? this.#context.claimsLastAttempts : requiresClaims) === true;

@@ -17,9 +17,11 @@ export function loseWorker(queue: string): Step {
     const observed = [];
     for (;;) {
       const delivery = await deployment.operation(node, "receive")(context, queue, OPTIONS);
-      const { messages, requiresClaims, lastAttempts, suspects } = delivery;
+      const { messages, requiresClaims, lastAttempts, suspects, crashedTwice } = delivery;
       for (const [at, { body, groupId, receiveCount }] of messages.entries()) {
-        const marks = [lastAttempts, suspects].map((indexes) => indexes?.includes(at) === true);
+        const marks = [lastAttempts, suspects, crashedTwice].map(
+          (indexes) => indexes?.includes(at) === true,
+        );
         // The messages of a schedule share their body, so the label includes everything that is compared.
         observed.push({
           label: [Buffer.from(body).toString(), receiveCount, requiresClaims, ...marks].join(),
