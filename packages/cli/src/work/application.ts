@@ -12,6 +12,8 @@ const TIMED_OUT = "timed out after";
 export interface Application {
   /** The name for log output. It has no arguments, query or password, because those may be secret. */
   readonly name: string;
+  /** Set for a server, in which one job can crash the others. The worker consults it. */
+  readonly crashes?: object | undefined;
   /** Resolves to the reason why the application cannot take a job now, or to undefined if it can. */
   check(): Promise<string | undefined>;
   /** Runs one job. It rejects with `Unavailable`, or with an error that has its usual meaning for a worker. */

@@ -13,11 +13,11 @@ import {
   POSTPONE_MIN_MS,
   Unavailable,
 } from "./application.ts";
+import { BrokenConnections } from "./broken-connections.ts";
 import { HttpBackoff } from "./http-backoff.ts";
 import { HttpEndpoint, type Post, type PostResponse } from "./http-endpoint.ts";
 import { appendJobHeaders } from "./job-metadata.ts";
 import { type JobOutput, parseResponseBody } from "./job-output.ts";
-import { SuspectJobs } from "./suspect-jobs.ts";
 import type { WorkLog } from "./work-log.ts";
 
 const RETRY_AFTER_DEFAULT_MS = 5_000;
@@ -43,8 +43,8 @@ class StatusFailure extends JobFailure {
 /** The application of `kqueuey work QUEUE --post URL`. */
 export class HttpApplication implements Application, BatchApplication {
   readonly name: string;
+  readonly crashes: BrokenConnections;
   readonly #endpoint: HttpEndpoint;
-  readonly #suspects: SuspectJobs;
   readonly #headers: readonly string[];
   readonly #hasContentType: boolean;
   readonly #backoff: HttpBackoff;
@@ -52,7 +52,7 @@ export class HttpApplication implements Application, BatchApplication {
   constructor(url: URL, { headers, jobTimeoutMs, stopping, log }: HttpOptions) {
     this.name = `${url.origin}${url.pathname}`;
     this.#endpoint = new HttpEndpoint(url, jobTimeoutMs);
-    this.#suspects = new SuspectJobs(this.#endpoint, stopping, log);
+    this.crashes = new BrokenConnections(this.#endpoint, stopping, log);
     this.#backoff = new HttpBackoff(log, () => performance.now());
     this.#hasContentType = "content-type" in headers;
     const login = percentDecode(`${url.username}:${url.password}`);
@@ -65,7 +65,7 @@ export class HttpApplication implements Application, BatchApplication {
 
   async check(): Promise<string | undefined> {
     const problem = this.#backoff.pauseReason ?? (await this.#endpoint.probe());
-    if (problem === undefined) this.#suspects.forgetProbe();
+    if (problem === undefined) this.crashes.forgetProbe();
     return problem;
   }
 
@@ -94,7 +94,7 @@ export class HttpApplication implements Application, BatchApplication {
   async #post(ids: readonly string[], post: Post): Promise<PostResponse> {
     const { pauseReason } = this.#backoff;
     if (pauseReason !== undefined) throw new Unavailable(pauseReason);
-    const response = await this.#suspects.post(ids, post);
+    const response = await this.crashes.post(ids, post);
     const error = errorOf(response);
     if (error instanceof Postpone)
       this.#backoff.recordPostponed(ids.length, response.head.statusCode ?? 0, error.delayMs);

@@ -17,6 +17,7 @@ import { CommandExit, EXIT_CODE } from "../errors/exit-code.ts";
 import { whenAborted } from "../process/when-aborted.ts";
 import { escapeControls } from "../render/table.ts";
 import type { Application, BatchApplication } from "./application.ts";
+import { APPLICATION_CRASHES } from "./broken-connections.ts";
 import { CommandApplication } from "./command-application.ts";
 import { checkCommand } from "./command-check.ts";
 import { HttpApplication } from "./http-application.ts";
@@ -156,6 +157,7 @@ async function processJobs(
       const job = message === undefined ? "" : `message ${messageId}, attempt ${attempt}: `;
       log("error", `${job}${describeError(error)}`, { messageId, attempt });
     },
+    ...{ [APPLICATION_CRASHES]: application.crashes },
   });
   const unit = batch === undefined ? "" : ` in batches of up to ${batch}`;
   log("started", `processing ${queue} with ${application.name}${unit}, ${concurrency} at a time`);

@@ -22,12 +22,14 @@ interface EmulatorOptions extends ApplicationOptions {
 /** The application of `kqueuey work QUEUE --lambda --post URL`. */
 export class EmulatorApplication implements BatchApplication {
   readonly name: string;
+  readonly crashes: BatchApplication["crashes"];
   readonly #http: BatchApplication;
   readonly #options: EmulatorOptions;
 
   /** `http` sends the requests, and must have no timeout of its own. */
   constructor(http: BatchApplication, options: EmulatorOptions) {
     this.name = http.name;
+    this.crashes = http.crashes;
     this.#http = http;
     this.#options = options;
   }
