@@ -125,7 +125,8 @@ test.each(["work", "messages"] as const)(
     if (how === "work") jobs.work(handle);
     else void loop().catch(() => undefined);
     await cluster.advance(10_000);
-    expect(counts).toEqual([2]);
+    // The first receive of a loop is an ordinary one, whose lease ends at once.
+    expect(counts).toEqual([how === "work" ? 1 : 2]);
     expect(await client.describeQueue("jobs")).toMatchObject({ available: 0, inFlight: 0 });
     await client.close();
   },

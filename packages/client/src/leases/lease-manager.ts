@@ -34,7 +34,8 @@ const COALESCE_MS = 20;
 const EARLY_FRACTION = 3 / 4;
 /**
  * If the queue's visibility timeout is below this, leases expire before they can be used. Later receives then request
- * `LEASE_MIN_MS` instead.
+ * `LEASE_MIN_MS` instead. A current leader grants a worker that much anyway, but not a `messages()` loop, and a leader
+ * of release 1.2.0 or earlier grants it to neither.
  */
 const USABLE_MIN_MS = 500;
 const LEASE_MIN_MS = 1_000;

@@ -161,6 +161,15 @@ export function withReceiveLimit(command: Uint8Array, limit: number): Uint8Array
   return copy;
 }
 
+/** Returns a validated receive with `leaseMs` in place of the queue's visibility timeout, if it uses that. */
+export function withDefaultLease(command: Uint8Array, leaseMs: number): Uint8Array {
+  const copy = new Uint8Array(command);
+  // The length of the lease follows the limits on messages and bytes.
+  const lease = new DataView(copy.buffer, fieldsOffset(command) + 6);
+  if (lease.getUint32(0, true) === QUEUE_DEFAULT) lease.setUint32(0, leaseMs, true);
+  return copy;
+}
+
 /** Returns the offset at which a validated receive has its worker, or would have it. */
 export function workerOffset(command: Uint8Array): number {
   return fieldsOffset(command) + ((receiveFlags(command) & RECEIVE_BOUNDED) === 0 ? 10 : 14);
