@@ -151,20 +151,20 @@ test("connections are reused, and a stale one uses no attempt", async () => {
 
 test("a job that crashes the application is dead-lettered, and the jobs that ran beside it are not", async () => {
   const { client, queue, work, deadLetters } = await prepareWork(await cluster());
-  // A healthy job keeps running until the worker holds every remaining job, and so could start the poison job.
-  const respondWhenAllAreLeased = async (response: ServerResponse): Promise<void> => {
-    const areAllLeased = async (): Promise<boolean> => {
-      const { available, delayed } = await client.describeQueue(queue.name);
-      return available + delayed === 0;
+  // A healthy job keeps running until the worker has postponed all other jobs, which it could have started instead.
+  const respondWhenOthersWait = async (response: ServerResponse): Promise<void> => {
+    const areOthersWaiting = async (): Promise<boolean> => {
+      const { available, inFlight } = await client.describeQueue(queue.name);
+      return available === 0 && inFlight === 1;
     };
-    await until(areAllLeased, { what: "the worker to lease every remaining job" });
+    await until(areOthersWaiting, { what: "the worker to postpone the other jobs" });
     response.end();
   };
   const app = await startApplication(async (text, response) => {
     if (app.runs.length < 3) return;
     if (app.runs.length === 3) app.stop();
     else if (text === "poison") app.server.closeAllConnections();
-    else await respondWhenAllAreLeased(response);
+    else await respondWhenOthersWait(response);
   });
   await queue.sendBatch(["a", "poison", "b"]);
   await printed(await work(app.post), "is unavailable");
