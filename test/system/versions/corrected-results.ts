@@ -19,6 +19,9 @@ const WORKER: readonly Correction[] = [
   NONE_WAITING,
   [2, "{ available: 0, inFlight: 2 }", "{ available: 1, inFlight: 1 }"],
 ];
+// A handler that returned after it had seen the loss of its lease was acknowledged, which lost unfinished jobs.
+const SEES_ABORT = "[false, true]);\n    expect(worker.stats()).toMatchObject({ completed:";
+const EARLY_RETURN: Correction = [1, `${SEES_ABORT} 1`, `${SEES_ABORT} 0`];
 const PREFETCH: readonly Correction[] = [
   [1, "{ running: 10, waiting: 10 }", "{ running: 10, waiting: 0 }"],
   [1, "{ running: 10, waiting }", "{ running: 10, waiting: 0 }"],
@@ -34,8 +37,10 @@ const RELEASES_3_TO_5: Corrections = {
   ],
   "worker/fifo-order.test.ts": [NONE_WAITING],
   "worker/prefetch.test.ts": PREFETCH,
-  "worker/worker.test.ts": WORKER,
+  "worker/worker.test.ts": [...WORKER, EARLY_RETURN],
 };
+
+const RELEASES_FROM_6: Corrections = { "worker/worker.test.ts": [EARLY_RETURN] };
 
 /** The corrections by release. Those without a comment follow a reworded message. */
 export const CORRECTIONS: Readonly<Record<string, Corrections>> = {
@@ -73,11 +78,15 @@ export const CORRECTIONS: Readonly<Record<string, Corrections>> = {
       // `client.queue()` returns a subtype of `Queue`. Only an assertion of the exact type can tell the difference.
       [1, "toEqualTypeOf<Queue>()", "toExtend<Queue>()"],
     ],
-    "worker.test.ts": [...WORKER, [1, '"give one"', '"set only one"']],
+    "worker.test.ts": [...WORKER, EARLY_RETURN, [1, '"give one"', '"set only one"']],
   },
   "0.3.0": RELEASES_3_TO_5,
   "0.4.0": RELEASES_3_TO_5,
   "0.5.0": RELEASES_3_TO_5,
+  "0.6.0": RELEASES_FROM_6,
+  "1.0.0": RELEASES_FROM_6,
+  "1.1.0": RELEASES_FROM_6,
+  "1.2.0": RELEASES_FROM_6,
 };
 
 /** Returns the test sources, by path, with the corrections. Throws if a correction's file or count does not match. */

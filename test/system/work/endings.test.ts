@@ -140,7 +140,14 @@ for (const row of ROWS) {
     const untilStarts = (count: number) =>
       until(() => linesOf("started").length >= count, { what: `${count} starts` });
     const target = await deploy(kind, folder, [journal, outputs]);
-    const flags = ["--concurrency", "8", "--visibility-timeout", "6s", ...(row.flags ?? [])];
+    // A frozen worker with a free handler would receive the expired jobs again through its open poll.
+    const flags = [
+      "--concurrency",
+      `${bodies.length}`,
+      "--visibility-timeout",
+      "6s",
+      ...(row.flags ?? []),
+    ];
     const ids = await Promise.all(bodies.map(async (body) => (await queue.send(body)).messageId));
     const worker = await fixture.work([...flags, ...target]);
     await untilStarts(bodies.length);

@@ -132,15 +132,14 @@ describe("Queue.work", () => {
     const worker = queue.work(
       (_message, context) => {
         seen.push(context.signal.aborted);
-        if (seen.length === 1) cluster.jump(9_100);
+        cluster.jump(9_100);
         seen.push(context.signal.aborted);
       },
       { visibilityTimeoutMs: 10_000, onError: () => {} },
     );
     await cluster.advance(0);
-    // The handler may have returned because of the abort, so its job runs again.
-    expect(seen).toEqual([false, true, false, false]);
-    expect(worker.stats()).toMatchObject({ completed: 1, lost: 1 });
+    expect(seen).toEqual([false, true]);
+    expect(worker.stats()).toMatchObject({ completed: 0, lost: 1 });
     await worker.stop();
   });
 
