@@ -47,6 +47,17 @@ const STATIC: Stage = [
 /** Runs every fuzz target briefly with fixed inputs. The canary target must fail. */
 const FUZZ_SMOKE = check("fuzz smoke test", [...TSX, "test/fuzz/src/main.ts", "smoke"]);
 
+const COST = [...TSX, "packages/stack/cost/main.ts", "check", "--workers", "1"];
+
+/** Compares the counted costs with the committed figures. The planted extra step must be detected. */
+const COSTS = check("costs", [
+  ...COST,
+  ...["fleet-low", "fleet-high", "plain", "follow-ups", "batches", "sqs"],
+  ...["idle-workers", "running-jobs"],
+]);
+
+const OTHER_COSTS = check("costs of the other cases", [...COST, "results", "many-queues"]);
+
 const EQUIVALENCE = check("equivalence, seeds 101 to 104", [
   ...TSX,
   "test/fuzz/src/equivalence/main.ts",
@@ -119,6 +130,7 @@ export function suites(
     campaigns,
     simulation("stack", 1, 70),
     simulation("engine", 1, 40),
+    COSTS,
     ...STATIC,
     FUZZ_SMOKE,
   ];
@@ -130,7 +142,7 @@ export function suites(
           [quick],
           ...core,
           [TOOLS, ...deterministic, DOCS_SITE, EQUIVALENCE],
-          [simulation("engine", 41, 200), PLANTED_BUGS, simulation("stack", 71, 260)],
+          [simulation("engine", 41, 200), PLANTED_BUGS, simulation("stack", 71, 260), OTHER_COSTS],
           [withAllReleases(boundaries)],
           [withAllReleases(extended)],
         ];
