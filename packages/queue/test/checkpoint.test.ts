@@ -122,6 +122,26 @@ describe("a machine after a backup is restored", () => {
     return [token, Number(sent?.["firstSequence"])];
   }
 
+  it("the statistics count messages after a restore, and after a restart of the restored cluster", () => {
+    const countsOf = ({ machine }: Driver): number[] =>
+      machine
+        .loads({ after: 0, max: 1 })
+        .flatMap((load) => [load.taken, load.granted, load.removed]);
+    const driver = filled(10);
+    driver.run([{ op: "tombstone", queue: 1, leases: leasesOf(driver, 1, 3, HOUR) }]);
+    expect(countsOf(resumed(driver))).toEqual([10, 3, 3]);
+    driver.machine.markRestored("backup");
+    driver.run([], driver.timeMs, Date.UTC(2027, 0));
+    expect(countsOf(driver)).toEqual([10, 3, 3]);
+    driver.run([send(1, 2)]);
+    leasesOf(driver, 1, 1, HOUR);
+    expect(countsOf(driver)).toEqual([12, 4, 3]);
+    const restarted = resumed(driver);
+    expect(countsOf(restarted)).toEqual([9, 1, 0]);
+    restarted.run([{ op: "tombstone", queue: 1, leases: leasesOf(restarted, 1, 2, HOUR) }]);
+    expect(countsOf(restarted)).toEqual([9, 3, 2]);
+  });
+
   it("a later restore of the same backup starts at higher tokens and sequence numbers", () => {
     const first = firstNumbers(populatedDriver(), WALL_AHEAD_MS + HOUR);
     const second = firstNumbers(populatedDriver(), WALL_AHEAD_MS + HOUR + 1_000);

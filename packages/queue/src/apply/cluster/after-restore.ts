@@ -79,11 +79,14 @@ export function advanceCounters(core: Core, wallMs: number): void {
     core.touch(queue);
     closeTail(core, queue);
     const own = { ...times, offset: queue.partition?.numberOffset ?? 0 };
+    const { nextToken, nextSequence } = queue;
     queue.nextToken = advanced(queue.nextToken, TOKENS, own);
     queue.nextSequence = Math.max(
       advanced(queue.nextSequence, SEQUENCES, own),
       projectedFanOut(queue, own),
     );
+    queue.skippedTokens += queue.nextToken - nextToken;
+    queue.skippedSequences += queue.nextSequence - nextSequence;
   }
 }
 

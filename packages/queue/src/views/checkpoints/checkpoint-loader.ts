@@ -16,6 +16,7 @@ import { RUN_PAGE_UNIT_VERSION } from "../../state/pages/page-encoding.ts";
 import type { PageRuns } from "../../state/pages/page-runs.ts";
 import type { QueuePage } from "../../state/queue.ts";
 import { decodeQueue, type QueueState } from "../../state/queue.ts";
+import { omitSkippedNumbers } from "../../state/statistics/skipped-numbers.ts";
 import { RECORD_UNIT_VERSION } from "../../state/units/record-table.ts";
 import { sortedEntries } from "../../state/units/sorted-entries.ts";
 import { UNIT_KIND } from "../../state/units/units.ts";
@@ -68,8 +69,10 @@ export class CheckpointLoader {
       case UNIT_KIND.queue: {
         if (!numbered) return false;
         const queue = decodeQueue(number as QueueId, new ByteReader(bytes), this.#core);
-        if (queue !== undefined) this.#queues.set(number, queue);
-        return queue !== undefined;
+        if (queue === undefined) return false;
+        omitSkippedNumbers(queue);
+        this.#queues.set(number, queue);
+        return true;
       }
       case UNIT_KIND.catalogue:
         return numbered && this.#core.catalogue.load(number as QueueId, new ByteReader(bytes));

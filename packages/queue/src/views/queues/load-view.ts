@@ -16,7 +16,7 @@ export interface QueueLoad {
   readonly delayed: number;
 }
 
-/** A queue's counts plus its counters since creation. Rates are computed from two samples. */
+/** A queue's counts plus its cumulative counters (see skipped-numbers.ts). Rates are computed from two samples. */
 export interface QueueStats extends QueueLoad {
   /** Set for a partition, which has the name of this queue. */
   readonly parent?: QueueId;
@@ -48,9 +48,9 @@ function statsOf(queue: QueueState): QueueStats {
   const available = queue.reportedAvailable;
   const first = queue.partition?.firstNumber ?? 1;
   // Follow-up messages for other queues only pass through the outbox.
-  const taken = nextSequence - first - (queue.jobs?.followUps ?? 0);
+  const taken = nextSequence - first - queue.skippedSequences - (queue.jobs?.followUps ?? 0);
   const removed = taken - stored + queue.inTransit;
-  const granted = nextToken - first;
+  const granted = nextToken - first - queue.skippedTokens;
   const deadLetterQueue = queue.attributes.deadLetter?.queueId ?? 0;
   const stats: QueueStats = {
     id,
