@@ -15,8 +15,13 @@ import type {
 } from "@kqueuey/storage";
 import type { Applier } from "../apply/applier.ts";
 import { HARMLESS_BYTES, sizeOf } from "../budgets/state-size.ts";
+import type { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
-import type { CheckpointScheduler, MaintenanceContext } from "../snapshot/checkpoint-scheduler.ts";
+import {
+  type CheckpointScheduler,
+  type MaintenanceContext,
+  STUCK_AFTER_MS,
+} from "../snapshot/checkpoint-scheduler.ts";
 import { FreezeSnapshot } from "../snapshot/freeze-snapshot.ts";
 import { IncomingSnapshot } from "../snapshot/incoming-snapshot.ts";
 import { OutgoingSnapshots } from "../snapshot/outgoing-snapshots.ts";
@@ -28,11 +33,22 @@ import type { ReplicaDeps } from "./replica-deps.ts";
 interface ReplicaSnapshotsDeps {
   readonly node: Pick<
     ReplicaDeps,
-    "sendSnapshot" | "later" | "reload" | "checkpointing" | "fullPeers"
+    | "sendSnapshot"
+    | "later"
+    | "reload"
+    | "checkpointing"
+    | "fullPeers"
+    | "diskSpace"
+    | "understands"
+    | "isStorageFull"
   >;
   readonly store: GroupStore;
   readonly raft: Raft;
   readonly applier: Pick<Applier, "machine" | "lastTerm" | "isInstalling" | "replaceMachine">;
+  readonly fullDisks: Pick<
+    FullDiskPolicy,
+    "hasQuorumWithout" | "missedIndex" | "recordMissed" | "withholdsSnapshot"
+  >;
   isLeader(): boolean;
   readonly failed: (what: StoreFailure) => void;
 }
@@ -48,9 +64,11 @@ export class ReplicaSnapshots {
   isRefounding = false;
   readonly #checkpoints: CheckpointScheduler;
   readonly #deps: ReplicaSnapshotsDeps;
-  /** True while a new snapshot is being created for a suspended peer. */
+  /** True while a new snapshot is being created for a peer that has asked for one. */
   #isPreparing = false;
   #isLoadingCheckpoint = false;
+  /** When a follower that is stuck next asks for a snapshot. */
+  #requestAtMs: number | undefined;
   #nowMs = monotonic(0);
 
   constructor(checkpoints: CheckpointScheduler, deps: ReplicaSnapshotsDeps) {
@@ -78,6 +96,7 @@ export class ReplicaSnapshots {
         node.reload(meta);
       },
       aborted: () => this.#abortInstall(),
+      didNotFit: (index) => deps.fullDisks.recordMissed(index),
     });
     this.freeze = new FreezeSnapshot({
       store,
@@ -92,6 +111,25 @@ export class ReplicaSnapshots {
     this.#nowMs = nowMs;
     this.outgoing.tick(nowMs);
     this.#incoming.tick(nowMs);
+    const isStuck = this.isBehindForSpace && this.#deps.node.isStorageFull();
+    this.#requestAtMs = isStuck ? (this.#requestAtMs ?? nowMs + STUCK_AFTER_MS) : undefined;
+    if (this.#requestAtMs === undefined || nowMs < this.#requestAtMs) return;
+    this.#requestAtMs = undefined;
+    this.#requestSmallerState();
+  }
+
+  /** True while the log lacks committed entries that this follower has refused for lack of disk space. */
+  get isBehindForSpace(): boolean {
+    const { raft, fullDisks } = this.#deps;
+    return raft.lastIndex < fullDisks.missedIndex;
+  }
+
+  /** Starts the transfer that Raft has requested. If the snapshot is withheld, Raft requests it again later. */
+  sendTo(peer: NodeId, nowMs: MonotonicMs): void {
+    const { raft, fullDisks } = this.#deps;
+    if (this.#yieldsToErasure(peer) || fullDisks.withholdsSnapshot(peer))
+      raft.snapshotSent(peer, undefined);
+    else this.outgoing.start(peer, raft.term, nowMs);
   }
 
   /** Processes a snapshot message from a peer. */
@@ -100,6 +138,9 @@ export class ReplicaSnapshots {
       this.outgoing.onMessage(from, message, nowMs);
     } else if (message.kind === "query") {
       this.#onQuery(from, message);
+    } else if (message.kind === "request") {
+      const fits = this.#deps.store.liveBytes() <= message.bodyBytesMax;
+      if (fits && !this.#yieldsToErasure(from)) this.#offerLatest(from, message.lastIndex);
     } else {
       const { term, applied } = this.#deps.raft.status();
       this.#incoming.onMessage(from, message, { ms: nowMs, term, applied });
@@ -153,11 +194,45 @@ export class ReplicaSnapshots {
   }
 
   #onQuery(peer: NodeId, query: Extract<SnapshotMessage, { kind: "query" }>): void {
-    const { node, raft, applier, failed } = this.#deps;
+    const { node, applier } = this.#deps;
     if (applier.isInstalling) return;
-    const { meter, appliedIndex } = applier.machine;
-    node.sendSnapshot(peer, { kind: "size", ...sizeOf(meter) });
-    if (!query.wantsSnapshot || appliedIndex <= query.lastIndex) return;
+    node.sendSnapshot(peer, { kind: "size", ...sizeOf(applier.machine.meter) });
+    if (query.wantsSnapshot) this.#offerLatest(peer, query.lastIndex);
+  }
+
+  /**
+   * Asks the leader for a snapshot that fits on the disk and has less than half of this replica's bodies. The entries
+   * that delete the others come after those that did not fit, so the log alone would never free any space. A larger
+   * snapshot would only use up the space that another group's snapshot may need.
+   */
+  #requestSmallerState(): void {
+    const { node, raft, store } = this.#deps;
+    const { leader, lastIndex } = raft.status();
+    const bodyBytesMax = Math.floor(
+      Math.min((store.liveBytes() - 1) / 2, node.diskSpace.snapshotRoomBytes),
+    );
+    if (leader !== 0 && bodyBytesMax >= 0 && node.understands(leader, "snapshot-requests"))
+      node.sendSnapshot(leader, { kind: "request", lastIndex, bodyBytesMax });
+  }
+
+  /**
+   * Returns true if a peer that is low on space must wait for the end of an urgent pass of erasure, and then releases
+   * the last snapshot. A snapshot that never fits is offered again and again, so it would keep its files forever.
+   */
+  #yieldsToErasure(peer: NodeId): boolean {
+    const { node, store, fullDisks } = this.#deps;
+    if (!node.diskSpace.isErasureUrgent || node.diskSpace.roomOf(peer) === undefined) return false;
+    // The pass cannot end before the entries in its segments are committed.
+    if (!fullDisks.hasQuorumWithout(peer)) return false;
+    store.dropUnusedSnapshot();
+    return true;
+  }
+
+  /** Offers a snapshot of the applied state to a peer whose log ends at `lastIndex`, if that state is newer. */
+  #offerLatest(peer: NodeId, lastIndex: number): void {
+    const { node, raft, applier, failed } = this.#deps;
+    const { appliedIndex } = applier.machine;
+    if (applier.isInstalling || appliedIndex <= lastIndex) return;
     // The store has one snapshot at a time, so a new one would end the transfer to another peer.
     if (this.#isPreparing || this.outgoing.isSending) return;
     this.#isPreparing = true;
@@ -204,6 +279,7 @@ export class ReplicaSnapshots {
       appliedTerm: this.#deps.applier.lastTerm,
       isLeader: this.#deps.isLeader(),
       fullPeers: this.#deps.node.fullPeers,
+      isErasureUrgent: this.#deps.node.diskSpace.isErasureUrgent,
       isSuspended: this.freeze.isPending,
       began: () => this.#deps.node.checkpointing(true),
       done: (result) =>

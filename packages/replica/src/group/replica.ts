@@ -160,6 +160,7 @@ export class Replica {
       store: recovered.store,
       raft: recovered.raft,
       applier: this.#applier,
+      fullDisks: this.#fullDisks,
       isLeader: () => this.isLeader,
       failed: (what) => this.#storeFailed(what),
     });
@@ -228,8 +229,11 @@ export class Replica {
     return this.#store.stats();
   }
 
-  /** The part of the snapshot transfers that the node drives while this replica is suspended. */
-  get snapshots(): Pick<ReplicaSnapshots, "tick" | "query" | "loadCheckpoint"> {
+  /** The part of the snapshot transfers that the node reads, or drives while this replica is suspended. */
+  get snapshots(): Pick<
+    ReplicaSnapshots,
+    "tick" | "query" | "loadCheckpoint" | "isBehindForSpace"
+  > {
     return this.#snapshots;
   }
 
@@ -520,10 +524,7 @@ export class Replica {
         }),
       );
     }
-    for (const { to } of ready.sendSnapshots) {
-      if (this.#fullDisks.withholdsSnapshot(to)) this.#raft.snapshotSent(to, undefined);
-      else this.#snapshots.outgoing.start(to, this.#role.term, this.#nowMs);
-    }
+    for (const { to } of ready.sendSnapshots) this.#snapshots.sendTo(to, this.#nowMs);
     return true;
   }
 

@@ -4,7 +4,7 @@
  * restrict no queue has no report.
  */
 import type { NodeId } from "@kqueuey/base";
-import type { DiskRoom } from "@kqueuey/storage";
+import type { DiskRoom, NodeStorage } from "@kqueuey/storage";
 import { NO_RESTRICTIONS, type SpaceReport } from "../wire/space-report.ts";
 import { RestrictedQueues } from "./restricted-queues.ts";
 
@@ -15,6 +15,8 @@ const URGENT_CHANGE = 1 / 64;
 export interface DiskSpaceDeps {
   /** Returns this node's room, or undefined while it has ample space. */
   room(): DiskRoom | undefined;
+  /** Returns undefined until the data directory is open. */
+  storage?(): Pick<NodeStorage, "snapshotRoomBytes" | "isErasureUrgent"> | undefined;
   /** Returns the ids of a queue's partitions, if it has any. */
   partitionsOf(queue: number): readonly { readonly queueId: number }[] | undefined;
   replicas(): Iterable<{ readonly machine: { readonly disk: { bytesOf(id: number): number } } }>;
@@ -67,6 +69,16 @@ export class DiskSpace {
 
   get ownRoom(): DiskRoom | undefined {
     return this.#deps.room();
+  }
+
+  /** The size of the message bodies that a snapshot may have if it is to fit on this node's disk. */
+  get snapshotRoomBytes(): number {
+    return this.#deps.storage?.()?.snapshotRoomBytes ?? 0;
+  }
+
+  /** True while this node's erasure no longer waits for lagging peers. */
+  get isErasureUrgent(): boolean {
+    return this.#deps.storage?.()?.isErasureUrgent === true;
   }
 
   roomOf(peer: NodeId): DiskRoom | undefined {

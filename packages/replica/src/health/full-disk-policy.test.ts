@@ -51,6 +51,15 @@ const LEARNER = { role: "learner" } as const;
 
 describe("a leader", () => {
   test.each([
+    ["the third node is healthy", [peer(2), peer(3)], [2], true],
+    ["the third node is unresponsive", [peer(2), peer(3, SILENT)], [], false],
+    ["the third node is full", [peer(2), peer(3)], [3], false],
+    ["the third node needs a snapshot", [peer(2), peer(3, { state: "snapshot" })], [], false],
+  ])("a quorum without node 2 needs a replicating voter: %s", (_title, peers, full, has) => {
+    expect(new Bench(peers, full).disks.hasQuorumWithout(nodeId(2))).toBe(has);
+  });
+
+  test.each([
     ["no disk is full", [peer(2), peer(3)], [], true],
     ["its own disk is full", [peer(2), peer(3)], [1], false],
     ["one of three disks is full", [peer(2), peer(3)], [2], true],

@@ -52,6 +52,8 @@ export class FullDiskPolicy {
   #lastSuccessor = 0;
   /** The bytes of admitted appends that have not been submitted to the WAL yet. All replicas share the WAL. */
   readonly #shared: { admittedBytes: number };
+  /** The highest committed index that this follower could not store for lack of space. */
+  #missedIndex = 0;
   #dropped: { readonly bytes: number; readonly untilMs: number } | undefined;
 
   constructor(deps: FullDiskPolicyDeps, space: DiskSpaceView, shared = { admittedBytes: 0 }) {
@@ -86,9 +88,18 @@ export class FullDiskPolicy {
     return this.#space.isStorageFull() && this.#space.fullPeers.has(to);
   }
 
+  /** On the leader, true if the voters that have space and receive entries are a quorum without `peer`. */
+  hasQuorumWithout(peer: NodeId): boolean {
+    const { withSpace, needed } = this.#otherVoters();
+    const others = withSpace.filter(({ id, state }) => id !== peer && state === "replicate");
+    return others.length + 1 >= needed;
+  }
+
   /** Transfers leadership away from a full leader if the other voters can accept sends without it. */
   tick(nowMs: MonotonicMs, isLeader: boolean): void {
     this.#rooms = undefined;
+    // After a recovery of the group, a leader's log can end before an index that was once committed.
+    if (isLeader) this.#missedIndex = 0;
     this.#majorityHadSpace = isLeader && this.#space.fullPeers.size > 0 && this.#majorityHasSpace();
     if (!isLeader || !this.#space.isStorageFull() || nowMs < this.#nextTransferMs) return;
     const { raft } = this.#deps;
@@ -122,8 +133,18 @@ export class FullDiskPolicy {
       return append;
     }
     this.#dropped = { bytes, untilMs: nowMs + IGNORE_APPENDS_MS };
+    this.recordMissed(append.commit);
     // Accept it without entries, so that the response still tells the leader where this log ends.
     return { ...append, entries: [] };
+  }
+
+  /** Reports that the committed entries up to `index`, or a snapshot of them, did not fit on the disk. */
+  recordMissed(index: number): void {
+    this.#missedIndex = Math.max(this.#missedIndex, index);
+  }
+
+  get missedIndex(): number {
+    return this.#missedIndex;
   }
 
   /** Reports that Raft has submitted all admitted entries that it needs to the WAL. */

@@ -50,6 +50,7 @@ export class NodePeers {
   readonly statuses: PeerStatusTracker = new PeerStatusTracker(
     new DiskSpace({
       room: () => this.#deps.storage()?.room,
+      storage: () => this.#deps.storage(),
       partitionsOf: (queue) => this.#deps.metadata()?.machine.transfers.target(queue)?.partitions,
       replicas: () => this.#deps.replicas().values(),
     }),

@@ -10,6 +10,9 @@ import { type Layout, METADATA_GROUP } from "../layout/layout.ts";
 import type { GroupTable } from "../routing/group-table.ts";
 import type { Phase } from "../startup/startup.ts";
 
+const BEHIND_FOR_SPACE =
+  "the disk is full, so the replica has fallen behind: free disk space or drain the largest queues";
+
 /** The part of the node engine that {@link NodeReadiness} reads. */
 export interface ReadinessNode {
   readonly layout: Layout | undefined;
@@ -20,6 +23,7 @@ export interface ReadinessNode {
   readonly groups: Pick<GroupTable, "leaderOf" | "isStopped">;
   stoppedReplicas(): readonly ReplicaFault[];
   replica(group: GroupId): Replica | undefined;
+  replicas(): Iterable<Replica>;
 }
 
 /** The engine's internal state that {@link NodeReadiness} reads. */
@@ -63,6 +67,9 @@ export class NodeReadiness {
     const phase = this.#deps.phase();
     const why = node.memoryShortage ?? this.whyNotMember();
     if (why !== undefined || phase.kind !== "running") return why;
+    // Such a node is of no use to the quorum, so a rolling restart must not stop another one.
+    for (const { group, snapshots } of node.replicas())
+      if (snapshots.isBehindForSpace) return `group ${group}: ${BEHIND_FOR_SPACE}`;
     if (node.layout !== undefined && !node.isMetadataCurrent) {
       return "catching up: this node's copy of the cluster's metadata is out of date";
     }

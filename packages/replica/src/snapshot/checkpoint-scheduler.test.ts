@@ -28,6 +28,7 @@ class Bench {
   peers: { id: NodeId; active: boolean; match: LogIndex }[] = [];
   isLeader = false;
   readonly fullPeers = new Set<NodeId>();
+  isErasureUrgent = false;
   isWorthIt = false;
   bytes = 0;
   isRunning = false;
@@ -80,6 +81,7 @@ class Bench {
       appliedTerm: term(4),
       isLeader: this.isLeader,
       fullPeers: this.fullPeers,
+      isErasureUrgent: this.isErasureUrgent,
       began: () => this.log.push("began"),
       done: (failure) => this.log.push(failure?.message ?? "done"),
     });
@@ -206,4 +208,19 @@ test("the log is not kept for a follower whose disk is full and that has made no
   bench.fullPeers.add(three);
   neededAt(5_400, [3, 5]);
   expect(neededAt(10_400, [3, 5])).toBe("needed from 10, lacked from 4");
+});
+
+test("urgent erasure keeps the log only for followers that make progress, whether or not their disks are full", () => {
+  const neededAt = (nowMs: number, match: number): string | undefined => {
+    bench.peers = [{ id: two, active: true, match: logIndex(match) }];
+    return bench.run(nowMs).find((line) => line.startsWith("needed"));
+  };
+  bench.isLeader = true;
+  neededAt(0, 2);
+  expect(neededAt(5_000, 2)).toBe("needed from 3");
+  bench.isErasureUrgent = true;
+  expect(neededAt(5_200, 2)).toBe("needed from 10");
+  bench.fullPeers.add(two);
+  expect(neededAt(5_400, 2)).toBe("needed from 10");
+  expect(neededAt(5_600, 3)).toBe("needed from 4");
 });

@@ -21,10 +21,8 @@ import { encodeGroupMeta } from "../wire/group-meta.ts";
 const RUN_INTERVAL_MS = 200;
 /** The number of pages of purged messages that are freed per run. */
 const SWEEP_PAGES = 64;
-/**
- * A follower with a full disk that has accepted no entry for this long is assumed to have no space for the next one.
- */
-const STUCK_AFTER_MS = 5_000;
+/** A follower that is behind and has accepted no entry for this long is assumed to have no space for the next one. */
+export const STUCK_AFTER_MS = 5_000;
 
 /** The replica's current state and the checkpoint callbacks for one maintenance run. */
 export interface MaintenanceContext {
@@ -33,6 +31,8 @@ export interface MaintenanceContext {
   readonly isLeader: boolean;
   /** The peers whose disks are full. */
   readonly fullPeers: ReadonlySet<NodeId>;
+  /** True while erasure no longer waits for followers that are stuck. */
+  readonly isErasureUrgent?: boolean;
   /** True while a backup needs the next checkpoint to be its own (see freeze-snapshot.ts). */
   readonly isSuspended?: boolean;
   readonly began: () => void;
@@ -74,8 +74,8 @@ export class CheckpointScheduler {
   #nextRunMs = 0;
   /** The applied index at which the state was first seen to hold the cluster's identity, or 0. */
   #identityIndex = 0;
-  /** The match index of each follower whose disk is full, and when that index last changed. */
-  #full = new Map<NodeId, { readonly match: LogIndex; readonly sinceMs: MonotonicMs }>();
+  /** The match index of each follower that is behind, and when that index last changed. */
+  #lagging = new Map<NodeId, { readonly match: LogIndex; readonly sinceMs: MonotonicMs }>();
   #compactedTo: LogIndex = logIndex(0);
   /** The pending snapshot requests, each with the lowest index that it must cover. */
   #snapshotRequests: SnapshotRequest[] = [];
@@ -179,14 +179,16 @@ export class CheckpointScheduler {
     const status = this.#raft.status();
     let needed: number = status.applied + 1;
     let lacked: LogIndex | undefined;
-    const before = this.#full;
-    this.#full = new Map();
+    const before = this.#lagging;
+    this.#lagging = new Map();
     for (const { id, active, match } of context.isLeader ? status.peers : []) {
       if (!active || id === status.id) continue;
       const known = before.get(id);
       const sinceMs = known?.match === match ? known.sinceMs : nowMs;
-      if (context.fullPeers.has(id)) this.#full.set(id, { match, sinceMs });
-      if (nowMs - sinceMs < STUCK_AFTER_MS) needed = Math.min(needed, match + 1);
+      if (match < status.applied) this.#lagging.set(id, { match, sinceMs });
+      const isStuck = nowMs - sinceMs >= STUCK_AFTER_MS;
+      if (isStuck && context.isErasureUrgent === true) continue;
+      if (!isStuck || !context.fullPeers.has(id)) needed = Math.min(needed, match + 1);
       else lacked = logIndex(Math.min(lacked ?? match + 1, match + 1));
     }
     this.#store.setNeededFrom(logIndex(needed), lacked);

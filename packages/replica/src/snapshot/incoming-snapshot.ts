@@ -27,6 +27,8 @@ export interface IncomingSnapshotDeps {
   aborted(): void;
   /** Reports that the snapshot is now the group's durable state and must be loaded. */
   installed(meta: CheckpointMeta): void;
+  /** Reports that the disk has no space for the snapshot that ends at `index`. */
+  didNotFit?(index: LogIndex): void;
   failed(failure: StoreFailure): void;
 }
 
@@ -85,6 +87,7 @@ export class IncomingSnapshot {
       case "done":
       case "query":
       case "size":
+      case "request":
         return;
     }
   }
@@ -222,6 +225,7 @@ export class IncomingSnapshot {
       // Without a response, the leader would offer the same snapshot forever, even after its queues have drained.
       this.#deps.send(from, { kind: "done", id: installer.id, installed: false });
       this.#backoffUntilMs = this.#nowMs + NO_SPACE_BACKOFF_MS;
+      this.#deps.didNotFit?.(installer.meta.index);
     }
     this.#deps.failed(failure);
   }

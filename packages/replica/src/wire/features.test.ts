@@ -40,8 +40,8 @@ test("message kinds from newer versions are distinguished from malformed message
   }
   expect(newerRaftTag(new Uint8Array([12]))).toBe(12);
   expect(newerRaftTag(new Uint8Array([11]))).toBeUndefined();
-  expect(newerSnapshotKind(new Uint8Array([8]))).toBe(8);
-  expect(newerSnapshotKind(new Uint8Array([7]))).toBeUndefined();
+  expect(newerSnapshotKind(new Uint8Array([9]))).toBe(9);
+  expect(newerSnapshotKind(new Uint8Array([8]))).toBeUndefined();
 });
 
 test("a features frame decodes with trailing bytes or without its optional fields", () => {

@@ -39,6 +39,7 @@ export const FEATURES: readonly string[] = [
   "suspension",
   "failure-reasons",
   "crashed-twice",
+  "snapshot-requests",
   ...LEVELS,
 ];
 

@@ -29,11 +29,12 @@ export type SnapshotMessage =
   | { readonly kind: "done"; readonly id: Uint8Array; readonly installed: boolean }
   | { readonly kind: "gone"; readonly id: Uint8Array }
   | { readonly kind: "query"; readonly lastIndex: number; readonly wantsSnapshot: boolean }
-  | { readonly kind: "size"; readonly bytes: number; readonly heapBytes: number };
+  | { readonly kind: "size"; readonly bytes: number; readonly heapBytes: number }
+  | { readonly kind: "request"; readonly lastIndex: number; readonly bodyBytesMax: number };
 
 const SNAPSHOT_ID = raw(16);
 /** The highest tag that this version knows. */
-const TAG_MAX = 7;
+const TAG_MAX = 8;
 
 const MESSAGE = union<SnapshotMessage>({
   // The leader offers a snapshot.
@@ -48,6 +49,8 @@ const MESSAGE = union<SnapshotMessage>({
   // A suspended replica asks how much memory the state needs. The receiver must have the feature `suspension`.
   query: [6, { lastIndex: u53, wantsSnapshot: bool }],
   size: [7, { bytes: u53, heapBytes: u53 }],
+  // A full follower asks for a snapshot of limited size. The receiver must have the feature `snapshot-requests`.
+  request: [8, { lastIndex: u53, bodyBytesMax: u53 }],
 });
 
 /** Encodes a snapshot message. */

@@ -269,6 +269,14 @@ export class GroupEngine implements GroupStore {
     return this.#deps.wal.headroomBytes();
   }
 
+  liveBytes(): number {
+    return this.#components.map.ledger.allLiveBytes;
+  }
+
+  dropUnusedSnapshot(): void {
+    this.#snapshotProvider.dropUnused();
+  }
+
   firstIndex(): LogIndex {
     return logIndex(this.#components.tail.base.index + 1);
   }
@@ -335,8 +343,7 @@ export class GroupEngine implements GroupStore {
     if (this.#compactor === undefined) return false;
     const covered = index <= (this.#components.generation.meta?.index ?? 0);
     const snapshotNeedsIt = this.#snapshotProvider.neededFrom <= index;
-    const isShorter =
-      this.#fullFollowerFrom <= index && bytesBehind <= this.#components.map.ledger.allLiveBytes;
+    const isShorter = this.#fullFollowerFrom <= index && bytesBehind <= this.liveBytes();
     const { wal, limits } = this.#deps;
     const wanted = snapshotNeedsIt || (isShorter && !wal.isFull) || this.#neededFrom <= index;
     const more = snapshotNeedsIt && !wal.isFull ? this.#snapshotProvider.logBytes : 0;

@@ -17,7 +17,7 @@ const AFTER_START = 1 / 4_320;
 const AFTER_ABANDONING = 1 / 72;
 /** Six hours. A snapshot contains dead bodies, which could otherwise survive by moving from node to node. */
 const AFTER_SNAPSHOT = 1 / 12;
-/** To spare an absent peer a snapshot, a pass waits until it is a day late, and for at least ten minutes. */
+/** To spare a peer a snapshot, a pass waits until it is a day late, and for at least ten minutes of an absence. */
 const PEER_GRACE = { overdue: 1 / 3, absence: 1 / 432 };
 /** Twenty minutes per node id, so that the nodes of a cluster do not all work at once. */
 const STAGGER = { step: 1 / 216, nodes: 9 };
@@ -77,6 +77,15 @@ export class Eraser {
     return this.#pass !== undefined && this.#mayProceed;
   }
 
+  /** Whether the running pass is so late that no lagging peer may hold it back any longer. */
+  get isGraceOver(): boolean {
+    return this.isRunning && this.#isLate;
+  }
+
+  get #isLate(): boolean {
+    return this.stats.overdueMs >= this.#deps.intervalMs * PEER_GRACE.overdue;
+  }
+
   snapshotInstalled(): void {
     this.#hasNewSnapshot = true;
   }
@@ -113,7 +122,7 @@ export class Eraser {
     if (this.#peerAwaySinceMs === undefined) return false;
     const { intervalMs } = this.#deps;
     const isBrief = nowMs - this.#peerAwaySinceMs < intervalMs * PEER_GRACE.absence;
-    return isBrief || this.stats.overdueMs < intervalMs * PEER_GRACE.overdue;
+    return isBrief || !this.#isLate;
   }
 
   #begin(beganMs: number): void {

@@ -113,6 +113,10 @@ export interface NodeStorage {
   readonly isLogFull: boolean;
   /** How much more the node can write, or undefined while its disk space is ample. */
   readonly room: DiskRoom | undefined;
+  /** The size of the message bodies that a snapshot may have if it is to fit on the disk. */
+  readonly snapshotRoomBytes: number;
+  /** Whether a pass of erasure has used up the time for which it waits for lagging peers. */
+  readonly isErasureUrgent: boolean;
   /** The number of requests so far that modify the directory. */
   readonly diskChanges: number;
   /** Whether any group has work in progress that advances with each tick. */
@@ -482,6 +486,14 @@ class OpenStorage implements NodeStorage {
 
   get room(): DiskRoom | undefined {
     return this.#meter.room;
+  }
+
+  get snapshotRoomBytes(): number {
+    return this.#meter.snapshotBytes;
+  }
+
+  get isErasureUrgent(): boolean {
+    return this.eraser.isGraceOver;
   }
 
   get hasBackgroundWork(): boolean {

@@ -49,6 +49,11 @@ export class SpaceMeter {
     return (this.#capacityBytes ?? 0) - wal.space().fileBytes - reserveBytes / 2;
   }
 
+  /** The size of the bodies in a snapshot that is likely to fit. Compaction leaves half of the reserve for it. */
+  get snapshotBytes(): number {
+    return Math.max(this.compactionBytes, this.#deps.reserveBytes / 4);
+  }
+
   /** Updates the room, and starts a measurement if one is due. */
   tick(nowMs: number): void {
     const { wal, reserve } = this.#deps;

@@ -147,7 +147,7 @@ export class SnapshotProvider {
     return this.#isForFollower && isNewest && this.#isMostlyDead(state);
   }
 
-  /** Releases a snapshot that is only kept for reuse, because its checkpoint is corrupt. */
+  /** Releases a snapshot that is only kept for reuse. */
   dropUnused(): void {
     if (this.#prepared?.ready === true && this.#holders === 0) this.#drop();
   }
