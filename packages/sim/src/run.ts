@@ -64,6 +64,8 @@ const CLOSE_LIMIT_MS = 5_000;
 const POLL_INTERVAL_MS = 20;
 /** The layout counts as settled once it has not changed for this long. */
 const STABLE_MS = 600;
+/** Without faults, a healthy follower applies a committed entry within this time. */
+const APPLIED_WITHIN_MS = 500;
 /** After these faults, the cluster cannot be expected to know how long an outage lasted. */
 const TIME_LOSING_FAULTS: ReadonlySet<Fault["kind"]> = new Set([
   "clock-jump",
@@ -120,7 +122,7 @@ class Run {
         hasJobs: plan.jobs !== undefined,
         hasTopics: plan.topics !== undefined,
         hasFullDisks:
-          shortage?.kind.endsWith("disks") === true ||
+          shortage?.kind.includes("disk") === true ||
           plan.faults.some(({ kind }) => kind.startsWith("full-disk")),
       },
       {
@@ -174,7 +176,12 @@ class Run {
     else startBelowBoundary(cluster, { seed, bits }, createQueues);
     const backlog = this.#plan.erasure && new StandingBacklog(cluster);
     backlog?.fill();
-    this.#shortage?.fill();
+    this.#shortage?.fill((healthy) => {
+      if (backlog === undefined) return [];
+      backlog.consume(1);
+      cluster.world.runFor(APPLIED_WITHIN_MS);
+      return checkErasure(cluster, endedBodies(this.#audits), healthy);
+    });
     for (const workload of this.#workloads) workload.start();
     const migration = this.#plan.oldData && this.#beginMigration(this.#plan.oldData);
     this.#nemesis.begin(this.#plan.faults);

@@ -2,8 +2,10 @@
  * Drives a cluster into a shortage of disk space or memory, and checks what it promises there. The shortage begins
  * before the fault phase, so that no fault can explain a refused send. It never ends, and no operator intervenes.
  */
+import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "./checkers/checker.ts";
 import type { SimCluster } from "./cluster/cluster.ts";
+import { FullNodeAudit } from "./full-node-audit.ts";
 import type { ShortagePlan } from "./workload/shortage/shortage-plan.ts";
 import {
   BATCH_BYTES,
@@ -59,9 +61,16 @@ export class ShortageAudit {
     this.#plan = plan;
   }
 
-  /** Floods the large queue until it is refused, and then sends to the others. Call it before the clients start. */
-  fill(): void {
+  /**
+   * Floods the large queue until it is refused, and then sends to the others. Call it before the clients start. If only
+   * one disk is full, `checkHealthy` is called with the other nodes while that node is behind.
+   */
+  fill(checkHealthy: (nodes: readonly NodeId[]) => readonly Violation[]): void {
     const { kind, bytes } = this.#plan;
+    if (kind === "one full disk") {
+      this.#fillOneDisk(checkHealthy);
+      return;
+    }
     if (kind === "small memory") this.#watchMemory();
     else if (kind === "small disks") this.#limitDisks(bytes);
     else {
@@ -76,6 +85,21 @@ export class ShortageAudit {
     this.#isFlooding = false;
     if (kind === "full disks") this.#takeLastSpace();
     else this.#trySmallQueue();
+  }
+
+  /** The node falls behind twice: once without faults, and once more before the fault phase. */
+  #fillOneDisk(checkHealthy: (nodes: readonly NodeId[]) => readonly Violation[]): void {
+    const cluster = this.#cluster;
+    const sendLarge = (): void => void this.#send("large");
+    const deps = { cluster, workload: this.workload, sendLarge };
+    const audit = new FullNodeAudit(cluster.random.pick(cluster.ids), deps);
+    for (let sent = 0; sent < this.#plan.bytes; sent += BATCH_BYTES) sendLarge();
+    if (!audit.fallBehind()) return;
+    this.features.push(this.#plan.kind);
+    const healthy = cluster.ids.filter((id) => id !== audit.node);
+    for (const violation of [...checkHealthy(healthy), ...audit.checkCatchUp()])
+      this.#record(violation);
+    audit.fallBehind();
   }
 
   /** The run counts for the mix only if most disks stay full after compaction has freed what it can. */
@@ -161,10 +185,13 @@ export class ShortageAudit {
   }
 
   #report(name: keyof typeof PROMISES, what: string): void {
-    if (this.#violations.has(name)) return;
     const when = `at ${this.#cluster.world.nowMs} with ${this.#plan.kind}`;
-    const violation = { checker: "run", promise: PROMISES[name], what: `${when}, ${what}` };
-    this.#violations.set(name, violation);
+    this.#record({ checker: "run", promise: PROMISES[name], what: `${when}, ${what}` });
+  }
+
+  #record(violation: Violation): void {
+    if (this.#violations.has(violation.promise)) return;
+    this.#violations.set(violation.promise, violation);
     this.#onViolation(violation);
   }
 }

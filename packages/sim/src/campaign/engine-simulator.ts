@@ -21,7 +21,7 @@ export const ENGINE_SIMULATOR: Program<Plan> = {
     jobs: "job control (default: three of ten seeds)",
     topics: "topics; the flag also counts their rare situations (default: three of ten seeds)",
     migration: "a start from old data (default: one of ten seeds)",
-    shortage: "too little disk space or memory in a new cluster (default: one of ten seeds)",
+    shortage: "too little disk space or memory in a new cluster (default: four of thirty seeds)",
   },
   conflictOf({ groups, ...choices }) {
     const dependent = PARTS_WITH_GROUPS.find((name) => choices[name] === true);

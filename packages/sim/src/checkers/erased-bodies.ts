@@ -37,13 +37,17 @@ export function endedBodies({ audits }: Pick<ObservedGroups, "audits">): Set<str
 }
 
 /**
- * Lets a healthy cluster run, and searches each disk as soon as its node has completed a pass that began after this
- * call. Every replica must already have applied the end of the messages.
+ * Lets the cluster run, and searches the disk of each healthy node as soon as that node has completed a pass that began
+ * after this call. Their replicas must already have applied the end of the messages.
  */
-export function checkErasure(cluster: SimCluster, ended: ReadonlySet<string>): Violation[] {
+export function checkErasure(
+  cluster: SimCluster,
+  ended: ReadonlySet<string>,
+  healthy: readonly NodeId[] = cluster.ids,
+): Violation[] {
   const passesOf = (id: NodeId): number => cluster.process(id)?.engine.erasure?.passes ?? 0;
   // The next pass to complete may have begun before the messages ended.
-  const awaited = new Map(cluster.ids.map((id) => [id, passesOf(id) + 2]));
+  const awaited = new Map(healthy.map((id) => [id, passesOf(id) + 2]));
   for (let ms = 0; ms < PASSES_LIMIT_MS && awaited.size > 0; ms += POLL_INTERVAL_MS) {
     cluster.world.runFor(POLL_INTERVAL_MS);
     for (const [id, passes] of awaited) {

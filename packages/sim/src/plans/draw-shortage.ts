@@ -11,6 +11,8 @@ import type { TopicsPlan } from "../workload/topics/topic-plan.ts";
 
 const KIB = 1024;
 const SEGMENT_BYTES = 256 * KIB;
+/** A server also retains four segments of log for a follower. */
+const RETAINED_BYTES = 4 * SEGMENT_BYTES;
 /** These faults would add or free disk space, as an operator does. */
 const CAPACITY_FAULTS: ReadonlySet<Fault["kind"]> = new Set(["full-disk", "full-disks", "join"]);
 /**
@@ -49,10 +51,11 @@ export function withShortage(plan: Plan, kind: ShortageKind): Plan {
   return {
     ...plan,
     workload,
-    sizes,
+    // Other plans retain less than a segment of log for a follower, so their leaders soon send a snapshot anyway.
+    sizes: kind === "one full disk" ? { ...sizes, retainedBytesMax: RETAINED_BYTES } : sizes,
     shortage: {
       kind,
-      bytes: (kind === "full disks" ? random.between(2, 5) : random.between(6, 9)) * SEGMENT_BYTES,
+      bytes: (kind === "small disks" ? random.between(6, 9) : random.between(2, 5)) * SEGMENT_BYTES,
     },
     faults: plan.faults.filter(
       (fault) => !CAPACITY_FAULTS.has(fault.kind) && !DATA_LOSS_FAULTS.has(fault.kind),

@@ -45,6 +45,10 @@ const KINDS: readonly (readonly (keyof RunKind)[])[] = [
 
 /** The last digit of the seed with a shortage in consecutive rounds, so that it meets jobs, topics and partitions. */
 const SHORTAGE_DIGITS = [7, 7, 8, 8];
+/** The shortages of those seeds, which affect all nodes. */
+const CLUSTER_SHORTAGES = SHORTAGE_KINDS.filter((kind) => kind !== "one full disk");
+/** In every third round, the seed with this last digit has one full disk. */
+const FULL_NODE_DIGIT = 6;
 
 /** Returns how many times the kinds have repeated before the seed. Settings that rotate within a kind follow it. */
 export function roundOf(seed: number): number {
@@ -60,7 +64,8 @@ export function oldLevelOf(seed: number): number {
 
 /** Returns the kind of a seed's shortage. Both of `SHORTAGE_DIGITS` give the same one, which rotates by round. */
 export function shortageOf(seed: number): ShortageKind {
-  return must(SHORTAGE_KINDS[Math.ceil(seed / 2) % SHORTAGE_KINDS.length], "a kind of shortage");
+  if (seed % KINDS.length === FULL_NODE_DIGIT) return "one full disk";
+  return must(CLUSTER_SHORTAGES[Math.ceil(seed / 2) % CLUSTER_SHORTAGES.length], "a shortage");
 }
 
 /** Returns the kind of a seed's run. */
@@ -78,6 +83,7 @@ export function kindOfSeed(seed: number, choices: KindChoices = {}): RunKind {
   const hasOldJobs = migration && (hasAllJobs || (!partitions && oldLevelOf(seed) >= JOBS_LEVEL));
   const jobs = has("jobs", parts.includes("jobs") || hasOldJobs);
   const shortageDigit = SHORTAGE_DIGITS[roundOf(seed) % SHORTAGE_DIGITS.length];
+  const hasFullNode = seed % (3 * KINDS.length) === FULL_NODE_DIGIT;
   return {
     groups,
     // The job workload uses features that partitioned queues lack up to `JOBS_LEVEL`.
@@ -85,6 +91,6 @@ export function kindOfSeed(seed: number, choices: KindChoices = {}): RunKind {
     jobs,
     topics: has("topics", parts.includes("topics") || (migration && roundOf(seed) % 3 === 0)),
     migration,
-    shortage: !migration && has("shortage", seed % KINDS.length === shortageDigit),
+    shortage: !migration && has("shortage", hasFullNode || seed % KINDS.length === shortageDigit),
   };
 }

@@ -43,7 +43,7 @@ describe("the plans of a campaign", () => {
     "forty seeds from %i have every kind of shortage, beside jobs and beside topics",
     (first) => {
       const plans = plansFrom(first, 40).filter(({ shortage }) => shortage);
-      expect(new Set(plans.map(({ shortage }) => shortage?.kind)).size).toBe(3);
+      expect(new Set(plans.map(({ shortage }) => shortage?.kind)).size).toBe(4);
       expect(plans.filter(({ jobs }) => jobs)).toHaveLength(2);
       expect(plans.filter(({ topics }) => topics)).toHaveLength(2);
     },

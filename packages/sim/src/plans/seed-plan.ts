@@ -107,6 +107,11 @@ function withScrub(plan: Plan): Plan {
 function withErasure(plan: Plan): Plan {
   const random = stream(plan.seed, "erasure");
   const intervalMs = random.pick([200, 1_000, 3_000]);
+  // The passes release the log that a full node lacks, so only half of such runs have them.
+  if (plan.shortage?.kind === "one full disk") {
+    const hasErasure = plan.seed % 40 < 20;
+    return hasErasure ? { ...plan, erasure: { intervalMs: 3_000, searchesDisks: false } } : plan;
+  }
   // A pass needs free space, so it may never complete on disks that stay small.
   const hasSpace = plan.shortage?.kind.endsWith("disks") !== true;
   const searchesDisks = hasSpace && plan.seed % DISK_SEARCH_EVERY === DISK_SEARCH_FIRST_SEED;

@@ -12,6 +12,7 @@ import {
   encodeTombstoneRanges,
   fencingToken,
   NO_REQUEST_ID,
+  type QueueId,
   queueId,
   readBodyRecord,
   sequence,
@@ -24,7 +25,7 @@ import { encodeAsBatch } from "../../src/workload/stored-batch.ts";
 
 const QUEUE = queueId(5);
 /** A second queue, whose traffic only serves to grow the log. */
-const FILLER_QUEUE = queueId(6);
+export const FILLER_QUEUE: QueueId = queueId(6);
 const BODY_BYTES = 300;
 /** The virtual time after which a call is considered to have failed. */
 const TIMEOUT_MS = 60_000;

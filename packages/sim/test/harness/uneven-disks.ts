@@ -13,6 +13,9 @@ const RESERVE_BYTES = 240 * 1024;
 const SENDS = 100;
 /** Four messages with such names almost fill four WAL blocks, so compaction cannot make room for the backlog. */
 const NAME_LENGTH = 3_950;
+/** A node that stays this many entries behind for this long has no space for them. */
+const LAG_ENTRIES = 2;
+const STUCK_MS = 3_000;
 /** The virtual time within which a node must recover. */
 const TIMEOUT_MS = 60_000;
 
@@ -48,11 +51,30 @@ export class UnevenDisks {
 
   /** Sends a large backlog. Throws if the sends keep being rejected. */
   sendMany(): void {
-    for (let send = 0; send < SENDS; send++) {
-      this.fixture.sendTogether(
-        Array.from({ length: 4 }, () => `message-${this.sent++}`.padEnd(NAME_LENGTH, "-")),
-      );
+    for (let send = 0; send < SENDS; send++) this.#sendFour();
+  }
+
+  /** Fills the node's disk, and sends until the node is a few entries behind and stays there. */
+  fallBehind(id: NodeId): void {
+    this.fill([id]);
+    for (let send = 0; this.lagOf(id) < LAG_ENTRIES; send++) {
+      if (send === 2 * SENDS) throw new Error(`node ${id} did not fall behind`);
+      this.#sendFour();
+      this.fixture.cluster.world.runUntil(() => this.lagOf(id) === 0, STUCK_MS);
     }
+  }
+
+  /** Returns how many entries the node has applied fewer than the leader. */
+  lagOf(id: NodeId): number {
+    const applied = (of: NodeId): number =>
+      this.fixture.cluster.replica(of)?.machine.appliedIndex ?? 0;
+    return applied(this.leader) - applied(id);
+  }
+
+  #sendFour(): void {
+    this.fixture.sendTogether(
+      Array.from({ length: 4 }, () => `message-${this.sent++}`.padEnd(NAME_LENGTH, "-")),
+    );
   }
 
   /** Whether the node has caught up with the leader, is ready and has free space. */

@@ -5,9 +5,15 @@ export const SHORTAGE_QUEUE_PREFIX = "shortage-";
 
 /**
  * The kinds of shortage. With `small disks` and `small memory`, one queue grows until its sends are refused. With
- * `full disks`, something other than the cluster takes all free space once that queue has a backlog.
+ * `full disks`, something other than the cluster takes all free space once that queue has a backlog. With
+ * `one full disk`, that happens to a single node, which falls behind the others.
  */
-export const SHORTAGE_KINDS = ["small disks", "full disks", "small memory"] as const;
+export const SHORTAGE_KINDS = [
+  "small disks",
+  "full disks",
+  "small memory",
+  "one full disk",
+] as const;
 
 /** One of `SHORTAGE_KINDS`. */
 export type ShortageKind = (typeof SHORTAGE_KINDS)[number];

@@ -3,17 +3,24 @@
  * end with follow-up messages or as dead letters. A small queue beside it gets single messages. A single queue is
  * refused before the disks are full, so *filler* queues, which each stay within their share, take the last space.
  */
-import { must, type Prng } from "@kqueuey/base";
+import { type GroupId, must, type Prng } from "@kqueuey/base";
 import type { Partition, QueueMachine } from "@kqueuey/queue";
 import type { SimCluster } from "../../cluster/cluster.ts";
 import { History } from "../../history/history.ts";
-import { ClientDriver } from "../client-driver.ts";
-import { type KnownQueue, type Request, sendRequest } from "../commands.ts";
+import { type CallResult, ClientDriver } from "../client-driver.ts";
+import {
+  type KnownQueue,
+  type Request,
+  receiveRequest,
+  sendRequest,
+  settleRequest,
+} from "../commands.ts";
 import { type Client, WorkloadContext } from "../context.ts";
 import { sendJobsRequest } from "../jobs/job-requests.ts";
 import { plainQueue, plainWorkload } from "../plan.ts";
-import { createPlannedQueues } from "../planned-queues.ts";
+import { createPlannedQueues, waitFor } from "../planned-queues.ts";
 import { RequestIds } from "../request-ids.ts";
+import { receiptsOf } from "../worker.ts";
 import { BacklogWorker } from "./backlog-worker.ts";
 import { SHORTAGE_QUEUE_PREFIX, type ShortageKind } from "./shortage-plan.ts";
 
@@ -34,6 +41,7 @@ export const BATCH_BYTES: number = BATCH_MESSAGES * BODY_BYTES;
 /** A long slot name and a kept result make a message take much memory, so that few messages fill a budget. */
 const SLOT_LENGTH = 128;
 const BATCH_JOBS = 10;
+const RECEIVE_LIMIT = 100;
 const KEEP_RESULT_MS = 3_600_000;
 /** The pause between two sends to the large queue during the fault phase. */
 const PAUSE_MS = 300;
@@ -77,6 +85,26 @@ export class ShortageWorkload {
       if (response.kind === "rejected") done(response.reason);
       else done(reply?.kind === "failed" ? reply.code : response.kind);
     });
+  }
+
+  /** The Raft group of the large queue. */
+  get largeGroup(): GroupId {
+    return this.#queue("large").group;
+  }
+
+  /** Acknowledges all messages of the large queue with few log entries. It runs the simulation meanwhile. */
+  emptyLarge(): void {
+    const [queue, { ids }] = [this.#queue("large"), this.#producer];
+    const call = (request: Request): CallResult =>
+      waitFor<CallResult>(this.#context, (done) =>
+        this.#context.submit(this.#producer, request, done),
+      );
+    for (;;) {
+      const received = call(receiveRequest(queue, { limit: RECEIVE_LIMIT, waitMs: 0 }, ids.next()));
+      const receipts = receiptsOf(queue, received);
+      if (receipts.length === 0) return;
+      call(settleRequest("tombstone", queue, receipts, ids.next()));
+    }
   }
 
   /** Starts the workers, and a producer that competes with them for the space that they free. */

@@ -1,0 +1,88 @@
+/**
+ * Fills the disk of one node for the whole run, and checks what the cluster promises about that node. The `full-disk`
+ * fault cannot show this, because it heals before the run checks progress and erasure.
+ */
+import type { NodeId } from "@kqueuey/base";
+import type { Violation } from "./checkers/checker.ts";
+import type { SimCluster } from "./cluster/cluster.ts";
+import type { ShortageWorkload } from "./workload/shortage/shortage-workload.ts";
+
+const PROMISES = {
+  readiness: "a node that cannot store committed entries is not ready",
+  catchUp: "a full node catches up once its backlog is gone",
+} as const;
+
+/** This many sends exceed the segments that a node has ready. */
+const SENDS_MAX = 150;
+const SEND_PAUSE_MS = 25;
+/** A node with space is never this many entries behind a client that sends one at a time. */
+const LAG_ENTRIES = 3;
+/** A node that is still behind after this time has not found any space by compacting its files. */
+const STUCK_MS = 3_000;
+const CATCH_UP_LIMIT_MS = 45_000;
+const POLL_INTERVAL_MS = 100;
+
+/** The collaborators of {@link FullNodeAudit}. */
+export interface FullNodeAuditDeps {
+  readonly cluster: SimCluster;
+  readonly workload: Pick<ShortageWorkload, "largeGroup" | "emptyLarge">;
+  /** Sends a batch to the large queue, and runs the simulation until the call has ended. */
+  sendLarge(): void;
+}
+
+/** Makes one node fall behind. Its methods run the simulation, and must be called while there are no faults. */
+export class FullNodeAudit {
+  readonly node: NodeId;
+  readonly #deps: FullNodeAuditDeps;
+
+  constructor(node: NodeId, deps: FullNodeAuditDeps) {
+    this.node = node;
+    this.#deps = deps;
+  }
+
+  /** Takes the node's free space, and sends until the node is a few entries behind. Returns false if it keeps up. */
+  fallBehind(): boolean {
+    const { cluster } = this.#deps;
+    cluster.disk(this.node).leaveFree(0);
+    for (let left = SENDS_MAX; left > 0; left--) {
+      this.#deps.sendLarge();
+      cluster.world.runFor(SEND_PAUSE_MS);
+      if (this.#lag() < LAG_ENTRIES) continue;
+      cluster.world.runFor(STUCK_MS);
+      if (this.#lag() < LAG_ENTRIES) continue;
+      cluster.log(this.node, `the disk is full, and the node is ${this.#lag()} entries behind`);
+      return true;
+    }
+    return false;
+  }
+
+  /** Checks that the node is not ready while it is behind, and that it catches up once the large queue is empty. */
+  checkCatchUp(): Violation[] {
+    const { cluster, workload } = this.#deps;
+    const violations: Violation[] = [];
+    const report = (promise: string): void => {
+      const what = `at ${cluster.world.nowMs}, node ${this.node} is ${this.#lag()} entries behind`;
+      violations.push({ checker: "run", promise, what });
+    };
+    if (this.#lag() >= LAG_ENTRIES && this.#isReady()) report(PROMISES.readiness);
+    workload.emptyLarge();
+    const hasCaughtUp = (): boolean => this.#lag() === 0 && this.#isReady();
+    for (let ms = 0; ms < CATCH_UP_LIMIT_MS && !hasCaughtUp(); ms += POLL_INTERVAL_MS)
+      cluster.world.runFor(POLL_INTERVAL_MS);
+    if (!hasCaughtUp()) report(PROMISES.catchUp);
+    return violations;
+  }
+
+  #isReady(): boolean {
+    const engine = this.#deps.cluster.process(this.node)?.engine;
+    return engine !== undefined && engine.unreadyReason() === undefined;
+  }
+
+  /** Returns how many entries of the large queue's group the node has applied fewer than any other node. */
+  #lag(): number {
+    const { cluster, workload } = this.#deps;
+    const applied = (id: NodeId): number =>
+      cluster.replica(id, workload.largeGroup)?.machine.appliedIndex ?? 0;
+    return Math.max(...cluster.ids.map(applied)) - applied(this.node);
+  }
+}
