@@ -10,6 +10,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import software.amazon.awssdk.http.Protocol;
+import software.amazon.awssdk.http.ProtocolNegotiation;
 import software.amazon.awssdk.http.nio.netty.NettyNioAsyncHttpClient;
 import software.amazon.awssdk.services.sqs.SqsAsyncClient;
 import software.amazon.awssdk.services.sqs.SqsClient;
@@ -26,7 +27,8 @@ public final class Defaults {
     var endpoint = URI.create(System.getenv("KQUEUEY_TEST_ENDPOINT"));
     var creation = CreateQueueRequest.builder().queueName(QUEUE).build();
     if (arguments[0].equals("HTTP/2")) {
-      var http = NettyNioAsyncHttpClient.builder().protocol(Protocol.HTTP2);
+      // Over TLS, HTTP/2 requires ALPN (RFC 9113, section 3.2), which this client uses only on request.
+      var http = NettyNioAsyncHttpClient.builder().protocol(Protocol.HTTP2).protocolNegotiation(ProtocolNegotiation.ALPN);
       try (var sqs = SqsAsyncClient.builder().endpointOverride(endpoint).httpClientBuilder(http).build()) {
         sqs.createQueue(creation).join();
         run(request -> sqs.sendMessage(request).join(), request -> sqs.receiveMessage(request).join());
