@@ -25,6 +25,7 @@ export type Guard = (credentials: RequestCredentials) => void;
 const LEASE_PATH = /^\/kqueuey\.v1\.\w+\/(Extend|Release|Tombstone|Complete|CompleteBatch)$/;
 /** The renewal thread names itself, because it also probes the connection and cancels the polls of a blocked worker. */
 const RENEWAL_THREAD_AGENT = "kqueuey-renewal-thread";
+const RENEWAL_THREAD_PATH = /^\/kqueuey\.v1\.\w+\/(ListQueues|Receive)$/;
 
 /** Extracts the credentials of a Node request. */
 export function credentialsOf(request: NodeRequest, origins: Origins): RequestCredentials {
@@ -35,7 +36,9 @@ export function credentialsOf(request: NodeRequest, origins: Origins): RequestCr
     operation: `${method} ${url?.split("?", 1)[0]}`,
     isEncrypted: origins.isEncrypted(request),
     connection: connectionOf(request),
-    isLeaseCall: LEASE_PATH.test(url ?? "") || headers["user-agent"] === RENEWAL_THREAD_AGENT,
+    isLeaseCall:
+      LEASE_PATH.test(url ?? "") ||
+      (headers["user-agent"] === RENEWAL_THREAD_AGENT && RENEWAL_THREAD_PATH.test(url ?? "")),
   };
 }
 

@@ -148,10 +148,11 @@ function postOn(
   url: string,
   key: TestKey,
   agent: Agent | undefined,
+  others: Readonly<Record<string, string>> = {},
 ): Promise<{ readonly status: number | undefined; readonly socket: Socket }> {
   const headers = { "content-type": "application/json", authorization: authorizationOf(key) };
   return new Promise((resolve, reject) => {
-    const options = { agent, method: "POST", headers };
+    const options = { agent, method: "POST", headers: { ...headers, ...others } };
     const call = request(url, options, (response) => {
       const { socket, statusCode: status } = response;
       response.resume().once("end", () => resolve({ status, socket }));
@@ -361,6 +362,9 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
           assert.equal(await isThrottled(method, agents[0]), false);
         for (const method of ["Send", "Receive"])
           assert.equal(await isThrottled(method, agents[0]), true);
+        const thread = { "user-agent": "kqueuey-renewal-thread" };
+        const send = await postOn(fixture.node.url + pathOf("Send"), key, agents[0], thread);
+        assert.equal(send.status, 429);
       });
       for (const agent of agents) agent.destroy();
     },
@@ -382,10 +386,9 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
         sqsQuery("DeleteMessage", lease),
       ])
         assert.equal(await fixture.callAs(call, "consuming"), "allowed");
-      assert.equal(
-        await fixture.callAs(sqsJson("ReceiveMessage", lease), "consuming"),
-        "throttled",
-      );
+      const send = sqsJson("SendMessage", { QueueUrl: "q", MessageBody: "kqueuey.completes" });
+      for (const call of [sqsJson("ReceiveMessage", lease), send])
+        assert.equal(await fixture.callAs(call, "consuming"), "throttled");
     });
   },
 

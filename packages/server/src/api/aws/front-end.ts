@@ -120,9 +120,9 @@ function signedService(head: RequestHead, services: Services): AwsService {
   );
 }
 
+/** A send that completes a job does not qualify, because any body can look like one. */
 function isLeaseCall(request: PlainRequest): boolean {
-  const kind = awsRequestKind(request, request.body);
-  return kind === "lease" || kind === "completion";
+  return awsRequestKind(request, request.body) === "lease";
 }
 
 function contextOf(request: PlainRequest, signer: Signer | undefined, callId: string): CallContext {
