@@ -44,6 +44,18 @@ const ROWS: readonly (readonly [string, string, string, "dead" | "returned"])[] 
     REJECT,
     "dead",
   ],
+  [
+    "a rejection and a stop, when a library has replaced process.emit",
+    `process.on("unhandledRejection", ${STOP}); process.emit = Object.getPrototypeOf(process).emit`,
+    REJECT,
+    "dead",
+  ],
+  [
+    "a rejection after the application has removed its listener",
+    `process.on("unhandledRejection", console.log)`,
+    `(process.off("unhandledRejection", console.log), ${REJECT})`,
+    "dead",
+  ],
   ["SIGKILL", "", 'process.kill(process.pid, "SIGKILL")', "dead"],
   ["SIGTERM and a stop", `process.on("SIGTERM", ${STOP})`, SIGTERM, "returned"],
   ["SIGTERM and a close", `process.on("SIGTERM", ${CLOSE})`, SIGTERM, "returned"],
@@ -62,7 +74,7 @@ const HANDLERS = {
   "ignores its signal": "(_, job) => new Promise(() => begin())",
   "returns on its signal":
     '(_, job) => new Promise((end) => (job.signal.addEventListener("abort", end), begin()))',
-  "is a batch handler that returns on its signal":
+  "takes batches and returns on its signal":
     'batchHandler((_, batch) => new Promise((end) => (batch.signal.addEventListener("abort", end), begin())))',
 };
 

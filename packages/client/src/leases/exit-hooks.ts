@@ -7,6 +7,7 @@
  */
 import { isMainThread } from "node:worker_threads";
 import type { ExitCause } from "../consumer/lease-batch.ts";
+import { latestRejectionMs, setRejectionObserver } from "./rejection-observer.ts";
 
 /** A shutdown or an exit that begins this soon after an error is taken to be its consequence. */
 export const CRASH_WINDOW_MS = 1_000;
@@ -17,8 +18,6 @@ const SIGNAL_EXIT_CODE = 128;
 
 const hooks = new Set<() => void>();
 let exceptionMs = Number.NEGATIVE_INFINITY;
-let rejectionMs = Number.NEGATIVE_INFINITY;
-let restoreEmit: (() => void) | undefined;
 
 /** Returns the cause of the exit that is in progress. */
 export function exitCause(): ExitCause {
@@ -30,7 +29,7 @@ export function exitCause(): ExitCause {
 
 /** Returns the age of the latest uncaught exception or unhandled rejection. They are observed while a hook exists. */
 export function errorAgeMs(): number {
-  return performance.now() - Math.max(exceptionMs, rejectionMs);
+  return performance.now() - Math.max(exceptionMs, latestRejectionMs());
 }
 
 /** Registers a synchronous callback, which runs at most once. */
@@ -48,8 +47,7 @@ function setListeners(change: "on" | "off"): void {
   const emitter: NodeJS.EventEmitter = process;
   emitter[change]("exit", runHooks);
   emitter[change]("uncaughtExceptionMonitor", recordException);
-  if (change === "on") restoreEmit ??= observeRejections();
-  else restoreEmit?.();
+  setRejectionObserver(change);
   const scope = denoScope();
   if (scope === undefined) return;
   emitter[change]("uncaughtExceptionMonitor", onDenoRejection);
@@ -60,25 +58,6 @@ function setListeners(change: "on" | "off"): void {
 
 function recordException(): void {
   exceptionMs = performance.now();
-}
-
-/**
- * Node.js has no monitor event for rejections. A listener would keep the process alive, and even beside the
- * application's own it would mislead libraries that act only if they are the sole listener, as Vitest does.
- */
-function observeRejections(): () => void {
-  const emit: unknown = Reflect.get(process, "emit");
-  function observer(this: unknown, ...event: unknown[]): unknown {
-    if (event[0] === "unhandledRejection") rejectionMs = performance.now();
-    return typeof emit === "function" && Reflect.apply(emit, this, event);
-  }
-  Reflect.set(process, "emit", observer);
-  return () => {
-    // If another library has wrapped the observer, it must stay.
-    if (Reflect.get(process, "emit") !== observer) return;
-    Reflect.set(process, "emit", emit);
-    restoreEmit = undefined;
-  };
 }
 
 function runHooks(): void {
