@@ -19,7 +19,7 @@ import type { Pacing } from "../consumer/receiver.ts";
 const DELAY_MIN_MS = 500;
 const DELAY_MAX_MS = 200_000;
 /** The longest delay in a queue with limits, where the delay is multiplied by the number of waiting jobs. */
-const LIMITED_DELAY_MAX_MS = 3_600_000;
+const LIMITED_DELAY_MAX_MS = 600_000;
 /** The least mean interval between redeliveries. They precede new messages, and must not fill a worker's polls. */
 const SPACING_MS = 20;
 /** A waiting job that is this late is forgotten, because another process has probably taken it. */
