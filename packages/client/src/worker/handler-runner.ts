@@ -63,6 +63,8 @@ interface HandlerRunnerDeps extends SlotControl<ActiveHandler> {
   isPaused(): boolean;
   /** Passes an error to the worker's `onError`. */
   report(error: unknown, message: Message): void;
+  /** Like `report`, but also after the worker has stopped. It is for work or outputs that the worker discards. */
+  reportDiscarded(error: KQueueyError, message: Message): void;
   /** Called once for each handler, when its message needs no further attention. */
   ended(running: ActiveHandler): void;
 }
@@ -126,7 +128,7 @@ export class HandlerRunner {
     const { message, abortReason } = running;
     if (isRepeat(actionFor(this.returnEnd, running, this.#deps.shutdown.isCrash))) {
       running.span?.fail(abortReason);
-      this.#deps.report(unfinishedError(abortReason, hasOutputs(running, value)), message);
+      this.#deps.reportDiscarded(unfinishedError(abortReason, hasOutputs(running, value)), message);
       this.handlerThrew(running, abortReason);
       return;
     }
@@ -197,7 +199,7 @@ export class HandlerRunner {
       const isOwnChoice = message.ending === undefined;
       const error = isOwnChoice ? discardedOutputsError(message) : lostOutputsError(message);
       running.span?.fail(error);
-      this.#deps.report(error, message);
+      this.#deps.reportDiscarded(error, message);
     }
     // A handler that timed out was already counted as failed. Its message is still deleted if the lease has not
     // expired.
@@ -224,7 +226,7 @@ export class HandlerRunner {
         if (abortCause !== "timeout") this.completed += 1;
         if (outcome !== "effective") running.span?.fail(lostOutputsError(message));
         if (outcome !== "effective" && abortCause !== undefined)
-          this.#deps.report(lostOutputsError(message), message);
+          this.#deps.reportDiscarded(lostOutputsError(message), message);
         this.#deps.settlements.completed(message, outcome, abortCause === undefined);
         this.#deps.ended(running);
       },

@@ -315,6 +315,7 @@ export class QueueWorker implements WorkerHandle {
       shutdown: this.#shutdown,
       isPaused: () => this.#isPaused,
       report: (error, message) => this.#report(error, message),
+      reportDiscarded: (error, message) => this.#context.run(this.#callOnError, error, message),
       freeSlot: (running) => this.#freeSlot(running),
       occupySlot: (running) => this.#running.setSettling(running, false),
       ended: (running) => this.#handlerEnded(running),
@@ -338,6 +339,7 @@ export class QueueWorker implements WorkerHandle {
       failurePolicy: this.#failurePolicy,
       isSuspended: () => this.#isSuspended,
       report: (error) => this.#report(error, undefined),
+      reportDiscarded: (error) => this.#context.run(this.#callOnError, error, undefined),
       abandoned: (ended) => {
         void this.#overdue.countCall(ended).then(() => this.#resume());
         this.#resumeUnlessStuck();

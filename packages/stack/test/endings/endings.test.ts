@@ -29,7 +29,7 @@ interface Row {
   readonly alone: Readonly<Record<Exclude<Reaction, "returns">, Outcomes>>;
   /** The outcomes that differ in a batch of several messages. */
   readonly batched?: Partial<Row["alone"]>;
-  /** Whether `onError` explains a return after the abort. It is silent once the worker has stopped. */
+  /** The reactions for which `onError` explains a return after the abort. */
   readonly reported: readonly Reaction[];
 }
 
@@ -88,7 +88,7 @@ const ROWS: readonly Row[] = [
       finishes: ["2 counted", "2 uncounted"],
     },
     batched: { throws: RETURNED, finishes: RETURNED_FINISHED },
-    reported: ["returns"],
+    reported: ["returns", "finishes"],
   },
   {
     event: "a stop whose handlers never end",

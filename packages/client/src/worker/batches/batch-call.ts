@@ -24,8 +24,8 @@ export interface BatchCallDeps {
   readonly leases: LeaseManager;
   readonly tracing: Tracing | undefined;
   readonly runner: Pick<HandlerRunner, "returnEnd">;
-  /** Passes an error that belongs to no message to the worker's `onError`. */
-  report(error: unknown): void;
+  /** Tells the worker's `onError` that the work of a call is discarded, even after the worker has stopped. */
+  reportDiscarded(error: KQueueyError): void;
   /** Called if the handler ignores its timeout. `ended` resolves if it ever returns or throws. */
   abandoned(ended: Promise<void>): void;
 }
@@ -140,7 +140,7 @@ export class BatchCall {
     if (!isUnfinished) return undefined;
     const { reason } = this.#controller.signal;
     if (!this.hasEnded) this.span?.fail(reason);
-    this.#deps.report(unfinishedError(reason, hadOutputs));
+    this.#deps.reportDiscarded(unfinishedError(reason, hadOutputs));
     return { error: reason };
   }
 
