@@ -1,6 +1,6 @@
 /**
- * Crosses the client's kinds of handlers with the events that can end a job, and states for each cell how often the work
- * is finished and what becomes of the job. The files endings.test.ts in test/system have the cells that need real
+ * Crosses the client's kinds of handlers with the events that can end a job, and states for each cell how often the
+ * work is finished and what becomes of the job. The files endings.test.ts in test/system have the cells that need real
  * processes.
  */
 import type { ClusterClient, WorkOptions } from "@kqueuey/client";
