@@ -84,6 +84,7 @@ export const SLOW_UNIT_TESTS: readonly string[] = [
   "packages/cli/src/outbox/relay.test.ts",
   "packages/cli/src/process/buffered-output.test.ts",
   "packages/cli/src/program.test.ts",
+  "packages/cli/src/work/broken-connections.test.ts",
   "packages/cli/src/work/command/process-trees.test.ts",
   "packages/client/src/admin/attribute-cases.test.ts",
   "packages/client/src/admin/dead-letter-admin.test.ts",

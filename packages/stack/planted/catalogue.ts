@@ -38,9 +38,9 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "return [];",
   }),
   bug("skipped-job-uses-an-attempt", "attempts", {
-    file: "client/src/worker/handler-runner.ts",
-    find: "releaser.releaseUnprocessed(running.message);",
-    replace: "releaser.release(running.message, { ms: 0 });",
+    file: "client/src/leases/job-ending.ts",
+    find: '"releaseCrashed" : "releaseUncounted";',
+    replace: '"releaseCrashed" : "releaseCounted";',
     tuning: { features: ["history", "fifo", "failures"], workers: ["batch"] },
   }),
   bug("retried-send-has-a-new-request-id", "ends-once", {
