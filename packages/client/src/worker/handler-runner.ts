@@ -219,7 +219,7 @@ export class HandlerRunner {
     message.settled = true;
     this.unconfirmedCompletions += 1;
     const completion = this.#deps.outputs.complete(running, value, this.#deps);
-    if (this.#deps.shutdown.hasEnded) this.#deps.receipts.completions.pending.add(completion);
+    if (this.#deps.shutdown.hasEnded) void this.#deps.receipts.completions.pending.add(completion);
     completion.then(
       (outcome) => {
         this.unconfirmedCompletions -= 1;

@@ -120,7 +120,10 @@ const ROWS: readonly Row[] = [
   {
     event: "a failing exit at the deadline of a shutdown",
     workMs: 5_000,
-    forEach: ({ worker, app }) => [worker?.stop(), app.after(1_500, () => app.exit("failure"))],
+    forEach: ({ worker, app }) => [
+      worker?.stop(),
+      app.after(1_500, () => void app.exit("failure")),
+    ],
     alone: forAny(INTERRUPTED),
     reported: [],
   },
