@@ -20,6 +20,8 @@ interface Row {
   readonly event: string;
   /** How long the first run works. The event occurs early in that time. */
   readonly workMs: number;
+  /** How long it takes until the handlers and the injected faults have ended, if that is longer than usual. */
+  readonly settleMs?: number;
   readonly options?: WorkOptions;
   /** Set if the event also applies to a `messages()` loop. */
   readonly hasLoops?: true;
@@ -58,6 +60,7 @@ const ROWS: readonly Row[] = [
   },
   {
     event: "a lost lease",
+    settleMs: 50_000,
     workMs: 25_000,
     forEach: ({ app }, { stack }) =>
       stack.inject({ kind: "unreachable", atMs: 0, process: app.name, durationMs: 40_000 }),
@@ -206,8 +209,8 @@ const CANCELLATION: Row = {
 
 const KINDS: readonly Kind[] = ["single", "fifo", "lone batch", "batch", "fifo batch"];
 const REACTIONS: readonly Reaction[] = ["ignores", "returns", "throws", "finishes"];
-/** Long enough for every lease, retry delay and injected fault to end. */
-const SETTLE_MS = 50_000;
+/** Long enough for a lease and a retry delay to end. */
+const SETTLE_MS = 15_000;
 
 for (const row of [...ROWS, CANCELLATION]) {
   test(`after ${row.event}, every kind of handler ends its job as the table says`, () =>
@@ -242,7 +245,7 @@ async function play(row: Row, cells: readonly Cell[], scene: Scene): Promise<voi
   await stack.sleep(500);
   for (const cell of cells) void row.forEach?.(cell, scene);
   await row.forAll?.(scene);
-  await stack.sleep(SETTLE_MS);
+  await stack.sleep(row.settleMs ?? SETTLE_MS);
 }
 
 async function observe(cell: Cell, { operator }: Scene): Promise<string> {
