@@ -148,6 +148,7 @@ export const SLOW_UNIT_TESTS: readonly string[] = [
   "packages/replica/src/startup/open-replica.test.ts",
   "packages/replica/src/wire/raft-message.test.ts",
   "packages/replica/src/wire/replies.test.ts",
+  "packages/server/src/api/admin/lagging-replica.test.ts",
   "packages/server/src/api/admin/plan.test.ts",
   "packages/server/src/api/attribute-cases.test.ts",
   "packages/server/src/api/sns/sns-service.test.ts",

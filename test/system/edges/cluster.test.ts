@@ -192,21 +192,16 @@ test("a key that was revoked while its edge was paused is rejected and audited",
   const key = await createKey("leaked");
   const connection = new Connection(url, key);
   expect(await connection.call("Send", { queue: "q", ...MESSAGE })).toMatchObject({ status: 200 });
+  const resumes = (await edgesOf(cluster, follower, 2)).map(pauseEdge);
+  // The edge finds this request before the news of the revocation, and still has the key in its cache.
+  const late = connection.call("Send", { queue: "q", ...MESSAGE });
   const other = new Connection(cluster.url(cluster.otherThan(follower)), admin);
+  const revoked = await other.request("/kqueuey.v1.AdminService/RevokeKey", { id: key.id });
+  expect(revoked).toMatchObject({ status: 200 });
   const appliedIndexes = async (): Promise<readonly number[]> => {
     const { body } = await other.request("/clusterz");
     return [...body.matchAll(/"appliedIndex":\s*(\d+)/g)].map(([, index]) => Number(index));
   };
-  // A node looks the key up in its own replica, which may not have applied the creation yet.
-  const asLeaked = new Connection(cluster.url(cluster.otherThan(follower)), key);
-  await expect
-    .poll(() => asLeaked.call("Send", { queue: "q", ...MESSAGE }))
-    .toMatchObject({ status: 200 });
-  const resumes = (await edgesOf(cluster, follower, 2)).map(pauseEdge);
-  // The edge finds this request before the news of the revocation, and still has the key in its cache.
-  const late = connection.call("Send", { queue: "q", ...MESSAGE });
-  const revoked = await other.request("/kqueuey.v1.AdminService/RevokeKey", { id: key.id });
-  expect(revoked).toMatchObject({ status: 200 });
   const revokedAt = Math.max(...(await appliedIndexes()));
   await until(async () => Math.min(...(await appliedIndexes())) >= revokedAt, {
     what: "all nodes to apply the revocation",

@@ -3,8 +3,9 @@
  * into commands and reads for the queue's Raft group.
  */
 
-import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
+import type { NodeEngine } from "@kqueuey/replica";
 import type { Broker } from "./broker.ts";
+import { tryCatchUp } from "./calls/current-metadata.ts";
 import { QueueCalls } from "./calls/queue-calls.ts";
 import { Completions } from "./follow-ups/completions.ts";
 import { ClusterSearch, type ClusterSearchDeps } from "./inspect/cluster-search.ts";
@@ -81,11 +82,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
 
 /** Lets the local replica of group 0 catch up before each operation that reports pauses or names from it. */
 function withCurrentMetadata(engine: NodeEngine, broker: Broker): Broker {
-  const catchUp = (): Promise<unknown> =>
-    new Promise((resolve) => {
-      if (engine.replica(METADATA_GROUP)?.isLeader === true) resolve(undefined);
-      else engine.call(METADATA_GROUP, { kind: "catchUp" }, resolve);
-    });
+  const catchUp = (): Promise<void> => tryCatchUp(engine);
   return {
     ...broker,
     clusterStatus: (...args) => catchUp().then(() => broker.clusterStatus(...args)),

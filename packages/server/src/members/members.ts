@@ -4,7 +4,7 @@
  */
 import { nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { DRAINED, LEAVING } from "@kqueuey/replica";
+import { DRAINED, LEAVING, METADATA_GROUP } from "@kqueuey/replica";
 import { zoneOf } from "../broker/settings/zone-settings.ts";
 import type { AdmissionsDeps } from "./admissions.ts";
 import { Admissions } from "./admissions.ts";
@@ -50,6 +50,12 @@ export class Members {
 
   get isLeader(): boolean {
     return this.#changes.status().role === "leader";
+  }
+
+  /** Waits until a newly elected leader has applied its predecessor's last changes, such as an invitation. */
+  async catchUp(): Promise<void> {
+    const { engine, settings } = this.#deps;
+    if (engine.replica(METADATA_GROUP)?.isServing !== true) await settings.requireCurrent();
   }
 
   list(): readonly MemberView[] {

@@ -38,7 +38,7 @@ test("an access key can be created, rotated and revoked over HTTP", async () => 
   const limits = { callsPerSecond: 10 };
   const created = await call("POST", "keys", { id: "shop", allow: ["all"], limits });
   expect(created.status).toBe(201);
-  expect(admin.show("shop").limits).toEqual(limits);
+  expect((await admin.show("shop")).limits).toEqual(limits);
   expect((await call("POST", "keys/shop/rotate")).status).toBe(201);
   expect((await call("DELETE", "keys/shop")).status).toBe(200);
   expect(admin.list()).toEqual([]);

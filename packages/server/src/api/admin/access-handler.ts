@@ -35,6 +35,7 @@ export function createAccessHandler(
     async handle(request) {
       try {
         const principal = authentication.identify(plainCredentialsOf(request));
+        await admin.catchUp();
         const result = await dispatch(admin, request, principal);
         // Include the authentication mode, so that the operator can see whether keys are enforced at all.
         return json("secret" in result ? 201 : 200, { ...result, auth: authentication.auth });

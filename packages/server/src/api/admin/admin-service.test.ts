@@ -49,7 +49,7 @@ test("UpdateKey changes the rights and the limits independently", async () => {
   await node.keys.create("shop", ["send"], "test", { queues: 1 });
   const update = async (changes: object) => {
     const status = await call(node.url, "UpdateKey", key, { id: "shop", ...changes });
-    const { allow, limits } = node.keys.show("shop");
+    const { allow, limits } = await node.keys.show("shop");
     return [status, allow, limits];
   };
   expect(await update({ limits: { queues: 2 } })).toEqual([200, ["send"], { queues: 2 }]);

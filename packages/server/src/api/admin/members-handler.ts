@@ -133,6 +133,7 @@ function handlerOf(
           });
         }
         requireMigrated(planner);
+        if (request.method === "POST") await members.catchUp();
         return json(200, await respond(request));
       } catch (error) {
         if (!KQueueyError.is(error)) throw error;

@@ -54,7 +54,7 @@ test("a secret is returned once and is never listed or stored in plaintext", asy
     false,
     false,
   ]);
-  const shown = JSON.stringify([admin.list(), admin.show("shop"), stored()]);
+  const shown = JSON.stringify([admin.list(), await admin.show("shop"), stored()]);
   expect(shown).not.toContain(secret);
   expect(shown).not.toContain(Buffer.from(secret).toString("base64"));
 });
@@ -67,7 +67,7 @@ test("the old secret of a rotated key works until its grace period ends", async 
   expect([accepts("shop", first), accepts("shop", second)]).toEqual([true, true]);
   time.nowMs += 5_000;
   expect([accepts("shop", first), accepts("shop", second)]).toEqual([false, true]);
-  expect(admin.show("shop")).not.toHaveProperty("oldSecretUntil");
+  expect(await admin.show("shop")).not.toHaveProperty("oldSecretUntil");
   const { secret: third } = await admin.rotate("shop", 0);
   expect([first, second, third].map((secret) => accepts("shop", secret))).toEqual([
     false,

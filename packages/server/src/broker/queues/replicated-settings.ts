@@ -10,6 +10,7 @@ import { METADATA_GROUP } from "@kqueuey/replica";
 import type { Host } from "../../host/host-port.ts";
 import type { CallContext } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
+import { requireCurrentMetadata, tryCatchUp } from "../calls/current-metadata.ts";
 import { QueueCalls } from "../calls/queue-calls.ts";
 import {
   type ClusterSettings,
@@ -41,6 +42,14 @@ export class ReplicatedSettings implements ClusterSettings {
 
   list(prefix: string, page?: SettingPage): readonly Setting[] {
     return this.#machine?.settings(prefix, page) ?? [];
+  }
+
+  tryCatchUp(): Promise<void> {
+    return tryCatchUp(this.#calls.engine);
+  }
+
+  requireCurrent(): Promise<void> {
+    return requireCurrentMetadata(this.#calls.engine);
   }
 
   async put(

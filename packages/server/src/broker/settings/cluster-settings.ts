@@ -16,6 +16,10 @@ export interface ClusterSettings {
   get(name: string): string | undefined;
   /** Returns the settings whose names start with `prefix`, sorted by name. */
   list(prefix: string, page?: SettingPage): readonly Setting[];
+  /** Waits briefly for the local replica to catch up with the leader. It never fails, so it works without a quorum. */
+  tryCatchUp(): Promise<void>;
+  /** Resolves once the local replica has every change confirmed so far. Rejects if that cannot be established. */
+  requireCurrent(): Promise<void>;
   /**
    * Sets a value cluster-wide and resolves once the local replica has applied it. With `only`, this is a
    * compare-and-set that returns false unless the current value is `only.from` (undefined means unset). Rejects with a
@@ -51,6 +55,8 @@ export function memorySettings(): ClusterSettings {
         .sort()
         .slice(0, page?.limit)
         .map((name) => ({ name, value: values.get(name) ?? "" })),
+    tryCatchUp: () => Promise.resolve(),
+    requireCurrent: () => Promise.resolve(),
     put(name, value, only) {
       if (only !== undefined && values.get(name) !== only.from) return Promise.resolve(false);
       values.set(name, value);

@@ -8,12 +8,9 @@ import type { QueueMachine, RejectionReason, TopicEntry } from "@kqueuey/queue";
 import { encodeTopicBarrier } from "@kqueuey/queue";
 import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
-import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
+import { requireCurrentMetadata } from "../calls/current-metadata.ts";
 import type { CommandOutcome, QueueCalls } from "../calls/queue-calls.ts";
 import type { RequestIds } from "../calls/request-ids.ts";
-
-/** How often a read waits for the local replica, for up to half a second each time. */
-const CATCH_UPS_MAX = 10;
 
 /** The steps that all management operations on topics share. */
 export class TopicCatalogue {
@@ -35,16 +32,8 @@ export class TopicCatalogue {
   }
 
   /** Returns the state of group 0, once it has every change that was committed before this call. */
-  async current({ signal: caller }: CallContext): Promise<QueueMachine> {
-    const { engine } = this;
-    const request = { kind: "inspect", query: { kind: "appliedIndex" }, caller } as const;
-    const reply = await callEngine(engine, METADATA_GROUP, request);
-    if (reply.kind !== "applied") throw unexpectedReply(reply);
-    for (let waits = 0; this.local.appliedIndex < reply.index; waits++) {
-      if (waits === CATCH_UPS_MAX)
-        throw new KQueueyError("UNAVAILABLE", "this node is behind the leader: try again");
-      await callEngine(engine, METADATA_GROUP, { kind: "catchUp", caller });
-    }
+  async current({ signal }: CallContext): Promise<QueueMachine> {
+    await requireCurrentMetadata(this.engine, signal);
     return this.local;
   }
 
