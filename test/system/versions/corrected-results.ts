@@ -40,6 +40,8 @@ const RELEASES_3_TO_5: Corrections = {
   "worker/worker.test.ts": [...WORKER, EARLY_RETURN],
 };
 
+const RELEASES_FROM_6: Corrections = { "worker/worker.test.ts": [EARLY_RETURN] };
+
 /** The corrections by release. Those without a comment follow a reworded message. */
 export const CORRECTIONS: Readonly<Record<string, Corrections>> = {
   "0.1.0": {
@@ -81,7 +83,10 @@ export const CORRECTIONS: Readonly<Record<string, Corrections>> = {
   "0.3.0": RELEASES_3_TO_5,
   "0.4.0": RELEASES_3_TO_5,
   "0.5.0": RELEASES_3_TO_5,
-  "0.6.0": { "worker/worker.test.ts": [EARLY_RETURN] },
+  "0.6.0": RELEASES_FROM_6,
+  "1.0.0": RELEASES_FROM_6,
+  "1.1.0": RELEASES_FROM_6,
+  "1.2.0": RELEASES_FROM_6,
 };
 
 /** Returns the test sources, by path, with the corrections. Throws if a correction's file or count does not match. */

@@ -9,6 +9,7 @@ import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Corrections, withCorrectedResults } from "./corrected-results.ts";
+import { TESTS_ALL } from "./releases.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const OUTPUT_BYTES_MAX = 64 * 1_048_576;
@@ -24,6 +25,7 @@ const PUBLIC_MODULES: Readonly<Record<string, string>> = {
   "transport.ts": "@kqueuey/client",
   "types.ts": "@kqueuey/client",
   "api/client-types.ts": "@kqueuey/client",
+  "api/deprecated-types.ts": "@kqueuey/client",
   "api/job-queue-types.ts": "@kqueuey/client",
   "api/new-message.ts": "@kqueuey/client",
   "api/standard-schema.ts": "@kqueuey/client",
@@ -42,6 +44,9 @@ const TYPE_ARGUMENTS: Readonly<Record<string, string>> = {
 
 /** This file tests only the wording of errors for invalid arguments, which no working program passes. */
 const INVALID_ARGUMENTS_TEST = "arguments.test.ts";
+
+/** The files that import this module, most of them worker tests, are slow. The gate only compiles them. */
+const FULL_SUITE_IMPORT = "/deprecated-types.ts";
 
 /** Writes the public-API tests of `commit` to `folder`. Returns the number of tests in files that have not changed. */
 export function extractClientTests(
@@ -73,8 +78,9 @@ export function extractClientTests(
   let unchangedTests = 0;
   for (const [path, source] of withCorrectedResults(new Map(tests), corrections)) {
     write(path, withTestData(source));
-    if (!current.has(withoutImports(source))) changed.push(`tests/${path}`);
-    else unchangedTests += source.match(/^ *(test|it)\b/gm)?.length ?? 0;
+    if (current.has(withoutImports(source)))
+      unchangedTests += source.match(/^ *(test|it)\b/gm)?.length ?? 0;
+    else if (TESTS_ALL || !source.includes(FULL_SUITE_IMPORT)) changed.push(`tests/${path}`);
   }
   write("doubles.ts", doublesProgram(release));
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }\n');

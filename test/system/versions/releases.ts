@@ -31,7 +31,8 @@ export const PREVIOUS_RELEASE: Release = releaseOf("1.2.0");
 /** The release of `LOWEST_LEVEL`. A test that must raise the level after a rolling upgrade starts from this release. */
 export const LOWEST_LEVEL_RELEASE: Release = releaseOf("1.1.0");
 
-const TESTS_ALL = process.env["ALL_RELEASES"] === "1";
+/** True in the full suite. */
+export const TESTS_ALL: boolean = process.env["ALL_RELEASES"] === "1";
 
 /** The releases whose clients and backups this run tests: the oldest and the newest, or all of them. */
 export const TESTED_RELEASES: readonly Release[] = RELEASES.filter(isTested);
