@@ -81,6 +81,7 @@ export const SLOW_UNIT_TESTS: readonly string[] = [
   "packages/cli/src/cluster/unchanged.test.ts",
   "packages/cli/src/completion/completion.test.ts",
   "packages/cli/src/contexts/contexts.test.ts",
+  "packages/cli/src/doctor/saturation-check.test.ts",
   "packages/cli/src/outbox/relay.test.ts",
   "packages/cli/src/process/buffered-output.test.ts",
   "packages/cli/src/program.test.ts",

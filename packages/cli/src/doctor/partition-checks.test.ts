@@ -12,41 +12,6 @@ async function check(client: ClusterClient, changes: Partial<PartitionCheckDeps>
   return findings.map(({ what, next }) => `${what}; ${next}`);
 }
 
-test("partitions are suggested only if the busiest queue's leader is saturated and another node has room", async () => {
-  const client = await setUp({}, { nodes: 3 }).client("q.fifo");
-  const { raftGroup } = await client.describeQueue("q.fifo");
-  const leader = (await client.clusterStatus()).groups?.find(({ id }) => id === raftGroup)?.leader;
-  const page = await client.listQueueStats();
-  const checkWith = (sentPerSecond: number, own: number, others: number) => {
-    const readings = new Map<number, number>();
-    return check(client, {
-      client: {
-        describeQueue: (name) => client.describeQueue(name),
-        listQueueStats: async () => ({
-          ...page,
-          queues: page.queues.map((stats) => ({ ...stats, sentPerSecond })),
-        }),
-      },
-      metricsOf: async (node) => {
-        const seconds = (readings.get(node) ?? 0) + 1;
-        readings.set(node, seconds);
-        const share = node === leader ? own : others;
-        return `kqueuey_loop_seconds_total{state="active"} ${seconds * share}\nkqueuey_loop_seconds_total{state="idle"} ${seconds * (1 - share)}\n`;
-      },
-    });
-  };
-  const [saturated, ...others] = await Promise.all([
-    checkWith(5_000, 0.95, 0.3),
-    checkWith(5_000, 0.6, 0.3),
-    checkWith(5_000, 0.95, 0.9),
-    checkWith(10, 0.95, 0.3),
-  ]);
-  expect(saturated).toEqual([
-    `q.fifo gets 5,000 messages per second and saturates its leader: node ${leader} is 95 % busy; spread it over the nodes: kqueuey queue set q.fifo --partitions 3 --deduplication-scope messageGroup`,
-  ]);
-  expect(others).toEqual([[], [], []]);
-});
-
 test("a partitioned queue with slots is named only if it has a group limit", async () => {
   const client = await setUp().client("q");
   await client.setQueueAttributes("q", { partitions: 2 });

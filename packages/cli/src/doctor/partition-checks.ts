@@ -1,33 +1,19 @@
 /**
- * The checks of `kqueuey doctor` that concern partitions: a queue that saturates its leader, queues that are still in
- * group 0, partitions that have been draining for long, and slots that depend on their message group. All their
- * findings are notes, because none is a fault.
+ * The checks of `kqueuey doctor` that concern partitions: saturated leaders, queues that are still in group 0,
+ * partitions that have been draining for long, and slots that depend on their message group. All their findings are
+ * notes, because none is a fault.
  */
-import { setTimeout as sleep } from "node:timers/promises";
-import type { ClusterClient, ClusterStatus, QueueDescription } from "@kqueuey/client";
-import { dataGroupsOf, messagesToDrain, RELAXED_LIMITS } from "@kqueuey/contract";
+import { dataGroupsOf, messagesToDrain } from "@kqueuey/contract";
 import { formatShortDuration } from "../render/progress.ts";
-import { formatCount, formatMessages } from "../render/table.ts";
+import { formatMessages } from "../render/table.ts";
 import type { Finding } from "./finding.ts";
-import { parseMetrics } from "./metric-checks.ts";
+import { checkSaturation, type SaturationCheckDeps } from "./saturation-check.ts";
 
 /** What the checks read from the cluster. */
-export interface PartitionCheckDeps {
-  readonly client: Pick<ClusterClient, "describeQueue" | "listQueueStats">;
-  readonly status: ClusterStatus;
-  /** Returns a node's metrics, or "" if they cannot be read. */
-  metricsOf(node: number): Promise<string>;
+export interface PartitionCheckDeps extends SaturationCheckDeps {
   readonly nowMs: number;
-  readonly signal: AbortSignal;
 }
 
-/** Below this number of messages per second, no queue is the reason why a node is busy. */
-const BUSY_RATE_MIN = 200;
-/** The time between the two readings of the nodes' event loops. */
-const SAMPLE_MS = 1_000;
-/** A leader is saturated above this utilization, and another node has room below the second one. */
-const SATURATED = 0.8;
-const HAS_ROOM = 0.5;
 const DRAINING_LONG_MS = 3_600_000;
 /** The number of queues that each check names. */
 const NAMED_MAX = 5;
@@ -55,49 +41,6 @@ export async function checkPartitions(deps: PartitionCheckDeps): Promise<readonl
 function queuesIn(metrics: string, name: string): readonly string[] {
   const series = metrics.matchAll(new RegExp(`^${name}\\{queue="([^"]+)"\\} `, "gm"));
   return [...series].map(([, queue = ""]) => queue);
-}
-
-/** Suggests partitions if the busiest queue's leader is saturated while another node has room. */
-async function checkSaturation(deps: PartitionCheckDeps): Promise<Finding | undefined> {
-  const { client, status, signal } = deps;
-  const page = await client.listQueueStats({ sort: "sent", descending: true, limit: 1, signal });
-  const [busiest] = page.queues;
-  const nodes = status.nodes.filter(({ healthy }) => healthy).map(({ id }) => id);
-  // A queue with less than half of an average node's traffic cannot be what saturates one.
-  const rateMin = Math.max(BUSY_RATE_MIN, page.total.sentPerSecond / nodes.length / 2);
-  if (busiest === undefined || busiest.sentPerSecond < rateMin) return undefined;
-  const queue = await client.describeQueue(busiest.name, { signal });
-  if ((queue.attributes.partitions ?? 1) > 1) return undefined;
-  const group = queue.partitions?.at(-1)?.raftGroup ?? queue.raftGroup ?? 0;
-  const leader = status.groups?.find(({ id }) => id === group)?.leader;
-  const utilizations = await Promise.all(nodes.map((node) => utilizationOf(deps, node)));
-  const own = utilizations[nodes.indexOf(leader ?? 0)] ?? 0;
-  if (!(own >= SATURATED && utilizations.some((other) => other <= HAS_ROOM))) return undefined;
-  const rate = formatCount(busiest.sentPerSecond);
-  const what = `${queue.name} gets ${rate} messages per second and saturates its leader: node ${leader} is ${Math.round(own * 100)} % busy`;
-  const count = Math.min(dataGroupsOf(status).length, RELAXED_LIMITS.partitions.max);
-  const next = `spread it over the nodes: ${commandFor(queue, Math.max(2, count))}`;
-  return { severity: "ok", where: WHERE, what, next };
-}
-
-/** Returns the share of time in which a node's event loop is busy, or NaN if the node does not report it. */
-async function utilizationOf(deps: PartitionCheckDeps, node: number): Promise<number> {
-  const read = async (): Promise<{ readonly active: number; readonly idle: number }> => {
-    const value = parseMetrics(await deps.metricsOf(node));
-    const seconds = (state: string): number =>
-      value(`kqueuey_loop_seconds_total\\{state="${state}"\\}`) ?? Number.NaN;
-    return { active: seconds("active"), idle: seconds("idle") };
-  };
-  const before = await read();
-  await sleep(SAMPLE_MS, undefined, { signal: deps.signal });
-  const after = await read();
-  const active = after.active - before.active;
-  return active / (active + after.idle - before.idle);
-}
-
-function commandFor({ name, attributes }: QueueDescription, count: number): string {
-  const needsScope = attributes.fifo?.deduplicationScope === "queue";
-  return `kqueuey queue set ${name} --partitions ${count}${needsScope ? " --deduplication-scope messageGroup" : ""}`;
 }
 
 /** The queue's last change is no earlier than that of its partitions, so it gives a lower bound on the duration. */
