@@ -4,7 +4,7 @@
  */
 
 /** The protocol version that this code implements. */
-export const PROTOCOL_VERSION = 21;
+export const PROTOCOL_VERSION = 22;
 
 /** The oldest protocol version that this code still supports. */
 export const PROTOCOL_VERSION_MIN = 1;
@@ -133,5 +133,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
     version: 21,
     schemas: "74ea3fe8c803da94",
     summary: "The messages of a receive that have crashed twice.",
+  },
+  {
+    version: 22,
+    schemas: "e2ecaae90005b43a",
+    summary: "The number of queues that each node leads, in the plan.",
   },
 ];

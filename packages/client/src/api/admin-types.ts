@@ -197,6 +197,11 @@ export interface PlacementPlan {
   }[];
   /** The first steps that follow `next` if the nodes that are down do not return in time. */
   readonly later?: readonly PlacementStep[];
+  /**
+   * How many queues each node leads. Each partition that takes new messages counts as one queue, and topics and managed
+   * dead-letter queues are not counted. An older server reports no nodes.
+   */
+  readonly leaders?: readonly { readonly node: number; readonly queues: number }[];
 }
 
 /** One step of a {@link PlacementPlan}. */

@@ -335,7 +335,7 @@ function dataCalls(caller: Caller): Pick<ClusterAdmin, DataCall> {
 }
 
 function planOf(response: PlanResponse): PlacementPlan {
-  const { hasGroups, replicas, stopped, running, next, down, later } = response;
+  const { hasGroups, replicas, stopped, running, next, down, later, leaders } = response;
   const stepOf = ({ $typeName, $unknown, ...step }: PlanStep): PlacementStep => step;
   return {
     hasGroups,
@@ -345,6 +345,7 @@ function planOf(response: PlanResponse): PlacementPlan {
     next: next.map(stepOf),
     down: down.map(({ node, deadInMs, description }) => ({ node, deadInMs, description })),
     later: later.map(stepOf),
+    leaders: leaders.map(({ node, queues }) => ({ node, queues })),
   };
 }
 

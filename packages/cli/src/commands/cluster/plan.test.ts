@@ -39,6 +39,16 @@ test("cluster plan says what happens to a node that is down, instead of that not
   expect(out).not.toContain("no steps are planned");
 });
 
+test("cluster plan shows how many queues each node leads, also in its JSON output", async () => {
+  const leaders = [
+    { node: 1, queues: 1_200 },
+    { node: 4, queues: 0 },
+  ];
+  const plan = { hasGroups: true, replicas: 3, leaders };
+  expect((await run(plan)).out).toMatch(/planned\n\nnode +queues led\n +1 +1,200\n +4 +0\n/i);
+  expect(JSON.parse((await run(plan, "--json")).out)).toMatchObject({ leaders });
+});
+
 test.each([
   [["--stop"], ["GetPlan {}", 'ChangePlan {"stopped":true}']],
   [

@@ -5,7 +5,7 @@ import { adminFor } from "../../cluster/admin-command.ts";
 import { addClusterOptions, type ClusterOptions } from "../../cluster/cluster-command.ts";
 import { hasSameFields, printChange, tryRead } from "../../cluster/unchanged.ts";
 import type { CliContext } from "../../environment.ts";
-import { escapeControls } from "../../render/table.ts";
+import { escapeControls, formatCount, renderTable } from "../../render/table.ts";
 
 interface PlanOptions extends ClusterOptions {
   readonly stop?: boolean;
@@ -20,8 +20,8 @@ export function addClusterPlan(parent: Command, context: CliContext): void {
     .summary("show, stop or resume the moves of replicas between nodes")
     .description(
       "The cluster restores missing replicas, spreads them over zones, and evens out replicas and " +
-        "leaders by itself. This command shows the steps in progress, those that follow, and when " +
-        "the replicas of a node that is down will move.",
+        "leaders by itself. This command shows its steps, when the replicas of a node that is down " +
+        "will move, and how many queues each node leads.",
     )
     .addOption(
       new Option("--stop", "start no more moves; those in progress finish").conflicts("resume"),
@@ -50,7 +50,7 @@ async function clusterPlan(context: CliContext, options: PlanOptions): Promise<v
   const plan = isChange
     ? await admin.changePlan({ stopped, replicas, signal })
     : await admin.getPlan({ signal });
-  const text = renderPlan(plan);
+  const text = renderPlan(plan) + renderLeaders(plan);
   const unchanged = hasSameFields(before, plan, ["stopped", "replicas"]) && text;
   printChange(context, options, { json: plan, text, unchanged });
 }
@@ -67,6 +67,18 @@ function renderPlan(plan: PlacementPlan): string {
     renderSteps(`later, if ${down.length > 1 ? "the nodes stay" : "the node stays"} down`, later);
   const outlook = down.map(({ description }) => `${escapeControls(description)}\n`).join("");
   return `replication factor ${replicas}; ${state}\n${outlook}${steps || "\nno steps are planned\n"}`;
+}
+
+function renderLeaders({ leaders = [] }: PlacementPlan): string {
+  if (leaders.length === 0) return "";
+  const table = renderTable(
+    [
+      { title: "node", align: "right" },
+      { title: "queues led", align: "right" },
+    ],
+    leaders.map(({ node, queues }) => [String(node), formatCount(queues)]),
+  );
+  return `\n${table}\na partition counts as one queue; existing queues stay in their groups until you partition them\n`;
 }
 
 function renderSteps(title: string, steps: readonly PlacementStep[]): string {

@@ -1,10 +1,16 @@
 /** Reads and changes the plan of replica moves for `/members`. The result has the form of `PlanResponse`. */
+import { setImmediate } from "node:timers/promises";
 import { KQueueyError } from "@kqueuey/contract";
-import type { DownNode, NodeEngine, PlanStep } from "@kqueuey/replica";
+import { type CatalogueEntry, isManagedQueue } from "@kqueuey/queue";
+import { type DownNode, METADATA_GROUP, type NodeEngine, type PlanStep } from "@kqueuey/replica";
+import { ITEMS_PER_BATCH } from "../../broker/batches.ts";
 import { formatDuration } from "../../broker/messages/durations.ts";
 
 /** The part of the engine that plans replica moves. */
-export type Planner = Pick<NodeEngine, "plan" | "configurePlanner">;
+export type Planner = Pick<
+  NodeEngine,
+  "plan" | "configurePlanner" | "leaderOf" | "members" | "replica"
+>;
 
 /** A change of the planner's settings. An omitted one keeps its value. */
 export interface PlanChange {
@@ -21,8 +27,8 @@ const REASONS: Readonly<Record<NonNullable<PlanStep["reason"]>, string>> = {
   balance: "to even out the replicas",
 };
 
-/** Returns the planner's settings and steps. */
-export function viewPlan(planner: Planner): object {
+/** Returns the planner's settings and steps, and the number of queues that each node leads. */
+export async function viewPlan(planner: Planner): Promise<object> {
   const plan = planner.plan();
   if (plan === undefined)
     throw new KQueueyError("UNAVAILABLE", "the planner is starting: try again shortly");
@@ -39,6 +45,7 @@ export function viewPlan(planner: Planner): object {
       description: `node ${each.node} is down: ${describeOutlook(each, stopped)}`,
     })),
     later: later.map(viewStep),
+    leaders: await countLedQueues(planner),
   };
 }
 
@@ -55,6 +62,27 @@ export async function changePlan(planner: Planner, change: PlanChange): Promise<
     });
   });
   return viewPlan(planner);
+}
+
+/** Counts each open partition as a queue, and omits topics and managed dead-letter queues. */
+async function countLedQueues(planner: Planner): Promise<readonly object[]> {
+  const counts = new Map<number, number>();
+  for (let after: string | undefined = ""; after !== undefined; await setImmediate()) {
+    const page = { prefix: "", after, limit: ITEMS_PER_BATCH };
+    const entries: readonly CatalogueEntry[] =
+      planner.replica(METADATA_GROUP)?.machine.list(page) ?? [];
+    for (const entry of entries.filter(({ name }) => !isManagedQueue(name))) {
+      for (const { group } of entry.partitions?.filter(({ stage }) => stage === "open") ?? [
+        entry,
+      ]) {
+        const leader = planner.leaderOf(group);
+        counts.set(leader, (counts.get(leader) ?? 0) + 1);
+      }
+    }
+    after = entries[ITEMS_PER_BATCH - 1]?.name;
+  }
+  const nodes = planner.members.map(({ id }) => id).sort((one, other) => one - other);
+  return nodes.map((node) => ({ node, queues: counts.get(node) ?? 0 }));
 }
 
 function describeOutlook({ deadInMs, outlook }: DownNode, isStopped: boolean): string {
