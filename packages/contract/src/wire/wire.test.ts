@@ -61,6 +61,15 @@ describe("WireWriter", () => {
     });
   });
 
+  test("a writer that writes little allocates little, and a busy one uses slabs of 64 KiB", () => {
+    const writer = new WireWriter();
+    const slabs = Array.from({ length: 3_000 }, () => {
+      writer.raw(new Uint8Array(100));
+      return writer.take().buffer.byteLength;
+    });
+    expect([slabs[0], slabs.at(-1)]).toEqual([512, 65_536]);
+  });
+
   test("ASCII, non-ASCII and long strings round-trip as UTF-8", () => {
     for (const text of ["", "ascii", "é", `${"x".repeat(127)}é`, "😀".repeat(50_000)]) {
       const writer = new WireWriter();

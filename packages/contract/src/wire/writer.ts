@@ -10,6 +10,8 @@ declare const TextEncoder: new () => {
 
 const encoder = new TextEncoder();
 const SLAB_BYTES = 65_536;
+/** Each slab is twice as large as the one before, because most connections of a large fleet write very little. */
+const FIRST_SLAB_BYTES = 512;
 /** A frame that grows beyond this size gets a dedicated buffer, which can be recycled after the frame is sent. */
 const SHARED_SLAB_MAX: number = SLAB_BYTES / 4;
 /** Maximum total size of the recycled buffers kept for large frames. */
@@ -24,7 +26,7 @@ export const LENGTH_DELIMITED = 2;
 
 /** Appends protobuf fields. `take` returns them as one frame. */
 export class WireWriter {
-  #bytes: Uint8Array = new Uint8Array(SLAB_BYTES);
+  #bytes: Uint8Array = new Uint8Array(FIRST_SLAB_BYTES);
   #start = 0;
   #at = 0;
   /** While a large frame is being written, the shared slab and the offset of its free space are saved here. */
@@ -77,7 +79,8 @@ export class WireWriter {
     const length = this.#at - this.#start;
     const needed = length + more;
     const large = needed > SHARED_SLAB_MAX;
-    const grown = large ? this.#allocateLarge(needed) : new Uint8Array(SLAB_BYTES);
+    const slabBytes = Math.min(SLAB_BYTES, 2 * Math.max(needed, this.#bytes.length));
+    const grown = large ? this.#allocateLarge(needed) : new Uint8Array(slabBytes);
     grown.set(this.#bytes.subarray(this.#start, this.#at));
     if (large && this.#slab === undefined) {
       this.#slab = this.#bytes;
