@@ -218,6 +218,10 @@ class PooledClient implements ClusterClient, MoveCalls {
         clusterId: options.clusterId,
         discover: options.discover ?? true,
         authorization,
+        holdsLeases: () =>
+          [...this.#queueDeps.workers]
+            .map((worker) => worker.stats())
+            .some(({ running, waiting }) => running + waiting > 0),
       },
       transport,
     );

@@ -70,7 +70,7 @@ describe("frames", () => {
     );
   });
 
-  test.each([0, 8, 255])("a frame of unknown kind %d is rejected", (kind) => {
+  test.each([0, 9, 255])("a frame of unknown kind %d is rejected", (kind) => {
     const bytes = new Uint8Array(FRAME_HEADER_BYTES);
     bytes[4] = kind;
     expect(() => decodeFrame(bytes)).toThrow(`malformed frame: its kind is ${kind}`);

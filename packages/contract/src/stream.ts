@@ -15,6 +15,10 @@
  * has stopped waiting. The server aborts the call but still replies: with the response if it already has one, otherwise
  * with the error CANCELLED. Messages from a receive that raced with its cancel are therefore not lost, because the
  * client releases them.
+ *
+ * From protocol version 21, a server that holds calls and has sent nothing for `HEARTBEAT_INTERVAL_MS` sends a
+ * heartbeat, which saves the client a ping. In place of a request id, a heartbeat states the number of milliseconds
+ * over which the server's idle clients should spread their reconnections if they lose it.
  */
 import { KQueueyError } from "./errors.ts";
 import type { WireWriter } from "./wire/writer.ts";
@@ -34,9 +38,15 @@ export const REQUESTS_IN_FLIGHT_MAX = 1_024;
 /** How long the server waits for a hello, and the client for a welcome, in ms. */
 export const HANDSHAKE_TIMEOUT_MS = 5_000;
 
+/** The first protocol version in which clients accept heartbeats. */
+export const HEARTBEAT_VERSION = 21;
+
+/** The time between two heartbeats on a connection that carries nothing else, in ms. */
+export const HEARTBEAT_INTERVAL_MS = 2_550;
+
 /**
  * The frame kinds. Their payloads are, in order: StreamHello, StreamWelcome, the method's request, the method's
- * response, ErrorDetail, none, and StreamGoAway.
+ * response, ErrorDetail, none, StreamGoAway, and none.
  */
 export const FRAME_KIND: {
   readonly hello: 1;
@@ -46,7 +56,8 @@ export const FRAME_KIND: {
   readonly error: 5;
   readonly cancel: 6;
   readonly goAway: 7;
-} = { hello: 1, welcome: 2, request: 3, response: 4, error: 5, cancel: 6, goAway: 7 };
+  readonly heartbeat: 8;
+} = { hello: 1, welcome: 2, request: 3, response: 4, error: 5, cancel: 6, goAway: 7, heartbeat: 8 };
 
 /** The wire value of a frame kind. */
 export type FrameKind = (typeof FRAME_KIND)[keyof typeof FRAME_KIND];

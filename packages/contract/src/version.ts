@@ -132,7 +132,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   {
     version: 21,
     schemas: "74ea3fe8c803da94",
-    summary: "The messages of a receive that have crashed twice.",
+    summary: "The messages of a receive that have crashed twice, heartbeats on the stream.",
   },
   {
     version: 22,

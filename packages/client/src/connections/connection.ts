@@ -1,5 +1,5 @@
 /**
- * One WebSocket connection to one node: the handshake, pipelined calls and a ping-based liveness check.
+ * One WebSocket connection to one node: the handshake, pipelined calls and a liveness check.
  *
  * The states are connecting (until the node's welcome frame arrives), ready and closed. When a connection closes, its
  * calls in flight fail with OUTCOME_UNKNOWN, and `RpcClient` retries them with the same request id on any node.
@@ -13,9 +13,11 @@ import {
   decodeErrorPayload,
   decodeFrame,
   errorMessage,
+  FRAME_HEADER_BYTES,
   FRAME_KIND,
   type Frame,
   HANDSHAKE_TIMEOUT_MS,
+  HEARTBEAT_INTERVAL_MS,
   KQueueyError,
   type Method,
   PROTOCOL_VERSION,
@@ -35,8 +37,14 @@ const CHECK_INTERVAL_MS = 1_000;
 /** How long the node may be silent before it is pinged, with and without calls in flight. */
 const PING_BUSY_MS = 2_000;
 const PING_IDLE_MS = 15_000;
-/** If only long polls are in flight, the node is pinged at every third check. */
+/** If only long polls are in flight, a node that sends no heartbeats is pinged at every third check. */
 const PING_POLLING_MS = 2_500;
+/** The node is pinged if its next heartbeat is this late. */
+const HEARTBEAT_LATE_MS = 200;
+/** While responses take longer than this, the client keeps pinging, so that it notices when they are fast again. */
+const SLOW_RESPONSE_MS = 250;
+/** The size of a heartbeat with its WebSocket header. */
+const HEARTBEAT_BYTES = FRAME_HEADER_BYTES + 2;
 /** A worker is idle, and not just between two jobs, after this many checks with no call other than long polls. */
 const POLLING_AFTER_CHECKS = 3;
 /** The connection is unused after this many checks without a call. */
@@ -123,6 +131,11 @@ export class Connection {
   #arrivals = 0;
   /** The socket's count of received bytes at the last liveness check. */
   #checkedBytes = 0;
+  #heartbeatBytes = 0;
+  /** When the next heartbeat is overdue. It is undefined if anything else has arrived since the last one. */
+  #heartbeatDueMs: number | undefined;
+  /** The time over which the idle clients of this node spread their reconnections, or 0 if this client is busy. */
+  reconnectSpreadMs = 0;
   #lastCheckMs = 0;
   #idleChecks = 0;
   /** The id of the oldest call other than a long poll, at the last liveness check. */
@@ -175,7 +188,7 @@ export class Connection {
         this.protocolVersion >= UPLOAD_HEARTBEAT_VERSION &&
         events.hasAlternative() &&
         (this.#pingSentMs !== undefined || this.#isBusy),
-      progress: () => this.#arrivals + (this.#socket.receivedBytes?.() ?? 0),
+      progress: () => this.#arrivals + this.#receivedBytes,
       ping: () => this.probe(undefined),
       suspected: () => events.suspected(this),
     });
@@ -207,6 +220,11 @@ export class Connection {
   /** Whether the node has stopped responding while calls wait for it, and has ignored a ping sent before `sinceMs`. */
   isSuspectedSince(sinceMs: number): boolean {
     return this.#silence.isSuspected && (this.#pongDueSinceMs ?? sinceMs) < sinceMs;
+  }
+
+  /** Heartbeats are left out, because they do not show that the client's requests and pings reach the node. */
+  get #receivedBytes(): number {
+    return (this.#socket.receivedBytes?.() ?? this.#heartbeatBytes) - this.#heartbeatBytes;
   }
 
   get #isIdle(): boolean {
@@ -255,7 +273,10 @@ export class Connection {
     const frame = writer.take();
     this.#socket.send(frame, () => writer.giveBack(frame));
     this.#idleChecks = 0;
-    if (!sink.isLongPoll) this.#pollingChecks = 0;
+    if (!sink.isLongPoll) {
+      this.#pollingChecks = 0;
+      this.reconnectSpreadMs = 0;
+    }
     this.#silence.start();
     return id;
   }
@@ -317,15 +338,32 @@ export class Connection {
 
   #received(bytes: Uint8Array): void {
     if (this.#state === "closed") return;
-    this.#lastReceivedMs = this.#transport.timers.nowMs();
-    this.#pingSentMs = undefined;
-    this.#arrivals += 1;
     try {
-      this.#dispatch(decodeFrame(bytes));
+      const frame = decodeFrame(bytes);
+      if (frame.kind !== FRAME_KIND.heartbeat) this.#recordArrival(this.#transport.timers.nowMs());
+      this.#dispatch(frame);
     } catch (error) {
       // After a malformed frame the rest of the stream cannot be trusted.
       this.#close(errorMessage(error));
     }
+  }
+
+  #recordArrival(nowMs: number): void {
+    this.#lastReceivedMs = nowMs;
+    this.#pingSentMs = undefined;
+    this.#heartbeatDueMs = undefined;
+    this.#arrivals += 1;
+  }
+
+  /** A heartbeat replaces the next ping of an idle worker. It never answers a ping that has been sent. */
+  #heartbeat(reconnectSpreadMs: number): void {
+    this.#heartbeatBytes += HEARTBEAT_BYTES;
+    if (this.#isBusy) return;
+    this.reconnectSpreadMs = reconnectSpreadMs;
+    // A process that has stalled may be reading an old heartbeat.
+    if (this.#pingSentMs !== undefined || this.responseAgeMs > SLOW_RESPONSE_MS) return;
+    this.#lastReceivedMs = this.#transport.timers.nowMs();
+    this.#heartbeatDueMs = this.#lastReceivedMs + HEARTBEAT_INTERVAL_MS + HEARTBEAT_LATE_MS;
   }
 
   #dispatch(frame: Frame): void {
@@ -357,6 +395,9 @@ export class Connection {
         this.#events.goingAway(this, leaderUrl);
         return;
       }
+      case FRAME_KIND.heartbeat:
+        this.#heartbeat(requestId);
+        return;
       case FRAME_KIND.hello:
       case FRAME_KIND.request:
       case FRAME_KIND.cancel:
@@ -407,9 +448,9 @@ export class Connection {
   #scheduleCheck(): void {
     if (this.#state === "closed") return;
     this.#lastCheckMs = this.#transport.timers.nowMs();
-    this.#cancelTimer = this.#transport.timers.schedule(CHECK_INTERVAL_MS, () =>
-      this.#checkLiveness(),
-    );
+    const untilDueMs = Math.ceil((this.#heartbeatDueMs ?? 0) - this.#lastCheckMs);
+    const delayMs = untilDueMs > 0 ? Math.min(untilDueMs, CHECK_INTERVAL_MS) : CHECK_INTERVAL_MS;
+    this.#cancelTimer = this.#transport.timers.schedule(delayMs, () => this.#checkLiveness());
   }
 
   #checkLiveness(): void {
@@ -433,18 +474,24 @@ export class Connection {
     } else if (!hasStalled) {
       const pingedMs = this.#pingSentMs;
       if (pingedMs !== undefined && nowMs - pingedMs >= this.#pongTimeoutMs) {
+        // The clients of a silent node notice that at different times.
+        this.reconnectSpreadMs = 0;
         this.#close(`no response to a ping within ${this.#pongTimeoutMs} ms`);
         return;
       }
-      const busyMs = this.#isBusy ? PING_BUSY_MS : PING_POLLING_MS;
-      const silenceMaxMs = this.#calls.size > 0 ? busyMs : PING_IDLE_MS;
-      if (pingedMs === undefined && nowMs - this.#lastReceivedMs >= silenceMaxMs) this.#ping();
+      if (pingedMs === undefined && nowMs >= this.#pingDueMs) this.#ping();
       this.#silence.start();
       this.#pollingChecks += 1;
       this.#idleChecks = this.#isIdle ? this.#idleChecks + 1 : 0;
       if (this.#idleChecks >= UNUSED_AFTER_CHECKS) this.#events.unused(this);
     }
     this.#scheduleCheck();
+  }
+
+  get #pingDueMs(): number {
+    if (this.#calls.size === 0) return this.#lastReceivedMs + PING_IDLE_MS;
+    if (this.#isBusy) return this.#lastReceivedMs + PING_BUSY_MS;
+    return this.#heartbeatDueMs ?? this.#lastReceivedMs + PING_POLLING_MS;
   }
 
   #recordCalls(): void {
@@ -458,7 +505,7 @@ export class Connection {
 
   /** Counts bytes that completed no frame as a sign of life, because a pong may be queued behind a large frame. */
   #recordTransfer(nowMs: number): void {
-    const bytes = this.#socket.receivedBytes?.() ?? 0;
+    const bytes = this.#receivedBytes;
     const isTransferring = bytes > this.#checkedBytes && this.#lastReceivedMs < this.#lastCheckMs;
     this.#checkedBytes = bytes;
     if (!isTransferring || this.#pingSentMs === undefined) return;
@@ -485,9 +532,7 @@ export class Connection {
     if (this.#pongDueSinceMs !== undefined)
       this.#silence.recordRoundTrip(nowMs - this.#pongDueSinceMs);
     this.#pongDueSinceMs = undefined;
-    this.#lastReceivedMs = nowMs;
-    this.#pingSentMs = undefined;
-    this.#arrivals += 1;
+    this.#recordArrival(nowMs);
     const responded = this.#onPong;
     this.#onPong = undefined;
     responded?.();

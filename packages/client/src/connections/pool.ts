@@ -7,6 +7,9 @@
  * fail over. It closes unused connections, so that a cluster serves more clients as it grows. It keeps the last one,
  * over which it learns of changes to the members.
  *
+ * After the loss of a node with many clients, the polls of a worker that holds no lease wait for a `ReconnectDelay`.
+ * Any other call ends that delay.
+ *
  * The pool leaves a silent node early only when another node has responded since the silence was detected. A slow
  * network delays all nodes alike and therefore causes no failover, and the only reachable node keeps its connection.
  */
@@ -21,6 +24,7 @@ import { checkingIdentity } from "./identity-check.ts";
 import type { KnownNode } from "./known-nodes.ts";
 import { isStandby, isTrusted, KnownNodes } from "./known-nodes.ts";
 import { PartitionLeaders } from "./partition-leaders.ts";
+import { ReconnectDelay } from "./reconnect-delay.ts";
 
 /** The bounds of the backoff between connection attempts. */
 const RECONNECT_FIRST_MS = 100;
@@ -44,6 +48,8 @@ export interface PoolConfig {
   readonly discover: boolean;
   /** The value of the HTTP `Authorization` header. */
   readonly authorization: string | undefined;
+  /** Returns true if a worker of this client holds messages. */
+  readonly holdsLeases?: () => boolean;
 }
 
 /** Holds the connections to a cluster and routes calls to leaders. */
@@ -52,6 +58,7 @@ export class Pool {
   readonly #transport: Transport;
   readonly #nodes: KnownNodes;
   readonly #verifier: ClusterVerifier;
+  readonly #reconnectDelay: ReconnectDelay;
   readonly #leaderOfQueue = new Map<string, string>();
   readonly #partitionLeaders = new PartitionLeaders();
   readonly #waiting = new Set<() => void>();
@@ -79,15 +86,28 @@ export class Pool {
         this.#featureLevel = 0;
       },
     });
+    this.#reconnectDelay = new ReconnectDelay(transport, {
+      connectOne: () => this.#connectRandomStandby(),
+      connectAll: () => this.#connectStandbys(),
+    });
   }
 
   /**
    * Returns a connection for a call about `queue`, or undefined while none is usable, in which case the caller waits
    * with `whenUsable`. `avoid` is returned only if no other connection is usable. `key` selects one partition if the
-   * queue has several.
+   * queue has several. `isWorkerPoll` is true for a call that may wait for a delayed reconnection.
    */
-  pick(queue: string, avoid: Connection | undefined, key?: PartitionKey): Connection | undefined {
+  pick(
+    queue: string,
+    avoid: Connection | undefined,
+    key?: PartitionKey,
+    isWorkerPoll = false,
+  ): Connection | undefined {
     this.#start();
+    if (this.#reconnectDelay.isActive) {
+      if (isWorkerPoll) return undefined;
+      this.#reconnectDelay.cancel();
+    }
     if (avoid !== undefined) return this.#nextAfter(avoid);
     const url = this.#partitionLeaders.get(queue, key) ?? this.#leaderOfQueue.get(queue);
     const leader = this.#nodes.find(url ?? this.#leader);
@@ -196,7 +216,7 @@ export class Pool {
     this.#partitionLeaders.set(queue, key, count, this.#connectAdvertised(leaderUrl) ?? "");
   }
 
-  /** Sends further calls like this one to the node that has served it after another node could not. */
+  /** Sends further calls like this one to the node that has served it. */
   learnRoute(queue: string, key: PartitionKey | undefined, { url }: Connection): void {
     const count = this.partitionCountOf(queue);
     if (count === 1) this.learnLeader(queue, httpUrl(url));
@@ -248,6 +268,10 @@ export class Pool {
     return nodes.sort((a, b) => rank(a) - rank(b)).map(({ url }) => url);
   }
 
+  get knowsSeveralNodes(): boolean {
+    return this.#nodes.size > 1;
+  }
+
   /** Whether any connection accepts calls. */
   get isConnected(): boolean {
     return [...this.#nodes.values()].some(({ connection }) => connection?.usable === true);
@@ -256,6 +280,7 @@ export class Pool {
   /** Closes all connections and fails their calls in flight. */
   close(): void {
     this.#closed = true;
+    this.#reconnectDelay.cancel();
     for (const node of this.#nodes.values()) {
       node.cancelRetry?.();
       node.connection?.terminate("the client was closed");
@@ -271,6 +296,13 @@ export class Pool {
 
   #connectStandbys(): void {
     for (const node of this.#nodes.values()) if (isStandby(node)) this.#connect(node);
+  }
+
+  #connectRandomStandby(): boolean {
+    const nodes = [...this.#nodes.values()].filter((node) => isStandby(node) && node.reason === "");
+    const node = nodes[Math.floor(this.#transport.random() * nodes.length)];
+    if (node !== undefined) this.#connect(node);
+    return node !== undefined;
   }
 
   #connect(node: KnownNode): void {
@@ -293,7 +325,7 @@ export class Pool {
         this.forgetLeader("", connection);
         if (leaderUrl !== undefined) this.learnLeader("", leaderUrl);
       },
-      hasAlternative: () => this.#nodes.size > 1,
+      hasAlternative: () => this.knowsSeveralNodes,
       isNeededForLeases: () => this.#urgentCalls.size > 0,
       suspected: (connection) => this.#findAlternative(connection),
       unused: (connection) => this.#closeUnused(node, connection),
@@ -347,7 +379,9 @@ export class Pool {
       connection.terminate(`it is the same node as ${original.url}`);
       return;
     }
-    if (connection.leaderUrl !== undefined) this.learnLeader("", connection.leaderUrl);
+    // An idle worker needs no connection to the cluster's leader.
+    if (this.#reconnectDelay.isActive) this.#reconnectDelay.cancel();
+    else if (connection.leaderUrl !== undefined) this.learnLeader("", connection.leaderUrl);
     this.#failOverTo(connection, connection.startedMs);
     this.#wake();
   }
@@ -370,7 +404,9 @@ export class Pool {
     if (wasReady && !node.isForeign) this.#featureLevel = this.featureLevel;
     node.connection = undefined;
     node.reason = reason;
-    if (wasReady) node.wasLost = reason !== UNUSED && !node.isForeign;
+    const spreadMs = this.#config.holdsLeases?.() ? 0 : (connection?.reconnectSpreadMs ?? 0);
+    // The idle workers of a large fleet do not keep dialling a lost node. They return when a response names it.
+    if (wasReady) node.wasLost = reason !== UNUSED && !node.isForeign && spreadMs === 0;
     else if (connection?.wasRejected === true) node.wasLost = false;
     if (this.#closed) return;
     if (connection !== undefined && reason !== UNUSED) this.#forgetAsLeader(node);
@@ -380,6 +416,7 @@ export class Pool {
       if (other.sameAs === node) other.sameAs = undefined;
     }
     if (reason === UNUSED && wasReady && this.isConnected) return;
+    if (spreadMs > 0 && !this.isConnected) this.#reconnectDelay.start(spreadMs);
     const nowMs = this.#transport.timers.nowMs();
     if (wasReady && !node.isForeign) this.#lostAtMs = nowMs;
     const isUrgent =
@@ -393,12 +430,12 @@ export class Pool {
       node.cancelRetry = undefined;
       // A lost node will probably lead again when it returns. Any other is tried only if the client needs it.
       if (node.wasLost) node.graceChecks = GRACE_CHECKS;
-      if (node.wasLost || !this.isConnected) this.#connect(node);
+      if (node.wasLost || !(this.isConnected || this.#reconnectDelay.isActive)) this.#connect(node);
     });
     if (!this.isConnected) {
       // The failures of a standby may be long past, and must not make the verifier assume that the cluster is gone.
       for (const other of this.#nodes.values()) if (isStandby(other)) other.failures = 0;
-      this.#connectStandbys();
+      if (!this.#reconnectDelay.isActive) this.#connectStandbys();
     }
     if (this.configurationError() !== undefined) this.#wake();
   }

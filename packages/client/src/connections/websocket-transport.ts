@@ -101,7 +101,9 @@ function connectWebSocket(
       });
     },
     ping: () => {
-      if (socket.readyState === WebSocket.OPEN) socket.ping(undefined, undefined, ignoreError);
+      if (socket.readyState !== WebSocket.OPEN) return;
+      coalescer.cork();
+      socket.ping(undefined, undefined, ignoreError);
     },
     terminate: () => socket.terminate(),
     bufferedBytes: () => socket.bufferedAmount,

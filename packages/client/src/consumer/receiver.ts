@@ -24,6 +24,11 @@ import type { WorkerReporter } from "./worker-reporter.ts";
 
 /** How much longer than its wait time a receive may take before it times out. */
 const TRANSIT_MS = 10_000;
+/**
+ * The first poll of a queue's workers waits at most this long. Its response then reveals the queue's leader before the
+ * pool closes the unused connection to that node.
+ */
+const FIRST_POLL_WAIT_MS = 1_250;
 
 /**
  * How far a consumer may receive ahead of its handlers, according to the latest response: not at all (`limited`), a
@@ -60,6 +65,7 @@ export class Receiver {
   /** The length of the latest lease that was granted with the queue's visibility timeout. */
   #defaultLeaseMs: number | undefined;
   #pacing: Pacing = "free";
+  #hasWorkerPolled = false;
 
   constructor(context: DeliveryContext, rpc: RpcClient, ids: RequestIds, reporter: WorkerReporter) {
     this.#context = context;
@@ -139,10 +145,11 @@ export class Receiver {
     const { queue, timers } = this.#context;
     const { visibilityTimeoutMs, waitMs, attemptId, signal } = options;
     const isLongPoll = waitMs !== 0;
+    const isWorkerPoll = poll !== PLAIN_RECEIVE;
     const endsMs = timers.nowMs() + (waitMs ?? 0);
     // Recomputed for each attempt. It stays at least 1 ms, because 0 would turn a long poll into a short poll.
-    const waitLeft = () =>
-      waitMs && Math.min(waitMs, Math.max(1, Math.ceil(endsMs - timers.nowMs())));
+    const waitLeft = (maxMs = 0) =>
+      waitMs && Math.min(waitMs, maxMs, Math.max(1, Math.ceil(endsMs - timers.nowMs())));
     const request = this.#requestOf(options, poll);
     // The queue's default wait time is unknown here, so assume the maximum.
     const longestMs = (waitMs ?? RELAXED_LIMITS.receiveWaitMs.max) + TRANSIT_MS;
@@ -156,6 +163,8 @@ export class Receiver {
       partitionKey: "",
       mutates: true,
       isLongPoll,
+      isWorkerPoll,
+      seeksLeader: false,
       isOptional: poll.isUnshared,
       permitTimeoutMs: isLongPoll ? longestMs : undefined,
       begin: () => {
@@ -170,7 +179,9 @@ export class Receiver {
       mayYieldPermit: () =>
         waitMs !== undefined && attemptId === undefined && timers.nowMs() < endsMs,
       write: (writer) => {
-        request.waitMs = waitLeft();
+        call.seeksLeader = isWorkerPoll && !this.#hasWorkerPolled && this.#rpc.knowsSeveralNodes;
+        this.#hasWorkerPolled ||= isWorkerPoll;
+        request.waitMs = waitLeft(call.seeksLeader ? FIRST_POLL_WAIT_MS : waitMs);
         const report = this.#reporter.forReceive(!request.firstAttempt);
         encodeReceiveRequest(writer, report === undefined ? request : { report, ...request });
         request.firstAttempt = false;

@@ -88,6 +88,10 @@ export class RpcClient {
     return this.#pool.featureLevel;
   }
 
+  get knowsSeveralNodes(): boolean {
+    return this.#pool.knowsSeveralNodes;
+  }
+
   /** Returns the queue's number of partitions, which is 1 until a response has stated it. */
   partitionCountOf(queue: string): number {
     return this.#pool.partitionCountOf(queue);

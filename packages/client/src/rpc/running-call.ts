@@ -181,7 +181,8 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
   response({ bytes, payloadStart: start, leaderUrl, partitions }: Frame): void {
     const connection = this.#connection;
     this.#id = undefined;
-    if (connection !== undefined && this.#lastError?.code === "UNAVAILABLE") {
+    const isLeader = this.#call.seeksLeader === true && leaderUrl === undefined;
+    if (connection !== undefined && (isLeader || this.#lastError?.code === "UNAVAILABLE")) {
       this.#pool.learnRoute(this.#call.queue, this.#call.partitionKey, connection);
     }
     if (leaderUrl !== undefined) this.#learnLeader(leaderUrl, partitions);
@@ -275,8 +276,8 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       this.#onAbort();
       return;
     }
-    const { queue, method, partitionKey, requirement } = this.#call;
-    const connection = this.#pool.pick(queue, avoid, partitionKey);
+    const { queue, method, partitionKey, requirement, isWorkerPoll } = this.#call;
+    const connection = this.#pool.pick(queue, avoid, partitionKey, isWorkerPoll);
     if (connection === undefined) {
       const rejection = this.#pool.configurationError();
       if (rejection !== undefined) {

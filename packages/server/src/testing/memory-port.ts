@@ -51,7 +51,11 @@ export class MemoryPort {
   constructor(api: ApiBackend, onCall?: CallObserver) {
     const backend = { ...api, broker: observeCalls(api.broker, onCall) };
     this.#backend = backend;
-    this.#context = createStreamContext(backend.broker, nativeOptionsOf(backend));
+    this.#context = createStreamContext(
+      backend.broker,
+      nativeOptionsOf(backend),
+      () => this.#connections.size,
+    );
     this.#aws = awsApiOf(backend);
   }
 

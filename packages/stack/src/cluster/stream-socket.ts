@@ -14,8 +14,8 @@ import type { CloseEvents, Connection, Packet } from "./client-network.ts";
 import type { Listener } from "./node-server.ts";
 
 const KIND_NAMES = new Map(Object.entries(FRAME_KIND).map(([name, kind]) => [kind, name]));
-/** The size of a ping or a pong. */
-const CONTROL_FRAME_BYTES = 2;
+/** The size of a small WebSocket frame's header, which is all that a ping or a pong has. */
+const HEADER_BYTES = 2;
 
 /** The client's side of a WebSocket, which also creates the server's side. Neither applies backpressure. */
 export class SimulatedSocket implements StreamSocket {
@@ -108,7 +108,7 @@ export class SimulatedSocket implements StreamSocket {
 
   #receive(arrive: () => void, packet?: Packet): void {
     this.#connection.toClient(() => {
-      this.#receivedBytes += packet?.bytes.length ?? CONTROL_FRAME_BYTES;
+      this.#receivedBytes += HEADER_BYTES + (packet?.bytes.length ?? 0);
       arrive();
     }, packet);
   }

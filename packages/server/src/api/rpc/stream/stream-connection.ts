@@ -39,7 +39,7 @@ import { ResponseCharge, type ResponseSink } from "../../../http/write-budget.ts
 import type { Caller } from "../caller.ts";
 import { rpcRequestKind } from "../request-kind.ts";
 import type { StreamResponse } from "./stream-calls.ts";
-import type { StreamContext } from "./stream-context.ts";
+import { type StreamContext, SWEEPS_PER_HEARTBEAT } from "./stream-context.ts";
 import { StreamHandshake } from "./stream-handshake.ts";
 import type { StreamSocket } from "./stream-socket.ts";
 
@@ -53,6 +53,9 @@ const CLOSE = {
 
 /** How often a client gets a sign of life while one of its frames is arriving. */
 const UPLOAD_HEARTBEAT_MS = 250;
+
+/** The time that the other nodes get for each client that reconnects to them when this node fails. */
+const SPREAD_MS_PER_CONNECTION = 2;
 
 const STOPPING = "the node is stopping";
 
@@ -88,7 +91,9 @@ export class StreamConnection {
   #fullSinceMs: number | undefined;
   #paused = false;
   #lastActivityMs: number;
-  #lastHeartbeatMs = 0;
+  #lastPingMs = 0;
+  /** The number of sweeps since the last frame to the client. */
+  #quietSweeps = 0;
   #draining = false;
   #isGoAwaySent = false;
   /** Throws if the node has no room for this client. */
@@ -144,19 +149,35 @@ export class StreamConnection {
   /** Records that a part of a frame has arrived. The client's pings are queued behind that frame. */
   onPartialFrame(): void {
     const nowMs = this.#context.host.monotonicMs();
-    const quietMs = nowMs - Math.max(this.#lastActivityMs, this.#lastHeartbeatMs);
-    if (this.#state === "open" && quietMs >= UPLOAD_HEARTBEAT_MS) this.#sendHeartbeat(nowMs);
+    const quietMs = nowMs - Math.max(this.#lastActivityMs, this.#lastPingMs);
+    if (this.#state === "open" && quietMs >= UPLOAD_HEARTBEAT_MS) this.#pingUnreadClient(nowMs);
   }
 
   /** Shows a client whose pings cannot be read at the moment that the node is alive. */
-  #sendHeartbeat(nowMs: number): void {
+  #pingUnreadClient(nowMs: number): void {
+    this.#lastPingMs = nowMs;
+    this.#whenResponsive(this.#ping);
+  }
+
+  /** An edge must give no sign of life while its engine is frozen. */
+  #whenResponsive(run: () => void): void {
     const { whenResponsive } = this.#context.node;
-    this.#lastHeartbeatMs = nowMs;
-    if (whenResponsive === undefined) this.#ping();
-    else whenResponsive(this.#ping);
+    if (whenResponsive === undefined) run();
+    else whenResponsive(run);
   }
 
   readonly #ping = (): void => this.#socket.ping();
+
+  get #reconnectSpreadMs(): number {
+    const excess = this.#context.countConnections() - this.#context.limits.unspreadConnectionsMax;
+    return Math.max(0, Math.ceil(excess * SPREAD_MS_PER_CONNECTION));
+  }
+
+  readonly #sendHeartbeat = (): void => {
+    if (this.#state !== "open") return;
+    const header = { requestId: this.#reconnectSpreadMs, kind: FRAME_KIND.heartbeat };
+    this.#send(header, EMPTY_RESPONSE.encode);
+  };
 
   /** Handles the closing of the WebSocket, for any reason, by aborting all calls. */
   onClose(): void {
@@ -169,7 +190,7 @@ export class StreamConnection {
     }
   }
 
-  /** Enforces timeouts, sends pings and announces changes of the cluster. Called about once a second. */
+  /** Enforces timeouts, sends pings and heartbeats, and announces changes of the cluster. */
   sweep(): void {
     const { limits } = this.#context;
     const nowMs = this.#context.host.monotonicMs();
@@ -185,11 +206,14 @@ export class StreamConnection {
     } else if (this.#paused) {
       // The socket is paused, so pongs are not read and idle time must not count.
       this.#lastActivityMs = nowMs;
-      this.#sendHeartbeat(nowMs);
-    } else if (idleMs >= 2 * limits.pingIntervalMs) {
+      this.#pingUnreadClient(nowMs);
+    } else if (idleMs >= limits.idleTimeoutMs) {
       this.#socket.terminate();
-    } else if (idleMs >= limits.pingIntervalMs) {
+    } else if (idleMs >= limits.pingAfterMs) {
       this.#socket.ping();
+    } else if (this.#calls.size > 0 && this.#handshake?.acceptsHeartbeats === true) {
+      this.#quietSweeps += 1;
+      if (this.#quietSweeps >= SWEEPS_PER_HEARTBEAT) this.#whenResponsive(this.#sendHeartbeat);
     }
   }
 
@@ -235,6 +259,7 @@ export class StreamConnection {
       case FRAME_KIND.response:
       case FRAME_KIND.error:
       case FRAME_KIND.goAway:
+      case FRAME_KIND.heartbeat:
         throw malformed(`unexpected frame of kind ${frame.kind} from a client`);
     }
   }
@@ -244,6 +269,8 @@ export class StreamConnection {
     this.#handshake = new StreamHandshake(this.#context, hello);
     this.#state = "open";
     this.#sendWelcome(this.#handshake);
+    // A connection on standby gets no other heartbeat, and its client must also know that the fleet is large.
+    if (this.#handshake.acceptsHeartbeats && this.#reconnectSpreadMs > 0) this.#sendHeartbeat();
   }
 
   #sendWelcome(handshake: StreamHandshake): void {
@@ -444,6 +471,7 @@ export class StreamConnection {
       throw error;
     }
     const bytes = writer.take();
+    this.#quietSweeps = 0;
     const onSent =
       charge?.beginWrite(bytes.length) === true ? releaseAfterWrite(charge, done) : done;
     this.#socket.send(

@@ -3,6 +3,7 @@
 import type { PartitionKey } from "@kqueuey/contract";
 import {
   HANDSHAKE_TIMEOUT_MS,
+  HEARTBEAT_INTERVAL_MS,
   type METHOD,
   REQUESTS_IN_FLIGHT_MAX,
   WireWriter,
@@ -33,12 +34,19 @@ export interface StreamLimits {
   readonly slowReaderTimeoutMs: number;
   /** How long a client may take to send its hello frame. */
   readonly handshakeTimeoutMs: number;
-  /** A client that is idle for this long is pinged. A client that is idle for twice as long is disconnected. */
-  readonly pingIntervalMs: number;
+  /** A client that is idle for this long is pinged. It exceeds the longest poll, which an idle worker then repeats. */
+  readonly pingAfterMs: number;
+  /** A client that is idle for this long is disconnected. */
+  readonly idleTimeoutMs: number;
+  /** With more connections than this, idle clients are asked to spread their reconnections. */
+  readonly unspreadConnectionsMax: number;
 }
 
+/** A connection gets a heartbeat after this many sweeps without another frame. */
+export const SWEEPS_PER_HEARTBEAT = 3;
+
 /** The interval at which the owner of a connection calls its `sweep`. */
-export const SWEEP_INTERVAL_MS = 1_000;
+export const SWEEP_INTERVAL_MS: number = HEARTBEAT_INTERVAL_MS / SWEEPS_PER_HEARTBEAT;
 
 const REQUESTS_PER_ITERATION = 256;
 
@@ -50,7 +58,9 @@ export const STREAM_LIMITS: StreamLimits = {
   sendBufferBytesMax: 16 * 1_048_576,
   slowReaderTimeoutMs: 30_000,
   handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
-  pingIntervalMs: 20_000,
+  pingAfterMs: 22_000,
+  idleTimeoutMs: 40_000,
+  unspreadConnectionsMax: 500,
 };
 
 /** The information about this node that the stream reports to clients. */
@@ -84,6 +94,8 @@ export interface StreamContext {
   readonly scheduler: RequestScheduler;
   readonly writeBudget: WriteBudget;
   readonly host: Host;
+  /** Returns the number of streams that this process serves. */
+  readonly countConnections: () => number;
   readonly onFault: OnFault;
   /** Reports a call that exceeds a limit of its connection. */
   readonly onRefusal?: OnRefusal | undefined;
@@ -98,7 +110,11 @@ export interface StreamOptions
 }
 
 /** Creates the context for the connections of one process. */
-export function createStreamContext(broker: Broker, options: StreamOptions): StreamContext {
+export function createStreamContext(
+  broker: Broker,
+  options: StreamOptions,
+  countConnections = (): number => 0,
+): StreamContext {
   const { host, node, onFault, onRefusal, writeBudget = new WriteBudget(host) } = options;
   const limits = { ...STREAM_LIMITS, ...options.limits };
   return {
@@ -108,6 +124,7 @@ export function createStreamContext(broker: Broker, options: StreamOptions): Str
     onRefusal,
     limits,
     writeBudget,
+    countConnections,
     calls: createStreamCalls(broker),
     writer: new WireWriter(),
     scheduler: new RequestScheduler(host, REQUESTS_PER_ITERATION),

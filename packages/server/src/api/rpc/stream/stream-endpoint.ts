@@ -49,7 +49,7 @@ export class StreamEndpoint {
       allowSynchronousEvents: true,
       autoPong: options.node.whenResponsive === undefined,
     });
-    this.#context = createStreamContext(broker, options);
+    this.#context = createStreamContext(broker, options, () => this.connections);
     const { limits, host } = this.#context;
     this.#partialMessages = new BodyBudget(limits.partialMessageBytesMax, host.monotonicMs);
   }
@@ -101,9 +101,13 @@ export class StreamEndpoint {
     this.#server.close();
   }
 
-  #scheduleSweep(): void {
-    this.#cancelSweep = this.#context.host.after(SWEEP_INTERVAL_MS, () => {
-      this.#scheduleSweep();
+  /** A late sweep does not delay the next one, because clients ping as soon as a heartbeat is overdue. */
+  #scheduleSweep(lateMs = 0): void {
+    const { host } = this.#context;
+    const delayMs = SWEEP_INTERVAL_MS - (Math.floor(lateMs) % SWEEP_INTERVAL_MS);
+    const dueMs = host.monotonicMs() + delayMs;
+    this.#cancelSweep = host.after(delayMs, () => {
+      this.#scheduleSweep(Math.max(0, host.monotonicMs() - dueMs));
       this.sweep();
     });
   }

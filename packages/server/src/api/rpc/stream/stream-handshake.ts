@@ -3,6 +3,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import type { StreamHello } from "@kqueuey/contract";
 import {
   FRAME_BYTES_MAX,
+  HEARTBEAT_VERSION,
   KQueueyError,
   PROTOCOL_VERSION,
   PROTOCOL_VERSION_MIN,
@@ -46,6 +47,10 @@ export class StreamHandshake {
     }
     this.#context = context;
     this.#version = Math.min(hello.protocolVersion, PROTOCOL_VERSION);
+  }
+
+  get acceptsHeartbeats(): boolean {
+    return this.#version >= HEARTBEAT_VERSION;
   }
 
   /** Whether the client needs another welcome, because the members, the identity or the feature level have changed. */

@@ -17,6 +17,7 @@ import {
   encodeTombstoneRequest,
   FRAME_KIND,
   type Frame,
+  HEARTBEAT_VERSION,
   KQueueyError,
   METHOD,
   PROTOCOL_VERSION,
@@ -30,7 +31,7 @@ import { startRpcServer } from "../../../../test/rpc/rpc-server.ts";
 import { TestClient } from "../../../../test/rpc/stream-client.ts";
 import { until } from "../../../../test/until.ts";
 import { MemoryCluster } from "../../../testing/memory-cluster.ts";
-import type { StreamLimits } from "./stream-context.ts";
+import { type StreamLimits, SWEEPS_PER_HEARTBEAT } from "./stream-context.ts";
 
 const utf8 = new TextEncoder();
 
@@ -495,8 +496,35 @@ describe("stream shutdown", () => {
 });
 
 describe("stream keep-alive", () => {
+  it("a waiting client gets heartbeats only if its protocol version has them", async () => {
+    const { client, connect, elapse } = await setUp();
+    const earlier = await connect();
+    await client.hello({ protocolVersion: HEARTBEAT_VERSION, protocolVersionMin: 1 });
+    await earlier.hello({ protocolVersion: HEARTBEAT_VERSION - 1, protocolVersionMin: 1 });
+    for (const each of [client, earlier]) {
+      each.receive(1, { waitMs: 20_000 });
+      each.receive(2, { waitMs: 0 });
+      await each.next();
+    }
+    for (let sweep = 0; sweep < SWEEPS_PER_HEARTBEAT; sweep++) elapse(0);
+    expect(await client.next()).toMatchObject({ kind: FRAME_KIND.heartbeat, requestId: 0 });
+    earlier.receive(3, { waitMs: 0 });
+    expect(await earlier.next()).toMatchObject({ kind: FRAME_KIND.response, requestId: 3 });
+  });
+
+  it("a node with many connections tells each new client how far to spread its reconnection", async () => {
+    const { client, connect } = await setUp({ unspreadConnectionsMax: 1 });
+    const versions = { protocolVersion: HEARTBEAT_VERSION, protocolVersionMin: 1 };
+    await client.hello(versions);
+    client.receive(1, { waitMs: 0 });
+    expect((await client.next()).kind).toBe(FRAME_KIND.response);
+    const second = await connect();
+    await second.hello(versions);
+    expect(await second.next()).toMatchObject({ kind: FRAME_KIND.heartbeat, requestId: 2 });
+  });
+
   it("an idle client that responds to pings stays connected", async () => {
-    const { client, server, elapse } = await setUp({ pingIntervalMs: 100 });
+    const { client, server, elapse } = await setUp({ pingAfterMs: 100, idleTimeoutMs: 200 });
     await client.hello();
     for (let i = 0; i < 5; i++) {
       const pinged = new Promise((resolve) => client.socket.once("ping", resolve));
@@ -510,7 +538,7 @@ describe("stream keep-alive", () => {
   });
 
   it("an idle client that does not respond to pings is disconnected", async () => {
-    const { client, server, elapse } = await setUp({ pingIntervalMs: 100 });
+    const { client, server, elapse } = await setUp({ pingAfterMs: 100, idleTimeoutMs: 200 });
     await client.hello();
     client.socket.pause();
     elapse(150);
