@@ -9,7 +9,7 @@ export const BODY_BYTES = 128;
 /** With batches, senders stay at most this many messages ahead of the acknowledgements. */
 export const BATCH_WINDOW = 20_000;
 
-/** Tells a load process how to connect to a system. */
+/** Tells a load process how to connect to a system. It is the only argument of that process. */
 export interface Target {
   readonly driver: "kqueuey" | "nats" | "nats-lean" | "rabbitmq" | "bullmq" | "kafka" | "sqs";
   /** Addresses in the driver's format, in order of preference. */
@@ -32,16 +32,13 @@ export interface QueuesSpec {
   readonly kind: "queues";
   readonly name: string;
   readonly queues: number;
-  readonly partitions: number;
   readonly callersPerQueue: number;
 }
 
-/** Callers of the SQS API that each send, receive and delete in turn. */
+/** Callers of the SQS API that each send, receive and delete one message in turn. */
 export interface SqsSpec {
   readonly kind: "sqs";
   readonly callers: number;
-  /** Whether calls have ten messages and go to the leader. Otherwise they have one and go to all nodes. */
-  readonly isBatched: boolean;
 }
 
 /** Starts a producer and a worker that keep running after the response, while the runner injects a fault. */
@@ -76,9 +73,9 @@ export type FleetCommand = { readonly kind: "fleet" } & (
 
 /** The work that a load process does for one command. */
 export type Load =
-  | { readonly kind: "batches" | "single-messages" | "jobs" | "shop" }
+  | { readonly kind: "batches" | "single-messages" | "shop" }
   | { readonly kind: "feature" | "lone-job"; readonly feature: string }
-  | { readonly kind: "latency" | "job-latency" | "excess-sends"; readonly rate: number }
+  | { readonly kind: "excess-sends"; readonly rate: number }
   | { readonly kind: "fill"; readonly messages: number }
   | { readonly kind: "fill-queues"; readonly queues: number; readonly batches: number }
   | { readonly kind: "before-fault" | "after-fault" | "count-losses" }
@@ -90,12 +87,6 @@ export type Load =
   | FleetCommand
   | QueuesSpec
   | SqsSpec;
-
-/** The only argument of a load process. */
-export interface LoadOptions {
-  readonly target: Target;
-  readonly tuning: Tuning;
-}
 
 /**
  * Tells a load process to start operations for `ms` milliseconds, and then to complete those in progress. For a load

@@ -6,9 +6,9 @@ import { openDriver } from "./drivers/open.ts";
 import {
   BATCH_WINDOW,
   type LoadCommand,
-  type LoadOptions,
   type Measurements,
   QUEUE,
+  type Target,
 } from "./load-protocol.ts";
 import { BullmqApplications } from "./loads/bullmq-applications.ts";
 import { Callers, CallWorkers } from "./loads/call-burst.ts";
@@ -17,15 +17,14 @@ import { FailoverLoad } from "./loads/failover-load.ts";
 import { FleetLoad } from "./loads/fleet-load.ts";
 import { JobLoad } from "./loads/job-load.ts";
 import { KqueueyApplications } from "./loads/kqueuey-applications.ts";
-import { measureLatency } from "./loads/latency.ts";
 import { fill, NativeLoad } from "./loads/native-load.ts";
 import { QueuesLoad } from "./loads/queues-load.ts";
 import { SqsLoad } from "./loads/sqs-load.ts";
-import { WorkerLoad } from "./loads/worker-load.ts";
 
+const BATCHES = { batch: 1_000, senders: 8, receivers: 8, window: BATCH_WINDOW };
 const SINGLE_MESSAGES = { batch: 1, senders: 32, receivers: 32, window: 5_000 };
 
-const { target, tuning }: LoadOptions = JSON.parse(process.argv[2] ?? "");
+const target: Target = JSON.parse(process.argv[2] ?? "");
 const native = new NativeLoad();
 const sqs = new SqsLoad(target.addresses, QUEUE);
 const failover = new FailoverLoad(target);
@@ -34,7 +33,6 @@ const callers = lazy(() => new Callers(target));
 const callWorkers = lazy(() => new CallWorkers(target));
 const fleet = lazy(() => new FleetLoad(target));
 const driver = lazy(() => openDriver(target));
-const worker = lazy(async () => new WorkerLoad(await driver()));
 const queues = lazy(() => new QueuesLoad(target));
 const jobs = lazy(
   () =>
@@ -60,17 +58,11 @@ async function execute({ load, ms }: LoadCommand): Promise<Measurements> {
     case "shop":
       return jobs().runShop(ms);
     case "batches":
-      return native.run(await driver(), { window: BATCH_WINDOW, ...tuning }, ms);
+      return native.run(await driver(), BATCHES, ms);
     case "single-messages":
       return native.run(await driver(), SINGLE_MESSAGES, ms);
     case "fill":
-      return fill(await driver(), tuning, load.messages);
-    case "latency":
-      return measureLatency(await driver(), load.rate, ms);
-    case "jobs":
-      return (await worker()).runBatches(tuning, ms);
-    case "job-latency":
-      return (await worker()).runPaced(load.rate, ms);
+      return fill(await driver(), BATCHES, load.messages);
     case "sqs":
       return sqs.run(load, ms);
     case "queues":

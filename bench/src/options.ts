@@ -5,7 +5,7 @@ import { exitWithUsageError, integerFlag, readFlags } from "../../scripts/flags.
 import type { Settings, Timing } from "./run.ts";
 import { bullmq } from "./systems/bullmq.ts";
 import { elasticmq } from "./systems/elasticmq.ts";
-import { kafkaSystems } from "./systems/kafka.ts";
+import { kafka } from "./systems/kafka.ts";
 import { baselineAt, kqueuey, kqueueyWithEdges } from "./systems/kqueuey.ts";
 import { natsSystems } from "./systems/nats.ts";
 import { rabbitmq } from "./systems/rabbitmq.ts";
@@ -34,9 +34,9 @@ export interface Options extends Pick<Settings, "scalePercent" | "cgroup"> {
   readonly profile: string | undefined;
 }
 
-const PEERS = [kqueueyWithEdges, bullmq, ...kafkaSystems, elasticmq, ...natsSystems, rabbitmq];
+const PEERS = [kqueueyWithEdges, bullmq, kafka, elasticmq, ...natsSystems, rabbitmq];
 const DEFAULT_WORKLOADS = "features,fleet";
-const QUICK_WORKLOADS = "batches,single-messages,latency,sqs";
+const QUICK_WORKLOADS = "batches,single-messages,sqs";
 const SMOKE_TIMING: Timing = { warmUpSeconds: 0, samples: 1, seconds: 0.2 };
 
 const HELP = `npm run bench -- [flags]
@@ -46,7 +46,7 @@ Peers that are not installed are skipped, and bench/README.md explains how to in
 
   --workloads NAME,…  the workloads to run (default: ${DEFAULT_WORKLOADS})
   --full              run all workloads, which takes about an hour with all peers
-  --quick             use one variant of each peer; the default workloads are then ${QUICK_WORKLOADS}
+  --quick             skip the long warm-up of Kafka; the default workloads are then ${QUICK_WORKLOADS}
   --cases NAME,…      the cases to measure (default: all); a workload with other cases only is left out
   --peers NAME,…      "none", or any of ${namesOf(PEERS).join(", ")} (default: those of the workload)
   --baseline FOLDER   also measure the version in this built checkout
@@ -66,7 +66,7 @@ ${WORKLOADS.map(({ name, title }) => `  ${name.padEnd(17)}${title}`).join("\n")}
 
 Examples:
   npm run bench -- --cases plain,follow-up --baseline ../older
-  npm run bench -- --workloads batches,latency --peers nats`;
+  npm run bench -- --workloads single-messages,lone-job --peers nats`;
 
 const TEXT = { type: "string" } as const;
 const SWITCH = { type: "boolean" } as const;
@@ -93,7 +93,6 @@ const FLAGS = {
   trials: TEXT,
   systems: TEXT,
   faults: TEXT,
-  partitions: SWITCH,
   docs: SWITCH,
   "no-sweep": SWITCH,
 } as const;
@@ -103,7 +102,7 @@ export function readOptions(): Options {
   const { values: flags } = readFlags(HELP, { options: FLAGS });
   const { quick = false, docs = false, seconds, "warm-up": warmUp } = flags;
   const samples = flags.samples ?? flags.pairs ?? flags.trials;
-  const named = flags.partitions ? "partitions" : (flags.workloads ?? flags.rows);
+  const named = flags.workloads ?? flags.rows;
   const workloads =
     flags.full && named === undefined
       ? WORKLOADS
@@ -117,7 +116,7 @@ export function readOptions(): Options {
   return {
     selections: selectCases(workloads, flags.cases ?? flags.faults).map(({ workload, cases }) => ({
       workload,
-      systems: [...versions, ...selectPeers(workload, flags.peers ?? flags.systems, quick)],
+      systems: [...versions, ...selectPeers(workload, flags.peers ?? flags.systems)],
       cases,
     })),
     timing: {
@@ -158,17 +157,14 @@ export function commandOf(
   return ["npm run bench --", ...words, ...(quick ? ["--quick"] : [])].join(" ");
 }
 
-/** A cluster with edges can run any workload. A quick run has one variant of each peer: the first that syncs. */
-function selectPeers(workload: Workload, list: string | undefined, quick: boolean): System[] {
+/** A cluster with edges can run any workload. */
+function selectPeers(workload: Workload, list: string | undefined): System[] {
   if (list?.toLowerCase() === "none") return [];
   const named = list === undefined ? PEERS : selectByName("peers", list, [kqueuey, ...PEERS]);
-  const peers = named.filter(
+  return named.filter(
     (peer) =>
       workload.peers.includes(peer.name) || (list !== undefined && peer === kqueueyWithEdges),
   );
-  const mainVariant = (peer: System): System =>
-    peers.find(({ name, fsync }) => name === peer.name && fsync) ?? peer;
-  return quick ? [...new Set(peers.map(mainVariant))] : peers;
 }
 
 /** Each listed case must belong to one of the workloads. A workload without cases runs whatever the list says. */

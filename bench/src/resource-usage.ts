@@ -20,11 +20,6 @@ export function memoryOf(pids: readonly number[]): Record<"residentMiB" | "peakM
   return { residentMiB: largest(/^VmRSS:\s+(\d+)/m), peakMiB: largest(/^VmHWM:\s+(\d+)/m) };
 }
 
-/** Returns the cumulative CPU time of a process's main thread in µs. */
-export function mainThreadMicros(pid: number): number {
-  return numberIn(`/proc/${pid}/task/${pid}/schedstat`, /^(\d+)/) / 1_000;
-}
-
 /** Returns the cumulative CPU time of every thread of the processes in µs, by thread id. */
 function threadCpuMicros(pids: readonly number[]): ReadonlyMap<string, number> {
   const micros = new Map<string, number>();

@@ -6,8 +6,8 @@ import { type ChildProcess, fork } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Cluster } from "../../test/system/harness/cluster.ts";
 import { compileLoad } from "./compile-load.ts";
-import type { Load, LoadCommand, LoadOptions, Measurements } from "./load-protocol.ts";
-import { cpuSeconds, machineCpuMeter, mainThreadMicros, memoryOf } from "./resource-usage.ts";
+import type { Load, LoadCommand, Measurements } from "./load-protocol.ts";
+import { cpuSeconds, machineCpuMeter, memoryOf } from "./resource-usage.ts";
 import { killOnExit, type RunningSystem, type System } from "./systems/system.ts";
 
 /**
@@ -60,20 +60,17 @@ export class Subject {
     const { pids } = this.running;
     const loadPids = [this.#loadProcess.pid ?? 0];
     const [servers, client] = [cpuSeconds(pids), cpuSeconds(loadPids)];
-    const engines = pids.map(mainThreadMicros);
     const machineCpuPercent = machineCpuMeter();
     const { operations = 0, ...measurements } = await this.apply(load, ms);
     if (operations === 0) throw new Error("no operation succeeded during the sample");
     const usage = { machineCpuPercent: machineCpuPercent(), ...memoryOf(pids) };
     await this.#untilQuiet();
-    const engineMicros = pids.map((pid, index) => mainThreadMicros(pid) - (engines[index] ?? 0));
     return {
       operations,
       ...measurements,
       ...usage,
       serverMicros: ((cpuSeconds(pids) - servers) * 1e6) / operations,
       clientMicros: ((cpuSeconds(loadPids) - client) * 1e6) / operations,
-      engineMicros: Math.max(...engineMicros) / operations,
     };
   }
 
@@ -91,9 +88,8 @@ export class Subject {
   }
 
   async #startLoadProcess(): Promise<ChildProcess> {
-    const options: LoadOptions = { target: this.running.target, tuning: this.system.tuning };
     const program = await compileLoad(this.system.checkout);
-    const child = fork(program, [JSON.stringify(options)], { execArgv: LOAD_FLAGS });
+    const child = fork(program, [JSON.stringify(this.running.target)], { execArgv: LOAD_FLAGS });
     killOnExit(child);
     await this.#request(child, undefined);
     return child;

@@ -2,19 +2,13 @@ import java.util.Map;
 import java.util.stream.Collectors;
 
 /**
- * The entry point of Kafka's load process, which is the counterpart of src/load.ts. It runs one workload with Kafka's
- * Java clients and prints its measurements as one line of JSON.
+ * The entry point of Kafka's load process, which is the counterpart of src/load.ts. It runs the workload "batches"
+ * with Kafka's Java clients and prints its measurements as one line of JSON.
  */
 public final class Load {
   public static void main(String[] args) throws Exception {
     Thread.setDefaultUncaughtExceptionHandler((thread, error) -> exitOnError(error));
-    Arguments arguments = new Arguments(args);
-    Map<String, Double> measurements =
-        switch (arguments.text("kind")) {
-          case "batches" -> Throughput.run(arguments);
-          case "latency" -> Latency.run(arguments);
-          default -> throw new IllegalArgumentException("unsupported workload: " + arguments.text("kind"));
-        };
+    Map<String, Double> measurements = Throughput.run(new Arguments(args));
     System.out.println(measurements.entrySet().stream()
         .map(entry -> "\"" + entry.getKey() + "\":" + entry.getValue())
         .collect(Collectors.joining(",", "{", "}")));

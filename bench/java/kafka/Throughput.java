@@ -8,7 +8,7 @@ final class Throughput {
   private record Interval(double messages, double perSecond) {}
 
   static Map<String, Double> run(Arguments arguments) throws Exception {
-    Topic topic = new Topic(arguments, body -> {});
+    Topic topic = new Topic(arguments);
     AtomicBoolean running = new AtomicBoolean(true);
     Thread sender = new Thread(() -> send(topic, arguments, running));
     sender.start();
@@ -33,7 +33,7 @@ final class Throughput {
         continue;
       }
       for (int i = 0; i < batch; i++) {
-        topic.send(bodies[next], () -> {});
+        topic.send(bodies[next]);
         next = (next + 1) % bodies.length;
       }
     }

@@ -67,22 +67,6 @@ export class BullmqDriver implements Driver {
     };
   }
 
-  work(concurrency: number, handle: (body: Uint8Array) => void): void {
-    this.#worker = new Worker(
-      this.#queue?.name ?? "",
-      (job) => {
-        handle(Buffer.from(String(job.data), "base64"));
-        return Promise.resolve();
-      },
-      {
-        connection: connectRedis(this.#target),
-        concurrency,
-      },
-    ).on("error", (error) => {
-      throw error;
-    });
-  }
-
   async close(): Promise<void> {
     await this.#worker?.close(true);
     await this.#queue?.close();

@@ -18,8 +18,6 @@ export interface Driver {
   send(bodies: readonly Uint8Array[]): Promise<void>;
   /** Returns at most `max` messages, or an empty batch after about `waitMs`. */
   receive(max: number, waitMs: number): Promise<Batch>;
-  /** Starts running `handle` for each message, using the system's own worker if it has one. */
-  work?(concurrency: number, handle: (body: Uint8Array) => void): void;
   close(): Promise<void>;
 }
 

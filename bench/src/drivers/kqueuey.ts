@@ -77,10 +77,6 @@ export class KqueueyDriver implements Driver {
     };
   }
 
-  work(concurrency: number, handle: (body: Uint8Array) => void): void {
-    this.#worker = this.#queue.work((message) => handle(message.body), { concurrency });
-  }
-
   async close(): Promise<void> {
     await this.#worker?.stop();
     await this.#client.close();

@@ -1,4 +1,4 @@
-/** Generates samples of batches on many queues or partitions, for the workloads that measure scaling. */
+/** Generates samples of batches on many queues, for the workload `scaling`. */
 import type { ClusterClient, QueueHandle } from "@kqueuey/client";
 import { connectKqueuey } from "../drivers/kqueuey.ts";
 import { BODY_BYTES, type Measurements, type QueuesSpec, type Target } from "../load-protocol.ts";
@@ -7,7 +7,6 @@ import { bodySource } from "./bodies.ts";
 const BATCH = 100;
 const BACKLOG_BODY_BYTES = 4_096;
 const FILLERS = 8;
-const RECEIVE_BYTES_MAX = 4_194_304;
 
 /** Keeps many queues busy through one client. */
 export class QueuesLoad {
@@ -20,16 +19,14 @@ export class QueuesLoad {
 
   /** Lets every caller send, receive and acknowledge a batch in a loop. The rate includes the last loop of each. */
   async run(spec: QueuesSpec, ms: number): Promise<Measurements> {
-    const queues = await this.#open(spec.name, spec.queues, spec.partitions);
+    const queues = await this.#open(spec.name, spec.queues);
     const bodies = bodySource(BODY_BYTES);
-    // The client would merge all receives of a single queue into one call, unless they limit their size.
-    const maxBytes = queues.length === 1 ? RECEIVE_BYTES_MAX : undefined;
     const [startedMs, loop] = [performance.now(), performance.eventLoopUtilization()];
     let operations = 0;
     const call = async (queue: QueueHandle): Promise<void> => {
       while (performance.now() < startedMs + ms) {
         await queue.sendBatch(Array.from({ length: BATCH }, bodies));
-        const messages = await queue.receive({ maxMessages: BATCH, waitMs: 1_000, maxBytes });
+        const messages = await queue.receive({ maxMessages: BATCH, waitMs: 1_000 });
         await queue.tombstone(messages);
         operations += messages.length;
       }
@@ -44,7 +41,7 @@ export class QueuesLoad {
 
   /** Creates `count` queues for a backlog, and leaves `batches` batches in each. */
   async fill(count: number, batches: number): Promise<Measurements> {
-    const queues = await this.#open("backlog", count, 1);
+    const queues = await this.#open("backlog", count);
     const bodies = bodySource(BACKLOG_BODY_BYTES);
     const pending = Array.from({ length: batches }, () => queues).flat();
     const send = async (): Promise<void> => {
@@ -57,11 +54,10 @@ export class QueuesLoad {
   }
 
   /** Creates the missing queues. The cluster places each in the group that has the fewest, so the shares are equal. */
-  async #open(prefix: string, count: number, partitions: number): Promise<QueueHandle[]> {
+  async #open(prefix: string, count: number): Promise<QueueHandle[]> {
     const names = Array.from({ length: count }, (_, index) => `${prefix}-${index}`);
     if (!this.#created.has(prefix)) {
-      for (const name of names)
-        await this.#client.ensureQueue(name, { attributes: { partitions } });
+      for (const name of names) await this.#client.ensureQueue(name);
       this.#created.add(prefix);
     }
     return names.map((name) => this.#client.queue(name));

@@ -7,8 +7,6 @@ import { BODY_BYTES, type Measurements, type SqsSpec } from "../load-protocol.ts
 import { RawSqsDriver } from "../sqs/raw-driver.ts";
 import { textSource } from "./bodies.ts";
 
-/** Messages per batch, which is the maximum that SQS allows. */
-const BATCH = 10;
 const VISIBILITY_TIMEOUT_SECONDS = 30;
 const RETRY_DELAY_MS = 100;
 
@@ -37,23 +35,23 @@ export class SqsLoad {
     const startedMs = performance.now();
     await Promise.all(
       Array.from({ length: spec.callers }, (_, caller) =>
-        this.#callUntil(startedMs + ms, caller, spec),
+        this.#callUntil(startedMs + ms, caller),
       ),
     );
     const perSecond = (this.#counts.operations * 1_000) / (performance.now() - startedMs);
     return { perSecond, ...this.#counts };
   }
 
-  async #callUntil(endMs: number, caller: number, spec: SqsSpec): Promise<void> {
+  async #callUntil(endMs: number, caller: number): Promise<void> {
     while (performance.now() < endMs) {
       let driver = this.#drivers.get(caller);
       // Servers close idle connections. A server that refuses a new one has exited, which fails the sample.
       if (driver === undefined || !driver.isOpen) {
-        driver = await this.#connect(spec.isBatched ? 0 : caller % this.#urls.length);
+        driver = await this.#connect(caller % this.#urls.length);
         this.#drivers.set(caller, driver);
       }
       try {
-        await this.#cycle(driver, spec);
+        await this.#cycle(driver);
       } catch (error) {
         if (this.#counts.failedCalls === 0) console.error(`An SQS call failed: ${String(error)}`);
         this.#counts.failedCalls += 1;
@@ -62,19 +60,17 @@ export class SqsLoad {
     }
   }
 
-  async #cycle(driver: RawSqsDriver, { isBatched }: SqsSpec): Promise<void> {
+  async #cycle(driver: RawSqsDriver): Promise<void> {
     const counts = this.#counts;
-    if (isBatched) await driver.sendBatch(Array.from({ length: BATCH }, this.#bodies));
-    else await driver.send(this.#bodies());
+    await driver.send(this.#bodies());
     counts.operations += 1;
-    const handles = await driver.receive(isBatched ? BATCH : 1);
-    const [first] = handles;
-    if (first === undefined) {
+    const [handle] = await driver.receive(1);
+    if (handle === undefined) {
       counts.emptyReceives += 1;
       return;
     }
     counts.operations += 1;
-    await (isBatched ? driver.deleteBatch(handles) : driver.delete(first));
+    await driver.delete(handle);
     counts.operations += 1;
   }
 

@@ -39,12 +39,6 @@ export class RawSqsDriver {
     await this.#call("SendMessage", `"MessageBody":"${body}"`);
   }
 
-  async sendBatch(bodies: readonly string[]): Promise<void> {
-    const entries = bodies.map((body, at) => `{"Id":"${at}","MessageBody":"${body}"}`);
-    const response = await this.#call("SendMessageBatch", `"Entries":[${entries.join(",")}]`);
-    checkBatch(response);
-  }
-
   async receive(max: number): Promise<readonly string[]> {
     const response = await this.#call("ReceiveMessage", `"MaxNumberOfMessages":${max}`);
     return [...response.matchAll(/"ReceiptHandle":"([^"]+)"/g)].map(([, handle = ""]) => handle);
@@ -52,12 +46,6 @@ export class RawSqsDriver {
 
   async delete(handle: string): Promise<void> {
     await this.#call("DeleteMessage", `"ReceiptHandle":"${handle}"`);
-  }
-
-  async deleteBatch(handles: readonly string[]): Promise<void> {
-    const entries = handles.map((handle, at) => `{"Id":"${at}","ReceiptHandle":"${handle}"}`);
-    const response = await this.#call("DeleteMessageBatch", `"Entries":[${entries.join(",")}]`);
-    checkBatch(response);
   }
 
   close(): void {
@@ -72,9 +60,4 @@ export class RawSqsDriver {
     const headers = this.#signer.headers(this.#connection.host, `AmazonSQS.${action}`, body);
     return this.#connection.post(headers, body);
   }
-}
-
-function checkBatch(response: string): void {
-  // Some servers always include the list of failed entries, even if it is empty.
-  if (/"Failed":\s*\[\s*\{/.test(response)) throw new Error(response);
 }

@@ -13,8 +13,6 @@ export const bullmq: System = {
   name: "bullmq",
   title: "BullMQ",
   variant: "1 Redis node, fsync",
-  fsync: true,
-  tuning: { batch: 100, senders: 8, receivers: 4 },
   unavailableReason: () =>
     findProgram(PROGRAM) === undefined ? `${PROGRAM} is not installed` : undefined,
   start,

@@ -8,13 +8,11 @@ import { startServer, stopServer, waitForListener } from "./system.ts";
 
 const ELASTICMQ = new JavaPackage("elasticmq", "ElasticMQ 1.7.1 (about 40 MB)");
 
-/** ElasticMQ without persistence. It takes part only in the SQS workloads, which use no tuning. */
+/** ElasticMQ without persistence. It takes part only in the workload `sqs`. */
 export const elasticmq: System = {
   name: "elasticmq",
   title: "ElasticMQ",
   variant: "1 node, in memory",
-  fsync: false,
-  tuning: { batch: 10, senders: 1, receivers: 1 },
   unavailableReason: () => ELASTICMQ.unavailableReason(),
   install: () => ELASTICMQ.install(),
   start,

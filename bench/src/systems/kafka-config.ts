@@ -1,18 +1,5 @@
 /** The configuration of Kafka's brokers and clients, with the reason for each change from the defaults. */
-import {
-  BATCH_WINDOW,
-  BODY_BYTES,
-  type LoadCommand,
-  type LoadOptions,
-  QUEUE,
-} from "../load-protocol.ts";
-
-/** How a Kafka variant consumes, and whether it syncs. */
-export interface KafkaMode {
-  /** A share group leases and acknowledges single messages. A consumer group only commits offsets. */
-  readonly group: "share" | "consumer";
-  readonly fsync: boolean;
-}
+import { BATCH_WINDOW, BODY_BYTES, QUEUE, type Target } from "../load-protocol.ts";
 
 /** The ports and the data folder of one node, which is both a broker and a controller. */
 export interface KafkaNode {
@@ -24,6 +11,8 @@ export interface KafkaNode {
 
 type Properties = Readonly<Record<string, string | number | boolean>>;
 
+/** The fastest settings for a synced share group on two cores. One producer is enough, because it pipelines batches. */
+const TUNING = { batch: 5_000, consumers: 2 };
 const MIB = 1_048_576;
 /** An upper bound on the bytes that the record format adds to a body. */
 const RECORD_OVERHEAD_BYTES = 12;
@@ -39,7 +28,7 @@ export const BROKER_JVM_FLAGS: readonly string[] = [
 export const LOAD_JVM_FLAGS: readonly string[] = ["-Xms1G", "-Xmx1G", "-XX:+UseParallelGC"];
 
 /** Returns the contents of a node's `server.properties`. */
-export function brokerConfig(node: KafkaNode, all: readonly KafkaNode[], mode: KafkaMode): string {
+export function brokerConfig(node: KafkaNode, all: readonly KafkaNode[]): string {
   const voters = all.map(({ id, controllerPort }) => `${id}@127.0.0.1:${controllerPort}`);
   const broker = `PLAINTEXT://127.0.0.1:${node.brokerPort}`;
   const lines = toPairs({
@@ -53,7 +42,7 @@ export function brokerConfig(node: KafkaNode, all: readonly KafkaNode[], mode: K
     "auto.create.topics.enable": false,
     "min.insync.replicas": 2,
     // This also applies to the internal topic that stores acknowledgements, which KQueuey syncs too.
-    ...(mode.fsync && { "log.flush.interval.messages": 1 }),
+    "log.flush.interval.messages": 1,
     // For throughput: the most leased messages that Kafka allows, large fetches, and automatic socket buffer sizes.
     "group.share.partition.max.record.locks": 10_000,
     "group.share.max.partition.max.record.locks": 10_000,
@@ -69,11 +58,10 @@ export function brokerConfig(node: KafkaNode, all: readonly KafkaNode[], mode: K
     "offsets.topic.num.partitions": 3,
     "share.coordinator.state.topic.num.partitions": 3,
     "log.cleaner.dedupe.buffer.size": 16 * MIB,
-    // No node fails in these workloads, and a busy machine must not cause an election.
+    // No node fails in this workload, and a busy machine must not cause an election.
     "controller.quorum.fetch.timeout.ms": 20_000,
     "broker.session.timeout.ms": 30_000,
     // Trials are short, so groups must form at once.
-    "group.initial.rebalance.delay.ms": 0,
     "group.share.min.heartbeat.interval.ms": 500,
     "group.share.heartbeat.interval.ms": 500,
     "group.share.assignment.interval.ms": 0,
@@ -82,58 +70,30 @@ export function brokerConfig(node: KafkaNode, all: readonly KafkaNode[], mode: K
 }
 
 /** Returns the arguments of the Java load process, which `bench/java/kafka/Arguments.java` reads. */
-export function loadArguments(
-  { target, tuning, load, ms }: LoadOptions & LoadCommand,
-  warmUpSeconds: number,
-  mode: KafkaMode,
-): string[] {
-  const shared = mode.group === "share";
-  const forThroughput = {
-    partitions: 1,
-    window: BATCH_WINDOW,
-    consumers: tuning.receivers,
-    batch: tuning.batch,
-    "producer.linger.ms": 5,
-    "producer.batch.size": tuning.batch * (BODY_BYTES + RECORD_OVERHEAD_BYTES),
-    // An acknowledgement waits behind its consumer's pending fetch, so an empty fetch must not take the default 500 ms.
-    "consumer.fetch.max.wait.ms": 20,
-  };
-  const forLatency = {
-    partitions: 1,
-    // A share consumer does not fetch while its acknowledgement is in flight, so a second one receives meanwhile.
-    consumers: shared ? 2 : 1,
-    "producer.linger.ms": 0,
-    // A broker handles the requests of one connection one at a time. With the default of five in flight, a message
-    // waits for five replication rounds. With one, the producer puts all waiting messages into the next request.
-    "producer.max.in.flight.requests.per.connection": 1,
-    "consumer.fetch.max.wait.ms": 20,
-  };
+export function loadArguments(target: Target, warmUpSeconds: number, seconds: number): string[] {
   return toPairs({
-    kind: load.kind,
-    ...(load.kind === "latency" ? { rate: load.rate, ...forLatency } : forThroughput),
+    ...TUNING,
+    window: BATCH_WINDOW,
     topic: QUEUE,
     replicas: target.replicas,
-    group: mode.group,
     bodyBytes: BODY_BYTES,
     warmUpSeconds: Math.ceil(warmUpSeconds),
-    seconds: Math.ceil(ms / 1_000),
+    seconds: Math.ceil(seconds),
     "client.bootstrap.servers": target.addresses.join(","),
     "client.enable.metrics.push": false,
     "client.send.buffer.bytes": -1,
     "client.receive.buffer.bytes": -1,
     "producer.acks": "all",
+    "producer.linger.ms": 5,
+    "producer.batch.size": TUNING.batch * (BODY_BYTES + RECORD_OVERHEAD_BYTES),
     "producer.max.request.size": 8 * MIB,
     "producer.buffer.memory": 128 * MIB,
     "consumer.group.id": QUEUE,
     "consumer.max.poll.records": 5_000,
     "consumer.max.partition.fetch.bytes": 8 * MIB,
-    ...(shared
-      ? { "consumer.share.acknowledgement.mode": "explicit" }
-      : {
-          "consumer.enable.auto.commit": false,
-          "consumer.auto.offset.reset": "earliest",
-          "consumer.heartbeat.interval.ms": 500,
-        }),
+    "consumer.share.acknowledgement.mode": "explicit",
+    // An acknowledgement waits behind its consumer's pending fetch, so an empty fetch must not take the default 500 ms.
+    "consumer.fetch.max.wait.ms": 20,
   });
 }
 

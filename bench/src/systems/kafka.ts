@@ -5,12 +5,11 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { freePorts } from "../../../test/system/harness/ports.ts";
-import type { Measurements, Target, Tuning } from "../load-protocol.ts";
+import type { Measurements, Target } from "../load-protocol.ts";
 import { JavaPackage, JVM_WARM_UP_SECONDS } from "./java.ts";
 import {
   BROKER_JVM_FLAGS,
   brokerConfig,
-  type KafkaMode,
   type KafkaNode,
   LOAD_JVM_FLAGS,
   loadArguments,
@@ -20,33 +19,21 @@ import { killOnExit, startServer, stopServer, waitForListener } from "./system.t
 
 const KAFKA = new JavaPackage("kafka", "Apache Kafka 4.4.0 (about 45 MB)");
 
-/** The fastest tuning for a synced share group on two cores. One producer is enough, because it pipelines batches. */
-const TUNING: Tuning = { batch: 5_000, senders: 1, receivers: 2 };
 /** A load process that runs longer than this is assumed to hang. */
 const LOAD_TIMEOUT_MS = 15 * 60_000;
 
-/** The measured combinations of group type and sync mode. The first is the closest to KQueuey's guarantees. */
-export const kafkaSystems: readonly System[] = [
-  kafkaSystem("3 nodes, share group, fsync", { group: "share", fsync: true }),
-  kafkaSystem("3 nodes, share group, no fsync", { group: "share", fsync: false }),
-  kafkaSystem("3 nodes, consumer group, no fsync", { group: "consumer", fsync: false }),
-];
+/** Kafka with a share group and fsync, which is the configuration that is closest to KQueuey's guarantees. */
+export const kafka: System = {
+  name: "kafka",
+  title: "Kafka",
+  variant: "3 nodes, share group, fsync",
+  warmUpSeconds: JVM_WARM_UP_SECONDS,
+  unavailableReason: () => KAFKA.unavailableReason(),
+  install: () => KAFKA.install(),
+  start,
+};
 
-function kafkaSystem(variant: string, mode: KafkaMode): System {
-  return {
-    name: "kafka",
-    title: "Kafka",
-    variant,
-    fsync: mode.fsync,
-    warmUpSeconds: JVM_WARM_UP_SECONDS,
-    tuning: TUNING,
-    unavailableReason: () => KAFKA.unavailableReason(),
-    install: () => KAFKA.install(),
-    start: (folder) => start(folder, mode),
-  };
-}
-
-async function start(folder: string, mode: KafkaMode): Promise<RunningSystem> {
+async function start(folder: string): Promise<RunningSystem> {
   const ports = await freePorts(6);
   const nodes = [1, 2, 3].map((id): KafkaNode => {
     const [brokerPort = 0, controllerPort = 0] = ports.slice(2 * id - 2);
@@ -55,7 +42,7 @@ async function start(folder: string, mode: KafkaMode): Promise<RunningSystem> {
   const clusterId = randomBytes(16).toString("base64url");
   const servers = nodes.map((node) => {
     const config = `${node.data}.properties`;
-    writeFileSync(config, brokerConfig(node, nodes, mode));
+    writeFileSync(config, brokerConfig(node, nodes));
     const args = [...BROKER_JVM_FLAGS, ...KAFKA.classPathArgs(), "Broker", clusterId, config];
     const log = `${node.data}.log`;
     return { port: node.brokerPort, log, child: startServer("java", args, { log }) };
@@ -74,8 +61,7 @@ async function start(folder: string, mode: KafkaMode): Promise<RunningSystem> {
   return {
     target,
     pids: servers.map(({ child }) => child.pid ?? 0),
-    runOwnLoad: (command, warmUpSeconds) =>
-      runLoad(loadArguments({ target, tuning: TUNING, ...command }, warmUpSeconds, mode)),
+    runOwnLoad: (warmUpSeconds, seconds) => runLoad(loadArguments(target, warmUpSeconds, seconds)),
     stop,
   };
 }

@@ -18,8 +18,6 @@ export const kqueuey: System = {
   name: "kqueuey",
   title: "KQueuey",
   variant: "3 nodes, fsync on a quorum",
-  fsync: true,
-  tuning: { batch: 1_000, senders: 8, receivers: 8 },
   unavailableReason: () => undefined,
   start,
 };

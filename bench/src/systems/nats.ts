@@ -34,8 +34,6 @@ function natsSystem(
     name: "nats",
     title: "NATS",
     variant,
-    fsync: options.fsync,
-    tuning: { batch: 100, senders: 8, receivers: 2 },
     unavailableReason: () => unavailableReason(program),
     start: (folder, { createLinks }) =>
       start(program ?? "nats-server", folder, options, createLinks),

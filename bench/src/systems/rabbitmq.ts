@@ -18,8 +18,6 @@ export const rabbitmq: System = {
   name: "rabbitmq",
   title: "RabbitMQ",
   variant: "3 nodes, quorum queue",
-  fsync: true,
-  tuning: { batch: 100, senders: 4, receivers: 1 },
   unavailableReason: () =>
     findProgram("rabbitmq-server", SBIN) === undefined
       ? "rabbitmq-server is not installed"

@@ -10,7 +10,7 @@ import { constants } from "node:os";
 import { delimiter, join } from "node:path";
 import type { Cluster } from "../../../test/system/harness/cluster.ts";
 import type { LinksFactory } from "../../../test/system/lab/links.ts";
-import type { LoadCommand, Measurements, Target, Tuning } from "../load-protocol.ts";
+import type { Measurements, Target } from "../load-protocol.ts";
 
 /** A system whose servers have started. */
 export interface RunningSystem {
@@ -21,8 +21,8 @@ export interface RunningSystem {
   readonly cluster?: Cluster;
   /** Returns the position of the leader of `queue` in `pids`, or -1. NATS and RabbitMQ have it. */
   leaderIndex?(queue: string): Promise<number>;
-  /** Warms up and takes one sample with the system's own load process, for a client that does not run on Node. */
-  readonly runOwnLoad?: (command: LoadCommand, warmUpSeconds: number) => Promise<Measurements>;
+  /** Warms up and takes one sample of batches with the system's own load process, which does not run on Node. */
+  readonly runOwnLoad?: (warmUpSeconds: number, seconds: number) => Promise<Measurements>;
   stop(): Promise<void>;
 }
 
@@ -48,11 +48,8 @@ export interface System {
   readonly variant: string;
   /** The built checkout whose client library the load process uses. The default is this one. */
   readonly checkout?: string;
-  /** Whether a send is confirmed only after an fsync. */
-  readonly fsync: boolean;
   /** The warm-up that the system needs, if longer than the default. The systems it is compared with get it too. */
   readonly warmUpSeconds?: number;
-  readonly tuning: Tuning;
   /** Returns the reason why the system cannot run on this machine, or undefined if it can. */
   unavailableReason(): string | undefined;
   /** Downloads the system if necessary. Returns the reason for a failure, or undefined if the system is ready. */

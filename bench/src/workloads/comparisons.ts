@@ -7,7 +7,7 @@ import { sampleInTurns, seriesOf, warmUp } from "../sampling.ts";
 import type { Subject } from "../subject.ts";
 import { bullmq } from "../systems/bullmq.ts";
 import { elasticmq } from "../systems/elasticmq.ts";
-import { kafkaSystems } from "../systems/kafka.ts";
+import { kafka } from "../systems/kafka.ts";
 import type { StartOptions } from "../systems/system.ts";
 
 /** Plain jobs first warm up the code that all features share, for this many times the warm-up of one feature. */
@@ -19,7 +19,7 @@ const WARM_JVM = { compilerShareMax: 0.05, steps: 2 } as const;
 
 /** Compares all systems under one load. */
 export async function compareLoad(run: Run, load: Load, options: StartOptions = {}): Promise<void> {
-  if (run.systems.some((system) => kafkaSystems.includes(system)))
+  if (run.systems.includes(kafka))
     return await compareInSequence(run, load);
   const series = (await run.startAll(options)).map((subject) => seriesOf(subject, load));
   await sampleInTurns(run, await warmUp(run, series));
@@ -41,12 +41,8 @@ export async function compareFeatures(run: Run, kind: "feature" | "lone-job"): P
 }
 
 /** Compares all systems under SQS calls, whose signatures KQueuey verifies. */
-export async function compareSqs(
-  run: Run,
-  load: SqsSpec,
-  options: StartOptions = {},
-): Promise<void> {
-  const subjects = await run.startAll({ security: "signatures", ...options });
+export async function compareSqs(run: Run, load: SqsSpec): Promise<void> {
+  const subjects = await run.startAll({ security: "signatures" });
   const jvm = subjects.find(({ system }) => system === elasticmq);
   if (jvm !== undefined)
     await warmUpJvm(jvm, load, JVM_WARM_UP.warmUpsMax * run.settings.warmUpSeconds);
@@ -63,7 +59,7 @@ async function compareInSequence(run: Run, load: Load): Promise<void> {
       const subject = await run.start(system);
       const { runOwnLoad, pids } = subject.running;
       if (runOwnLoad === undefined) await subject.apply(load, warmUpSeconds * 1_000);
-      const values = await (runOwnLoad?.({ load, ms }, warmUpSeconds) ?? subject.sample(load, ms));
+      const values = await (runOwnLoad?.(warmUpSeconds, ms / 1_000) ?? subject.sample(load, ms));
       run.record(system, "", 0, { ...memoryOf(pids), ...values });
     });
     await run.stopAll();

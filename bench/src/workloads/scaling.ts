@@ -1,6 +1,6 @@
 /**
- * Measures the workloads `scaling` and `partitions`. Nodes on one machine share its cores, so each node gets an equal
- * CPU quota. The warm-up runs without the quota, under which it would take much longer.
+ * Measures the workload `scaling`. Nodes on one machine share its cores, so each node gets an equal CPU quota.
+ * The warm-up runs without the quota, under which it would take much longer.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient } from "@kqueuey/client";
@@ -53,24 +53,9 @@ export async function measureScaling(run: Run): Promise<void> {
         kind: "queues",
         name: "busy",
         queues,
-        partitions: 1,
         callersPerQueue: 4,
       } as const;
       cases.push({ title: `${nodes} nodes`, load, disk, ...started });
-    }
-  }
-  await compareUnderQuota(run, cases);
-}
-
-/** Compares a queue that has one partition with a queue that has one per node. */
-export async function measurePartitions(run: Run): Promise<void> {
-  const cases: ScalingCase[] = [];
-  for (const system of run.systems) {
-    const started = await startCluster(run, system, 9);
-    for (const partitions of [1, 9]) {
-      const name = `partitions-${partitions}`;
-      const load = { kind: "queues", name, queues: 1, partitions, callersPerQueue: 72 } as const;
-      cases.push({ title: `Partitions: ${partitions}`, load, ...started });
     }
   }
   await compareUnderQuota(run, cases);
@@ -109,9 +94,7 @@ function throttledSeries({ subject, quotas, title, load, disk }: ScalingCase): S
     const values = await subject.sample(load, ms);
     const periods = (performance.now() - startedMs) / QUOTA_PERIOD_MS;
     const shares = read().map((count, index) => (count - (before[index] ?? 0)) / periods);
-    // With a single partition the leader is the bottleneck, and the other nodes do not need their whole quota.
-    const share = load.queues * load.partitions > 1 ? median(shares) : Math.max(...shares);
-    return { throttledPercent: 100 * share, ...disk, ...values };
+    return { throttledPercent: 100 * median(shares), ...disk, ...values };
   };
   return { system: subject.system, caseTitle: title, sample };
 }

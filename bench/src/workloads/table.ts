@@ -1,13 +1,13 @@
 /** The table of all workloads. bench/README.md describes them. */
 import { FEATURES } from "../loads/features.ts";
 import type { Workload } from "../workload.ts";
-import { measureBacklog, measureRestart } from "./backlog.ts";
 import { compareFeatures, compareLoad, compareSqs } from "./comparisons.ts";
 import { FAULTS, measureFailover } from "./failover.ts";
 import { FLEET_CASES, measureFleet } from "./fleet.ts";
 import { measureManyWorkers } from "./many-workers.ts";
 import { measureOverload, OVERLOADS } from "./overload.ts";
-import { measurePartitions, measureScaling } from "./scaling.ts";
+import { measureRestart } from "./restart.ts";
+import { measureScaling } from "./scaling.ts";
 
 const THROUGHPUT = { perSecond: "Throughput, messages/s" };
 const MEMORY = { residentMiB: "Memory of the largest server, MiB" };
@@ -55,30 +55,10 @@ export const WORKLOADS: readonly Workload[] = [
     measure: (run) => compareFeatures(run, "lone-job"),
   },
   {
-    name: "jobs",
-    aliases: ["w8"],
-    title: "jobs that are sent in batches, 1024 B",
-    peers: ["bullmq"],
-    metrics: { ...THROUGHPUT, ...MEMORY },
-    timing: LONG_SAMPLES,
-    measure: (run) => compareLoad(run, { kind: "jobs" }),
-  },
-  {
-    name: "job-latency",
-    title: "latency at 500 jobs/s, 1024 B",
-    peers: ["bullmq"],
-    metrics: {
-      endToEndP50Ms: "Time from send to handler p50, ms",
-      endToEndP99Ms: "Time from send to handler p99, ms",
-    },
-    timing: LONG_SAMPLES,
-    measure: (run) => compareLoad(run, { kind: "job-latency", rate: 500 }),
-  },
-  {
     name: "batches",
     aliases: ["w1"],
     title: "batched throughput, 128 B",
-    peers: ["kafka", "nats", "rabbitmq", "bullmq"],
+    peers: ["kafka"],
     metrics: { ...THROUGHPUT, ...MEMORY },
     timing: SHORT_SAMPLES,
     measure: (run) => compareLoad(run, { kind: "batches" }),
@@ -93,55 +73,13 @@ export const WORKLOADS: readonly Workload[] = [
     measure: (run) => compareLoad(run, { kind: "single-messages" }),
   },
   {
-    name: "latency",
-    aliases: ["w2"],
-    title: "latency at 500 messages/s, 128 B",
-    peers: ["kafka", "nats", "rabbitmq", "bullmq"],
-    metrics: {
-      confirmP50Ms: "Send latency p50, ms",
-      confirmP99Ms: "Send latency p99, ms",
-      endToEndP99Ms: "Delivery latency p99, ms",
-      ...MEMORY,
-    },
-    timing: LONG_SAMPLES,
-    measure: (run) => compareLoad(run, { kind: "latency", rate: 500 }),
-  },
-  {
     name: "sqs",
     aliases: ["w7", "sqs-signed", "elasticmq"],
     title: "64 callers, one message per SQS call, 128 B",
     peers: ["elasticmq"],
     metrics: { perSecond: "Throughput, calls/s", failedCalls: "Failed calls" },
     timing: SHORT_SAMPLES,
-    measure: (run) => compareSqs(run, { kind: "sqs", callers: 64, isBatched: false }),
-  },
-  {
-    name: "sqs-batches",
-    title: "128 callers at the leader, ten messages per SQS call, 128 B",
-    peers: ["kqueuey-edges"],
-    metrics: {
-      engineMicros: "Engine thread, µs per call",
-      serverMicros: "Server CPU, µs per call",
-      perSecond: "Throughput, calls/s",
-    },
-    timing: SHORT_SAMPLES,
-    // A loaded machine must not cause elections, which would move the leader away from the load.
-    measure: (run) =>
-      compareSqs(
-        run,
-        { kind: "sqs", callers: 128, isBatched: true },
-        { edges: 0, flags: ["--election-timeout-ms", "3s"] },
-      ),
-  },
-  {
-    name: "backlog",
-    aliases: ["w5"],
-    title: "batched throughput with a backlog, 128 B",
-    peers: [],
-    metrics: { ...THROUGHPUT, ...MEMORY },
-    caseRatio: "Relative to no backlog",
-    timing: { warmUpSeconds: 30, samples: 6, seconds: 2 },
-    measure: measureBacklog,
+    measure: (run) => compareSqs(run, { kind: "sqs", callers: 64 }),
   },
   {
     name: "restart",
@@ -165,15 +103,6 @@ export const WORKLOADS: readonly Workload[] = [
     caseRatio: "Relative to 3 nodes",
     timing: { ...LONG_SAMPLES, warmUpSeconds: 16 },
     measure: measureScaling,
-  },
-  {
-    name: "partitions",
-    title: "one busy queue on nine nodes, with 0.12 cores per node, 128 B",
-    peers: [],
-    metrics: { ...THROUGHPUT, ...QUOTA },
-    caseRatio: "Relative to one partition",
-    timing: { ...LONG_SAMPLES, warmUpSeconds: 16 },
-    measure: measurePartitions,
   },
   {
     name: "failover",

@@ -1,60 +1,37 @@
 /**
- * Measures the workloads `backlog` and `restart`, which compare an empty cluster with one that has a backlog. Two
- * queues of one cluster would share a WAL, so the empty queue would pay for compacting the backlog.
+ * Measures the workload `restart`, which compares an empty cluster with one that has a backlog. Two queues of one
+ * cluster would share a WAL, so the empty queue would pay for reading the backlog.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { call, listAt } from "../../../test/system/harness/rpc.ts";
 import { type Measurements, QUEUE } from "../load-protocol.ts";
 import { largestReadMiB, memoryOf } from "../resource-usage.ts";
 import type { Run } from "../run.ts";
-import { type Series, sampleInTurns, seriesOf, warmUp } from "../sampling.ts";
+import { type Series, sampleInTurns } from "../sampling.ts";
 import type { Subject } from "../subject.ts";
 import { eventually } from "../systems/system.ts";
 
-const BATCHES = { kind: "batches" } as const;
-const NO_BACKLOG = "No backlog";
-const BACKLOG_MESSAGES = 1_000_000;
-const RESTART_MESSAGES = 10_000_000;
+const BACKLOG_MESSAGES = 10_000_000;
 /** The time between the last confirmed send and the crash, in which the slower follower can catch up. */
 const CRASH_DELAY_MS = 3_000;
 
-/** Applies the load of `batches` to both clusters. The backlog keeps its size. */
-export async function measureBacklog(run: Run): Promise<void> {
-  const series: Series[] = [];
-  for (const system of run.systems) {
-    const [empty, full] = [await run.start(system), await run.start(system)];
-    // Filling compiles code and grows heaps and buffer pools, so both clusters are filled and one is then purged.
-    await fill(run, empty, BACKLOG_MESSAGES);
-    const [url = ""] = empty.running.target.addresses;
-    await call(url, "QueueService/PurgeQueue", { queue: QUEUE });
-    const title = await fill(run, full, BACKLOG_MESSAGES);
-    series.push(seriesOf(empty, BATCHES, NO_BACKLOG), seriesOf(full, BATCHES, title));
-  }
-  await sampleInTurns(run, await warmUp(run, series));
-}
-
 /** Restarts both clusters in turns. */
 export async function measureRestart(run: Run): Promise<void> {
+  const messages = run.scaled(BACKLOG_MESSAGES);
+  const caseTitle = `${messages.toLocaleString("en-US")} messages`;
   const series: Series[] = [];
   for (const system of run.systems) {
     const [empty, full] = [await run.start(system), await run.start(system)];
-    const caseTitle = await fill(run, full, RESTART_MESSAGES);
+    await full.fill({ kind: "fill", messages });
     full.stopLoadProcess();
     await pause(CRASH_DELAY_MS);
     await Promise.all([crash(empty), crash(full)]);
     series.push(
-      { system, caseTitle: NO_BACKLOG, sample: () => restart(empty) },
+      { system, caseTitle: "No backlog", sample: () => restart(empty) },
       { system, caseTitle, sample: () => restart(full) },
     );
   }
   await sampleInTurns(run, series);
-}
-
-/** Stores a backlog, and returns the title of its case. */
-async function fill(run: Run, subject: Subject, defaultMessages: number): Promise<string> {
-  const messages = run.scaled(defaultMessages);
-  await subject.fill({ kind: "fill", messages });
-  return `${messages.toLocaleString("en-US")} messages`;
 }
 
 /**
