@@ -11,7 +11,7 @@ export const BATCH_WINDOW = 20_000;
 
 /** Tells a load process how to connect to a system. It is the only argument of that process. */
 export interface Target {
-  readonly driver: "kqueuey" | "nats" | "nats-lean" | "rabbitmq" | "bullmq" | "kafka" | "sqs";
+  readonly driver: "kqueuey" | "nats" | "rabbitmq" | "bullmq" | "kafka" | "sqs";
   /** Addresses in the driver's format, in order of preference. */
   readonly addresses: readonly string[];
   readonly replicas: number;
@@ -51,9 +51,8 @@ export interface FailoverSpec {
   readonly targetQueue: string | undefined;
 }
 
-/** Producers and workers that each have their own client. They are spread over queues whose names start with `name`. */
+/** Producers and workers that each have their own client. All fleets use the first `queues` of the same queues. */
 export interface FleetSpec {
-  readonly name: string;
   readonly queues: number;
   readonly producers: number;
   readonly workers: number;
@@ -62,19 +61,22 @@ export interface FleetSpec {
   readonly handlerMs: number | undefined;
   /** Whether KQueuey's workers keep their lease renewal threads. Hundreds of them would take the servers' cores. */
   readonly hasRenewalThreads: boolean;
+  /** Whether the clients of RabbitMQ and NATS connect to the leader of their queue, and not to all nodes in turn. */
+  readonly connectsToLeader: boolean;
 }
 
 /** One step in the life of a fleet. */
 export type FleetCommand = { readonly kind: "fleet" } & (
   | { readonly step: "create-queues" | "open"; readonly spec: FleetSpec }
   | { readonly step: "pace" | "burst"; readonly jobs: number }
-  | { readonly step: "saturate" | "close" }
+  | { readonly step: "steady"; readonly rate: number }
+  | { readonly step: "saturate" | "lone" | "close" }
 );
 
 /** The work that a load process does for one command. */
 export type Load =
   | { readonly kind: "batches" | "single-messages" | "shop" }
-  | { readonly kind: "feature" | "lone-job"; readonly feature: string }
+  | { readonly kind: "feature"; readonly feature: string }
   | { readonly kind: "excess-sends"; readonly rate: number }
   | { readonly kind: "fill"; readonly messages: number }
   | { readonly kind: "fill-queues"; readonly queues: number; readonly batches: number }

@@ -14,7 +14,7 @@ import { BullmqApplications } from "./loads/bullmq-applications.ts";
 import { Callers, CallWorkers } from "./loads/call-burst.ts";
 import { ExcessSends } from "./loads/excess-sends.ts";
 import { FailoverLoad } from "./loads/failover-load.ts";
-import { FleetLoad } from "./loads/fleet-load.ts";
+import { FleetLoad } from "./loads/fleet/fleet-load.ts";
 import { JobLoad } from "./loads/job-load.ts";
 import { KqueueyApplications } from "./loads/kqueuey-applications.ts";
 import { fill, NativeLoad } from "./loads/native-load.ts";
@@ -53,8 +53,6 @@ async function execute({ load, ms }: LoadCommand): Promise<Measurements> {
   switch (load.kind) {
     case "feature":
       return jobs().runFeature(load.feature, ms);
-    case "lone-job":
-      return jobs().runLoneJobs(load.feature, ms);
     case "shop":
       return jobs().runShop(ms);
     case "batches":

@@ -2,27 +2,19 @@
  * The entry point of `npm run bench`. It saves the results after every sample. A failure sets the exit status, and the
  * other cases, systems and workloads still run.
  */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { exitWithUsageError } from "../../scripts/flags.ts";
 import { describeMachine } from "./machine.ts";
 import { commandOf, readOptions, type Selection } from "./options.ts";
-import {
-  formatPeakMemory,
-  formatResult,
-  formatValue,
-  printProgress,
-  replaceSection,
-} from "./report.ts";
+import { publish } from "./publish.ts";
+import { formatPeakMemory, formatResult, formatValue, printProgress } from "./report.ts";
 import type { Result } from "./results.ts";
 import { Run, type RunDeps, type Settings } from "./run.ts";
 import { exitOnSignals, type System } from "./systems/system.ts";
 import type { Workload } from "./workload.ts";
-import { WORKLOADS } from "./workloads/table.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const PAGE = join(ROOT, "docs/benchmarks.md");
 
 const options = readOptions();
 if (options.publish !== undefined) {
@@ -44,6 +36,8 @@ console.log(`${machine.cpu}, ${machine.cores} cores, ${machine.memoryGiB} GiB, $
 console.log(`Node ${machine.node}, commit ${machine.commit}; servers and load share this machine`);
 
 const results = new Map<Workload, Result>();
+/** The peers that are not installed, each with the reason and the remedy. */
+const skipped = new Set<string>();
 // An interrupted run also prints the results that it has.
 process.once("exit", printReport);
 for (const selection of options.selections) {
@@ -56,8 +50,13 @@ async function installed(systems: readonly System[]): Promise<System[]> {
   const available: System[] = [];
   for (const system of systems) {
     const reason = system.unavailableReason() ?? (await system.install?.());
-    if (reason === undefined) available.push(system);
-    else console.log(`Skipped ${system.title} (${system.variant}): ${reason}`);
+    if (reason === undefined) {
+      available.push(system);
+      continue;
+    }
+    const note = `Skipped ${system.title}, because ${reason}.`;
+    if (!skipped.has(note)) console.log(note);
+    skipped.add(note);
   }
   return available;
 }
@@ -76,6 +75,9 @@ async function measure(selection: Selection): Promise<void> {
     workload: workload.name,
     machine,
     command,
+    versions: Object.fromEntries(
+      systems.flatMap(({ name, version }) => (version === undefined ? [] : [[name, version()]])),
+    ),
     samples: [],
     notes: [...new Set(notes)],
   };
@@ -131,23 +133,5 @@ function printReport(): void {
   console.log(
     `\nEach figure is a median, followed by the range. All samples are in ${resultsFile}.`,
   );
-}
-
-/** Replaces the table of each workload that has samples in a file of results, and keeps the other tables. */
-function publish(file: string): void {
-  try {
-    const saved: Result[] = JSON.parse(readFileSync(file, "utf8"));
-    for (const result of saved) {
-      const workload = WORKLOADS.find(({ name }) => name === result.workload);
-      if (workload === undefined || result.samples.length === 0) {
-        console.error(`Skipped "${result.workload}", which is unknown or has no samples.`);
-        process.exitCode = 1;
-        continue;
-      }
-      writeFileSync(PAGE, replaceSection(readFileSync(PAGE, "utf8"), workload, result));
-      console.log(`Wrote the table of "${workload.name}" into ${PAGE}.`);
-    }
-  } catch (error) {
-    exitWithUsageError(`cannot publish ${file}: ${String(error)}`);
-  }
+  for (const note of skipped) console.log(note);
 }

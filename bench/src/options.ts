@@ -7,7 +7,7 @@ import { bullmq } from "./systems/bullmq.ts";
 import { elasticmq } from "./systems/elasticmq.ts";
 import { kafka } from "./systems/kafka.ts";
 import { baselineAt, kqueuey, kqueueyWithEdges } from "./systems/kqueuey.ts";
-import { natsSystems } from "./systems/nats.ts";
+import { nats } from "./systems/nats.ts";
 import { rabbitmq } from "./systems/rabbitmq.ts";
 import type { System } from "./systems/system.ts";
 import type { Workload } from "./workload.ts";
@@ -34,17 +34,19 @@ export interface Options extends Pick<Settings, "scalePercent" | "cgroup"> {
   readonly profile: string | undefined;
 }
 
-const PEERS = [kqueueyWithEdges, bullmq, kafka, elasticmq, ...natsSystems, rabbitmq];
-const DEFAULT_WORKLOADS = "features,fleet";
+const PEERS = [kqueueyWithEdges, rabbitmq, nats, kafka, elasticmq, bullmq];
+const DEFAULT_WORKLOADS = "fleet";
+/** With `--cases` alone, the names select among the cases of these workloads. */
+const CASE_WORKLOADS = "fleet,features";
 const QUICK_WORKLOADS = "batches,single-messages,sqs";
 const SMOKE_TIMING: Timing = { warmUpSeconds: 0, samples: 1, seconds: 0.2 };
 
 const HELP = `npm run bench -- [flags]
 
-Benchmarks KQueuey on this machine. Without flags it measures each feature and a fleet of clients, in about ten minutes.
-Peers that are not installed are skipped, and bench/README.md explains how to install them.
+Benchmarks KQueuey on this machine. Without flags it measures a fleet of clients, in about three minutes per system.
+A peer that is not installed is skipped, and the output says how to install it.
 
-  --workloads NAME,…  the workloads to run (default: ${DEFAULT_WORKLOADS})
+  --workloads NAME,…  the workloads to run (default: ${DEFAULT_WORKLOADS}; with --cases: ${CASE_WORKLOADS})
   --full              run all workloads, which takes about an hour with all peers
   --quick             skip the long warm-up of Kafka; the default workloads are then ${QUICK_WORKLOADS}
   --cases NAME,…      the cases to measure (default: all); a workload with other cases only is left out
@@ -58,7 +60,7 @@ Peers that are not installed are skipped, and bench/README.md explains how to in
   --smoke             take one tiny sample, only to check that a workload runs
   --cgroup FOLDER     the cgroup in which to create CPU quotas (default: the cgroup of this process)
   --json FILE         where to save the samples (default: bench/dist/results.json)
-  --publish FILE,…    measure nothing, and write these saved results into docs/benchmarks.md
+  --publish FILE,…    measure nothing, and write these saved results into docs/benchmarks.md and the chart
   --profile FOLDER    write the CPU profile and the event-loop statistics of each KQueuey node
 
 Workloads:
@@ -103,14 +105,11 @@ export function readOptions(): Options {
   const { quick = false, docs = false, seconds, "warm-up": warmUp } = flags;
   const samples = flags.samples ?? flags.pairs ?? flags.trials;
   const named = flags.workloads ?? flags.rows;
+  const defaults = flags.cases === undefined ? DEFAULT_WORKLOADS : CASE_WORKLOADS;
   const workloads =
     flags.full && named === undefined
       ? WORKLOADS
-      : selectByName(
-          "workloads",
-          named ?? (quick ? QUICK_WORKLOADS : DEFAULT_WORKLOADS),
-          WORKLOADS,
-        );
+      : selectByName("workloads", named ?? (quick ? QUICK_WORKLOADS : defaults), WORKLOADS);
   const versions =
     flags.baseline === undefined ? [kqueuey] : [baselineAt(builtCheckout(flags.baseline)), kqueuey];
   return {

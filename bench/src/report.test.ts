@@ -1,6 +1,6 @@
 /** Tests the tables of the report, and their publication in a page. */
 import { expect, test } from "vitest";
-import { formatResult, replaceSection, type TableOptions } from "./report.ts";
+import { addSection, formatResult, replaceSection, type TableOptions } from "./report.ts";
 import type { Result, Sample } from "./results.ts";
 
 const TABLE: TableOptions = { name: "jobs", title: "jobs", metrics: { perSecond: "Jobs/s" } };
@@ -30,6 +30,7 @@ function resultOf(...all: readonly Sample[][]): Result {
     workload: "jobs",
     machine: MACHINE,
     command: "npm run bench",
+    versions: {},
     samples: all.flat(),
     notes: [],
   };
@@ -82,4 +83,17 @@ test("cases with different units are compared with the peers but not with each o
   );
   const table = formatResult({ ...TABLE, caseRatio: false }, result);
   expect(table.replaceAll(/ +/g, " ")).toContain("| cost | 6 | 2 | 3 |");
+});
+
+test("a table is followed by the versions of its peers", () => {
+  const result = { ...resultOf(series("kqueuey", "", [2])), versions: { peer: "Peer 1.0" } };
+  expect(formatResult(TABLE, result)).toMatch(/\|\n\nVersions: Peer 1\.0\.$/);
+});
+
+test("a missing section is added once, before the next section that the page has", () => {
+  const section = (name: string): string => `<!-- ${name}: begin -->\n<!-- ${name}: end -->\n\n`;
+  const order = ["a", "b", "c", "d"];
+  const page = addSection(section("a") + section("d"), "b", order);
+  expect(page).toBe(section("a") + section("b") + section("d"));
+  expect(addSection(page, "b", order)).toBe(page);
 });

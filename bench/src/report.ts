@@ -8,10 +8,14 @@ export type TableOptions = Pick<Workload, "name" | "title" | "metrics" | "caseRa
 /** A heading, and a function that formats the samples of one row. */
 type Column = readonly [string, (row: readonly Sample[]) => string];
 
-/** Returns a heading, a table of medians with their ranges, and the notes. */
-export function formatResult(workload: TableOptions, { samples, notes }: Result): string {
+/** Returns a heading, a table of medians with their ranges, the versions of the peers, and the notes. */
+export function formatResult(workload: TableOptions, { samples, versions, notes }: Result): string {
+  const peers = Object.values(versions);
+  const peersLine = peers.length === 0 ? [] : [`Versions: ${peers.join(", ")}.`];
   const table = samples.length === 0 ? [] : [formatTable(workload, samples)];
-  return [`### \`${workload.name}\`: ${workload.title}`, ...table, ...notes].join("\n\n");
+  return [`### \`${workload.name}\`: ${workload.title}`, ...table, ...peersLine, ...notes].join(
+    "\n\n",
+  );
 }
 
 /** Returns the most memory that one server of each system has used since its start. It is known only on Linux. */
@@ -25,9 +29,20 @@ export function formatPeakMemory({ samples }: Result): string {
   return peaks.length === 0 ? "" : ["Peak memory of a server:", ...peaks].join("\n");
 }
 
+/** Adds the markers of a workload to a page that lacks them, before the section that follows it in `order`. */
+export function addSection(page: string, name: string, order: readonly string[]): string {
+  const [begin, end] = markersOf(name);
+  const next = order
+    .slice(order.indexOf(name) + 1)
+    .map((each) => markersOf(each)[0])
+    .find((marker) => page.includes(marker));
+  if (page.includes(begin) || next === undefined) return page;
+  return page.replace(next, `${begin}\n${end}\n\n${next}`);
+}
+
 /** Replaces the text between a workload's two markers in a page. The page does not show the baseline. */
 export function replaceSection(page: string, workload: TableOptions, result: Result): string {
-  const [begin, end] = [`<!-- ${workload.name}: begin -->`, `<!-- ${workload.name}: end -->`];
+  const [begin, end] = markersOf(workload.name);
   const [from, to] = [page.indexOf(begin), page.indexOf(end)];
   if (from < 0 || to < from) throw new Error(`the page must contain ${begin} and then ${end}`);
   const samples = result.samples.filter(({ system }) => system.name !== "baseline");
@@ -52,6 +67,10 @@ export function formatValue(value: number): string {
 /** Prints a line with the time since the runner started. */
 export function printProgress(text: string): void {
   console.log(`[${Math.round(process.uptime())} s] ${text}`);
+}
+
+function markersOf(name: string): [string, string] {
+  return [`<!-- ${name}: begin -->`, `<!-- ${name}: end -->`];
 }
 
 function formatTable({ metrics, caseRatio }: TableOptions, samples: readonly Sample[]): string {
@@ -87,23 +106,29 @@ function formatTable({ metrics, caseRatio }: TableOptions, samples: readonly Sam
       ],
     );
   }
+  const valueColumn = (heading: string, ofSystem: readonly Sample[]): Column => [
+    heading,
+    (row) => summarize(valuesOf(inCase(ofSystem, row), main)),
+  ];
+  const ratioColumn = (peer: readonly Sample[]): Column => [
+    `Relative to ${peer[0]?.system.title}`,
+    (row) => summarize(ratiosOf(inCase(ours, row), inCase(peer, row), main)),
+  ];
+  const peers = groupBy(others, systemLabel);
+  if (caseRatio === false) {
+    const values = [ours, ...peers].map((each) => valueColumn(each[0]?.system.title ?? "", each));
+    return layOut(cases, [caseColumn, ...values, ...peers.map(ratioColumn)]);
+  }
   const firstCase = inCase(ours, ours);
-  const caseRatios: Column[] =
-    caseRatio === false
-      ? []
-      : [[caseRatio, (row) => summarize(ratiosOf(inCase(ours, row), firstCase, main))]];
   return layOut(cases, [
     caseColumn,
-    ...metricColumns((row) => inCase(ours, row)).toSpliced(1, 0, ...caseRatios),
-    ...groupBy(others, systemLabel).flatMap((peer): Column[] => [
-      [
-        `${peer[0]?.system.title}: ${mainLabel}`,
-        (row) => summarize(valuesOf(inCase(peer, row), main)),
-      ],
-      [
-        `Relative to ${peer[0]?.system.title}`,
-        (row) => summarize(ratiosOf(inCase(ours, row), inCase(peer, row), main)),
-      ],
+    ...metricColumns((row) => inCase(ours, row)).toSpliced(1, 0, [
+      caseRatio,
+      (row) => summarize(ratiosOf(inCase(ours, row), firstCase, main)),
+    ]),
+    ...peers.flatMap((peer) => [
+      valueColumn(`${peer[0]?.system.title}: ${mainLabel}`, peer),
+      ratioColumn(peer),
     ]),
   ]);
 }

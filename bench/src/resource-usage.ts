@@ -13,11 +13,20 @@ export function cpuSeconds(pids: readonly number[]): number {
   return withDescendants(pids).reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
 }
 
-/** Returns the largest resident memory that one of the processes has now, and has had since its start. */
-export function memoryOf(pids: readonly number[]): Record<"residentMiB" | "peakMiB", number> {
-  const largest = (field: RegExp): number =>
-    Math.max(0, ...pids.map((pid) => numberIn(`/proc/${pid}/status`, field) / 1_024));
-  return { residentMiB: largest(/^VmRSS:\s+(\d+)/m), peakMiB: largest(/^VmHWM:\s+(\d+)/m) };
+/**
+ * Returns the largest resident memory that one of the processes has now and has had since its start, and the anonymous
+ * memory of all of them and their descendants. The sum leaves out mapped files, which the processes share.
+ */
+export function memoryOf(
+  pids: readonly number[],
+): Record<"residentMiB" | "peakMiB" | "anonymousMiB", number> {
+  const each = (some: readonly number[], field: RegExp): number[] =>
+    some.map((pid) => numberIn(`/proc/${pid}/status`, field) / 1_024);
+  return {
+    residentMiB: Math.max(0, ...each(pids, /^VmRSS:\s+(\d+)/m)),
+    peakMiB: Math.max(0, ...each(pids, /^VmHWM:\s+(\d+)/m)),
+    anonymousMiB: each(withDescendants(pids), /^RssAnon:\s+(\d+)/m).reduce((a, b) => a + b, 0),
+  };
 }
 
 /** Returns the cumulative CPU time of every thread of the processes in µs, by thread id. */

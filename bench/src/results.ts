@@ -18,6 +18,8 @@ export interface Result {
   readonly machine: Machine;
   /** The command that repeats the measurement, without a baseline. */
   readonly command: string;
+  /** The name and version of each peer, by its name in `--peers`. */
+  readonly versions: Readonly<Record<string, string>>;
   readonly samples: Sample[];
   /** Failures and warnings, which the report prints below the table. */
   readonly notes: string[];

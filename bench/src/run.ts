@@ -60,11 +60,16 @@ export class Run {
     return Math.ceil((size * this.settings.scalePercent) / 100);
   }
 
-  /** Starts a subject that lives until `stopAll`. */
-  async start(system: System, options: StartOptions = {}): Promise<Subject> {
+  /** Creates a temporary folder that exists until `stopAll`. */
+  createFolder(): string {
     const folder = mkdtempSync(join(tmpdir(), "kqueuey-bench-"));
     this.afterStop(() => rmSync(folder, { recursive: true, force: true, maxRetries: 20 }));
-    const subject = new Subject(system, await system.start(folder, options));
+    return folder;
+  }
+
+  /** Starts a subject that lives until `stopAll`. */
+  async start(system: System, options: StartOptions = {}): Promise<Subject> {
+    const subject = new Subject(system, await system.start(this.createFolder(), options));
     this.#subjects.push(subject);
     return subject;
   }

@@ -5,6 +5,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Cluster } from "../../test/system/harness/cluster.ts";
+import { until } from "../../test/system/harness/until.ts";
 import { compileLoad } from "./compile-load.ts";
 import type { Load, LoadCommand, Measurements } from "./load-protocol.ts";
 import { cpuSeconds, machineCpuMeter, memoryOf } from "./resource-usage.ts";
@@ -17,6 +18,8 @@ import { killOnExit, type RunningSystem, type System } from "./systems/system.ts
 const LOAD_FLAGS = ["--max-semi-space-size=64", "--no-memory-reducer", "--no-flush-bytecode"];
 /** A load process that responds this much later than it should is assumed to hang. */
 const RESPONSE_TIMEOUT_MS = 60_000;
+/** The time in which the followers of a new queue must have created their replicas. */
+const REPLICAS_TIMEOUT_MS = 15_000;
 const FILL_TIMEOUT_MS = 15 * 60_000;
 /** Servers are quiet when they use at most half a core during one probe. */
 const QUIET = { probeMs: 50, cpuSecondsMax: 0.025, probesMax: 10 } as const;
@@ -72,6 +75,23 @@ export class Subject {
       serverMicros: ((cpuSeconds(pids) - servers) * 1e6) / operations,
       clientMicros: ((cpuSeconds(loadPids) - client) * 1e6) / operations,
     };
+  }
+
+  /** Fails unless every queue of a peer has all its replicas. A peer with fewer would do less work unnoticed. */
+  async assertReplicas(): Promise<void> {
+    const { countReplicas, target } = this.running;
+    if (countReplicas === undefined) return;
+    let counts: readonly number[] = [];
+    await until(
+      async () => {
+        counts = await countReplicas();
+        return counts.length > 0 && counts.every((count) => count === target.replicas);
+      },
+      {
+        what: () => `${target.replicas} replicas of every queue, but found [${counts.join(", ")}]`,
+        timeoutMs: REPLICAS_TIMEOUT_MS,
+      },
+    );
   }
 
   /** Returns a subject for the same servers with another load process, which stops together with this one. */

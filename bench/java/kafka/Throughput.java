@@ -17,6 +17,7 @@ final class Throughput {
     running.set(false);
     sender.join();
     topic.drain();
+    topic.assertReplicas(arguments);
     return Map.of("operations", warm.messages, "perSecond", warm.perSecond);
   }
 

@@ -74,6 +74,16 @@ final class Topic {
     }
   }
 
+  /** Fails unless the partition has as many in-sync replicas as the topic was created with. */
+  void assertReplicas(Arguments arguments) throws Exception {
+    int replicas = arguments.integer("replicas");
+    try (Admin admin = Admin.create(arguments.clientConfig("admin"))) {
+      var description = admin.describeTopics(List.of(name)).allTopicNames().get().get(name);
+      int inSync = description.partitions().get(0).isr().size();
+      if (inSync != replicas) throw new IllegalStateException(inSync + " of " + replicas + " replicas are in sync");
+    }
+  }
+
   private void create(Arguments arguments) throws Exception {
     int replicas = arguments.integer("replicas");
     try (Admin admin = Admin.create(arguments.clientConfig("admin"))) {

@@ -1,77 +1,43 @@
 /**
- * The NATS JetStream driver that uses the official Node client. The stream has work-queue retention, three replicas and
- * file storage. All publishes of a batch are in flight together, and one pull consumer with a large prefetch
- * acknowledges explicitly.
+ * The NATS JetStream driver, which uses the official Node client. Senders connect to the leader of the stream, and
+ * receivers to the leader of the pull consumer, which has a large prefetch.
  */
-import {
-  AckPolicy,
-  type ConsumerMessages,
-  type JetStreamClient,
-  type JsMsg,
-  jetstream,
-  jetstreamManager,
-  RetentionPolicy,
-  StorageType,
-} from "@nats-io/jetstream";
-import { connect, type NatsConnection } from "@nats-io/transport-node";
+import type { JsMsg } from "@nats-io/jetstream";
+import type { Target } from "../load-protocol.ts";
 import { DeliveryBuffer } from "./delivery-buffer.ts";
 import type { Batch, Driver } from "./driver.ts";
 import { NO_MESSAGES } from "./driver.ts";
+import { createNatsQueue, type NatsSession, openSession } from "./nats-queues.ts";
 
-const CONSUMER = "workers";
 const PREFETCH = 5_000;
 
-/** A `Driver` for one JetStream stream. */
+/** A `Driver` for one queue in a stream of the same name. */
 export class NatsDriver implements Driver {
-  readonly #servers: readonly string[];
-  readonly #replicas: number;
+  readonly #target: Target;
   readonly #deliveries = new DeliveryBuffer<JsMsg>();
-  #connection: NatsConnection | undefined;
-  #stream: JetStreamClient | undefined;
-  #messages: ConsumerMessages | undefined;
+  #sending: NatsSession | undefined;
+  #receiving: NatsSession | undefined;
   #consuming: Promise<void> | undefined;
   #queue = "";
+  #subject = "";
 
-  constructor(servers: readonly string[], replicas: number) {
-    this.#servers = servers;
-    this.#replicas = replicas;
+  constructor(target: Target) {
+    this.#target = target;
   }
 
   async open(queue: string): Promise<void> {
+    const created = await createNatsQueue(this.#target, queue, queue);
     this.#queue = queue;
-    // With `noRandomize`, the client tries the servers in the given order.
-    const servers = [...this.#servers];
-    const connection = await connect({ servers, noRandomize: true, maxReconnectAttempts: -1 });
-    this.#connection = connection;
-    const manager = await jetstreamManager(connection, { timeout: 20_000 });
-    this.#stream = jetstream(connection, { timeout: 20_000 });
-    await manager.streams.add({
-      name: queue,
-      subjects: [queue],
-      num_replicas: this.#replicas,
-      retention: RetentionPolicy.Workqueue,
-      storage: StorageType.File,
-    });
-    await manager.consumers.add(queue, {
-      durable_name: CONSUMER,
-      ack_policy: AckPolicy.Explicit,
-      max_ack_pending: 50_000,
-    });
-  }
-
-  async #consume(): Promise<void> {
-    const consumer = await this.#stream?.consumers.get(this.#queue, CONSUMER);
-    this.#messages = await consumer?.consume({
-      max_messages: PREFETCH,
-      callback: (message) => this.#deliveries.push(message),
-    });
+    this.#subject = created.subject;
+    this.#sending = await openSession(created.streamLeader);
+    this.#receiving = await openSession(created.consumerLeader);
   }
 
   async send(bodies: readonly Uint8Array[]): Promise<void> {
-    const stream = this.#stream;
-    if (stream === undefined)
+    const client = this.#sending?.client;
+    if (client === undefined)
       throw new Error("the NATS driver is not open: call open() before send()");
-    await Promise.all(bodies.map((body) => stream.publish(this.#queue, body)));
+    await Promise.all(bodies.map((body) => client.publish(this.#subject, body)));
   }
 
   async receive(max: number, waitMs: number): Promise<Batch> {
@@ -89,7 +55,15 @@ export class NatsDriver implements Driver {
   }
 
   async close(): Promise<void> {
-    await this.#messages?.close();
-    await this.#connection?.close();
+    await this.#receiving?.connection.close();
+    await this.#sending?.connection.close();
+  }
+
+  async #consume(): Promise<void> {
+    const consumer = await this.#receiving?.client.consumers.get(this.#queue, this.#queue);
+    await consumer?.consume({
+      max_messages: PREFETCH,
+      callback: (message) => this.#deliveries.push(message),
+    });
   }
 }

@@ -14,9 +14,7 @@ async function createDriver(target: Target): Promise<Driver> {
     case "kqueuey":
       return new (await import("./kqueuey.ts")).KqueueyDriver(target);
     case "nats":
-      return new (await import("./nats.ts")).NatsDriver(target.addresses, target.replicas);
-    case "nats-lean":
-      return new (await import("./nats-lean.ts")).NatsLeanDriver(target.addresses, target.replicas);
+      return new (await import("./nats.ts")).NatsDriver(target);
     case "rabbitmq":
       return new (await import("./rabbitmq.ts")).RabbitmqDriver(target.addresses, target.replicas);
     case "bullmq":

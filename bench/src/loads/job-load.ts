@@ -4,7 +4,6 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Measurements } from "../load-protocol.ts";
-import { quantile } from "../results.ts";
 import { type Application, type Applications, isExport } from "./application.ts";
 import { FEATURES, type Feature } from "./features.ts";
 
@@ -13,8 +12,6 @@ const CALLERS = 256;
 const WINDOW = 2_000;
 /** The time for the first receives of new workers to reach the servers. */
 const WORKER_START_MS = 100;
-/** The pause between two lone jobs, in which the first one is acknowledged. */
-const LONE_GAP_MS = 10;
 
 /** Runs one application at a time. Its workers run only during its samples. */
 export class JobLoad {
@@ -39,28 +36,6 @@ export class JobLoad {
     const shop = this.#opened.get("shop") ?? (await this.#applications.shop(this.#onFinished));
     this.#opened.set("shop", shop);
     return this.#saturate(shop, ms, WINDOW, (id) => (isExport(id) ? 2 : 1));
-  }
-
-  /** Sends one job at a time, and measures the time until it has finished. */
-  async runLoneJobs(name: string, ms: number): Promise<Measurements> {
-    const application = await this.#open(findFeature(name));
-    const stopWorkers = await application.startWorkers();
-    await pause(WORKER_START_MS);
-    const latencies: number[] = [];
-    const endMs = performance.now() + ms;
-    while (performance.now() < endMs) {
-      const [id, sentMs] = [this.#nextId++, performance.now()];
-      this.#unfinished.set(id, 1);
-      const finished = this.#nextFinish().then(() => latencies.push(performance.now() - sentMs));
-      await Promise.all([application.send(id), finished]);
-      await pause(LONE_GAP_MS);
-    }
-    await stopWorkers();
-    return {
-      operations: latencies.length,
-      jobP50Ms: quantile(latencies, 0.5),
-      jobP90Ms: quantile(latencies, 0.9),
-    };
   }
 
   async #open(feature: Feature): Promise<Application> {

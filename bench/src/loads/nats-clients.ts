@@ -1,6 +1,7 @@
 /** A JetStream producer and worker that use the official client with its default timeouts and prefetch. */
 import { type JetStreamClient, jetstream } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
+import { subjectOf } from "../drivers/nats-queues.ts";
 import { QUEUE } from "../load-protocol.ts";
 import type { ClientDeps, Send } from "./failover-clients.ts";
 
@@ -10,7 +11,7 @@ export async function connectNats({ addresses, onJob }: ClientDeps): Promise<Sen
     const connection = await connect({ servers: [...addresses], noRandomize: true });
     return jetstream(connection);
   };
-  const consumer = await (await open()).consumers.get(QUEUE, "workers");
+  const consumer = await (await open()).consumers.get(QUEUE, QUEUE);
   await consumer.consume({
     callback: (message) => {
       onJob(message.data);
@@ -18,5 +19,5 @@ export async function connectNats({ addresses, onJob }: ClientDeps): Promise<Sen
     },
   });
   const producer = await open();
-  return (body) => producer.publish(QUEUE, body);
+  return (body) => producer.publish(subjectOf(QUEUE, QUEUE), body);
 }

@@ -2,7 +2,8 @@
  * A RabbitMQ producer and worker that use amqplib with the default heartbeat. The library connects to a single address,
  * so this file adds what an application would: when a connection closes, it connects to the next node.
  */
-import { type ConfirmChannel, connect } from "amqplib";
+import type { ConfirmChannel } from "amqplib";
+import { openConnection, publish } from "../drivers/rabbitmq-queues.ts";
 import { QUEUE } from "../load-protocol.ts";
 import type { ClientDeps, Send } from "./failover-clients.ts";
 
@@ -24,13 +25,10 @@ export async function connectRabbitmq(deps: ClientDeps): Promise<Send> {
   await keepConnected(deps, (channel) => {
     producer = channel;
   });
-  return (body) =>
-    new Promise<void>((resolve, reject) => {
-      producer?.sendToQueue(QUEUE, Buffer.from(body), { persistent: true }, (cause: unknown) => {
-        if (cause === null || cause === undefined) resolve();
-        else reject(new Error("RabbitMQ did not confirm a published message", { cause }));
-      });
-    });
+  return async (body) => {
+    if (producer === undefined) throw new Error("the producer has no channel");
+    await publish(producer, QUEUE, body);
+  };
 }
 
 /** Calls `use` with a channel, and with a new one whenever that closes. The connections end when the servers stop. */
@@ -40,7 +38,7 @@ async function keepConnected(
 ): Promise<void> {
   let attempts = 0;
   const open = async (): Promise<void> => {
-    const connection = await connect(addresses[attempts++ % addresses.length] ?? "");
+    const connection = await openConnection(addresses[attempts++ % addresses.length] ?? "");
     connection.on("error", () => undefined);
     const channel = await connection.createConfirmChannel();
     channel.on("error", () => undefined);

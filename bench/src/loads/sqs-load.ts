@@ -34,9 +34,7 @@ export class SqsLoad {
     this.#counts = { operations: 0, failedCalls: 0, emptyReceives: 0 };
     const startedMs = performance.now();
     await Promise.all(
-      Array.from({ length: spec.callers }, (_, caller) =>
-        this.#callUntil(startedMs + ms, caller),
-      ),
+      Array.from({ length: spec.callers }, (_, caller) => this.#callUntil(startedMs + ms, caller)),
     );
     const perSecond = (this.#counts.operations * 1_000) / (performance.now() - startedMs);
     return { perSecond, ...this.#counts };

@@ -1,10 +1,11 @@
 /** Runs BullMQ's Redis server, which fsyncs every write and has no replica. */
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "../../../test/system/harness/ports.ts";
 import { CREDENTIALS } from "../sqs/signer.ts";
 import { issueCertificates } from "./certificates.ts";
 import type { RunningSystem, StartOptions, System } from "./system.ts";
-import { findProgram, startServer, stopServer, waitForListener } from "./system.ts";
+import { findProgram, readVersion, startServer, stopServer, waitForListener } from "./system.ts";
 
 const PROGRAM = "redis-server";
 
@@ -14,9 +15,19 @@ export const bullmq: System = {
   title: "BullMQ",
   variant: "1 Redis node, fsync",
   unavailableReason: () =>
-    findProgram(PROGRAM) === undefined ? `${PROGRAM} is not installed` : undefined,
+    findProgram(PROGRAM) === undefined
+      ? `${PROGRAM} is not installed: install it with "apt-get install redis-server"`
+      : undefined,
+  version: () => `BullMQ ${libraryVersion()} on Redis ${readVersion(PROGRAM, "--version")}`,
   start,
 };
+
+function libraryVersion(): string {
+  const manifest: { readonly dependencies: { readonly bullmq: string } } = JSON.parse(
+    readFileSync(new URL("../../package.json", import.meta.url), "utf8"),
+  );
+  return manifest.dependencies.bullmq;
+}
 
 async function start(folder: string, { security }: StartOptions): Promise<RunningSystem> {
   const [port = 0] = await freePorts(1);

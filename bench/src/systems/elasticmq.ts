@@ -6,7 +6,7 @@ import { JavaPackage } from "./java.ts";
 import type { RunningSystem, System } from "./system.ts";
 import { startServer, stopServer, waitForListener } from "./system.ts";
 
-const ELASTICMQ = new JavaPackage("elasticmq", "ElasticMQ 1.7.1 (about 40 MB)");
+const ELASTICMQ = new JavaPackage("elasticmq", "ElasticMQ");
 
 /** ElasticMQ without persistence. It takes part only in the workload `sqs`. */
 export const elasticmq: System = {
@@ -15,6 +15,7 @@ export const elasticmq: System = {
   variant: "1 node, in memory",
   unavailableReason: () => ELASTICMQ.unavailableReason(),
   install: () => ELASTICMQ.install(),
+  version: () => ELASTICMQ.version(),
   start,
 };
 

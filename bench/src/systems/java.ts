@@ -17,14 +17,14 @@ const COPY_JARS = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-d
 /** The jars and compiled classes of one peer. */
 export class JavaPackage {
   readonly #source: string;
-  readonly #description: string;
+  readonly #title: string;
   readonly #tool: Tool;
   #installation: Promise<string | undefined> | undefined;
 
-  /** `name` is a folder in `bench/java`. `description` tells the user what is downloaded. */
-  constructor(name: string, description: string) {
+  /** `name` is a folder in `bench/java`. `title` is the peer's name. */
+  constructor(name: string, title: string) {
     this.#source = fileURLToPath(new URL(`../../java/${name}`, import.meta.url));
-    this.#description = description;
+    this.#title = title;
     this.#tool = {
       name: `bench-${name}`,
       fingerprint: this.#files(/\.(java|properties|xml)$/)
@@ -40,7 +40,15 @@ export class JavaPackage {
     const compiler = this.#files(/\.java$/).length > 0 ? ["javac"] : [];
     const programs = isInstalled(this.#tool) ? ["java"] : ["java", ...compiler, "mvn"];
     const missing = programs.find((program) => findProgram(program) === undefined);
-    return missing === undefined ? undefined : `${missing} is not installed`;
+    return missing === undefined
+      ? undefined
+      : `${missing} is not installed: install a JDK (17 or later) and Maven`;
+  }
+
+  /** Returns the peer's name, and the version of the first dependency in its POM. */
+  version(): string {
+    const pom = readFileSync(join(this.#source, "pom.xml"), "utf8");
+    return `${this.#title} ${/<dependency>.*?<version>(.+?)</s.exec(pom)?.[1]}`;
   }
 
   /** Installs the package unless it is cached. Returns the reason for a failure, and does not retry after one. */
@@ -59,7 +67,9 @@ export class JavaPackage {
 
   async #installOnce(): Promise<string | undefined> {
     if (isInstalled(this.#tool)) return undefined;
-    console.log(`Downloading ${this.#description} with Maven into node_modules/.cache (once)`);
+    console.log(
+      `Downloading ${this.version()} (about 40 MB) with Maven into node_modules/.cache (once)`,
+    );
     const { ok, output } = await install(this.#tool);
     if (ok) return undefined;
     const lines = output.trim().split("\n");

@@ -17,7 +17,7 @@ import {
 import type { RunningSystem, System } from "./system.ts";
 import { killOnExit, startServer, stopServer, waitForListener } from "./system.ts";
 
-const KAFKA = new JavaPackage("kafka", "Apache Kafka 4.4.0 (about 45 MB)");
+const KAFKA = new JavaPackage("kafka", "Kafka");
 
 /** A load process that runs longer than this is assumed to hang. */
 const LOAD_TIMEOUT_MS = 15 * 60_000;
@@ -30,6 +30,7 @@ export const kafka: System = {
   warmUpSeconds: JVM_WARM_UP_SECONDS,
   unavailableReason: () => KAFKA.unavailableReason(),
   install: () => KAFKA.install(),
+  version: () => KAFKA.version(),
   start,
 };
 

@@ -5,8 +5,9 @@ import { type Cluster, createCluster } from "../../../test/system/harness/cluste
 import { startedEdges } from "../../../test/system/harness/log-events.ts";
 import { call } from "../../../test/system/harness/rpc.ts";
 import { until } from "../../../test/system/harness/until.ts";
-import { QUEUE } from "../load-protocol.ts";
+import { QUEUE, type Target } from "../load-protocol.ts";
 import { ACCESS_KEY } from "../sqs/signer.ts";
+import { AddedNodes } from "./added-nodes.ts";
 import { issueCertificates } from "./certificates.ts";
 import type { RunningSystem, StartOptions, System } from "./system.ts";
 
@@ -32,14 +33,19 @@ export const kqueueyWithEdges: System = {
 
 /** Returns the version in a built checkout, which runs its own server and its own client library. */
 export function baselineAt(checkout: string): System {
-  const program = join(checkout, "packages/cli/bin/kqueuey.js");
-  return {
+  const baseline: System = {
     ...kqueuey,
     name: "baseline",
     title: "Baseline",
     checkout,
-    start: (folder, options) => start(folder, options, program),
+    start: (folder, options) => start(folder, options, programOf(baseline)),
   };
+  return baseline;
+}
+
+/** Returns the `kqueuey` program of a version, or undefined for the one in this checkout. */
+export function programOf({ checkout }: System): string | undefined {
+  return checkout === undefined ? undefined : join(checkout, "packages/cli/bin/kqueuey.js");
 }
 
 async function start(
@@ -50,9 +56,10 @@ async function start(
   const { nodes = 3, edges = 0 } = options;
   const certificates = join(folder, "certificates");
   const ca = options.security === "tls" ? await issueCertificates(certificates) : undefined;
+  const flags = serverFlags(folder, options);
   const cluster = await createCluster({
     nodes,
-    flags: serverFlags(folder, options),
+    flags,
     env: profilerVariables,
     links: options.createLinks,
     directory: (id) => join(folder, `node-${id}`),
@@ -74,7 +81,13 @@ async function start(
       what: "the edges to start",
     });
     const leader = await cluster.leader({ queue: QUEUE });
-    return wrapCluster(cluster, [leader, ...ids.filter((id) => id !== leader)], ca);
+    const leaderFirst = [leader, ...ids.filter((id) => id !== leader)];
+    return wrapCluster(
+      cluster,
+      leaderFirst,
+      ca,
+      new AddedNodes(cluster, { folder, flags, program }),
+    );
   } catch (error) {
     console.error(cluster.logs());
     await cluster.stop();
@@ -103,16 +116,23 @@ function wrapCluster(
   cluster: Cluster,
   leaderFirst: readonly number[],
   ca: string | undefined,
+  added: AddedNodes,
 ): RunningSystem {
   const addresses = leaderFirst.map((id) => cluster.url(id));
   return {
-    target: { driver: "kqueuey", addresses, replicas: 3, ca },
+    get target(): Target {
+      return { driver: "kqueuey", addresses: [...addresses, ...added.urls], replicas: 3, ca };
+    },
     cluster,
     get pids() {
-      return leaderFirst.map((id) => cluster.program(id).pid);
+      return [...leaderFirst.map((id) => cluster.program(id).pid), ...added.pids];
+    },
+    growTo: async (nodes) => {
+      while (addresses.length + added.urls.length < nodes) await added.add();
     },
     stop: async () => {
       if (process.env["PROFILE_FOLDER"] !== undefined) await writeProfiles(cluster, leaderFirst);
+      await added.stop();
       await cluster.stop();
     },
   };

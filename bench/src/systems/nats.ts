@@ -1,59 +1,45 @@
-/**
- * Runs a three-server NATS JetStream cluster, with either the default sync interval or an fsync before every
- * acknowledgement.
- */
-import { spawnSync } from "node:child_process";
+/** Runs a three-server NATS JetStream cluster that fsyncs every write before it confirms it. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "../../../test/system/harness/ports.ts";
 import type { LinksFactory } from "../../../test/system/lab/links.ts";
-import type { Target } from "../load-protocol.ts";
-import type { RunningSystem, System } from "./system.ts";
-import { eventually, findProgram, startServer, stopServer } from "./system.ts";
+import type { RunningSystem, StartOptions, System } from "./system.ts";
+import { eventually, findProgram, readVersion, startServer, stopServer } from "./system.ts";
 
-/** NATS with its default settings and its official client. */
-export const defaultNats: System = natsSystem("3 replicas, no fsync, official client", {
-  driver: "nats",
-  fsync: false,
-});
+const PROGRAM = findProgram("nats-server", join(homedir(), "go", "bin"));
+const INSTALLATION = 'install it with "go install github.com/nats-io/nats-server/v2@v2.15.3"';
 
-/** The measured combinations of NATS sync mode and client. */
-export const natsSystems: readonly System[] = [
-  defaultNats,
-  natsSystem("3 replicas, no fsync, lean client", { driver: "nats-lean", fsync: false }),
-  natsSystem("3 replicas, fsync, lean client", { driver: "nats-lean", fsync: true }),
-];
-
-function natsSystem(
-  variant: string,
-  options: { readonly driver: "nats" | "nats-lean"; readonly fsync: boolean },
-): System {
-  const program = findProgram("nats-server", join(homedir(), "go", "bin"));
-  return {
-    name: "nats",
-    title: "NATS",
-    variant,
-    unavailableReason: () => unavailableReason(program),
-    start: (folder, { createLinks }) =>
-      start(program ?? "nats-server", folder, options, createLinks),
-  };
+/** The part of a stream's description in `/jsz` that the benchmark reads. */
+interface StreamDetail {
+  readonly name: string;
+  readonly cluster?: { readonly leader?: string };
+  readonly consumer_detail?: readonly { readonly name: string }[];
 }
 
-function unavailableReason(program: string | undefined): string | undefined {
-  if (program === undefined) return "nats-server is not installed";
-  const { stdout } = spawnSync(program, ["--version"], { encoding: "utf8" });
+/** NATS JetStream with three replicas and `sync_interval: always`. */
+export const nats: System = {
+  name: "nats",
+  title: "NATS",
+  variant: "3 replicas, fsync",
+  unavailableReason,
+  version: () => `NATS ${installedVersion()}`,
+  start,
+};
+
+function unavailableReason(): string | undefined {
+  if (PROGRAM === undefined) return `nats-server is not installed: ${INSTALLATION}`;
+  const version = installedVersion();
   // Earlier versions, such as that of Debian 12, do not start with `sync_interval`.
-  const [old] = /v(1\.\d+|2\.\d)\.\d+/.exec(stdout) ?? [];
-  return old && `${program} is ${old}, and the benchmark needs 2.10 or later`;
+  if (!/^(1\.\d+|2\.\d)\./.test(version)) return undefined;
+  return `${PROGRAM} is version ${version}, and the benchmark needs 2.10 or later: ${INSTALLATION}`;
 }
 
-async function start(
-  program: string,
-  folder: string,
-  options: { readonly driver: Target["driver"]; readonly fsync: boolean },
-  createLinks: LinksFactory | undefined,
-): Promise<RunningSystem> {
+function installedVersion(): string {
+  return readVersion(PROGRAM ?? "nats-server", "--version");
+}
+
+async function start(folder: string, { createLinks }: StartOptions): Promise<RunningSystem> {
   const [unusedPort = 0, ...ports] = await freePorts(10);
   const routes = await routeSettings(
     [1, 4, 7].map((index) => ports[index] ?? 0),
@@ -65,15 +51,18 @@ async function start(
     const store = join(folder, `nats-${i}`);
     mkdirSync(store, { recursive: true });
     const config = join(folder, `nats-${i}.conf`);
-    const sync = options.fsync ? "sync_interval: always" : "";
     writeFileSync(
       config,
       `server_name: n${i}\nlisten: 127.0.0.1:${client}\nhttp: 127.0.0.1:${monitor}\n` +
-        `jetstream { store_dir: "${store}", max_file: 50GB, max_mem: 1GB\n${sync} }\n` +
+        `jetstream { store_dir: "${store}", max_file: 50GB, max_mem: 1GB, sync_interval: always }\n` +
         `cluster { name: bench, listen: 127.0.0.1:${route}, ${routes[i]} }\n`,
     );
     const log = join(folder, `nats-${i}.log`);
-    return { client, monitor, process: startServer(program, ["-c", config], { log }) };
+    return {
+      client,
+      monitor,
+      process: startServer(PROGRAM ?? "nats-server", ["-c", config], { log }),
+    };
   });
   const ready = async (): Promise<true | undefined> => {
     for (const { monitor } of nodes) {
@@ -87,7 +76,7 @@ async function start(
   await eventually("the JetStream cluster to start", ready);
   return {
     target: {
-      driver: options.driver,
+      driver: "nats",
       addresses: nodes.map(({ client }) => `127.0.0.1:${client}`),
       replicas: 3,
     },
@@ -95,6 +84,7 @@ async function start(
       return nodes.map((node) => node.process.pid ?? 0);
     },
     leaderIndex: (queue) => leaderIndex(nodes[0]?.monitor ?? 0, queue),
+    countReplicas: () => countReplicas(nodes.map(({ monitor }) => monitor ?? 0)),
     stop: async () => {
       await Promise.all(nodes.map((node) => stopServer(node.process, "SIGKILL")));
     },
@@ -121,26 +111,28 @@ async function routeSettings(
 }
 
 async function leaderIndex(monitorPort: number, queue: string): Promise<number> {
-  const url = `http://127.0.0.1:${monitorPort}/jsz?streams=true&accounts=true`;
-  const name = await eventually(`a leader of stream ${queue}`, async () =>
-    leaderOf(JSON.parse(await (await fetch(url)).text()), queue),
+  const name = await eventually(
+    `a leader of stream ${queue}`,
+    async () => (await streamsAt(monitorPort)).find((each) => each.name === queue)?.cluster?.leader,
   );
   return Number(name.slice(1));
 }
 
-interface StreamDetail {
-  readonly name?: string;
-  readonly cluster?: { readonly leader?: string };
+/** Counts the servers that hold each stream and each consumer. */
+async function countReplicas(monitorPorts: readonly number[]): Promise<number[]> {
+  const streams = (await Promise.all(monitorPorts.map(streamsAt))).flat();
+  const replicas = streams.flatMap(({ name, consumer_detail: consumers = [] }) => [
+    name,
+    ...consumers.map((consumer) => `${name}.${consumer.name}`),
+  ]);
+  return [...new Set(replicas)].map((name) => replicas.filter((each) => each === name).length);
 }
 
-function leaderOf(
-  jsz: { account_details?: readonly { stream_detail?: readonly StreamDetail[] }[] },
-  queue: string,
-): string | undefined {
-  for (const account of jsz.account_details ?? []) {
-    for (const stream of account.stream_detail ?? []) {
-      if (stream.name === queue) return stream.cluster?.leader;
-    }
-  }
-  return undefined;
+/** Returns the streams of which a server has a replica. */
+async function streamsAt(monitorPort: number): Promise<StreamDetail[]> {
+  const query = "accounts=true&streams=true&consumers=true";
+  const response = await fetch(`http://127.0.0.1:${monitorPort}/jsz?${query}`);
+  const jsz: { account_details?: readonly { stream_detail?: readonly StreamDetail[] }[] } =
+    JSON.parse(await response.text());
+  return (jsz.account_details ?? []).flatMap((account) => account.stream_detail ?? []);
 }

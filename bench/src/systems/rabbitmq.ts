@@ -1,27 +1,33 @@
 /** Runs a three-node RabbitMQ cluster on this machine. */
 import { execFile } from "node:child_process";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { freePorts } from "../../../test/system/harness/ports.ts";
 
 import { type ErlangNode, startPortMappers } from "./erlang-port-mappers.ts";
 import type { RunningSystem, StartOptions, System } from "./system.ts";
-import { acceptsConnections, eventually, findProgram, startServer } from "./system.ts";
+import { findProgram, readVersion, startServer, waitForListener } from "./system.ts";
 
 const run = promisify(execFile);
-const SBIN = "/usr/lib/rabbitmq/bin";
+/** Debian's scripts on PATH switch to another user, so the benchmark runs the programs behind them. */
+const DEBIAN = { scripts: "/usr/sbin/", programs: "/usr/lib/rabbitmq/bin" };
+const INSTALLATION =
+  'install it with "conda create -n rabbitmq -c conda-forge rabbitmq-server=4", and activate that environment';
 const COOKIE = "KQUEUEYBENCH";
+/** An Erlang node accepts its peers on all interfaces by default. */
+const LOOPBACK_ONLY = "-kernel inet_dist_use_interface {127,0,0,1}";
 
-/** RabbitMQ with a quorum queue that is replicated on all three nodes. */
+/** RabbitMQ with quorum queues that are replicated on all three nodes. */
 export const rabbitmq: System = {
   name: "rabbitmq",
   title: "RabbitMQ",
   variant: "3 nodes, quorum queue",
   unavailableReason: () =>
-    findProgram("rabbitmq-server", SBIN) === undefined
-      ? "rabbitmq-server is not installed"
-      : undefined,
+    existsSync(locate("rabbitmq-server"))
+      ? undefined
+      : `rabbitmq-server is not installed: ${INSTALLATION}`,
+  version: () => `RabbitMQ ${readVersion(locate("rabbitmqctl"), "version")}`,
   start,
 };
 
@@ -33,13 +39,14 @@ interface RabbitNode extends ErlangNode {
 }
 
 async function start(folder: string, { createLinks }: StartOptions): Promise<RunningSystem> {
-  const server = findProgram("rabbitmq-server", SBIN) ?? "rabbitmq-server";
+  const server = locate("rabbitmq-server");
   const ports = await freePorts(9);
   const nodes = [0, 1, 2].map((i) => prepareNode(folder, i, ports.slice(3 * i, 3 * i + 3)));
   const links = await createLinks?.(nodes.map(({ id, distPort }) => ({ id, port: distPort })));
   const stopPortMappers = await startPortMappers(nodes, folder, links);
-  const launch = (node: RabbitNode): void => {
-    startServer(server, [], { log: join(folder, `${node.name}.log`), env: node.env });
+  const launch = ({ name, port, env }: RabbitNode): Promise<void> => {
+    const log = join(folder, `${name}.log`);
+    return waitForListener("RabbitMQ", { child: startServer(server, [], { log, env }), port, log });
   };
   await formCluster(nodes, launch);
   return {
@@ -52,6 +59,7 @@ async function start(folder: string, { createLinks }: StartOptions): Promise<Run
       return nodes.map(pidOf);
     },
     leaderIndex: async (queue) => ((await leaderOf(nodes, queue))?.id ?? 0) - 1,
+    countReplicas: () => countReplicas(nodes),
     stop: () => {
       for (const node of nodes) killQuietly(pidOf(node));
       return stopPortMappers();
@@ -62,17 +70,15 @@ async function start(folder: string, { createLinks }: StartOptions): Promise<Run
 /** Starts the first node, and then the others, which join it as they boot. `join_cluster` would boot them twice. */
 async function formCluster(
   [first, ...others]: readonly RabbitNode[],
-  launch: (node: RabbitNode) => void,
+  launch: (node: RabbitNode) => Promise<void>,
 ): Promise<void> {
   if (first === undefined) return;
-  launch(first);
-  await awaitListener(first);
+  await launch(first);
   for (const node of others) {
     const peers = `{['${first.name}', '${node.name}'], disc}`;
     writeFileSync(node.configFile, `[{rabbit, [{cluster_nodes, ${peers}}]}].\n`);
-    launch(node);
   }
-  await Promise.all(others.map(awaitListener));
+  await Promise.all(others.map(launch));
   await rabbitmqctl(first, "await_online_nodes", String(1 + others.length), "--timeout", "60");
 }
 
@@ -112,22 +118,16 @@ function prepareNode(
       RABBITMQ_PID_FILE: pidFile,
       RABBITMQ_ENABLED_PLUGINS_FILE: join(home, "enabled_plugins"),
       RABBITMQ_CONFIG_FILE: configFile,
-      RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: `-setcookie ${COOKIE}`,
-      RABBITMQ_CTL_ERL_ARGS: `-setcookie ${COOKIE}`,
+      RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: `-setcookie ${COOKIE} ${LOOPBACK_ONLY}`,
+      RABBITMQ_CTL_ERL_ARGS: `-setcookie ${COOKIE} ${LOOPBACK_ONLY}`,
     },
   };
 }
 
 async function rabbitmqctl(node: RabbitNode, ...args: string[]): Promise<string> {
-  const program = findProgram("rabbitmqctl", SBIN) ?? "rabbitmqctl";
   const env = { ...process.env, ...node.env };
-  const { stdout } = await run(program, ["-n", node.name, ...args], { env });
+  const { stdout } = await run(locate("rabbitmqctl"), ["-n", node.name, ...args], { env });
   return stdout;
-}
-
-/** Waits for the node's client port. This is much cheaper than `awaitStart`, which starts an Erlang VM. */
-async function awaitListener(node: RabbitNode): Promise<void> {
-  await eventually(`RabbitMQ node ${node.name} to listen`, () => acceptsConnections(node.port));
 }
 
 async function leaderOf(
@@ -143,6 +143,19 @@ async function leaderOf(
     `element(3, ra:members({'%2F_${queue}', node()})).`,
   );
   return nodes.find(({ name }) => text.includes(name));
+}
+
+async function countReplicas([first]: readonly RabbitNode[]): Promise<number[]> {
+  if (first === undefined) return [];
+  const members = "element(2, ra:members(amqqueue:get_pid(Queue)))";
+  const counts = `[length(${members}) || Queue <- rabbit_amqqueue:list()]`;
+  return JSON.parse(await rabbitmqctl(first, "eval", `${counts}.`));
+}
+
+/** Returns the path of one of RabbitMQ's programs, which exists only if RabbitMQ is installed. */
+function locate(name: string): string {
+  const path = findProgram(name);
+  return path === undefined || path.startsWith(DEBIAN.scripts) ? join(DEBIAN.programs, name) : path;
 }
 
 function pidOf(node: RabbitNode): number {

@@ -3,7 +3,7 @@
  * processes.
  */
 import type { ChildProcess } from "node:child_process";
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { existsSync, openSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { constants } from "node:os";
@@ -21,6 +21,10 @@ export interface RunningSystem {
   readonly cluster?: Cluster;
   /** Returns the position of the leader of `queue` in `pids`, or -1. NATS and RabbitMQ have it. */
   leaderIndex?(queue: string): Promise<number>;
+  /** Returns the number of replicas of each Raft group that belongs to a queue. NATS and RabbitMQ have it. */
+  readonly countReplicas?: () => Promise<readonly number[]>;
+  /** Lets new nodes join until the cluster has `nodes` of them. KQueuey has it. */
+  growTo?(nodes: number): Promise<void>;
   /** Warms up and takes one sample of batches with the system's own load process, which does not run on Node. */
   readonly runOwnLoad?: (warmUpSeconds: number, seconds: number) => Promise<Measurements>;
   stop(): Promise<void>;
@@ -50,10 +54,12 @@ export interface System {
   readonly checkout?: string;
   /** The warm-up that the system needs, if longer than the default. The systems it is compared with get it too. */
   readonly warmUpSeconds?: number;
-  /** Returns the reason why the system cannot run on this machine, or undefined if it can. */
+  /** If the system cannot run on this machine, returns the reason and how to install it. */
   unavailableReason(): string | undefined;
   /** Downloads the system if necessary. Returns the reason for a failure, or undefined if the system is ready. */
   install?(): Promise<string | undefined>;
+  /** Returns the name and version of an installed peer, such as "NATS 2.15.3". */
+  readonly version?: () => string;
   /** Starts the servers, which keep their files in `folder`. */
   start(folder: string, options: StartOptions): Promise<RunningSystem>;
 }
@@ -62,6 +68,12 @@ export interface System {
 export function findProgram(name: string, ...folders: string[]): string | undefined {
   const path = (process.env["PATH"] ?? "").split(delimiter);
   return [...folders, ...path].map((folder) => join(folder, name)).find((file) => existsSync(file));
+}
+
+/** Runs a program, and returns the first version number in its output. */
+export function readVersion(program: string, ...args: string[]): string {
+  const { stdout } = spawnSync(program, args, { encoding: "utf8" });
+  return /\d+\.\d+\.\d+/.exec(stdout)?.[0] ?? "of an unknown version";
 }
 
 /** Starts a server with its output appended to a log file. The server is killed when this process exits. */

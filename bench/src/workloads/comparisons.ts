@@ -19,14 +19,16 @@ const WARM_JVM = { compilerShareMax: 0.05, steps: 2 } as const;
 
 /** Compares all systems under one load. */
 export async function compareLoad(run: Run, load: Load, options: StartOptions = {}): Promise<void> {
-  if (run.systems.includes(kafka))
-    return await compareInSequence(run, load);
-  const series = (await run.startAll(options)).map((subject) => seriesOf(subject, load));
+  if (run.systems.includes(kafka)) return await compareInSequence(run, load);
+  const subjects = await run.startAll(options);
+  const series = subjects.map((subject) => seriesOf(subject, load));
   await sampleInTurns(run, await warmUp(run, series));
+  for (const subject of subjects)
+    await run.attempt(subject.system.title, () => subject.assertReplicas());
 }
 
 /** Measures every feature in each round, so that the state which the features leave behind affects all of them. */
-export async function compareFeatures(run: Run, kind: "feature" | "lone-job"): Promise<void> {
+export async function compareFeatures(run: Run): Promise<void> {
   const subjects = await run.startAll();
   const plain = subjects.map((subject) => seriesOf(subject, { kind: "feature", feature: "plain" }));
   await warmUp(run, plain, SHARED_WARM_UPS * run.settings.warmUpSeconds);
@@ -35,7 +37,9 @@ export async function compareFeatures(run: Run, kind: "feature" | "lone-job"): P
     .flatMap((feature) =>
       subjects
         .filter(({ system }) => system !== bullmq || feature.bullmq !== undefined)
-        .map((subject) => seriesOf(subject, { kind, feature: feature.name }, feature.title)),
+        .map((subject) =>
+          seriesOf(subject, { kind: "feature", feature: feature.name }, feature.title),
+        ),
     );
   await sampleInTurns(run, await warmUp(run, series));
 }

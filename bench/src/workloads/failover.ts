@@ -10,7 +10,6 @@ import type { Run } from "../run.ts";
 import { sampleInTurns } from "../sampling.ts";
 import type { Subject } from "../subject.ts";
 import { kqueueyWithEdges } from "../systems/kqueuey.ts";
-import { defaultNats } from "../systems/nats.ts";
 import type { System } from "../systems/system.ts";
 
 /** The faults, each with the messages per second of its load. A fault lasts until its sample ends. */
@@ -40,10 +39,8 @@ const DRAIN_TIMEOUT_MS = 90_000;
 
 /** Measures each selected fault on every system to which it applies. */
 export async function measureFailover(run: Run): Promise<void> {
-  // The lean NATS client does not reconnect.
-  const systems = new Set(run.systems.map((each) => (each.name === "nats" ? defaultNats : each)));
   const series = run.select(FAULTS).flatMap((fault) =>
-    [...systems]
+    run.systems
       .filter((system) => appliesTo(fault, system))
       .map((system) => ({
         system,
@@ -74,6 +71,7 @@ async function sampleFault(run: Run, system: System, { name, rate }: Fault): Pro
     const subject = await run.start(system, { edges: 0, createLinks });
     const { cluster, target, pids } = subject.running;
     await (await openDriver(target)).close();
+    await subject.assertReplicas();
     const leader = pids.indexOf((await findVictim(subject, undefined)).pid);
     const warmUpMs = run.settings.warmUpSeconds * 1_000 + Math.random() * JITTER_MS_MAX;
     await subject.apply({ kind: "failover", rate, leader, targetQueue }, warmUpMs);

@@ -3,40 +3,33 @@
  * case would count towards the CPU time of another. Each case reports one figure as the metric `result`.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { FleetSpec, Measurements } from "../load-protocol.ts";
+import type { FleetSpec, Load, Measurements } from "../load-protocol.ts";
 import { formatValue } from "../report.ts";
 import { cpuSeconds, memoryOf } from "../resource-usage.ts";
 import type { Run } from "../run.ts";
 import { type Series, sampleInTurns, seriesOf, warmUp } from "../sampling.ts";
 import type { Subject } from "../subject.ts";
+import type { ChartOptions, Panel } from "../workload.ts";
+import { atOnce, DEFAULT_FLEET, SATURATE, warmUpServers, withFleet } from "./open-fleet.ts";
 
-interface FleetCase {
+/** A case in which the 200 clients of the default fleet work, and the systems take turns. */
+interface BusyCase {
+  readonly name: string;
+  readonly title: string;
+  readonly queues: number;
+  readonly load: Load;
+  /** The duration of a sample, as a multiple of `--seconds`. */
+  readonly length: number;
+  readonly resultOf: (values: Measurements) => number;
+}
+
+/** A case that has its own fleet. */
+interface SeparateCase {
   readonly name: string;
   readonly measure: (run: Run, subjects: readonly Subject[]) => Promise<void>;
 }
 
-/** The fleet from which each case states its differences. */
-export const DEFAULT_FLEET: Omit<FleetSpec, "name"> = {
-  queues: 1,
-  producers: 100,
-  workers: 100,
-  concurrency: 10,
-  handlerMs: 10,
-  hasRenewalThreads: false,
-};
-
-/** The cases, in the order in which they run. */
-export const FLEET_CASES: readonly FleetCase[] = [
-  { name: "one-queue", measure: (run, subjects) => measureSaturation(run, subjects, 1) },
-  { name: "many-queues", measure: (run, subjects) => measureSaturation(run, subjects, 50) },
-  { name: "burst", measure: measureBurst },
-  { name: "light-load", measure: measureLightLoad },
-  { name: "idle-workers", measure: measureIdleWorkers },
-  { name: "running-jobs", measure: measureRunningJobs },
-  { name: "rare-job", measure: measureRareJob },
-];
-
-const SATURATE = { kind: "fleet", step: "saturate" } as const;
+const MANY_QUEUES = 50;
 const SERVER_CPU = "server CPU, % of a core";
 /** The time in which the servers finish the work of a fleet's start, before their CPU time is measured. */
 const SETTLE_MS = 4_000;
@@ -44,36 +37,122 @@ const SETTLE_MS = 4_000;
 const IDLE = { workers: 1_500, observeMs: 20_000 };
 /** The observation lasts as long as BullMQ's interval between renewals, which is longer than KQueuey's. */
 const RUNNING = { workers: 30, jobsPerWorker: 100, arrivalMs: 10_000, observeMs: 15_000 };
-const LIGHT = { jobs: 50, gapMs: 200 };
 const RARE = { jobs: 2, gapMs: 11_000 };
+
+const TITLES = {
+  idleCpu: (workers: number) => `${formatValue(workers)} idle workers: ${SERVER_CPU}`,
+  idleMemory: (workers: number) =>
+    `${formatValue(workers)} idle workers, after the load: memory of all servers, MiB`,
+  runningCpu: (jobs: number) => `${formatValue(jobs)} running jobs: ${SERVER_CPU}`,
+};
+
+const BUSY_CASES: readonly BusyCase[] = [
+  saturated("one-queue", 1),
+  cpuPerJob("medium-load", 200, 1),
+  cpuPerJob("light-load", 20, 2),
+  saturated("many-queues", MANY_QUEUES),
+  {
+    name: "latency",
+    title: `200 jobs/s on ${MANY_QUEUES} queues: send to handler, p50 in ms`,
+    queues: MANY_QUEUES,
+    load: { kind: "fleet", step: "steady", rate: 200 },
+    length: 1,
+    resultOf: ({ jobP50Ms = 0 }) => jobP50Ms,
+  },
+];
+
+const SEPARATE_CASES: readonly SeparateCase[] = [
+  { name: "idle-workers", measure: measureIdleWorkers },
+  { name: "running-jobs", measure: measureRunningJobs },
+  { name: "burst", measure: measureBurst },
+  { name: "rare-job", measure: measureRareJob },
+];
+
+/** The cases, in the order in which they run. */
+export const FLEET_CASES: readonly { readonly name: string }[] = [...BUSY_CASES, ...SEPARATE_CASES];
+
+/** The chart of the README. It has every case that measures the speed or the cost of the servers. */
+export const FLEET_CHART: ChartOptions = {
+  title: "Small jobs from many clients, on three replicas with fsync",
+  metric: "result",
+  systems: ["kqueuey", "rabbitmq", "nats"],
+  panels: [
+    ...BUSY_CASES.filter(({ load }) => load === SATURATE).map(({ title }) =>
+      panel(title, "higher"),
+    ),
+    ...[
+      ...BUSY_CASES.filter(({ load }) => load !== SATURATE).map(({ title }) => title),
+      TITLES.runningCpu(RUNNING.workers * RUNNING.jobsPerWorker),
+      TITLES.idleCpu(IDLE.workers),
+      TITLES.idleMemory(IDLE.workers),
+    ].map((title) => panel(title, "lower")),
+  ],
+};
 
 /** Warms up all systems, and measures the selected cases. */
 export async function measureFleet(run: Run): Promise<void> {
   const subjects = await run.startAll();
-  // Few clients cause many small writes, so the servers compile the code that a light load needs.
-  const spec = { ...DEFAULT_FLEET, name: "warm-up", queues: 6, producers: 12, workers: 12 };
-  await withFleet(run, subjects, spec, (opened) =>
-    warmUp(
-      run,
-      opened.map((subject) => seriesOf(subject, SATURATE)),
-    ),
-  );
-  for (const { measure } of run.select(FLEET_CASES)) await measure(run, subjects);
+  await warmUpServers(run, subjects);
+  for (const queues of [1, MANY_QUEUES]) await measureBusyFleet(run, subjects, queues);
+  for (const { measure } of run.select(SEPARATE_CASES)) await measure(run, subjects);
 }
 
-function measureSaturation(run: Run, subjects: readonly Subject[], queues: number): Promise<void> {
-  const title = `200 clients on ${queues === 1 ? "one queue" : `${queues} queues`}: jobs/s`;
-  const spec = { ...DEFAULT_FLEET, name: `saturated-${queues}`, queues };
-  return withFleet(run, subjects, spec, async (opened) => {
-    const series = opened.map((subject) =>
-      reporting("perSecond", seriesOf(subject, SATURATE, title)),
-    );
-    await sampleInTurns(run, await warmUp(run, series, run.settings.warmUpSeconds / 3));
+function saturated(name: string, queues: number): BusyCase {
+  return {
+    name,
+    title: `200 clients on ${queues === 1 ? "one queue" : `${queues} queues`}: jobs/s`,
+    queues,
+    load: SATURATE,
+    length: 1,
+    resultOf: ({ perSecond = 0 }) => perSecond,
+  };
+}
+
+function cpuPerJob(name: string, rate: number, length: number): BusyCase {
+  return {
+    name,
+    title: `${rate} jobs/s on one queue: server CPU, ms per job`,
+    queues: 1,
+    load: { kind: "fleet", step: "steady", rate },
+    length,
+    resultOf: ({ serverMicros = 0 }) => serverMicros / 1_000,
+  };
+}
+
+function panel(caseTitle: string, better: Panel["better"]): Panel {
+  return { caseTitle, better };
+}
+
+/** Measures the selected cases that have this number of queues. They share one fleet and its warm-up. */
+async function measureBusyFleet(
+  run: Run,
+  subjects: readonly Subject[],
+  queues: number,
+): Promise<void> {
+  const cases = run.select(BUSY_CASES).filter((each) => each.queues === queues);
+  if (cases.length === 0) return;
+  const { warmUpSeconds } = run.settings;
+  await withFleet(run, subjects, { ...DEFAULT_FLEET, queues }, async (opened) => {
+    const saturating = opened.map((subject) => seriesOf(subject, SATURATE));
+    await warmUp(run, saturating, warmUpSeconds / 2);
+    for (const busyCase of cases) {
+      const series = opened.map((subject) => busySeries(subject, busyCase));
+      // A short turn lets each system finish the deferred work of the previous load.
+      await sampleInTurns(run, await warmUp(run, series, Math.min(warmUpSeconds, 1)));
+    }
   });
 }
 
+function busySeries(subject: Subject, { title, load, length, resultOf }: BusyCase): Series {
+  const sample = async (ms: number): Promise<Measurements> => {
+    const values = await subject.sample(load, length * ms);
+    return { result: resultOf(values), ...values };
+  };
+  return { system: subject.system, caseTitle: title, sample };
+}
+
 function measureBurst(run: Run, subjects: readonly Subject[]): Promise<void> {
-  const spec = { ...DEFAULT_FLEET, name: "burst", producers: 1, handlerMs: 1_000 };
+  const spec = { ...DEFAULT_FLEET, producers: 1, handlerMs: 1_000 };
   const title = "A burst of 100 jobs: idle workers reached, of 100";
   return withFleet(run, subjects, spec, (opened) =>
     atOnce(run, opened, title, async (subject) => {
@@ -88,25 +167,17 @@ function measureBurst(run: Run, subjects: readonly Subject[]): Promise<void> {
   );
 }
 
-function measureLightLoad(run: Run, subjects: readonly Subject[]): Promise<void> {
-  const spec = { ...DEFAULT_FLEET, name: "light", queues: 3, producers: 3, workers: 3 };
-  const [title, jobs] = [`5 jobs/s: ${SERVER_CPU}`, run.scaled(LIGHT.jobs)];
-  return withFleet(run, subjects, spec, (opened) =>
-    atOnce(run, opened, title, async (subject) => {
-      await pace(subject, run.scaled(SETTLE_MS / LIGHT.gapMs), run.scaled(SETTLE_MS));
-      run.record(subject.system, title, 0, await serverCpu(subject, jobs, jobs * LIGHT.gapMs));
-    }),
-  );
-}
-
 function measureIdleWorkers(run: Run, subjects: readonly Subject[]): Promise<void> {
   const workers = run.scaled(IDLE.workers);
-  const spec = { ...DEFAULT_FLEET, name: "idle", queues: 50, producers: 0, workers };
-  const title = `${formatValue(workers)} idle workers: ${SERVER_CPU}`;
+  const spec = { ...DEFAULT_FLEET, queues: MANY_QUEUES, producers: 0, workers };
+  const title = TITLES.idleCpu(workers);
   return withFleet(run, subjects, spec, (opened) =>
     atOnce(run, opened, title, async (subject) => {
       await pause(run.scaled(SETTLE_MS));
-      run.record(subject.system, title, 0, await serverCpu(subject, 0, run.scaled(IDLE.observeMs)));
+      const values = await serverCpu(subject, run.scaled(IDLE.observeMs));
+      run.record(subject.system, title, 0, values);
+      const result = values["anonymousMiB"] ?? 0;
+      run.record(subject.system, TITLES.idleMemory(workers), 0, { result });
     }),
   );
 }
@@ -116,7 +187,7 @@ async function measureRunningJobs(run: Run, subjects: readonly Subject[]): Promi
   const workers = run.scaled(RUNNING.workers);
   const jobs = workers * RUNNING.jobsPerWorker;
   const spec: FleetSpec = {
-    name: "running",
+    ...DEFAULT_FLEET,
     queues: 3,
     producers: workers,
     workers,
@@ -125,7 +196,7 @@ async function measureRunningJobs(run: Run, subjects: readonly Subject[]): Promi
     handlerMs: undefined,
     hasRenewalThreads: true,
   };
-  const title = `${formatValue(jobs)} running jobs: ${SERVER_CPU}`;
+  const title = TITLES.runningCpu(jobs);
   for (const alone of subjects) {
     await withFleet(run, [alone], spec, (opened) =>
       atOnce(run, opened, title, async (subject) => {
@@ -137,7 +208,7 @@ async function measureRunningJobs(run: Run, subjects: readonly Subject[]): Promi
           subject.system,
           title,
           0,
-          await serverCpu(subject, 0, run.scaled(RUNNING.observeMs)),
+          await serverCpu(subject, run.scaled(RUNNING.observeMs)),
         );
       }),
     );
@@ -149,7 +220,6 @@ function measureRareJob(run: Run, subjects: readonly Subject[]): Promise<void> {
   for (const subject of subjects) subject.stopLoadProcess();
   const spec = {
     ...DEFAULT_FLEET,
-    name: "rare",
     producers: 1,
     workers: 1,
     hasRenewalThreads: true,
@@ -167,56 +237,11 @@ function measureRareJob(run: Run, subjects: readonly Subject[]): Promise<void> {
   );
 }
 
-/** Passes `work` the subjects whose fleet has started. A repeated job or a worker's error is reported as a failure. */
-async function withFleet(
-  run: Run,
-  subjects: readonly Subject[],
-  spec: FleetSpec,
-  work: (opened: readonly Subject[]) => Promise<unknown>,
-): Promise<void> {
-  const opened = await atOnce(run, subjects, spec.name, async (subject) => {
-    await subject.apply({ kind: "fleet", step: "create-queues", spec }, 0);
-    await subject.apply({ kind: "fleet", step: "open", spec }, 0);
-  });
-  await work(opened);
-  await atOnce(run, opened, spec.name, async (subject) => {
-    const { workerErrors = 0, duplicated = 0 } = await subject.apply(
-      { kind: "fleet", step: "close" },
-      0,
-    );
-    if (workerErrors + duplicated > 0)
-      throw new Error(
-        `the workers reported ${workerErrors} errors and repeated ${duplicated} jobs`,
-      );
-  });
-}
-
-/** Runs `work` for all subjects concurrently, and returns those for which it succeeded. */
-async function atOnce(
-  run: Run,
-  subjects: readonly Subject[],
-  what: string,
-  work: (subject: Subject) => Promise<void>,
-): Promise<Subject[]> {
-  const succeeded = await Promise.all(
-    subjects.map((subject) => run.attempt(`${subject.system.title}, ${what}`, () => work(subject))),
-  );
-  return subjects.filter((_, index) => succeeded[index]);
-}
-
-function reporting(metric: string, series: Series): Series {
-  const sample = async (ms: number): Promise<Measurements> => {
-    const values = await series.sample(ms);
-    return { result: values[metric] ?? 0, ...values };
-  };
-  return { ...series, sample };
-}
-
-/** Measures the CPU use of all servers together, in percent of one core, while the fleet gets `jobs` new jobs. */
-async function serverCpu(subject: Subject, jobs: number, ms: number): Promise<Measurements> {
+/** Measures the CPU use of all servers together, in percent of one core, while the fleet gets no new jobs. */
+async function serverCpu(subject: Subject, ms: number): Promise<Measurements> {
   const { pids } = subject.running;
   const [before, startedMs] = [cpuSeconds(pids), performance.now()];
-  const values = await pace(subject, jobs, ms);
+  const values = await pace(subject, 0, ms);
   const seconds = (performance.now() - startedMs) / 1_000;
   return { result: (100 * (cpuSeconds(pids) - before)) / seconds, ...values, ...memoryOf(pids) };
 }

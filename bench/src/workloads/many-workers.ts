@@ -13,7 +13,7 @@ import type { Run } from "../run.ts";
 import { sampleInTurns } from "../sampling.ts";
 import type { Subject } from "../subject.ts";
 import type { System } from "../systems/system.ts";
-import { DEFAULT_FLEET } from "./fleet.ts";
+import { DEFAULT_FLEET } from "./open-fleet.ts";
 
 const LOAD_PROCESSES = 4;
 const WORKERS_PER_PROCESS = 2_500;
@@ -69,7 +69,7 @@ async function sample(run: Run, system: System, limitMs: number): Promise<Measur
 
 /** Starts the load processes one after another with `workers` workers each, and returns the total. */
 async function startWorkers(subject: Subject, workers: number): Promise<number> {
-  const spec = { ...DEFAULT_FLEET, name: "idle", queues: 50, producers: 0, workers };
+  const spec = { ...DEFAULT_FLEET, queues: 50, producers: 0, workers };
   await subject.apply({ kind: "fleet", step: "create-queues", spec }, 0);
   for (let index = 0; index < LOAD_PROCESSES; index++)
     await subject.addLoadProcess().apply({ kind: "fleet", step: "open", spec }, 0);

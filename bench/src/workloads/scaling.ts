@@ -4,7 +4,6 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient } from "@kqueuey/client";
-import type { Cluster } from "../../../test/system/harness/cluster.ts";
 import { Program } from "../../../test/system/harness/node-process.ts";
 import { until } from "../../../test/system/harness/until.ts";
 import { type CpuQuota, QUOTA_PERIOD_MS } from "../cpu-quota.ts";
@@ -31,72 +30,91 @@ const FLAGS = [
 /** Preallocation has finished when the mean size of a data directory changes by less than this in a second. */
 const STABLE_BYTES = 65_536;
 
+/** The clusters that are compared with one of three nodes. Each creates its queues with its founding nodes. */
+export const LARGER_CLUSTERS = [
+  { name: "nine-nodes", title: "9 nodes", founders: 9, nodes: 9 },
+  { name: "grown", title: "3 nodes grown to 9, with the same queues", founders: 3, nodes: 9 },
+] as const;
+
+const SMALLEST = { title: "3 nodes", founders: 3, nodes: 3 } as const;
+const BALANCE_TIMEOUT_MS = 300_000;
+
 interface ScalingCase {
   readonly subject: Subject;
   /** The quota of each node, by its process id. */
   readonly quotas: ReadonlyMap<number, CpuQuota>;
   readonly title: string;
   readonly load: QueuesSpec;
-  readonly disk?: Measurements;
+  /** The number of nodes that lead a busy queue. */
+  readonly leaders: number;
+  readonly disk: Measurements;
 }
 
-/** Compares three nodes with nine. */
+/** Compares three nodes with the selected larger clusters. */
 export async function measureScaling(run: Run): Promise<void> {
   const cases: ScalingCase[] = [];
   for (const system of run.systems) {
-    for (const nodes of [3, 9]) {
-      const started = await startCluster(run, system, nodes);
-      printProgress(`storing a backlog on ${nodes} nodes`);
-      const disk = await measureDisk(started.subject, run.scaled(BACKLOG_BATCHES));
-      const queues = nodes * BUSY_QUEUES_PER_NODE;
-      const load = {
-        kind: "queues",
-        name: "busy",
-        queues,
-        callersPerQueue: 4,
-      } as const;
-      cases.push({ title: `${nodes} nodes`, load, disk, ...started });
-    }
+    for (const size of [SMALLEST, ...run.select(LARGER_CLUSTERS)])
+      cases.push(await prepare(run, system, size));
   }
-  await compareUnderQuota(run, cases);
-}
-
-async function startCluster(
-  run: Run,
-  system: System,
-  nodes: number,
-): Promise<Pick<ScalingCase, "subject" | "quotas">> {
-  const subject = await run.start(system, { nodes, edges: 0, flags: FLAGS });
-  const quotas = run.createQuotas(subject);
-  printProgress(`balancing the data groups of ${nodes} nodes`);
-  await balanceGroups(subject.cluster);
-  return { subject, quotas };
-}
-
-async function compareUnderQuota(run: Run, cases: readonly ScalingCase[]): Promise<void> {
   printProgress("warming up without the quota");
-  // The nodes of a cluster share the cores, so a cluster of three times the size needs three turns in each round.
-  const nodesMin = Math.min(...cases.map(({ quotas }) => quotas.size));
-  const turns = cases.flatMap(({ subject, quotas, load, title }) =>
-    Array.from({ length: quotas.size / nodesMin }, () => seriesOf(subject, load, title)),
+  // The nodes of a cluster share the cores, so three times as many leaders need three turns in each round.
+  const turns = cases.flatMap(({ subject, load, title }) =>
+    Array.from({ length: load.queues / BUSY_QUEUES_PER_NODE / SMALLEST.nodes }, () =>
+      seriesOf(subject, load, title),
+    ),
   );
   await warmUp(run, turns);
-  // Queues are created without the quota, even if there was no warm-up.
-  for (const { subject, load } of cases) await subject.apply(load, 0);
   for (const [pid, quota] of cases.flatMap(({ quotas }) => [...quotas])) quota.add(pid);
   await sampleInTurns(run, cases.map(throttledSeries));
 }
 
-function throttledSeries({ subject, quotas, title, load, disk }: ScalingCase): Series {
+/** Starts a cluster, creates its queues, and then lets it grow to its full size. */
+async function prepare(
+  run: Run,
+  system: System,
+  { title, founders, nodes }: typeof SMALLEST | (typeof LARGER_CLUSTERS)[number],
+): Promise<ScalingCase> {
+  printProgress(`preparing the case "${title}"`);
+  const subject = await run.start(system, { nodes: founders, edges: 0, flags: FLAGS });
+  await balanceGroups(subject);
+  // Growth moves replicas between the disks, so their sizes would not show what a backlog adds.
+  const disk = founders === nodes ? await measureDisk(subject, run.scaled(BACKLOG_BATCHES)) : {};
+  const queues = founders * BUSY_QUEUES_PER_NODE;
+  const load = { kind: "queues", name: "busy", queues, callersPerQueue: 4 } as const;
+  await subject.apply(load, 0);
+  if (nodes > founders) {
+    // The next load process gets the addresses of all nodes.
+    subject.stopLoadProcess();
+    await subject.running.growTo?.(nodes);
+    await balanceGroups(subject);
+  }
+  const leaders = await countLeaders(subject, load);
+  return { subject, quotas: run.createQuotas(subject), title, load, leaders, disk };
+}
+
+function throttledSeries({ subject, quotas, title, load, leaders, disk }: ScalingCase): Series {
   const read = (): number[] => [...quotas.values()].map((quota) => quota.throttledPeriods());
   const sample = async (ms: number): Promise<Measurements> => {
     const [before, startedMs] = [read(), performance.now()];
     const values = await subject.sample(load, ms);
     const periods = (performance.now() - startedMs) / QUOTA_PERIOD_MS;
     const shares = read().map((count, index) => (count - (before[index] ?? 0)) / periods);
-    return { throttledPercent: 100 * median(shares), ...disk, ...values };
+    // The leaders are the bottleneck, and a node that leads no busy queue does not need its whole quota.
+    const busiest = shares.sort((a, b) => b - a).slice(0, leaders);
+    return { throttledPercent: 100 * median(busiest), leaders, ...disk, ...values };
   };
   return { system: subject.system, caseTitle: title, sample };
+}
+
+async function countLeaders({ cluster }: Subject, { name, queues }: QueuesSpec): Promise<number> {
+  const { groups } = await cluster.status(1);
+  const leaders = new Set<number | undefined>();
+  for (let index = 0; index < queues; index++) {
+    const group = await cluster.groupOf(`${name}-${index}`);
+    leaders.add(groups.find(({ id }) => id === group)?.leader);
+  }
+  return leaders.size;
 }
 
 /** Measures growth instead of size, because an empty node already has preallocated WAL segments and a reserve file. */
@@ -120,7 +138,8 @@ async function measureDisk(subject: Subject, batches: number): Promise<Measureme
 }
 
 /** Sets the replication factor, and waits until every node leads one data group and has an equal share of replicas. */
-async function balanceGroups(cluster: Cluster): Promise<void> {
+async function balanceGroups({ cluster, running }: Subject): Promise<void> {
+  const ids = running.pids.map((_, index) => index + 1);
   await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
   // A cluster that five or more nodes found starts with five replicas per group.
   const args = ["cluster", "plan", "--replicas", String(REPLICAS), "--endpoint", cluster.url(1)];
@@ -137,13 +156,16 @@ async function balanceGroups(cluster: Cluster): Promise<void> {
         ({ isFounding, joining, leaving, ready }) =>
           !isFounding && joining.length + leaving.length === 0 && ready.length === REPLICAS,
       );
-      const isEven = cluster.nodes.every(
-        ({ id }) =>
+      const isEven = ids.every(
+        (id) =>
           data.filter(({ leader }) => leader === id).length === 1 &&
           data.filter(({ ready }) => ready.includes(id)).length === REPLICAS,
       );
       return isStable && isEven;
     },
-    { what: () => `an even placement of the data groups (${state})` },
+    {
+      what: () => `an even placement of the data groups (${state})`,
+      timeoutMs: BALANCE_TIMEOUT_MS,
+    },
   );
 }

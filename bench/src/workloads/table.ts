@@ -3,20 +3,69 @@ import { FEATURES } from "../loads/features.ts";
 import type { Workload } from "../workload.ts";
 import { compareFeatures, compareLoad, compareSqs } from "./comparisons.ts";
 import { FAULTS, measureFailover } from "./failover.ts";
-import { FLEET_CASES, measureFleet } from "./fleet.ts";
+import { FLEET_CASES, FLEET_CHART, measureFleet } from "./fleet.ts";
+import { measureLoneJob } from "./lone-job.ts";
 import { measureManyWorkers } from "./many-workers.ts";
 import { measureOverload, OVERLOADS } from "./overload.ts";
 import { measureRestart } from "./restart.ts";
-import { measureScaling } from "./scaling.ts";
+import { LARGER_CLUSTERS, measureScaling } from "./scaling.ts";
+import { measureStartup, STARTS } from "./startup.ts";
 
+const QUEUE_PEERS = ["rabbitmq", "nats", "bullmq"];
 const THROUGHPUT = { perSecond: "Throughput, messages/s" };
 const MEMORY = { residentMiB: "Memory of the largest server, MiB" };
+const TOTAL_MEMORY = { anonymousMiB: "Memory of all servers, MiB" };
 const QUOTA = { throttledPercent: "Periods at the quota, %", loadPercent: "Load process busy, %" };
 const SHORT_SAMPLES = { warmUpSeconds: 10, samples: 6, seconds: 1 };
-const LONG_SAMPLES = { warmUpSeconds: 10, samples: 3, seconds: 5 };
 
-/** All workloads, in the order in which they run. */
+/** All workloads, in the order in which they run and in which docs/benchmarks.md shows them. */
 export const WORKLOADS: readonly Workload[] = [
+  {
+    name: "fleet",
+    title: "many clients that each do little, 200 B",
+    peers: QUEUE_PEERS,
+    cases: FLEET_CASES,
+    metrics: { result: "Result" },
+    caseRatio: false,
+    chart: FLEET_CHART,
+    timing: { warmUpSeconds: 30, samples: 4, seconds: 1.5 },
+    measure: measureFleet,
+  },
+  {
+    name: "single-messages",
+    aliases: ["w3"],
+    title: "64 callers, one message per call, 128 B",
+    peers: QUEUE_PEERS,
+    metrics: { ...THROUGHPUT, ...TOTAL_MEMORY },
+    timing: { ...SHORT_SAMPLES, warmUpSeconds: 16 },
+    measure: (run) => compareLoad(run, { kind: "single-messages" }),
+  },
+  {
+    name: "lone-job",
+    title: "the time from a send to its handler, one job at a time, 200 B",
+    peers: QUEUE_PEERS,
+    metrics: { jobP50Ms: "Latency p50, ms", jobP90Ms: "Latency p90, ms", ...TOTAL_MEMORY },
+    timing: { warmUpSeconds: 16, samples: 6, seconds: 1 },
+    measure: measureLoneJob,
+  },
+  {
+    name: "batches",
+    aliases: ["w1"],
+    title: "batched throughput, 128 B",
+    peers: ["kafka"],
+    metrics: { ...THROUGHPUT, ...TOTAL_MEMORY },
+    timing: SHORT_SAMPLES,
+    measure: (run) => compareLoad(run, { kind: "batches" }),
+  },
+  {
+    name: "sqs",
+    aliases: ["w7", "sqs-signed", "elasticmq"],
+    title: "64 callers, one message per SQS call, 128 B",
+    peers: ["elasticmq"],
+    metrics: { perSecond: "Throughput, calls/s", failedCalls: "Failed calls", ...TOTAL_MEMORY },
+    timing: SHORT_SAMPLES,
+    measure: (run) => compareSqs(run, { kind: "sqs", callers: 64 }),
+  },
   {
     name: "features",
     title: "the cost of each feature, one job per call, 200 B",
@@ -25,84 +74,15 @@ export const WORKLOADS: readonly Workload[] = [
     metrics: { perSecond: "Jobs/s", serverMicros: "Server CPU, µs per job" },
     caseRatio: "Relative to the first row",
     timing: { warmUpSeconds: 2, samples: 4, seconds: 1.5 },
-    measure: (run) => compareFeatures(run, "feature"),
-  },
-  {
-    name: "fleet",
-    title: "many clients that each do little, 200 B",
-    peers: ["bullmq"],
-    cases: FLEET_CASES,
-    metrics: { result: "Result" },
-    caseRatio: false,
-    timing: { warmUpSeconds: 12, samples: 4, seconds: 1.5 },
-    measure: measureFleet,
+    measure: compareFeatures,
   },
   {
     name: "shop",
     title: "the tutorial's shop, with TLS and authentication",
     peers: ["bullmq"],
-    metrics: { perSecond: "Orders/s", serverMicros: "Server CPU, µs per order", ...MEMORY },
+    metrics: { perSecond: "Orders/s", serverMicros: "Server CPU, µs per order", ...TOTAL_MEMORY },
     timing: { warmUpSeconds: 8, samples: 3, seconds: 2 },
     measure: (run) => compareLoad(run, { kind: "shop" }, { security: "tls" }),
-  },
-  {
-    name: "lone-job",
-    title: "the time from a send to the last handler or the result, one job at a time",
-    peers: ["bullmq"],
-    cases: [{ name: "plain" }, { name: "call" }, { name: "follow-up" }],
-    metrics: { jobP50Ms: "Latency p50, ms", jobP90Ms: "Latency p90, ms" },
-    timing: { warmUpSeconds: 1, samples: 4, seconds: 1 },
-    measure: (run) => compareFeatures(run, "lone-job"),
-  },
-  {
-    name: "batches",
-    aliases: ["w1"],
-    title: "batched throughput, 128 B",
-    peers: ["kafka"],
-    metrics: { ...THROUGHPUT, ...MEMORY },
-    timing: SHORT_SAMPLES,
-    measure: (run) => compareLoad(run, { kind: "batches" }),
-  },
-  {
-    name: "single-messages",
-    aliases: ["w3"],
-    title: "64 callers, one message per call, 128 B",
-    peers: ["nats", "rabbitmq", "bullmq"],
-    metrics: { ...THROUGHPUT, ...MEMORY },
-    timing: SHORT_SAMPLES,
-    measure: (run) => compareLoad(run, { kind: "single-messages" }),
-  },
-  {
-    name: "sqs",
-    aliases: ["w7", "sqs-signed", "elasticmq"],
-    title: "64 callers, one message per SQS call, 128 B",
-    peers: ["elasticmq"],
-    metrics: { perSecond: "Throughput, calls/s", failedCalls: "Failed calls" },
-    timing: SHORT_SAMPLES,
-    measure: (run) => compareSqs(run, { kind: "sqs", callers: 64 }),
-  },
-  {
-    name: "restart",
-    aliases: ["restart-reads"],
-    title: "a restart after a crash of all nodes, 128 B",
-    peers: [],
-    metrics: {
-      restartMs: "Time to the first delivery, ms",
-      readMiB: "Most data read by a node, MiB",
-      ...MEMORY,
-    },
-    caseRatio: "Relative to no backlog",
-    timing: { warmUpSeconds: 0, samples: 3, seconds: 1 },
-    measure: measureRestart,
-  },
-  {
-    name: "scaling",
-    title: "eight busy queues and 0.12 cores per node, 128 B",
-    peers: [],
-    metrics: { ...THROUGHPUT, diskShare: "A node's disk use per byte of backlog", ...QUOTA },
-    caseRatio: "Relative to 3 nodes",
-    timing: { ...LONG_SAMPLES, warmUpSeconds: 16 },
-    measure: measureScaling,
   },
   {
     name: "failover",
@@ -160,5 +140,44 @@ export const WORKLOADS: readonly Workload[] = [
     },
     timing: { warmUpSeconds: 0, samples: 1, seconds: 60 },
     measure: measureManyWorkers,
+  },
+  {
+    name: "startup",
+    title: "the time until a command is ready, in ms",
+    peers: [],
+    cases: STARTS,
+    metrics: { readyMs: "Time until ready, ms" },
+    caseRatio: false,
+    timing: { warmUpSeconds: 0, samples: 4, seconds: 1 },
+    measure: measureStartup,
+  },
+  {
+    name: "restart",
+    aliases: ["restart-reads"],
+    title: "a restart after a crash of all nodes, 128 B",
+    peers: [],
+    metrics: {
+      restartMs: "Time to the first delivery, ms",
+      readMiB: "Most data read by a node, MiB",
+      ...MEMORY,
+    },
+    caseRatio: "Relative to no backlog",
+    timing: { warmUpSeconds: 0, samples: 3, seconds: 1 },
+    measure: measureRestart,
+  },
+  {
+    name: "scaling",
+    title: "eight busy queues per founding node, and 0.12 cores per node, 128 B",
+    peers: [],
+    cases: LARGER_CLUSTERS,
+    metrics: {
+      ...THROUGHPUT,
+      leaders: "Nodes that lead a busy queue",
+      diskShare: "A node's disk use per byte of backlog",
+      ...QUOTA,
+    },
+    caseRatio: "Relative to 3 nodes",
+    timing: { warmUpSeconds: 16, samples: 3, seconds: 5 },
+    measure: measureScaling,
   },
 ];

@@ -3,28 +3,38 @@
  * also observe it between commands. A command that sends jobs ends when the handlers of all of them have started.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { FleetCommand, FleetSpec, Measurements, Target } from "../load-protocol.ts";
-import { type JobData, PADDING } from "./application.ts";
-import {
-  bullmqClients,
-  type FleetClient,
-  type FleetClients,
-  kqueueyClients,
-  type Producer,
-} from "./fleet-clients.ts";
+import type { FleetCommand, FleetSpec, Measurements, Target } from "../../load-protocol.ts";
+import { quantile } from "../../results.ts";
+import { type JobData, PADDING } from "../application.ts";
+import { randomArrivals } from "./arrivals.ts";
+import { bullmqClients } from "./bullmq-clients.ts";
+import type { FleetClient, FleetClients, Producer } from "./fleet-clients.ts";
+import { kqueueyClients } from "./kqueuey-clients.ts";
+import { NatsClients } from "./nats-clients.ts";
+import { RabbitmqClients } from "./rabbitmq-clients.ts";
 
 /** Workers start one after another, so that their polls and pings are not in phase. */
 const WORKER_START_GAP_MS = 4;
+/** The next worker waits while this many are still connecting. */
+const STARTING_WORKERS_MAX = 16;
 /** The time in which the polls of new or finished workers reach the servers. */
 const SETTLE_MS = 500;
+/** The pause between two lone jobs, in which the first one is acknowledged. */
+const LONE_GAP_MS = 10;
+
+/** When the handler of a job started, and in which worker. */
+interface Start {
+  readonly worker: number;
+  readonly atMs: number;
+}
 
 /** Runs one fleet at a time. */
 export class FleetLoad {
   readonly #clients: FleetClients;
   readonly #producers: Producer[] = [];
   readonly #workers: FleetClient[] = [];
-  /** For each job that has not started, the function to call with the number of its worker. */
-  readonly #waiting = new Map<number, (worker: number) => void>();
+  /** For each job that has not started, the function to call when it does. */
+  readonly #waiting = new Map<number, (start: Start) => void>();
   /** The functions that end the handlers which run until the fleet is closed. */
   readonly #releases: (() => void)[] = [];
   #counts = { workerErrors: 0, duplicated: 0 };
@@ -32,8 +42,7 @@ export class FleetLoad {
   #nextId = 0;
 
   constructor(target: Target) {
-    const create = target.driver === "bullmq" ? bullmqClients : kqueueyClients;
-    this.#clients = create(target, (error) => {
+    this.#clients = clientsOf(target, (error) => {
       if (this.#counts.workerErrors++ === 0) console.error(`A worker reported: ${String(error)}`);
     });
   }
@@ -50,6 +59,10 @@ export class FleetLoad {
         return this.#open(command.spec);
       case "saturate":
         return this.#saturate(ms);
+      case "steady":
+        return this.#steady(command.rate, ms);
+      case "lone":
+        return this.#lone(ms);
       case "pace":
         return this.#pace(command.jobs, ms);
       case "burst":
@@ -71,18 +84,22 @@ export class FleetLoad {
     this.#counts = { workerErrors: 0, duplicated: 0 };
     this.#handlerMs = handlerMs ?? 0;
     for (let index = 0; index < spec.producers; index++)
-      this.#producers.push(this.#clients.producer(queueOf(spec, index)));
+      this.#producers.push(await this.#clients.producer(queueOf(spec, index), spec));
     const startedMs = performance.now();
+    const workers: Promise<FleetClient>[] = [];
     for (let index = 0; index < spec.workers; index++) {
       const handle = ({ id }: JobData): Promise<void> => {
-        this.#waiting.get(id)?.(index);
+        this.#waiting.get(id)?.({ worker: index, atMs: performance.now() });
         if (!this.#waiting.delete(id)) this.#counts.duplicated += 1;
+        if (handlerMs === 0) return Promise.resolve();
         if (handlerMs !== undefined) return pause(handlerMs);
         return new Promise((resolve) => this.#releases.push(resolve));
       };
-      this.#workers.push(this.#clients.worker(queueOf(spec, index), spec, handle));
+      workers.push(this.#clients.worker(queueOf(spec, index), spec, handle));
+      await workers[index - STARTING_WORKERS_MAX];
       await pauseUntil(startedMs + index * WORKER_START_GAP_MS);
     }
+    this.#workers.push(...(await Promise.all(workers)));
     await pause(SETTLE_MS);
     return {};
   }
@@ -97,6 +114,29 @@ export class FleetLoad {
     );
     const operations = this.#nextId - firstId;
     return { operations, perSecond: (operations * 1_000) / (performance.now() - startedMs) };
+  }
+
+  /** Sends jobs at random times without waiting for earlier ones. It lasts at least `ms` milliseconds. */
+  async #steady(rate: number, ms: number): Promise<Measurements> {
+    const startedMs = performance.now();
+    const sends: Promise<number>[] = [];
+    for (const { atMs, producer } of randomArrivals(rate, ms, this.#producers.length)) {
+      await pauseUntil(startedMs + atMs);
+      sends.push(this.#send(producer));
+    }
+    await pauseUntil(startedMs + ms);
+    return summarizeLatencies(await Promise.all(sends));
+  }
+
+  /** Sends one job at a time. */
+  async #lone(ms: number): Promise<Measurements> {
+    const endMs = performance.now() + ms;
+    const latencies: number[] = [];
+    while (performance.now() < endMs) {
+      latencies.push(await this.#send(0));
+      await pause(LONE_GAP_MS);
+    }
+    return summarizeLatencies(latencies);
   }
 
   /** Sends jobs at equal intervals from the producers in turn. It lasts `ms` milliseconds even without jobs. */
@@ -117,7 +157,7 @@ export class FleetLoad {
     const jobs = Array.from({ length: count }, () => this.#newJob());
     const starts = jobs.map((job) => this.#untilStarted(job));
     await this.#producer(0).sendBatch(jobs);
-    const workersReached = new Set(await Promise.all(starts)).size;
+    const workersReached = new Set((await Promise.all(starts)).map(({ worker }) => worker)).size;
     await pause(this.#handlerMs + SETTLE_MS);
     return { workersReached };
   }
@@ -130,16 +170,21 @@ export class FleetLoad {
     return {};
   }
 
-  #send(producer: number): Promise<unknown> {
-    const job = this.#newJob();
-    return Promise.all([this.#untilStarted(job), this.#producer(producer).send(job)]);
+  /** Waits until a new job is confirmed and has started, and returns the time from the send to its handler. */
+  async #send(producer: number): Promise<number> {
+    const [job, sentMs] = [this.#newJob(), performance.now()];
+    const [{ atMs }] = await Promise.all([
+      this.#untilStarted(job),
+      this.#producer(producer).send(job),
+    ]);
+    return atMs - sentMs;
   }
 
   #newJob(): JobData {
     return { id: this.#nextId++, text: PADDING };
   }
 
-  #untilStarted({ id }: JobData): Promise<number> {
+  #untilStarted({ id }: JobData): Promise<Start> {
     return new Promise((resolve) => this.#waiting.set(id, resolve));
   }
 
@@ -150,8 +195,33 @@ export class FleetLoad {
   }
 }
 
-function queueOf({ name, queues }: FleetSpec, client: number): string {
-  return `${name}-${client % queues}`;
+function clientsOf(target: Target, onError: (error: unknown) => void): FleetClients {
+  switch (target.driver) {
+    case "kqueuey":
+      return kqueueyClients(target, onError);
+    case "rabbitmq":
+      return new RabbitmqClients(target, onError);
+    case "nats":
+      return new NatsClients(target);
+    case "bullmq":
+      return bullmqClients(target, onError);
+    case "kafka":
+    case "sqs":
+      throw new Error(`there are no fleet clients for "${target.driver}"`);
+  }
+}
+
+function queueOf({ queues }: FleetSpec, client: number): string {
+  return `fleet-${client % queues}`;
+}
+
+function summarizeLatencies(latencies: readonly number[]): Measurements {
+  return {
+    operations: latencies.length,
+    jobP50Ms: quantile(latencies, 0.5),
+    jobP90Ms: quantile(latencies, 0.9),
+    jobP99Ms: quantile(latencies, 0.99),
+  };
 }
 
 async function pauseUntil(dueMs: number): Promise<void> {
