@@ -113,7 +113,8 @@ export class Raft {
   /** Makes the next pre-vote due soon. A quarter of the timeout's random part remains, to avoid split votes. */
   shortenElectionTimer(): void {
     const core = this.#core;
-    const randomMs = core.electionTimeoutMs - core.config.electionTimeoutMinMs;
+    const isAlone = core.memberships.latest.membership.members.length === 1;
+    const randomMs = isAlone ? 0 : core.electionTimeoutMs - core.config.electionTimeoutMinMs;
     core.electionDueMs = Math.min(core.electionDueMs, core.nowMs + randomMs / 4);
   }
 

@@ -24,8 +24,8 @@ export interface NodeConfig {
    */
   readonly bootstrap: boolean;
   /**
-   * Lets a new cluster elect its first leader as soon as all its members are running. The simulator leaves this off, so
-   * that its recorded plans keep their timing.
+   * Lets a new or restarted cluster elect its leaders as soon as all its members are running. The simulator leaves this
+   * off, so that its recorded plans keep their timing.
    */
   readonly electsEarly?: boolean;
   /**

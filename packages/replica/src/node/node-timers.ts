@@ -58,7 +58,9 @@ export class NodeTimers {
   readonly #deps: NodeTimersDeps;
   readonly #readinessLog = new ReadinessLog();
   readonly #firstElection = new FirstElection({
-    raft: () => this.#deps.replicas.get(METADATA_GROUP)?.raft,
+    metadata: () => this.#deps.replicas.get(METADATA_GROUP),
+    loadedReplicas: () =>
+      this.#deps.startup.phase.kind === "running" ? this.#deps.replicas.values() : undefined,
     peerReports: () => this.#deps.peerReports(),
     announce: () => this.#deps.statusReporter.sendTo(this.#deps.addressBook.others),
   });
@@ -114,7 +116,7 @@ export class NodeTimers {
     if (!isSteady || nowMs >= this.#nextCheckMs) {
       // The first steady tick must still check, so that it reports a new leader.
       this.#nextCheckMs = isSteady ? nowMs + STEADY_CHECK_EVERY_MS : nowMs;
-      if (deps.electsEarly) this.#firstElection.tick();
+      if (deps.electsEarly) this.#firstElection.tick(nowMs);
       deps.health.tick();
       deps.placement.tick(nowMs, isQuiescent);
       // The report on the groups follows every status, so a brief tick need not check it for changes.

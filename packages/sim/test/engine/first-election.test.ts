@@ -33,3 +33,11 @@ test("the election waits for a member that has not heard from all others, so tha
       incarnation: 1,
     });
 });
+
+test("a restarted cluster elects a leader before the election timeout", () => {
+  const cluster = startedCluster();
+  cluster.pass(2_000, () => false);
+  for (const node of cluster.nodes) node.kill();
+  for (const node of cluster.nodes) node.start();
+  expect(cluster.pass(1_000, () => cluster.leaderNode !== undefined)).toBe(true);
+});
