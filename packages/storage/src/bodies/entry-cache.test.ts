@@ -2,9 +2,11 @@
 import { BufferPool, logIndex, Prng, term } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import { expect, test, vi } from "vitest";
-import { EntryCache } from "./entry-cache.ts";
+import { EntryCache, SPENT_BYTES_MAX, SPENT_ENTRY_BYTES_MAX } from "./entry-cache.ts";
+import { type EntryLocation, EntryMap } from "./entry-map.ts";
 
 const BYTES_MAX = 100_000;
+const LOCATION: EntryLocation = { segment: 1, position: 0, length: 1, kind: 1, crc: 0 };
 
 function entry(index: number, bytes: number): Entry {
   return { index: logIndex(index), term: term(1), kind: "commands", data: new Uint8Array(bytes) };
@@ -90,4 +92,38 @@ test("an evicted entry's memory is reused, unless a reader has it or it was trun
   expect(freed).toEqual([3]);
   for (const data of retained) buffers.release(data);
   expect(freed).toEqual([3, 2]);
+});
+
+/** A cache with ample room that holds the entries 1 to 400, each of which is in the map and has not been applied. */
+function filledCache(bytes: number): { cache: EntryCache; map: EntryMap } {
+  const [cache, map] = [new EntryCache(16 * SPENT_BYTES_MAX), new EntryMap(0)];
+  for (let index = 1; index <= 400; index++) {
+    cache.push(entry(index, bytes));
+    map.setLocation(index, LOCATION);
+  }
+  return { cache, map };
+}
+
+test("small entries are evicted early once they have been applied and have no live body", () => {
+  const { cache, map } = filledCache(SPENT_ENTRY_BYTES_MAX - 256);
+  const firstAfterEviction = (durable = 400): number | undefined => {
+    cache.evict(durable, map);
+    return cache.firstIndex;
+  };
+  expect(firstAfterEviction()).toBe(1);
+  map.addBodies(10, 1);
+  expect(firstAfterEviction()).toBe(10);
+  map.releaseBodies(10, 1);
+  expect(firstAfterEviction()).toBe(11);
+  map.addBodies(400, 1);
+  expect(firstAfterEviction(20)).toBe(21);
+  firstAfterEviction();
+  expect(cache.bytes).toBe(SPENT_BYTES_MAX);
+});
+
+test("large entries without live bodies stay cached for lagging followers", () => {
+  const { cache, map } = filledCache(SPENT_ENTRY_BYTES_MAX + 1);
+  map.addBodies(400, 1);
+  cache.evict(400, map);
+  expect(cache.firstIndex).toBe(1);
 });

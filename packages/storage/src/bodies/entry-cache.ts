@@ -7,9 +7,14 @@
  */
 import { assert, type BufferPool, type Term } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
+import type { EntryMap } from "./entry-map.ts";
 
 /** Estimated memory overhead of an entry: the entry object and its typed array. */
 const ENTRY_BYTES = 256;
+/** A cache keeps this many bytes even of entries without live bodies, for followers that lag a little. */
+export const SPENT_BYTES_MAX: number = 2 * 1_048_576;
+/** Larger entries are never evicted early. They arrive so fast that a follower can lag by the whole cache. */
+export const SPENT_ENTRY_BYTES_MAX: number = 16 * 1_024;
 
 /** A size-limited cache of the log's suffix. */
 export class EntryCache {
@@ -94,11 +99,16 @@ export class EntryCache {
     }
   }
 
-  /** Evicts the oldest entries, up to index `durable`, until the cache is within its limit. */
-  evict(durable: number): void {
-    while (this.#bytes > this.#bytesMax) {
+  /**
+   * Evicts the oldest entries, up to index `durable`, until the cache is within its limit. It also evicts old, small
+   * entries from which `map` says that no body will be delivered any more.
+   */
+  evict(durable: number, map?: Pick<EntryMap, "isSpent">): void {
+    while (this.#bytes > Math.min(this.#bytesMax, SPENT_BYTES_MAX)) {
       const oldest = this.#entries[this.#head];
       if (oldest === undefined || oldest.index > durable) break;
+      const isSmall = oldest.data.length <= SPENT_ENTRY_BYTES_MAX;
+      if (this.#bytes <= this.#bytesMax && !(isSmall && map?.isSpent(oldest.index) === true)) break;
       this.#bytes -= weightOf(oldest);
       this.#buffers?.release(oldest.data);
       this.#entries[this.#head] = undefined;

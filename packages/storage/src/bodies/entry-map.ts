@@ -69,6 +69,8 @@ export class EntryMap {
   #liveBodies = 0;
   #bytes = 0;
   #backlogBytes = 0;
+  /** The newest entry that has added bodies. All entries up to it have been applied. */
+  #newestWithBodies = 0;
 
   /** Entries above `logBase` are in the log. */
   constructor(logBase: number) {
@@ -120,10 +122,16 @@ export class EntryMap {
     return { total: chunk.total(row), live: chunk.live(row) };
   }
 
+  /** Returns true if the entry is known to have been applied, and has no live body. */
+  isSpent(index: number): boolean {
+    return index <= this.#newestWithBodies && this.counts(index).live === 0;
+  }
+
   /** Adds `count` live bodies to the entry, which must be in the map. Shared ones are further references. */
   addBodies(index: number, count: number, areShared = false): void {
     const { chunk, row } = this.#find(index);
     this.#account(chunk, row, -1);
+    if (index > this.#newestWithBodies) this.#newestWithBodies = index;
     if (!areShared) chunk.setTotal(row, chunk.total(row) + count);
     this.#setLive(chunk, row, chunk.live(row) + count);
     this.#account(chunk, row, 1);

@@ -247,7 +247,7 @@ export class LogTail {
       this.#durable = index;
     }
     if (hardState !== undefined) this.#hardState = hardState;
-    this.#deps.cache.evict(this.#durable);
+    this.#deps.cache.evict(this.#durable, this.#deps.map);
     this.flush();
     waiting.done({ ok: true, value: waiting.appended });
   }
