@@ -72,6 +72,42 @@ describe("NodeDisk", () => {
     expect(order).toEqual(["logged", "filled"]);
   });
 
+  test("two long fills leave a background slot to other requests, and a close waits for a queued fill", async () => {
+    const disk = new NodeDisk(root, 2);
+    const create = (name: string): Promise<FileHandle> =>
+      value((done) => disk.open(name, { mode: "create" }, done));
+    const [first, second] = [await create("first"), await create("second")];
+    const held: fs.NoParamCallback[] = [];
+    const sync = vi.spyOn(fs, "fdatasync").mockImplementation((_, done) => held.push(done));
+    const pending = [
+      value((done) => disk.allocate(first, { from: 0, to: 10 }, done)),
+      value((done) => disk.allocate(second, { from: 0, to: 10 }, done)),
+      value((done) => disk.close(second, done)),
+    ];
+    await vi.waitUntil(() => held.length > 0);
+    await value((done) => disk.makeDirectory("other", done));
+    sync.mockRestore();
+    for (const done of held) done(null);
+    await Promise.all(pending);
+    expect(fs.statSync(path.join(root, "second")).size).toBe(10);
+  });
+
+  test("the memory of a recycled read is reused once, and only for a read of the same length", async () => {
+    fs.writeFileSync(path.join(root, "file"), Uint8Array.of(1, 2, 3, 4));
+    const disk = new NodeDisk(root);
+    const file = await value<FileHandle>((done) => disk.open("file", { mode: "read" }, done));
+    const read = (position: number, length: number): Promise<Uint8Array> =>
+      value((done) => disk.read(file, position, length, done));
+    const first = await read(0, 2);
+    disk.recycle(first);
+    const [second, third] = await Promise.all([read(2, 2), read(1, 2)]);
+    expect(second.buffer).toBe(first.buffer);
+    expect([...second, ...third]).toEqual([3, 4, 2, 3]);
+    disk.recycle(third);
+    expect([...(await read(0, 3))]).toEqual([1, 2, 3]);
+    await value((done) => disk.close(file, done));
+  });
+
   test('ENOTDIR and ENOTEMPTY are both reported with the error code "exists"', async () => {
     fs.writeFileSync(path.join(root, "file"), "");
     fs.mkdirSync(path.join(root, "full", "inner"), { recursive: true });

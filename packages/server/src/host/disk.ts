@@ -31,6 +31,8 @@ import { threadPoolSize } from "./thread-pool.ts";
  * a core for 7 ms).
  */
 const FILL_BYTES = 512 * 1024;
+/** The step while no WAL file is open, so that there are no writes to delay. A new node waits for its first segment. */
+const FIRST_FILL_BYTES = 4 * 1024 * 1024;
 const FILL_CHUNK = new Uint8Array(256 * 1024);
 /** Windows has no O_DSYNC, so each write to a `dsync` file is followed by an fsync there. */
 const HAS_DSYNC = fs.constants.O_DSYNC !== undefined;
@@ -52,10 +54,14 @@ export class NodeDisk implements Disk {
   readonly #root: string;
   readonly #open = new Map<FileHandle, OpenFile>();
   readonly #semaphore: Semaphore;
+  /** Fills take long, so they leave one of the background slots to other requests. */
+  readonly #fills: Semaphore;
   readonly #freeSpace: FreeSpace;
   readonly #spare: SpareDescriptors;
   readonly #onLogSync: (ms: number) => void;
   #handles = 0;
+  /** A buffer that the next read uses if it has the right length. */
+  #recycled: Uint8Array | undefined;
 
   /**
    * `root` is the data directory, which must exist. `backgroundMax` limits the concurrent requests that are not for the
@@ -73,6 +79,7 @@ export class NodeDisk implements Disk {
     this.#root = path.resolve(root);
     this.#freeSpace = new FreeSpace(this.#root);
     this.#semaphore = new Semaphore(backgroundMax);
+    this.#fills = new Semaphore(Math.max(1, backgroundMax - 1));
   }
 
   open(name: string, options: OpenOptions, done: DiskDone<FileHandle>): void {
@@ -106,7 +113,19 @@ export class NodeDisk implements Disk {
   allocate(handle: FileHandle, range: ByteRange, done: DiskDone<undefined>): void {
     const file = this.#writableFile(handle);
     assert(range.from >= 0 && range.from <= range.to, "invalid byte range");
-    this.#onFile(file, done, (complete) => fillWithZeroes(file.fd, range, complete));
+    const hasLog = [...this.#open.values()].some(({ options }) => options.urgent === true);
+    const fill = { ...range, stepBytes: hasLog ? FILL_BYTES : FIRST_FILL_BYTES };
+    const finished = this.#track(file, done);
+    this.#fills.enter((leave) => {
+      this.#onFile<undefined>(
+        file,
+        (result) => {
+          leave();
+          finished(result);
+        },
+        (complete) => fillWithZeroes(file.fd, fill, complete),
+      );
+    });
   }
 
   write(
@@ -143,9 +162,18 @@ export class NodeDisk implements Disk {
     const file = this.#openFile(handle);
     assert(position >= 0 && length >= 0, "the read position and length must not be negative");
     this.#onFile(file, done, (complete) => {
-      const memory = Buffer.allocUnsafeSlow(length);
-      readAll(file.fd, { position, into: new Uint8Array(memory.buffer), filled: 0 }, complete);
+      const recycled = this.#recycled;
+      this.#recycled = undefined;
+      const into =
+        recycled?.length === length
+          ? recycled
+          : new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+      readAll(file.fd, { position, into, filled: 0 }, complete);
     });
+  }
+
+  recycle(bytes: Uint8Array): void {
+    this.#recycled = bytes;
   }
 
   size(handle: FileHandle, done: DiskDone<number>): void {
@@ -250,14 +278,19 @@ export class NodeDisk implements Disk {
   }
 
   #onFile<T>(file: OpenFile, done: DiskDone<T>, run: (complete: DiskDone<T>) => void): void {
+    const finished = this.#track(file, done);
+    if (file.options.urgent === true) run(finished);
+    else this.#background(finished, run);
+  }
+
+  /** Keeps the file open until the returned function is called. */
+  #track<T>(file: OpenFile, done: DiskDone<T>): DiskDone<T> {
     file.requests += 1;
-    const finished: DiskDone<T> = (result) => {
+    return (result) => {
       file.requests -= 1;
       if (file.requests === 0) file.closing?.();
       done(result);
     };
-    if (file.options.urgent === true) run(finished);
-    else this.#background(finished, run);
   }
 
   #background<T>(done: DiskDone<T>, run: (complete: DiskDone<T>) => void): void {
@@ -403,13 +436,17 @@ function readAll(
 }
 
 /** Writes zeroes in steps. Each step, and the new file length, is synced before the next one starts. */
-function fillWithZeroes(fd: number, range: ByteRange, complete: DiskDone<undefined>): void {
-  const { from, to } = range;
+function fillWithZeroes(
+  fd: number,
+  range: ByteRange & { readonly stepBytes: number },
+  complete: DiskDone<undefined>,
+): void {
+  const { from, to, stepBytes } = range;
   if (from >= to) {
     complete(DONE);
     return;
   }
-  const length = Math.min(FILL_BYTES, to - from);
+  const length = Math.min(stepBytes, to - from);
   const chunks: Uint8Array[] = [];
   for (let left = length; left > 0; left -= FILL_CHUNK.length) {
     chunks.push(left >= FILL_CHUNK.length ? FILL_CHUNK : FILL_CHUNK.subarray(0, left));
@@ -420,7 +457,7 @@ function fillWithZeroes(fd: number, range: ByteRange, complete: DiskDone<undefin
       return;
     }
     fs.fdatasync(fd, (error) => {
-      if (error === null) fillWithZeroes(fd, { from: from + length, to }, complete);
+      if (error === null) fillWithZeroes(fd, { ...range, from: from + length }, complete);
       else complete(failure(error));
     });
   });

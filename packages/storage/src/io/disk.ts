@@ -73,6 +73,8 @@ export interface Disk {
   sync(file: FileHandle, done: DiskDone<undefined>): void;
   /** Reads up to `length` bytes at `position`, fewer at the end of the file. The caller owns the bytes. */
   read(file: FileHandle, position: number, length: number, done: DiskDone<Uint8Array>): void;
+  /** Returns the bytes of a read, which the caller no longer uses, so that a later read may reuse their memory. */
+  recycle?(bytes: Uint8Array): void;
   /** The file's length in bytes. */
   size(file: FileHandle, done: DiskDone<number>): void;
   /** Shortens the file to `bytes`. */

@@ -50,6 +50,9 @@ export class DrainingDisk implements Disk {
   read(file: FileHandle, position: number, length: number, done: DiskDone<Uint8Array>): void {
     this.#disk.read(file, position, length, done);
   }
+  recycle(bytes: Uint8Array): void {
+    this.#disk.recycle?.(bytes);
+  }
   size(file: FileHandle, done: DiskDone<number>): void {
     this.#disk.size(file, done);
   }

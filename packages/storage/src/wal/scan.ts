@@ -108,6 +108,8 @@ export function findLaterGroup(
         return;
       }
       for (let at = 0; at + HEADER_BYTES <= result.value.length; at += BLOCK_BYTES) {
+        // Nearly all blocks are zeroes, with which no header starts.
+        if (result.value[at] === 0) continue;
         const read = decodeHeader(result.value.subarray(at, at + HEADER_BYTES), ports.crc32);
         if (read.kind !== "valid" || read.header.segment !== segment.id) continue;
         if (read.header.number <= above) continue;
@@ -115,6 +117,7 @@ export function findLaterGroup(
         done({ position: from + at });
         return;
       }
+      ports.disk.recycle?.(result.value);
       search(from + WINDOW_BYTES);
     });
   };
