@@ -29,7 +29,18 @@ if (!isUpToDate()) {
     transform: { target: "node20.19" },
     // Optional native add-ons of ws.
     external: ["bufferutil", "utf-8-validate"],
-    output: { dir: FOLDER, format: "esm", comments: false },
+    plugins: [requireHttp()],
+    output: {
+      dir: FOLDER,
+      format: "esm",
+      comments: false,
+      // V8 keeps the source in memory, and one character beyond Latin-1 makes it store a whole file as UTF-16.
+      minify: {
+        compress: false,
+        mangle: false,
+        codegen: { removeWhitespace: false, asciiOnly: true },
+      },
+    },
   });
   const paths = output.flatMap((chunk) => chunk.moduleIds ?? []).map((id) => relative(ROOT, id));
   const inputs = Object.fromEntries(paths.map((path) => [path.replaceAll("\\", "/"), {}]));
@@ -44,6 +55,22 @@ await buildConsole(noticesOf);
 if (changedMs(join(site, CONSOLE_PAGE)) < changedMs(join(CONSOLE_SITE, CONSOLE_PAGE))) {
   rmSync(site, { recursive: true, force: true });
   cpSync(CONSOLE_SITE, site, { recursive: true });
+}
+
+/**
+ * Returns a plugin that loads `node:http` as CommonJS does. An import would evaluate all of the module's getters, and
+ * on Node 24 one of them loads the whole implementation of `fetch`.
+ */
+function requireHttp() {
+  const id = "\0required-http.cjs";
+  return {
+    name: "require-http",
+    resolveId: { filter: { id: /^(node:)?http$/ }, handler: () => id },
+    load: {
+      filter: { id: /required-http/ },
+      handler: () => 'module.exports = process.getBuiltinModule("node:http");',
+    },
+  };
 }
 
 /** Whether the bundle is newer than all its inputs. tsc updates a package's tsbuildinfo file when it rebuilds it. */

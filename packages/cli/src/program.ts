@@ -1,9 +1,9 @@
 /** Builds the command tree and runs one command line. */
-import { Command } from "commander";
+import type { Command } from "commander";
 import { addShortVerbs } from "./args/command-tree.ts";
-import { assignHelpSections, HELP_LAYOUT } from "./args/help-layout.ts";
-import { type ReorderedArguments, reorderArguments } from "./args/reorder.ts";
-import { announceCommand, exampleText } from "./cluster/cluster-command.ts";
+import { assignHelpSections } from "./args/help-layout.ts";
+import { reorderArguments } from "./args/reorder.ts";
+import { exampleText } from "./cluster/cluster-command.ts";
 import { addClusterLost } from "./commands/cluster/lost.ts";
 import {
   addClusterDrain,
@@ -72,22 +72,11 @@ import { addTopicShow } from "./commands/topic/show.ts";
 import { addTopicSubscribe } from "./commands/topic/subscribe.ts";
 import { addWork } from "./commands/work/work.ts";
 import type { CliContext } from "./environment.ts";
-import { EXIT_CODE, EXIT_CODE_HELP } from "./errors/exit-code.ts";
-import { type Invocation, reportFailure } from "./errors/report-failure.ts";
-import { packageVersion } from "./version.ts";
+import { createRootCommand, type PreparedProgram, runProgram } from "./root-command.ts";
 
 /** Runs a command line, given without `node` and the script name, and returns the exit code. Never throws. */
-export async function runCli(args: readonly string[], context: CliContext): Promise<number> {
-  const json = hasJsonFlag(args);
-  let invocation: Invocation = { program: new Command("kqueuey"), path: [], json };
-  try {
-    const [program, { path, words }] = await prepareProgram(args, context);
-    invocation = { program, path, json };
-    await program.parseAsync(words.length === 0 ? ["--help"] : words, { from: "user" });
-    return EXIT_CODE.done;
-  } catch (error) {
-    return reportFailure(context, error, invocation);
-  }
+export function runCli(args: readonly string[], context: CliContext): Promise<number> {
+  return runProgram(args, context, prepareProgram);
 }
 
 /**
@@ -97,7 +86,7 @@ export async function runCli(args: readonly string[], context: CliContext): Prom
 async function prepareProgram(
   args: readonly string[],
   context: CliContext,
-): Promise<readonly [program: Command, ordered: ReorderedArguments]> {
+): Promise<PreparedProgram> {
   const program = buildProgram(context);
   const ordered = reorderArguments(program, args);
   const { path, words, unknown } = ordered;
@@ -108,11 +97,6 @@ async function prepareProgram(
   return [loaded, reorderArguments(loaded, args)];
 }
 
-function hasJsonFlag(args: readonly string[]): boolean {
-  const end = args.indexOf("--");
-  return args.slice(0, end === -1 ? args.length : end).includes("--json");
-}
-
 /** Builds the complete command tree, including the lazily loaded server commands. */
 export async function buildFullProgram(context: CliContext): Promise<Command> {
   return buildProgram(context, await loadCommands(SERVER_COMMANDS));
@@ -120,25 +104,7 @@ export async function buildFullProgram(context: CliContext): Promise<Command> {
 
 /** Builds the command tree. A server command that is not in `loaded` is a placeholder with only a name and a summary. */
 function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddCommand>): Command {
-  const program = new Command("kqueuey")
-    .description("KQueuey: a Raft-replicated, SQS-compatible message queue.")
-    .version(packageVersion(), "-v, --version", "print the version")
-    // Options after a command belong to that command, not to the program.
-    .enablePositionalOptions()
-    .exitOverride()
-    .hook("preAction", (_, command) => announceCommand(context, command))
-    .configureOutput({ writeOut: context.out, writeErr: context.err, outputError: () => undefined })
-    .configureHelp(HELP_LAYOUT)
-    .showSuggestionAfterError()
-    .addHelpText(
-      "after",
-      `${exampleText([
-        "kqueuey dev",
-        "kqueuey queue create orders",
-        'kqueuey send orders "hello"',
-        "kqueuey receive orders --ack",
-      ])}\n\n${EXIT_CODE_HELP}`,
-    );
+  const program = createRootCommand(context);
   for (const { name, summary } of SERVER_COMMANDS) {
     const add = loaded?.get(name);
     if (add === undefined) program.command(name).summary(summary);

@@ -7,7 +7,6 @@ import type { Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isatty } from "node:tty";
 import { fileURLToPath } from "node:url";
-import { createClient, linesOf } from "@kqueuey/client";
 import { type DevCluster, findDevCluster } from "./dev/discovery.ts";
 import type { CliContext, WorkerHooks } from "./environment.ts";
 import { EXIT_CODE } from "./errors/exit-code.ts";
@@ -15,12 +14,14 @@ import { isInteractive } from "./process/interactive.ts";
 import { takeLauncherVariables } from "./process/launcher.ts";
 import { fileOutput, outputFlushed } from "./process/output.ts";
 import { ParentWatch } from "./process/parent-watch.ts";
-import { runCli } from "./program.ts";
+import { prepareServerCommand, runProgram } from "./root-command.ts";
 
 /** Reloads the configuration files. Set only after the command has called `becomeService`, as `serve` and `dev` do. */
 let reload: (() => void) | undefined;
 /** Set only by `kqueuey work`. */
 let worker: WorkerHooks | undefined;
+/** Loaded for every command except `serve`. */
+let client: typeof import("./process/client-library.ts") | undefined;
 
 const stopping = new AbortController();
 // Every call in flight listens to this signal, so many listeners are not a leak.
@@ -199,7 +200,7 @@ function devCluster(): DevCluster | undefined {
   return foundDevCluster;
 }
 
-const context: CliContext = {
+const context: Omit<CliContext, "lines"> = {
   ...takeLauncherVariables(process.env),
   out: (text) => {
     output.write(text);
@@ -218,20 +219,18 @@ const context: CliContext = {
     // If standard output is redirected, progress is still drawn on standard error, so use its width.
     columns: process.stdout.columns ?? process.stderr.columns ?? 80,
   }),
-  lines: hasInput() ? () => linesOf(process.stdin) : undefined,
   input: () => process.stdin,
   inputPart,
   readFile: (path) => readFileSync(path),
-  connect: (endpoints, { timeoutMs, accessKey, ca, onWaiting }) =>
-    createClient({
+  connect: (endpoints, options) => {
+    if (client === undefined) throw new Error("`kqueuey serve` does not load the client library");
+    // A node at its connection limit admits operators by the first name.
+    return client.connect(
       endpoints,
-      // A node at its connection limit admits operators by the first name.
-      name: worker === undefined ? "kqueuey-cli" : "kqueuey-work",
-      ...(timeoutMs === undefined ? {} : { timeoutMs }),
-      ...(accessKey === undefined ? {} : { accessKey }),
-      ...(ca === undefined ? {} : { tls: { ca } }),
-      ...(onWaiting === undefined ? {} : { onWaiting }),
-    }),
+      options,
+      worker === undefined ? "kqueuey-cli" : "kqueuey-work",
+    );
+  },
   signal: stopping.signal,
   becomeService: (listener, hooks) => {
     reload = listener;
@@ -250,9 +249,17 @@ const LINGER_MS = 1_000;
 /** How long a worker that has settled its jobs waits for a slow reader of their output. */
 const WORKER_FLUSH_MS = 5_000;
 
+/** Loads only the code that the command needs, because `serve` and `dev` must be ready soon. */
+async function runCommand(args: readonly string[]): Promise<number> {
+  if (args[0] !== "serve") client = await import("./process/client-library.ts");
+  const full = { ...context, lines: hasInput() ? client?.inputLines : undefined };
+  if (args[0] === "serve" || args[0] === "dev") return runProgram(args, full, prepareServerCommand);
+  return (await import("./program.ts")).runCli(args, full);
+}
+
 /** Runs the command. A top-level await would deadlock in the bundle, where the commands import from this chunk. */
 export async function runProcess(): Promise<void> {
-  const exitCode = await runCli(process.argv.slice(2), context);
+  const exitCode = await runCommand(process.argv.slice(2));
   // A forced stop has already set its own code.
   process.exitCode ??= exitCode;
   if (worker !== undefined)

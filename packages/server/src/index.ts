@@ -60,7 +60,7 @@ export { nodeDigests } from "./host/digests.ts";
 export { findLockHolder, lockDirectory } from "./host/directory-lock.ts";
 export { LOST_AND_FOUND } from "./host/staged-directory.ts";
 export { tuneV8 } from "./host/v8-tuning.ts";
-export { hasIdentity } from "./members/founding-check.ts";
+export { beginFoundingCheck, hasIdentity } from "./members/founding-check.ts";
 export { joinCluster, readJoinedNode } from "./members/join.ts";
 export { emptyRemovedDirectory, isMarkedRemoved } from "./members/removed-marker.ts";
 export type { LogFields, Logger, LogOptions, RootLogger } from "./observe/log.ts";

@@ -49,7 +49,7 @@ import { drainNode } from "./lifecycle/shutdown.ts";
 import { shutdownSteps } from "./lifecycle/shutdown-steps.ts";
 import { clearRestoredMemberRecords } from "./members/after-restore.ts";
 import { DrainController } from "./members/drain-controller.ts";
-import { checkFounding } from "./members/founding-check.ts";
+import { beginFoundingCheck, type FoundingCheck } from "./members/founding-check.ts";
 import { Members } from "./members/members.ts";
 import { PeerReadiness } from "./members/peer-readiness.ts";
 import { isMarkedRemoved, markRemoved, REMOVED_TEXT } from "./members/removed-marker.ts";
@@ -74,6 +74,8 @@ export interface StartOptions {
   readonly declarations?: Declarations | undefined;
   /** True if the node joins an existing cluster. `joinCluster` must already have registered it there. */
   readonly joins?: boolean;
+  /** The founding check for this configuration, if the caller has already begun it. */
+  readonly foundingCheck?: FoundingCheck | undefined;
   /** If the logger has `isBlocked`, the node reports a condition while its log output is not being consumed. */
   readonly logger: Logger & Partial<Pick<RootLogger, "isBlocked">>;
   /** The program version, reported in metrics. */
@@ -105,7 +107,7 @@ export interface RunningServer extends AsyncDisposable {
 export async function startServer(options: StartOptions): Promise<RunningServer> {
   const node = new ServerNode(options);
   try {
-    await node.start();
+    await node.start(options.foundingCheck);
   } catch (error) {
     await node.stop();
     throw error;
@@ -222,7 +224,7 @@ class ServerNode implements RunningServer {
     return this.#engine.phase === "loading";
   }
 
-  async start(): Promise<void> {
+  async start(foundingCheck: FoundingCheck | undefined): Promise<void> {
     const { storageDirectory, nodeId: id, clusterId } = this.#config;
     if (isMarkedRemoved(storageDirectory)) {
       throw configInvalid(`node ${id} cannot start from ${storageDirectory}: ${REMOVED_TEXT}`);
@@ -238,7 +240,7 @@ class ServerNode implements RunningServer {
       conditions: this.#conditions,
       logger: this.#logger,
     });
-    if (!this.#joins) await checkFounding(this.#config);
+    if (!this.#joins) await (foundingCheck ?? (await beginFoundingCheck(this.#config))).complete();
     this.#driver.start({
       run: (now, wall) => {
         this.#engine.run(now, wall);

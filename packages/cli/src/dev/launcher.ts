@@ -8,6 +8,7 @@ import { dataGroupsOf, errorMessage, KQueueyError } from "@kqueuey/contract";
 import { type Declarations, findLockHolder } from "@kqueuey/server";
 import type { CliContext } from "../environment.ts";
 import { CommandExit, EXIT_CODE } from "../errors/exit-code.ts";
+import { saveCompileCache } from "../process/compile-cache.ts";
 import { whenAborted } from "../process/when-aborted.ts";
 import { renderJson } from "../render/json.ts";
 import { LOG_LINES_SHOWN, lastErrorLine, lastLineWith, logTail } from "./log-tail.ts";
@@ -15,7 +16,7 @@ import { isRemoved, joinedNodes } from "./members.ts";
 import type { NodeProcess } from "./node-process.ts";
 import type { DevPlan } from "./plan.ts";
 import { checkPorts } from "./ports.ts";
-import { readinessOf } from "./readiness.ts";
+import { type Readiness, readinessOf } from "./readiness.ts";
 import { DEV_STATE, runningLauncher } from "./state-file.ts";
 import { Supervisor } from "./supervisor.ts";
 import { type WelcomeFacts, welcomeText } from "./welcome.ts";
@@ -32,7 +33,7 @@ export interface LaunchOptions {
 
 /** How long `kqueuey dev` waits for a node to become ready. */
 export const READY_TIMEOUT_MS = 60_000;
-const READY_POLL_MS = 50;
+const READY_POLL_MS = 30;
 const START_REQUEST_POLL_MS = 250;
 
 /** Runs the planned nodes until Ctrl-C, SIGTERM, or the exit of the last node. */
@@ -49,6 +50,7 @@ export async function runDev(
   if (options.fresh) await removeData(plan);
   const nodes = new Supervisor(context, plan);
   context.becomeService(() => nodes.reload());
+  saveCompileCache();
   const requestTimer = setInterval(() => {
     nodes.startRequestedNodes().catch((error: unknown) => {
       context.err(`kqueuey: cannot start the added node: ${errorMessage(error)}\n`);
@@ -136,7 +138,7 @@ async function whenReady(
   const untilMs = performance.now() + READY_TIMEOUT_MS;
   while (performance.now() < untilMs && !signal.aborted) {
     const running = processes.filter((child) => child.running);
-    const states = await Promise.all(running.map(({ node }) => readinessOf(node.clientUrl)));
+    const states = await pollUntilUnready(running);
     const rejected = running.find((_, at) => states[at]?.conditions.includes("declare.incomplete"));
     if (rejected === undefined && states.length > 0 && states.every(({ isReady }) => isReady))
       return "ready";
@@ -148,6 +150,15 @@ async function whenReady(
     await new Promise((resolve) => setTimeout(resolve, READY_POLL_MS));
   }
   return "late";
+}
+
+/** Asks the nodes in turn until one is unready, because each request takes CPU time from the starting nodes. */
+async function pollUntilUnready(processes: readonly NodeProcess[]): Promise<readonly Readiness[]> {
+  const states: Readiness[] = [];
+  for (const { node } of processes) {
+    if (states.at(-1)?.isReady !== false) states.push(await readinessOf(node.clientUrl));
+  }
+  return states;
 }
 
 async function clusterFactsOf(

@@ -6,7 +6,7 @@ import { isRecord } from "@kqueuey/contract";
 const TIMEOUT_MS = 2_000;
 
 /** The response of a node to `/readyz`. */
-interface Readiness {
+export interface Readiness {
   readonly isReady: boolean;
   readonly conditions: readonly unknown[];
 }

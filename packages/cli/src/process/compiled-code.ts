@@ -12,9 +12,14 @@ import { setFlagsFromString } from "node:v8";
 
 /** Node converts the delay to an unsigned 64-bit number. The largest positive value would expire after 25 days. */
 const NEVER_MS = -1_000;
+const DEFAULT_DELAY_MS = 8_000;
+const TIMER_STARTING_BYTES = 1_048_576;
 
 /** Must be called before the process loads any large module, so its caller must import those dynamically. */
 export function keepCompiledCode(): void {
   setFlagsFromString(`--gc-memory-reducer-start-delay-ms=${NEVER_MS}`);
-  setFlagsFromString("--no-flush-bytecode");
+  // V8 copies a property name to the old generation, whose growth starts the timer.
+  Object.defineProperty({}, "x".repeat(TIMER_STARTING_BYTES), {});
+  // While any flag differs from its default, V8 rejects the precompiled code of Node's own modules.
+  setFlagsFromString(`--gc-memory-reducer-start-delay-ms=${DEFAULT_DELAY_MS}`);
 }

@@ -1,4 +1,5 @@
 /** Tests that a node with an empty directory does not bootstrap a cluster where peers expect a member. */
+import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import net from "node:net";
 import os from "node:os";
@@ -8,8 +9,9 @@ import { incarnation, nodeId } from "@kqueuey/base";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { freePort } from "../../test/free-port.ts";
 import { loadConfig } from "../config/load.ts";
+import type { ServerConfig } from "../config/spec.ts";
 import { encodeHello, PEER_PROTOCOL_VERSION } from "../transport/handshake.ts";
-import { checkFounding } from "./founding-check.ts";
+import { beginFoundingCheck } from "./founding-check.ts";
 
 const host = "127.0.0.1";
 
@@ -22,6 +24,10 @@ const hello = encodeHello({
   channel: "main",
   nonce: 1,
 });
+
+async function checkFounding(config: ServerConfig): Promise<void> {
+  await (await beginFoundingCheck(config)).complete();
+}
 
 test.each([
   ["in plaintext", (port: number) => net.connect({ host, port }).end(hello)],
@@ -43,4 +49,23 @@ test.each([
   await checkFounding({ ...config, bootstrap: true });
   fs.writeFileSync(path.join(storageDirectory, "node.meta"), "");
   await checkFounding(config);
+});
+
+test("a peer that dials while the event loop is blocked is noticed, although the time is up", async () => {
+  const port = await freePort();
+  const storageDirectory = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-founding-"));
+  const flags = { storageDirectory, peerListen: `${host}:${port}` };
+  const { config } = loadConfig({ flags, env: {}, readFile: () => "" });
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => {
+    vi.useRealTimers();
+    fs.rmSync(storageDirectory, { recursive: true });
+  });
+  const check = await beginFoundingCheck(config);
+  // Like a real timer, this runs before the next iteration of the event loop polls the sockets.
+  await new Promise((resolve) => setImmediate(resolve));
+  const dial = `net.connect(${port}, "${host}").end(Buffer.from([${hello.join()}]), process.exit)`;
+  execFileSync(process.execPath, ["-e", dial]);
+  vi.runAllTimers();
+  await expect(check.complete()).rejects.toThrow("run kqueuey cluster replace 4");
 });

@@ -29,20 +29,38 @@ export function lostMemberAdvice(id: number): string {
   return `If this machine was node ${id} and lost its data, run kqueuey cluster replace ${id} and start it with the printed command and an empty directory. To run a separate cluster here, set --bootstrap`;
 }
 
-/** Throws CONFIG_INVALID if the node is about to bootstrap a single-node cluster where another cluster has a member. */
-export async function checkFounding(config: ServerConfig): Promise<void> {
+/** A founding check that is under way. */
+export interface FoundingCheck {
+  /** Rejects with CONFIG_INVALID if the node is about to bootstrap a cluster where another cluster has a member. */
+  complete(): Promise<void>;
+}
+
+/** Starts to listen if the node would bootstrap a single-node cluster. The caller may then block the event loop. */
+export async function beginFoundingCheck(config: ServerConfig): Promise<FoundingCheck> {
   const { bootstrap, peerListen, peers, storageDirectory } = config;
-  if (bootstrap || peers.length > 1 || peerListen.port === 0) return;
-  if (hasIdentity(storageDirectory)) return;
-  const id = await listenForPeers(peerListen);
-  if (id === undefined) return;
-  throw configInvalid(
-    `${storageDirectory} is empty, but a running cluster expects its node ${id} at ${formatAddress(peerListen)}, so no new cluster was bootstrapped. ${lostMemberAdvice(id)}`,
-  );
+  const isExempt = bootstrap || peers.length > 1 || peerListen.port === 0;
+  let dialled: Promise<number | undefined> | undefined;
+  if (!isExempt && !hasIdentity(storageDirectory)) {
+    await new Promise<void>((onListening) => {
+      dialled = listenForPeers(peerListen, onListening).finally(onListening);
+    });
+  }
+  return {
+    async complete() {
+      const id = await dialled;
+      if (id === undefined) return;
+      throw configInvalid(
+        `${storageDirectory} is empty, but a running cluster expects its node ${id} at ${formatAddress(peerListen)}, so no new cluster was bootstrapped. ${lostMemberAdvice(id)}`,
+      );
+    },
+  };
 }
 
 /** Resolves with the node id that a peer asks for at this address, or with undefined if no peer connects in time. */
-function listenForPeers(address: ServerConfig["peerListen"]): Promise<number | undefined> {
+function listenForPeers(
+  address: ServerConfig["peerListen"],
+  onListening: () => void,
+): Promise<number | undefined> {
   return new Promise((resolve) => {
     const sockets = new Set<Socket>();
     const finish = (id: number | undefined): void => {
@@ -61,10 +79,11 @@ function listenForPeers(address: ServerConfig["peerListen"]): Promise<number | u
         else if (bytes.length > FIRST_MESSAGE_BYTES_MAX) socket.destroy();
       });
     });
-    const timer = setTimeout(() => finish(undefined), LISTEN_MS);
+    // After the event loop was blocked, it needs one iteration to accept a waiting connection and one to read from it.
+    const timer = setTimeout(() => setImmediate(() => setImmediate(finish, undefined)), LISTEN_MS);
     // The peer transport reports an unusable address when it opens.
     server.on("error", () => finish(undefined));
-    server.listen(address);
+    server.listen(address, onListening);
   });
 }
 

@@ -1,9 +1,9 @@
 /** `kqueuey serve`: runs one node of a cluster until it receives a signal to stop. */
 import { dirname, extname, join } from "node:path";
 import {
+  beginFoundingCheck,
   CONFIG_FIELDS,
   type ConfigField,
-  createLogger,
   isLoopback,
   joinCluster,
   normalizeConfig,
@@ -11,8 +11,6 @@ import {
   type RunningServer,
   readDeclarations,
   type ServerConfig,
-  startServer,
-  tuneV8,
 } from "@kqueuey/server";
 import { type Command, Option } from "commander";
 import { readText } from "../../args/input/text-file.ts";
@@ -21,6 +19,7 @@ import { loadNodeConfig } from "../../backups/restored-peers.ts";
 import { exampleText } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
+import { saveCompileCache } from "../../process/compile-cache.ts";
 import { SystemdNotifier } from "../../process/systemd-notifier.ts";
 import { whenAborted } from "../../process/when-aborted.ts";
 import { renderJson } from "../../render/json.ts";
@@ -105,6 +104,9 @@ async function serve(
   ]);
   if (context.signal.aborted) return;
   const config = joinedConfig ?? loaded.config;
+  const foundingCheck = joinedConfig === undefined ? await beginFoundingCheck(config) : undefined;
+  const { createLogger, startServer, tuneV8 } = await import("./node-runtime.ts");
+  saveCompileCache();
   const logger = createLogger({
     level: config.logLevel,
     format: config.logFormat,
@@ -121,6 +123,7 @@ async function serve(
       config,
       declarations,
       joins: joinedConfig !== undefined,
+      foundingCheck,
       logger,
       version: packageVersion(),
       backupProgram: join(dirname(context.mainPath), `backup-worker${extname(context.mainPath)}`),
