@@ -38,6 +38,11 @@ function scriptOf(source: string): string {
   return file;
 }
 
+/** Rounds to a power of two, because the headers of a space's pages are not counted as available. */
+function nominalMib(bytes: string): number {
+  return 2 ** Math.round(Math.log2(Number(bytes) / MIB));
+}
+
 function temporaryFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-v8-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
@@ -47,9 +52,9 @@ function temporaryFolder(): string {
 test("a semi-space stops growing at 16 MiB, unless the user has chosen its size", async () => {
   // The large old space prevents full collections, which would lift the limit.
   const args = ["--initial-old-space-size=512", scriptOf(ALLOCATE)];
-  expect(Math.round(Number(await outputOf(args)) / MIB)).toBe(16);
+  expect(nominalMib(await outputOf(args))).toBe(16);
   const env = { NODE_OPTIONS: "--max_semi_space_size=32" };
-  expect(Math.round(Number(await outputOf(args, env)) / MIB)).toBe(32);
+  expect(nominalMib(await outputOf(args, env))).toBe(32);
 });
 
 test("the memory reducer stays off although its flag is restored, which keeps Node's precompiled code valid", async () => {
