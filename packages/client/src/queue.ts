@@ -194,7 +194,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
       featureLevel: others.featureLevel,
       pacing: () => this.#receiver.pacing,
       describe: () => others.describe(name),
-      isClientBusy: () => rpc.isBusy,
+      clientLoad: rpc,
       isClosed: () => rpc.closed,
       deadLetters: new DeadLetters(name, { timers, ...others }),
     };

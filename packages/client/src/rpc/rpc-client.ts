@@ -18,6 +18,8 @@ import { StuckCalls } from "./stuck-calls.ts";
 
 /** A client with this many calls in flight, apart from long polls, is busy. */
 const BUSY_CALLS_MIN = 16;
+/** With this many it is saturated. That usually takes dozens of queues, because the calls of one are batched. */
+const SATURATED_CALLS_MIN = 128;
 /** New work is rejected beyond this many unfinished calls. The permits do not limit the calls that are in backoff. */
 const UNFINISHED_CALLS_MAX = 131_072;
 
@@ -74,9 +76,17 @@ export class RpcClient {
 
   /** Whether so many calls or long polls are in flight that further polls would cost more time than they save. */
   get isBusy(): boolean {
+    return this.#callsInFlight >= BUSY_CALLS_MIN || this.#longPolls.isHalfFull;
+  }
+
+  /** Whether so many calls are in flight that they mostly wait for each other. */
+  get isSaturated(): boolean {
+    return this.#callsInFlight >= SATURATED_CALLS_MIN;
+  }
+
+  get #callsInFlight(): number {
     const { ordinary, completion, receipt } = this.#permits;
-    const calls = ordinary.taken + completion.taken + receipt.taken;
-    return calls >= BUSY_CALLS_MIN || this.#longPolls.isHalfFull;
+    return ordinary.taken + completion.taken + receipt.taken;
   }
 
   get timers(): Timers {

@@ -4,7 +4,9 @@
  * Under load, one poll at a time requests as many messages as the worker has capacity for. While messages arrive one at
  * a time, a few polls run concurrently, so that a poll is always waiting at the leader. The leader can then store and
  * lease a new message in a single write. A client that is busy with many queues counts as under load, because
- * concurrent polls would give each message a receive of its own, and take the permits that other queues need.
+ * concurrent polls would give each message a receive of its own, and take the permits that other queues need. Once
+ * the client is saturated, a worker that has emptied its queue also pauses briefly, so that the next messages share a
+ * receive and an acknowledgement.
  *
  * The worker does not prefetch from a queue that is near a limit, because handlers would then start later than the
  * limit planned, and in bursts.
@@ -17,6 +19,7 @@ import { noop } from "../async/noop.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Pacing, PollKind, Receiver } from "../consumer/receiver.ts";
 import type { LeaseManagerDeps } from "../leases/lease-manager.ts";
+import type { RpcClient } from "../rpc/rpc-client.ts";
 import type { BatchCollector } from "./batches/batch-collector.ts";
 import { GROUP_POLLS_MAX, type GroupPrefetch } from "./group-prefetch.ts";
 import type { GroupSequencer } from "./group-sequencer.ts";
@@ -32,12 +35,21 @@ const CONCURRENT_POLLS_MIN_CAPACITY = 10;
 const CONCURRENT_POLLS_MAX_GAP_MS = 100;
 /** How long a worker uses a single poll after a node has refused one of its extra polls. */
 const SINGLE_POLL_MS = 30_000;
+/** How long the worker of a saturated client pauses after a poll that got fewer than `SMALL_BATCH` messages. */
+const SATURATED_PAUSE_MS = 50;
+const SMALL_BATCH = 8;
+const SMALL_BODY_BYTES = 64 * 1024;
+/** After a full response, the queue is assumed to have a backlog for this long. */
+const BACKLOG_MS = 1_000;
+
+/** How many calls the worker's client has in flight for all its queues. */
+export type ClientLoad = Pick<RpcClient, "isBusy" | "isSaturated">;
 
 interface PollerDeps extends Pick<LeaseManagerDeps, "timers" | "renewalThread"> {
   readonly queue: string;
   readonly receiver: Pick<Receiver, "receive">;
   pacing(): Pacing;
-  isClientBusy(): boolean;
+  readonly clientLoad: ClientLoad;
 }
 
 /** The worker as the poller sees it: its current load, and the callbacks for poll results. */
@@ -74,6 +86,7 @@ export class Poller {
   #hasPrimaryPoll = false;
   #isTrafficSparse = false;
   #lastPollMs = 0;
+  #fullAtMs = Number.NEGATIVE_INFINITY;
   #refusedAtMs = Number.NEGATIVE_INFINITY;
   /** True during the pause after a poll that failed or returned empty immediately. */
   #isPausing = false;
@@ -90,6 +103,14 @@ export class Poller {
   fill(): void {
     const pollsMax = this.#pollsMax;
     while (this.#polls < pollsMax && this.#pollOnce(pollsMax - this.#polls)) {}
+    if (this.#hasOnlySparePolls) this.#pollOnce(1);
+  }
+
+  /** Spare polls wait behind the polls of all other workers, so a worker that has no primary poll would get nothing. */
+  get #hasOnlySparePolls(): boolean {
+    if (this.#hasPrimaryPoll || this.#polls === 0 || this.#worker.groups !== undefined)
+      return false;
+    return this.#deps.timers.nowMs() - this.#refusedAtMs >= SINGLE_POLL_MS;
   }
 
   /** Backs off after a failed poll. Returns true if the error should be reported. */
@@ -126,7 +147,7 @@ export class Poller {
     if (!this.#isTrafficSparse || this.#worker.batches !== undefined) return 1;
     const { groups } = this.#worker;
     if (groups !== undefined) return GROUP_POLLS_MAX;
-    if (this.#deps.pacing() === "limited" || this.#deps.isClientBusy()) return 1;
+    if (this.#deps.pacing() === "limited" || this.#deps.clientLoad.isBusy) return 1;
     return this.#settings.concurrency + this.#prefetch >= CONCURRENT_POLLS_MIN_CAPACITY
       ? POLLS_MAX
       : 1;
@@ -223,6 +244,7 @@ export class Poller {
         const nowMs = timers.nowMs();
         worker.prefetchTuner.update(received.length, nowMs);
         if (received.length === 0) this.#afterEmptyPoll(pauseAfterEmpty(startedMs, nowMs));
+        else if (this.#mayAccumulate(received, maxMessages, nowMs)) this.#pause(SATURATED_PAUSE_MS);
         worker.deliver(received, maxMessages);
         this.fill();
       },
@@ -238,6 +260,18 @@ export class Poller {
       },
     );
     return true;
+  }
+
+  /** Returns true if the client is saturated, and the response shows that the queue is empty. */
+  #mayAccumulate(received: readonly DeliveredMessage[], requested: number, nowMs: number): boolean {
+    if (!this.#deps.clientLoad.isSaturated) return false;
+    // The response of a queue with a backlog is short if it comes from an almost empty partition, or has large bodies.
+    if (received.length >= requested) this.#fullAtMs = nowMs;
+    if (received.length >= SMALL_BATCH || nowMs - this.#fullAtMs < BACKLOG_MS) return false;
+    if (received.some(({ originalBody }) => originalBody.length > SMALL_BODY_BYTES)) return false;
+    // With FIFO groups and limits, the end of one job frees the next, so a pause would lower the throughput.
+    const { groups, batches } = this.#worker;
+    return groups === undefined && batches === undefined && this.#deps.pacing() === "free";
   }
 
   #isSparse(received: number, requested: number): boolean {

@@ -47,7 +47,7 @@ import { Intake } from "./intake.ts";
 import { JobStarter } from "./job-starter.ts";
 import { type LeaseOwner, OutlastingHandlers } from "./outlasting-handlers.ts";
 import { OverdueHandlers } from "./overdue-handlers.ts";
-import { Poller } from "./poller.ts";
+import { type ClientLoad, Poller } from "./poller.ts";
 import { PrefetchTuner } from "./prefetch.ts";
 import { PrefetchBuffer } from "./prefetch-buffer.ts";
 import { Releaser } from "./releaser.ts";
@@ -74,7 +74,7 @@ export interface WorkerDeps
   random(): number;
   pacing(): Pacing;
   /** Whether the client has many calls or long polls in flight, on all its queues together. */
-  isClientBusy(): boolean;
+  readonly clientLoad: ClientLoad;
   /** Whether the client has been closed, after which every call fails. */
   isClosed(): boolean;
 }
